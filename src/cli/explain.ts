@@ -99,7 +99,7 @@ function whereFailed(job: JobInfo, { command }: Formats): Reason[] {
   const last = job.attempts.findLast(({ number }) => number > 0);
   if (last?.error === undefined || job.state === 'cancelled' || job.state === 'expired') return [];
   const get = command({ name: 'jobs get', args: [job.id] });
-  const text = `attempt ${last.number} failed on worker ${last.worker} (leased through ${last.node}); for its stack and log: ${get}`;
+  const text = `attempt ${last.number} failed on worker ${last.worker} (leased through ${last.node}) with ${last.error.code}; for its stack and log: ${get}`;
   return [{ code: 'FAILED_ON', text }];
 }
 

@@ -78,7 +78,8 @@ final class Client
     {
         try {
             if (count($part) > 1) {
-                $this->connection->call('bulk/submit/' . rawurlencode($function), [], '[' . implode(',', array_column($part, 2)) . ']');
+                $list = implode(',', array_map(static fn (array $job): string => $job[2], $part));
+                $this->connection->call('bulk/submit/' . rawurlencode($function), [], "[$list]");
                 return;
             }
         } catch (GearmeshException $error) {

@@ -73,7 +73,7 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('the client for PHP', () => {
     await php(plain(await mute(1)), `$client->submitMany('lost', [['', []], ['', []]])`);
     await php(
       plain(await mute(1)),
-      `(new Gearmesh\\Internal\\Queues($client->connection))->lease(['lost'], false)->done()`,
+      `(new Gearmesh\\Internal\\Queues($client))->lease(['lost'], false)->done()`,
     );
     expect((await client.queues.get('lost')).totals).toMatchObject({
       submitted: 3,
@@ -112,7 +112,7 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('the client for PHP', () => {
     expect(await php(`${url}&cert=${certFile}&key=${keyFile}`)).toMatch(/PERMISSION_DENIED.*php/);
     const id = await php(
       `${url}&token_file=${file}`,
-      `$client->submit('f', ''); $lease = (new Gearmesh\\Internal\\Queues($client->connection))->lease(['f'], false); echo $lease->id`,
+      `$client->submit('f', ''); $lease = (new Gearmesh\\Internal\\Queues($client))->lease(['f'], false); echo $lease->id`,
     );
     expect((await client.get(id)).error?.code).toBe('WORKER_LOST');
   });

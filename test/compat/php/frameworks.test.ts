@@ -56,7 +56,7 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP', () => {
       app.start(...work);
       await reaches(app, 'succeeded DomainException', `failed${' DomainException'.repeat(3)}`, 'succeeded');
       const { id, metadata, error } = (await app.jobs())[1]!;
-      expect(metadata).toEqual({ class: `App\\${job}` });
+      expect(metadata).toMatchObject({ class: `App\\${job}` });
       expect(error!.message).toMatch(new RegExp(`^App\\\\${job}: M.ller x`));
       expect(error!.stack).toContain('App\\Script::run');
       await app.client.retry(id);
@@ -71,6 +71,27 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP', () => {
       await reaches(app, 'succeeded DomainException');
       expect([app.journal, (await app.jobs())[0]!.key]).toEqual([['new', 'new'], 'acme']);
       await expect(app.eval(dispatch(`'a', [], ['attempts' => 1]`))).rejects.toThrow('cannot set attempts');
+    });
+
+    it('runs a successor that a job dispatches with its own unique key', async (test) => {
+      const app = await open(framework, test);
+      const next = `new App\\${job}("2", [], $job->options)`;
+      const code =
+        framework === LARAVEL
+          ? `app("queue")->bulk([${next}])`
+          : `$GLOBALS["kernel"]->getContainer()->get("bus")->dispatch(${next})`;
+      await app.eval(dispatch(`'1', ['${code}'], ['unique' => 'u']`));
+      app.start(...work);
+      await reaches(app, 'succeeded', 'succeeded');
+    });
+
+    it('fails a job that ends each of its workers, and names the cause', async (test) => {
+      const app = await open(framework, test);
+      await app.eval(dispatch(`'a', array_fill(0, 9, 'str_repeat("x", 1 << 30)')`));
+      for (let left = framework === LARAVEL ? 3 : 5; left > 0; left--) await app.start(...work).ended;
+      app.start(...work);
+      await reaches(app, expect.stringMatching(/^failed /));
+      expect((await app.jobs())[0]!.error!.message).toContain('Before: FATAL_ERROR: Allowed memory size');
     });
 
     it('extends the lease of a blocked job, also after SIGTERM for all processes', async (test) => {
@@ -167,6 +188,7 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP', () => {
         'released',
         'released failed',
       ]);
+      expect(await app.run('queue:failed')).toContain((await app.jobs())[0]!.metadata.uuid);
       await app.run('queue:retry', 'all');
       await app.run('queue:work', '--once', '--queue=foreign');
       await reaches(app, ...first, 'failed ErrorException', 'succeeded', 'succeeded');
@@ -212,19 +234,18 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP', () => {
       expect(app.journal).toEqual(['high', '2', 'low', 'late', 'from high']);
     });
 
-    it('runs jobs after a commit, chains and batches', async (test) => {
+    it('runs jobs after a commit, and all jobs of chains and batches despite their unique keys', async (test) => {
       const app = await open(LARAVEL, test);
       const batch = await app.eval(`
         DB::beginTransaction(); dispatch(new Task('never'))->afterCommit(); Queue::bulk([(new Task('never'))->afterCommit()]); DB::rollBack();
         DB::transaction(function () { dispatch(new Task('2'))->afterCommit(); dispatch(new Task('1')); });
-        Bus::chain([new Task('3'), new Task('6')])->dispatch();
-        echo Bus::batch([new Task('4'), new Task('5')])->dispatch()->id`);
+        $u = ['unique' => 'u'];
+        Bus::chain([new Task('3', [], $u), new Task('7', [], $u), new Task('9')])->dispatch();
+        Bus::chain([new Task('4', [], $u), new Task('8')])->dispatch();
+        echo Bus::batch([new Task('5', [], $u), new Task('6', [], $u)])->dispatch()->id`);
       await app.run(...work, '--stop-when-empty');
-      expect(app.journal.join('')).toBe('123456');
+      expect(app.journal.join('')).toBe('123456789');
       expect(await app.eval(`echo Bus::findBatch('${batch}')->progress()`)).toBe('100');
-      await expect(
-        app.eval(`Bus::batch([new Task('a', [], ['unique' => 'u'])])->dispatch()`),
-      ).rejects.toThrow('cannot set unique');
     });
 
     it('ends a try at its timeout, also in a blocking call', async (test) => {
@@ -262,7 +283,7 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP', () => {
         send('default', `'a', [${THROW}, '//' . bin2hex(random_bytes(200_000))], ['unique' => 'u']`),
       );
       app.start(...work);
-      await reaches(app, 'failed RETRIED_AS_NEW_JOB', 'succeeded');
+      await reaches(app, 'cancelled CANCELLED', 'succeeded');
     });
 
     it('keeps delays, the retry strategy and the order of its transports', async (test) => {

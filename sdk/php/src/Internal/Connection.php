@@ -17,6 +17,7 @@ final class Connection
     private const PATIENCE = 1.0;
     /** Each such part of a body adds a second, in which the cluster stores it. */
     private const BYTES_PER_SECOND = 4_000_000;
+    // @mago-expect analysis:unavailable-constant (its stub has a wrong version for CURLOPT_CAINFO)
     private const TLS_FILES = ['ca' => CURLOPT_CAINFO, 'cert' => CURLOPT_SSLCERT, 'key' => CURLOPT_SSLKEY];
     private const TEMPORARY = ['UNAVAILABLE', 'NO_LEADER', 'SHUTTING_DOWN', 'OUTCOME_UNKNOWN', 'CANCELLED'];
 
@@ -77,7 +78,7 @@ final class Connection
             }
             if ($tries % $nodes === 0) {
                 $patience *= self::now() - $roundStart >= $patience ? 2 : 1;
-                usleep(random_int(25_000, 50_000) * min(intdiv($tries, $nodes), 10));
+                usleep(random_int(25_000, 50_000) * max(1, min(intdiv($tries, $nodes), 10)));
                 $roundStart = self::now();
             }
             $patience = max(self::PATIENCE, min($patience, $end - self::now()));
@@ -89,7 +90,7 @@ final class Connection
     {
         $pairs = [];
         foreach ($query as $name => $values) {
-            foreach ((array) $values as $value) {
+            foreach ((array) ($values ?? []) as $value) {
                 $pairs[] = rawurlencode($name) . '=' . rawurlencode(is_bool($value) ? var_export($value, true) : (string) $value);
             }
         }
@@ -112,11 +113,20 @@ final class Connection
             CURLOPT_HTTPHEADER => ['Expect:', "Content-Type:$type", 'Authorization:' . ($token === '' ? '' : " Bearer $token")],
         ] + ($body === null ? [] : [CURLOPT_POSTFIELDS => $body]));
         foreach (array_intersect_key(self::TLS_FILES, $this->settings->options) as $name => $option) {
-            curl_setopt($curl, $option, $this->settings->options[$name]);
+            curl_setopt($curl, (int) $option, $this->settings->options[$name]);
         }
-        $failure = $this->transfer($curl, $patience + $extra);
+        $pool = $this->pools[(int) getmypid()] ??= curl_multi_init();
+        curl_multi_add_handle($pool, $curl);
+        try {
+            $failure = self::transfer($pool, $curl, $patience + $extra);
+        } finally {
+            curl_multi_remove_handle($pool, $curl);
+        }
+        if (curl_errno($curl) === CURLE_UNSUPPORTED_PROTOCOL) {
+            return new Response(0, 'this is not the HTTP port of a node, which is 7732 by default', wasSent: false);
+        }
         if ($failure !== null) {
-            return new Response(0, $failure, wasSent: curl_getinfo($curl, CURLINFO_REQUEST_SIZE) > 0);
+            return new Response(0, $failure, wasSent: (int) curl_getinfo($curl, CURLINFO_REQUEST_SIZE) > 0);
         }
         $bytes = (string) curl_multi_getcontent($curl);
         $headSize = (int) curl_getinfo($curl, CURLINFO_HEADER_SIZE);
@@ -124,35 +134,27 @@ final class Connection
     }
 
     /** Returns why the transfer has failed, or null. The time limits of curl itself would also end a large transfer that advances. */
-    private function transfer(\CurlHandle $curl, float $silenceMax): ?string
+    private static function transfer(\CurlMultiHandle $pool, \CurlHandle $curl, float $silenceMax): ?string
     {
-        $pool = $this->pools[(int) getmypid()] ??= curl_multi_init();
-        curl_multi_add_handle($pool, $curl);
-        $running = 0;
+        $running = $queued = 0;
         $movedBefore = -1;
         $end = 0.0;
-        try {
-            while (true) {
-                curl_multi_exec($pool, $running);
-                // A signal handler can make a call in the middle of another one.
-                if ((curl_multi_info_read($pool)['handle'] ?? null) === $curl) {
-                    return match (curl_errno($curl)) {
-                        CURLE_OK => null,
-                        CURLE_UNSUPPORTED_PROTOCOL => 'this is not the HTTP port of a node, which is 7732 by default',
-                        default => curl_error($curl),
-                    };
-                }
-                $moved = (int) curl_getinfo($curl, CURLINFO_SIZE_UPLOAD_T) + (int) curl_getinfo($curl, CURLINFO_SIZE_DOWNLOAD_T);
-                if ($moved !== $movedBefore) {
-                    $movedBefore = $moved;
-                    $end = self::now() + $silenceMax;
-                } elseif (self::now() >= $end) {
-                    return sprintf('no answer for %.1f s', $silenceMax);
-                }
-                curl_multi_select($pool, 0.05);
+        while (true) {
+            curl_multi_exec($pool, $running);
+            /** @var array<string, mixed> $ended */
+            $ended = curl_multi_info_read($pool, $queued) ?: [];
+            // A signal handler can make a call in the middle of another one.
+            if (($ended['handle'] ?? null) === $curl) {
+                return curl_errno($curl) === CURLE_OK ? null : curl_error($curl);
             }
-        } finally {
-            curl_multi_remove_handle($pool, $curl);
+            $moved = (int) curl_getinfo($curl, CURLINFO_SIZE_UPLOAD_T) + (int) curl_getinfo($curl, CURLINFO_SIZE_DOWNLOAD_T);
+            if ($moved !== $movedBefore) {
+                $movedBefore = $moved;
+                $end = self::now() + $silenceMax;
+            } elseif (self::now() >= $end) {
+                return sprintf('no answer for %.1f s', $silenceMax);
+            }
+            curl_multi_select($pool, 0.05);
         }
     }
 }

@@ -35,7 +35,10 @@ final class Heartbeat
         $ini = php_ini_loaded_file();
         $command = [$php, ...($ini === false ? [] : ['-c', $ini]), '-d', 'auto_prepend_file=', __DIR__ . '/heartbeat-main.php', "$this->pid"];
         $pipes = [];
+        // Standard output can have warnings of PHP.
+        // @mago-expect analysis:possibly-invalid-argument (its stub has only three descriptors)
         $process = proc_open($command, [0 => ['pipe', 'r'], 3 => ['pipe', 'w']], $pipes);
+        /** @var array<int, resource> $pipes */
         if ($process === false || fgets($pipes[3]) !== "ready\n") {
             throw new \RuntimeException("Gearmesh: the heartbeat did not start: check that $php runs, and that php.ini loads curl");
         }

@@ -12,6 +12,9 @@ final class Lease
     /** Seconds for which an outcome is repeated. Giving up would run the job again. */
     private const OUTCOME_TIMEOUT = 60;
 
+    /** @var array<int, string> ids of the jobs that this process runs, by the object id of their lease */
+    public static array $running = [];
+
     public readonly string $id;
     public readonly string $queue;
     public readonly int $attempt;
@@ -40,6 +43,7 @@ final class Lease
         }
         $this->metadata = $metadata;
         $this->prefix = ($metadata['class'] ?? '') === '' ? '' : "$metadata[class]: ";
+        self::$running[spl_object_id($this)] = $this->id;
         $heartbeat->select($connection->settings);
         $heartbeat->send('hold', $this->token, $this->id, $this->prefix);
         $this->killAfter((int) $response->header('Gearmesh-Run-Timeout-Ms') / 1000);
@@ -47,6 +51,7 @@ final class Lease
 
     public function __destruct()
     {
+        unset(self::$running[spl_object_id($this)]);
         if ($this->isOpen) {
             $this->heartbeat->send('abandon', $this->token);
         }
@@ -98,9 +103,29 @@ final class Lease
         ], $this->prefix . $message . $stack);
     }
 
-    public function failWith(\Throwable $error, ?int $retryMs): void
+    public function failWith(\Throwable $error, ?int $retryMs, string $addition = ''): void
     {
-        $this->fail(get_debug_type($error), $error->getMessage(), (string) $error, $retryMs);
+        $this->fail(get_debug_type($error), $error->getMessage() . $addition, (string) $error, $retryMs);
+    }
+
+    /** Ends the job without listing it among the failures. */
+    public function cancel(string $reason, string $log): void
+    {
+        $this->call('log', [], $log);
+        $this->connection->call("jobs/$this->id/cancel", ['grace' => '10m'], $reason, timeoutMin: self::OUTCOME_TIMEOUT);
+        $this->end('release', []);
+    }
+
+    /** Returns a sentence with the error of the previous attempt; '' if there is none, or if this worker cannot read it. */
+    public function previousError(): string
+    {
+        try {
+            /** @var ?array{code: string, message: string} $error */
+            $error = $this->attempt > 1 ? $this->connection->call("jobs/$this->id", [], null)->json()['error'] : null;
+        } catch (GearmeshException) {
+            return '';
+        }
+        return $error === null ? '' : " Before: $error[code]: " . str_replace($this->prefix, '', $error['message']);
     }
 
     /**
@@ -113,6 +138,7 @@ final class Lease
             return;
         }
         $this->isOpen = false;
+        unset(self::$running[spl_object_id($this)]);
         // This comes first, because the heartbeat kills a worker that holds an ended lease.
         $this->heartbeat->send('forget', $this->token);
         $this->call($action, $query, $body);

@@ -24,7 +24,7 @@ final class Queues
      */
     private array $requestIds = [];
 
-    public function __construct(private readonly Connection $connection)
+    public function __construct(private readonly Client $client)
     {
     }
 
@@ -44,9 +44,9 @@ final class Queues
 
     /**
      * @param Options $options
-     * @return Options those for a copy of a failed job. With a unique key, the copy could join its original and never run.
+     * @return Options those for a job that must not join another one, such as the copy of a failed job
      */
-    public static function optionsOfCopy(array $options): array
+    public static function withoutUnique(array $options): array
     {
         return array_filter($options, static fn (string $name): bool => !preg_match('/^(unique|debounce|throttle)/', $name), ARRAY_FILTER_USE_KEY);
     }
@@ -61,10 +61,22 @@ final class Queues
         ];
     }
 
+    /**
+     * A job that dispatches its successor with its own unique key would absorb it. The successor then waits for the job instead.
+     *
+     * @param Options $options
+     */
+    public function submit(string $queue, string $payload, array $options, string $type): string
+    {
+        $id = $this->client->submit($queue, $payload, $options, $type);
+        $isAbsorbed = in_array($id, Lease::$running, true) && !isset($options['throttle']) && !isset($options['unique-window']);
+        return $isAbsorbed ? $this->client->submit($queue, $payload, ['unique-scope' => 'waiting'] + $options, $type) : $id;
+    }
+
     /** @param list<string> $queues in the order of their importance */
     public function lease(array $queues, bool $mayBlock): ?Lease
     {
-        $settings = $this->connection->settings;
+        $settings = $this->client->connection->settings;
         $heartbeat = Heartbeat::ofThisProcess();
         $slot = implode("\n", [getmypid(), ...$queues]);
         $requestId = $this->requestIds[$slot] ??= Client::newId();
@@ -78,13 +90,13 @@ final class Queues
         // A longer wait would hide that the node is frozen.
         $left = $mayBlock ? $settings->seconds('block_for') : 0;
         do {
-            $response = $this->connection->call('lease', $query, wait: min($left, 1));
+            $response = $this->client->connection->call('lease', $query, wait: min($left, 1));
         } while ($response->status === 204 && --$left > 0);
         if ($response->status === 204) {
             return null;
         }
         unset($this->requestIds[$slot]);
-        return new Lease($this->connection, $heartbeat, $response, function () use ($slot, $requestId): void {
+        return new Lease($this->client->connection, $heartbeat, $response, function () use ($slot, $requestId): void {
             $this->requestIds[$slot] = $requestId;
         });
     }
@@ -101,7 +113,7 @@ final class Queues
     public function find(string $path): ?Response
     {
         try {
-            return $this->connection->call($path, [], null);
+            return $this->client->connection->call($path, [], null);
         } catch (GearmeshException $error) {
             return $error->reason === 'NOT_FOUND' ? null : throw $error;
         }
@@ -114,7 +126,7 @@ final class Queues
     public function pages(string $path, array $query, ?string $body): \Generator
     {
         do {
-            $page = $this->connection->call($path, $query, $body, wait: 1)->json();
+            $page = $this->client->connection->call($path, $query, $body, wait: 1)->json();
             yield $page;
             $query['page'] = (string) $page['next'];
         } while ($query['page'] !== '');

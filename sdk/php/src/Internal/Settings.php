@@ -56,7 +56,7 @@ final class Settings
     {
         $known = [...self::TEXTS, ...array_keys(self::SECONDS)];
         foreach (array_filter(explode('&', $query)) as $pair) {
-            [$name, $value] = explode('=', $pair, 2) + [1 => ''];
+            [$name, $value] = array_pad(explode('=', $pair, 2), 2, '');
             if (!in_array($name, $known, true)) {
                 self::refuse("the URL has the unknown option $name; the options are " . implode(', ', $known));
             }

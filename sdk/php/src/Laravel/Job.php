@@ -81,13 +81,15 @@ final class Job extends \Illuminate\Queue\Jobs\Job implements JobContract
         $this->settle();
     }
 
+    /** @param \DateTimeInterface|\DateInterval|int $delay */
     public function release(mixed $delay = 0): void
     {
-        parent::release($delay);
+        parent::release();
         $this->delayMs = (int) ($this->secondsUntil($delay) * 1000);
         $this->settle();
     }
 
+    /** @param ?\Throwable $e */
     public function fail(mixed $e = null): void
     {
         $this->error = $e instanceof \Throwable ? $e : new ManuallyFailedException((string) $e);
@@ -108,8 +110,10 @@ final class Job extends \Illuminate\Queue\Jobs\Job implements JobContract
         if (!$this->isDeletedOrReleased() || ($this->isRunning && !$this->failed)) {
             return;
         }
+        // Laravel does not know why the previous try has ended its worker.
+        $cause = !$this->isRunning && $this->error instanceof MaxAttemptsExceededException ? $this->lease->previousError() : '';
         $this->report(fn () => match (true) {
-            $this->failed => $this->lease->failWith($this->error ?? new ManuallyFailedException(), null),
+            $this->failed => $this->lease->failWith($this->error ?? new ManuallyFailedException(), null, $cause),
             $this->error !== null => $this->lease->failWith($this->error, $this->released ? $this->delayMs : null),
             $this->released => $this->lease->snooze($this->delayMs),
             default => $this->lease->done(),

@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace Gearmesh\Laravel;
 
 use Gearmesh\Client;
+use Gearmesh\Internal\Lease;
 use Gearmesh\Internal\Queues;
 use Illuminate\Contracts\Events\Dispatcher;
 use Illuminate\Contracts\Queue\ClearableQueue;
@@ -36,7 +37,7 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
 
     public function __construct(private readonly Client $client, private readonly string $default, bool $afterCommit, Dispatcher $events)
     {
-        $this->queues = new Queues($client->connection);
+        $this->queues = new Queues($client);
         $this->dispatchAfterCommit = $afterCommit;
         $events->listen(Looping::class, function (Looping $event): void {
             $this->lastQueue = $event->connectionName === $this->connectionName ? array_reverse(explode(',', $event->queue))[0] : null;
@@ -88,43 +89,56 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
         return $total;
     }
 
+    /**
+     * @param object|string $job
+     * @param \UnitEnum|string|null $queue
+     */
     public function push(mixed $job, mixed $data = '', mixed $queue = null): mixed
     {
         return $this->later(null, $job, $data, $queue);
     }
 
-    /** @param \DateTimeInterface|\DateInterval|int|null $delay */
+    /**
+     * @param \DateTimeInterface|\DateInterval|int|null $delay
+     * @param object|string $job
+     * @param \UnitEnum|string|null $queue
+     */
     public function later(mixed $delay, mixed $job, mixed $data = '', mixed $queue = null): mixed
     {
         $options = Queues::ownOptions($job);
-        if (isset($options['unique'], $job->batchId)) {
-            throw new \InvalidArgumentException('Gearmesh: a job in a batch cannot set unique: the batch would wait for a job that was merged');
+        // If such a job joined another one, its batch would never end, or the rest of its chain would be lost.
+        if (is_object($job) && (isset($job->batchId) || !empty($job->chained))) {
+            $options = Queues::withoutUnique($options);
         }
         $payload = $this->createPayload($job, $this->getQueue($queue), $data, $delay);
         $submit = fn (string $payload): string => $this->submit($payload, $queue, $options, (int) ($this->secondsUntil($delay ?? 0) * 1000));
-        return $this->enqueueUsing($job, $payload, $queue, $delay, $submit);
+        return $this->enqueueUsing($job, $payload, $queue instanceof \UnitEnum ? $this->getQueue($queue) : $queue, $delay, $submit);
     }
 
     /** @param array<mixed> $options */
     public function pushRaw(mixed $payload, mixed $queue = null, array $options = []): string
     {
-        return $this->submit($payload, $queue, [], 0);
+        return $this->submit((string) $payload, $queue, [], 0);
     }
 
+    /** @param \UnitEnum|string|null $queue */
     public function bulk(mixed $jobs, mixed $data = '', mixed $queue = null): void
     {
         foreach (array_chunk((array) $jobs, self::BULK_JOBS) as $part) {
             $this->unsent ??= [];
             try {
+                /** @var object|string $job */
                 foreach ($part as $job) {
-                    $hasAttributes = is_object($job) && method_exists($this, 'getAttributeValue');
-                    $this->later($hasAttributes ? $this->getAttributeValue($job, Delay::class, 'delay') : $job->delay ?? null, $job, $data, $queue);
+                    /** @var \DateTimeInterface|\DateInterval|int|null $delay */
+                    $delay = match (true) {
+                        !is_object($job) => null,
+                        method_exists($this, 'getAttributeValue') => $this->getAttributeValue($job, Delay::class, 'delay'),
+                        default => $job->delay ?? null,
+                    };
+                    $this->later($delay, $job, $data, $queue);
                 }
             } finally {
-                [$unsent, $this->unsent] = [$this->unsent ?? [], null];
-                foreach ($unsent as $function => $submissions) {
-                    $this->client->submitMany("$function", $submissions, self::TYPE);
-                }
+                $this->flush(null);
             }
         }
     }
@@ -151,20 +165,35 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
         return method_exists($this, 'resolveQueue') ? $this->resolveQueue($name) : $name;
     }
 
-    /** @return array<mixed> the payload with the options for `queue:retry`, which has only the payload */
+    /**
+     * @param object|string $job
+     * @param string $queue
+     * @return array<mixed> the payload with the options for `queue:retry`, which has only the payload
+     */
     protected function createPayloadArray(mixed $job, mixed $queue, mixed $data = ''): array
     {
-        return parent::createPayloadArray($job, $queue, $data) + array_filter(['gearmesh' => Queues::optionsOfCopy(Queues::ownOptions($job))]);
+        return parent::createPayloadArray($job, $queue, $data) + array_filter(['gearmesh' => Queues::withoutUnique(Queues::ownOptions($job))]);
+    }
+
+    /** @param ?array{} $next null ends the collection of jobs */
+    private function flush(?array $next): void
+    {
+        [$unsent, $this->unsent] = [$this->unsent ?? [], $next];
+        foreach ($unsent as $function => $submissions) {
+            $this->client->submitMany("$function", $submissions, self::TYPE);
+        }
     }
 
     /** @param Options $options */
     private function submit(string $payload, mixed $queue, array $options, int $delayMs): string
     {
-        /** @var ?array{displayName?: ?string, gearmesh?: Options} $fields */
+        /** @var ?array{uuid?: string, displayName?: ?string, gearmesh?: Options} $fields */
         $fields = json_decode($payload, true);
         $options += ($fields['gearmesh'] ?? []) + Queues::options($fields['displayName'] ?? '', $delayMs);
-        if ($this->unsent === null) {
-            return $this->client->submit($this->getQueue($queue), $payload, $options, self::TYPE);
+        $options['meta.uuid'] = $fields['uuid'] ?? null;
+        if ($this->unsent === null || (isset($options['unique']) && Lease::$running !== [])) {
+            $this->flush($this->unsent === null ? null : []);
+            return $this->queues->submit($this->getQueue($queue), $payload, $options, self::TYPE);
         }
         $options['id'] = Client::newId();
         $this->unsent[$this->getQueue($queue)][] = [$payload, $options];

@@ -55,7 +55,7 @@ final class Codec
         if ($type !== self::WITH_HEADERS) {
             return $this->serializer->decode(['body' => $payload, 'headers' => $metadata]);
         }
-        [$line, $body] = explode("\n", $payload, 2) + [1 => ''];
+        [$line, $body] = array_pad(explode("\n", $payload, 2), 2, '');
         /** @var array<string, string> $headers */
         $headers = json_decode($line, true, flags: JSON_THROW_ON_ERROR);
         return $this->serializer->decode(['body' => $body, 'headers' => $headers]);

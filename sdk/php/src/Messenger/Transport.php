@@ -27,15 +27,17 @@ use Symfony\Component\Messenger\Transport\TransportInterface;
  */
 final class Transport implements TransportInterface, QueueReceiverInterface, ListableReceiverInterface, MessageCountAwareInterface
 {
+    /** Attempts without an outcome after which a message fails. The retry strategy never sees them. */
+    private const LOST_ATTEMPTS_MAX = 5;
     private const REJECTED = ['REJECTED', 'the message was rejected', ''];
 
     private readonly Queues $queues;
     /** @var \WeakMap<Lease, true> the leases of this transport */
-    private readonly \WeakMap $leases;
+    private \WeakMap $leases;
 
     public function __construct(private readonly Client $client, private readonly string $queue, private readonly Codec $codec)
     {
-        $this->queues = new Queues($client->connection);
+        $this->queues = new Queues($client);
         $this->leases = new \WeakMap();
     }
 
@@ -55,7 +57,7 @@ final class Transport implements TransportInterface, QueueReceiverInterface, Lis
     {
         return self::translated(function () use ($queueNames): array {
             $lease = $this->queues->lease(array_values($queueNames), true);
-            return $lease === null ? [] : [$this->receive($lease)];
+            return $lease === null ? [] : $this->receive($lease);
         });
     }
 
@@ -81,7 +83,8 @@ final class Transport implements TransportInterface, QueueReceiverInterface, Lis
             $query = ['function' => $this->queue, 'state' => 'queued', 'limit' => max(1, min($limit ?? 100, 100))];
             $jobs = [];
             foreach ($this->queues->pages('jobs', $query, null) as $page) {
-                array_push($jobs, ...array_column((array) $page['jobs'], 'id'));
+                /** @var array{jobs: list<array{id: string}>} $page */
+                array_push($jobs, ...array_column($page['jobs'], 'id'));
                 if (count($jobs) >= ($limit ?? INF)) {
                     break;
                 }
@@ -122,13 +125,14 @@ final class Transport implements TransportInterface, QueueReceiverInterface, Lis
             return $retried->id;
         }
         $own = Queues::ownOptions($envelope->getMessage());
-        $options = ($delivery === null ? $own : Queues::optionsOfCopy($own)) + Queues::options(get_debug_type($envelope->getMessage()), $delayMs);
-        $id = $this->client->submit($retried->queue ?? $this->queue, $payload, $options, $type);
-        $retried?->fail('RETRIED_AS_NEW_JOB', "$code: $message; job $id is the retry", $stack, null);
+        $options = ($delivery === null ? $own : Queues::withoutUnique($own)) + Queues::options(get_debug_type($envelope->getMessage()), $delayMs);
+        $id = $this->queues->submit($retried->queue ?? $this->queue, $payload, $options, $type);
+        $retried?->cancel("a try has failed with $code, and job $id is its retry", $stack);
         return $id;
     }
 
-    private function receive(Lease $lease): Envelope
+    /** @return list<Envelope> */
+    private function receive(Lease $lease): array
     {
         $this->leases[$lease] = true;
         $checkpoint = $lease->checkpoint();
@@ -138,9 +142,14 @@ final class Transport implements TransportInterface, QueueReceiverInterface, Lis
             $lease->failWith($error, null);
             throw $error;
         }
+        $lost = $lease->attempt - 1 - RedeliveryStamp::getRetryCountFromEnvelope($envelope);
+        if ($lost >= self::LOST_ATTEMPTS_MAX) {
+            $lease->fail('TOO_MANY_CRASHES', "$lost workers ended while they had this message.{$lease->previousError()}", '', null);
+            return [];
+        }
         // After `gearmesh jobs retry`, the retries begin anew.
         $isNew = $checkpoint !== null && $lease->attempt === 1;
-        return self::stamped($isNew ? $envelope->withoutAll(RedeliveryStamp::class) : $envelope, $lease->id, $lease);
+        return [self::stamped($isNew ? $envelope->withoutAll(RedeliveryStamp::class) : $envelope, $lease->id, $lease)];
     }
 
     /** @param ?array{string, string, string} $fallback the error if no exception is known; null: success */
