@@ -13,8 +13,11 @@ export interface Command {
 /** Flags by name, without hyphens. True: a flag without a value. Flags with empty values are omitted. */
 export type Flags = Readonly<Record<string, string | boolean | undefined>>;
 
-/** Characters to escape: control characters, invisible characters, and the backslash, which can end quotes in fish. */
-const ESCAPED = /[\p{C}\p{Zl}\p{Zp}\\]/u;
+/**
+ * Characters to escape: control characters, invisible characters, and the backslash, which can end quotes in fish. It cannot before
+ * a capital letter, so the classes of PHP stay readable.
+ */
+const ESCAPED = /[\p{C}\p{Zl}\p{Zp}]|\\(?![A-Z])/u;
 
 /**
  * Returns the text as one word of a POSIX shell, in visible characters. The shell drops line feeds at the end of the text; names

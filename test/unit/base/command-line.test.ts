@@ -24,3 +24,7 @@ test.each(['sh', 'bash'])('%s reads any argument and any value of a flag', (shel
     ),
   );
 });
+
+test('a class of PHP stays readable', () => {
+  expect(shellWord('App\\Jobs\\Bill')).toBe("'App\\Jobs\\Bill'");
+});
