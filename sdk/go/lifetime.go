@@ -74,6 +74,10 @@ func OnCancel(ctx context.Context, cleanUp func(ctx context.Context) error) {
 	}
 	if b.cleanUps = append(b.cleanUps, cleanUp); (len(b.cleanUps) == 1 || b.parent != nil) && !b.job.wire.Journal.GetReplay().GetCleansUp() {
 		b.queued = append(b.queued, &pb.StepRecord{CleansUp: new(true)})
+		if len(b.cleanUps) == 1 && len(b.active) > 0 {
+			s := &step{branch: b, record: &pb.StepRecord{Name: "OnCancel"}}
+			s.notify("a cancellation during an earlier wait or child skips it: register the first clean-up before the first step")
+		}
 	}
 }
 

@@ -124,6 +124,10 @@ func durable(next HandlerFunc) HandlerFunc {
 			err = root.cleanUp(ctx, err)
 		} else {
 			err = root.finish(err)
+			// The cancellation may have come just before the first clean-up.
+			if slices.ContainsFunc(root.queued, (*pb.StepRecord).GetCleansUp) {
+				r.write(&pb.StepRecord{CleansUp: new(true)})
+			}
 		}
 		if next, ok := err.(*restart); ok {
 			err = r.restart(next)

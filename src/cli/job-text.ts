@@ -181,6 +181,7 @@ function nextSteps(job: JobInfo, { command }: Formats): string {
     retry:
       (state === 'failed' || state === 'cancelled' || state === 'expired') &&
       end === undefined &&
+      !(state === 'cancelled' && job.journal?.some(({ kind }) => kind === 'cancel')) &&
       on('retry'),
     acknowledge: job.unacknowledged && on('acknowledge'),
     'its group': job.groupId !== '' && command({ name: 'groups get', args: [job.groupId] }),

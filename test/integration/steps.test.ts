@@ -183,6 +183,22 @@ it.each(['call', 'run'])(
   },
 );
 
+it('runs a first clean-up that follows the action during which the job was cancelled', async () => {
+  const refund = vi.fn();
+  let starts = 0;
+  const { jobId } = await client.submit('saga');
+  await newWorker()
+    .durable('saga', async (_, step, ctx) => {
+      await step.run('charge', () => client.cancel(jobId));
+      if (++starts === 1 && !ctx.signal.aborted) await once(ctx.signal, 'abort');
+      step.onCancel(() => step.run('refund', refund));
+      await step.sleep('rest', timeoutMs);
+    })
+    .start();
+  await expect(resultOf(jobId)).rejects.toThrow('cancelled');
+  expect(refund).toHaveBeenCalledOnce();
+});
+
 it('runs races at feature level 6, and names the level that a message needs', async () => {
   const old = await RealCluster.start({ nodes: 1, flags: ['--feature-level-max', '6'] });
   const own = old.client();

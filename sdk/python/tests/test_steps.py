@@ -497,3 +497,24 @@ def test_large_values_a_stopped_loop_and_a_clean_up(app):
         with pytest.raises(gearmesh.JobFailed, match="enough"):
             job.result(WAIT)
     assert seen == [("tenant", [600_000, 9])]
+
+
+def test_a_clean_up_sees_the_action_that_ran_at_the_cancellation(app):
+    refunds = []
+
+    async def charge(ctx):
+        await job.acancel()
+        await asyncio.to_thread(until, lambda: ctx._ending)
+        return await asyncio.sleep(0.01, 900)
+
+    @app.function("f")
+    async def handler(step: Steps, ctx: gearmesh.Context):
+        paid = None
+        step.on_cancel(lambda: step.arun("refund", refunds.append, paid))
+        paid = await step.arun("charge", charge, ctx)
+        await step.asleep("rest", DAY)
+
+    job = handler.submit()
+    with gearmesh.Worker(app), pytest.raises(gearmesh.JobFailed):
+        job.result(WAIT)
+    assert refunds == [900]

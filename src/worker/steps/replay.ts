@@ -122,6 +122,9 @@ export class Replay {
     for (const step of this.#order.in('held')) if (step.kind === EntryKind.RUN) this.#queueFailure(step);
     for (const step of [...(this.#halted ?? []), ...this.#order.pending.values()]) this.#unwind(step);
     if (continues || (!('error' in end) && journal.queued.length > 0)) await journal.flush();
+    // The cancellation may have come just before the first clean-up.
+    else if (journal.queued.some(({ cleansUp }) => cleansUp))
+      await journal.record({ cleansUp: true }).catch(() => {});
     if ('error' in end) throw end.error;
     if ('result' in end) return end.result;
     try {
@@ -185,8 +188,15 @@ export class Replay {
     else if (
       this.#cleanUps.push(AsyncResource.bind(cleanUp)) === 1 &&
       !this.journal.store.journal.replay?.cleansUp
-    )
+    ) {
       this.journal.queued.push({ cleansUp: true });
+      if (this.#turns > 0)
+        notify(
+          this.ctx,
+          'onCancel',
+          'a cancellation during an earlier wait or child skips it: register the first clean-up before the first step',
+        );
+    }
   }
 
   restart(restart: Promise<Restart>): Promise<never> {

@@ -19,7 +19,7 @@ export type DurableHandler<Fn extends string | JobDefinition = string> = (
 
 /** Options of the jobs that a step submits. */
 export type ChildOptions = Omit<JobOptions, 'id' | 'uniqueKey' | keyof JobRules> & {
-  /** Time after which unfinished children are cancelled. When they have ended, the step rejects with the code TIMEOUT. */
+  /** Time after which unfinished children are cancelled. Unless they still succeed, the step then rejects with the code TIMEOUT. */
   readonly timeoutMs?: number;
   /** True: the children get the key and the priority of this job, unless the call sets them. Default false. */
   readonly inherit?: boolean;

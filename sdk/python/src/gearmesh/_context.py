@@ -76,6 +76,7 @@ class Context:
         "cost",
         "_ending",
         "_is_aware",
+        "_cleans_up",
         "_assignment",
         "_host",
         "_transport",
@@ -89,6 +90,8 @@ class Context:
         self._ending: Interrupted | None = None
         #: True if the handler could have noticed an interruption, so that a return may mean it has given up.
         self._is_aware = False
+        #: True if a clean-up needs the results of running actions, which then get the grace period.
+        self._cleans_up = False
         #: Set it to the true cost of this attempt, which replaces the estimate in the shared limit.
         self.cost: float | None = None
         self._assignment = assignment

@@ -1,5 +1,6 @@
 """One attempt of a durable handler: which steps may begin, and how the attempt ends."""
 
+import contextlib
 import inspect
 import logging
 import re
@@ -111,7 +112,11 @@ class Replay:
             self._abort(StepError("on_cancel", "INVALID_STEP", "expected a function, not its result"))
         if not self._clean_ups and not self.ctx._assignment.journal.replay.cleans_up:
             self.journal.queued.append(StepRecord(cleans_up=True))
+            if self._turns:
+                cure = "register the first clean-up before the first step"
+                self.notify("on_cancel", f"a cancellation during an earlier wait or child skips it: {cure}")
         self._clean_ups.append(clean_up)
+        self.ctx._cleans_up = True
 
     def restart(self, encode: Callable[[], Restart]) -> NoReturn:
         self._refuse_nested("restart")
@@ -191,6 +196,10 @@ class Replay:
             ctx.cost = 0
         if isinstance(end, Returned | Suspension) or (STEP in vars(end) and ctx._ending is None):
             journal.flush()
+        elif any(record.cleans_up for record in journal.queued):
+            # The cancellation may have come just before the first clean-up.
+            with contextlib.suppress(GearmeshError, ValueError):
+                journal.record(StepRecord(cleans_up=True))
         if not isinstance(end, Returned):
             raise end
         if end.restart is None:

@@ -288,7 +288,10 @@ def _raised(ctx: Context, error: BaseException) -> JobOutcome:
 
 def _cancel(ctx: Context, interruption: Interrupted) -> None:
     """Repeats itself, because a handler or a library can swallow a cancellation."""
-    if ctx._task is not None and ctx._task.cancel(str(interruption)):
+    if ctx._cleans_up and interruption.reason == "cancelled":
+        ctx._cleans_up = False
+        asyncio.get_running_loop().call_later(interruption.grace, _cancel, ctx, interruption)
+    elif ctx._task is not None and ctx._task.cancel(str(interruption)):
         ctx._is_aware = True
         pause = max(interruption.grace, _CLEANUP_SECONDS)
         asyncio.get_running_loop().call_later(pause, _cancel, ctx, interruption)
