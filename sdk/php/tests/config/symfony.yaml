@@ -18,7 +18,11 @@ framework:
 
 services:
   App\Handler:
-    tags: [{ name: messenger.message_handler, method: __invoke }, { name: messenger.message_handler, method: audit }]
+    tags:
+      [
+        { name: messenger.message_handler, method: __invoke },
+        { name: messenger.message_handler, method: audit },
+      ]
   App\BatchHandler:
     tags: [messenger.message_handler]
   bus: { alias: messenger.default_bus, public: true }
