@@ -46,7 +46,9 @@ const KINDS: Record<string, (careless: Careless) => Promise<unknown>> = {
   schedules: ({ client }) => client.schedules.create({ cron: '0 0 1 1 *' }, 'f', Buffer.alloc(250_000)),
   sessions: ({ node, signal }) =>
     new Promise((resolve, reject) => {
-      const worker = new Worker({ endpoints: [node.grpc], namespace }).on('error', reject);
+      const worker = new Worker({ endpoints: [node.grpc], namespace });
+      // A worker also reports a slow connection, and then tries again.
+      worker.on('error', (error) => error.code === 'UNAVAILABLE' || reject(error));
       for (let i = 0; i < 4_000; i++) worker.handle(`${i}`.padEnd(200, 'f'), () => {}, { concurrency: 1 });
       signal.addEventListener('abort', () => void worker.stop({ timeoutMs: 0 }));
       worker.start().then(resolve, reject);
