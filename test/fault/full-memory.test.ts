@@ -48,7 +48,7 @@ const KINDS: Record<string, (careless: Careless) => Promise<unknown>> = {
     new Promise((resolve, reject) => {
       const worker = new Worker({ endpoints: [node.grpc], namespace });
       // A worker also reports a slow connection, and then tries again.
-      worker.on('error', (error) => error.code === 'UNAVAILABLE' || reject(error));
+      worker.on('error', (error) => (error as GearmeshError).code === 'UNAVAILABLE' || reject(error));
       for (let i = 0; i < 4_000; i++) worker.handle(`${i}`.padEnd(200, 'f'), () => {}, { concurrency: 1 });
       signal.addEventListener('abort', () => void worker.stop({ timeoutMs: 0 }));
       worker.start().then(resolve, reject);
