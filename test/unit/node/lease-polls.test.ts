@@ -30,7 +30,7 @@ describe('a call that leases jobs without a stream', () => {
       heldTokens: () => held,
       seqOfToken: (token: number) => token,
       assignedJob: (seq: number) => job({ seq, token: seq, state: 'running', runTimeoutMs: 0 }),
-      leaseEndWall: () => 0,
+      lease: () => ({ endWall: 0 }),
       assignmentBytes: () => 300,
       session: () => ({ id: SESSION, held: held.length, functions: [] }),
     };
