@@ -24,6 +24,8 @@ const PERCENT_MIN = 30;
 const PERCENT_OF_V8 = 300;
 /** Growth of a heap that is nearly full. Its live size must then be known closely. */
 const PERCENT_WHEN_FULL = 8;
+/** Time between V8's checks whether a node is idle, and can return its garbage to the system. */
+const SHRINK_DELAY_MS = 600_000;
 
 /**
  * Returns how much a heap with `live` bytes may grow before the next major collection, percent; 0 selects V8's default.
@@ -40,13 +42,20 @@ export function growingPercent(live: number, slackBytes?: number): number {
 }
 
 /**
- * Returns flags with which only buffers that survive the young generation count towards the next major collection. By default, any
- * 64 MiB of new buffers start one, which takes a third of the CPU time for payloads of 16 KiB. The flags need the full slack, and
- * other versions of V8 may lack them.
+ * Returns flags that avoid two kinds of major collections. They need the full slack, and other versions of V8 may lack them.
+ *
+ * - By default, any 64 MiB of new buffers start one, which takes a third of the CPU time for payloads of 16 KiB. With the flags, only
+ *   buffers that survive the young generation count.
+ * - By default, V8 shrinks the heap after 8 s without load. That discards optimised code, which each burst of jobs must compile again.
  */
-export function bufferFlags(v8Version: string, slackBytes = SLACK_BYTES): string[] {
+export function collectorFlags(v8Version: string, slackBytes = SLACK_BYTES): string[] {
   if (!v8Version.startsWith('14.6.') || slackBytes < SLACK_BYTES) return [];
-  return ['--external-memory-accounted-in-global-limit', '--external-memory-max-growing-factor=1.1'];
+  return [
+    '--external-memory-accounted-in-global-limit',
+    '--external-memory-max-growing-factor=1.1',
+    `--memory-reducer-delay-ms=${SHRINK_DELAY_MS}`,
+    `--gc-memory-reducer-start-delay-ms=${SHRINK_DELAY_MS}`,
+  ];
 }
 
 type GcEntry = PerformanceEntry & { readonly detail?: NodeGCPerformanceDetail };
@@ -58,7 +67,7 @@ type GcEntry = PerformanceEntry & { readonly detail?: NodeGCPerformanceDetail };
  * pass before the next one.
  */
 export function paceCollector(slackBytes?: number, collected = (): number => Infinity): void {
-  for (const flag of bufferFlags(process.versions.v8, slackBytes)) setFlagsFromString(flag);
+  for (const flag of collectorFlags(process.versions.v8, slackBytes)) setFlagsFromString(flag);
   let set = -1;
   const adapt = (): void => {
     const live = getHeapStatistics().used_heap_size;

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { bufferFlags, growingPercent } from '../../../src/server/collector.js';
+import { collectorFlags, growingPercent } from '../../../src/server/collector.js';
 import { planMemory } from '../../../src/server/memory/memory-plan.js';
 
 const MIB = 1024 * 1024;
@@ -32,16 +32,16 @@ describe('the growth of the heap between two major collections', () => {
   });
 });
 
-describe('the flags for buffers', () => {
+describe('the flags of the collector', () => {
   it('exist in the Node.js of the image, and are not set for others that lack them', () => {
-    const flags = bufferFlags(process.versions.v8);
+    const flags = collectorFlags(process.versions.v8);
     const isImage = readFileSync('.ci/node/package.json', 'utf8').includes(process.versions.node);
-    if (isImage) expect(flags).toHaveLength(2);
+    if (isImage) expect(flags).toHaveLength(4);
     expect(spawnSync(process.execPath, [...flags, '-e', ''], { encoding: 'utf8' }).stderr).toBe('');
   });
 
   it('are not set with a small memory limit', () => {
-    expect(bufferFlags('14.6.1', planMemory(2048 * MIB).slackBytes)).toHaveLength(2);
-    expect(bufferFlags('14.6.1', planMemory(1024 * MIB).slackBytes)).toEqual([]);
+    expect(collectorFlags('14.6.1', planMemory(2048 * MIB).slackBytes)).toHaveLength(4);
+    expect(collectorFlags('14.6.1', planMemory(1024 * MIB).slackBytes)).toEqual([]);
   });
 });
