@@ -21,8 +21,11 @@ const GROWTH_MAX = 1.5;
 const BUFFER_WINDOW_MS = 1_000;
 /** Growth of the buffers that counts as garbage until a collection shows otherwise. V8 can wait for 64 MiB before it starts one. */
 const BUFFER_GARBAGE_BYTES = 48 * MIB;
-/** From this share of the budget on, payloads give up their memory. When memory is crowded, they keep only `BODY_SHARE_MIN` of it. */
-const YIELD_SHARE = 0.35;
+/**
+ * Between these shares of the budget, payloads give up all but `BODY_SHARE_MIN` of their memory. The range is narrow, so that the
+ * process hardly grows while the heap takes their place.
+ */
+const [YIELD_FROM, YIELD_TO] = [0.3, 0.45];
 const BODY_SHARE_MIN = 0.2;
 
 function oldGenerationBytes(): number {
@@ -87,7 +90,7 @@ export class ProcessMemory implements MemoryGauge {
     // The program and the jobs take half of the total budget in any case.
     const totalShare = (2 * totalBytes) / this.#totalBudgetBytes - 1;
     const share = Math.max(heapBytes / this.#heapBudgetBytes, totalShare);
-    const pressure = (totalShare - YIELD_SHARE) / (MEMORY_CROWDED_SHARE - YIELD_SHARE);
+    const pressure = (totalShare - YIELD_FROM) / (YIELD_TO - YIELD_FROM);
     this.#bodyShare = Math.max(BODY_SHARE_MIN, Math.min(1, 1 - pressure));
     if (share >= MEMORY_CROWDED_SHARE) this.#collectSoon();
     return {
