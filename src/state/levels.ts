@@ -57,7 +57,7 @@
  *   - Snapshots can have spill files as packs.
  *   - An open gate with starts has a timer.
  *   - Long-lived steps: the commands `extendJournal`, `sendMessage` and `restartJob`, two settings, and the clean-up after a cancellation.
- *   - Children of steps: no retry after their parent has continued, and no deletion while it is unfinished. Their ended groups do
+ *   - Children of steps: no bulk retry after their parent has continued, and no bulk deletion while it is unfinished. Their ended groups do
  *     not count for `groupsMax`. The successors of a failed or cancelled parent wait for them.
  */
 export const FIRST_LEVEL = 1;
@@ -76,6 +76,9 @@ export const SCOPE_LEVEL = 6;
 
 /** First feature level at which the common limits have a reserve for namespaces that use little. */
 export const RESERVE_LEVEL = 7;
+
+/** First feature level at which snapshots use spill files as packs. */
+export const SHARING_LEVEL = 7;
 
 /** Highest feature level that this version supports. */
 export const SUPPORTED_LEVEL = 7;

@@ -4,7 +4,7 @@ import type { Log } from '../../base/log.js';
 import type { Consensus, RaftMessage, SnapshotMark } from '../../consensus/types.js';
 import type { PeerFrame, Transport } from '../../peer/types.js';
 import type { Core } from '../../state/interface.js';
-import { FIRST_LEVEL } from '../../state/levels.js';
+import { FIRST_LEVEL, SHARING_LEVEL } from '../../state/levels.js';
 import type { OpenSpill } from '../../storage/index.js';
 import type { SnapshotStore, Wal } from '../../storage/types.js';
 import type { KnownCluster } from '../contract/known-cluster.js';
@@ -16,8 +16,6 @@ import type { SnapshotTurns } from './snapshot-turns.js';
 
 /** Maximum time of work on a snapshot in one turn of the event loop. */
 const SLICE_MS = 2;
-/** First feature level at which snapshots use spill files as packs. */
-const SHARING_LEVEL = 7;
 /**
  * A snapshot is due when the log has grown by as many bytes as the previous snapshot wrote. The required growth is at least
  * `everyLogBytes`, and at most this multiple of `everyLogBytes`.

@@ -10,7 +10,7 @@ import { changeWaiting } from '../jobs/update.js';
 import { purgeEarly } from '../purge.js';
 import { record } from '../record-format.js';
 import type { State } from '../state.js';
-import { isReadByParent } from '../steps/children.js';
+import { isLeftByParent, isReadByParent } from '../steps/children.js';
 import { BULK_ACTIONS, type CommandResult, REPAIR_LEVEL, STEP_LEVEL } from '../types.js';
 import { declare } from './declare.js';
 import { cancelLive, queueAgain, retryRefusal } from './jobs.js';
@@ -67,6 +67,7 @@ export const changeJobs = declare({
         if (purgeEarly(state, job.fn, seq)) continue;
         changeWaiting(state, job, job.priority, 0, undefined);
       } else {
+        if (isLeftByParent(state, job)) continue;
         const refusal = retryRefusal(state, job);
         if (refusal?.refusal === 'LIMIT_REACHED') {
           result = value === 0 ? refusal : { seq };

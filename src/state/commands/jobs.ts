@@ -25,7 +25,6 @@ import { record } from '../record-format.js';
 import { exceeds } from '../reserves.js';
 import { ID } from '../shared-formats.js';
 import type { State } from '../state.js';
-import { isLeftByParent, isReadByParent } from '../steps/children.js';
 import { mixText } from '../tables/hash.js';
 import { type CommandResult, REPAIR_LEVEL } from '../types.js';
 import { uniqueHolder } from '../unique/holders.js';
@@ -128,7 +127,6 @@ export function retryRefusal(state: State, job: JobRecord): Partial<CommandResul
   if (job.state < FAILED) return { refusal: 'WRONG_STATE' };
   if (job.ties !== null && isUnmet(decideConditions(state, job.ties)))
     return { refusal: 'WRONG_STATE', limit: 'after' };
-  if (isLeftByParent(state, job)) return { refusal: 'WRONG_STATE', limit: 'parent' };
   if (isUndone(state, job) || (job.state === CANCELLED && job.hasBegunCleanUp))
     return { refusal: 'WRONG_STATE', limit: 'undone' };
   // Its payload is older than that of a job which may have run since.
@@ -242,10 +240,6 @@ export const deleteJob = declare({
     }
     if (recordOf(state, seq).state <= RUNNING) {
       refuse(state, 'WRONG_STATE');
-      return;
-    }
-    if (isReadByParent(state, recordOf(state, seq))) {
-      answer(state, { refusal: 'WRONG_STATE', limit: 'parent' });
       return;
     }
     answer(state, { seq, value: 1 });

@@ -160,7 +160,7 @@ export const queueDrop = declare({
       refuse(state, 'NOT_FOUND');
       return;
     }
-    if (fn.live > 0 || fn.classes.length > 0 || groupsRead(state, fn).length > 0) {
+    if (fn.live > 0 || fn.classes.length > 0) {
       refuse(state, 'WRONG_STATE');
       return;
     }

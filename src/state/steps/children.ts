@@ -1,4 +1,4 @@
-/** The protection of the jobs that a step has submitted. */
+/** The jobs of steps that bulk changes and purges skip. Release 0.4.0 accepts a call with the id of such a job, so that stays. */
 import type { FunctionState } from '../functions.js';
 import type { Group } from '../groups/table.js';
 import { RUNNING } from '../jobs/fields.js';

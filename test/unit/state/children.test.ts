@@ -1,5 +1,6 @@
 /** The children, messages and clean-up of jobs with durable steps. */
 import { expect, it } from 'vitest';
+import { changeJobs } from '../../../src/state/commands/change-jobs.js';
 import { deleteJob } from '../../../src/state/commands/jobs.js';
 import { extendJournal } from '../../../src/state/commands/steps.js';
 import { LONG_STEPS_LEVEL, type NewEntry, type Settings } from '../../../src/state/types.js';
@@ -59,18 +60,39 @@ function childOf(f: CoreFixture, parent: number, name = 'c', cleansUp = false): 
 
 const suspend = (f: CoreFixture, job: number) =>
   settle(f, job, (seq, token) => ({ kind: 'suspend', seq, token, steps: ['c'] }));
+const inBulk = (f: CoreFixture, action: 'retry' | 'delete', seq: number) =>
+  run(
+    f,
+    changeJobs({
+      action,
+      seqs: [seq],
+      states: ['succeeded', 'failed'],
+      revisionMax: 1e9,
+      errorCode: '',
+      errorSignature: '',
+      reason: '',
+      graceMs: 0,
+      sparesHolders: false,
+    }),
+  ).value;
 const error = { code: 'BROKEN', message: '' };
 
-it('either the retry of a child or the reaction of its parent happens, also after the deletion of the group', () => {
+it('only a retry by id runs a child after the reaction of its parent, also after the deletion of the group', () => {
   const { f, parent } = withParent();
   const [child, group] = [childOf(f, parent), `${idOf(f, parent)}/c`];
   failJob(f, child);
-  expect([retryJob(f, child), record(f, parent, { error })]).toEqual([null, 'WRONG_STATE']);
+  expect([inBulk(f, 'retry', child), record(f, parent, { error })]).toEqual([1, 'WRONG_STATE']);
   failJob(f, child);
-  expect([record(f, parent, { error }), retryJob(f, child)]).toEqual([null, 'WRONG_STATE']);
+  expect([record(f, parent, { error }), inBulk(f, 'retry', child)]).toEqual([null, 0]);
+  expect([retryJob(f, child), fate(restored(f), child)]).toEqual([null, 'running']);
+  failJob(f, child);
   settle(f, parent);
   onGroup(f, 'delete', group);
-  expect([groupState(f, group), retryJob(restored(f), child)]).toEqual(['gone', 'WRONG_STATE']);
+  expect([groupState(f, group), inBulk(restored(f), 'retry', child), retryJob(f, child)]).toEqual([
+    'gone',
+    0,
+    null,
+  ]);
 });
 
 it.each([false, true])('a clean-up waits for the grandchildren (in the handler: %s)', (cleansUp) => {
@@ -100,13 +122,11 @@ it('the ended children of an unfinished job use no room for groups, and outlast 
     return seq;
   });
   const purged = () => f.do((b) => b.purge('default', 'f', ['succeeded'])).results.get(0)!.value;
-  expect([purged(), run(f, deleteJob({ namespace: 'default', id: idOf(f, child!) })).refusal]).toEqual([
-    0,
-    'WRONG_STATE',
-  ]);
+  expect([purged(), inBulk(f, 'delete', child!)]).toEqual([0, 0]);
+  expect(run(f, deleteJob({ namespace: 'default', id: idOf(f, child!) })).refusal).toBeNull();
   expect(record(restored(f), parent, { name: 'f' })).toBeNull();
   settle(f, parent);
-  expect(purged()).toBe(6);
+  expect(purged()).toBe(5);
 });
 
 it('only one step at a time waits for a message', () => {

@@ -73,8 +73,6 @@ const NOT_RETRIED: Readonly<Record<string, string>> = {
   after:
     'cannot run, because one of its conditions is not met: retry its failed predecessor, which revives it',
   undone: 'cannot be retried, because its undo has started: submit the work again, or start a new workflow',
-  parent:
-    'cannot be retried, because its parent has continued without it, or was deleted: submit the work again',
   superseded: 'cannot run, because a newer job with its unique key has taken its place',
 };
 
@@ -95,10 +93,10 @@ export const JOB_OPERATIONS = {
     () => 'cannot be cancelled: it has already ended',
   ),
   retryJob: onJob(OPERATE, retry, notRetried),
-  deleteJob: onJob(OPERATE, deleteJob, ({ limit }) =>
-    limit === 'parent'
-      ? 'cannot be deleted, because its unfinished parent reads it: cancel the parent or wait for it'
-      : 'cannot be deleted before it has ended: cancel it or wait for it',
+  deleteJob: onJob(
+    OPERATE,
+    deleteJob,
+    () => 'cannot be deleted before it has ended: cancel it or wait for it',
   ),
   acknowledgeJob: onJob(OPERATE, acknowledgeJob, () => 'cannot be acknowledged: its state must be failed'),
   updateJob: {
