@@ -58,6 +58,21 @@ func TestStepsTakeEachMessageOnce(t *testing.T) {
 	equal(t, report.Result, 123)
 }
 
+func TestStepsLoseNoMessageToTheLoserOfARace(t *testing.T) {
+	report := runSteps(t, func(ctx context.Context) error {
+		gearmesh.Race(ctx, "race",
+			func(ctx context.Context) error {
+				_, err := gearmesh.Receive(ctx, "next", 9*day, nil, "chat")
+				return err
+			},
+			func(ctx context.Context) error { return gearmesh.Sleep(ctx, "tick", day) })
+		gearmesh.Sleep(ctx, "work", 2*day)
+		_, err := gearmesh.Receive(ctx, "again", 0, nil, "chat")
+		return err
+	}, gearmeshtest.Message("chat", 2*day, 1))
+	contains(t, report.Err, "takes these messages first")
+}
+
 func TestStepsKeepTheWinnerOfARace(t *testing.T) {
 	for want, takes := range map[string]time.Duration{"mail-0SOLD_OUT": day, "mail-1": 3 * day} {
 		report := runSteps(t, func(ctx context.Context) error {

@@ -121,6 +121,22 @@ func (s *step) hasLost() bool {
 	return slices.ContainsFunc(s.lanes, func(l *lane) bool { return l.open.Err() != nil })
 }
 
+// lostReceiver returns the Receive that has lost a race, and has a message which this new step would skip. The cluster rejects
+// the step if that Receive still waits.
+func (s *step) lostReceiver() string {
+	if s.record.Kind != pb.EntryKind_ENTRY_KIND_RECEIVE || s.entry != nil {
+		return ""
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, name := range s.lost {
+		if loser := s.stored[name]; loser.GetKind() == s.record.Kind && slices.Contains(s.record.Signals, loser.Signal) {
+			return name
+		}
+	}
+	return ""
+}
+
 // rivals returns the steps that wait in the enclosing races, or nil.
 func (s *step) rivals() *pb.Suspension {
 	s.mu.Lock()

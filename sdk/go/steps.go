@@ -115,6 +115,9 @@ func waitFor(ctx context.Context, kind pb.EntryKind, name string, timeout time.D
 			return invalidStep("signals: expected up to 16 names %s", nameRule)
 		}
 		s.record.Signals = slices.Clone(signals)
+		if loser := s.lostReceiver(); loser != "" {
+			return invalidStep("the step %q takes these messages first: use its timeout instead of a race", loser)
+		}
 		if err := s.wait(timeout); err != nil {
 			return err
 		}

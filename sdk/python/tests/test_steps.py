@@ -400,6 +400,30 @@ def test_each_message_is_taken_once():
     assert run_steps(durable(handler), ">", sent_messages=messages).result == ">abc"
 
 
+@pytest.mark.parametrize("then", ["restart", "await", "receive", "cancel, restart", "cancel, receive"])
+def test_the_loser_of_a_race_loses_no_message(then):
+    async def handler(is_second: bool, step: Steps):
+        first, message = asyncio.create_task(step.areceive("next", "chat", 30 * DAY)), None
+        if is_second:
+            return (await first).value
+        await asyncio.wait(
+            [first, asyncio.create_task(step.asleep("tick", DAY))], return_when="FIRST_COMPLETED"
+        )
+        if "cancel" in then:
+            first.cancel()
+        await step.asleep("work", 2 * DAY)
+        if "restart" in then:
+            step.restart(True)
+        if then == "await":
+            message = await first
+            assert message == gearmesh.Signal("chat", "hi")
+        await step.areceive("again", "chat", 0)
+        return message and message.value
+
+    report = run_steps(durable(handler), False, sent_messages=[("chat", "hi", 2 * DAY)])
+    assert "takes these messages first" in str(report.error) if "receive" in then else report.result == "hi"
+
+
 def test_timeouts_of_actions_and_children():
     never = threading.Event()
 

@@ -6,6 +6,7 @@ import { timestampMs } from '../../client/jobs/convert.js';
 import { Suspension } from '../errors.js';
 import type { Running } from '../running.js';
 import { AttemptEnded, AttemptError, endingOf, notify } from './endings.js';
+import { Inbox } from './inbox.js';
 import { AttemptJournal } from './journal.js';
 import { Order, type Place } from './order.js';
 import { StepError } from './types.js';
@@ -75,6 +76,8 @@ export class Replay {
   /** True once an action has run, or a child was submitted. */
   hasWorked = false;
   readonly #order: Order<Step>;
+  /** Undefined until the first `receive`. */
+  #inbox: Inbox | undefined;
   readonly #called = new Set<string>();
   readonly #startMs = performance.now();
   /** Number of steps that have continued the handler, the latest stored one, and those that did so with a failure. */
@@ -130,7 +133,7 @@ export class Replay {
     try {
       await journal.record({
         restart: await end.restart,
-        awaited: { steps: [...this.#order.pending.keys()] },
+        awaited: { steps: [...new Set([...this.#order.pending.keys(), ...(this.#inbox?.unread ?? [])])] },
       });
     } catch (cause) {
       throw endingOf('restart', cause);
@@ -139,7 +142,7 @@ export class Replay {
   }
 
   /** `act` runs again with the new entry if the step ends during the attempt. */
-  step<T>(kind: EntryKind, name: string, act: Step['act']): Promise<T> {
+  step<T>(kind: EntryKind, name: string, act: Step['act'], messages?: readonly string[]): Promise<T> {
     const entry = this.journal.stored.get(name);
     let step!: Step;
     const promise = new StepPromise<T>((resolve, reject) => {
@@ -165,8 +168,12 @@ export class Replay {
     promise.onAwait = () => {
       step.isAwaited = true;
       this.#order.awaited(step);
+      this.#inbox?.awaited(name, this.#turns, this.#order.pending.has(name));
     };
     const nested = this.#claim(kind, name);
+    if (messages !== undefined) this.#inbox ??= new Inbox();
+    const skipping = this.#inbox?.begin(name, messages, this.#turns);
+    if (skipping) this.#stop({ error: skipping });
     // The enclosing action must end, because the attempt waits for it.
     if (nested !== null) step.reject(nested);
     else if (this.#end !== null) setImmediate(() => this.#unwind(step));
@@ -308,6 +315,7 @@ export class Replay {
     const { journal } = this;
     this.#halted = [...this.#order.pending.values()];
     this.#order.pending.clear();
+    this.#inbox = undefined;
     // A clean-up may share a step, such as a refund, with the rest of the handler.
     for (const name of this.#called)
       if (journal.hasEndedBeforeCancel(name) || !(journal.positions.get(name)! < journal.cancelledAt!))
@@ -334,7 +342,14 @@ export class Replay {
     this.#stop(
       left[0] === undefined || this.#rejected.length > 0 ? end : { error: invalid(left[0].name, text) },
     );
-    if (this.#end === end) for (const step of this.#order.in('active')) step.abort?.();
+    if (this.#end !== end) return;
+    for (const step of this.#order.in('active')) step.abort?.();
+    // A branch that nobody awaits, as in `forEach(async …)`, looks like the loser of a race.
+    const cut = [...this.#order.pending.values()].find(
+      ({ kind }) => kind === EntryKind.RUN || kind === EntryKind.CALL,
+    );
+    if (cut !== undefined)
+      this.ctx.log(`warning: step "${cut.name}": the handler has ended without its result`);
   }
 
   #stop(end: End): void {
@@ -385,7 +400,7 @@ export class Replay {
     if ('error' in turn) {
       this.#rejected.push(step);
       step.reject(turn.error);
-    } else step.resolve(turn.value);
+    } else step.resolve(this.#inbox ? this.#inbox.deliver(step.name, turn.value) : turn.value);
     this.#checkIdle();
   }
 

@@ -110,10 +110,16 @@ class ReplayedSteps implements Steps {
     options: { readonly timeoutMs: number },
   ): Promise<WaitResult<Value>> {
     const [own, names] = [{ ...options }, [messages].flat()];
-    return this.#wait(EntryKind.RECEIVE, name, own.timeoutMs, () => {
-      rejectUnknown('options', own, { timeoutMs: true });
-      return namesOf('messages', names);
-    });
+    return this.#wait(
+      EntryKind.RECEIVE,
+      name,
+      own.timeoutMs,
+      () => {
+        rejectUnknown('options', own, { timeoutMs: true });
+        return namesOf('messages', names);
+      },
+      names,
+    );
   }
 
   call<T>(name: string, fn: string | JobDefinition, payload?: unknown, options?: ChildOptions): Promise<T> {
@@ -178,8 +184,14 @@ class ReplayedSteps implements Steps {
     return result;
   }
 
-  #wait<T>(kind: EntryKind, name: string, timeoutMs: number, names: () => string[]): Promise<T> {
-    return this.#replay.step(kind, name, async (step) => {
+  #wait<T>(
+    kind: EntryKind,
+    name: string,
+    timeoutMs: number,
+    names: () => string[],
+    messages?: string[],
+  ): Promise<T> {
+    const act: Step['act'] = async (step) => {
       const { state, signal, value } = await this.#entryOf(step, () => ({
         signals: names(),
         duration: toDuration(fromNow('timeoutMs', timeoutMs)),
@@ -188,7 +200,8 @@ class ReplayedSteps implements Steps {
       if (signal === '') return { value: { timedOut: true } };
       const sent = kind === EntryKind.WAIT ? this.#replay.journal.signals.get(signal) : undefined;
       return { value: { timedOut: false, signal, value: this.#decoded(sent ?? value) } };
-    });
+    };
+    return this.#replay.step(kind, name, act, messages);
   }
 
   #call<T>(

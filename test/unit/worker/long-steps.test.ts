@@ -63,6 +63,29 @@ it('takes each message once and in order, across restarts', async () => {
   expect(report.result).toBe('>012');
 });
 
+it.each([
+  ['restart', { result: 'hi' }],
+  ['await', { result: 'hi' }],
+  ['receive', { error: { code: 'INVALID_STEP' } }],
+])('loses no message to the loser of a race (then: %s)', async (then, expected) => {
+  const report = await runSteps(
+    defineJob<boolean, unknown>('chat'),
+    async ({ input: isSecond }, step) => {
+      const next = step.receive('next', 'chat', { timeoutMs: MONTH });
+      if (isSecond) return (await next).value;
+      await Promise.race([next, step.sleep('tick', DAY)]);
+      await step.sleep('work', 2 * DAY);
+      if (then === 'restart') return step.restart(true);
+      const first = then === 'await' ? await next : undefined;
+      await step.receive('again', 'chat', { timeoutMs: 0 });
+      return first?.value;
+    },
+    false,
+    { messages: [{ name: 'chat', value: 'hi', afterMs: 2 * DAY }] },
+  );
+  expect(report).toMatchObject(expected);
+});
+
 it('copies the input of a child at the call, and reports a later change', async () => {
   let starts = 0;
   const report = await run(

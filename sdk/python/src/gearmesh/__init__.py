@@ -23,7 +23,8 @@ from gearmesh._limits import LimitInfo
 from gearmesh._options import After, Backoff, Debounce, Options, Unique
 from gearmesh._schedules import Schedule, ScheduleChanges
 from gearmesh._settings import TLS
-from gearmesh._steps.steps import Signal, Steps
+from gearmesh._steps.signals import Signal
+from gearmesh._steps.steps import Steps
 from gearmesh._submit import Submission
 from gearmesh._version import __version__
 from gearmesh._worker.worker import Worker

@@ -153,11 +153,11 @@ class Order:
         if step.phase == "held" and step not in self._beside:
             self._beside = set(self.pending.values())
             for other in self._beside:
-                other.side, other.waiters = "behind", _waiters(other.task)
+                other.side, other.waiters = "behind", waiters(other.task)
 
     def _is_joined(self, step: Step) -> bool:
         """True if the reaction has awaited the task of a step behind the failure, as in another race."""
-        return step in self._beside and any(one not in step.waiters for one in _waiters(step.task))
+        return step in self._beside and any(one not in step.waiters for one in waiters(step.task))
 
     def _is_reacting(self) -> bool:
         return any(step.side == "reaction" and not step.is_abandoned for step in self.pending.values())
@@ -167,6 +167,6 @@ class Order:
         return min(ranked, key=lambda step: self._ranks[step.name], default=None)
 
 
-def _waiters(task: Any) -> list[Any]:
+def waiters(task: Any) -> list[Any]:
     """asyncio has no public list of the callbacks of a task. Without them, its branch stays behind."""
     return [callback for callback, _ in getattr(task, "_callbacks", None) or ()]

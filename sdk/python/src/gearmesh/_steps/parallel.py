@@ -11,11 +11,18 @@ from typing import Any
 
 from gearmesh._context import Context
 from gearmesh._errors import GearmeshError, Interrupted, StepError, Suspension
-from gearmesh._steps.order import Step, Turn
+from gearmesh._steps.order import Step, Turn, waiters
 from gearmesh._steps.pending import Pending
 from gearmesh._steps.replay import CLEANED_UP, Halted, Replay, Returned
+from gearmesh._steps.signals import Unread
 from gearmesh._threads import in_thread
-from gearmesh.v1.common_pb2 import ENTRY_KIND_CALL, ENTRY_KIND_RUN, ENTRY_STATE_OPEN, EntryKind
+from gearmesh.v1.common_pb2 import (
+    ENTRY_KIND_CALL,
+    ENTRY_KIND_RECEIVE,
+    ENTRY_KIND_RUN,
+    ENTRY_STATE_OPEN,
+    EntryKind,
+)
 from gearmesh.v1.worker_pb2 import StepRecord
 
 #: Turns of the event loop without a new step, after which the handler is idle. A nested `gather` takes 3.
@@ -33,6 +40,8 @@ class AsyncReplay(Replay):
         super().__init__(ctx)
         self._started = time.monotonic()
         self._active: dict[asyncio.Task[None], Step] = {}
+        #: The task of the handler itself.
+        self._task: asyncio.Task[Any] | None = None
         #: Counts the calls of `_check_idle`. Only the latest takes effect.
         self._checks = 0
         #: True from a step's end until the handler has had the chance to react.
@@ -59,7 +68,7 @@ class AsyncReplay(Replay):
         return self._conclude(result)
 
     async def _athrough(self, handler: Awaitable[Any], must_load: bool) -> Any:
-        self._thread, journal = threading.get_ident(), self.journal
+        self._thread, self._task, journal = threading.get_ident(), asyncio.current_task(), self.journal
         if must_load:
             await in_thread(lambda: journal.load(journal.stored.values()))
         result = await self._until_idle(handler, Returned())
@@ -129,7 +138,11 @@ class AsyncReplay(Replay):
             await self._idle.wait()
             # asyncio would log the end of each task that the handler has not awaited.
             step.task.add_done_callback(lambda task: task.cancelled() or task.exception())
-        return self._deliver(name, step.turn)
+        is_overtaken = self._unseen.get(name) != self._turns and step.task is not self._task
+        value = self._deliver(name, step.turn)
+        if kind == ENTRY_KIND_RECEIVE and value is not None and is_overtaken and not waiters(step.task):
+            value = self._unawaited[name] = Unread(value.name, value.value)
+        return value
 
     def _begin(self, step: Step) -> None:
         late_ms = None if self._is_in_turn else math.ceil((time.monotonic() - self._started) * 1000)

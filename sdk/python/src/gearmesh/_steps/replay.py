@@ -5,7 +5,7 @@ import inspect
 import logging
 import re
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from contextvars import ContextVar
 from typing import Any, NoReturn
 
@@ -13,8 +13,15 @@ from gearmesh._context import Context
 from gearmesh._errors import STEP, GearmeshError, StepError, Suspension
 from gearmesh._steps.journal import Journal
 from gearmesh._steps.order import Order, Turn
+from gearmesh._steps.signals import Signal, Unread
 from gearmesh._values import cut
-from gearmesh.v1.common_pb2 import ENTRY_KIND_RUN, ENTRY_STATE_OPEN, EntryKind
+from gearmesh.v1.common_pb2 import (
+    ENTRY_KIND_CALL,
+    ENTRY_KIND_RECEIVE,
+    ENTRY_KIND_RUN,
+    ENTRY_STATE_OPEN,
+    EntryKind,
+)
 from gearmesh.v1.worker_pb2 import Restart, StepRecord
 
 #: Errors of the cluster that every attempt would get.
@@ -65,6 +72,8 @@ class Replay:
         self._turns, self._latest = 0, ""
         #: True after a failure, or a wait that has ended beside other steps. Both leave steps behind.
         self._may_leave = False
+        #: By step, the messages of tasks that nothing awaited at their end.
+        self._unawaited: dict[str, Signal] = {}
         #: New failures that the handler has not got.
         self._held: dict[str, StepRecord] = {}
         self._clean_ups: list[Callable[[], Any]] = []
@@ -140,6 +149,18 @@ class Replay:
         self._held[step.name] = step
         return StepError(step.name, step.error_code, step.error_message)
 
+    def lost_receiver(self, name: str, messages: Container[str]) -> str | None:
+        """The step with a message that this new one would skip. The cluster checks the steps that wait."""
+        entries = self.journal.entries
+        for loser in () if name in entries else self._unread():
+            entry, is_earlier = entries.get(loser), self._unseen.get(loser) != self._unseen.get(name)
+            if entry and is_earlier and entry.kind == ENTRY_KIND_RECEIVE and entry.signal in messages:
+                return loser
+        return None
+
+    def _unread(self) -> list[str]:
+        return [*self._unseen, *(name for name, one in list(self._unawaited.items()) if type(one) is Unread)]
+
     def _prepare(self, name: str) -> bool:
         """Returns true if the step has effects, before which the journal must be flushed."""
         entry = self.journal.entries.get(name)
@@ -161,6 +182,11 @@ class Replay:
                 text = "the handler returned before its end: await each step, and use step.using(timeout=)"
                 self.stop(StepError(name, "INVALID_STEP", f"{text} instead of a timer"))
         self.stop(end)
+        # A task that nobody awaits looks like the loser of a race.
+        for step in self._order.pending.values() if self._end is end else ():
+            if step.kind in (ENTRY_KIND_RUN, ENTRY_KIND_CALL) and not step.is_abandoned:
+                self.ctx.log(f'warning: step "{step.name}": the handler has ended without its result')
+                break
 
     def _raised(self, error: BaseException) -> None:
         cleans_up = self._is_before_clean_up and self._clean_ups and self.ctx._ending is None
@@ -176,6 +202,7 @@ class Replay:
         }
         self._end, self._is_before_clean_up, self._unseen, self._held = None, False, {}, {}
         self._order.pending.clear()
+        self._unawaited.clear()
         return self._clean_ups[::-1]
 
     def _clean_up(self) -> None:
@@ -206,7 +233,7 @@ class Replay:
             return result
         self._end = None
         try:
-            journal.record(StepRecord(restart=end.restart, awaited={"steps": list(self._unseen)}))
+            journal.record(StepRecord(restart=end.restart, awaited={"steps": self._unread()}))
         except Exception as error:
             self._broken("restart", error)
         raise self._end or Suspension(["restart"])

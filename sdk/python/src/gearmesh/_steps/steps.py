@@ -2,7 +2,6 @@
 
 import copy
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
-from dataclasses import dataclass
 from typing import Any, NoReturn, TypeVar, TypeVarTuple, cast, overload
 
 from gearmesh._codec import JSON, exactly, in_json
@@ -12,6 +11,7 @@ from gearmesh._steps.children import Child, Children
 from gearmesh._steps.order import Done, Turn
 from gearmesh._steps.parallel import AsyncReplay
 from gearmesh._steps.replay import is_name
+from gearmesh._steps.signals import Signal
 from gearmesh._threads import in_thread
 from gearmesh._values import Seconds, duration, remaining
 from gearmesh.v1.common_pb2 import (
@@ -29,17 +29,6 @@ In = TypeVar("In")
 T = TypeVar("T")
 Args = TypeVarTuple("Args")
 Async = Coroutine[Any, Any, T]
-
-
-@dataclass(frozen=True, slots=True)
-class Signal:
-    """The signal or message that has ended a wait. It is true unless its value is `False`."""
-
-    name: str
-    value: Any
-
-    def __bool__(self) -> bool:
-        return self.value is not False
 
 
 class Steps:
@@ -210,6 +199,9 @@ class Steps:
         ):
             field = "signals" if kind == ENTRY_KIND_WAIT else "messages"
             raise TypeError(f"{field}: expected a list of names, not {signals!r}")
+        if kind == ENTRY_KIND_RECEIVE and (loser := self._replay.lost_receiver(name, signals or ())):
+            cure = "await that step, or use its timeout instead of a race"
+            raise ValueError(f'the step "{loser}" takes these messages first: {cure}')
         codec, left = exactly(in_json(type)), duration("timeout", remaining("timeout", timeout))
         step = StepRecord(kind=kind, name=name, duration=left, signals=signals)
         entry = self._replay.journal.entries.get(name) or self._replay.journal.record(step)
