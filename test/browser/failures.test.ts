@@ -222,4 +222,26 @@ describe.skipIf(NO_CHROMIUM)('a night without the mail server', () => {
     await tab.shows('Got the signal "no"');
     expect(await (await shop.client.watch(jobId).result).json()).toBe(7);
   });
+
+  test('shows the earlier steps of a long job, and sends it a message', async () => {
+    const { tab, shop } = stage;
+    const worker = new Worker({ endpoints: stage.cluster.endpoints }).durable('talk', async (_, step) => {
+      await step.run('opening', () => 'hello '.repeat(50_000));
+      await Promise.all(Array.from({ length: 110 }, (_, turn) => step.run(`turn-${turn}`, () => {})));
+      return (await step.receive<number>('next', 'chat', { timeoutMs: 86_400_000 })).value;
+    });
+    onTestFinished(() => worker.stop());
+    await worker.start();
+    const { jobId } = await shop.client.submit('talk');
+    await tab.go('job', { id: jobId });
+    await tab.button('Send message').click();
+    await tab.page.getByLabel('Message', { exact: true }).selectOption('chat');
+    await tab.page.getByLabel('Value as JSON').fill('8');
+    await tab.button('Send').click();
+    expect(await (await shop.client.watch(jobId).result).json()).toBe(8);
+    await tab.page.getByRole('button', { name: /earlier steps/ }).click();
+    await tab.shows(/opening/);
+    await tab.page.locator('summary', { hasText: 'Value' }).first().click();
+    await tab.shows(/hello hello/);
+  });
 });

@@ -90,18 +90,19 @@ export function jobEdits(job: JobDetail): Edit[] {
       return { ask, command: { name: 'jobs update', args: [id], flags: { file: 'payload.txt', namespace } } };
     },
   };
+  const [noun, label] = job.journal.messages.length > 0 ? ['message', 'Message'] : ['signal', 'Signal'];
   const signal: Edit = {
-    label: job.journal.messages.length > 0 ? 'Send message' : 'Send signal',
+    label: `Send ${noun}`,
     confirm: 'Send',
-    title: `Send a signal to ${name}`,
-    description: 'The job continues with this value. A signal cannot be changed or withdrawn.',
+    title: `Send a ${noun} to ${name}`,
+    description: `The job continues with this value. A ${noun} cannot be changed or withdrawn.`,
     check,
     fields: async () => [
-      { name: 'chosen', label: 'Signal', kind: ['', ...job.journal.signals], value: '' },
+      { name: 'chosen', label, kind: ['', ...job.journal.signals], value: '' },
       { name: 'text', label: 'Value as JSON', kind: 'lines', value: '' },
     ],
     change({ chosen, text = '' }) {
-      if (chosen === undefined) throw new Error('Signal: choose one.');
+      if (chosen === undefined) throw new Error(`${label}: choose one.`);
       if (text !== '' && !(isJson(text) && new Blob([JSON.stringify(text)]).size <= PAYLOAD_MAX))
         throw new Error(`Value: enter valid JSON of up to ${bytes(PAYLOAD_MAX)}, or nothing.`);
       return {
