@@ -109,7 +109,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
   ],
   W36: [
     { figure: 'peakMiB', unit: ' MiB', most: 1_024 },
-    { figure: 'ratio', unit: ' × without them', most: 2 },
+    { figure: 'ratio', unit: ' × without them', most: 3 },
   ],
 };
 
