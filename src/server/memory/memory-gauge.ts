@@ -23,7 +23,7 @@ const BUFFER_WINDOW_MS = 1_000;
 const BUFFER_GARBAGE_BYTES = 48 * MIB;
 /**
  * Between these shares of the budget, payloads give up all but `BODY_SHARE_MIN` of their memory. The range is narrow, so that the
- * process hardly grows while the heap takes their place.
+ * process grows less while the heap takes their place.
  */
 const [YIELD_FROM, YIELD_TO] = [0.3, 0.45];
 const BODY_SHARE_MIN = 0.2;

@@ -344,7 +344,7 @@ export class Replay {
     );
     if (this.#end !== end) return;
     for (const step of this.#order.in('active')) step.abort?.();
-    // A branch that nobody awaits, as in `forEach(async …)`, looks like the loser of a race.
+    // An unawaited branch, as in `forEach(async …)`, looks like the loser of a race.
     const cut = [...this.#order.pending.values()].find(
       ({ kind }) => kind === EntryKind.RUN || kind === EntryKind.CALL,
     );

@@ -182,7 +182,7 @@ class Replay:
                 text = "the handler returned before its end: await each step, and use step.using(timeout=)"
                 self.stop(StepError(name, "INVALID_STEP", f"{text} instead of a timer"))
         self.stop(end)
-        # A task that nobody awaits looks like the loser of a race.
+        # An unawaited task looks like the loser of a race.
         for step in self._order.pending.values() if self._end is end else ():
             if step.kind in (ENTRY_KIND_RUN, ENTRY_KIND_CALL) and not step.is_abandoned:
                 self.ctx.log(f'warning: step "{step.name}": the handler has ended without its result')
