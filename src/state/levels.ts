@@ -55,6 +55,7 @@
  *   - The history of a job has the deliveries that were not acknowledged.
  *   - A namespace that uses little of a common limit may exceed it (`reserves.ts`). The command `makeRoom`.
  *   - Snapshots can have spill files as packs.
+ *   - Long purges are paced.
  *   - An open gate with starts has a timer.
  *   - Long-lived steps: the commands `extendJournal`, `sendMessage` and `restartJob`, two settings, and the clean-up after a cancellation.
  *   - Children of steps: no bulk retry after their parent has continued, and no bulk deletion while it is unfinished. Their ended groups do

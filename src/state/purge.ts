@@ -7,8 +7,11 @@ import { recordOf } from './jobs/record.js';
 import { reopen } from './matching/match.js';
 import type { State } from './state.js';
 import { isReadByParent } from './steps/children.js';
-import { CLOSES, purges, SWEEP, type Sweep } from './sweep.js';
+import { CLOSES, PACED, purges, SWEEP, type Sweep } from './sweep.js';
 import type { PriorityRank } from './types.js';
+
+/** Steps that the removal of one job costs in a paced purge. */
+const PACED_STEPS = 16;
 
 /**
  * Removes the jobs that a purge selects. Jobs that were scheduled, queued or ended after the request stay: their `order` is above
@@ -92,10 +95,13 @@ function purgeReserved(state: State, fn: FunctionState, sweep: Sweep, priority: 
 
 /** Repeatedly removes the job that `first` returns, until none is left to purge. Returns false if the steps ran out. */
 function purgeFirst(state: State, sweep: Sweep, first: () => number): boolean {
+  // Other kinds of sweeps, such as the release of a lost worker's jobs, wait behind a purge.
+  const isPaced = (sweep.detail & PACED) !== 0 && state.sweeps.every(({ kind }) => kind === SWEEP.purge);
   for (let seq = first(); seq !== 0; seq = first()) {
     const job = recordOf(state, seq);
     if (job.order > sweep.cursor) break;
     if (state.stepsLeft-- <= 0) return false;
+    if (isPaced) state.stepsLeft -= PACED_STEPS - 1;
     if (job.state <= QUEUED) removeWaiting(state, seq);
     // Its new place is behind the selected jobs.
     else if (isReadByParent(state, job)) setKept(state, job, true);

@@ -8,7 +8,7 @@ export const SWEEP = {
   /** Releases the jobs of a closing session, then removes it. subject: session; detail: 1 if the attempts count. */
   release: 2,
   /**
-   * Removes jobs of a queue. subject: function; detail: bits of states, and `CLOSES`; cursor: `State.lastOrder` at the time of
+   * Removes jobs of a queue. subject: function; detail: bits of states, `CLOSES` and `PACED`; cursor: `State.lastOrder` at the time of
    * the request. Jobs with a higher `order` are not removed.
    */
   purge: 3,
@@ -39,6 +39,8 @@ export const SWEEP = {
 
 /** Bit in the detail of a purge: the queue of the function is closed until the purge has finished. */
 export const CLOSES = 1 << 16;
+/** Bit in the detail of a long purge: each entry removes only a few jobs, because all other calls wait for that entry. */
+export const PACED = 1 << 17;
 
 export interface Sweep {
   readonly kind: (typeof SWEEP)[keyof typeof SWEEP];

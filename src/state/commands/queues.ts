@@ -11,7 +11,7 @@ import { record } from '../record-format.js';
 import { QUEUE_DEFAULTS } from '../shared-formats.js';
 import type { State } from '../state.js';
 import { groupsRead } from '../steps/children.js';
-import { addSweep, CLOSES, SWEEP } from '../sweep.js';
+import { addSweep, CLOSES, PACED, SWEEP } from '../sweep.js';
 import { DEFAULT_NAMES, type QueueDefaults, REPAIR_LEVEL } from '../types.js';
 import { declare } from './declare.js';
 import { answer, refuse, refuseLimit } from './result.js';
@@ -19,6 +19,10 @@ import { functionsFull } from './submit.js';
 
 /** First feature level at which jobs that are being purged are no longer assigned. */
 const CLOSING_LEVEL = 2;
+/** First feature level at which long purges are paced. */
+const PACING_LEVEL = 7;
+/** A purge that fits into this many entries is not paced, because its caller may count on an empty queue at the next call. */
+const QUICK_ENTRIES = 4;
 const WAITING = (1 << SCHEDULED) | (1 << QUEUED);
 
 export const QUEUE = record({ namespace: text, fn: text });
@@ -126,7 +130,7 @@ export const purge = declare({
       for (let number = 0; number <= EXPIRED; number++) {
         if ((mask & (1 << number)) !== 0) value += fn.counts[number]!;
       }
-      if (value > 0) addPurges(state, fn, mask);
+      if (value > 0) addPurges(state, fn, mask, value);
       if ((mask & (1 << SUCCEEDED)) !== 0)
         for (const { counts, functions } of groupsRead(state, fn))
           if (functions.length === 1) value -= counts.succeeded - counts.lostResults;
@@ -135,13 +139,14 @@ export const purge = declare({
   },
 });
 
-function addPurges(state: State, fn: FunctionState, mask: number): void {
+function addPurges(state: State, fn: FunctionState, mask: number, jobs: number): void {
+  const pace = state.level >= PACING_LEVEL && jobs > QUICK_ENTRIES * state.settings.sweepSteps ? PACED : 0;
   const waiting = state.level >= CLOSING_LEVEL ? mask & WAITING : 0;
   if (waiting !== 0) {
     fn.purging = true;
-    addSweep(state, SWEEP.purge, fn.id, waiting | CLOSES, state.lastOrder);
+    addSweep(state, SWEEP.purge, fn.id, waiting | CLOSES | pace, state.lastOrder);
   }
-  if (mask !== waiting) addSweep(state, SWEEP.purge, fn.id, mask & ~waiting, state.lastOrder);
+  if (mask !== waiting) addSweep(state, SWEEP.purge, fn.id, (mask & ~waiting) | pace, state.lastOrder);
 }
 
 /**

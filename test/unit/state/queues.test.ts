@@ -185,3 +185,36 @@ describe('a function', () => {
     expect(fixture.core.counts()).toMatchObject({ jobs: 0, functions: 1 });
   });
 });
+
+describe('the first two entries of a purge', () => {
+  const left = (f: CoreFixture) => f.core.queue('default', 'f')!.waiting[1];
+  function purged(level: number, jobs: number): CoreFixture {
+    const f = new CoreFixture({ sweepSteps: 32 });
+    f.do((b) => b.level(level));
+    const id = f.id();
+    f.submit({ id, function: 'g' });
+    f.do((b) => b.cancel('default', id, '', 0));
+    for (let i = 0; i < jobs; i++) f.submit();
+    f.do((b) => b.purge('default', 'f', ['queued']));
+    return f;
+  }
+
+  it.each([
+    { level: 6, jobs: 129, removed: 64 },
+    { level: 7, jobs: 128, removed: 64 },
+    { level: 7, jobs: 129, removed: 4 },
+  ])('remove $removed of $jobs jobs at level $level', ({ level, jobs, removed }) => {
+    const f = purged(level, jobs).replica();
+    f.do((b) => b.queueCreate('default', 'g'));
+    expect(jobs - left(f)).toBe(removed);
+    f.ticks();
+    expect(left(f)).toBe(0);
+  });
+
+  it('are followed by full ones if another sweep waits', () => {
+    const f = purged(7, 129);
+    drop(f, 'g');
+    f.do((b) => b.queueCreate('default', 'h'));
+    expect(129 - left(f)).toBe(4 + 32);
+  });
+});
