@@ -3,6 +3,7 @@ import { findJob } from '../commands/job-id.js';
 import { GearmeshError } from '../errors.js';
 import { jobId } from '../inspect/by-id.js';
 import { readCost, type SeqPage, selectJobs } from '../job-filter.js';
+import { PAYLOAD } from '../jobs/fields.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import { payloadBody } from '../jobs/update.js';
 import type { State } from '../state.js';
@@ -87,7 +88,10 @@ const sorted = new WeakMap<Group, { readonly version: number; readonly seqs: rea
 
 /** The metadata `index` of a job, or a larger number if it has none. */
 function indexOf(state: State, seq: number): number {
-  const { metadata } = readSubmission(payloadBody(state, recordOf(state, seq)));
+  const job = recordOf(state, seq);
+  const noted = state.payloads.notedIndex(job.body(PAYLOAD));
+  if (noted !== null) return noted;
+  const { metadata } = readSubmission(payloadBody(state, job));
   const index = Number(metadata.find(([name]) => name === 'index')?.[1]);
   return Number.isSafeInteger(index) ? index : Number.MAX_SAFE_INTEGER;
 }

@@ -1,4 +1,5 @@
 import { invariant } from '../../base/invariant.js';
+import { numberIn } from '../bodies.js';
 import { type BodyStore, OWN_PAGE_BYTES, type SpillRecord, type SpillStore } from '../stores.js';
 import { type TraceShare, traceShareOf } from '../trace-share.js';
 import { OWN_HEAD_BYTES, ownHead } from './body-pages.js';
@@ -10,8 +11,9 @@ const TIDIED_SLOTS = 4_096;
 const TIDIED_BYTES = 1024 * 1024;
 /** A smaller body counts with this size, because it needs a read of its own. */
 const READ_BYTES = 4_096;
-/** Positions of the notes of a slot: the name of a large body, and the `TraceShare` of a payload. */
-const [NAME, TRACE_BYTES, TRACE_CRC, NOTES] = [0, 1, 2, 3];
+/** Positions of the notes of a slot: the name of a large body, the `TraceShare` of a payload, and its `index` plus 1. */
+const [NAME, TRACE_BYTES, TRACE_CRC, INDEX, NOTES] = [0, 1, 2, 3, 4];
+const INDEX_NAME = Buffer.from('index');
 
 /** A large body is stored in the form of its snapshot page. */
 function headBytes(length: number): number {
@@ -78,6 +80,12 @@ export class SpilledBodies implements BodyStore {
     return bytes ? { bytes, crc: this.#notes[-handle * NOTES + TRACE_CRC]! } : null;
   }
 
+  /** The metadata `index` of a payload on disk; null if only a read can show it. */
+  notedIndex(handle: number): number | null {
+    const note = handle < 0 ? this.#notes[-handle * NOTES + INDEX] : 0;
+    return note ? note - 1 : null;
+  }
+
   release(handle: number): void {
     if (handle > 0) this.#memory.release(handle);
     const slot = handle > 0 ? this.#takeCopy(handle) : -handle;
@@ -137,6 +145,7 @@ export class SpilledBodies implements BodyStore {
     if (slot === this.#firstFree) this.#firstFree = this.#lengths[slot]!;
     const head = headBytes(bytes.length) === 0 ? undefined : ownHead(name, bytes.length);
     const trace = name % 2 === PAYLOAD ? traceShareOf(bytes) : null;
+    const index = name % 2 === PAYLOAD ? numberIn(bytes, INDEX_NAME, 9) : null;
     this.#places[slot] = this.#store!.put(bytes, head);
     this.#lengths[slot] = bytes.length;
     this.#count++;
@@ -146,7 +155,7 @@ export class SpilledBodies implements BodyStore {
       this.#notes = notes;
     }
     if (slot * NOTES < this.#notes.length)
-      this.#notes.set([name, trace?.bytes ?? 0, trace?.crc ?? 0], slot * NOTES);
+      this.#notes.set([name, trace?.bytes ?? 0, trace?.crc ?? 0, (index ?? -1) + 1], slot * NOTES);
     return slot;
   }
 

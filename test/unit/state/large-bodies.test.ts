@@ -7,6 +7,8 @@ import { openSnapshots, openSpill } from '../../../src/storage/index.js';
 import { MemoryDisk } from '../../simulator/memory-disk.js';
 import { ManualClock } from '../edges/grpc/manual-clock.js';
 import { CoreFixture, complete, MapSpill } from './fixture.js';
+import { settle, take } from './flow-fixture.js';
+import { createGroup, member, on, onGroup, related } from './group-fixture.js';
 
 const [KiB, MiB] = [1 << 10, 1 << 20];
 const TRACE = `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01`;
@@ -119,6 +121,26 @@ describe('payloads on disk', () => {
       } while (after !== 0);
       expect(found).toBe(expected);
     }
+  });
+
+  it('are not read to sort the results of a map', async () => {
+    const { f, read } = await filled(0, 0);
+    take(f, 99);
+    createGroup(f, 'w', { keep: true, fingerprint: 'steps' });
+    createGroup(f, 'map', { parentId: 'w' });
+    const payload = Buffer.alloc(250 * KiB);
+    const jobs = Array.from({ length: 50 }, (_, i) =>
+      f.submit(related({ groupId: 'map' }, { payload, metadata: [['index', `${49 - i}`]] })),
+    );
+    for (const seq of jobs) settle(f, seq);
+    onGroup(f, 'close', 'map');
+    const token = f.token(member(f, 'w', on(f, 'map')));
+    while (f.core.spillPages());
+    expect(f.payloads.bytes).toBe(0);
+    read();
+    const page = f.core.listInputs({ token, condition: 0, after: 0 }).jobs;
+    expect(page.slice(0, 10).map(({ seq }) => seq)).toEqual(jobs.reverse().slice(0, 10));
+    expect(read()).toBeLessThan(5.5 * MiB);
   });
 
   it('get there in slices, also from the newest page', () => {
