@@ -20,6 +20,13 @@ func codeOf(err error) string {
 	return ""
 }
 
+func receive(message string) part {
+	return func(ctx context.Context) error {
+		_, err := gearmesh.Receive(ctx, message, 9*day, nil, message)
+		return err
+	}
+}
+
 func TestStepsOfASubscription(t *testing.T) {
 	const month = 30 * day
 	charges, invoices, refunds := map[string]int{}, []int{}, []int{}
@@ -60,17 +67,43 @@ func TestStepsTakeEachMessageOnce(t *testing.T) {
 
 func TestStepsLoseNoMessageToTheLoserOfARace(t *testing.T) {
 	report := runSteps(t, func(ctx context.Context) error {
-		gearmesh.Race(ctx, "race",
-			func(ctx context.Context) error {
-				_, err := gearmesh.Receive(ctx, "next", 9*day, nil, "chat")
-				return err
-			},
+		gearmesh.Race(ctx, "race", receive("chat"),
 			func(ctx context.Context) error { return gearmesh.Sleep(ctx, "tick", day) })
 		gearmesh.Sleep(ctx, "work", 2*day)
 		_, err := gearmesh.Receive(ctx, "again", 0, nil, "chat")
 		return err
 	}, gearmeshtest.Message("chat", 2*day, 1))
 	contains(t, report.Err, "takes these messages first")
+}
+
+func TestStepsKeepTheMessageOfALoserThatHasFinished(t *testing.T) {
+	report := gearmeshtest.RunSteps(t, fulfil, func(ctx context.Context, job *gearmesh.Job[int]) (value int, err error) {
+		if job.Input == 0 {
+			gearmesh.Race(ctx, "race", receive("alarm"), receive("chat"))
+			return 0, fulfil.Restart(ctx, 1)
+		}
+		_, err = gearmesh.Receive(ctx, "again", day, &value, "chat")
+		return value, err
+	}, gearmeshtest.Attempt[int]{}, gearmeshtest.Message("alarm", day, 1), gearmeshtest.Message("chat", day, 7))
+	equal(t, report.Result, 7)
+}
+
+// The race, the message and the second Receive fall into one attempt.
+func testLostRace(t *testing.T, p place) {
+	fulfil.Handle(p.worker, func(ctx context.Context, job *gearmesh.Job[int]) (int, error) {
+		waits := make(chan error, 1)
+		gearmesh.Race(ctx, "race",
+			func(ctx context.Context) error { waits <- receive("chat")(ctx); return nil },
+			func(ctx context.Context) error {
+				return do(ctx, "work", func(context.Context) error { <-waits; return nil })
+			})
+		do(ctx, "send", func(ctx context.Context) error { _, err := p.client.Send(ctx, job.ID, "chat", 1, ""); return err })
+		_, err := gearmesh.Receive(ctx, "again", 0, nil, "chat")
+		return 0, err
+	}, gearmesh.HandleDurable())
+	gearmeshtest.RunWorker(t, p.worker)
+	_, err := must(fulfil.Submit(t.Context(), p.client, 0)).Result(t.Context())
+	contains(t, err, "takes these messages first")
 }
 
 func TestStepsKeepTheWinnerOfARace(t *testing.T) {

@@ -36,6 +36,7 @@ func TestNode(t *testing.T) {
 		"manage":      testManage,
 		"steps":       testSteps,
 		"long-steps":  testLongSteps,
+		"lost-race":   testLostRace,
 		"limit":       testSharedLimit,
 		"rows":        testRowChecks,
 		"options":     testOptions,

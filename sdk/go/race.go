@@ -38,6 +38,8 @@ type lane struct {
 	arrive func()
 	// endMs is the latest end of its steps. Those of this attempt come after all others.
 	endMs int64
+	// last is the name of its latest step.
+	last string
 }
 
 // Race is a step that runs each function in a goroutine, as [Parallel] does. It returns the index and the error of the one that
@@ -90,6 +92,12 @@ func Race(ctx context.Context, name string, functions ...func(ctx context.Contex
 		return -1, err
 	}
 	parent.lost = append(parent.lost, found.Lost...)
+	for i, l := range lanes {
+		// A function can finish with a message and still lose.
+		if i != winner && branches[i].waiting == nil && parent.receivers[l.last] != nil {
+			parent.lost = append(parent.lost, l.last)
+		}
+	}
 	for _, outer := range parent.lanes {
 		outer.waiting = slices.DeleteFunc(outer.waiting, func(name string) bool { return slices.Contains(found.Lost, name) })
 	}
@@ -121,8 +129,7 @@ func (s *step) hasLost() bool {
 	return slices.ContainsFunc(s.lanes, func(l *lane) bool { return l.open.Err() != nil })
 }
 
-// lostReceiver returns the Receive that has lost a race, and has a message which this new step would skip. The cluster rejects
-// the step if that Receive still waits.
+// lostReceiver returns the Receive that has lost a race, and has or may get a message which this new step would skip.
 func (s *step) lostReceiver() string {
 	if s.record.Kind != pb.EntryKind_ENTRY_KIND_RECEIVE || s.entry != nil {
 		return ""
@@ -130,7 +137,12 @@ func (s *step) lostReceiver() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, name := range s.lost {
-		if loser := s.stored[name]; loser.GetKind() == s.record.Kind && slices.Contains(s.record.Signals, loser.Signal) {
+		loser := s.receivers[name]
+		taken := loser.GetSignals()
+		if loser.GetState() == pb.EntryState_ENTRY_STATE_ENDED {
+			taken = []string{loser.Signal}
+		}
+		if slices.ContainsFunc(taken, func(message string) bool { return slices.Contains(s.record.Signals, message) }) {
 			return name
 		}
 	}
@@ -166,7 +178,11 @@ func (s *step) noteEnd(err error) {
 			s.returnedAt[name] = time.Now()
 		}
 	}
+	if s.record.Kind == pb.EntryKind_ENTRY_KIND_RECEIVE {
+		s.receivers[name] = s.entry
+	}
 	for _, l := range s.lanes {
+		l.last = name
 		switch {
 		case err == errWaiting && !s.isCut:
 			l.waiting = append(l.waiting, name)

@@ -65,6 +65,8 @@ type replay struct {
 	count, recorded, capacity int
 	// returnedAt has the stored steps that have returned. Nil: one that was expected has not come.
 	returnedAt map[string]time.Time
+	// receivers has the entry of each Receive that has returned, as it was then.
+	receivers map[string]*pb.JournalEntry
 	// lost has the steps at which the losers of races have stopped.
 	lost         []string
 	cleanUps     []func(context.Context) error
@@ -144,7 +146,7 @@ func durable(next HandlerFunc) HandlerFunc {
 func newReplay(a *Assignment, leased context.Context) *replay {
 	r := &replay{
 		job: a, leased: leased, cancelledAt: -1, room: a.wire.Journal.GetReplay().GetRoom(),
-		stored: map[string]*pb.JournalEntry{}, signals: map[string]*pb.JournalEntry{},
+		stored: map[string]*pb.JournalEntry{}, signals: map[string]*pb.JournalEntry{}, receivers: map[string]*pb.JournalEntry{},
 		active: map[string]bool{}, positions: map[string]int{}, returnedAt: map[string]time.Time{},
 	}
 	for _, entry := range a.wire.Journal.GetEntries() {
