@@ -424,6 +424,15 @@ def test_the_loser_of_a_race_loses_no_message(then):
     assert "takes these messages first" in str(report.error) if "receive" in then else report.result == "hi"
 
 
+def test_the_log_has_a_child_that_was_left_behind():
+    async def handler(step: Steps):
+        steps = step.acall("pay", child, 1), step.asleep("late", 1)
+        await asyncio.wait(map(asyncio.create_task, steps), return_when="FIRST_COMPLETED")
+
+    report = run_steps(durable(handler), children={child: abs}, child_durations={child: DAY})
+    assert report.log == ['warning: step "pay": the handler has ended without its result']
+
+
 def test_timeouts_of_actions_and_children():
     never = threading.Event()
 

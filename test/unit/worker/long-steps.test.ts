@@ -185,3 +185,16 @@ it('records an action that ends after a cancellation, unless it has read its own
   );
   expect(report.steps).toEqual(['charge']);
 });
+
+it('logs a child that the handler has left behind', async () => {
+  const report = await runSteps(
+    'f',
+    (_, step) => Promise.race([step.call('pay', 'pay', 1), step.sleep('late', 1)]).then(String),
+    '',
+    {
+      children: { pay: () => 1 },
+      childMs: { pay: 9 },
+    },
+  );
+  expect(report.logs).toEqual(['warning: step "pay": the handler has ended without its result']);
+});
