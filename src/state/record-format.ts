@@ -38,12 +38,7 @@ type WrittenParts<P> = P extends [infer First, ...infer Rest]
 /** An object. Each part has formats by the names of their fields, or is a `Fields`. */
 export function record<Parts extends Part[]>(...parts: Parts): Fields<ReadParts<Parts>, WrittenParts<Parts>> {
   const steps = parts.flatMap((part): Step[] =>
-    part instanceof Fields
-      ? [{ format: part, field: null }]
-      : Object.entries(part as Formats).map(([name, format]) => ({
-          format,
-          field: `value[${JSON.stringify(name)}]`,
-        })),
+    part instanceof Fields ? [{ format: part, field: null }] : stepsOf(part as Formats),
   );
   return new Fields(
     compiled(steps, 'out, value', (format, field) => `${format}.write(out, ${field ?? 'value'});`),
@@ -59,6 +54,13 @@ interface Step {
   readonly field: string | null;
 }
 
+function stepsOf(formats: Formats): Step[] {
+  return Object.entries(formats).map(([name, format]) => ({
+    format,
+    field: `value[${JSON.stringify(name)}]`,
+  }));
+}
+
 /**
  * Returns a function with one statement for each step. A loop over the steps takes twice as long, because V8 cannot optimise an
  * access to a field whose name varies. The code contains only names from declarations, never stored data.
@@ -66,12 +68,13 @@ interface Step {
 function compiled<F>(
   steps: readonly Step[],
   parameters: string,
-  statement: (format: string, field: string | null) => string,
+  statement: (format: string, field: string | null, position: number) => string,
+  opening = '',
 ): F {
-  const body = steps.map(({ field }, i) => statement(`format${i}`, field)).join('\n');
+  const body = steps.map(({ field }, i) => statement(`format${i}`, field, i)).join('\n');
   const create = new Function(
     ...steps.map((_, i) => `format${i}`),
-    `'use strict'; return (${parameters}) => {\n${body}\n};`,
+    `'use strict'; return (${parameters}) => {${opening}\n${body}\n};`,
   );
   return create(...steps.map(({ format }) => format));
 }
@@ -115,19 +118,21 @@ export const bit: Flagged<boolean, boolean> = unless(false, constant(true));
 export function flags<F extends Record<string, Flagged<unknown, never>>>(
   formats: F,
 ): Fields<ReadPart<F>, WrittenPart<F>> {
-  const all = Object.entries(formats).map(([name, format], at) => ({ ...format, name, mask: 1 << at }));
-  invariant(all.length <= 8, 'the flags fit one byte', { flags: all.length });
+  const steps = stepsOf(formats);
+  invariant(steps.length <= 8, 'the flags fit one byte', { flags: steps.length });
+  const bits = steps.map(({ field }, i) => `(${field} === format${i}.usual ? 0 : ${1 << i})`).join(' | ');
   return new Fields(
-    (out, value) => {
-      let set = 0;
-      for (const { name, usual, mask } of all) if ((value as Values)[name] !== usual) set |= mask;
-      out.u8(set);
-      for (const { name, write, mask } of all)
-        if ((set & mask) !== 0) write(out, (value as Values)[name] as never);
-    },
-    (reader, into) => {
-      const set = reader.u8();
-      for (const { name, usual, read, mask } of all) into[name] = (set & mask) === 0 ? usual : read(reader);
-    },
+    compiled(
+      steps,
+      'out, value',
+      (format, field, i) => `if (set & ${1 << i}) ${format}.write(out, ${field});`,
+      `const set = ${bits}; out.u8(set);`,
+    ),
+    compiled(
+      steps,
+      'reader, value',
+      (format, field, i) => `${field} = set & ${1 << i} ? ${format}.read(reader) : ${format}.usual;`,
+      'const set = reader.u8();',
+    ),
   );
 }

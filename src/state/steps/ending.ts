@@ -57,6 +57,7 @@ export function removeSteps(state: State, job: JobRecord): void {
 
 /** Cancels the children whose timeout has passed. This happens once, so that a retry by hand can finish them. */
 export function expireChildren(state: State, job: JobRecord, entries = entriesOf(job)): void {
+  if (entries.every(({ timeoutMs }) => timeoutMs === undefined)) return;
   const groups = entries.flatMap((entry) => {
     const { name, wall, timeoutMs = Infinity, hasExpired } = entry;
     const group = hasExpired || wall + timeoutMs > state.wall ? null : ownedGroup(state, job, name);

@@ -53,17 +53,23 @@ export function entriesOf(job: JobRecord): Entry[] {
   const entries: Entry[] = [];
   for (const reader = new ByteReader(bytes); reader.left > 0; ) {
     const start = reader.position;
-    entries.push(Object.assign(ENTRY.read(reader), { stored: bytes.subarray(start, reader.position) }));
+    const entry = ENTRY.readInto(reader, unstored(ANY_STEP, 0));
+    entry.stored = bytes.subarray(start, reader.position);
+    entries.push(entry);
   }
   return entries;
 }
 
 const scratch = new ByteWriter();
 
-export function toEntry(fields: Pick<Entry, 'kind'> & Partial<Entry>, wall: number): Entry {
+type EntryFields = Pick<Entry, 'kind'> & Partial<Entry>;
+const ANY_STEP: EntryFields = { kind: 'run' };
+
+/** All entries come from this literal, so that they have one layout in memory. */
+function unstored(fields: EntryFields, wall: number): Omit<Entry, 'stored'> & { stored: Uint8Array } {
   const { kind, name = '', value = NO_BYTES, durationMs = 0, signals = null, error = null } = fields;
   const { timeoutMs, blob, hasExpired, message } = fields;
-  const entry = {
+  return {
     kind,
     name,
     value,
@@ -77,6 +83,10 @@ export function toEntry(fields: Pick<Entry, 'kind'> & Partial<Entry>, wall: numb
     wall,
     stored: NO_BYTES,
   };
+}
+
+export function toEntry(fields: EntryFields, wall: number): Entry {
+  const entry = unstored(fields, wall);
   scratch.reset();
   ENTRY.write(scratch, entry);
   entry.stored = Buffer.from(scratch.view());
@@ -114,8 +124,10 @@ export function storeEntries(state: State, job: JobRecord, entries: readonly Ent
   const { page, seq } = job;
   state.pages.touch(page);
   page.attachments.release(headOf(job).id);
+  scratch.reset();
+  for (const { stored } of entries) scratch.raw(stored);
   changeHead(state, job, {
-    id: page.attachments.add(seq - page.first, Buffer.concat(entries.map(({ stored }) => stored))),
+    id: page.attachments.add(seq - page.first, scratch.view()),
     hasSteps: job.hasSteps || entries.some(isStep),
     blobBytes: entries.reduce((sum, { blob }) => sum + (blob?.size ?? 0), 0),
   });

@@ -128,14 +128,13 @@ export class AttemptJournal {
       awaited,
       restart,
     };
-    const needsLevel7 = () =>
-      new TypeError(
-        'receive, restart, onCancel and the timeout of children need feature level 7: upgrade the cluster',
-      );
-    // A node of an older release rejects the new kinds, and ignores the timeout.
-    const result = await this.store.record(record).catch((error: Error) => {
-      throw error.message.includes('RUN, SLEEP, WAIT or CALL') ? needsLevel7() : error;
-    });
+    let result: StepResult;
+    try {
+      result = await this.store.record(record);
+    } catch (error) {
+      // A node of an older release rejects the new kinds, and ignores the timeout.
+      throw (error as Error).message.includes('RUN, SLEEP, WAIT or CALL') ? needsLevel7() : error;
+    }
     const { room, position = this.positions.size, entry } = result;
     if (timeout !== undefined && room === undefined) throw needsLevel7();
     if (name !== '') this.#ctx.attempt = 1;
@@ -153,4 +152,10 @@ export class AttemptJournal {
     if (this.#room === undefined) this.#capacity = Math.max(used, this.positions.size) + room.steps;
     this.#room = room;
   }
+}
+
+function needsLevel7(): TypeError {
+  return new TypeError(
+    'receive, restart, onCancel and the timeout of children need feature level 7: upgrade the cluster',
+  );
 }

@@ -57,6 +57,11 @@ export class Order<Step extends Place> {
     return found;
   }
 
+  has(one: Place['phase'], other = one): boolean {
+    for (const { phase } of this.pending.values()) if (phase === one || phase === other) return true;
+    return false;
+  }
+
   /** Adds a step, and returns true if it must be deferred. `lateMs` is null if the handler has begun it in direct reaction to another. */
   begin(step: Step, isNew: boolean, lateMs: number | null): boolean {
     if (!this.#late.delete(step.name) && isNew && lateMs !== null && this.pending.size > 0) {
@@ -76,8 +81,8 @@ export class Order<Step extends Place> {
 
   /** The late step that must begin before the next one continues the handler. */
   missing(): { readonly name: string; readonly ms: number } | undefined {
-    const [first] = this.#late.values();
-    if (first === undefined || this.in('halted').length === this.pending.size) return undefined;
+    if (this.#late.size === 0 || this.in('halted').length === this.pending.size) return undefined;
+    const first = this.#late.values().next().value!;
     return this.#rankOf(this.#firstRanked()) >= first.rank ? first : undefined;
   }
 
@@ -87,7 +92,7 @@ export class Order<Step extends Place> {
 
   /** Removes and returns the step that continues the handler now. `onDue` gets each failure that is no longer held. */
   next(canSave: boolean, onDue: (step: Step) => void): Step | undefined {
-    if (this.in('loading').length > 0) return undefined;
+    if (this.has('loading') || !this.has('ready', 'held')) return undefined;
     const ranked = this.#firstRanked();
     const due = ranked === undefined ? this.#choose(canSave) : ranked.phase === 'active' ? [] : [ranked];
     for (const step of due) {
@@ -107,9 +112,9 @@ export class Order<Step extends Place> {
 
   /** The deferred steps that may begin. */
   released(): Step[] {
+    if (!this.has('deferred') || this.has('held', 'loading')) return [];
     const deferred = this.in('deferred');
-    if (deferred.length === 0 || this.in('held', 'loading').length > 0) return [];
-    if (this.#firstRanked() || (this.#ahead.size > 0 && this.in('active', 'ready').length > 0)) return [];
+    if (this.#firstRanked() || (this.#ahead.size > 0 && this.has('active', 'ready'))) return [];
     return this.#isReacting() ? deferred.filter(({ side }) => side !== 'behind') : deferred;
   }
 
@@ -121,9 +126,10 @@ export class Order<Step extends Place> {
 
   #choose(canSave: boolean): Step[] {
     const ready = this.in('ready');
+    if (ready.length === 1 && this.pending.size === 1) return ready;
     const first = least(ready, (a, b) => a.endMs - b.endMs || a.position - b.position);
     const held = this.in('held').sort((a, b) => a.position - b.position);
-    const isActive = this.in('active').length > 0;
+    const isActive = this.has('active');
     if (
       held.length > 0 &&
       !isActive &&

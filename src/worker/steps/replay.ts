@@ -360,7 +360,7 @@ export class Replay {
   }
 
   #checkIdle(): void {
-    if (this.#end !== null && this.#order.in('active', 'loading').length === 0) this.#onIdle();
+    if (this.#end !== null && !this.#order.has('active', 'loading')) this.#onIdle();
     if (this.#end !== null || this.#isAdvancing) return;
     this.#isAdvancing = true;
     // The handler first gets the chance to begin further steps.
@@ -371,7 +371,7 @@ export class Replay {
   #advance(): void {
     const order = this.#order;
     this.#isAdvancing = false;
-    if (this.ctx.aborted !== null && order.in('deferred').length > 0) this.#stop({ error: this.ctx.aborted });
+    if (this.ctx.aborted !== null && order.has('deferred')) this.#stop({ error: this.ctx.aborted });
     if (this.#end !== null || this.#awaitsLateStep()) return;
     const released = order.released();
     for (const step of released) void this.#perform(step);
@@ -385,7 +385,7 @@ export class Replay {
       return;
     }
     const waiting = order.in('waiting');
-    if (order.in('active', 'loading').length > 0) this.#askLater(waiting);
+    if (order.has('active', 'loading')) this.#askLater(waiting);
     else if (waiting.length > 0) this.#stop({ error: new Suspension(waiting.map(({ name }) => name)) });
     else if (this.#isBeforeCleanUp && order.pending.size > 0) this.#cleanUp();
   }

@@ -64,9 +64,10 @@ class ReplayedSteps implements Steps {
       const timeoutMs =
         options?.timeoutMs === undefined ? undefined : fromNow('timeoutMs', options.timeoutMs);
       const started = performance.now();
-      const timed = () => ({
+      const timed = (value?: Uint8Array) => ({
         kind: EntryKind.RUN,
         name,
+        value,
         duration: toDuration(Math.round(performance.now() - started)),
       });
       let result: unknown;
@@ -83,7 +84,7 @@ class ReplayedSteps implements Steps {
         throw new RangeError(
           `the result has ${value.length} bytes, and a step may have ${VALUE_BYTES_MAX}: use step.call`,
         );
-      await journal.recordAndAsk({ ...timed(), value });
+      await journal.recordAndAsk(timed(value));
       return { value: this.#decoded(value) };
     });
   }
