@@ -54,14 +54,13 @@ it('the last release passes its own tests with the present code', { timeout: LIM
     });
   for (const path of ['node_modules', 'dist']) symlinkSync(join(ROOT, path), join(cwd, path), 'dir');
   extractReleased(releasesWithSdk('go').at(-1)!, RELEASED, cwd);
+  const edit = (file: string, from: string | RegExp, to: string) =>
+    writeFileSync(join(cwd, file), readFileSync(join(cwd, file), 'utf8').replace(from, to));
   // These two cases expect the earlier size of a journal, and would fail the whole package.
-  const steps = join(cwd, 'sdk/go/steps_test.go');
-  writeFileSync(
-    steps,
-    readFileSync(steps, 'utf8')
-      .replace('150<<10', '600<<10')
-      .replace(/.*"256 KiB together".*\n/, ''),
-  );
+  edit('sdk/go/steps_test.go', '150<<10', '600<<10');
+  edit('sdk/go/steps_test.go', /.*"256 KiB together".*\n/, '');
+  // The fixture implements a private interface of the server.
+  edit('test/unit/edges/grpc/harness.ts', 'metrics: {', 'metrics: { streams() {},');
   writeFileSync(join(cwd, 'vitest.config.mjs'), `export default ${JSON.stringify({ test: SETTINGS })};`);
 
   const args = ['node_modules/vitest/vitest.mjs', 'run', '--reporter=json', '--outputFile=report.json'];
