@@ -22,7 +22,8 @@ export function oldDiskFault(context: FaultContext): Fault {
     // The fault `disk-full` frees only the original.
     copy.fullAfter(Number.POSITIVE_INFINITY);
     const { lastIndex } = booted.consensus.status();
-    const { diskId } = node.node!.engine!.members.find(({ name }) => name === node.name)!;
+    const currentId = () => node.node?.engine?.members.find(({ name }) => name === node.name)?.diskId;
+    const diskId = currentId()!;
     const others = cluster.nodes.filter((other) => other !== node);
     coverage.injected('old-disk');
     world.note(`${node.name} disk is copied at index ${lastIndex}`);
@@ -48,6 +49,8 @@ export function oldDiskFault(context: FaultContext): Fault {
     const endMs = world.now + RECORDED_MS;
     const poll = (): void => {
       if (node.disk !== disk || cluster.changing.size > 0 || context.isEnded || world.now > endMs) return;
+      // After a replacement, the copy belongs to a former member. The others reject it until an operator empties the disk.
+      if ((currentId() ?? diskId) !== diskId) return;
       if (context.isHealthy && others.every((other) => recorded(other, diskId) > lastIndex)) rollBack();
       else world.after(POLL_MS, poll);
     };
