@@ -9,6 +9,7 @@ import type { Client, GearmeshError } from '../../src/client/index.js';
 import { planMemory } from '../../src/server/memory/memory-plan.js';
 import { Worker } from '../../src/worker/index.js';
 import { byLane } from '../support/lane.js';
+import { parseMetrics } from '../support/prometheus.js';
 import { RealCluster, type RealNode, until, WAIT_MS } from '../support/real-cluster.js';
 
 const MIB = 2 ** 20;
@@ -67,6 +68,10 @@ const KINDS: Record<string, (careless: Careless) => Promise<unknown>> = {
   },
 };
 
+/** These kinds need over ten minutes to fill a large node, so schedules fill it up to `HEAD_START` of its budget first. */
+const SLOW_KINDS = ['sessions', 'watchers'];
+const HEAD_START = 0.6;
+
 /** The memory that the kernel cannot reclaim, and for which it would end a container. */
 function anonymousBytes(node: RealNode): number {
   return Number(/RssAnon:\s*(\d+)/.exec(readFileSync(`/proc/${node.pid}/status`, 'utf8'))![1]) * 1024;
@@ -97,11 +102,16 @@ describe.runIf(process.platform === 'linux').each(byLane([384], [384, 2_048]))(
         const filling = new AbortController();
         const errors: GearmeshError[] = [];
         const leave = (call: Promise<unknown>) => call.catch((error) => errors.push(error));
+        const careless = { client, node, signal: filling.signal, leave };
+        const used = async () =>
+          parseMetrics(await node.text('/metrics')).total('gearmesh_memory_used_ratio');
+        while (limitMiB > 384 && SLOW_KINDS.includes(kind) && (await used()) < HEAD_START)
+          await Promise.all(times(20, () => KINDS.schedules!(careless)));
         let peakBytes = 0;
         await Promise.all(
           times(4, async () => {
             while (errors.length === 0) {
-              await leave(KINDS[kind]!({ client, node, signal: filling.signal, leave }));
+              await leave(KINDS[kind]!(careless));
               peakBytes = Math.max(peakBytes, anonymousBytes(node));
             }
           }),

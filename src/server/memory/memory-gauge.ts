@@ -40,6 +40,8 @@ export class ProcessMemory implements MemoryGauge {
   readonly limitBytes: number;
   readonly #heapBudgetBytes: number;
   readonly #totalBudgetBytes: number;
+  /** Buffers beyond this size count twice. Without `MemoryPlan.allocator`, glibc leaves large gaps between those that stay. */
+  readonly #plannedBufferBytes: number = Infinity;
   readonly #clock: Clock;
   /** Smallest size of the old generation since the last major collection. */
   #liveBytes = oldGenerationBytes();
@@ -67,7 +69,9 @@ export class ProcessMemory implements MemoryGauge {
       config.values['jobs-memory-bytes'] + 160 * MIB,
     );
     this.#clock = clock;
-    if (config.origins['jobs-memory-bytes'] === 'default') this.bodyShare = () => this.#bodyShare;
+    if (config.origins['jobs-memory-bytes'] !== 'default') return;
+    this.bodyShare = () => this.#bodyShare;
+    if (plan !== null && Object.keys(plan.allocator).length === 0) this.#plannedBufferBytes = plan.jobsBytes;
   }
 
   /** Call it after each major collection. Returns the size of the heap at which the next one is needed. */
@@ -86,7 +90,9 @@ export class ProcessMemory implements MemoryGauge {
         this.#liveBytes,
         Math.min(usedBytes - this.#heapBudgetBytes * GARBAGE_SHARE, this.#liveBytes * GROWTH_MAX),
       );
-    const totalBytes = dueBytes + this.#liveBytes + this.#bufferBytes();
+    const bufferBytes = this.#bufferBytes();
+    const gapBytes = Math.max(0, bufferBytes - this.#plannedBufferBytes);
+    const totalBytes = dueBytes + this.#liveBytes + bufferBytes + gapBytes;
     // The program and the jobs take half of the total budget in any case.
     const totalShare = (2 * totalBytes) / this.#totalBudgetBytes - 1;
     const share = Math.max(heapBytes / this.#heapBudgetBytes, totalShare);

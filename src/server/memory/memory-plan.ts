@@ -29,7 +29,7 @@ const SLACK_MAX_BYTES = 128 * MIB;
  * the system, at the cost of additional system calls.
  */
 const ALLOCATOR = { MALLOC_ARENA_MAX: '2', MALLOC_MMAP_THRESHOLD_: String(128 * 1024) };
-/** With a memory limit of at least this many bytes, the unused memory does not matter, and `ALLOCATOR` is not applied. */
+/** With a memory limit of at least this many bytes, speed matters more than the unused memory, and `ALLOCATOR` is not applied. */
 const PLENTY_BYTES = 2048 * MIB;
 /**
  * Memory for code, stacks, connection buffers, the log in memory, and copies made by snapshots. `planMemory` adds a sixteenth of
