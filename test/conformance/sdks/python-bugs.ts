@@ -60,7 +60,11 @@ export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
   functions: [session('self._has_changed_functions = True', 'pass')],
   future: [session('_LOST_MESSAGES.get(lost.reason, "the lease was lost")', '_LOST_MESSAGES[lost.reason]')],
   expiry: [connection('while not self._renew(stream, level):', 'while False:')],
-  'paused-worker': [session('self.lose_all(why)', 'pass'), connection('now >= self._grace_ends_at', 'False')],
+  'paused-worker': [
+    session('self.lose_all(why)', 'pass'),
+    session('self._lose(earlier, "the job was assigned again")', 'pass'),
+    connection('now >= self._grace_ends_at', 'False'),
+  ],
 
   'job-id': [submit('job._spec.id = ulid', 'pass')],
   clock: [submit('transport.observe(response.server_time)', 'pass')],
