@@ -11,6 +11,9 @@ export interface Credentials {
 /** Returns cached credentials, and renews them before they expire or on request. */
 export type CredentialSource = (options: { readonly forceRefresh: boolean }) => Promise<Credentials>;
 
+/** STS also rejects a valid token while it cannot reach the issuer of that token, so the request is worth repeating. */
+export class UnverifiedToken extends BackupError {}
+
 type Provider = () => Promise<Credentials>;
 
 /** Returns a variable of the environment, unless it is empty. Throws BackupError if it does not have the form. */
@@ -91,13 +94,11 @@ function loaded(name: string, load: () => Promise<Provider>): CredentialSource {
       throw new BackupError('INVALID', `${name}: ${error.message}`);
     });
     return (await loading)().catch((error: Error) => {
+      const message = `cannot get credentials with ${name}: ${error.message || error.name}`;
+      if (error.name.startsWith('InvalidIdentityToken')) throw new UnverifiedToken('DENIED', message);
       const isRefusal =
-        /^(AccessDenied|InvalidIdentityToken|IDPRejectedClaim)/.test(error.name) ||
-        /status: 40[13]$/.test(error.message);
-      throw new BackupError(
-        isRefusal ? 'DENIED' : 'STORE_FAILED',
-        `cannot get credentials with ${name}: ${error.message || error.name}`,
-      );
+        /^(AccessDenied|IDPRejectedClaim)/.test(error.name) || /status: 40[13]$/.test(error.message);
+      throw new BackupError(isRefusal ? 'DENIED' : 'STORE_FAILED', message);
     });
   };
 }

@@ -16,6 +16,7 @@ import {
   type CredentialSource,
   type Credentials,
   credentialSource,
+  UnverifiedToken,
   type Variables,
 } from './s3-credentials.js';
 import { limited, type Store, type StoredFile, type StoreLimits } from './store.js';
@@ -126,7 +127,7 @@ export class S3Store implements Store {
           () => this.#credentials({ forceRefresh }),
         );
       } catch (error) {
-        if (!isStoreFailure(error)) throw error;
+        if (!(error instanceof UnverifiedToken || isStoreFailure(error))) throw error;
         await this.#backOff(error, tries);
       }
     }

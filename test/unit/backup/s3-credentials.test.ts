@@ -16,7 +16,7 @@ describe.each(['web identity', 'container'])('credentials of a %s', (kind) => {
   async function prepare() {
     const folder = mkdtempSync(join(tmpdir(), 'gearmesh-aws-'));
     const file = join(folder, 'token');
-    const seen = { issued: 0, expired: '', failures: 0 };
+    const seen = { issued: 0, expired: '', failures: 0, code: '' };
     const server = createServer(async (request, response) => {
       const { authorization = '', 'x-amz-security-token': session } = request.headers;
       const token = new URLSearchParams(await text(request)).get('WebIdentityToken') ?? authorization;
@@ -25,7 +25,10 @@ describe.each(['web identity', 'container'])('credentials of a %s', (kind) => {
           return response.writeHead(400).end('<Error><Code>ExpiredToken</Code></Error>');
         return response.end(`${/Credential=(\w+)/.exec(authorization)![1]} ${session}`);
       }
-      if (seen.failures-- > 0) return response.writeHead(503).end();
+      if (seen.failures-- > 0) {
+        const body = seen.code && `<ErrorResponse><Error><Code>${seen.code}</Code></Error></ErrorResponse>`;
+        return response.writeHead(seen.code ? 400 : 503).end(body);
+      }
       if (token === 'wrong')
         return response
           .writeHead(403)
@@ -83,6 +86,12 @@ describe.each(['web identity', 'container'])('credentials of a %s', (kind) => {
   it('are requested again after a temporary error', async () => {
     const { seen, getWith } = await prepare();
     seen.failures = failures;
+    expect(await getWith('one')).toBe('one one');
+  });
+
+  it.each(['InvalidIdentityToken', 'IDPCommunicationError'])('are requested again after %s', async (code) => {
+    const { seen, getWith } = await prepare();
+    Object.assign(seen, { failures: 1, code });
     expect(await getWith('one')).toBe('one one');
   });
 
