@@ -204,6 +204,20 @@ it('a starved leader hands over although a follower is recovering from starvatio
   expect(leader.node!.engine!.sickness.kind).toBe('cpu');
 });
 
+it('a node whose round trips have become long for good serves again, although its process pauses at times', async () => {
+  const fixture = await SimFixture.started(3);
+  const { cluster, follower } = fixture;
+  cluster.network.distantMs.set(follower.name, 80);
+  await fixture.until(() => rejects(follower), 30_000);
+  for (let pauses = 0; pauses < 20; pauses++) {
+    await fixture.pass(5_000);
+    follower.pause();
+    await fixture.pass(250);
+    follower.resume();
+  }
+  expect(follower.node!.sickness).toBe('');
+});
+
 describe('no node is sick', () => {
   const common: ConditionName[] = [
     'hung syncs',

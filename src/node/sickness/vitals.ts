@@ -90,11 +90,13 @@ export class Vitals {
   /** A status for this peer is due, whether or not it is connected. Returns the function to call with its answer. */
   expectAnswer(name: string): () => void {
     const link = this.#link(name);
-    const sentMs = this.#nowMs;
+    const { clock } = this.#parts;
+    const [sentMs, beginMs] = [this.#nowMs, clock.monotonicMs()];
     if (link.unanswered.length < UNANSWERED_MAX) link.unanswered.push(sentMs);
     return () => {
       link.unanswered = link.unanswered.filter((ms) => ms > sentMs);
-      const ms = this.#nowMs - sentMs;
+      // In ticks, a single pause of the process would make a round trip seem short, and all others slow.
+      const ms = clock.monotonicMs() - beginMs;
       link.shortestMs = Math.min(link.shortestMs ?? ms, ms);
       link.next ??= { ms, sinceMs: this.#nowMs };
       link.next.ms = Math.min(link.next.ms, ms);
