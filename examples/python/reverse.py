@@ -123,21 +123,22 @@ def reverse(job: Any, stop: threading.Event) -> bytes:
 def work(channel: grpc.Channel, function: str, handle: Handler, stopping: threading.Event) -> None:
     """Runs one job at a time until `stopping` is set."""
     workers = worker_grpc.WorkerServiceStub(channel)
-
-    def lease() -> Any:
-        # With the same request_id, a repeated call returns the same lease.
-        poll = worker_pb.LeaseJobsRequest(
-            worker_name="python", functions=[function], wait={"seconds": 3}, request_id=str(uuid.uuid4())
-        )
-        return call(lambda: workers.LeaseJobs(poll, timeout=CALL_SECONDS)).assignments
-
+    poll = worker_pb.LeaseJobsRequest(
+        worker_name="python", functions=[function], wait={"seconds": 3}, request_id=str(uuid.uuid4())
+    )
     while not stopping.is_set():
-        for job in lease():
-            supervise(channel, job, handle, stopping)
+        jobs = call(lambda: workers.LeaseJobs(poll, timeout=CALL_SECONDS)).assignments
+        while jobs:
+            # The request_id changes only after a job was received. Until then, each call returns the same lease.
+            poll.request_id = str(uuid.uuid4())
+            jobs = supervise(channel, jobs[0], handle, stopping, poll)
 
 
-def supervise(channel: grpc.Channel, job: Any, handle: Handler, stopping: threading.Event) -> None:
-    """Runs the job in a thread, and sends its outcome. A job that is stopped early is returned, which uses no attempt."""
+def supervise(channel: grpc.Channel, job: Any, handle: Handler, stopping: threading.Event, poll: Any) -> Any:
+    """Runs the job in a thread, and sends its outcome. Returns the next jobs, if the cluster has answered with some.
+
+    A job that is stopped early is returned, which uses no attempt.
+    """
     workers = worker_grpc.WorkerServiceStub(channel)
     lease = {"job_id": job.job_id, "lease_token": job.lease_token}
     stop = threading.Event()
@@ -151,8 +152,8 @@ def supervise(channel: grpc.Channel, job: Any, handle: Handler, stopping: thread
         except BaseException as error:  # Exception lacks SystemExit.
             outcome["error"] = describe(error)
 
-    def report(method: Callable[..., Any], request: Any) -> None:
-        call(lambda: method(request, timeout=CALL_SECONDS))
+    def report(method: Callable[..., Any], request: Any) -> Any:
+        return call(lambda: method(request, timeout=CALL_SECONDS))
 
     thread = threading.Thread(target=run, daemon=True)
     try:
@@ -160,19 +161,19 @@ def supervise(channel: grpc.Channel, job: Any, handle: Handler, stopping: thread
             stop.set()
             if thread.is_alive():
                 thread.join(5)
-            report(
-                workers.ReleaseJob, worker_pb.ReleaseJobRequest(reason="the worker has stopped it", **lease)
-            )
-            return
+            reason = "the worker has stopped it" if thread.ident else "NOT_STARTED"
+            report(workers.ReleaseJob, worker_pb.ReleaseJobRequest(reason=reason, **lease))
+            return []
         if "error" not in outcome:
             try:
-                report(workers.CompleteJob, worker_pb.CompleteJobRequest(**outcome, **lease))
-                return
+                request = worker_pb.CompleteJobRequest(**outcome, **lease, next=poll)
+                return report(workers.CompleteJob, request).next.assignments
             except grpc.RpcError as error:
                 outcome["error"] = describe(error)
         report(workers.FailJob, worker_pb.FailJobRequest(error=outcome["error"], retryable=True, **lease))
     except grpc.RpcError as error:
         print(f"the outcome of job {job.job_id} was rejected: {error.details()}", file=sys.stderr)
+    return []
 
 
 def run_with_lease(workers: Any, job: Any, thread: threading.Thread, stopping: threading.Event) -> bool:

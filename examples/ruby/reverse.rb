@@ -97,12 +97,15 @@ rescue GRPC::BadStatus => e
   warn "the outcome of job #{request.job_id} was rejected: #{e.details}"
 end
 
-def run(job, lease)
+# Returns the next job, if the cluster has answered with one.
+def run(job, lease, poll)
   payload = job[:payload_blob] ? download(job[:payload_blob], **lease, part: :PAYLOAD_PART_PAYLOAD) : job[:payload].to_s.dup
-  workers(:complete_job, V1::CompleteJobRequest.new(**lease, **content(:result, handle(payload.force_encoding('UTF-8')))))
+  result = content(:result, handle(payload.force_encoding('UTF-8')))
+  workers(:complete_job, V1::CompleteJobRequest.new(**lease, **result, next: poll)).dig(:next, :assignments, 0)
 rescue Exception => e # StandardError lacks LoadError, SystemStackError and the exception of `exit`.
   error = { code: e.class.to_s, message: utf8(e.message), stack: utf8(e.backtrace&.join("\n")) }
   report(:fail_job, V1::FailJobRequest.new(**lease, retryable: true, error: error))
+  nil
 end
 
 # Extends the lease until the thread ends. Returns false earlier at a cancellation, a lost lease or the stop of the worker.
@@ -129,20 +132,25 @@ rescue GRPC::BadStatus
 end
 
 # Runs the job in a thread. A job that is stopped early is returned, which uses no attempt.
-def supervise(job)
+def supervise(job, poll)
   lease = job.slice(:job_id, :lease_token)
-  thread = Thread.new { run(job, lease) } unless $stopping
-  return if thread && keep_lease(job, thread)
+  thread = Thread.new { run(job, lease, poll) } unless $stopping
+  return thread.value if thread && keep_lease(job, thread)
 
   thread&.kill&.join(5)
-  report(:release_job, V1::ReleaseJobRequest.new(**lease, reason: 'the worker has stopped it'))
+  report(:release_job, V1::ReleaseJobRequest.new(**lease, reason: thread ? 'the worker has stopped it' : 'NOT_STARTED'))
+  nil
 end
 
 def work
+  poll = V1::LeaseJobsRequest.new(worker_name: 'ruby', functions: ['reverse'], wait: { seconds: 3 }, request_id: SecureRandom.uuid)
   until $stopping
-    # With the same request_id, a repeated call returns the same lease.
-    poll = V1::LeaseJobsRequest.new(worker_name: 'ruby', functions: ['reverse'], wait: { seconds: 3 }, request_id: SecureRandom.uuid)
-    workers(:lease_jobs, poll)[:assignments].to_a.each { |job| supervise(job) }
+    job = workers(:lease_jobs, poll).dig(:assignments, 0)
+    while job
+      # The request_id changes only after a job was received. Until then, each call returns the same lease.
+      poll.request_id = SecureRandom.uuid
+      job = supervise(job, poll)
+    end
   end
 end
 

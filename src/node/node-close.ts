@@ -8,6 +8,7 @@ export async function endWork(running: Running): Promise<void> {
   running.engine.jobWatchers.failAll(new GearmeshError('SHUTTING_DOWN'));
   running.engine.sessions.endAll(new GearmeshError('SHUTTING_DOWN'));
   running.polls.close();
+  running.pollers.close();
   running.queues.close();
 }
 

@@ -5,6 +5,7 @@ import { ReplicaAccess } from './calls/access-source.js';
 import { NodeCalls } from './calls/calls.js';
 import { LeasePolls } from './calls/lease-polls.js';
 import { QueueBoard } from './calls/queue-board.js';
+import { RecentPollers } from './calls/recent-pollers.js';
 import { hasState, type Running } from './calls/running.js';
 import { ClusterRecovery } from './cluster/cluster-recovery.js';
 import { ClusterFormation } from './cluster/formation.js';
@@ -233,7 +234,7 @@ export class GearmeshNode extends NodeCalls {
           log.error('disk.rolled_back', { peer, index, lastIndex, aside: await this.#directory.setAside() });
         }),
       queuesChanged: () => this.running?.queues.changed(),
-      jobAssigned: (session) => this.running?.polls.assigned(session),
+      sessionChanged: (session) => this.running?.polls.assigned(session),
       hasWaitingPolls: () => this.running?.polls.hasWaitingCalls === true,
       entriesApplied: () => {
         this.#stateChanged();
@@ -248,7 +249,14 @@ export class GearmeshNode extends NodeCalls {
       reads: engine.reads,
     });
     const queues = new QueueBoard({ clock, core: () => this.requireServing().booted.core });
-    const running: Running = { booted, engine, polls, queues };
+    const pollers = new RecentPollers({
+      core: booted.core,
+      clock,
+      node: this.name,
+      liveData: engine.liveData,
+      changed: () => queues.outdate(),
+    });
+    const running: Running = { booted, engine, polls, pollers, queues };
     this.running = running;
     engine.liveData.onWakeWorkers = (fn) => this.wakeListener(fn);
     if (booted.core.appliedIndex === 0) options.reached?.('forming');

@@ -121,7 +121,11 @@ const jobs: readonly ScrapedMetric[] = [
     (q, { source }) =>
       q.oldestWaitingWall === 0 ? 0 : Math.max(0, source.wallMs() - q.oldestWaitingWall) / 1_000,
   ),
-  perFunction('gearmesh_queue_workers', 'Connected workers that offer the function.', (q) => q.workers),
+  perFunction(
+    'gearmesh_queue_workers',
+    'Workers that offer the function, with or without a stream.',
+    (q) => q.workers,
+  ),
   perFunction(
     'gearmesh_queue_credits',
     'Free credits of the worker sessions that offer the function: the number of further jobs that they can take now. A session with several functions counts for each of its functions.',

@@ -83,11 +83,13 @@ function count(state: State, fn: FunctionState, into: Float64Array, at: number):
     oldest = older(oldest, waitingSince(state, fn, i * 6 + 4, fn.oldestInLanes(priority)));
   }
   let workers = 0;
+  let polls = 0;
   let credits = 0;
   for (let i = 0; i < classes.length; i++) {
     const { cls, index } = classes[i]!;
     if (cls.lacksSteps(index)) continue;
     workers += cls.workers;
+    polls += cls.polls;
     credits += cls.credits;
   }
   into[at + COLUMN.scheduled] = counts[SCHEDULED]!;
@@ -95,7 +97,9 @@ function count(state: State, fn: FunctionState, into: Float64Array, at: number):
   into[at + COLUMN.running] = counts[RUNNING]!;
   for (let i = 0; i < ENDED_STATES; i++) into[at + COLUMN.ended + i] = counts[SUCCEEDED + i]!;
   into[at + COLUMN.oldestWaitingWall] = oldest;
-  into[at + COLUMN.workers] = workers;
+  // A worker without a stream can be in both numbers. The list does not show whether it can continue jobs with steps.
+  const recent = fn.jobsWithSteps === 0 ? state.pollers.count(fn.namespace, fn.name) : 0;
+  into[at + COLUMN.workers] = workers + Math.max(polls, recent);
   into[at + COLUMN.credits] = credits;
   into[at + COLUMN.demand] = demandOf(state, fn);
   into[at + COLUMN.paused] = fn.paused ? 1 : 0;

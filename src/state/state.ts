@@ -25,6 +25,7 @@ import { JobList, JobTable } from './jobs/table.js';
 import { BACKUP_LEVEL, FIRST_LEVEL, FOLLOW_LEVEL, SUPPORTED_LEVEL } from './levels.js';
 import type { Session, SessionClass } from './matching/class.js';
 import { type NodeState, NodeTable } from './nodes.js';
+import { Pollers } from './pollers.js';
 import { record } from './record-format.js';
 import { RunnerTable } from './runners.js';
 import { ScheduleTable } from './schedules/table.js';
@@ -115,6 +116,7 @@ export class State {
   readonly guests = new GuestTable(this.pages);
   readonly windows = new WindowTable(this.pages);
   readonly sessions = new SessionTable(this.pages);
+  readonly pollers = new Pollers();
   readonly nodes = new NodeTable(this.pages);
   readonly runners = new RunnerTable(this.pages);
   readonly dedupe = new Dedupe(this.pages);

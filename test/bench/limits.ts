@@ -97,6 +97,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     { figure: 'memoryRatio', unit: ' × after a tenth of the jobs', most: 1.1 },
   ],
   W27: ['acceptPause', 'startPause'].map((figure) => ({ figure, unit: ' ms', most: 2_000 })),
+  W39: [{ figure: 'ratio', unit: ' × two calls', least: 1.6 }],
   W33: [{ figure: 'ratio', unit: ' × in order', most: 2 }],
   W38: [
     { figure: 'writes', unit: ' × payloads', most: 2.2 },

@@ -30,6 +30,7 @@ import { outage } from './workloads/outage.js';
 import { outbox } from './workloads/outbox.js';
 import { pauses } from './workloads/pauses.js';
 import { payloads } from './workloads/payloads.js';
+import { plainWorkers } from './workloads/plain-workers.js';
 import { sdkWorkers } from './workloads/sdks.js';
 import { secureCost } from './workloads/secure.js';
 import { sickNode } from './workloads/sick.js';
@@ -69,6 +70,7 @@ const ONCE: readonly (readonly [readonly string[], (context: Context) => Promise
   [['W37'], laravelWorker],
   [['W33'], dueFromDisk],
   [['W38'], backlog],
+  [['W39'], plainWorkers],
   [['W34'], sharedLimitCost],
   [['W35'], tenSteps],
   [['W36'], sleepers],

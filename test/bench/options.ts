@@ -78,6 +78,7 @@ size is given. Other installed systems run the same workloads in turn.
   W35  handlers of ten steps, 64 at a time: rate relative to DBOS on PostgreSQL, if installed; CPU per step relative to a plain job
   W36  peak memory of a node, and p99 of other submissions, while --scale durable jobs sleep and wake in random order
   W37  one worker of Laravel: rate relative to Redis with appendfsync always; memory over a tenth of --scale jobs
+  W39  one worker with plain gRPC calls, and one with HTTP: rate with one call for each job, relative to two
   syncs  calls of fdatasync and fsync per accepted job, counted by strace, if installed
   floor  cost of plain gRPC, ws and fdatasync with the message sizes of W1
   bare  time and CPU of a bare commit: three processes, plain TCP, one write and fdatasync each
@@ -136,6 +137,7 @@ const WORKLOADS = [
     'W35',
     'W36',
     'W37',
+    'W39',
     'syncs',
     'floor',
     'bare',

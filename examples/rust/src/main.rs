@@ -87,61 +87,77 @@ async fn work_until_signal(cluster: &Arc<Cluster>) -> Fallible<()> {
 }
 
 async fn work(cluster: &Arc<Cluster>, mut stopping: watch::Receiver<bool>) -> Fallible<()> {
+    let mut poll = LeaseJobsRequest {
+        worker_name: "rust".into(),
+        functions: vec!["reverse".into()],
+        wait: Some(prost_types::Duration { seconds: 3, nanos: 0 }),
+        request_id: Ulid::new().to_string(),
+        ..Default::default()
+    };
     while !*stopping.borrow() {
-        // With the same request id, a repeated call returns the same lease.
-        let poll = &LeaseJobsRequest {
-            worker_name: "rust".into(),
-            functions: vec!["reverse".into()],
-            wait: Some(prost_types::Duration { seconds: 3, nanos: 0 }),
-            request_id: Ulid::new().to_string(),
-            ..Default::default()
-        };
-        let leased = cluster.call(|node| async { Workers::new(node).lease_jobs(with_deadline(poll)).await }).await?;
-        for job in leased.into_inner().assignments {
-            if let Err(error) = supervise(cluster, &job, &mut stopping).await {
-                eprintln!("the outcome of job {} was rejected: {error}", job.job_id);
+        let leased = cluster.call(|node| async { Workers::new(node).lease_jobs(with_deadline(&poll)).await }).await?;
+        let mut jobs = leased.into_inner().assignments;
+        while let Some(job) = jobs.pop() {
+            // The request id changes only after a job was received. Until then, each call returns the same lease.
+            poll.request_id = Ulid::new().to_string();
+            match supervise(cluster, &job, &poll, &mut stopping).await {
+                Ok(next) => jobs = next,
+                Err(error) => eprintln!("the outcome of job {} was rejected: {error}", job.job_id),
             }
         }
     }
     Ok(())
 }
 
-/// Runs the job in a task, which also catches a panic. A job that is stopped early is returned, which uses no attempt.
-async fn supervise(cluster: &Arc<Cluster>, job: &Assignment, stopping: &mut watch::Receiver<bool>) -> Fallible<()> {
+async fn release(cluster: &Cluster, job: &Assignment, reason: &str) -> Fallible<Vec<Assignment>> {
     let (job_id, lease_token) = (job.job_id.clone(), job.lease_token);
-    let mut task = tokio::spawn(run(cluster.clone(), job.clone()));
+    let request = &ReleaseJobRequest { job_id, lease_token, reason: reason.into(), ..Default::default() };
+    cluster.call(|node| async { Workers::new(node).release_job(with_deadline(request)).await }).await?;
+    Ok(Vec::new())
+}
+
+/// Runs the job in a task, which also catches a panic. Returns the next jobs, if the cluster has answered with some.
+/// A job that is stopped early is returned, which uses no attempt.
+async fn supervise(
+    cluster: &Arc<Cluster>,
+    job: &Assignment,
+    poll: &LeaseJobsRequest,
+    stopping: &mut watch::Receiver<bool>,
+) -> Fallible<Vec<Assignment>> {
+    if *stopping.borrow() {
+        return release(cluster, job, "NOT_STARTED").await;
+    }
+    let (job_id, lease_token) = (job.job_id.clone(), job.lease_token);
+    let mut task = tokio::spawn(run(cluster.clone(), job.clone(), poll.clone()));
     let ended = tokio::select! {
         ended = &mut task => Some(ended),
         () = keep_lease(cluster, job) => None,
         _ = stopping.wait_for(|stopping| *stopping) => None,
     };
     let error = match ended {
-        Some(Ok(Ok(()))) => return Ok(()),
+        Some(Ok(Ok(next))) => return Ok(next),
         Some(Ok(Err(error))) => error.to_string(),
         Some(Err(panic)) => panic.to_string(),
         None => {
             task.abort();
-            let reason = "the worker has stopped it".into();
-            let request = &ReleaseJobRequest { job_id, lease_token, reason, ..Default::default() };
-            cluster.call(|node| async { Workers::new(node).release_job(with_deadline(request)).await }).await?;
-            return Ok(());
+            return release(cluster, job, "the worker has stopped it").await;
         }
     };
     let error = JobError { code: "ERROR".into(), message: error.chars().take(4_000).collect(), ..Default::default() };
     let request = &FailJobRequest { job_id, lease_token, error: Some(error), retryable: true, ..Default::default() };
     cluster.call(|node| async { Workers::new(node).fail_job(with_deadline(request)).await }).await?;
-    Ok(())
+    Ok(Vec::new())
 }
 
-async fn run(cluster: Arc<Cluster>, job: Assignment) -> Fallible<()> {
+async fn run(cluster: Arc<Cluster>, job: Assignment, poll: LeaseJobsRequest) -> Fallible<Vec<Assignment>> {
     let Assignment { job_id, lease_token, payload, payload_blob, .. } = job;
     let part = PayloadPart::Payload.into();
     let input = DownloadPayloadRequest { job_id: job_id.clone(), lease_token, part, ..Default::default() };
     let payload = download_if_large(&cluster, (payload, payload_blob), &input).await?;
     let (result, result_blob) = upload_if_large(&cluster, handle(String::from_utf8(payload)?).await?.into()).await?;
-    let request = &CompleteJobRequest { job_id, lease_token, result, result_blob, ..Default::default() };
-    cluster.call(|node| async { Workers::new(node).complete_job(with_deadline(request)).await }).await?;
-    Ok(())
+    let request = &CompleteJobRequest { job_id, lease_token, result, result_blob, next: Some(poll), ..Default::default() };
+    let answer = cluster.call(|node| async { Workers::new(node).complete_job(with_deadline(request)).await }).await?;
+    Ok(answer.into_inner().next.unwrap_or_default().assignments)
 }
 
 /// Extends the lease. Returns when the job is cancelled or the lease is lost.

@@ -322,7 +322,9 @@ export abstract class NodeCalls implements NodeApi {
   }
 
   async leaseJobs(o: LeaseRequest, call: CallOptions): Promise<readonly Assignment[]> {
-    const { polls, booted, engine } = this.requireOpen();
+    const { polls, pollers, booted, engine } = this.requireOpen();
+    const names = o.functions.map(({ name }) => name);
+    pollers.called(o.namespace, o.worker, names);
     // A caller without a request id gets a unique one, so that each of its requests gets new leases.
     const request = o.requestId === '' ? { ...o, requestId: this.newJobId() } : o;
     const jobs = await engine.memory.forWorker(o.namespace, o.functions, () =>

@@ -3,6 +3,7 @@ import { outcomesBytes } from '../../state/batch-outcome.js';
 import { leaseRequest, leaseStop, leaseWithdraw, leaseWithin } from '../../state/commands/leases.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
+import type { FunctionSpec } from '../../state/types.js';
 import { inDoubt } from '../contract/in-doubt.js';
 import type { Assignment, CallOptions, LeaseRequest } from '../contract/interface.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
@@ -32,7 +33,7 @@ export class LeasePolls {
   readonly #parts: LeasePollsParts;
   /** The waiting calls of each session. The key is the id of the session. */
   readonly #waiting = new Map<number, Set<Poll>>();
-  /** Sessions of waiting calls that got a job in the entries being applied. */
+  /** Sessions of waiting calls that got a job, or were removed, in the entries being applied. */
   readonly #assigned = new Set<number>();
   /** Interrupts each running call. */
   readonly #calls = new Set<(error: unknown) => void>();
@@ -57,7 +58,8 @@ export class LeasePolls {
         reject(error);
       };
       this.#calls.add(interrupt);
-      (o.isOrdered ? this.#leaseInOrder(o, call, () => this.#calls.has(interrupt)) : this.#lease(o, call))
+      const isOpen = (): boolean => this.#calls.has(interrupt);
+      (o.isOrdered || o.isNext ? this.#leaseWaiting(o, call, isOpen) : this.#lease(o, call))
         .then(resolve, reject)
         .finally(() => this.#calls.delete(interrupt));
     });
@@ -71,23 +73,24 @@ export class LeasePolls {
   }
 
   /**
-   * Requests the functions with waiting jobs one by one, because limits may hold their jobs back, and then waits for all of them.
-   * A call without a wait writes nothing to the log if no job waits. `isOpen` is false after an interruption.
+   * Requests only functions with waiting jobs, and then waits for all of them. Ordered functions are requested one by one, because
+   * limits may hold their jobs back. A call without a wait writes nothing to the log if no job waits. `isOpen` is false after an
+   * interruption.
    */
-  async #leaseInOrder(
+  async #leaseWaiting(
     o: LeaseRequest,
     call: CallOptions,
     isOpen: () => boolean,
   ): Promise<readonly Assignment[]> {
     const { core, reads } = this.#parts;
-    const hasJobs = (fn: string): boolean => {
-      const queue = core.queue(o.namespace, fn);
+    const hasJobs = ({ name }: FunctionSpec): boolean => {
+      const queue = core.queue(o.namespace, name);
       return queue !== null && !queue.paused && queue.waiting.some((count) => count > 0);
     };
-    if (!hasJobs(o.functions[0]!.name)) await reads.linearizable(call.signal);
-    for (const fn of o.functions) {
-      if (!isOpen() || !hasJobs(fn.name)) continue;
-      const jobs = await this.#lease({ ...o, waitMs: 0 }, call, [fn]);
+    if (!o.isNext && !hasJobs(o.functions[0]!)) await reads.linearizable(call.signal);
+    for (const functions of o.isOrdered ? o.functions.map((fn) => [fn]) : [o.functions]) {
+      if (!isOpen() || !functions.some(hasJobs)) continue;
+      const jobs = await this.#lease({ ...o, waitMs: 0 }, call, functions);
       if (jobs.length > 0) return jobs;
     }
     const isRepeated = core.sessionOfRequest(o.namespace, o.requestId) !== 0;
@@ -150,7 +153,7 @@ export class LeasePolls {
     if (this.#waiting.has(session)) this.#assigned.add(session);
   }
 
-  /** Resolves the calls that got a job. Called after entries were applied. */
+  /** Resolves the calls whose session has changed. Called after entries were applied. */
   deliver(): void {
     if (this.#assigned.size === 0) return;
     for (const session of this.#assigned) {

@@ -44,6 +44,8 @@ export class QueueBoard {
   /** Monotonic ms at which the last reading started. */
   #startedMs = Number.NEGATIVE_INFINITY;
   #isReading = false;
+  /** True if `outdate` was called since the last reading started. */
+  #isOutdated = false;
   #timer: Timer | null = null;
   /** Monotonic ms at which `#timer` starts the next reading. */
   #dueMs = 0;
@@ -65,6 +67,13 @@ export class QueueBoard {
   /** Must be called after entries were applied. */
   changed(): void {
     if (this.#callers.size > 0) this.#schedule(COLLECT_MS);
+  }
+
+  /** Must be called when a counter has changed without an entry. */
+  outdate(): void {
+    this.#index = -1;
+    this.#isOutdated = true;
+    this.changed();
   }
 
   close(): void {
@@ -161,10 +170,11 @@ export class QueueBoard {
       }
       this.#isReading = false;
       this.#last = comparison.finish();
-      this.#index = index;
+      this.#index = this.#isOutdated ? -1 : index;
       this.#answer();
     };
     this.#isReading = true;
+    this.#isOutdated = false;
     this.#startedMs = clock.monotonicMs();
     readRows();
   }

@@ -397,6 +397,8 @@ export interface LeaseRequest {
   readonly functions: readonly FunctionSpec[];
   /** True: the jobs of an earlier function come first, whatever their priority and age. */
   readonly isOrdered?: boolean | undefined;
+  /** True: asks only for jobs that wait in the state of this node, so that the request can share the entry of an outcome. */
+  readonly isNext?: boolean;
   readonly maxJobs: number;
   /** Maximum size of all assignments in the answer together, bytes. A single job may exceed it. */
   readonly bytesMax: number;

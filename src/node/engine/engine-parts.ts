@@ -31,8 +31,8 @@ export interface EngineParts extends Booted {
   readonly levelRaised: (level: number) => void;
   /** Applied entries may have changed the queues. */
   readonly queuesChanged: () => void;
-  /** A job was assigned to this session. A `leaseJobs` call may be waiting for the job. */
-  readonly jobAssigned: (session: number) => void;
+  /** This session has got a job or was removed. A `leaseJobs` call may be waiting for it. */
+  readonly sessionChanged: (session: number) => void;
   /** True while a `leaseJobs` call waits for jobs. */
   readonly hasWaitingPolls: () => boolean;
   /** Called after one or more entries were applied. */

@@ -96,7 +96,7 @@ export class LocalClients {
       jobWatchers: this.jobWatchers,
       liveData,
       blobs,
-      jobAssigned: engine.jobAssigned,
+      sessionChanged: engine.sessionChanged,
       nodeUp: (name, nonce, incarnation) => this.registration.nodeUpApplied(name, nonce, incarnation),
       nodeRetired: (incarnation) => this.#nodeRetired(incarnation),
     });

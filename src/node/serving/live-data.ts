@@ -1,5 +1,6 @@
 import { ByteReader, ByteWriter } from '../../base/bytes.js';
 import type { Clock } from '../../base/clock.js';
+import type { Poller } from '../../state/pollers.js';
 
 /** Cost of a chunk in addition to its bytes, so that empty chunks are limited as well. */
 const CHUNK_COST_BYTES = 64;
@@ -19,12 +20,13 @@ const PROGRESS_CHARS_MAX = 64 * 1024;
  */
 const SUBSCRIPTIONS_MS = 20;
 
-/** Types of the messages between nodes: the first byte. */
+/** Types of the messages between nodes: the first byte. Nodes ignore types that they do not know. */
 const SUBSCRIBE = 1;
 const UNSUBSCRIBE = 2;
 const DATA = 3;
 const PROGRESS = 4;
 const WAKE = 5;
+const POLLER = 6;
 
 /** Receives data and progress of the jobs that clients of this node watch. */
 export interface LiveSink {
@@ -92,6 +94,8 @@ export class LiveData {
   #sink: LiveSink | null = null;
   /** Called with the function name when a node has a reserved job that its worker does not start. */
   onWakeWorkers: (fn: string) => void = () => {};
+  /** Called when another node reports the call of a worker without a stream. */
+  onPoller: (poller: Poller) => void = () => {};
 
   constructor(parts: LiveDataParts) {
     this.#parts = parts;
@@ -204,13 +208,21 @@ export class LiveData {
 
   /** Notifies all nodes, including this one, that a reserved job of the function is available to any idle worker. */
   wakeWorkers(fn: string): void {
-    this.#writer.u8(WAKE);
+    this.#sendToAll(WAKE, [fn]);
+    this.onWakeWorkers(fn);
+  }
+
+  reportPoller({ namespace, name, functions }: Poller): void {
+    this.#sendToAll(POLLER, [namespace, name, ...functions]);
+  }
+
+  #sendToAll(kind: number, texts: readonly string[]): void {
+    this.#writer.u8(kind);
     // Every message has the seq of a job at this position. This one concerns no job.
     this.#writer.f64(0);
-    this.#writer.string(fn);
+    for (const text of texts) this.#writer.string(text);
     const bytes = this.#writer.take();
     for (const peer of this.#parts.peers()) this.#parts.send(peer, bytes);
-    this.onWakeWorkers(fn);
   }
 
   peerConnected(peer: string): void {
@@ -281,6 +293,15 @@ export class LiveData {
       if (this.#watched.has(seq)) this.#sink?.data(seq, token, first, chunks);
     } else if (kind === WAKE) {
       this.onWakeWorkers(reader.string());
+    } else if (kind === POLLER) {
+      const poller = {
+        namespace: reader.string(),
+        name: reader.string(),
+        node: from,
+        functions: [] as string[],
+      };
+      while (reader.left > 0) poller.functions.push(reader.string());
+      this.onPoller(poller);
     } else if (kind === PROGRESS) {
       const token = reader.f64();
       const numerator = reader.f64();

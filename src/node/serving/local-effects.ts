@@ -22,8 +22,8 @@ export interface LocalEffectsParts {
   readonly jobWatchers: JobWatchers;
   readonly liveData: LiveData;
   readonly blobs: Pick<Blobs, 'taken' | 'released'>;
-  /** Called for each assigned job with the session that got it: a `leaseJobs` call may be waiting for the job. */
-  readonly jobAssigned: (session: number) => void;
+  /** Called when a session has got a job or was removed: a `leaseJobs` call may be waiting for it. */
+  readonly sessionChanged: (session: number) => void;
   readonly nodeUp: (name: string, nonce: number, incarnation: number) => void;
   readonly nodeRetired: (incarnation: number) => void;
 }
@@ -74,7 +74,7 @@ export class LocalEffects implements Effects {
   }
 
   assigned(session: number, epoch: number, seq: number, token: number): void {
-    this.#parts.jobAssigned(session);
+    this.#parts.sessionChanged(session);
     this.#parts.sessions.assigned(session, epoch, seq, token, this.#isOwnBatch);
   }
 
@@ -105,6 +105,7 @@ export class LocalEffects implements Effects {
   }
 
   sessionClosed(session: number): void {
+    this.#parts.sessionChanged(session);
     this.#parts.sessions.closed(session);
   }
 

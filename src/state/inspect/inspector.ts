@@ -1,8 +1,9 @@
 import { findTombstone } from '../commands/job-id.js';
 import { JOBS_PER_PAGE, RUNNING, SUCCEEDED } from '../jobs/fields.js';
 import { recordOf } from '../jobs/record.js';
+import type { Poller } from '../pollers.js';
 import type { State } from '../state.js';
-import { JOB_STATES } from '../types.js';
+import { JOB_STATES, type SessionView } from '../types.js';
 import { endedView, jobView, sessionView } from '../views.js';
 import { jobId, recordById } from './by-id.js';
 import { Scan } from './scan.js';
@@ -15,6 +16,12 @@ export function inspectorOf(state: State): Inspector {
   const inspector = inspectors.get(state) ?? createInspector(state);
   inspectors.set(state, inspector);
   return inspector;
+}
+
+function sleepingView(id: number, { namespace, name, node, functions }: Poller): SessionView {
+  const specs = functions.map((fn) => ({ name: fn, concurrency: 0, runTimeoutMs: 0 }));
+  const idle = { epoch: 0, incarnation: 0, reserves: false, credit: 0, held: 0 };
+  return { ...idle, id, namespace, name, node, state: 'attached', functions: specs };
 }
 
 function createInspector(state: State): Inspector {
@@ -34,8 +41,17 @@ function createInspector(state: State): Inspector {
         (a, b) => b.seq - a.seq,
       );
     },
+    pollers: state.pollers,
     *sessions() {
-      for (const session of state.sessions.all()) yield sessionView(session);
+      const polling = new Set<string>();
+      for (const session of state.sessions.all()) {
+        if (session.isPoll) polling.add(`${session.namespace}\0${session.name}`);
+        yield sessionView(session);
+      }
+      let id = 0;
+      for (const poller of [...state.pollers.all()]) {
+        if (!polling.has(`${poller.namespace}\0${poller.name}`)) yield sleepingView(--id, poller);
+      }
     },
     heldJobs(session, most) {
       const held = state.sessions.get(session)?.held;

@@ -1,4 +1,5 @@
 import type { JobFilter } from '../job-filter.js';
+import type { Pollers } from '../pollers.js';
 import type { GroupState, JobState, JobView, SessionView } from '../types.js';
 import type { FailedAttempt } from './failures.js';
 
@@ -65,6 +66,8 @@ export interface Inspector {
   stateOf(id: string): { readonly state: JobState; readonly stored: boolean } | null;
   /** The groups directly in a group, or without `parent` all groups. The newest come first. */
   groups(parent?: { readonly namespace: string; readonly id: string }): readonly ListedGroup[];
+  readonly pollers: Pollers;
+  /** With a negative id: the `pollers` that have no session. */
   sessions(): Iterable<SessionView>;
   /** At most `most` jobs of a session, in the order of their assignment. */
   heldJobs(session: number, most: number): HeldJob[];

@@ -31,8 +31,9 @@ export interface ClassPlace {
 export class SessionClass {
   /** Number of sessions in the class. */
   references = 0;
-  /** Number of attached sessions and sum of their free credits, for views. */
+  /** For views: number of attached streams, number of long polls that wait or hold jobs, and sum of all free credits. */
   workers = 0;
+  polls = 0;
   credits = 0;
   /** Ends of the queue of sessions that can take a job. The queue is in ascending order of `Session.stamp`. */
   head: Session | null = null;

@@ -62,6 +62,7 @@ export function joinClass(state: State, session: Session, specs: readonly Functi
     }
   }
   cls.references++;
+  if (session.isPoll) cls.polls++;
   session.cls = cls;
 }
 
@@ -70,6 +71,7 @@ export function leaveClass(state: State, session: Session): void {
   if (session.isQueued) cls.unlink(session);
   cls.credits -= session.countedCredit;
   cls.workers -= session.countedWorker;
+  if (session.isPoll) cls.polls--;
   session.countedCredit = 0;
   session.countedWorker = 0;
   if (--cls.references > 0) return;

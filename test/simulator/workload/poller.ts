@@ -70,6 +70,7 @@ export class Poller {
       maxJobs: 1 + random.below(JOBS_MAX),
       bytesMax: ANSWER_BYTES[this.#requests % ANSWER_BYTES.length]!,
       waitMs: random.pick([0, 300, 1_200]),
+      isNext: this.#requests % 3 === 0,
       durationMs: random.pick([600, 2_000, 5_000]),
       // Without an id, each repetition is a new request.
       requestId: this.#requests % 4 === 0 ? '' : `${this.#name}.${this.#requests}`,

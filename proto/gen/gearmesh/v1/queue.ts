@@ -73,7 +73,10 @@ export interface Queue {
   oldestWaitingSince:
     | Timestamp
     | undefined;
-  /** Number of connected workers that offer the function. */
+  /**
+   * Number of workers that offer the function. A worker without a stream counts while it waits for a job or holds one, and by
+   * its name for 10 to 15 s after each request for jobs.
+   */
   workers: number;
   /** Number of further jobs that these workers can take now. */
   credits: number;

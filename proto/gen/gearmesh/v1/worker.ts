@@ -640,13 +640,23 @@ export interface CompleteJobRequest {
     | Blob
     | undefined;
   /** As in JobOutcome. */
-  cost?: number | undefined;
+  cost?:
+    | number
+    | undefined;
+  /**
+   * Also leases jobs that are waiting now, with the same write to the log. Its `wait` is ignored. If the call returns no job, or
+   * fails, send the same request to LeaseJobs: use a new `request_id` only after you have received a job. Nodes before 0.6.0
+   * ignore this field.
+   */
+  next?: LeaseJobsRequest | undefined;
 }
 
 /** Response message for CompleteJob. */
 export interface CompleteJobResponse {
   /** Log position at which the outcome was accepted. Opaque. */
   revision: string;
+  /** The jobs that `next` has leased. Absent if there are none. */
+  next?: LeaseJobsResponse | undefined;
 }
 
 /** Request message for FailJob. */
@@ -678,13 +688,19 @@ export interface FailJobRequest {
     | number
     | undefined;
   /** As in JobOutcome. */
-  pauseLimit?: Duration | undefined;
+  pauseLimit?:
+    | Duration
+    | undefined;
+  /** As in CompleteJobRequest. */
+  next?: LeaseJobsRequest | undefined;
 }
 
 /** Response message for FailJob. */
 export interface FailJobResponse {
   /** Log position at which the outcome was accepted. Opaque. */
   revision: string;
+  /** The jobs that `next` has leased. Absent if there are none. */
+  next?: LeaseJobsResponse | undefined;
 }
 
 /** Request message for ReleaseJob. */
@@ -730,13 +746,19 @@ export interface SnoozeJobRequest {
     | Duration
     | undefined;
   /** As in JobOutcome. */
-  suspension?: Suspension | undefined;
+  suspension?:
+    | Suspension
+    | undefined;
+  /** As in CompleteJobRequest. */
+  next?: LeaseJobsRequest | undefined;
 }
 
 /** Response message for SnoozeJob. */
 export interface SnoozeJobResponse {
   /** Log position at which the outcome was accepted. Opaque. */
   revision: string;
+  /** The jobs that `next` has leased. Absent if there are none. */
+  next?: LeaseJobsResponse | undefined;
 }
 
 /** Request message for SaveCheckpoint. */
@@ -4129,6 +4151,7 @@ function createBaseCompleteJobRequest(): CompleteJobRequest {
     dataCount: 0,
     resultBlob: undefined,
     cost: undefined,
+    next: undefined,
   };
 }
 
@@ -4157,6 +4180,9 @@ export const CompleteJobRequest: MessageFns<CompleteJobRequest> = {
     }
     if (message.cost !== undefined) {
       writer.uint32(64).uint32(message.cost);
+    }
+    if (message.next !== undefined) {
+      LeaseJobsRequest.encode(message.next, writer.uint32(74).fork()).join();
     }
     return writer;
   },
@@ -4238,6 +4264,14 @@ export const CompleteJobRequest: MessageFns<CompleteJobRequest> = {
             message.cost = reader.uint32();
             continue;
           }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.next = LeaseJobsRequest.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4265,18 +4299,24 @@ export const CompleteJobRequest: MessageFns<CompleteJobRequest> = {
       ? Blob.fromPartial(object.resultBlob)
       : undefined;
     message.cost = object.cost ?? undefined;
+    message.next = (object.next !== undefined && object.next !== null)
+      ? LeaseJobsRequest.fromPartial(object.next)
+      : undefined;
     return message;
   },
 };
 
 function createBaseCompleteJobResponse(): CompleteJobResponse {
-  return { revision: "" };
+  return { revision: "", next: undefined };
 }
 
 export const CompleteJobResponse: MessageFns<CompleteJobResponse> = {
   encode(message: CompleteJobResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.revision !== "") {
       writer.uint32(10).string(message.revision);
+    }
+    if (message.next !== undefined) {
+      LeaseJobsResponse.encode(message.next, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -4302,6 +4342,14 @@ export const CompleteJobResponse: MessageFns<CompleteJobResponse> = {
             message.revision = reader.string(true);
             continue;
           }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.next = LeaseJobsResponse.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4320,6 +4368,9 @@ export const CompleteJobResponse: MessageFns<CompleteJobResponse> = {
   fromPartial(object: DeepPartial<CompleteJobResponse>): CompleteJobResponse {
     const message = createBaseCompleteJobResponse();
     message.revision = object.revision ?? "";
+    message.next = (object.next !== undefined && object.next !== null)
+      ? LeaseJobsResponse.fromPartial(object.next)
+      : undefined;
     return message;
   },
 };
@@ -4336,6 +4387,7 @@ function createBaseFailJobRequest(): FailJobRequest {
     pauseKey: undefined,
     cost: undefined,
     pauseLimit: undefined,
+    next: undefined,
   };
 }
 
@@ -4370,6 +4422,9 @@ export const FailJobRequest: MessageFns<FailJobRequest> = {
     }
     if (message.pauseLimit !== undefined) {
       Duration.encode(message.pauseLimit, writer.uint32(82).fork()).join();
+    }
+    if (message.next !== undefined) {
+      LeaseJobsRequest.encode(message.next, writer.uint32(90).fork()).join();
     }
     return writer;
   },
@@ -4467,6 +4522,14 @@ export const FailJobRequest: MessageFns<FailJobRequest> = {
             message.pauseLimit = Duration.decode(reader, reader.uint32());
             continue;
           }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.next = LeaseJobsRequest.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4502,18 +4565,24 @@ export const FailJobRequest: MessageFns<FailJobRequest> = {
     message.pauseLimit = (object.pauseLimit !== undefined && object.pauseLimit !== null)
       ? Duration.fromPartial(object.pauseLimit)
       : undefined;
+    message.next = (object.next !== undefined && object.next !== null)
+      ? LeaseJobsRequest.fromPartial(object.next)
+      : undefined;
     return message;
   },
 };
 
 function createBaseFailJobResponse(): FailJobResponse {
-  return { revision: "" };
+  return { revision: "", next: undefined };
 }
 
 export const FailJobResponse: MessageFns<FailJobResponse> = {
   encode(message: FailJobResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.revision !== "") {
       writer.uint32(10).string(message.revision);
+    }
+    if (message.next !== undefined) {
+      LeaseJobsResponse.encode(message.next, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -4539,6 +4608,14 @@ export const FailJobResponse: MessageFns<FailJobResponse> = {
             message.revision = reader.string(true);
             continue;
           }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.next = LeaseJobsResponse.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4557,6 +4634,9 @@ export const FailJobResponse: MessageFns<FailJobResponse> = {
   fromPartial(object: DeepPartial<FailJobResponse>): FailJobResponse {
     const message = createBaseFailJobResponse();
     message.revision = object.revision ?? "";
+    message.next = (object.next !== undefined && object.next !== null)
+      ? LeaseJobsResponse.fromPartial(object.next)
+      : undefined;
     return message;
   },
 };
@@ -4717,6 +4797,7 @@ function createBaseSnoozeJobRequest(): SnoozeJobRequest {
     cost: undefined,
     pauseLimit: undefined,
     suspension: undefined,
+    next: undefined,
   };
 }
 
@@ -4745,6 +4826,9 @@ export const SnoozeJobRequest: MessageFns<SnoozeJobRequest> = {
     }
     if (message.suspension !== undefined) {
       Suspension.encode(message.suspension, writer.uint32(66).fork()).join();
+    }
+    if (message.next !== undefined) {
+      LeaseJobsRequest.encode(message.next, writer.uint32(74).fork()).join();
     }
     return writer;
   },
@@ -4826,6 +4910,14 @@ export const SnoozeJobRequest: MessageFns<SnoozeJobRequest> = {
             message.suspension = Suspension.decode(reader, reader.uint32());
             continue;
           }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.next = LeaseJobsRequest.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4859,18 +4951,24 @@ export const SnoozeJobRequest: MessageFns<SnoozeJobRequest> = {
     message.suspension = (object.suspension !== undefined && object.suspension !== null)
       ? Suspension.fromPartial(object.suspension)
       : undefined;
+    message.next = (object.next !== undefined && object.next !== null)
+      ? LeaseJobsRequest.fromPartial(object.next)
+      : undefined;
     return message;
   },
 };
 
 function createBaseSnoozeJobResponse(): SnoozeJobResponse {
-  return { revision: "" };
+  return { revision: "", next: undefined };
 }
 
 export const SnoozeJobResponse: MessageFns<SnoozeJobResponse> = {
   encode(message: SnoozeJobResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.revision !== "") {
       writer.uint32(10).string(message.revision);
+    }
+    if (message.next !== undefined) {
+      LeaseJobsResponse.encode(message.next, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -4896,6 +4994,14 @@ export const SnoozeJobResponse: MessageFns<SnoozeJobResponse> = {
             message.revision = reader.string(true);
             continue;
           }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.next = LeaseJobsResponse.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4914,6 +5020,9 @@ export const SnoozeJobResponse: MessageFns<SnoozeJobResponse> = {
   fromPartial(object: DeepPartial<SnoozeJobResponse>): SnoozeJobResponse {
     const message = createBaseSnoozeJobResponse();
     message.revision = object.revision ?? "";
+    message.next = (object.next !== undefined && object.next !== null)
+      ? LeaseJobsResponse.fromPartial(object.next)
+      : undefined;
     return message;
   },
 };

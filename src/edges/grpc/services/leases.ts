@@ -26,6 +26,7 @@ import {
   type WorkerServiceService,
 } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import type { Duration } from '../../../../proto/gen/google/protobuf/duration.js';
+import type { Assignment, LeaseRequest } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
 import type { Outcome } from '../../../state/types.js';
 import { Checker } from '../checks/validate.js';
@@ -58,7 +59,7 @@ import {
 import type { Handlers } from '../transport/add-service.js';
 import type { Call } from '../transport/call.js';
 import { listInputs } from './inputs.js';
-import { releaseAll } from './job-steps.js';
+import { releaseAll, settleAndLease } from './job-steps.js';
 import { recordSteps } from './journal.js';
 import { work } from './work.js';
 
@@ -79,35 +80,48 @@ export const workerHandlers: Handlers<typeof WorkerServiceService> = {
   sendData,
 };
 
-function leaseMs(checker: Checker, duration: Duration | undefined): number {
+function leaseMs(checker: Checker, field: string, duration: Duration | undefined): number {
   const unset = duration === undefined || (duration.seconds === 0 && duration.nanos === 0);
-  if (unset) return LEASE_MS_DEFAULT;
-  return checker.duration('lease_duration', duration, LEASE_MS_MIN, LEASE_MS_MAX, LEASE_MS_DEFAULT);
+  return unset
+    ? LEASE_MS_DEFAULT
+    : checker.duration(field, duration, LEASE_MS_MIN, LEASE_MS_MAX, LEASE_MS_DEFAULT);
 }
 
-async function leaseJobs(deps: Deps, request: LeaseJobsRequest, call: Call): Promise<LeaseJobsResponse> {
-  const checker = new Checker();
-  const namespace = checker.namespace('namespace', request.namespace);
-  const worker = checker.name('worker_name', request.workerName);
-  if (request.functions.length === 0) checker.add('functions', 'is required');
+/** `at` precedes the name of each field in errors. */
+function checkLease(deps: Deps, checker: Checker, at: string, request: LeaseJobsRequest): LeaseRequest {
+  const namespace = checker.namespace(`${at}namespace`, request.namespace);
+  const worker = checker.name(`${at}worker_name`, request.workerName);
+  if (request.functions.length === 0) checker.add(`${at}functions`, 'is required');
   const wanted = request.functions.map((name) => ({
     name,
     concurrency: 0,
     runTimeout: undefined,
     steps: request.steps,
   }));
-  const functions = checkFunctions(checker, 'functions', wanted, deps.api);
-  const maxJobs = checker.count('max_jobs', request.maxJobs, 0, LEASES_MAX) || 1;
-  const maxBytes = checker.count('max_bytes', request.maxBytes, 0, LEASE_BYTES_MAX) || LEASE_BYTES_DEFAULT;
+  const functions = checkFunctions(checker, `${at}functions`, wanted, deps.api);
+  const maxJobs = checker.count(`${at}max_jobs`, request.maxJobs, 0, LEASES_MAX) || 1;
+  const maxBytes =
+    checker.count(`${at}max_bytes`, request.maxBytes, 0, LEASE_BYTES_MAX) || LEASE_BYTES_DEFAULT;
   const bytesMax = Math.max(1, maxBytes - LEASE_HEAD_BYTES);
-  const waitMs = checker.duration('wait', request.wait, 0, LEASE_WAIT_MS_MAX, 0);
-  const durationMs = leaseMs(checker, request.leaseDuration);
-  const requestId = checker.text('request_id', request.requestId, NAME_BYTES_MAX);
+  const waitMs = checker.duration(`${at}wait`, request.wait, 0, LEASE_WAIT_MS_MAX, 0);
+  const durationMs = leaseMs(checker, `${at}lease_duration`, request.leaseDuration);
+  const requestId = checker.text(`${at}request_id`, request.requestId, NAME_BYTES_MAX);
+  return { namespace, worker, functions, maxJobs, bytesMax, waitMs, durationMs, requestId };
+}
+
+async function leaseJobs(deps: Deps, request: LeaseJobsRequest, call: Call): Promise<LeaseJobsResponse> {
+  const checker = new Checker();
+  const checked = checkLease(deps, checker, '', request);
   checker.throwIfInvalid();
-  const assignments = await deps.api.leaseJobs(
-    { namespace, worker, functions, maxJobs, bytesMax, waitMs, durationMs, requestId },
-    { signal: call.signal },
-  );
+  return toLeased(deps, checked, await deps.api.leaseJobs(checked, { signal: call.signal }), call);
+}
+
+async function toLeased(
+  deps: Deps,
+  { requestId }: LeaseRequest,
+  assignments: readonly Assignment[],
+  call: Call,
+): Promise<LeaseJobsResponse> {
   // If the client has disconnected, it can get these leases only by a retry with the same request id. Without an id, they are
   // released.
   if (call.isEnded && requestId === '') await releaseAll(deps.api, assignments);
@@ -130,7 +144,7 @@ async function extendLeases(
   const tokens = request.leaseTokens;
   if (tokens.length === 0) checker.add('lease_tokens', 'is required');
   if (tokens.length > LEASES_MAX) checker.add('lease_tokens', `has more than ${LEASES_MAX} elements`);
-  const durationMs = leaseMs(checker, request.leaseDuration);
+  const durationMs = leaseMs(checker, 'lease_duration', request.leaseDuration);
   checker.throwIfInvalid();
   const { ends, revision } = await deps.api.extendLeases(tokens, durationMs, { signal: call.signal });
   const extensions = tokens.map((leaseToken, i): LeaseExtension => {
@@ -152,6 +166,7 @@ interface JobLease {
   readonly namespace: string;
   readonly jobId: string;
   readonly leaseToken: number;
+  readonly next?: LeaseJobsRequest | undefined;
 }
 
 const NO_BYTES = new Uint8Array(0);
@@ -165,9 +180,10 @@ async function settle(
   request: JobLease,
   fields: Partial<JobOutcome> & { readonly kind: OutcomeKind },
   call: Call,
-): Promise<{ revision: string }> {
+): Promise<CompleteJobResponse> {
   const checker = new Checker();
   const namespace = checker.namespace('namespace', request.namespace);
+  const next = request.next === undefined ? null : checkLease(deps, checker, 'next.', request.next);
   const checked = checkOutcome(
     checker,
     {
@@ -187,12 +203,15 @@ async function settle(
     deps.api.settings(),
   );
   if (checked instanceof GearmeshError) throw checked;
-  const { jobId, ...rest } = checked;
-  const result = await deps.api.settle(namespace, jobId, { ...rest, seq: 0 } as Outcome, {
+  const { jobId: id, ...rest } = checked;
+  const outcome = { ...rest, seq: 0 } as Outcome;
+  const { revision, jobs } = await settleAndLease(deps.api, { namespace, id }, outcome, next, {
     signal: call.signal,
   });
-  if (result.error !== null) throw result.error;
-  return { revision: toRevision(result.revision) };
+  return {
+    revision: toRevision(revision),
+    ...(next !== null && jobs.length > 0 && { next: await toLeased(deps, next, jobs, call) }),
+  };
 }
 
 function completeJob(deps: Deps, request: CompleteJobRequest, call: Call): Promise<CompleteJobResponse> {

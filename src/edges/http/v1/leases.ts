@@ -2,7 +2,7 @@ import { JobError } from '../../../../proto/gen/gearmesh/v1/common.js';
 import { JobOutcome, OutcomeKind } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import { headline } from '../../../base/report-text.js';
 import { inDoubt } from '../../../node/contract/in-doubt.js';
-import type { Assignment, LeaseRequest, ReadOptions } from '../../../node/contract/interface.js';
+import type { Assignment, CallOptions, LeaseRequest, ReadOptions } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
 import {
   CHECKPOINT_BYTES_MAX,
@@ -26,7 +26,7 @@ import {
   NAME_BYTES_MAX,
   TEXT_BYTES_MAX,
 } from '../../grpc/limits.js';
-import { findJob, releaseAll } from '../../grpc/services/job-steps.js';
+import { findJob, releaseAll, settleAndLease } from '../../grpc/services/job-steps.js';
 import { admitWait, type Call } from './call.js';
 import { readInline, readMessage, readReport, reserveBody, sendContent, withContent } from './content.js';
 import { assignmentHeaders } from './job-fields.js';
@@ -45,39 +45,58 @@ export function readToken({ options }: Call): number {
   return token!;
 }
 
-function readLeaseRequest(call: Call): LeaseRequest {
+/** Options of a request for a job, beside its functions and its `wait`. */
+export const LEASE_OPTIONS = ['for', 'once', 'worker', 'steps', 'ordered'];
+
+/** `field` is the option that names the functions. */
+function readLeaseRequest(call: Call, field: string): LeaseRequest {
   const { options, api, namespace, exchange } = call;
   const steps = options.readFlag('steps');
   const wanted = options
-    .readAll('function')
+    .readAll(field)
     .map((name) => ({ name, concurrency: 0, runTimeout: undefined, steps }));
-  if (wanted.length === 0) options.add('function', 'is required');
-  const request = {
+  if (wanted.length === 0) options.add(field, 'is required');
+  return {
     namespace,
     worker: options.name('worker', options.read('worker') ?? `http@${exchange.request.socket.remoteAddress}`),
-    functions: checkFunctions(options, 'function', wanted, api),
+    functions: checkFunctions(options, field, wanted, api),
     isOrdered: options.readFlag('ordered'),
     maxJobs: 1,
     bytesMax: LEASE_BYTES_DEFAULT,
     durationMs: readLeaseMs(call),
     requestId: options.text('once', options.read('once') ?? '', NAME_BYTES_MAX),
+    waitMs: 0,
   };
-  return { ...request, waitMs: admitWait(call, 0) };
 }
 
-export async function lease(call: Call): Promise<Reply | null> {
+/** The request for a job that accompanies an outcome. */
+function readNext(call: Call): LeaseRequest | null {
+  const isAsked = call.options.has('next') || LEASE_OPTIONS.some((name) => call.options.has(name));
+  return isAsked ? readLeaseRequest(call, 'next') : null;
+}
+
+export function lease(call: Call): Promise<Reply | null> {
+  const request = { ...readLeaseRequest(call, 'function'), waitMs: admitWait(call, 0) };
+  return sendJob(call, request, (step) => call.api.leaseJobs(request, step));
+}
+
+/** Sends the job that `take` leases for the request, or no content. */
+async function sendJob(
+  call: Call,
+  request: LeaseRequest | null,
+  take: (step: CallOptions) => Promise<readonly Assignment[]>,
+): Promise<Reply | null> {
   const { exchange, api } = call;
-  const request = readLeaseRequest(call);
   // With `once`, the worker can still get the lease by repeating its call.
   const giveBack = (jobs: readonly Assignment[], reason?: string): void => {
-    if (request.requestId === '') void releaseAll(api, jobs, reason);
+    if (request?.requestId === '') void releaseAll(api, jobs, reason);
   };
   const [assignment] = await exchange.step(async (step) => {
-    const jobs = await api.leaseJobs(request, step);
-    if (!exchange.signal.aborted) return jobs;
+    const jobs = await take(step);
+    if (request === null || !exchange.signal.aborted) return jobs;
     giveBack(jobs);
     throw new GearmeshError('OUTCOME_UNKNOWN', { outcome: 'UNKNOWN' });
-  }, request.waitMs);
+  }, request?.waitMs);
   if (assignment === undefined) return noContent();
   const { payload, payloadBlob, contentType } = assignment.job;
   try {
@@ -106,16 +125,17 @@ function toOutcome({ options, api, target }: Call, fields: Partial<JobOutcome>):
   return { ...checked, seq: 0 };
 }
 
-async function settle({ exchange, api, namespace, target }: Call, outcome: Outcome): Promise<Reply> {
-  const { error } = await exchange.step((step) =>
-    api.settle(namespace, target, outcome, { ...step, checksJobId: true }),
-  );
-  if (error !== null) throw error;
-  return noContent();
+function settle(call: Call, outcome: Outcome, next: LeaseRequest | null): Promise<Reply | null> {
+  const job = { namespace: call.namespace, id: call.target };
+  return sendJob(call, next, async (step) => {
+    const { jobs } = await settleAndLease(call.api, job, outcome, next, { ...step, checksJobId: true });
+    return jobs;
+  });
 }
 
-export function done(call: Call): Promise<Reply> {
+export function done(call: Call): Promise<Reply | null> {
   const resultContentType = call.exchange.request.headers['content-type'];
+  const next = readNext(call);
   const outcome = toOutcome(call, {
     kind: OutcomeKind.COMPLETE,
     leaseToken: readToken(call),
@@ -123,7 +143,7 @@ export function done(call: Call): Promise<Reply> {
   });
   return withContent(call, ({ bytes, blob }) => {
     const complete = { ...outcome, result: bytes, resultBlob: blob };
-    return settle(call, complete);
+    return settle(call, complete, next);
   });
 }
 
@@ -145,8 +165,9 @@ async function readError(call: Call): Promise<JobError> {
   );
 }
 
-export async function fail(call: Call): Promise<Reply> {
+export async function fail(call: Call): Promise<Reply | null> {
   const { options } = call;
+  const next = readNext(call);
   const outcome = toOutcome(call, {
     kind: OutcomeKind.FAIL,
     retryable: options.readFlag('retry') ?? true,
@@ -155,20 +176,21 @@ export async function fail(call: Call): Promise<Reply> {
     leaseToken: readToken(call),
     error: await readError(call),
   });
-  return settle(call, outcome);
+  return settle(call, outcome, next);
 }
 
-export async function release(call: Call): Promise<Reply> {
+export async function release(call: Call): Promise<Reply | null> {
   const outcome = toOutcome(call, {
     kind: OutcomeKind.RELEASE,
     pauseKey: call.options.readDuration('pause-key'),
     leaseToken: readToken(call),
     reason: await readMessage(call),
   });
-  return settle(call, outcome);
+  return settle(call, outcome, null);
 }
 
-export function snooze(call: Call): Promise<Reply> {
+export function snooze(call: Call): Promise<Reply | null> {
+  const next = readNext(call);
   const outcome = toOutcome(call, {
     kind: OutcomeKind.SNOOZE,
     suspension: call.options.has('step') ? { steps: [...call.options.readAll('step')] } : undefined,
@@ -176,7 +198,7 @@ export function snooze(call: Call): Promise<Reply> {
     pauseKey: call.options.readDuration('pause-key'),
     leaseToken: readToken(call),
   });
-  return settle(call, outcome);
+  return settle(call, outcome, next);
 }
 
 /** Returns the job in the path. Throws LEASE_LOST unless it has this lease. */

@@ -23,6 +23,7 @@ import {
   extend,
   fail,
   getCheckpoint,
+  LEASE_OPTIONS,
   lease,
   log,
   progress,
@@ -59,6 +60,8 @@ const get = routeOf('GET', false);
 const post = routeOf('POST', true);
 const postEmpty = routeOf('POST', false);
 
+const NEXT = ['next', ...LEASE_OPTIONS];
+
 export const ROUTES: readonly Route[] = [
   post('/v1/run/FUNCTION', 'submit', run, ['wait', ...JOB_OPTIONS]),
   post('/v1/submit/FUNCTION', 'submit', submit, JOB_OPTIONS),
@@ -94,8 +97,8 @@ export const ROUTES: readonly Route[] = [
   get('/v1/defaults/FUNCTION', 'readQueues', getDefaults, []),
   postEmpty('/v1/defaults/FUNCTION', 'operate', setDefaults, DEFAULTS_OPTIONS),
   post('/v1/schedules/apply', 'submit', applySet, APPLY_OPTIONS),
-  postEmpty('/v1/lease', 'work', lease, ['function', 'wait', 'for', 'once', 'worker', 'steps', 'ordered']),
-  post('/v1/jobs/ID/done', 'work', done, ['lease', 'cost']),
+  postEmpty('/v1/lease', 'work', lease, ['function', 'wait', ...LEASE_OPTIONS]),
+  post('/v1/jobs/ID/done', 'work', done, ['lease', 'cost', ...NEXT]),
   post('/v1/jobs/ID/fail', 'work', fail, [
     'lease',
     'code',
@@ -107,6 +110,7 @@ export const ROUTES: readonly Route[] = [
     'pause-key',
     'pause-limit',
     'cost',
+    ...NEXT,
   ]),
   post('/v1/jobs/ID/release', 'work', release, ['lease', 'pause-key']),
   postEmpty('/v1/jobs/ID/snooze', 'work', snooze, [
@@ -116,6 +120,7 @@ export const ROUTES: readonly Route[] = [
     'pause-key',
     'pause-limit',
     'cost',
+    ...NEXT,
   ]),
   postEmpty('/v1/jobs/ID/extend', 'work', extend, ['lease', 'for']),
   post('/v1/jobs/ID/progress', 'work', progress, ['lease', 'done', 'of']),

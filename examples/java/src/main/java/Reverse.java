@@ -100,31 +100,35 @@ public class Reverse {
       stopped.completeOnTimeout(null, 20, TimeUnit.SECONDS).join();
     }));
     try {
+      var poll = LeaseJobsRequest.newBuilder().setWorkerName("java").addFunctions("reverse")
+          .setWait(Duration.newBuilder().setSeconds(3)).setRequestId(UUID.randomUUID().toString());
       while (!stopping) {
-        // With the same request id, a repeated call returns the same lease.
-        var poll = LeaseJobsRequest.newBuilder().setWorkerName("java").addFunctions("reverse")
-            .setWait(Duration.newBuilder().setSeconds(3)).setRequestId(UUID.randomUUID().toString()).build();
-        for (Assignment job : call(() -> workers().leaseJobs(poll)).getAssignmentsList()) supervise(job);
+        List<Assignment> jobs = call(() -> workers().leaseJobs(poll.build())).getAssignmentsList();
+        // The request id changes only after a job was received. Until then, each call returns the same lease.
+        while (!jobs.isEmpty()) jobs = supervise(jobs.get(0), poll.setRequestId(UUID.randomUUID().toString()).build());
       }
     } finally {
       stopped.complete(null);
     }
   }
 
-  /** Runs the job in a thread. A job that is stopped early is returned, which uses no attempt. */
-  static void supervise(Assignment job) throws InterruptedException {
+  /** Runs the job in a thread, and returns the next jobs if the cluster has answered with some. A job that is stopped early is returned. */
+  static List<Assignment> supervise(Assignment job, LeaseJobsRequest poll) throws InterruptedException {
     var stopped = new AtomicBoolean();
-    var thread = new Thread(() -> run(job, stopped));
+    var next = new CompletableFuture<List<Assignment>>();
+    var thread = new Thread(() -> next.complete(run(job, poll, stopped)));
     thread.setDaemon(true);
-    if (!stopping) {
+    boolean starts = !stopping;
+    if (starts) {
       thread.start();
-      if (keepLease(job, thread)) return;
+      if (keepLease(job, thread)) return next.getNow(List.of());
     }
     stopped.set(true);
     thread.interrupt();
     thread.join(5_000);
-    report(job, () -> workers().releaseJob(ReleaseJobRequest.newBuilder()
-        .setJobId(job.getJobId()).setLeaseToken(job.getLeaseToken()).setReason("the worker has stopped it").build()));
+    report(job, () -> workers().releaseJob(ReleaseJobRequest.newBuilder().setJobId(job.getJobId()).setLeaseToken(job.getLeaseToken())
+        .setReason(starts ? "the worker has stopped it" : "NOT_STARTED").build()));
+    return next.getNow(List.of());
   }
 
   /** Extends the lease until the thread ends. Returns false earlier at a cancellation, a lost lease or the stop of the worker. */
@@ -152,25 +156,26 @@ public class Reverse {
     return false;
   }
 
-  static void run(Assignment job, AtomicBoolean stopped) {
+  static List<Assignment> run(Assignment job, LeaseJobsRequest poll, AtomicBoolean stopped) {
     try {
       var input = DownloadPayloadRequest.newBuilder()
           .setJobId(job.getJobId()).setLeaseToken(job.getLeaseToken()).setPart(PayloadPart.PAYLOAD_PART_PAYLOAD).build();
       ByteString payload = job.hasPayloadBlob() ? download(job.getPayloadBlob(), input) : job.getPayload();
       ByteString result = ByteString.copyFromUtf8(handle(payload.toStringUtf8()));
-      if (stopped.get()) return;
-      var request = CompleteJobRequest.newBuilder().setJobId(job.getJobId()).setLeaseToken(job.getLeaseToken());
+      if (stopped.get()) return List.of();
+      var request = CompleteJobRequest.newBuilder().setJobId(job.getJobId()).setLeaseToken(job.getLeaseToken()).setNext(poll);
       if (result.size() > CHUNK_BYTES) request.setResultBlob(upload(result));
       else request.setResult(result);
-      call(() -> workers().completeJob(request.build()));
+      return call(() -> workers().completeJob(request.build())).getNext().getAssignmentsList();
     } catch (Throwable e) { // Exception lacks StackOverflowError, AssertionError and NoClassDefFoundError.
-      if (stopped.get()) return;
+      if (stopped.get()) return List.of();
       var stack = new StringWriter();
       e.printStackTrace(new PrintWriter(stack));
       var error = JobError.newBuilder().setCode(e.getClass().getName())
           .setMessage("%.4000s".formatted(Objects.toString(e.getMessage(), ""))).setStack("%.200000s".formatted(stack));
       report(job, () -> workers().failJob(FailJobRequest.newBuilder()
           .setJobId(job.getJobId()).setLeaseToken(job.getLeaseToken()).setRetryable(true).setError(error).build()));
+      return List.of();
     }
   }
 

@@ -442,7 +442,7 @@ class LeaseExtension(_message.Message):
     def __init__(self, lease_token: _Optional[int] = ..., deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., lease: _Optional[_Union[LeaseStatus, _Mapping]] = ...) -> None: ...
 
 class CompleteJobRequest(_message.Message):
-    __slots__ = ("namespace", "job_id", "lease_token", "result", "result_content_type", "data_count", "result_blob", "cost")
+    __slots__ = ("namespace", "job_id", "lease_token", "result", "result_content_type", "data_count", "result_blob", "cost", "next")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     JOB_ID_FIELD_NUMBER: _ClassVar[int]
     LEASE_TOKEN_FIELD_NUMBER: _ClassVar[int]
@@ -451,6 +451,7 @@ class CompleteJobRequest(_message.Message):
     DATA_COUNT_FIELD_NUMBER: _ClassVar[int]
     RESULT_BLOB_FIELD_NUMBER: _ClassVar[int]
     COST_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     job_id: str
     lease_token: int
@@ -459,16 +460,19 @@ class CompleteJobRequest(_message.Message):
     data_count: int
     result_blob: _common_pb2.Blob
     cost: int
-    def __init__(self, namespace: _Optional[str] = ..., job_id: _Optional[str] = ..., lease_token: _Optional[int] = ..., result: _Optional[bytes] = ..., result_content_type: _Optional[str] = ..., data_count: _Optional[int] = ..., result_blob: _Optional[_Union[_common_pb2.Blob, _Mapping]] = ..., cost: _Optional[int] = ...) -> None: ...
+    next: LeaseJobsRequest
+    def __init__(self, namespace: _Optional[str] = ..., job_id: _Optional[str] = ..., lease_token: _Optional[int] = ..., result: _Optional[bytes] = ..., result_content_type: _Optional[str] = ..., data_count: _Optional[int] = ..., result_blob: _Optional[_Union[_common_pb2.Blob, _Mapping]] = ..., cost: _Optional[int] = ..., next: _Optional[_Union[LeaseJobsRequest, _Mapping]] = ...) -> None: ...
 
 class CompleteJobResponse(_message.Message):
-    __slots__ = ("revision",)
+    __slots__ = ("revision", "next")
     REVISION_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
     revision: str
-    def __init__(self, revision: _Optional[str] = ...) -> None: ...
+    next: LeaseJobsResponse
+    def __init__(self, revision: _Optional[str] = ..., next: _Optional[_Union[LeaseJobsResponse, _Mapping]] = ...) -> None: ...
 
 class FailJobRequest(_message.Message):
-    __slots__ = ("namespace", "job_id", "lease_token", "error", "retryable", "retry_after", "data_count", "pause_key", "cost", "pause_limit")
+    __slots__ = ("namespace", "job_id", "lease_token", "error", "retryable", "retry_after", "data_count", "pause_key", "cost", "pause_limit", "next")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     JOB_ID_FIELD_NUMBER: _ClassVar[int]
     LEASE_TOKEN_FIELD_NUMBER: _ClassVar[int]
@@ -479,6 +483,7 @@ class FailJobRequest(_message.Message):
     PAUSE_KEY_FIELD_NUMBER: _ClassVar[int]
     COST_FIELD_NUMBER: _ClassVar[int]
     PAUSE_LIMIT_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     job_id: str
     lease_token: int
@@ -489,13 +494,16 @@ class FailJobRequest(_message.Message):
     pause_key: _duration_pb2.Duration
     cost: int
     pause_limit: _duration_pb2.Duration
-    def __init__(self, namespace: _Optional[str] = ..., job_id: _Optional[str] = ..., lease_token: _Optional[int] = ..., error: _Optional[_Union[_common_pb2.JobError, _Mapping]] = ..., retryable: bool = ..., retry_after: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., data_count: _Optional[int] = ..., pause_key: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., cost: _Optional[int] = ..., pause_limit: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    next: LeaseJobsRequest
+    def __init__(self, namespace: _Optional[str] = ..., job_id: _Optional[str] = ..., lease_token: _Optional[int] = ..., error: _Optional[_Union[_common_pb2.JobError, _Mapping]] = ..., retryable: bool = ..., retry_after: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., data_count: _Optional[int] = ..., pause_key: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., cost: _Optional[int] = ..., pause_limit: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., next: _Optional[_Union[LeaseJobsRequest, _Mapping]] = ...) -> None: ...
 
 class FailJobResponse(_message.Message):
-    __slots__ = ("revision",)
+    __slots__ = ("revision", "next")
     REVISION_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
     revision: str
-    def __init__(self, revision: _Optional[str] = ...) -> None: ...
+    next: LeaseJobsResponse
+    def __init__(self, revision: _Optional[str] = ..., next: _Optional[_Union[LeaseJobsResponse, _Mapping]] = ...) -> None: ...
 
 class ReleaseJobRequest(_message.Message):
     __slots__ = ("namespace", "job_id", "lease_token", "reason")
@@ -516,7 +524,7 @@ class ReleaseJobResponse(_message.Message):
     def __init__(self, revision: _Optional[str] = ...) -> None: ...
 
 class SnoozeJobRequest(_message.Message):
-    __slots__ = ("namespace", "job_id", "lease_token", "delay", "pause_key", "cost", "pause_limit", "suspension")
+    __slots__ = ("namespace", "job_id", "lease_token", "delay", "pause_key", "cost", "pause_limit", "suspension", "next")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     JOB_ID_FIELD_NUMBER: _ClassVar[int]
     LEASE_TOKEN_FIELD_NUMBER: _ClassVar[int]
@@ -525,6 +533,7 @@ class SnoozeJobRequest(_message.Message):
     COST_FIELD_NUMBER: _ClassVar[int]
     PAUSE_LIMIT_FIELD_NUMBER: _ClassVar[int]
     SUSPENSION_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     job_id: str
     lease_token: int
@@ -533,13 +542,16 @@ class SnoozeJobRequest(_message.Message):
     cost: int
     pause_limit: _duration_pb2.Duration
     suspension: Suspension
-    def __init__(self, namespace: _Optional[str] = ..., job_id: _Optional[str] = ..., lease_token: _Optional[int] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., pause_key: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., cost: _Optional[int] = ..., pause_limit: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., suspension: _Optional[_Union[Suspension, _Mapping]] = ...) -> None: ...
+    next: LeaseJobsRequest
+    def __init__(self, namespace: _Optional[str] = ..., job_id: _Optional[str] = ..., lease_token: _Optional[int] = ..., delay: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., pause_key: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., cost: _Optional[int] = ..., pause_limit: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., suspension: _Optional[_Union[Suspension, _Mapping]] = ..., next: _Optional[_Union[LeaseJobsRequest, _Mapping]] = ...) -> None: ...
 
 class SnoozeJobResponse(_message.Message):
-    __slots__ = ("revision",)
+    __slots__ = ("revision", "next")
     REVISION_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
     revision: str
-    def __init__(self, revision: _Optional[str] = ...) -> None: ...
+    next: LeaseJobsResponse
+    def __init__(self, revision: _Optional[str] = ..., next: _Optional[_Union[LeaseJobsResponse, _Mapping]] = ...) -> None: ...
 
 class SaveCheckpointRequest(_message.Message):
     __slots__ = ("lease_token", "checkpoint", "number")
