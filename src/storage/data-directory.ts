@@ -172,6 +172,8 @@ class OpenDirectory implements DataDirectory {
     const folder = await this.setAside({}, 'removed-');
     for (const part of [`${folder}/wal`, `${folder}/snapshots`]) {
       for (const name of await this.#disk.list(part)) await this.#disk.remove(`${part}/${name}`);
+      // After a power loss, the files would return and fill the disk.
+      await this.#disk.syncDirectory(part);
     }
   }
 

@@ -11,9 +11,10 @@ export class NewPack {
   readonly #path: string;
   /** Size in bytes, including buffered bytes. */
   bytes = 0;
+  /** Bytes that take no space on the disk yet. */
+  buffered = 0;
   #file: DiskFile | null = null;
   #buffer: Buffer | null = null;
-  #buffered = 0;
   #written = 0;
   #unsynced = 0;
   #isAborted = false;
@@ -28,11 +29,11 @@ export class NewPack {
   async append(bytes: Uint8Array): Promise<void> {
     const { length } = bytes;
     this.bytes += length;
-    if (this.#buffered + length > BUFFER_BYTES) await this.#flush();
+    if (this.buffered + length > BUFFER_BYTES) await this.#flush();
     if (length >= BUFFER_BYTES) return this.#write(bytes);
     this.#buffer ??= Buffer.allocUnsafeSlow(BUFFER_BYTES);
-    this.#buffer.set(bytes, this.#buffered);
-    this.#buffered += length;
+    this.#buffer.set(bytes, this.buffered);
+    this.buffered += length;
   }
 
   /** Makes the content durable, and gives the file its name. The caller syncs the directory. */
@@ -55,9 +56,9 @@ export class NewPack {
   }
 
   async #flush(): Promise<void> {
-    if (this.#buffered === 0) return;
-    await this.#write(this.#buffer!.subarray(0, this.#buffered));
-    this.#buffered = 0;
+    if (this.buffered === 0) return;
+    await this.#write(this.#buffer!.subarray(0, this.buffered));
+    this.buffered = 0;
   }
 
   async #write(bytes: Uint8Array): Promise<void> {

@@ -236,7 +236,8 @@ export class PackWriter implements SnapshotWriter {
     const all = base === null ? [] : sparsePacks(this.#pages.values(), base.packs);
     const sparse = all.filter(({ pack }) => !this.#shared.has(pack));
     if (sparse.length === 0) return 0;
-    let room = (await disk.freeBytes(directory)) / 2;
+    const buffered = this.#filling.reduce((sum, pack) => sum + (pack?.buffered ?? 0), 0);
+    let room = ((await disk.freeBytes(directory)) - buffered) / 2;
     // Further snapshots would copy nothing either.
     if (sparse[0]!.used > room) return 0;
     let [copied, sparseBytes] = [0, 0];

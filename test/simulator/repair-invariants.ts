@@ -80,8 +80,8 @@ export function watchAttachments(core: Core, report: (text: string) => void): ()
     isRunning = true;
     return {
       index: cursor.index,
-      next(skip) {
-        const part = cursor.next(skip);
+      next(skip, mayShare) {
+        const part = cursor.next(skip, mayShare);
         isRunning = part !== null;
         const number = JOB_PAGE.exec(part?.key ?? '')?.[1];
         if (number === undefined || !part?.bytes) return part;

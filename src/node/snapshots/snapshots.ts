@@ -245,7 +245,11 @@ export class Snapshots {
           writer.share(page.key, page.version, spill.pageOf(page.spilled));
           await spill.whenAccepting();
         } else if (page.bytes === null) writer.reuse(page.key, page.version);
-        else await writer.write({ key: page.key, version: page.version, bytes: page.bytes });
+        else {
+          const changed = { key: page.key, version: page.version, bytes: page.bytes };
+          // A body gets a new version when its neighbour is deleted. A nearly full disk has no room to write it again.
+          await (this.#parts.cluster.isDiskLow ? writer.reuseOrWrite(changed) : writer.write(changed));
+        }
         if (this.#stopped) throw new Error('the node is stopping');
         if (clock.monotonicMs() < sliceEnd) continue;
         await new Promise<void>((resolve) => clock.defer(resolve));

@@ -179,6 +179,15 @@ describe('dead bytes are freed without new writes', () => {
     expect(bytesOfJobs(node)).toBeLessThan(full * 0.6);
   });
 
+  it('if the neighbours of the deleted jobs exceed the free space, and snapshots share no files', async () => {
+    const cluster = await formed({ newestLevel: 6 });
+    cluster.nodes[0]!.disk.sizeBytes = 8 * MiB;
+    await fill(cluster, 3);
+    await restartAll(cluster);
+    await purge(cluster);
+    await acceptsAgain(cluster);
+  });
+
   it.each([false, true])('on a disk without a free byte (restarted: %s)', async (isRestarted) => {
     const cluster = await formed();
     const node = cluster.nodes[0]!;
