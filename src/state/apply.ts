@@ -18,6 +18,7 @@ import * as groups from './commands/groups.js';
 import * as jobs from './commands/jobs.js';
 import * as leases from './commands/leases.js';
 import * as room from './commands/make-room.js';
+import * as messages from './commands/messages.js';
 import { outcomes } from './commands/outcomes.js';
 import * as queues from './commands/queues.js';
 import * as reports from './commands/reports.js';
@@ -58,6 +59,7 @@ const FILES = [
   groups,
   jobs,
   leases,
+  messages,
   room,
   queues,
   reports,
@@ -109,6 +111,7 @@ export function applyEntry(state: State, index: number, entry: Uint8Array, effec
   state.sleepingPages.packQuiet(state.elapsedUs);
   fireDue(state);
   runSweeps(state);
+  messages.passOnMessages(state);
   for (let left = reader.u32(); left > 0; left--) {
     const length = reader.u32();
     const at = reader.position;
@@ -118,6 +121,7 @@ export function applyEntry(state: State, index: number, entry: Uint8Array, effec
   }
   if (reader.left > 0) throw new MalformedBytesError(`${reader.left} bytes after the last batch`);
   runSweeps(state);
+  messages.passOnMessages(state);
 }
 
 /** Advances the state to an entry of the log. */
@@ -160,6 +164,7 @@ function applyBatch(state: State, reader: ByteReader): void {
     if (commandNumber !== access.actor.number || left === 1) state.auditedCall = null;
     settle(state);
     matchAll(state);
+    messages.passOnMessages(state);
   }
   if (reader.left > 0) throw new MalformedBytesError(`${reader.left} bytes after the last command`);
   state.effects.batchEnd(incarnation, number);

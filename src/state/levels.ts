@@ -60,7 +60,11 @@
  *   - Long-lived steps: the commands `extendJournal`, `sendMessage` and `restartJob`, two settings, and the clean-up after a cancellation.
  *   - Children of steps: no bulk retry after their parent has continued, and no bulk deletion while it is unfinished. Their ended groups do
  *     not count for `groupsMax`. The successors of a failed or cancelled parent wait for them.
- * - 8, open until the next release.
+ * - 8, open until the next release:
+ *   - The command `sendOrStart`, with the entry `start` and the field `passesOn` in journals, and tombstones for the ids of its messages.
+ *   - A restart keeps each signal that has ended no wait. The end of a job logs its unread messages and signals.
+ *   - Signals, and messages that arrive before their steps, take no room from steps.
+ *   - A failed group of children becomes an ordinary group if its parent succeeds or is deleted without a further step.
  */
 export const FIRST_LEVEL = 1;
 

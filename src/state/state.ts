@@ -170,6 +170,8 @@ export class State {
   readonly toMatch: Session[] = [];
   /** Functions with keys or limits in which the current command has made a job startable. */
   readonly opened: FunctionState[] = [];
+  /** For each job that has ended with messages for the next one: its entry `start`, then these messages. See `passOnMessages`. */
+  readonly passedOn: { namespace: string; name: string; entries: Uint8Array }[] = [];
 
   constructor(
     payloads: BodyStore,

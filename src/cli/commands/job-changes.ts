@@ -41,7 +41,8 @@ const TEXTS: Record<BulkAction, { readonly done: string; readonly whySkipped: st
   cancel: { done: 'cancelled or asked to stop', whySkipped: 'state changed in the meantime' },
   retry: {
     done: 'queued again',
-    whySkipped: 'unique key in use, condition not met, undo started, or state changed in the meantime',
+    whySkipped:
+      'unique key in use, condition not met, undo started, parent has continued, or state changed in the meantime',
   },
   delete: { done: 'deleted', whySkipped: 'retried or deleted in the meantime' },
   acknowledge: { done: 'acknowledged', whySkipped: 'acknowledged, retried or deleted in the meantime' },

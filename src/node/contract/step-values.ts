@@ -3,7 +3,7 @@ import { crc32 } from 'node:zlib';
 import { NO_BYTES } from '../../base/bytes.js';
 import { GearmeshError } from '../../state/errors.js';
 import { limitName } from '../../state/limits.js';
-import { type BlobRef, LONG_STEPS_LEVEL, SIGNAL_BYTES_MAX } from '../../state/types.js';
+import { type BlobRef, type JobSpec, LONG_STEPS_LEVEL, SIGNAL_BYTES_MAX } from '../../state/types.js';
 import type { CallOptions, NodeApi } from './interface.js';
 import type { RequestOf } from './operations/table.js';
 
@@ -35,10 +35,18 @@ export async function inlineOrBlob<T>(
   }
 }
 
-/** `id` '': a new one. */
-export function deliverMessage(api: NodeApi, message: RequestOf<'signalJob'>, id: string, call: CallOptions) {
+/** `id` '': a new one. `start`: the job that the message starts if necessary. */
+export function deliverMessage(
+  api: NodeApi,
+  message: RequestOf<'signalJob'>,
+  id: string,
+  call: CallOptions,
+  start?: JobSpec,
+) {
   const request = { ...message, messageId: id || api.newJobId(), digest: crc32(message.value) };
-  return inlineOrBlob(api, message.value, SIGNAL_BYTES_MAX, call, (value, blob) =>
-    api.change('sendMessage', { ...request, value, blob }, call),
+  return inlineOrBlob(api, message.value, SIGNAL_BYTES_MAX, call, async (value, blob) =>
+    start === undefined
+      ? { ...(await api.change('sendMessage', { ...request, value, blob }, call)), hasStarted: false }
+      : api.change('sendOrStart', { ...request, value, blob, start }, call),
   );
 }

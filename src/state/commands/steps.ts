@@ -3,13 +3,11 @@ import { BLOB_CLAIM } from '../blob-refs.js';
 import { count, list, optional, type ReadOf, text, u32 } from '../format.js';
 import { countedGroups, recount } from '../groups/lifecycle.js';
 import { Group } from '../groups/table.js';
-import { RUNNING } from '../jobs/fields.js';
 import { start } from '../jobs/leases.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
 import { changeContent } from '../jobs/update.js';
 import { bit, flags, record, unless } from '../record-format.js';
 import { exceeds } from '../reserves.js';
-import { ID } from '../shared-formats.js';
 import type { State } from '../state.js';
 import { expireChildren, stopChildren } from '../steps/ending.js';
 import {
@@ -29,17 +27,14 @@ import {
 import { carriedOver, receiverOf, takeMessage } from '../steps/messages.js';
 import {
   claimRefusal,
-  entryRefusal,
   fixedRefusal,
   orderRefusal,
   type Refused,
   roomOf,
+  stepRefusal,
 } from '../steps/room.js';
-import { wakeIfReady } from '../steps/suspension.js';
 import { isStep, JOURNAL_LEVEL, LONG_STEPS_LEVEL, type NewEntry } from '../steps/types.js';
-import { uniqueHolder } from '../unique/holders.js';
 import { declare } from './declare.js';
-import { findJob } from './job-id.js';
 import { answer, limitRefusal, refuse } from './result.js';
 import { contentWith } from './update-job.js';
 
@@ -166,7 +161,7 @@ function addStep(
   if (kind === 'receive' && receiverOf(state, job, entries, signals ?? [name]) !== null)
     return { refusal: 'INVALID_FIELD', limit: 'receiver' };
   const refusal =
-    entryRefusal(state, job, entries, entry) ??
+    stepRefusal(state, job, entries, entry) ??
     claimRefusal(state, claim) ??
     (kind === 'call' && error === null ? createOwned(state, job, name) : null);
   if (refusal !== null) return refusal;
@@ -207,7 +202,7 @@ export const restartJob = declare({
     const refusal = claimRefusal(state, claim);
     if (refusal !== null) return answer(state, refusal);
     stopChildren(state, job, true);
-    const entries = carriedOver(entriesOf(job), new Set(awaited));
+    const entries = carriedOver(state, job, entriesOf(job), new Set(awaited));
     const kept = new Set(entries.map(({ blob }) => blob?.id));
     for (const blob of blobsOfSteps(job)) if (!kept.has(blob.id)) releaseBlob(state, blob);
     storeProgress(state, job, entries);
@@ -215,80 +210,6 @@ export const restartJob = declare({
     const { body } = contentWith(state, job, { value, contentType });
     changeContent(state, job, job.priority, { body, blob: claim ? takeBlob(state, claim) : null });
     answer(state, { value: 1 });
-  },
-});
-
-const SIGNAL = record({
-  namespace: text,
-  id: optional(ID, undefined),
-  fn: text,
-  uniqueKey: text,
-  name: text,
-  value: VALUE,
-});
-
-/** The job with this id, or else with this unique key. */
-function addressee(
-  state: State,
-  { namespace, id, fn: name, uniqueKey }: ReadOf<typeof SIGNAL>,
-): JobRecord | null {
-  if (id !== undefined) return findRecord(state, findJob(state, namespace, id));
-  const fn = state.functions.find(namespace, name);
-  return fn && findRecord(state, uniqueHolder(state, fn, uniqueKey));
-}
-
-/** The first signal of a name stays, and another value is refused with ID_REUSED. Answer: `value` is 1 for a new signal. */
-export const signalJob = declare({
-  number: 84,
-  level: JOURNAL_LEVEL,
-  fields: SIGNAL,
-  answers: 1,
-  apply(state, signal) {
-    const job = addressee(state, signal);
-    if (job === null) return refuse(state, 'NOT_FOUND');
-    const [{ seq }, { name, value }] = [job, signal];
-    const entries = entriesOf(job);
-    const known = entries.find((one) => one.kind === 'signal' && one.name === name);
-    if (known !== undefined)
-      return answer(state, Buffer.compare(known.value, value) === 0 ? { seq } : { refusal: 'ID_REUSED' });
-    if (job.state > RUNNING) return refuse(state, 'WRONG_STATE');
-    entries.push(toEntry({ kind: 'signal', name, value }, state.wall));
-    const refusal = fixedRefusal(entries, true);
-    if (refusal !== null) return answer(state, refusal);
-    storeEntries(state, job, entries);
-    wakeIfReady(state, job);
-    answer(state, { seq, value: 1 });
-  },
-});
-
-/** As `signalJob`, by `messageId` instead of the name. `claim` is the value. Answer: `limit` names the step that has taken it. */
-export const sendMessage = declare({
-  number: 89,
-  level: LONG_STEPS_LEVEL,
-  fields: record(SIGNAL, { messageId: text, digest: u32, claim: CLAIM }),
-  answers: 1,
-  apply(state, sent) {
-    const job = addressee(state, sent);
-    if (job === null) return refuse(state, 'NOT_FOUND');
-    const [{ seq }, { name, value, messageId: id, digest, claim }] = [job, sent];
-    const entries = entriesOf(job);
-    const known = entries.find(({ message }) => message?.id === id);
-    if (known !== undefined) {
-      const isSame = known.name === name && known.message!.digest === digest;
-      return answer(state, isSame ? { seq, limit: known.message!.takenBy ?? '' } : { refusal: 'ID_REUSED' });
-    }
-    if (job.state > RUNNING) return refuse(state, 'WRONG_STATE');
-    const takenBy = receiverOf(state, job, entries, [name]);
-    const entry = toEntry(
-      { kind: 'message', name, value, blob: claim, message: { id, digest, takenBy } },
-      state.wall,
-    );
-    const refusal = entryRefusal(state, job, entries, entry) ?? claimRefusal(state, claim);
-    if (refusal !== null) return answer(state, refusal);
-    if (claim !== undefined) takeBlob(state, claim);
-    storeEntries(state, job, [...entries, entry]);
-    wakeIfReady(state, job);
-    answer(state, { seq, value: 1, limit: takenBy ?? '' });
   },
 });
 

@@ -140,7 +140,7 @@ function specOf(template: JobRecord): SubmittedSpec {
 }
 
 /** Derives an unused id from the previous one. The time in the id stays. */
-function nextId(state: State, id: SubmittedSpec): void {
+export function nextId(state: State, id: SubmittedSpec): void {
   for (let round = 1; ; round++) {
     id.c = (id.c ^ mix32(id.d + round)) >>> 0;
     id.d = (id.d ^ mix32(id.c ^ state.lastJob)) >>> 0;

@@ -8,6 +8,7 @@ import { CORRECTED_LEVEL, SCOPE_LEVEL } from '../levels.js';
 import { repetitionDigestOfJob } from '../repetition.js';
 import type { State } from '../state.js';
 import { endSteps, lingerForChildren, removeSteps } from '../steps/ending.js';
+import { settleUnread } from '../steps/unread.js';
 import { mixId, mixText } from '../tables/hash.js';
 import { FOLLOWED_RETENTION_MS_MIN, type QueueDefaults, REPAIR_LEVEL } from '../types.js';
 import { setTimer } from './due.js';
@@ -39,6 +40,7 @@ export function end(state: State, job: JobRecord, next: number): void {
     if (extras.uniqueKey !== '') {
       state.uniqueKeys.remove(mixText(extras.uniqueKey, job.fn.id), job.seq);
     }
+    if (extras.journal !== null) settleUnread(state, job);
   }
   addToTotal(
     state,

@@ -7,7 +7,7 @@ import type { State } from '../state.js';
 import { entriesOf } from './journal.js';
 import { LONG_STEPS_LEVEL } from './types.js';
 
-/** True if the parent has reacted to the failure of this child, or can no longer use its result. */
+/** True if the parent has reacted to the failure of this child, or has gone on without it. See also `freeFailedChildren`. */
 export function isLeftByParent(state: State, { ties }: JobRecord): boolean {
   if (state.level < LONG_STEPS_LEVEL || ties === null) return false;
   const group = state.groups.get(ties.groupSeq);

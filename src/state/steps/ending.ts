@@ -11,13 +11,14 @@ import {
   blobsOfSteps,
   changeEntry,
   changeHead,
+  type Entry,
   entriesOf,
   hasLiveChildren,
   ownedGroup,
   ownedGroups,
   storeEntries,
 } from './journal.js';
-import { LONG_STEPS_LEVEL } from './types.js';
+import { FREED_CHILDREN_LEVEL, isStep, LONG_STEPS_LEVEL } from './types.js';
 
 /** A job that can be retried keeps its groups. After its failure, its children continue. */
 export function endSteps(state: State, job: JobRecord): void {
@@ -27,6 +28,7 @@ export function endSteps(state: State, job: JobRecord): void {
     announceJob(fn, best, fn.headOrder(best, state.jobs));
     addSweep(state, SWEEP.matchFunction, fn.id, 0);
   }
+  if (job.state === SUCCEEDED) freeFailedChildren(state, job);
   if (job.state === SUCCEEDED || job.state === CANCELLED) stopChildren(state, job, job.state === SUCCEEDED);
 }
 
@@ -52,7 +54,28 @@ export function lingerForChildren(state: State, job: JobRecord): void {
 export function removeSteps(state: State, job: JobRecord): void {
   for (const blob of blobsOfSteps(job)) releaseBlob(state, blob);
   stopLingering(state, job);
-  if (job.state !== SUCCEEDED) stopChildren(state, job, true);
+  if (job.state === SUCCEEDED) return;
+  freeFailedChildren(state, job);
+  stopChildren(state, job, true);
+}
+
+/**
+ * Call it when a job can no longer continue. A failed group after whose end the job has taken no step becomes an ordinary group, so a
+ * bulk retry runs its jobs. If a job has failed after it caught the error, its reaction may have begun without a record.
+ */
+function freeFailedChildren(state: State, job: JobRecord): void {
+  if (state.level < FREED_CHILDREN_LEVEL) return;
+  const entries = entriesOf(job);
+  for (const call of entries) {
+    const group = call.kind === 'call' ? ownedGroup(state, job, call.name) : null;
+    if (!group?.hasEnded || group.counts.failed === 0) continue;
+    const isReaction = (entry: Entry): boolean =>
+      entry.kind === 'cancel' || (entry !== call && isStep(entry) && entry.wall >= group.finishedWall);
+    if ((call.error !== null && job.state !== SUCCEEDED) || entries.some(isReaction)) continue;
+    state.groups.rows.touch(group);
+    Object.assign(group, { isStep: false, parentSeq: 0 });
+    reviewGroup(state, group);
+  }
 }
 
 /** Cancels the children whose timeout has passed. This happens once, so that a retry by hand can finish them. */

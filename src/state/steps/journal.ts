@@ -28,6 +28,7 @@ export const NEW_ENTRY = record(
     blob: unless(undefined, BLOB_REF),
     hasExpired: unless(undefined, constant(true)),
     message: unless(undefined, record({ id: text, digest: u32, takenBy: optional(text, null) })),
+    passesOn: unless(undefined, oneOf('way of a message', ['ifUnread', 'always'] as const)),
   }),
 );
 const ENTRY = record(NEW_ENTRY, { wall: f64 });
@@ -42,6 +43,11 @@ export interface Entry extends NewEntry {
   readonly message?:
     | { readonly id: string; readonly digest: number; readonly takenBy: string | null }
     | undefined;
+  /**
+   * Set for a message that goes to the next job with the unique key, which the entry `start` describes: if this job ends without
+   * reading it, or always, because this job was already cancelled.
+   */
+  readonly passesOn?: 'ifUnread' | 'always' | undefined;
 }
 
 export function journalBytes({ page, extras }: JobRecord): Uint8Array {
@@ -49,7 +55,10 @@ export function journalBytes({ page, extras }: JobRecord): Uint8Array {
 }
 
 export function entriesOf(job: JobRecord): Entry[] {
-  const bytes = journalBytes(job);
+  return readEntries(journalBytes(job));
+}
+
+export function readEntries(bytes: Uint8Array): Entry[] {
   const entries: Entry[] = [];
   for (const reader = new ByteReader(bytes); reader.left > 0; ) {
     const start = reader.position;
@@ -68,7 +77,7 @@ const ANY_STEP: EntryFields = { kind: 'run' };
 /** All entries come from this literal, so that they have one layout in memory. */
 function unstored(fields: EntryFields, wall: number): Omit<Entry, 'stored'> & { stored: Uint8Array } {
   const { kind, name = '', value = NO_BYTES, durationMs = 0, signals = null, error = null } = fields;
-  const { timeoutMs, blob, hasExpired, message } = fields;
+  const { timeoutMs, blob, hasExpired, message, passesOn } = fields;
   return {
     kind,
     name,
@@ -80,6 +89,7 @@ function unstored(fields: EntryFields, wall: number): Omit<Entry, 'stored'> & { 
     blob,
     hasExpired,
     message,
+    passesOn,
     wall,
     stored: NO_BYTES,
   };

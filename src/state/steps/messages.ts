@@ -3,10 +3,18 @@ import { NO_BYTES } from '../../base/bytes.js';
 import type { JobRecord } from '../jobs/record.js';
 import type { State } from '../state.js';
 import { changeEntry, type Entry, toEntry } from './journal.js';
+import { type EntryView, UNREAD_LEVEL } from './types.js';
 import { journalView } from './view.js';
 
 /** Number of taken messages whose ids outlast a restart. */
 const IDS_KEPT = 200;
+
+/** The `receive` steps that wait for a message. */
+export function receiversOf(state: State, job: JobRecord, entries: Entry[]): EntryView[] {
+  return journalView(state, job, entries).filter(
+    (step) => step.kind === 'receive' && step.state === 'waiting' && step.dueWall !== 0,
+  );
+}
 
 /** Name of the `receive` that waits for one of these messages; null: none. */
 export function receiverOf(
@@ -15,24 +23,41 @@ export function receiverOf(
   entries: Entry[],
   names: readonly string[],
 ): string | null {
-  const waiting = journalView(state, job, entries).filter(
-    (step) => step.kind === 'receive' && step.state === 'waiting' && step.dueWall !== 0,
-  );
+  const waiting = receiversOf(state, job, entries);
   return waiting.find(({ signals }) => signals.some((name) => names.includes(name)))?.name ?? null;
 }
 
 export function takeMessage(entries: Entry[], step: string, names: readonly string[]): void {
-  const oldest = entries.find(({ name, message }) => message?.takenBy === null && names.includes(name));
+  const oldest = entries.find(
+    ({ name, message, passesOn }) =>
+      message?.takenBy === null && passesOn !== 'always' && names.includes(name),
+  );
   if (oldest !== undefined) changeEntry(entries, oldest, { message: { ...oldest.message!, takenBy: step } });
 }
 
-/** The entries with which the next round begins. `awaited`: the steps whose ends the handler has not got. */
-export function carriedOver(entries: readonly Entry[], awaited: ReadonlySet<string>): Entry[] {
-  const used = new Set(
-    entries.flatMap(({ kind, name, signals }) =>
-      kind === 'wait' && !awaited.has(name) ? (signals ?? name) : [],
+/** Names of the signals that the handler has read. `awaited`: the steps whose ends it has not got. */
+export function readSignals(
+  state: State,
+  job: JobRecord,
+  entries: Entry[],
+  awaited?: ReadonlySet<string>,
+): Set<string> {
+  if (entries.every(({ kind }) => kind !== 'signal')) return new Set();
+  return new Set(
+    journalView(state, job, entries).flatMap(({ kind, name, signal, signals }) =>
+      kind !== 'wait' || awaited?.has(name) ? [] : state.level < UNREAD_LEVEL ? signals : signal,
     ),
   );
+}
+
+/** The entries with which the next round begins. `awaited`: see `readSignals`. */
+export function carriedOver(
+  state: State,
+  job: JobRecord,
+  entries: Entry[],
+  awaited: ReadonlySet<string>,
+): Entry[] {
+  const used = readSignals(state, job, entries, awaited);
   const [ids, unread]: [Entry[], Entry[]] = [[], []];
   for (const entry of entries) {
     const { kind, name, message, wall } = entry;
@@ -42,5 +67,6 @@ export function carriedOver(entries: readonly Entry[], awaited: ReadonlySet<stri
       unread.push(toEntry({ ...entry, message: { ...message, takenBy: null } }, wall));
     else ids.push(toEntry({ kind, name, value: NO_BYTES, message: { ...message, takenBy: '' } }, wall));
   }
+  if (unread.some(({ passesOn }) => passesOn)) unread.push(entries.findLast(({ kind }) => kind === 'start')!);
   return [...ids.slice(-IDS_KEPT), ...unread];
 }

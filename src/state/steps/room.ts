@@ -13,6 +13,7 @@ import {
   JOURNAL_ENTRIES_MAX,
   type JournalRoom,
   SIGNAL_BYTES_MAX,
+  UNREAD_LEVEL,
 } from './types.js';
 
 export type Refused = Partial<CommandResult> | null;
@@ -42,37 +43,65 @@ export function fixedRefusal(entries: readonly Entry[], ofSignals: boolean): Ref
   return inlineRefusal(counted, ofSignals ? SIGNAL_BYTES_MAX : JOURNAL_BYTES_MAX);
 }
 
-/** With `hasBegun`, the sizes have a margin, so that the values of running actions are not lost. */
+/** The room for steps. With `hasBegun`, the sizes have a margin, so that the values of running actions are not lost. */
 export function roomOf(
-  { settings }: State,
+  state: State,
   job: JobRecord,
   entries: readonly Entry[],
   hasBegun = false,
 ): JournalRoom {
+  return roomBeside(state, job, state.level < UNREAD_LEVEL ? entries : withoutEarly(entries), hasBegun);
+}
+
+/** Leaves out what was sent while no step waited for it. The limits of the senders bound that, and it must not fail the job. */
+function withoutEarly(entries: readonly Entry[]): Entry[] {
+  const receivers = new Set<string | null>();
+  return entries.filter(({ kind, name, message }) => {
+    if (kind === 'receive') receivers.add(name);
+    return message === undefined ? kind !== 'signal' && kind !== 'start' : receivers.has(message.takenBy);
+  });
+}
+
+function roomBeside(
+  { settings }: State,
+  job: JobRecord | null,
+  entries: readonly Entry[],
+  hasBegun: boolean,
+): JournalRoom {
   const { journalStepsMax, journalBytesMax } = settings;
-  const margins = Number(hasBegun) + (job.hasBegunCleanUp ? 2 : 0);
+  const margins = Number(hasBegun) + (job?.hasBegunCleanUp ? 2 : 0);
   const inline = inlineBytes(entries);
   if (entries.reduce((sum, { blob }) => sum + (blob?.size ?? 0), inline) >= journalBytesMax * (1 + margins))
     return { steps: 0, limit: 'journalBytesMax' };
   const inlineMax =
     JOURNAL_BYTES_MAX + 2 * SIGNAL_BYTES_MAX + journalStepsMax * BYTES_PER_STEP + margins * SPARE_BYTES;
-  const steps = journalStepsMax + (job.hasBegunCleanUp ? CLEAN_UP_STEPS : 0) - entries.filter(isStep).length;
+  const steps = journalStepsMax + (job?.hasBegunCleanUp ? CLEAN_UP_STEPS : 0) - entries.filter(isStep).length;
   return { steps: inline < inlineMax ? Math.max(0, steps) : 0, limit: 'journalStepsMax' };
 }
 
-/** Checks a new step or message. After the limit `journalInlineBytesMax`, the node sends the value again as a blob. */
-export function entryRefusal(state: State, job: JobRecord, entries: readonly Entry[], entry: Entry): Refused {
-  const isMessage = entry.kind === 'message';
-  const { steps, limit } = roomOf(state, job, entries, !isMessage);
-  // A message for which the last step waits must still arrive.
-  if (steps === 0 && !entry.message?.takenBy) return limitRefusal(state, limit);
-  if (!isMessage)
-    return entry.value.length > SMALL_BYTES
-      ? inlineRefusal([...entries.filter(isStep), entry], JOURNAL_BYTES_MAX)
-      : null;
+/** Checks a new step. After the limit `journalInlineBytesMax`, the node sends the value again as a blob. */
+export function stepRefusal(state: State, job: JobRecord, entries: readonly Entry[], entry: Entry): Refused {
+  const { steps, limit } = roomOf(state, job, entries, true);
+  if (steps === 0) return limitRefusal(state, limit);
+  return entry.value.length > SMALL_BYTES
+    ? inlineRefusal([...entries.filter(isStep), entry], JOURNAL_BYTES_MAX)
+    : null;
+}
+
+/** As `stepRefusal`. A message for which a step waits arrives also in a full journal. `job` is null before its creation. */
+export function messageRefusal(
+  state: State,
+  job: JobRecord | null,
+  entries: readonly Entry[],
+  entry: Entry,
+): Refused {
   const messages = [...entries.filter(({ message }) => message && message.takenBy !== ''), entry];
-  if (messages.length > state.settings.journalStepsMax && !entry.message!.takenBy)
-    return limitRefusal(state, 'journalStepsMax');
+  if (!entry.message!.takenBy) {
+    const stored = entries.filter(({ kind }) => kind !== 'start');
+    const { steps, limit } = roomBeside(state, job, stored, false);
+    if (steps === 0) return limitRefusal(state, limit);
+    if (messages.length > state.settings.journalStepsMax) return limitRefusal(state, 'journalStepsMax');
+  }
   return entry.value.length > SMALL_BYTES ? inlineRefusal(messages, SIGNAL_BYTES_MAX) : null;
 }
 

@@ -4,6 +4,10 @@
 export const JOURNAL_LEVEL = 6;
 /** First feature level with large values, messages, restarts, timeouts of children, and clean-up. */
 export const LONG_STEPS_LEVEL = 7;
+/** First feature level at which an unread message or signal is kept, passed on or reported, and takes no room from steps. */
+export const UNREAD_LEVEL = 8;
+/** First feature level at which a bulk retry runs the failed children of an ended parent that has taken no step since. */
+export const FREED_CHILDREN_LEVEL = 8;
 
 /**
  * Limits of a journal, for its steps and for its signals apart. A page of 256 jobs is loaded with all its journals. From
@@ -12,6 +16,8 @@ export const LONG_STEPS_LEVEL = 7;
 export const JOURNAL_ENTRIES_MAX = 1_000;
 export const JOURNAL_BYTES_MAX = 256 * 1024;
 export const SIGNAL_BYTES_MAX = 64 * 1024;
+/** Size of the payload for a job that a message starts. The journal stores it. */
+export const START_BYTES_MAX = 64 * 1024;
 export const STEP_VALUE_BYTES_MAX = 1024 * 1024;
 /** Steps that a clean-up may take in a full journal. */
 export const CLEAN_UP_STEPS = 100;
@@ -31,11 +37,12 @@ export const ENTRY_KINDS = [
   'message',
   'cancel',
   'order',
+  'start',
 ] as const;
 export type EntryKind = (typeof ENTRY_KINDS)[number];
 
 export function isStep({ kind }: { readonly kind: string }): boolean {
-  return kind !== 'signal' && kind !== 'message' && kind !== 'cancel' && kind !== 'order';
+  return kind !== 'signal' && kind !== 'message' && kind !== 'cancel' && kind !== 'order' && kind !== 'start';
 }
 
 /** A step as a worker reports it, or a signal. Signals have names of their own, apart from those of steps. */

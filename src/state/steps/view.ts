@@ -18,7 +18,7 @@ export function journalView(state: State, job: JobRecord, all = entriesOf(job)):
   const entries: Entry[] = [];
   for (const entry of all) {
     if (typeof entry.message?.takenBy === 'string') taken.set(entry.message.takenBy, entry);
-    else if (entry.kind !== 'order') entries.push(entry);
+    else if (entry.kind !== 'order' && entry.kind !== 'start') entries.push(entry);
   }
   const cancelAt = entries.findIndex(({ kind }) => kind === 'cancel');
   const signalAt = new Map<string, number>();

@@ -50,7 +50,7 @@ function holdersOf(state: State, fn: FunctionState, uniqueKey: string): number[]
 }
 
 /** As `uniqueHolder`, but first removes a job that a running purge selects. A later submission must not be lost with it. */
-function jobToJoin(state: State, fn: FunctionState, uniqueKey: string): number {
+export function jobToJoin(state: State, fn: FunctionState, uniqueKey: string): number {
   const seq = uniqueHolder(state, fn, uniqueKey);
   const isPurged = seq !== 0 && state.level >= CORRECTED_LEVEL && purgeEarly(state, fn, seq);
   return isPurged ? jobToJoin(state, fn, uniqueKey) : seq;

@@ -1,4 +1,5 @@
 import type { Mutant } from '../mutant.js';
+import { shownBy } from './shown-by.js';
 
 const SIMULATED = {
   faults: [],
@@ -43,4 +44,55 @@ export const DURABLE_STEPS: readonly Mutant[] = [
     rule: 'a job gets its messages in order',
     edits: [{ text: 'message.takenBy === null || awaited.has(message.takenBy)', replacement: 'true' }],
   },
+  {
+    ...SIMULATED,
+    name: 'restart drops a signal after a timeout',
+    rule: 'a restart keeps the unread signals',
+    edits: [{ text: 'state.level < UNREAD_LEVEL ? signals : signal', replacement: 'signals' }],
+  },
+  {
+    ...SIMULATED,
+    name: 'message ends with its job',
+    rule: 'a message that can start a job is read',
+    edits: [
+      { text: "passesOn === 'always' || (passesOn && !isCancelled)", replacement: "passesOn === 'always'" },
+    ],
+  },
+  {
+    ...SIMULATED,
+    name: 'message ends with a clean-up',
+    rule: 'a message that can start a job is read',
+    edits: [{ text: "isCancelled ? 'always' : 'ifUnread'", replacement: "'ifUnread'" }],
+  },
+  {
+    ...SIMULATED,
+    name: 'repeated message starts another job',
+    rule: 'a job gets each message once',
+    edits: [
+      {
+        text: 'const tomb = state.dedupe.findId(...id);',
+        replacement: 'const tomb = state.dedupe.findSeq(0);',
+      },
+    ],
+  },
+  {
+    ...SIMULATED,
+    name: 'bulk retry runs a child after the reaction',
+    rule: 'a retry never continues past an undo',
+    edits: [{ text: '|| entries.some(isReaction)', replacement: '|| entries.every(isReaction)' }],
+  },
+  ...shownBy('test/unit/state/messages.test.ts', [
+    [
+      'unread messages fill the journal',
+      'refuses the sender, and lets the handler read all accepted messages',
+      'state.level < UNREAD_LEVEL ? entries : withoutEarly(entries)',
+      'state.level < Infinity ? entries : withoutEarly(entries)',
+    ],
+    [
+      'unread message vanishes in a success',
+      'reports what is unread',
+      'if (job.state === SUCCEEDED || job.state === CANCELLED) report(',
+      'if (job.state === CANCELLED && SUCCEEDED) report(',
+    ],
+  ]),
 ];

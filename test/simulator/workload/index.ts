@@ -15,6 +15,7 @@ import { ChatUser } from './chat-user.js';
 import { SimClient } from './client.js';
 import { QUICK_FUNCTIONS, WorkloadContext } from './context.js';
 import { CronClient } from './cron-client.js';
+import { DeskUser } from './desk-user.js';
 import { checkReports, describeUnfinished, recordFinalStates } from './final-states.js';
 import { FlowOperator } from './flow-operator.js';
 import { Operator } from './operator.js';
@@ -58,6 +59,7 @@ export class Workload {
   readonly #clients: readonly SimClient[];
   readonly #workers: (SessionWorker | Poller)[];
   readonly #bursts: BurstClient | undefined;
+  #desk: DeskUser | undefined;
   readonly #operator: Operator;
   readonly #scheduler: ScheduleClient;
   readonly #flowOperator: FlowOperator | null;
@@ -192,8 +194,11 @@ export class Workload {
     if (this.#cron !== null) context.runInBackground('scheduler', this.#cron.run());
     if (this.#sets !== null) context.runInBackground('scheduler', this.#sets.run());
     if (this.#bursts !== undefined) context.runInBackground('operator', this.#bursts.run());
-    if (context.loads.includes('steps'))
-      for (const User of [StepUser, ChatUser]) context.runInBackground('operator', new User(context).run());
+    if (context.loads.includes('steps')) {
+      this.#desk = new DeskUser(context);
+      for (const user of [new StepUser(context), new ChatUser(context), this.#desk])
+        context.runInBackground('operator', user.run());
+    }
     for (const user of Object.values(this.#related ?? {})) context.runInBackground('operator', user.run());
   }
 
@@ -217,8 +222,9 @@ export class Workload {
     return describeUnfinished(this.#context.cluster, this.#context, this.#scheduler);
   }
 
-  /** Checks the stacks and logs of all jobs, and counts the jobs that have some. Call it once the cluster is at rest. */
+  /** Checks messages, stacks and logs, and counts the jobs that have a stack or a log. Call it once the cluster is at rest. */
   checkReports(): { withStacks: number; withLogs: number } {
+    this.#desk?.check();
     return checkReports(this.#context);
   }
 

@@ -6,6 +6,7 @@ import {
   type EntryView,
   JOURNAL_LEVEL,
   type JobSpec,
+  LONG_STEPS_LEVEL,
   type Outcome,
 } from '../../../src/state/types.js';
 import type { SeededRandom } from '../random.js';
@@ -27,6 +28,9 @@ const HANDLER = [
   { kind: 'run', name: 'last', durationMs: 0 },
 ] as const;
 
+/** Half of the jobs leave out the last step. */
+const stopsAtChild = (id: string): boolean => id.at(-1)! < 'G';
+
 /** Submits, runs and signals jobs with durable steps. Checks that each step ends once, in the same way for all who see it. */
 export class StepUser {
   readonly #context: WorkloadContext;
@@ -37,6 +41,8 @@ export class StepUser {
   readonly #signalled = new Set<string>();
   /** Signals that were acknowledged. */
   readonly #stored = new Set<string>();
+  /** Each child fails at most once. */
+  readonly #failed = new Set<string>();
 
   constructor(context: WorkloadContext) {
     this.#context = context;
@@ -93,13 +99,37 @@ export class StepUser {
         `a worker without steps got ${job.id}`,
       );
       outcome = { ...base, kind: 'release', reason: '' };
+    } else if (job.function === 'child' && !this.#failed.has(job.id) && this.#random.chance(400)) {
+      this.#failed.add(job.id);
+      const error = { code: 'BROKEN', message: '', details: NO_BYTES };
+      outcome = { ...base, kind: 'fail', error, retryable: false, retryAfterMs: 0, dataCount: 0 };
     } else if (job.function === 'order') {
       const steps = await this.#replay(lease);
       if (steps === null) return;
       if (steps.length > 0) outcome = { ...base, kind: 'suspend', steps };
       await this.#context.world.sleep(this.#random.pick([0, RACE_MS / 4]));
     }
-    await this.#call((node, call) => node.settle(namespace, job.id, outcome, call));
+    const reply = await this.#call((node, call) => node.settle(namespace, job.id, outcome, call));
+    if (reply?.value && job.function === 'order' && outcome.kind === 'complete')
+      await this.#retryChild(job.id);
+  }
+
+  /** A bulk retry must not run the failed child of a job that has taken a further step. */
+  async #retryChild(id: string): Promise<void> {
+    const filter = {
+      namespace,
+      function: '',
+      states: ['failed' as const],
+      uniqueKey: '',
+      groupId: `${id}/child`,
+    };
+    const request = { action: 'retry' as const, filter, reason: '', graceMs: 0, dryRun: false };
+    if (!this.#context.hasLevel(LONG_STEPS_LEVEL) || this.#context.phase !== 'active') return;
+    const reply = await this.#call((node, call) =>
+      node.changeJobs({ ...request, asOf: null, position: null }, call),
+    );
+    if (reply?.value && !stopsAtChild(id))
+      this.#check(reply.value.changed === 0, `the child of ${id} was retried after a further step`);
   }
 
   /** Returns the step that waits, if there is one. Null: the worker has died. */
@@ -130,6 +160,7 @@ export class StepUser {
       if (entry === null) continue;
       if (entry.state === 'open') await this.#fill(entry.groupId);
       if (entry.state !== 'ended') return [name];
+      if (kind === 'call' && stopsAtChild(job.id)) break;
       if (kind === 'call') continue;
       this.#ended(key, kind === 'run' ? Buffer.from(entry.value).toString() : entry.signal);
     }

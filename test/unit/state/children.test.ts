@@ -2,8 +2,13 @@
 import { expect, it } from 'vitest';
 import { changeJobs } from '../../../src/state/commands/change-jobs.js';
 import { deleteJob } from '../../../src/state/commands/jobs.js';
-import { extendJournal } from '../../../src/state/commands/steps.js';
-import { LONG_STEPS_LEVEL, type NewEntry, type Settings } from '../../../src/state/types.js';
+import { extendJournal, restartJob } from '../../../src/state/commands/steps.js';
+import {
+  FREED_CHILDREN_LEVEL,
+  LONG_STEPS_LEVEL,
+  type NewEntry,
+  type Settings,
+} from '../../../src/state/types.js';
 import { restored, run } from './failure-fixture.js';
 import { asFunction, type CoreFixture, SECRET } from './fixture.js';
 import { idOf, settle } from './flow-fixture.js';
@@ -20,10 +25,10 @@ import {
   retryJob,
 } from './group-fixture.js';
 
-function withParent(settings: Partial<Settings> = {}) {
+function withParent(settings: Partial<Settings> = {}, level = LONG_STEPS_LEVEL) {
   const f = atStepLevel(settings);
   const functions = [{ ...asFunction('f'), steps: true as const }];
-  f.do((b) => b.level(LONG_STEPS_LEVEL));
+  f.do((b) => b.level(level));
   f.do((b) =>
     b.sessionOpen({
       namespace: 'default',
@@ -93,6 +98,33 @@ it('only a retry by id runs a child after the reaction of its parent, also after
     0,
     null,
   ]);
+});
+
+it.each([
+  ['catch succeed', 1],
+  ['fail delete', 1],
+  ['catch', 0],
+  ['catch refund succeed', 0],
+  ['catch fail', 0],
+  ['catch fail delete', 0],
+  ['catch restart succeed', 0],
+])('a bulk retry runs a failed child only if its parent has taken no step since: %s', (story, retried) => {
+  const { f, parent } = withParent({}, FREED_CHILDREN_LEVEL);
+  const [child, sibling] = [childOf(f, parent), childOf(f, parent, 'sibling')];
+  f.advance(1);
+  failJob(f, child);
+  settle(f, sibling);
+  const again = { round: 0, value: Buffer.alloc(0), contentType: '', awaited: [] };
+  const events: Record<string, () => unknown> = {
+    catch: () => record(f, parent, { error }),
+    refund: () => record(f, parent, { kind: 'run', name: 'refund' }),
+    restart: () => run(f, restartJob({ ...again, token: f.token(parent) })),
+    succeed: () => settle(f, parent),
+    fail: () => failJob(f, parent),
+    delete: () => run(f, deleteJob({ namespace: 'default', id: idOf(f, parent) })),
+  };
+  for (const event of story.split(' ')) events[event]!();
+  expect([inBulk(restored(f), 'retry', child), inBulk(f, 'retry', child)]).toEqual([retried, retried]);
 });
 
 it.each([false, true])('a clean-up waits for the grandchildren (in the handler: %s)', (cleansUp) => {

@@ -1,11 +1,8 @@
+import { ByteWriter } from '../../../base/bytes.js';
+import { writeSpec } from '../../../state/batch-spec.js';
 import type { FieldsOf } from '../../../state/commands/declare.js';
-import {
-  extendJournal,
-  recordStep,
-  restartJob,
-  sendMessage,
-  signalJob,
-} from '../../../state/commands/steps.js';
+import { sendMessage, sendOrStart, signalJob } from '../../../state/commands/messages.js';
+import { extendJournal, recordStep, restartJob } from '../../../state/commands/steps.js';
 import { GearmeshError } from '../../../state/errors.js';
 import { limitReached } from '../../../state/limits.js';
 import {
@@ -14,6 +11,7 @@ import {
   type EntryView,
   isStep,
   JOURNAL_BYTES_MAX,
+  type JobSpec,
   type JournalRoom,
   LONG_STEPS_LEVEL,
 } from '../../../state/types.js';
@@ -185,9 +183,35 @@ const message: Operation<WithBlob<FieldsOf<typeof sendMessage>>, Delivered> = {
   }),
 };
 
+/** `start` has the function and the unique key of the message. */
+const messageOrStart: Operation<
+  WithBlob<FieldsOf<typeof sendMessage>> & { readonly start: JobSpec },
+  Delivered & { readonly hasStarted: boolean }
+> = {
+  ...TO_JOB,
+  repeatable: 'same answer',
+  blob: ON_LEASE.blob,
+  plan(request, { claim }) {
+    const start = new ByteWriter();
+    writeSpec(start, request.namespace, request.start, () => null);
+    return {
+      command: sendOrStart({ ...request, claim, start: start.view() }),
+      feature: 'a message that starts a job',
+      needsDiskSpace: true,
+      explain: notDelivered('message', request),
+      result: ({ seq, limit: step, epoch }, core) => ({
+        jobId: (core.assignedJob(seq) ?? core.endedJob(seq))?.id ?? '',
+        step,
+        hasStarted: epoch === 1,
+      }),
+    };
+  },
+};
+
 export const STEP_OPERATIONS = {
   recordStep: record,
   restartJob: restart,
   signalJob: signal,
   sendMessage: message,
+  sendOrStart: messageOrStart,
 };
