@@ -65,6 +65,21 @@ func TestStepsTakeEachMessageOnce(t *testing.T) {
 	equal(t, report.Result, 123)
 }
 
+func TestStepsKeepASignalAfterItsTimeoutAndPayForTheEnd(t *testing.T) {
+	report := gearmeshtest.RunSteps(t, fulfil, func(ctx context.Context, job *gearmesh.Job[int]) (int, error) {
+		if name, err := gearmesh.WaitSignal(ctx, "cancel", day, nil); name != "" || err != nil || job.Input == 3 {
+			return job.Input, err
+		}
+		if err := gearmesh.Sleep(ctx, "charge", 2*day); err != nil {
+			return 0, err
+		}
+		return 0, fulfil.Restart(ctx, job.Input+1)
+	}, gearmeshtest.Attempt[int]{}, gearmeshtest.Signal("cancel", 2*day, nil))
+	equal(t, report.Result, 1)
+	report = runSteps(t, func(ctx context.Context) error { return gearmesh.Sleep(ctx, "nap", day) })
+	equal(t, report.Cost, nil)
+}
+
 func TestStepsLoseNoMessageToTheLoserOfARace(t *testing.T) {
 	report := runSteps(t, func(ctx context.Context) error {
 		gearmesh.Race(ctx, "race", receive("chat"),

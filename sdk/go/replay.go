@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"gearmesh.invalid/sdk/go/internal/pb"
+	"gearmesh.invalid/sdk/go/internal/standin"
 )
 
 const (
@@ -132,9 +133,10 @@ func durable(next HandlerFunc) HandlerFunc {
 			}
 		}
 		if next, ok := err.(*restart); ok {
-			err = r.restart(next)
+			return r.restart(next)
 		}
-		if _, waits := err.(*suspension); !r.hasWorked.Load() && (waits || len(r.steps) > 0) {
+		// Code after the last wait may call a metered service outside of any step.
+		if waits, ok := err.(*suspension); ok && !r.hasWorked.Load() && !slices.Contains(waits.steps, standin.CleanedUp) {
 			a.worker.mu.Lock()
 			defer a.worker.mu.Unlock()
 			a.cost = cmp.Or(a.cost, new(uint32))

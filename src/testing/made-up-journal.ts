@@ -224,11 +224,8 @@ export class MadeUpJournal implements StepStore {
   #restart(restart: Restart, awaited: readonly string[]): void {
     if (this.isCancelled) throw new TypeError('a clean-up cannot restart its job');
     const read = [...this.#steps.values()].filter(({ entry }) => !awaited.includes(entry.name));
-    const uses = (sent: Sent, { entry, cause }: Planned): boolean =>
-      sent === cause ||
-      (sent.kind === EntryKind.WAIT && entry.kind === sent.kind && entry.signals.includes(sent.name));
     this.#sent = this.#sent.filter(
-      (sent) => sent.afterMs > this.nowMs || !read.some((step) => uses(sent, step)),
+      (sent) => sent.afterMs > this.nowMs || !read.some(({ cause }) => cause === sent),
     );
     this.#steps.clear();
     this.#order = [];

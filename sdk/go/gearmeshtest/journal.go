@@ -161,8 +161,7 @@ func (j *journal) restart(r *pb.StepRecord) *pb.StepResult {
 	}
 	j.signals = slices.DeleteFunc(j.signals, func(s *signal) bool {
 		return s.at <= j.now && slices.ContainsFunc(j.steps, func(step *planned) bool {
-			isNamed := s.kind == pb.EntryKind_ENTRY_KIND_WAIT && step.Kind == s.kind && slices.Contains(step.Signals, s.name)
-			return (isNamed || step.cause == s) && !slices.Contains(r.Awaited.GetSteps(), step.Name)
+			return step.cause == s && !slices.Contains(r.Awaited.GetSteps(), step.Name)
 		})
 	})
 	j.job.Payload, j.job.ContentType, j.job.Attempt = r.Restart.Payload, r.Restart.ContentType, 1

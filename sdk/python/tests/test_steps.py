@@ -551,3 +551,21 @@ def test_a_clean_up_sees_the_action_that_ran_at_the_cancellation(app):
     with gearmesh.Worker(app), pytest.raises(gearmesh.JobFailed):
         job.result(WAIT)
     assert refunds == [900]
+
+
+def test_a_restart_keeps_a_signal_that_came_after_its_timeout():
+    def handler(month: int, step: Steps) -> int:
+        if month == 3 or step.wait("cancel", DAY) is not None:
+            return month
+        step.sleep("charge", 2 * DAY)
+        step.restart(month + 1)
+
+    report = run_steps(durable(handler), 0, signals={"cancel": None}, signal_delays={"cancel": 2 * DAY})
+    assert report.result == 1
+
+
+def test_a_continuation_that_ends_the_job_spends_its_cost():
+    def handler(step: Steps) -> None:
+        step.sleep("nap", DAY)
+
+    assert run_steps(durable(handler)).cost is None

@@ -68,7 +68,7 @@ function freeFailedChildren(state: State, job: JobRecord): void {
   const entries = entriesOf(job);
   for (const call of entries) {
     const group = call.kind === 'call' ? ownedGroup(state, job, call.name) : null;
-    if (!group?.hasEnded || group.counts.failed === 0) continue;
+    if (!group?.hasEnded || group.isCancelled || group.counts.failed === 0) continue;
     const isReaction = (entry: Entry): boolean =>
       entry.kind === 'cancel' || (entry !== call && isStep(entry) && entry.wall >= group.finishedWall);
     if ((call.error !== null && job.state !== SUCCEEDED) || entries.some(isReaction)) continue;

@@ -120,7 +120,8 @@ export class Replay {
     const end = this.#end!;
     const error = 'error' in end ? end.error : undefined;
     const continues = error instanceof Suspension || error instanceof AttemptError;
-    if (!this.hasWorked && (error instanceof Suspension || journal.stored.size > 0)) ctx.cost ??= 0;
+    // Code after the last wait may call a metered service outside of any step.
+    if (!this.hasWorked && error instanceof Suspension && error.steps[0] !== CLEANED_UP) ctx.cost ??= 0;
     // The next attempt must not repeat an action that has failed for good.
     for (const step of this.#order.in('held')) if (step.kind === EntryKind.RUN) this.#queueFailure(step);
     for (const step of [...(this.#halted ?? []), ...this.#order.pending.values()]) this.#unwind(step);

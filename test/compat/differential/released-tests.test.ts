@@ -23,7 +23,10 @@ const SETTINGS = {
 const RELEASED = ['test', 'docs', 'examples', 'sdk/go/*_test.go'];
 
 /** The tests that must fail, each as `FILE: TITLE`. */
-const DIFFERENCES: string[] = [];
+const DIFFERENCES = [
+  // It expects no cost for a continuation that ends the job.
+  'unit/worker/long-steps.test.ts: copies the input of a child at the call, and reports a later change',
+];
 
 it('the last release passes its own tests with the present code', { timeout: LIMIT_MS }, async () => {
   const cwd = mkdtempSync(join(tmpdir(), 'gearmesh-released-'));

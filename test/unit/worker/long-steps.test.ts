@@ -100,8 +100,26 @@ it('copies the input of a child at the call, and reports a later change', async 
   expect(report).toMatchObject({
     result: ['ada', 'bob 1'],
     logs: [expect.stringContaining('step "1": its input has changed')],
-    cost: 0,
   });
+});
+
+it('spends the cost of a continuation that ends the job', async () => {
+  const report = await run((step) => step.sleep('nap', 1));
+  expect([report.outcome, report.cost]).toEqual(['succeeded', undefined]);
+});
+
+it('keeps a signal that came after its timeout for the next round', async () => {
+  const report = await runSteps(
+    defineJob<number, number>('plan'),
+    async ({ input: month }, step) => {
+      if (month === 3 || !(await step.wait('cancel', { timeoutMs: DAY })).timedOut) return month;
+      await step.sleep('charge', DAY);
+      return step.restart(month + 1);
+    },
+    0,
+    { signals: { cancel: { afterMs: 1.5 * DAY } } },
+  );
+  expect(report.result).toBe(1);
 });
 
 it('runs finally after a failed attempt, also in a branch that is not awaited yet', async () => {

@@ -219,7 +219,9 @@ class Replay:
     def _conclude(self, result: Any) -> Any:
         end, ctx, journal = self._end, self.ctx, self.journal
         assert end is not None
-        if ctx.cost is None and not self.has_worked and (journal.stored or isinstance(end, Suspension)):
+        # Code after the last wait may call a metered service outside of any step.
+        waits = isinstance(end, Suspension) and CLEANED_UP not in end.steps
+        if ctx.cost is None and not self.has_worked and waits:
             ctx.cost = 0
         if isinstance(end, Returned | Suspension) or (STEP in vars(end) and ctx._ending is None):
             journal.flush()

@@ -173,9 +173,7 @@ class _Journal:
         if self.is_cancelled:
             raise ValueError("a clean-up cannot restart its job")
         read = {name: entry for name, entry in self._entries.items() if name not in step.awaited.steps}
-        used = {
-            (one.kind, name) for one in read.values() if one.kind == ENTRY_KIND_WAIT for name in one.signals
-        }
+        used = {(one.kind, one.signal) for one in read.values() if one.kind == ENTRY_KIND_WAIT}
         self._sent = [
             one
             for one in self._sent
