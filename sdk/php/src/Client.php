@@ -30,11 +30,7 @@ final class Client
     /** Returns a new ULID, for the option `id`. */
     public static function newId(): string
     {
-        $digits = str_pad(base_convert(sprintf('%.0f', microtime(true) * 1000), 10, 32), 10, '0', STR_PAD_LEFT);
-        foreach (str_split(random_bytes(16)) as $byte) {
-            $digits .= base_convert((string) (ord($byte) % 32), 10, 32);
-        }
-        return strtr($digits, 'abcdefghijklmnopqrstuv', 'ABCDEFGHJKMNPQRSTVWXYZ');
+        return self::idAt(microtime(true));
     }
 
     /**
@@ -45,51 +41,97 @@ final class Client
      */
     public function submit(string $function, string $payload, array $options = [], string $contentType = ''): string
     {
-        $options['id'] ??= self::newId();
-        return $this->connection->call('submit/' . rawurlencode($function), $options, $payload, $contentType)->header('Gearmesh-Job');
+        return $this->submitPart($function, [[$payload, $options, $this->ownId()]], $contentType);
     }
 
     /**
      * Submits jobs in their order, with few calls. After an exception, earlier jobs of the list may exist.
      *
-     * @param iterable<array{string, Options}> $jobs payload and options of each job
+     * @param iterable<array{0: string, 1: Options, 2?: string}> $jobs payload and options of each job. A third entry is internal:
+     *     the result of `ownId`.
      * @throws GearmeshException
      */
     public function submitMany(string $function, iterable $jobs, string $contentType = ''): void
     {
         $part = [];
         $bytes = 0;
-        foreach ($jobs as [$payload, $options]) {
-            $options['id'] ??= self::newId();
-            $fields = ['payload_base64' => base64_encode($payload), 'content_type' => $contentType] + $options;
-            $json = json_encode(array_filter($fields, static fn (mixed $value): bool => $value !== null), JSON_THROW_ON_ERROR);
-            if (count($part) === self::BULK_JOBS || $bytes + strlen($json) > self::BULK_BYTES) {
+        foreach ($jobs as $given) {
+            $job = [$given[0], $given[1], $given[2] ?? $this->ownId()];
+            $size = strlen(self::json($job, $contentType));
+            if ($part !== [] && (count($part) === self::BULK_JOBS || $bytes + $size > self::BULK_BYTES)) {
                 $this->submitPart($function, $part, $contentType);
                 [$part, $bytes] = [[], 0];
             }
-            $part[] = [$payload, $options, $json];
-            $bytes += strlen($json);
+            $part[] = $job;
+            $bytes += $size;
         }
-        $this->submitPart($function, $part, $contentType);
+        if ($part !== []) {
+            $this->submitPart($function, $part, $contentType);
+        }
     }
 
-    /** @param list<array{string, Options, string}> $part payload, options and JSON of each job */
-    private function submitPart(string $function, array $part, string $contentType): void
+    /**
+     * Returns an id with the time of the cluster, as far as it is known.
+     *
+     * @internal
+     */
+    public function ownId(): string
     {
+        return self::idAt(microtime(true) + $this->connection->clockLead);
+    }
+
+    private static function idAt(float $seconds): string
+    {
+        $digits = str_pad(base_convert(sprintf('%.0f', $seconds * 1000), 10, 32), 10, '0', STR_PAD_LEFT);
+        foreach (str_split(random_bytes(16)) as $byte) {
+            $digits .= base_convert((string) (ord($byte) % 32), 10, 32);
+        }
+        return strtr($digits, 'abcdefghijklmnopqrstuv', 'ABCDEFGHJKMNPQRSTVWXYZ');
+    }
+
+    /** @param array{string, Options, string} $job */
+    private static function json(array $job, string $contentType): string
+    {
+        $fields = ['payload_base64' => base64_encode($job[0]), 'content_type' => $contentType, 'id' => $job[1]['id'] ?? $job[2]] + $job[1];
+        return json_encode(array_filter($fields, static fn (mixed $value): bool => $value !== null), JSON_THROW_ON_ERROR);
+    }
+
+    /**
+     * Returns the id of the last job.
+     *
+     * @param list<array{string, Options, string}> $part payload and options of each job, and its id unless the options have one
+     */
+    private function submitPart(string $function, array $part, string $contentType, bool $mayRenew = true): string
+    {
+        $clockLead = $this->connection->clockLead;
         try {
-            if (count($part) > 1) {
-                $list = implode(',', array_map(static fn (array $job): string => $job[2], $part));
-                $this->connection->call('bulk/submit/' . rawurlencode($function), [], "[$list]");
-                return;
-            }
+            return $this->send(rawurlencode($function), $part, $contentType);
         } catch (GearmeshException $error) {
+            if ($mayRenew && $this->connection->clockLead !== $clockLead) {
+                $renewed = array_map(fn (array $job): array => [$job[0], $job[1], $this->ownId()], $part);
+                return $this->submitPart($function, $renewed, $contentType, false);
+            }
             // Only a single submission can have a payload that is stored outside the log.
-            if ($error->reason !== 'PAYLOAD_TOO_LARGE') {
+            if ($error->reason !== 'PAYLOAD_TOO_LARGE' || count($part) === 1) {
                 throw $error;
             }
         }
-        foreach ($part as [$payload, $options]) {
-            $this->submit($function, $payload, $options, $contentType);
+        return (string) array_reduce($part, fn (mixed $_, array $job): string => $this->submitPart($function, [$job], $contentType));
+    }
+
+    /** @param list<array{string, Options, string}> $part */
+    private function send(string $function, array $part, string $contentType): string
+    {
+        if (count($part) === 1) {
+            [$payload, $options, $id] = $part[0];
+            $response = $this->connection->call("submit/$function", ['id' => $options['id'] ?? $id] + $options, $payload, $contentType);
+        } else {
+            $list = implode(',', array_map(static fn (array $job): string => self::json($job, $contentType), $part));
+            $response = $this->connection->call("bulk/submit/$function", [], "[$list]");
         }
+        /** @var array{id?: string, jobs?: list<array{id: string}>} $answer */
+        $answer = $response->json();
+        return $answer['id'] ?? $answer['jobs'][count($part) - 1]['id']
+            ?? throw new GearmeshException("HTTP_$response->status", 'the answer names no job, so it is not from a node', true);
     }
 }

@@ -4,6 +4,8 @@ declare(strict_types=1);
 
 // The console of Laravel. `artisan.php eval CODE` runs code.
 require 'Illuminate/autoload.php';
+// The PHP of conda-forge has no extension for Redis.
+class_exists('Redis') || @include 'Predis/autoload.php';
 require __DIR__ . '/vendor/autoload.php';
 
 $app = new Illuminate\Foundation\Application(__DIR__);
@@ -17,12 +19,17 @@ $app->afterBootstrapping(Illuminate\Foundation\Bootstrap\LoadConfiguration::clas
         'database' => [
             'default' => 'sqlite',
             'connections' => ['sqlite' => ['driver' => 'sqlite', 'database' => "$state/database"]],
-            'redis' => ['default' => ['host' => '127.0.0.1', 'port' => getenv('REDIS_PORT')]],
+            'redis' => [
+                'client' => class_exists('Redis') ? 'phpredis' : 'predis',
+                'options' => ['prefix' => $state],
+                'default' => ['host' => '127.0.0.1', 'port' => getenv('REDIS_PORT')],
+            ],
         ],
         'queue' => [
             'default' => getenv('QUEUE_CONNECTION'),
-            'connections' => ['redis' => ['driver' => 'redis', 'queue' => 'default', 'retry_after' => 90]],
-            'failed' => ['driver' => 'database-uuids', 'database' => 'sqlite', 'table' => 'failed_jobs'],
+            // CONNECTIONS has the connections of config/queue.php in JSON.
+            'connections' => json_decode(getenv('CONNECTIONS') ?: '{"redis": {"driver": "redis", "queue": "default"}}', true),
+            'failed' => ['driver' => getenv('FAILED_DRIVER') ?: 'database-uuids', 'database' => 'sqlite', 'table' => 'failed_jobs'],
         ],
     ]);
     (new PDO("sqlite:$state/database"))->exec('
@@ -31,6 +38,7 @@ $app->afterBootstrapping(Illuminate\Foundation\Bootstrap\LoadConfiguration::clas
             id, name, total_jobs, pending_jobs, failed_jobs, failed_job_ids, options, cancelled_at, created_at, finished_at
         )');
 });
+$app->booted(fn () => getenv('OBSERVE') && App\LaravelObserver::listen());
 $kernel = $app->make(Illuminate\Contracts\Console\Kernel::class);
 if ($argv[1] !== 'eval') {
     exit($kernel->handle(new Symfony\Component\Console\Input\ArgvInput(), new Symfony\Component\Console\Output\ConsoleOutput()));
@@ -38,4 +46,4 @@ if ($argv[1] !== 'eval') {
 $kernel->bootstrap();
 // The handler of Laravel 8 exits with 0.
 set_exception_handler(null);
-eval('use App\Task; use Illuminate\Support\Facades\{Bus, DB, Queue};' . "$argv[2];");
+eval('use App\{LaravelObserver, Script, Task}; use Illuminate\Support\Facades\{Bus, DB, Queue};' . "$argv[2];");

@@ -7,6 +7,8 @@ require 'Symfony/Bundle/FrameworkBundle/autoload.php';
 foreach (['Console', 'Messenger', 'Yaml', 'Serializer', 'PropertyAccess'] as $component) {
     require_once "Symfony/Component/$component/autoload.php";
 }
+// Debian has this in a package of its own from Symfony 6 on.
+require_once 'Symfony/Component/Messenger/Bridge/Redis/autoload.php';
 require __DIR__ . '/vendor/autoload.php';
 
 $kernel = new App\Kernel('prod', false);
@@ -16,4 +18,4 @@ if ($argv[1] !== 'eval') {
 $kernel->boot();
 $bus = $kernel->getContainer()->get('bus');
 $transports = $kernel->getContainer()->get('transports');
-eval('use App\Message; use Symfony\Component\Messenger\{Envelope, Stamp};' . "$argv[2];");
+eval('use App\{Message, Script}; use Symfony\Component\Messenger\{Envelope, Stamp};' . "$argv[2];");

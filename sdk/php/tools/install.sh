@@ -13,7 +13,8 @@ for suite in "$@"; do
   apt=(apt-get -qq -o "Dir::Etc::SourceList=$work/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::State=$work" -o "Dir::Cache=$work"
     -o Dir::State::status=/dev/null -o Acquire::Languages=none -o "APT::Sandbox::User=$(id -un)")
   "${apt[@]}" update
-  "${apt[@]}" install --simulate --no-install-recommends php-cli php-laravel-framework php-symfony-{messenger,framework-bundle,yaml,serializer,property-access} |
+  "${apt[@]}" install --simulate --no-install-recommends php-cli php-laravel-framework php-predis \
+    php-symfony-{messenger,redis-messenger,framework-bundle,yaml,serializer,property-access} |
     awk '$1 == "Inst" && $2 ~ /^php-/ { print $2 }' | xargs "${apt[@]}" download
   for package in *.deb; do dpkg-deb --extract "$package" root; done
   # Some autoloaders name their dependencies by absolute paths.

@@ -31,7 +31,7 @@ export class Application {
     writeFileSync(join(STATE, 'journal'), '');
     const namespace = basename(STATE);
     const GEARMESH_URL = `gearmesh://${cluster.nodes.map(({ http }) => http).join()}?namespace=${namespace}`;
-    this.environment = { STATE, GEARMESH_URL, QUEUE_CONNECTION: 'gearmesh', COLUMNS: '200' };
+    this.environment = { STATE, TMPDIR: STATE, GEARMESH_URL, QUEUE_CONNECTION: 'gearmesh', COLUMNS: '200' };
     this.client = cluster.client({ namespace });
     this.entry = entry;
   }

@@ -48,7 +48,12 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('the client for PHP', () => {
   async function php(url: string, code = `$client->submit('f', '')`): Promise<string> {
     const program = `require 'vendor/autoload.php';
       try { $client = new Gearmesh\\Client($argv[1]); ${code}; } catch (Exception $error) { echo $error->getMessage(); }`;
-    return (await promisify(execFile)(PHP[0], ['-r', program, url], { cwd: app })).stdout;
+    return (
+      await promisify(execFile)(PHP[0], ['-r', program, url], {
+        cwd: app,
+        env: { ...process.env, TMPDIR: app },
+      })
+    ).stdout;
   }
 
   /** Returns the address of a plain-text proxy to the node that withholds the answers on its first connections. */
@@ -71,10 +76,7 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('the client for PHP', () => {
   it('repeats a submission and a lease whose answer is lost, without a second job or attempt', async () => {
     await php(plain(await mute(1)), `$client->submit('lost', '')`);
     await php(plain(await mute(1)), `$client->submitMany('lost', [['', []], ['', []]])`);
-    await php(
-      plain(await mute(1)),
-      `(new Gearmesh\\Internal\\Queues($client))->lease(['lost'], false)->done()`,
-    );
+    await php(plain(await mute(1)), `(new Gearmesh\\Internal\\Queues($client))->lease(['lost'], 0)->done()`);
     expect((await client.queues.get('lost')).totals).toMatchObject({
       submitted: 3,
       started: 1,
@@ -112,7 +114,7 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('the client for PHP', () => {
     expect(await php(`${url}&cert=${certFile}&key=${keyFile}`)).toMatch(/PERMISSION_DENIED.*php/);
     const id = await php(
       `${url}&token_file=${file}`,
-      `$client->submit('f', ''); $lease = (new Gearmesh\\Internal\\Queues($client))->lease(['f'], false); echo $lease->id`,
+      `$client->submit('f', ''); $lease = (new Gearmesh\\Internal\\Queues($client))->lease(['f'], 0); echo $lease->id`,
     );
     expect((await client.get(id)).error?.code).toBe('WORKER_LOST');
   });

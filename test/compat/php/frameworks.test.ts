@@ -191,8 +191,90 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP', () => {
       expect(await app.run('queue:failed')).toContain((await app.jobs())[0]!.metadata.uuid);
       await app.run('queue:retry', 'all');
       await app.run('queue:work', '--once', '--queue=foreign');
-      await reaches(app, ...first, 'failed ErrorException', 'succeeded', 'succeeded');
-      expect((await app.jobs()).filter(({ key }) => key === 'k')).toHaveLength(2);
+      await reaches(app, ...first.slice(2), 'failed ErrorException', 'succeeded', 'succeeded');
+      expect((await app.jobs()).filter(({ key }) => key === 'k')).toMatchObject([{ state: 'succeeded' }]);
+    });
+
+    it('deletes only the row of a job that is retried in Gearmesh, also if rows have numbers', async (test) => {
+      const app = await open(LARAVEL, test);
+      app.environment.FAILED_DRIVER = 'database';
+      await app.eval(`foreach (['a', 'b'] as $name) dispatch(new Task($name, ['$job->fail()']))`);
+      await app.run(...work, '--stop-when-empty');
+      await app.client.retry((await app.jobs())[1]!.id);
+      await app.run(...work, '--stop-when-empty');
+      expect(
+        await app.eval(`echo DB::table('failed_jobs')->pluck('payload')->map(LaravelObserver::nameIn(...))`),
+      ).toBe('["a"]');
+    });
+
+    it('keeps the job of a dead worker or machine for the retry_after of the previous connection', async (test) => {
+      const app = await open(LARAVEL, test);
+      app.environment.CONNECTIONS = JSON.stringify({ redis: { driver: 'redis', retry_after: 3_600 } });
+      app.environment.GEARMESH_URL += '&lease=3';
+      await app.eval(`dispatch(new Task('a', [${BLOCK}]))`);
+      const { child, ended } = app.start(...work);
+      await app.noted('a');
+      const leaseEnd = async () => (await app.jobs())[0]!.leaseEndsAt!;
+      const first = await leaseEnd();
+      await until(WAIT_MS, async () => (await leaseEnd()).getTime() !== first.getTime());
+      const ends = [first, await leaseEnd()];
+      child.kill('SIGKILL');
+      await ended;
+      for (const end of [...ends, (await app.jobs())[0]!.dueAt])
+        expect(Math.round(minutesUntil(end) / 10)).toBe(6);
+    });
+
+    it('warns once of the jobs of another application', async (test) => {
+      const app = await open(LARAVEL, test);
+      const warnings = async () =>
+        (await app.run(...work, '--stop-when-empty')).match(/this worker of .*? has/g);
+      await app.eval(`dispatch(new Task('own'))`);
+      expect(await warnings()).toBeNull();
+      await app.eval(`dispatch(new Task('a')); dispatch(new Task('b'))`);
+      app.environment.APP_NAME = 'staging';
+      expect(await warnings()).toEqual(['this worker of staging (local) runs jobs that shop (local) has']);
+      expect(app.journal).toEqual(['own', 'a', 'b']);
+    });
+
+    it('takes the options of listeners, mail and notifications, and keeps recipients and channels apart', async (test) => {
+      const app = await open(LARAVEL, test);
+      await app.eval(`
+        class Listener implements Illuminate\\Contracts\\Queue\\ShouldQueue {
+          function handle() {}
+          function gearmeshOptions($event) { return ['key' => $event->key]; }
+        }
+        class Letter extends Illuminate\\Mail\\Mailable { function gearmeshOptions() { return ['key' => 'letter']; } }
+        class Notice extends Illuminate\\Notifications\\Notification implements Illuminate\\Contracts\\Queue\\ShouldQueue {
+          use Illuminate\\Bus\\Queueable;
+          function via() { return ['mail', 'sms']; }
+          function gearmeshOptions($to, $channel) { return ['key' => "{$to->routes['mail']} $channel", 'unique' => 'u']; }
+        }
+        app('events')->listen(stdClass::class, Listener::class);
+        event((object) ['key' => 'event']);
+        (new Letter())->queue(app('queue'));
+        foreach (['ann', 'bob', 'ann'] as $name) (new Illuminate\\Notifications\\ChannelManager(app()))
+          ->send((new Illuminate\\Notifications\\AnonymousNotifiable())->route('mail', $name), new Notice())`);
+      expect((await app.jobs()).map(({ key }) => key).join()).toBe(
+        'event,letter,ann mail,ann sms,bob mail,bob sms',
+      );
+    });
+
+    it('takes no job from a queue that `popUsing` or `queue:pause` leaves out', async (test) => {
+      const app = await open(LARAVEL, test);
+      const choose = `'Illuminate\\Queue\\Worker::popUsing("default", fn ($pop) => $pop("a") ?? $pop("c"))'`;
+      const fill = (script: string) =>
+        app.eval(
+          `dispatch(new Task(uniqid(), [${script}]))->onQueue('a'); foreach (['b', 'c'] as $q) dispatch(new Task($q))->onQueue($q)`,
+        );
+      const named = () => app.journal.filter((line) => line.length === 1).join('');
+      await fill(choose);
+      await app.run(...work, '--queue=a,b,c', '--stop-when-empty');
+      expect(named()).toBe('c');
+      if (!(await app.run('list')).includes('queue:pause')) return;
+      await fill('');
+      await app.run('queue:pause', 'gearmesh:b');
+      await app.run(...work, '--queue=a,b,c', '--stop-when-empty');
+      expect(named()).toBe('cc');
     });
 
     it('keeps delays and backoff, and counts and clears a queue', async (test) => {

@@ -15,20 +15,26 @@ final class Connection
 {
     /** Seconds of silence after which a node is left. They double while all nodes are that slow. */
     private const PATIENCE = 1.0;
+    /** Seconds from which a failure is worth avoiding in other processes. */
+    private const SLOW_FAILURE = 0.2;
     /** Each such part of a body adds a second, in which the cluster stores it. */
     private const BYTES_PER_SECOND = 4_000_000;
-    // @mago-expect analysis:unavailable-constant (its stub has a wrong version for CURLOPT_CAINFO)
-    private const TLS_FILES = ['ca' => CURLOPT_CAINFO, 'cert' => CURLOPT_SSLCERT, 'key' => CURLOPT_SSLKEY];
-    private const TEMPORARY = ['UNAVAILABLE', 'NO_LEADER', 'SHUTTING_DOWN', 'OUTCOME_UNKNOWN', 'CANCELLED'];
+    /** Seconds for which an outcome is repeated. Giving up would run the job again. */
+    public const OUTCOME_TIMEOUT = 60;
+    public const TEMPORARY = ['UNAVAILABLE', 'NO_LEADER', 'SHUTTING_DOWN', 'OUTCOME_UNKNOWN', 'CANCELLED'];
 
-    /** Position of the current node, modulo the number of nodes. */
-    private int $current;
-    /** @var array<int, \CurlMultiHandle> open connections by process id: a forked child must not use those of its parent */
+    /** @var array<int, \Closure(): void> by process id: waits for the answer to the call that `post` has sent */
+    private static array $unconfirmed = [];
+
+    /** Seconds by which the clock of the cluster is ahead. It changes when a call that was never applied is rejected for its id. */
+    public float $clockLead = 0.0;
+    private readonly Nodes $nodes;
+    /** @var array<int, array<int, \CurlMultiHandle>> open connections by process id: a forked child must not use those of its parent */
     private array $pools = [];
 
     public function __construct(public readonly Settings $settings)
     {
-        $this->current = random_int(0, count($settings->origins) - 1);
+        $this->nodes = new Nodes($settings->origins);
     }
 
     /** Monotonic time in seconds. */
@@ -37,44 +43,110 @@ final class Connection
         return (float) hrtime(true) / 1e9;
     }
 
+    public static function hasPosted(): bool
+    {
+        return isset(self::$unconfirmed[(int) getmypid()]);
+    }
+
+    /** Waits for the answer to the call that this process has posted, if there is one. */
+    public static function confirm(): void
+    {
+        $confirm = self::$unconfirmed[(int) getmypid()] ?? null;
+        unset(self::$unconfirmed[(int) getmypid()]);
+        $confirm?->__invoke();
+    }
+
     /**
      * @param Query $query
      * @param ?string $body null for GET
-     * @param int $wait seconds for which the node may wait on purpose
+     * @param float $wait seconds for which the node may wait on purpose
      * @param int $timeoutMin lower bound for the option `timeout`
      * @throws GearmeshException
      */
-    public function call(string $path, array $query, ?string $body = '', string $type = '', int $wait = 0, int $timeoutMin = 0): Response
+    public function call(string $path, array $query, ?string $body = '', string $type = '', float $wait = 0, int $timeoutMin = 0): Response
     {
-        $query += ['namespace' => $this->settings->options['namespace'] ?? null, 'wait' => $wait > 0 ? "{$wait}s" : null];
+        self::confirm();
+        return $this->start($path, $query, $body, $type, $wait, $timeoutMin)();
+    }
+
+    /**
+     * Sends a call without waiting. `confirm`, which every later `call` of the process begins with, passes its end to `$then`.
+     *
+     * @param Query $query
+     * @param \Closure(\Closure(): Response): void $then
+     */
+    public function post(string $path, array $query, int $timeoutMin, \Closure $then): void
+    {
+        self::confirm();
+        $finish = $this->start($path, $query, '', '', 0, $timeoutMin, pool: 1);
+        self::$unconfirmed[(int) getmypid()] = static fn () => $then($finish);
+    }
+
+    /**
+     * Sends a call, which can overtake a posted one.
+     *
+     * @param Query $query
+     * @param int $pool calls that run at the same time need different numbers
+     * @return \Closure(): Response waits for the answer, and repeats the call if necessary
+     */
+    public function start(string $path, array $query, ?string $body, string $type, float $wait, int $timeoutMin = 0, int $pool = 0): \Closure
+    {
+        $query += ['namespace' => $this->settings->options['namespace'] ?? null, 'wait' => $wait > 0 ? (int) ($wait * 1000) . 'ms' : null];
         $target = "/v1/$path?" . self::encode($query);
-        $nodes = count($this->settings->origins);
+        $send = fn (float $patience): Transfer => new Transfer(
+            $this->pools[(int) getmypid()][$pool] ??= curl_multi_init(),
+            $this->settings,
+            $this->nodes->current(),
+            $target,
+            $body,
+            $type,
+            $patience,
+            $wait + strlen($body ?? '') / self::BYTES_PER_SECOND,
+        );
+        $sentAt = self::now();
+        $first = $send(self::PATIENCE);
         $timeout = max($this->settings->seconds('timeout'), $timeoutMin);
+        $jobId = isset($query['id']) && is_string($query['id']) ? $query['id'] : null;
+        return fn (): Response => $this->finish($first, $send, $sentAt, $timeout, $body !== null, $jobId);
+    }
+
+    /** @param \Closure(float): Transfer $send */
+    private function finish(Transfer $transfer, \Closure $send, float $sentAt, int $timeout, bool $isChange, ?string $jobId): Response
+    {
+        $nodes = count($this->settings->origins);
+        $roundStart = $sentAt;
         $end = self::now() + $timeout;
-        $extra = $wait + strlen($body ?? '') / self::BYTES_PER_SECOND;
         $patience = self::PATIENCE;
         $mayBeApplied = false;
         $failures = [];
         $tries = 0;
-        $roundStart = self::now();
         while (true) {
-            $origin = $this->settings->origins[$this->current % $nodes];
-            $response = $this->send($origin . $target, $body, $type, $patience, $extra);
+            $response = $transfer->response();
             if ($response->status >= 200 && $response->status < 300) {
+                $this->nodes->served($transfer->origin);
                 return $response;
             }
             $error = $response->json();
             $reason = (string) ($error['reason'] ?? ($response->status === 0 || $response->status >= 500 ? 'UNAVAILABLE' : "HTTP_$response->status"));
             $message = (string) ($error['message'] ?? trim(substr($response->body, 0, 300)));
-            $isInDoubt = $reason === 'UNAVAILABLE' ? $response->wasSent : ($error['outcome'] ?? '') === 'UNKNOWN';
-            $mayBeApplied = $mayBeApplied || ($isInDoubt && $body !== null);
-            if (!in_array($reason, self::TEMPORARY, true) && $response->header('Retry-After') === '') {
-                throw new GearmeshException($reason, $message, $mayBeApplied);
+            $serverTime = $reason === 'ID_TOO_OLD' || $reason === 'ID_IN_FUTURE' ? strtotime($response->header('Date')) : false;
+            if ($serverTime !== false && !$mayBeApplied) {
+                $this->clockLead = $serverTime - microtime(true);
             }
-            $failures[$origin] = "$origin: $message";
-            $this->current++;
+            // The status of a proxy can replace the answer to an applied call.
+            $isInDoubt = isset($error['reason']) ? ($error['outcome'] ?? '') === 'UNKNOWN' : $response->wasSent;
+            $mayBeApplied = $mayBeApplied || ($isInDoubt && $isChange);
+            $isRotated = $reason === 'UNAUTHENTICATED' && $transfer->token !== $this->settings->token();
+            if (!in_array($reason, self::TEMPORARY, true) && $response->header('Retry-After') === '' && !$isRotated) {
+                throw new GearmeshException($reason, $message, $mayBeApplied, $mayBeApplied ? $jobId : null);
+            }
+            $failures[$transfer->origin] = "$transfer->origin: $message";
+            $this->nodes->failed($transfer->origin, self::now() - $sentAt >= self::SLOW_FAILURE);
+            // Behind a load balancer, only a new connection reaches another node.
+            unset($this->pools[(int) getmypid()]);
             if (++$tries >= $nodes && self::now() >= $end) {
-                throw new GearmeshException($reason, "no node served the call in $timeout s: " . implode('; ', $failures), $mayBeApplied);
+                $message = "no node served the call in $timeout s: " . implode('; ', $failures);
+                throw new GearmeshException($reason, $message, $mayBeApplied, $mayBeApplied ? $jobId : null);
             }
             if ($tries % $nodes === 0) {
                 $patience *= self::now() - $roundStart >= $patience ? 2 : 1;
@@ -82,6 +154,8 @@ final class Connection
                 $roundStart = self::now();
             }
             $patience = max(self::PATIENCE, min($patience, $end - self::now()));
+            $sentAt = self::now();
+            $transfer = $send($patience);
         }
     }
 
@@ -95,69 +169,5 @@ final class Connection
             }
         }
         return implode('&', $pairs);
-    }
-
-    /** Gives up after `$patience` seconds without a connection after the look-up, or after `$extra` further seconds without a byte. */
-    private function send(string $url, ?string $body, string $type, float $patience, float $extra): Response
-    {
-        $token = $this->settings->token();
-        $curl = curl_init($url) ?: throw new \RuntimeException('Gearmesh: curl_init has failed');
-        curl_setopt_array($curl, [
-            CURLOPT_RETURNTRANSFER => true,
-            CURLOPT_HEADER => true,
-            CURLOPT_NOSIGNAL => true,
-            CURLOPT_PROXY => '',
-            CURLOPT_HTTP_VERSION => CURL_HTTP_VERSION_1_1,
-            // curl omits a header without a value.
-            CURLOPT_HTTPHEADER => ['Expect:', "Content-Type:$type", 'Authorization:' . ($token === '' ? '' : " Bearer $token")],
-        ] + ($body === null ? [] : [CURLOPT_POSTFIELDS => $body]));
-        foreach (array_intersect_key(self::TLS_FILES, $this->settings->options) as $name => $option) {
-            curl_setopt($curl, (int) $option, $this->settings->options[$name]);
-        }
-        $pool = $this->pools[(int) getmypid()] ??= curl_multi_init();
-        curl_multi_add_handle($pool, $curl);
-        try {
-            $failure = self::transfer($pool, $curl, $patience, $extra);
-        } finally {
-            curl_multi_remove_handle($pool, $curl);
-        }
-        if (curl_errno($curl) === CURLE_UNSUPPORTED_PROTOCOL) {
-            return new Response(0, 'this is not the HTTP port of a node, which is 7732 by default', wasSent: false);
-        }
-        if ($failure !== null) {
-            return new Response(0, $failure, wasSent: (int) curl_getinfo($curl, CURLINFO_REQUEST_SIZE) > 0);
-        }
-        $bytes = (string) curl_multi_getcontent($curl);
-        $headSize = (int) curl_getinfo($curl, CURLINFO_HEADER_SIZE);
-        return new Response((int) curl_getinfo($curl, CURLINFO_RESPONSE_CODE), substr($bytes, $headSize), substr($bytes, 0, $headSize));
-    }
-
-    /** Returns why the transfer has failed, or null. The time limits of curl itself would also end a large transfer that advances. */
-    private static function transfer(\CurlMultiHandle $pool, \CurlHandle $curl, float $patience, float $extra): ?string
-    {
-        $running = $queued = 0;
-        $movedBefore = -1;
-        $movedAt = 0.0;
-        while (true) {
-            curl_multi_exec($pool, $running);
-            /** @var array<string, mixed> $ended */
-            $ended = curl_multi_info_read($pool, $queued) ?: [];
-            // A signal handler can make a call in the middle of another one.
-            if (($ended['handle'] ?? null) === $curl) {
-                return curl_errno($curl) === CURLE_OK ? null : curl_error($curl);
-            }
-            $moved = (int) curl_getinfo($curl, CURLINFO_SIZE_UPLOAD_T) + (int) curl_getinfo($curl, CURLINFO_SIZE_DOWNLOAD_T);
-            $isSent = (int) curl_getinfo($curl, CURLINFO_REQUEST_SIZE) > 0 || (int) curl_getinfo($curl, CURLINFO_PRETRANSFER_TIME_T) > 0;
-            // The resolver of the system has its own time limit, and curl waits for it in any case.
-            $isLookingUp = !$isSent && (int) curl_getinfo($curl, CURLINFO_NAMELOOKUP_TIME_T) === 0;
-            $silenceMax = $isSent ? $patience + $extra : $patience;
-            if ($moved !== $movedBefore || $isLookingUp) {
-                $movedBefore = $moved;
-                $movedAt = self::now();
-            } elseif (self::now() >= $movedAt + $silenceMax) {
-                return sprintf('no answer for %.1f s', $silenceMax);
-            }
-            curl_multi_select($pool, 0.05);
-        }
     }
 }

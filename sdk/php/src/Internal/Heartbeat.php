@@ -47,7 +47,7 @@ final class Heartbeat
         register_shutdown_function($this->stop(...));
     }
 
-    /** Sets the cluster of the following leases. */
+    /** Sets the cluster of the following requests. */
     public function select(Settings $settings): void
     {
         if ($settings !== $this->selected) {

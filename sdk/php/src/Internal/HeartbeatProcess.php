@@ -6,17 +6,27 @@ namespace Gearmesh\Internal;
 
 use Gearmesh\GearmeshException;
 
-/** The child of a worker. It extends the worker's leases, reports its death, and ends with it. `Heartbeat` calls the public methods. */
+/**
+ * The child of a worker. It extends the worker's leases, and repeats outcomes that the worker has not confirmed. When the worker ends,
+ * it fails the jobs that have begun, releases those that have not, and ends too. `Heartbeat` calls the public methods.
+ */
 final class HeartbeatProcess
 {
     /** The pipe is polled, so that a short job does not cost a switch between processes. */
     private const POLL_US = 50_000;
-    /** A repeated request can return a lease that is about to end, so the first extension comes early. */
-    private const FIRST_EXTENSION_SECONDS = 1;
+    /** After this many bytes, the pipe is read again soon, because a full pipe stops the worker. */
+    private const BUSY_BYTES = 16_384;
+    /** Time until the first extension or repetition. A repeated request can return a lease that is about to end. */
+    private const FIRST_CALL_SECONDS = 1;
 
     /** @var array<int, HeldJob> by lease token */
     private array $held = [];
+    /** @var array<string, array{Connection, array<string, scalar|list<string>>}> requests for a job without an answer, by their id */
+    private array $requests = [];
+    /** @var array<string, Connection> by their settings */
+    private array $connections = [];
     private ?Connection $connection = null;
+    private bool $isBusy = false;
     /** An incomplete line from the worker. */
     private string $unread = '';
     private bool $hasStopped = false;
@@ -33,9 +43,13 @@ final class HeartbeatProcess
             foreach ($this->held as $job) {
                 $this->serve($job);
             }
-            usleep(self::POLL_US);
+            usleep($this->isBusy ? 1_000 : self::POLL_US);
         }
         foreach ($this->held as $job) {
+            if ($job->outcome !== null) {
+                $this->repeat($job, (int) ceil($job->repeatUntil - Connection::now()));
+                continue;
+            }
             if ($job->hasTimedOut && $job->checkpoint !== null) {
                 $this->call($job, 'checkpoint', [], $job->checkpoint);
             }
@@ -45,18 +59,43 @@ final class HeartbeatProcess
                 default => $this->fail($job, 'WORKER_LOST', 'the worker exited or was killed during the job'),
             };
         }
+        foreach ($this->requests as [$connection, $query]) {
+            $this->withdraw($connection, $query);
+        }
     }
 
     /** @param array<string, string> $options */
     public function select(string $url, array $options): void
     {
-        $this->connection = new Connection(new Settings($url, $options));
+        $this->connection = $this->connections[serialize([$url, $options])] ??= new Connection(new Settings($url, $options));
     }
 
-    public function hold(int $token, string $id, string $prefix): void
+    /** @param ?array<string, scalar|list<string>> $query null if the request has ended without a job */
+    public function request(string $requestId, ?array $query): void
     {
         assert($this->connection !== null);
-        $this->held[$token] = new HeldJob($this->connection, $id, $token, $prefix, Connection::now() + self::FIRST_EXTENSION_SECONDS);
+        if ($query === null) {
+            unset($this->requests[$requestId]);
+        } else {
+            $this->requests[$requestId] = [$this->connection, $query];
+        }
+    }
+
+    /** The job of a request begins. */
+    public function hold(string $requestId, int $token, string $id, string $prefix, int $retryAfter): void
+    {
+        $now = Connection::now();
+        $this->held[$token] = new HeldJob($this->requests[$requestId][0], $id, $token, $prefix, $now + self::FIRST_CALL_SECONDS, $now + $retryAfter);
+        unset($this->requests[$requestId]);
+    }
+
+    /** @param array<string, scalar|null> $query */
+    public function settle(int $token, string $action, array $query, string $bodyBase64): void
+    {
+        $job = $this->held[$token];
+        $job->outcome = [$action, $query, (string) base64_decode($bodyBase64)];
+        $job->dueAt = Connection::now() + self::FIRST_CALL_SECONDS;
+        $job->repeatUntil = Connection::now() + Connection::OUTCOME_TIMEOUT;
     }
 
     public function limit(int $token, float $seconds, ?string $checkpoint): void
@@ -64,6 +103,13 @@ final class HeartbeatProcess
         if (isset($this->held[$token])) {
             $this->held[$token]->killAt = min($this->held[$token]->killAt, Connection::now() + $seconds);
             $this->held[$token]->checkpoint = $checkpoint;
+        }
+    }
+
+    public function liftLimit(int $token): void
+    {
+        if (isset($this->held[$token])) {
+            $this->held[$token]->killAt = INF;
         }
     }
 
@@ -96,7 +142,9 @@ final class HeartbeatProcess
     {
         // A forked child of the worker keeps the pipe open.
         $isOrphan = function_exists('posix_getppid') && posix_getppid() !== $this->workerPid;
-        $lines = explode("\n", $this->unread . (string) stream_get_contents(STDIN));
+        $bytes = (string) stream_get_contents(STDIN);
+        $this->isBusy = strlen($bytes) >= self::BUSY_BYTES;
+        $lines = explode("\n", $this->unread . $bytes);
         $this->unread = array_pop($lines);
         foreach ($lines as $line) {
             /** @var array{string, list<mixed>} $call */
@@ -108,14 +156,17 @@ final class HeartbeatProcess
 
     private function serve(HeldJob $job): void
     {
-        if (Connection::now() >= $job->killAt && !$job->hasTimedOut) {
+        $now = Connection::now();
+        if ($job->outcome === null && $now >= $job->killAt && !$job->hasTimedOut) {
             $job->hasTimedOut = true;
             $this->kill($job, 'has exceeded its timeout');
-        } elseif (Connection::now() >= $job->extendAt) {
+        } elseif ($now >= $job->dueAt && $job->outcome !== null) {
+            $this->repeat($job, 0);
+        } elseif ($now >= $job->dueAt) {
             $seconds = $job->connection->settings->seconds('lease');
-            $job->extendAt = Connection::now() + $seconds / 3;
-            if (!$this->call($job, 'extend', ['for' => "{$seconds}s"])) {
-                $job->extendAt = INF;
+            $job->dueAt = $now + $seconds / 3;
+            if ($this->call($job, 'extend', ['for' => max($seconds, (int) ceil($job->returnsAt - $now)) . 's']) === 'LEASE_LOST') {
+                $job->dueAt = INF;
                 $this->kill($job, 'was cancelled, or has lost its lease and may run elsewhere');
             }
         }
@@ -124,7 +175,7 @@ final class HeartbeatProcess
     /** Kills the worker unless it has finished the job in the meantime. */
     private function kill(HeldJob $job, string $why): void
     {
-        if ($this->read() && isset($this->held[$job->token])) {
+        if ($this->read() && $job->outcome === null && isset($this->held[$job->token])) {
             $canKill = function_exists('posix_kill') && $this->workerPid !== 1;
             error_log("Gearmesh: {$job->prefix}job $job->id $why: " . ($canKill ? 'killing its worker' : 'its worker cannot be killed'));
             if ($canKill) {
@@ -133,27 +184,58 @@ final class HeartbeatProcess
         }
     }
 
-    /** The backoff of the cluster applies, so that a job that kills each worker leaves time for the other jobs. */
+    private function repeat(HeldJob $job, int $timeoutMin): void
+    {
+        assert($job->outcome !== null);
+        [$action, $query, $body] = $job->outcome;
+        if (!in_array($this->call($job, $action, $query, $body, $timeoutMin), Connection::TEMPORARY, true)) {
+            $this->forget($job->token);
+        }
+    }
+
+    /** Without a delay, the backoff of the cluster applies, so that a job that kills each worker leaves time for the other jobs. */
     private function fail(HeldJob $job, string $code, string $message): void
     {
-        $this->call($job, 'fail', ['code' => $code, 'retry' => $job->mayRetry], $job->prefix . $message);
+        $delayMs = (int) (($job->returnsAt - Connection::now()) * 1000);
+        $after = $job->mayRetry && $delayMs > 0 ? "{$delayMs}ms" : null;
+        $this->call($job, 'fail', ['code' => $code, 'retry' => $job->mayRetry, 'after' => $after], $job->prefix . $message);
     }
 
     /**
-     * Returns false if the lease has ended.
+     * Gets the job of a request, if there is one, and returns it to its queue.
      *
-     * @param array<string, scalar> $query
+     * @param array<string, scalar|list<string>> $query
      */
-    private function call(HeldJob $job, string $action, array $query, string $body = ''): bool
+    private function withdraw(Connection $connection, array $query): void
     {
         try {
-            $job->connection->call("jobs/$job->id/$action", ['lease' => $job->token] + $query, $body);
+            $answer = $connection->call('lease', $query);
         } catch (GearmeshException $error) {
-            if ($error->reason === 'LEASE_LOST') {
-                return false;
-            }
-            error_log("{$error->getMessage()} (in the call $action of the heartbeat for job $job->id)");
+            error_log("{$error->getMessage()} (in the call lease of the heartbeat)");
+            return;
         }
-        return true;
+        $job = new HeldJob($connection, $answer->header('Gearmesh-Job'), (int) $answer->header('Gearmesh-Lease'), '', 0, 0);
+        if ($job->id !== '') {
+            // A payload that exceeds the memory limit would end one worker after another, so that attempt counts.
+            $this->fatalError === null ? $this->call($job, 'release', [], 'NOT_STARTED') : $this->fail($job, 'FATAL_ERROR', $this->fatalError);
+        }
+    }
+
+    /**
+     * Returns the reason of the error, or null after a success.
+     *
+     * @param array<string, scalar|null> $query
+     */
+    private function call(HeldJob $job, string $action, array $query, string $body = '', int $timeoutMin = 0): ?string
+    {
+        try {
+            $job->connection->call("jobs/$job->id/$action", ['lease' => $job->token] + $query, $body, timeoutMin: $timeoutMin);
+            return null;
+        } catch (GearmeshException $error) {
+            if ($error->reason !== 'LEASE_LOST') {
+                error_log("{$error->getMessage()} (in the call $action of the heartbeat for job $job->id)");
+            }
+            return $error->reason;
+        }
     }
 }

@@ -9,8 +9,8 @@ use Gearmesh\GearmeshException;
 /** One attempt of a job. The heartbeat extends it until its first outcome; later outcomes are ignored. */
 final class Lease
 {
-    /** Seconds for which an outcome is repeated. Giving up would run the job again. */
-    private const OUTCOME_TIMEOUT = 60;
+    /** Bytes of an outcome that the heartbeat gets. The cluster stores no more of a stack. */
+    private const OUTCOME_BYTES = 16_384;
 
     /** @var array<int, string> ids of the jobs that this process runs, by the object id of their lease */
     public static array $running = [];
@@ -23,13 +23,20 @@ final class Lease
     private readonly int $token;
     /** Begins each error message, so that failures are shown and grouped with the class of their job. */
     private readonly string $prefix;
+    private readonly float $returnsAt;
     private bool $isOpen = true;
 
-    /** @param \Closure(): void $ended called when the cluster has accepted the outcome */
+    /**
+     * @param int $retryAfter seconds from now in which the job does not run again if its worker dies
+     * @param \Closure(?int): void $ended called when the cluster has accepted the outcome, with the delay of a retry
+     */
     public function __construct(
         private readonly Connection $connection,
         private readonly Heartbeat $heartbeat,
         public readonly Response $response,
+        public readonly ?Response $checkpoint,
+        string $requestId,
+        int $retryAfter,
         private readonly \Closure $ended,
     ) {
         $this->id = $response->header('Gearmesh-Job');
@@ -44,8 +51,8 @@ final class Lease
         $this->metadata = $metadata;
         $this->prefix = ($metadata['class'] ?? '') === '' ? '' : "$metadata[class]: ";
         self::$running[spl_object_id($this)] = $this->id;
-        $heartbeat->select($connection->settings);
-        $heartbeat->send('hold', $this->token, $this->id, $this->prefix);
+        $this->returnsAt = Connection::now() + $retryAfter;
+        $heartbeat->send('hold', $requestId, $this->token, $this->id, $this->prefix, $retryAfter);
         $this->killAfter((int) $response->header('Gearmesh-Run-Timeout-Ms') / 1000);
     }
 
@@ -65,15 +72,28 @@ final class Lease
         }
     }
 
+    /** The handler has ended, so no time limit applies to the calls that precede its outcome. */
+    public function liftLimit(): void
+    {
+        $this->heartbeat->send('liftLimit', $this->token);
+    }
+
     /** If this process dies from now on, the job fails instead of running again. */
     public function forbidRetry(): void
     {
         $this->heartbeat->send('forbidRetry', $this->token);
     }
 
-    public function checkpoint(): ?Response
+    /** Returns false once the attempt has an outcome. */
+    public function isOpen(): bool
     {
-        return $this->response->header('Gearmesh-Checkpoint') === '' ? null : $this->call('checkpoint', [], null);
+        return $this->isOpen;
+    }
+
+    /** Returns the time until the job may run again if this process dies. */
+    public function returnsInMs(): int
+    {
+        return (int) (($this->returnsAt - Connection::now()) * 1000);
     }
 
     public function saveCheckpoint(string $value, string $type): void
@@ -81,9 +101,15 @@ final class Lease
         $this->call('checkpoint', [], $value, $type);
     }
 
-    public function done(): void
+    /** @param ?\Closure(\Closure(): void): void $guard if given, only `Connection::confirm` waits for the answer, inside this function */
+    public function done(?\Closure $guard = null): void
     {
-        $this->end('done', []);
+        if ($guard === null) {
+            $this->end('done', []);
+        } elseif ($this->close('done', [], '')) {
+            $then = fn (\Closure $answer) => $guard(fn () => $this->confirm($answer, null));
+            $this->connection->post("jobs/$this->id/done", ['lease' => $this->token], Connection::OUTCOME_TIMEOUT, $then);
+        }
     }
 
     public function snooze(int $delayMs): void
@@ -100,7 +126,7 @@ final class Lease
             'retry' => $retryMs !== null,
             // 0 would select the backoff of the cluster.
             'after' => $retryMs === null ? null : max(1, $retryMs) . 'ms',
-        ], $this->prefix . $message . $stack);
+        ], $this->prefix . $message . $stack, $retryMs);
     }
 
     public function failWith(\Throwable $error, ?int $retryMs, string $addition = ''): void
@@ -112,7 +138,7 @@ final class Lease
     public function cancel(string $reason, string $log): void
     {
         $this->call('log', [], $log);
-        $this->connection->call("jobs/$this->id/cancel", ['grace' => '10m'], $reason, timeoutMin: self::OUTCOME_TIMEOUT);
+        $this->connection->call("jobs/$this->id/cancel", ['grace' => '10m'], $reason, timeoutMin: Connection::OUTCOME_TIMEOUT);
         $this->end('release', []);
     }
 
@@ -132,23 +158,50 @@ final class Lease
      * @param array<string, scalar|null> $query
      * @throws GearmeshException
      */
-    private function end(string $action, array $query, string $body = ''): void
+    private function end(string $action, array $query, string $body = '', ?int $retryMs = null): void
+    {
+        if ($this->close($action, $query, $body)) {
+            $this->confirm(fn (): Response => $this->call($action, $query, $body), $retryMs);
+        }
+    }
+
+    /**
+     * Passes the outcome to the heartbeat, which sends it if this process is killed. Returns false if it is not the first one.
+     *
+     * @param array<string, scalar|null> $query
+     */
+    private function close(string $action, array $query, string $body): bool
     {
         if (!$this->isOpen) {
-            return;
+            return false;
         }
         $this->isOpen = false;
         unset(self::$running[spl_object_id($this)]);
-        // This comes first, because the heartbeat kills a worker that holds an ended lease.
+        $cut = isset($query['message-bytes']) ? ['message-bytes' => min((int) $query['message-bytes'], self::OUTCOME_BYTES)] : [];
+        $this->heartbeat->send('settle', $this->token, $action, $cut + $query, base64_encode(substr($body, 0, self::OUTCOME_BYTES)));
+        return true;
+    }
+
+    /** @param \Closure(): Response $answer */
+    private function confirm(\Closure $answer, ?int $retryMs): void
+    {
+        try {
+            $answer();
+        } catch (GearmeshException $error) {
+            // The lease continues after a rejected outcome.
+            if ($error->reason !== 'INVALID_FIELD') {
+                throw $error;
+            }
+            $this->call('fail', ['code' => 'OUTCOME_REJECTED'], $this->prefix . $error->getMessage());
+        }
         $this->heartbeat->send('forget', $this->token);
-        $this->call($action, $query, $body);
-        ($this->ended)();
+        ($this->ended)($retryMs);
     }
 
     /** @param array<string, scalar|null> $query */
     private function call(string $action, array $query, ?string $body, string $type = ''): Response
     {
         $query['lease'] = $this->token;
-        return $this->connection->call("jobs/$this->id/$action", $query, $body, $type, timeoutMin: self::OUTCOME_TIMEOUT);
+        return $this->connection->call("jobs/$this->id/$action", $query, $body, $type, timeoutMin: Connection::OUTCOME_TIMEOUT);
     }
 }

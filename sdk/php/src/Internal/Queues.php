@@ -18,21 +18,30 @@ final class Queues
     private const ATTEMPTS = 10_000;
     private const OWN_OPTIONS = ['key', 'priority', 'cost', 'unique', 'debounce', 'throttle', 'keep', 'run-timeout', 'meta'];
 
+    /** Seconds for which a worker waits for a job that it has retried without a delay. The cluster needs a moment to queue it. */
+    private const RETRY_WAIT = 0.25;
+
     /**
-     * @var array<string, string> request ids without an open lease, by process and queues. They are used again: a frozen node can
-     * execute a request long after the worker has left it, and the next request then gets that job.
+     * @var array<string, list<string>> request ids without an open lease, by process and queues. They are used again, in turn: a frozen
+     * node can execute a request long after the worker has left it, and a later request then gets that job.
      */
     private array $requestIds = [];
+    /** @var array<string, true> the queues in which this worker has retried a job without a delay since its last wait */
+    private array $retried = [];
 
-    public function __construct(private readonly Client $client)
+    /** @param int $retryAfter seconds after its start at which the job of a dead worker runs again */
+    public function __construct(private readonly Client $client, private readonly int $retryAfter = 0)
     {
     }
 
-    /** @return Options the options that a job or message sets for itself */
-    public static function ownOptions(mixed $job): array
+    /**
+     * @param array<mixed> $arguments those of `gearmeshOptions`
+     * @return Options the options that a job or message sets for itself
+     */
+    public static function ownOptions(mixed $job, array $arguments = []): array
     {
         /** @var Options $options */
-        $options = is_object($job) && method_exists($job, 'gearmeshOptions') ? $job->gearmeshOptions() : [];
+        $options = is_object($job) && method_exists($job, 'gearmeshOptions') ? $job->gearmeshOptions(...array_values($arguments)) : [];
         foreach (array_keys($options) as $name) {
             if (!preg_match('/^(' . implode('|', self::OWN_OPTIONS) . ')([.-]|$)/', "$name")) {
                 $known = implode(', ', self::OWN_OPTIONS);
@@ -73,32 +82,42 @@ final class Queues
         return $isAbsorbed ? $this->client->submit($queue, $payload, ['unique-scope' => 'waiting'] + $options, $type) : $id;
     }
 
-    /** @param list<string> $queues in the order of their importance */
-    public function lease(array $queues, bool $mayBlock): ?Lease
+    /**
+     * Returns a job that must begin at once. The outcome of the previous job is confirmed by then, also if there is no job.
+     *
+     * @param list<string> $queues in the order of their importance
+     * @param float $wait seconds for which to wait for a job
+     */
+    public function lease(array $queues, float $wait): ?Lease
     {
-        $settings = $this->client->connection->settings;
+        $connection = $this->client->connection;
         $heartbeat = Heartbeat::ofThisProcess();
+        $heartbeat->select($connection->settings);
         $slot = implode("\n", [getmypid(), ...$queues]);
-        $requestId = $this->requestIds[$slot] ??= Client::newId();
+        $requestId = $this->requestIds[$slot][0] ??= Client::newId();
         $query = [
             'function' => array_values(array_unique($queues)),
             'ordered' => true,
-            'for' => $settings->seconds('lease') . 's',
+            'for' => max($connection->settings->seconds('lease'), $this->retryAfter) . 's',
             'once' => $requestId,
             'worker' => sprintf('%s-%d', gethostname(), getmypid()),
         ];
-        // A longer wait would hide that the node is frozen.
-        $left = $mayBlock ? $settings->seconds('block_for') : 0;
-        do {
-            $response = $this->client->connection->call('lease', $query, wait: min($left, 1));
-        } while ($response->status === 204 && --$left > 0);
-        if ($response->status === 204) {
+        $heartbeat->send('request', $requestId, $query);
+        $response = $this->request($query, $queues, $wait);
+        $checkpoint = $response === null || $response->header('Gearmesh-Checkpoint') === ''
+            ? null
+            : $connection->call("jobs/{$response->header('Gearmesh-Job')}/checkpoint", ['lease' => $response->header('Gearmesh-Lease')], null);
+        array_shift($this->requestIds[$slot]);
+        if ($response === null) {
+            $this->requestIds[$slot][] = $requestId;
+            $heartbeat->send('request', $requestId, null);
             return null;
         }
-        unset($this->requestIds[$slot]);
-        return new Lease($this->client->connection, $heartbeat, $response, function () use ($slot, $requestId): void {
-            $this->requestIds[$slot] = $requestId;
-        });
+        $ended = function (?int $retryMs) use ($slot, $requestId, $response): void {
+            $this->requestIds[$slot][] = $requestId;
+            $this->retried += $retryMs !== null && $retryMs <= 0 ? [rawurldecode($response->header('Gearmesh-Function')) => true] : [];
+        };
+        return new Lease($connection, $heartbeat, $response, $checkpoint, $requestId, $this->retryAfter, $ended);
     }
 
     /** @return array{waiting: array<int>, scheduled: int, running: int, oldest_waiting_since: ?string} */
@@ -107,6 +126,20 @@ final class Queues
         /** @var array{waiting: array<int>, scheduled: int, running: int, oldest_waiting_since: ?string} */
         return $this->find('queues/' . rawurlencode($queue))?->json()
             ?? ['waiting' => [], 'scheduled' => 0, 'running' => 0, 'oldest_waiting_since' => null];
+    }
+
+    /**
+     * Cancels the waiting and delayed jobs of a queue, and returns their number.
+     *
+     * @param Options $filter
+     */
+    public function cancel(string $queue, string $reason, array $filter = []): int
+    {
+        $total = 0;
+        foreach ($this->pages('bulk/cancel', ['function' => $queue, 'state' => 'scheduled,queued', 'reason' => $reason] + $filter, '') as $page) {
+            $total = (int) ($page['changed'] ?? throw new GearmeshException('HTTP_200', 'the answer has no count, so it is not from a node'));
+        }
+        return $total;
     }
 
     /** Reads something that may not exist. */
@@ -130,5 +163,35 @@ final class Queues
             yield $page;
             $query['page'] = (string) $page['next'];
         } while ($query['page'] !== '');
+    }
+
+    /**
+     * @param Options $query
+     * @param list<string> $queues
+     */
+    private function request(array $query, array $queues, float $wait): ?Response
+    {
+        $connection = $this->client->connection;
+        $response = null;
+        if (Connection::hasPosted()) {
+            // The request and the outcome share their wait for the disks. An empty answer may have overtaken the outcome.
+            try {
+                $response = $connection->start('lease', $query, '', '', 0)();
+            } finally {
+                Connection::confirm();
+            }
+        }
+        if ($response === null || $response->status === 204) {
+            $wait = array_intersect_key($this->retried, array_flip($queues)) === [] ? $wait : max($wait, self::RETRY_WAIT);
+            $this->retried = array_diff_key($this->retried, array_flip($queues));
+            do {
+                // A longer wait would hide that the node is frozen.
+                $response = $connection->call('lease', $query, wait: min($wait, 1));
+            } while ($response->status === 204 && --$wait > 0);
+        }
+        if ($response->status !== 204 && $response->header('Gearmesh-Lease') === '') {
+            throw new GearmeshException("HTTP_$response->status", 'the answer names no lease, so it is not from a node');
+        }
+        return $response->status === 204 ? null : $response;
     }
 }

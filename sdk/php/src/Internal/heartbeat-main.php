@@ -3,7 +3,7 @@
 declare(strict_types=1);
 
 // The autoloader of the application is not used, because it can run code of the application.
-foreach (['../GearmeshException', 'Settings', 'Response', 'Connection', 'HeldJob', 'HeartbeatProcess'] as $name) {
+foreach (['../GearmeshException', 'Settings', 'Response', 'Transfer', 'Nodes', 'Connection', 'HeldJob', 'HeartbeatProcess'] as $name) {
     require __DIR__ . "/$name.php";
 }
 

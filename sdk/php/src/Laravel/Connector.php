@@ -5,13 +5,16 @@ declare(strict_types=1);
 namespace Gearmesh\Laravel;
 
 use Gearmesh\Client;
+use Illuminate\Contracts\Config\Repository;
 use Illuminate\Contracts\Events\Dispatcher;
 use Illuminate\Queue\Connectors\ConnectorInterface;
 
 /** @internal */
 final class Connector implements ConnectorInterface
 {
-    public function __construct(private readonly Dispatcher $events)
+    private const LEASE_SECONDS_MAX = 86_400;
+
+    public function __construct(private readonly Dispatcher $events, private readonly Repository $settings)
     {
     }
 
@@ -23,6 +26,25 @@ final class Connector implements ConnectorInterface
         if (isset($client->connection->settings->options['queue_name'])) {
             throw new \InvalidArgumentException("Gearmesh: remove the queue from the URL, and set 'queue' in config/queue.php");
         }
-        return new Queue($client, (string) ($config['queue'] ?? 'default'), (bool) ($config['after_commit'] ?? false), $this->events);
+        return new Queue(
+            $client,
+            (string) ($config['queue'] ?? 'default'),
+            (bool) ($config['after_commit'] ?? false),
+            $this->retryAfter($config),
+            sprintf('%s (%s)', (string) $this->settings->get('app.name'), (string) $this->settings->get('app.env')),
+            $this->events,
+        );
+    }
+
+    /**
+     * The locks of an application expire before its `retry_after`, and a job that returned earlier would meet its own lock. An
+     * application that has changed only QUEUE_CONNECTION has that value in its previous connection.
+     *
+     * @param array<mixed> $config
+     */
+    private function retryAfter(array $config): int
+    {
+        $previous = fn (string $name): int => (int) $this->settings->get("queue.connections.$name.retry_after");
+        return min((int) ($config['retry_after'] ?? max($previous('redis'), $previous('database'))), self::LEASE_SECONDS_MAX);
     }
 }

@@ -7,10 +7,12 @@ namespace Gearmesh\Laravel;
 use Gearmesh\GearmeshException;
 use Gearmesh\Internal\Lease;
 use Illuminate\Container\Container;
+use Illuminate\Contracts\Cache\Repository as Cache;
 use Illuminate\Contracts\Debug\ExceptionHandler;
 use Illuminate\Contracts\Queue\Job as JobContract;
 use Illuminate\Queue\ManuallyFailedException;
 use Illuminate\Queue\MaxAttemptsExceededException;
+use Illuminate\Queue\TimeoutExceededException;
 
 /**
  * Laravel deletes a job after a success and after a failure, and a handler can throw after `delete` or `release`. These calls
@@ -27,11 +29,25 @@ final class Job extends \Illuminate\Queue\Jobs\Job implements JobContract
     private bool $isRunning = false;
     private int $delayMs = 0;
 
-    public function __construct(private readonly Lease $lease, Container $container, string $connectionName, string $queue)
-    {
+    /** @param bool $isInLoop true if a worker will ask for a further job, or report that it stops */
+    public function __construct(
+        private readonly Lease $lease,
+        private readonly FailedCopies $copies,
+        private readonly bool $isInLoop,
+        Container $container,
+        string $connectionName,
+        string $queue,
+    ) {
         $this->container = $container;
         $this->connectionName = $connectionName;
         $this->queue = $queue;
+        if ($lease->checkpoint?->body === FailedCopies::CHECKPOINT) {
+            try {
+                $copies->forgetRow($lease->id, (string) $this->uuid());
+            } catch (\Throwable $error) {
+                $container->make(ExceptionHandler::class)->report($error);
+            }
+        }
     }
 
     public function getJobId(): string
@@ -41,7 +57,7 @@ final class Job extends \Illuminate\Queue\Jobs\Job implements JobContract
 
     public function getRawBody(): string
     {
-        return $this->lease->response->body;
+        return $this->failed ? FailedCopies::linked($this->lease->response->body, $this->lease->id) : $this->lease->response->body;
     }
 
     /** A release without an exception is a snooze in the cluster, but a try in Laravel. */
@@ -53,8 +69,9 @@ final class Job extends \Illuminate\Queue\Jobs\Job implements JobContract
     public function fire(): void
     {
         // The checkpoint is the number of a try that the heartbeat has killed.
-        if ($this->lease->checkpoint()?->body === (string) ($this->attempts() - 1) && $this->shouldFailOnTimeout()) {
-            $this->fail($error = new MaxAttemptsExceededException("{$this->resolveName()} has timed out."));
+        if ($this->lease->checkpoint?->body === (string) ($this->attempts() - 1) && ($this->countException() || $this->shouldFailOnTimeout())) {
+            $class = class_exists(TimeoutExceededException::class) ? TimeoutExceededException::class : MaxAttemptsExceededException::class;
+            $this->fail($error = new $class("{$this->resolveName()} has timed out."));
             throw $error;
         }
         // The pending alarm is the timeout that the worker has chosen for this job.
@@ -101,37 +118,69 @@ final class Job extends \Illuminate\Queue\Jobs\Job implements JobContract
     {
         if ($this->isRunning) {
             $stack = (new \Exception())->getTraceAsString();
-            $this->report(fn () => $this->lease->fail('TIMEOUT', 'the job exceeded its timeout', $stack, $this->deleted ? null : 1_000));
+            $delayMs = $this->deleted ? null : ($this->released ? $this->delayMs : max(1_000, $this->lease->returnsInMs()));
+            $this->report(fn () => $this->lease->fail('TIMEOUT', 'the job exceeded its timeout', $stack, $delayMs));
         }
+    }
+
+    /** Counts a timeout in the place where Laravel's worker does. Returns true if the job has reached its `maxExceptions`. */
+    private function countException(): bool
+    {
+        if ($this->maxExceptions() === null) {
+            return false;
+        }
+        [$cache, $key] = [$this->container->make(Cache::class), "job-exceptions:{$this->uuid()}"];
+        $cache->add($key, 0, 86_400);
+        $isReached = (int) $cache->increment($key) >= $this->maxExceptions();
+        if ($isReached) {
+            $cache->forget($key);
+        }
+        return $isReached;
     }
 
     private function settle(): void
     {
-        if (!$this->isDeletedOrReleased() || ($this->isRunning && !$this->failed)) {
+        if (!$this->lease->isOpen() || !$this->isDeletedOrReleased() || ($this->isRunning && !$this->failed)) {
             return;
         }
-        // Laravel does not know why the previous try has ended its worker.
-        $cause = !$this->isRunning && $this->error instanceof MaxAttemptsExceededException ? $this->lease->previousError() : '';
         $this->report(fn () => match (true) {
-            $this->failed => $this->lease->failWith($this->error ?? new ManuallyFailedException(), null, $cause),
+            $this->failed => $this->failFinally($this->error ?? new ManuallyFailedException()),
             $this->error !== null => $this->lease->failWith($this->error, $this->released ? $this->delayMs : null),
             $this->released => $this->lease->snooze($this->delayMs),
-            default => $this->lease->done(),
+            default => $this->lease->done($this->isInLoop ? $this->report(...) : null),
         });
     }
 
+    private function failFinally(\Throwable $error): void
+    {
+        $this->lease->liftLimit();
+        // Laravel does not know why the previous try has ended its worker.
+        $cause = !$this->isRunning && $error instanceof MaxAttemptsExceededException ? $this->lease->previousError() : '';
+        try {
+            $this->lease->saveCheckpoint(FailedCopies::CHECKPOINT, '');
+        } finally {
+            $this->lease->failWith($error, null, $cause);
+        }
+    }
+
     /**
-     * Logs an error of the call instead of throwing it, because Laravel would take it for a failure of the job.
+     * Logs an error of the call instead of throwing it, because Laravel would take it for a failure of the job. The time of the call
+     * does not count towards the job's timeout.
      *
      * @param \Closure(): void $outcome
      */
     private function report(\Closure $outcome): void
     {
+        $secondsLeft = function_exists('pcntl_alarm') ? pcntl_alarm(0) : 0;
         try {
             $outcome();
         } catch (GearmeshException $error) {
             $message = "The outcome of job {$this->lease->id} was not confirmed, so it may run again. {$error->getMessage()}";
             $this->container->make(ExceptionHandler::class)->report(new \RuntimeException($message, 0, $error));
+        } finally {
+            if ($secondsLeft > 0) {
+                pcntl_alarm($secondsLeft);
+            }
         }
     }
 }

@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace Gearmesh\Laravel;
 
 use Gearmesh\Client;
+use Gearmesh\Internal\Connection;
 use Gearmesh\Internal\Lease;
 use Gearmesh\Internal\Queues;
 use Illuminate\Contracts\Events\Dispatcher;
@@ -14,6 +15,9 @@ use Illuminate\Queue\Attributes\Delay;
 use Illuminate\Queue\Events\JobExceptionOccurred;
 use Illuminate\Queue\Events\Looping;
 use Illuminate\Queue\Events\WorkerStopping;
+use Illuminate\Queue\QueueManager;
+use Illuminate\Queue\Worker;
+use Psr\Log\LoggerInterface;
 
 /**
  * @internal
@@ -22,26 +26,35 @@ use Illuminate\Queue\Events\WorkerStopping;
 final class Queue extends \Illuminate\Queue\Queue implements QueueContract, ClearableQueue
 {
     private const TYPE = 'application/json';
-    /** Number of jobs that `bulk` keeps in memory. */
-    private const BULK_JOBS = 1_000;
 
     private readonly Queues $queues;
-    /** @var ?array<string, list<array{string, Options}>> during `bulk`: the unsent jobs of each queue */
-    private ?array $unsent = null;
-    /** Last entry of the worker's `--queue`. */
-    private ?string $lastQueue = null;
-    /** @var array<string, string> Laravel's names of the queues that it has requested in this round, by function */
+    /** Collects the jobs during `bulk`. */
+    private ?Bulk $bulk = null;
+    /** @var list<string> the worker's `--queue`, from the start of a round until its last request */
+    private array $round = [];
+    /** @var array<string, string> Laravel's names of the queues that were requested in this round, by function */
     private array $requested = [];
+    /** @var array<string, string> the queues that were found empty in this round before the worker has asked for them */
+    private array $empty = [];
+    /** @var array<string, true> the other applications of which this worker has warned */
+    private array $strangers = [];
     /** @var ?\WeakReference<Job> */
     private ?\WeakReference $newest = null;
 
-    public function __construct(private readonly Client $client, private readonly string $default, bool $afterCommit, Dispatcher $events)
-    {
-        $this->queues = new Queues($client);
+    /** @param string $application its name and environment */
+    public function __construct(
+        private readonly Client $client,
+        private readonly string $default,
+        bool $afterCommit,
+        int $retryAfter,
+        private readonly string $application,
+        Dispatcher $events,
+    ) {
+        $this->queues = new Queues($client, $retryAfter);
         $this->dispatchAfterCommit = $afterCommit;
         $events->listen(Looping::class, function (Looping $event): void {
-            $this->lastQueue = $event->connectionName === $this->connectionName ? array_reverse(explode(',', $event->queue))[0] : null;
-            $this->requested = [];
+            $this->round = $event->connectionName === $this->connectionName ? explode(',', $event->queue) : [];
+            $this->requested = $this->empty = [];
         });
         $events->listen(JobExceptionOccurred::class, static function (JobExceptionOccurred $event): void {
             if ($event->job instanceof Job) {
@@ -50,6 +63,7 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
         });
         $events->listen(WorkerStopping::class, function (): void {
             $this->newest?->get()?->workerStops();
+            Connection::confirm();
         });
     }
 
@@ -81,12 +95,7 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
 
     public function clear(mixed $queue = null): int
     {
-        $query = ['function' => $this->getQueue($queue), 'state' => 'scheduled,queued', 'reason' => 'queue:clear'];
-        $total = 0;
-        foreach ($this->queues->pages('bulk/cancel', $query, '') as $page) {
-            $total = (int) $page['changed'];
-        }
-        return $total;
+        return $this->queues->cancel($this->getQueue($queue), 'queue:clear');
     }
 
     /**
@@ -105,7 +114,7 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
      */
     public function later(mixed $delay, mixed $job, mixed $data = '', mixed $queue = null): mixed
     {
-        $options = Queues::ownOptions($job);
+        $options = JobOptions::of($job);
         // If such a job joined another one, its batch would never end, or the rest of its chain would be lost.
         if (is_object($job) && (isset($job->batchId) || !empty($job->chained))) {
             $options = Queues::withoutUnique($options);
@@ -118,43 +127,58 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
     /** @param array<mixed> $options */
     public function pushRaw(mixed $payload, mixed $queue = null, array $options = []): string
     {
-        return $this->submit((string) $payload, $queue, [], 0);
+        $submit = fn (): string => $this->submit((string) $payload, $queue, [], 0);
+        return (new FailedCopies($this->client, $this->container))->retry((string) $payload, $this->getQueue($queue), $submit);
     }
 
     /** @param \UnitEnum|string|null $queue */
     public function bulk(mixed $jobs, mixed $data = '', mixed $queue = null): void
     {
-        foreach (array_chunk((array) $jobs, self::BULK_JOBS) as $part) {
-            $this->unsent ??= [];
-            try {
-                /** @var object|string $job */
-                foreach ($part as $job) {
-                    /** @var \DateTimeInterface|\DateInterval|int|null $delay */
-                    $delay = match (true) {
-                        !is_object($job) => null,
-                        method_exists($this, 'getAttributeValue') => $this->getAttributeValue($job, Delay::class, 'delay'),
-                        default => $job->delay ?? null,
-                    };
-                    $this->later($delay, $job, $data, $queue);
-                }
-            } finally {
-                $this->flush(null);
+        $outer = $this->bulk;
+        $this->bulk = $bulk = new Bulk($this->client, $this->queues, self::TYPE);
+        try {
+            /** @var object|string $job */
+            foreach ((array) $jobs as $job) {
+                /** @var \DateTimeInterface|\DateInterval|int|null $delay */
+                $delay = match (true) {
+                    !is_object($job) => null,
+                    method_exists($this, 'getAttributeValue') => $this->getAttributeValue($job, Delay::class, 'delay'),
+                    default => $job->delay ?? null,
+                };
+                $this->later($delay, $job, $data, $queue);
             }
+        } finally {
+            $this->bulk = $outer;
         }
+        $bulk->send();
     }
 
-    /** A worker requests its queues one by one. Only the last request blocks, and it waits for all of them. */
+    /** A worker asks for its queues one by one. Its first call requests all of them, unless `Worker::popUsing` chooses the queues. */
     public function pop(mixed $queue = null): ?Job
     {
-        $function = $this->getQueue($queue);
-        $this->requested[$function] = is_string($queue) && $queue !== '' ? $queue : $function;
-        $blocks = $queue !== null && $queue === $this->lastQueue && $this->client->connection->settings->seconds('block_for') > 0;
-        $lease = $this->queues->lease($blocks ? array_map(strval(...), array_keys($this->requested)) : [$function], $blocks);
-        if ($lease === null) {
+        $name = is_string($queue) && $queue !== '' ? $queue : $this->getQueue($queue);
+        if (isset($this->empty[$name])) {
+            unset($this->empty[$name]);
             return null;
         }
-        $job = new Job($lease, $this->container, $this->connectionName, $this->requested[$lease->queue]);
+        $position = array_search($queue ?? $name, $this->round, true);
+        $later = $position === false ? [] : array_slice($this->round, $position + 1);
+        $isLast = $position !== false && ($later === [] || (new \ReflectionProperty(Worker::class, 'popCallbacks'))->getValue() === []);
+        $later = $isLast ? $this->unpaused($later) : [];
+        foreach ([$name, ...$later] as $one) {
+            $this->requested[$this->getQueue($one)] = $one;
+        }
+        $functions = $isLast ? array_map(strval(...), array_keys($this->requested)) : [$this->getQueue($name)];
+        $this->round = $isLast ? [] : $this->round;
+        $lease = $this->queues->lease($functions, $isLast ? $this->client->connection->settings->seconds('block_for') : 0);
+        if ($lease === null) {
+            $this->empty += array_combine($later, $later);
+            return null;
+        }
+        $copies = new FailedCopies($this->client, $this->container);
+        $job = new Job($lease, $copies, $position !== false, $this->container, $this->connectionName, $this->requested[$lease->queue]);
         $this->newest = \WeakReference::create($job);
+        $this->warnOfStranger($lease);
         return $job;
     }
 
@@ -172,15 +196,30 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
      */
     protected function createPayloadArray(mixed $job, mixed $queue, mixed $data = ''): array
     {
-        return parent::createPayloadArray($job, $queue, $data) + array_filter(['gearmesh' => Queues::withoutUnique(Queues::ownOptions($job))]);
+        return parent::createPayloadArray($job, $queue, $data) + array_filter(['gearmesh' => Queues::withoutUnique(JobOptions::of($job))]);
     }
 
-    /** @param ?array{} $next null ends the collection of jobs */
-    private function flush(?array $next): void
+    /**
+     * @param list<string> $names
+     * @return list<string> those that `queue:pause` has not paused
+     */
+    private function unpaused(array $names): array
     {
-        [$unsent, $this->unsent] = [$this->unsent ?? [], $next];
-        foreach ($unsent as $function => $submissions) {
-            $this->client->submitMany("$function", $submissions, self::TYPE);
+        $manager = $this->container->make(QueueManager::class);
+        return $names === [] || !method_exists($manager, 'isPaused')
+            ? $names
+            : array_values(array_filter($names, fn (string $name): bool => !$manager->isPaused($this->connectionName, $name)));
+    }
+
+    private function warnOfStranger(Lease $lease): void
+    {
+        $sender = $lease->metadata['dispatched-by'] ?? $this->application;
+        if ($sender !== $this->application && !isset($this->strangers[$sender])) {
+            $this->strangers[$sender] = true;
+            $this->container->make(LoggerInterface::class)->warning(
+                "Gearmesh: this worker of $this->application runs jobs that $sender has dispatched to the queue $lease->queue. "
+                . 'To keep applications apart, give each its own namespace in GEARMESH_URL.',
+            );
         }
     }
 
@@ -191,12 +230,8 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
         $fields = json_decode($payload, true);
         $options += ($fields['gearmesh'] ?? []) + Queues::options($fields['displayName'] ?? '', $delayMs);
         $options['meta.uuid'] = $fields['uuid'] ?? null;
-        if ($this->unsent === null || (isset($options['unique']) && Lease::$running !== [])) {
-            $this->flush($this->unsent === null ? null : []);
-            return $this->queues->submit($this->getQueue($queue), $payload, $options, self::TYPE);
-        }
-        $options['id'] = Client::newId();
-        $this->unsent[$this->getQueue($queue)][] = [$payload, $options];
-        return $options['id'];
+        $options['meta.dispatched-by'] = $this->application;
+        $function = $this->getQueue($queue);
+        return $this->bulk?->add($function, $payload, $options) ?? $this->queues->submit($function, $payload, $options, self::TYPE);
     }
 }

@@ -5,7 +5,6 @@ declare(strict_types=1);
 namespace Gearmesh\Laravel;
 
 use Illuminate\Contracts\Config\Repository;
-use Illuminate\Contracts\Events\Dispatcher;
 use Illuminate\Queue\QueueManager;
 
 /** Adds the queue driver `gearmesh`, and a connection of that name unless the application has one. */
@@ -20,7 +19,7 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
             $config->set('queue.connections.gearmesh', ['driver' => 'gearmesh', 'url' => $url, 'queue' => 'default']);
         }
         $this->callAfterResolving('queue', function (QueueManager $manager): void {
-            $manager->addConnector('gearmesh', fn (): Connector => new Connector($this->app->make(Dispatcher::class)));
+            $manager->addConnector('gearmesh', fn (): Connector => $this->app->make(Connector::class));
         });
     }
 }

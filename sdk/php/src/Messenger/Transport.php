@@ -35,8 +35,12 @@ final class Transport implements TransportInterface, QueueReceiverInterface, Lis
     /** @var \WeakMap<Lease, true> the leases of this transport */
     private \WeakMap $leases;
 
-    public function __construct(private readonly Client $client, private readonly string $queue, private readonly Codec $codec)
-    {
+    public function __construct(
+        private readonly Client $client,
+        private readonly string $queue,
+        private readonly Codec $codec,
+        private readonly WorkerState $worker,
+    ) {
         $this->queues = new Queues($client);
         $this->leases = new \WeakMap();
     }
@@ -56,7 +60,7 @@ final class Transport implements TransportInterface, QueueReceiverInterface, Lis
     public function getFromQueues(array $queueNames, int $fetchSize = 1): iterable
     {
         return self::translated(function () use ($queueNames): array {
-            $lease = $this->queues->lease(array_values($queueNames), true);
+            $lease = $this->queues->lease(array_values($queueNames), $this->worker->wait($this->client->connection->settings->seconds('block_for')));
             return $lease === null ? [] : $this->receive($lease);
         });
     }
@@ -135,7 +139,7 @@ final class Transport implements TransportInterface, QueueReceiverInterface, Lis
     private function receive(Lease $lease): array
     {
         $this->leases[$lease] = true;
-        $checkpoint = $lease->checkpoint();
+        $checkpoint = $lease->checkpoint;
         try {
             $envelope = $this->codec->decode($checkpoint ?? $lease->response, $lease->metadata);
         } catch (\Throwable $error) {
@@ -163,7 +167,7 @@ final class Transport implements TransportInterface, QueueReceiverInterface, Lis
                     $reason = $error === null ? 'handled by a command of Messenger' : "removed by a command of Messenger: $error[0]";
                     $this->client->connection->call("jobs/$delivery->id/cancel", [], $reason);
                 } elseif ($error === null) {
-                    $delivery->lease->done();
+                    $delivery->lease->done($this->worker->transports > 0 ? self::translated(...) : null);
                 } else {
                     $delivery->lease->fail($error[0], $error[1], $error[2], null);
                 }

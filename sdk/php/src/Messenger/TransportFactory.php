@@ -5,25 +5,54 @@ declare(strict_types=1);
 namespace Gearmesh\Messenger;
 
 use Gearmesh\Client;
+use Gearmesh\Internal\Connection;
 use Symfony\Component\EventDispatcher\EventSubscriberInterface;
 use Symfony\Component\Messenger\Event\WorkerMessageFailedEvent;
+use Symfony\Component\Messenger\Event\WorkerMessageReceivedEvent;
+use Symfony\Component\Messenger\Event\WorkerRunningEvent;
+use Symfony\Component\Messenger\Event\WorkerStartedEvent;
+use Symfony\Component\Messenger\Event\WorkerStoppedEvent;
 use Symfony\Component\Messenger\Exception\HandlerFailedException;
 use Symfony\Component\Messenger\Transport\Serialization\SerializerInterface;
 use Symfony\Component\Messenger\Transport\TransportFactoryInterface;
 use Symfony\Component\Messenger\Transport\TransportInterface;
 
 /**
- * Creates the transports. As a subscriber, it gives them the exception of each failed try.
+ * Creates the transports. As a subscriber, it gives them the exception of each failed try, and the state of the worker.
  *
  * @implements TransportFactoryInterface<TransportInterface>
  */
 final class TransportFactory implements TransportFactoryInterface, EventSubscriberInterface
 {
+    private ?WorkerState $worker = null;
+
     /** @return array<string, array{string, int}> */
     public static function getSubscribedEvents(): array
     {
-        // Messenger sends the retry at the priority 100.
-        return [WorkerMessageFailedEvent::class => ['onMessageFailed', 1_000]];
+        return [
+            // Messenger sends the retry at the priority 100.
+            WorkerMessageFailedEvent::class => ['onMessageFailed', 1_000],
+            WorkerStartedEvent::class => ['onWorker', 1_000],
+            WorkerMessageReceivedEvent::class => ['onWorker', 1_000],
+            WorkerRunningEvent::class => ['onWorker', 1_000],
+            WorkerStoppedEvent::class => ['onWorker', 1_000],
+        ];
+    }
+
+    /** @internal */
+    public function onWorker(WorkerStartedEvent|WorkerMessageReceivedEvent|WorkerRunningEvent|WorkerStoppedEvent $event): void
+    {
+        $worker = $this->worker ??= new WorkerState();
+        $worker->isIdle = $event instanceof WorkerRunningEvent && $event->isWorkerIdle();
+        if ($event instanceof WorkerStartedEvent) {
+            $worker->transports = count($event->getWorker()->getMetadata()->getTransportNames());
+        } elseif ($event instanceof WorkerStoppedEvent) {
+            $worker->transports = 0;
+        }
+        // The next message can come from another kind of transport.
+        if ($worker->isIdle || !$event instanceof WorkerRunningEvent) {
+            Connection::confirm();
+        }
     }
 
     /** @internal */
@@ -48,6 +77,6 @@ final class TransportFactory implements TransportFactoryInterface, EventSubscrib
     {
         $client = new Client($dsn, $options);
         $queue = $client->connection->settings->options['queue_name'] ?? (string) ($options['transport_name'] ?? 'default');
-        return new Transport($client, $queue, new Codec($serializer));
+        return new Transport($client, $queue, new Codec($serializer), $this->worker ??= new WorkerState());
     }
 }

@@ -3,6 +3,7 @@
 declare(strict_types=1);
 
 return [
+    'name' => getenv('APP_NAME') ?: 'shop',
     'env' => 'local',
     'providers' => [
         Illuminate\Bus\BusServiceProvider::class,

@@ -13,10 +13,27 @@ framework:
       guarded: { <<: *transport, failure_transport: failed }
       json: { <<: *transport, serializer: messenger.transport.symfony_serializer }
       patient: { <<: *transport, retry_strategy: { delay: 3600000 } }
+      # These work with Redis too.
+      first: &either
+        dsn: "%env(DSN)%-first?%env(DSN_OPTIONS)%"
+        retry_strategy: { max_retries: 2, delay: 0 }
+        failure_transport: lost
+      second:
+        <<: *either
+        dsn: "%env(DSN)%-second?%env(DSN_OPTIONS)%"
+        retry_strategy: { max_retries: 1, delay: 200 }
+        serializer: messenger.transport.symfony_serializer
+      lost: { dsn: "%env(DSN)%-lost?%env(DSN_OPTIONS)%", retry_strategy: { max_retries: 1, delay: 0 } }
     routing:
       "*": default
 
+parameters:
+  env(DSN): "gearmesh://127.0.0.1/unused"
+  env(DSN_OPTIONS): ""
+
 services:
+  App\MessengerObserver:
+    tags: [kernel.event_subscriber]
   App\Handler:
     tags:
       [

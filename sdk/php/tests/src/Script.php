@@ -7,6 +7,9 @@ namespace App;
 /** The work of the jobs in both frameworks. */
 final class Script
 {
+    /** PHP code for `afterwards`. */
+    public static string $afterwards = '';
+
     /** Appends a line to the journal that the tests read. Returns how often the journal has this line. */
     public static function note(string $line): int
     {
@@ -21,11 +24,18 @@ final class Script
         eval(($tries[self::note($name) - 1] ?? '') . ';');
     }
 
-    /** Blocks in one call of curl, in which PHP handles no signal, until the test answers. */
-    public static function block(): void
+    /** The observers call this once a job has ended. */
+    public static function afterwards(): void
+    {
+        [$code, self::$afterwards] = [self::$afterwards, ''];
+        eval("$code;");
+    }
+
+    /** Blocks in one call of curl, in which PHP handles no signal, until the test answers or the time has passed. */
+    public static function block(int $ms = 0): void
     {
         $curl = curl_init(getenv('GATE'));
-        curl_setopt_array($curl, [CURLOPT_PROXY => '', CURLOPT_RETURNTRANSFER => true]);
+        curl_setopt_array($curl, [CURLOPT_PROXY => '', CURLOPT_RETURNTRANSFER => true, CURLOPT_NOSIGNAL => true, CURLOPT_TIMEOUT_MS => $ms]);
         curl_exec($curl);
     }
 }

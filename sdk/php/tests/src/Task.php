@@ -23,6 +23,8 @@ final class Task implements ShouldQueue
         public ?array $backoff = null,
         public ?int $timeout = null,
         public bool $failOnTimeout = false,
+        public ?int $maxExceptions = null,
+        public ?int $retryUntil = null,
     ) {
     }
 

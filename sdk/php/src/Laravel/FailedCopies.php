@@ -1,0 +1,84 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Gearmesh\Laravel;
+
+use Gearmesh\Client;
+use Gearmesh\GearmeshException;
+use Gearmesh\Internal\Queues;
+use Illuminate\Container\Container;
+use Illuminate\Queue\Failed\DatabaseFailedJobProvider;
+use Illuminate\Queue\Failed\FailedJobProviderInterface;
+use Psr\Log\LoggerInterface;
+
+/**
+ * A failed job is stored in the cluster and in `failed_jobs`. A retry in one place removes the copy in the other. For that, the row
+ * has the id of the job in its payload, and the job has a checkpoint, which outlasts a retry by hand.
+ *
+ * @internal
+ */
+final class FailedCopies
+{
+    public const CHECKPOINT = 'failed';
+    private const FIELD = 'gearmeshJob';
+
+    public function __construct(private readonly Client $client, private readonly Container $container)
+    {
+    }
+
+    /** Returns the payload for `failed_jobs`. Of two fields with one name, PHP reads the last. */
+    public static function linked(string $payload, string $id): string
+    {
+        return preg_match('/^\{\s*"/', $payload) && str_ends_with($payload, '}') ? substr($payload, 0, -1) . ',' . self::link($id) . '}' : $payload;
+    }
+
+    /**
+     * Submits a payload that may come from `failed_jobs`, unless its job has been retried in the cluster. Returns the id of the job.
+     *
+     * @param \Closure(): string $submit
+     */
+    public function retry(string $payload, string $function, \Closure $submit): string
+    {
+        /** @var mixed $id */
+        $id = str_contains($payload, self::FIELD) ? ((array) json_decode($payload, true))[self::FIELD] ?? null : null;
+        /** @var ?array{id: string, function: string, state: string} $copy */
+        $copy = is_string($id) ? (new Queues($this->client))->find('jobs/' . rawurlencode($id))?->json() : null;
+        if ($copy === null || $copy['function'] !== $function) {
+            return $submit();
+        }
+        if (!in_array($copy['state'], ['failed', 'cancelled', 'expired'], true)) {
+            return $copy['id'];
+        }
+        $newId = $submit();
+        try {
+            $this->client->connection->call("jobs/$copy[id]/delete", []);
+        } catch (GearmeshException $error) {
+            // An exception would keep the row, and invite a second retry.
+            if ($error->reason !== 'NOT_FOUND') {
+                $advice = "The failed job $copy[id] was retried as $newId. Remove it with `gearmesh jobs delete $copy[id]`, or it can run again.";
+                $this->container->make(LoggerInterface::class)->warning("$advice {$error->getMessage()}");
+            }
+        }
+        return $newId;
+    }
+
+    /** Deletes the row of a job that has been retried in the cluster. */
+    public function forgetRow(string $id, string $uuid): void
+    {
+        /** @var FailedJobProviderInterface $failer */
+        $failer = $this->container->make('queue.failer');
+        // The driver `database` finds rows only by their numbers.
+        /** @var ?object{id: string, payload: string} $row */
+        foreach ($failer instanceof DatabaseFailedJobProvider ? $failer->all() : [$failer->find($uuid)] as $row) {
+            if ($row !== null && str_contains($row->payload, self::link($id))) {
+                $failer->forget($row->id);
+            }
+        }
+    }
+
+    private static function link(string $id): string
+    {
+        return sprintf('"%s":"%s"', self::FIELD, $id);
+    }
+}

@@ -1,0 +1,252 @@
+/** Goal: the package loses no job and repeats none if nodes, proxies, clocks or name servers fail, or if a worker dies between two jobs. */
+import { execFileSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it, type TestContext } from 'vitest';
+import { installApplication, PHP_MISSING } from '../../support/php.js';
+import { RealCluster, until, WAIT_MS } from '../../support/real-cluster.js';
+import { REQUIRED } from '../../support/required.js';
+import { ROOT } from '../../support/root.js';
+import { Application } from './application.js';
+import { Front } from './front.js';
+
+const WORK = ['queue:work', '--sleep=0.2'];
+const FRAMEWORKS = [
+  { entry: 'artisan.php', work: WORK, dispatch: 'dispatch(new Task' },
+  {
+    entry: 'console.php',
+    work: ['messenger:consume', '--sleep=0.2', 'default'],
+    dispatch: '$bus->dispatch(new Message',
+  },
+];
+const CLIENT = `$client = new Gearmesh\\Client(getenv('GEARMESH_URL'));`;
+const error = (status: number, reason: string) => ({
+  status,
+  body: JSON.stringify({ reason, message: 'no' }),
+});
+
+let cluster: RealCluster;
+
+/** The application reaches the node through a proxy. */
+async function open(test: TestContext, entry = 'artisan.php') {
+  const { http } = cluster.node('n1');
+  const app = await Application.open(cluster, join(cluster.directory, 'app', entry), test);
+  const front = await Front.of(http);
+  app.environment.GEARMESH_URL = app.environment.GEARMESH_URL!.replace(http, front.address);
+  return { app, front };
+}
+const states = async (app: Application) =>
+  (await app.jobs()).map(({ state, attempt }) => `${state} ${attempt}`);
+
+describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
+  beforeAll(async () => {
+    cluster = await RealCluster.start({ nodes: 1 });
+    await installApplication(join(cluster.directory, 'app'));
+  });
+  afterAll(() => cluster?.remove());
+
+  describe('the client', () => {
+    /** Replaces the clock in the namespaces of the package. */
+    const clock = (seconds: number): string =>
+      ['Gearmesh', 'Gearmesh\\Internal']
+        .map(
+          (name) =>
+            `eval('namespace ${name}; function microtime($_) { return \\microtime(true) + ${seconds}; }');`,
+        )
+        .join('');
+
+    it.for([-2 * 86_400, 3_600])('submits with a clock that is wrong by %i s', async (seconds, test) => {
+      const { app } = await open(test);
+      await app.eval(
+        `${clock(seconds)} Queue::bulk([new Task('a'), new Task('b')]); ${CLIENT} $client->submit('f', '')`,
+      );
+      expect(await app.jobs()).toHaveLength(3);
+      await expect(
+        app.eval(`${clock(seconds)} ${CLIENT} $client->submit('f', '', ['id' => $client::newId()])`),
+      ).rejects.toThrow(/ID_(TOO_OLD|IN_FUTURE)/);
+    });
+
+    it('keeps an id whose first answer was lost, and reports it', async (test) => {
+      const { app, front } = await open(test);
+      front.rule = () => (front.requests.length === 1 ? { status: 502, body: '' } : undefined);
+      const output = await app.eval(`${clock(3_600)} ${CLIENT}
+        try { $client->submit('f', ''); } catch (Gearmesh\\GearmeshException $e) { echo "$e->reason $e->jobId"; }`);
+      const ids = new Set(front.requests.map((url) => /id=(\w+)/.exec(url)![1]));
+      expect([...ids].map((id) => `ID_IN_FUTURE ${id}`)).toEqual([output]);
+    });
+
+    it.for([200, 408])(
+      'takes the status %i of another server for an unknown outcome',
+      async (status, test) => {
+        const { app, front } = await open(test);
+        front.rule = () => ({ status, body: '<html>' });
+        for (const code of [`dispatch(new Task('a'))`, `Queue::bulk([new Task('a'), new Task('b')])`])
+          await expect(app.eval(code)).rejects.toThrow(new RegExp(`HTTP_${status}.*may have been applied`));
+        await expect(app.eval('Queue::pop()')).rejects.toThrow(`HTTP_${status}`);
+      },
+    );
+
+    it('repeats a rejected call only if the token has changed', async (test) => {
+      const { app, front } = await open(test);
+      const file = `${app.environment.STATE}/token`;
+      app.environment.GEARMESH_URL += `&token_file=${file}`;
+      writeFileSync(file, 'old');
+      const tokens: unknown[] = [];
+      front.rule = (_, { headers }) => {
+        tokens.push(headers.authorization);
+        writeFileSync(file, 'new');
+        return error(401, 'UNAUTHENTICATED');
+      };
+      await expect(app.eval(`dispatch(new Task('a'))`)).rejects.toThrow('UNAUTHENTICATED');
+      expect(tokens).toEqual(['Bearer old', 'Bearer new']);
+    });
+
+    it('leaves the connection to a node without a leader, because a load balancer may have others', async (test) => {
+      const { app, front } = await open(test);
+      let first: unknown;
+      front.rule = (_, { socket }) => {
+        first ??= socket;
+        return socket === first ? error(503, 'NO_LEADER') : undefined;
+      };
+      await app.eval(`dispatch(new Task('a'))`);
+      expect(await states(app)).toEqual(['queued 0']);
+    });
+
+    it('avoids a silent node in later processes, until it is needed', async (test) => {
+      const { app, front } = await open(test);
+      const silent = await Front.of(cluster.node('n1').http);
+      silent.rule = () => 'drop';
+      app.environment.GEARMESH_URL = app.environment.GEARMESH_URL!.replace('?', `,${silent.address}?`);
+      const submit = (count: number) =>
+        app.eval(`for ($i = 0; $i < ${count}; $i++) { ${CLIENT} $client->submit('f', ''); }`);
+      await submit(30);
+      await submit(30);
+      // On a busy machine, the other node can be silent for a second too.
+      expect(silent.requests.length).toBeGreaterThan(0);
+      expect(silent.requests.length).toBeLessThan(8);
+      [silent.rule, front.rule] = [front.rule, silent.rule];
+      front.requests.length = 0;
+      await submit(30);
+      expect(front.requests.length).toBeLessThan(8);
+    });
+
+    it('waits for a slow name server, also beyond its timeout', async (test) => {
+      const { app, front } = await open(test);
+      const library = `${app.environment.STATE}/slow-names.so`;
+      execFileSync('cc', [
+        '-shared',
+        '-fPIC',
+        '-o',
+        library,
+        join(ROOT, 'test/compat/php/slow-names.c'),
+        '-ldl',
+      ]);
+      // PHP would bind the symbols of a library that it loads itself to the C library.
+      app.environment.LD_PRELOAD = `${library} libcurl.so.4`;
+      app.environment.GEARMESH_URL = `${app.environment.GEARMESH_URL!.replace('127.0.0.1', 'slow.test')}&timeout=1`;
+      front.rule = () => ({ status: 201, body: '{"id":"answered"}' });
+      expect(await app.eval(`${CLIENT} echo $client->submit('f', '')`)).toBe('answered');
+    });
+  });
+
+  describe.for(FRAMEWORKS)('a worker of $entry', ({ entry, work, dispatch }) => {
+    it('begins no job before the last outcome is confirmed, and its death costs neither job anything', async (test) => {
+      const { app, front } = await open(test, entry);
+      await app.eval(['first', 'finished', 'next'].map((name) => `${dispatch}('${name}'));`).join(''));
+      const [, finished] = await app.jobs();
+      front.rule = (url) => (url.includes(`${finished!.id}/done`) ? 'drop' : undefined);
+      const { child, ended } = app.start(...work);
+      await expect.poll(() => states(app)).toEqual(['succeeded 1', 'running 1', 'running 1']);
+      await until(
+        WAIT_MS,
+        () => front.requests.filter((url) => url.includes(`${finished!.id}/done`)).length > 1,
+      );
+      child.kill('SIGKILL');
+      await until(WAIT_MS, () => child.signalCode !== null);
+      front.rule = () => undefined;
+      await ended;
+      expect([app.journal, await states(app)]).toEqual([
+        ['first', 'finished'],
+        ['succeeded 1', 'succeeded 1', 'queued 0'],
+      ]);
+    });
+  });
+
+  describe('Laravel', () => {
+    it('does not count the wait for an outcome towards the timeout', async (test) => {
+      const { app, front } = await open(test);
+      await app.eval(`
+        dispatch(new Task('succeeds', timeout: 3))->onQueue('a');
+        dispatch(new Task('fails', ['throw new Error()'], timeout: 3))->onQueue('b')`);
+      front.rule = (url) => (/\/(done|fail|checkpoint)\?/.test(url) ? error(503, 'NO_LEADER') : undefined);
+      const workers = ['a', 'b'].map((queue) => app.start(...WORK, `--queue=${queue}`));
+      await Promise.all([app.noted('succeeds'), app.noted('fails')]);
+      const end = Date.now() + 6_500;
+      await until(WAIT_MS, () => Date.now() > end);
+      front.rule = () => undefined;
+      await app.noted('fails failed');
+      await expect.poll(() => app.histories()).toEqual(['succeeded', 'failed Error']);
+      expect(workers.map(({ child }) => child.signalCode)).toEqual([null, null]);
+      expect(app.journal.sort()).toEqual(['fails', 'fails failed', 'succeeds']);
+    });
+
+    it('confirms the outcome of a worker that rests, and replaces one that is rejected', async (test) => {
+      const { app, front } = await open(test);
+      await app.eval(`dispatch(new Task('a', ['$job->release(10 ** 13)'], tries: 2))`);
+      await app.run('queue:work', '--once');
+      expect(await app.histories()).toEqual([expect.stringMatching(/ OUTCOME_REJECTED$/)]);
+      front.requests.length = 0;
+      front.rule = (url) =>
+        url.includes('/done') && front.requests.filter((one) => one.includes('/done')).length === 1
+          ? 'drop'
+          : undefined;
+      app.start(...WORK, '--queue=other', '--rest=600');
+      await until(WAIT_MS, () => front.requests.length > 1);
+      await app.eval(`dispatch(new Task('b'))->onQueue('other')`);
+      await expect.poll(async () => (await states(app))[1]).toBe('succeeded 1');
+    });
+
+    it('requests all queues with one call', async (test) => {
+      const { app, front } = await open(test);
+      app.start(...WORK, '--queue=a,b,c');
+      await until(WAIT_MS, () => front.requests.length > 9);
+      // The connection is opened in the first round.
+      const functions = front.requests.map((url) =>
+        new URLSearchParams(url.split('?')[1]).getAll('function').join(),
+      );
+      expect(functions.slice(-3)).toEqual(['a,b,c', 'a,b,c', 'a,b,c']);
+    });
+
+    it('leaves no job of a bulk dispatch that fails late', async (test) => {
+      const { app } = await open(test);
+      const bulk = (last: string) =>
+        app.eval(`Queue::bulk([...array_fill(0, 1_100, new Task('a')), new Task(${last})])`);
+      await expect(bulk('"M\\xFCller"')).rejects.toThrow('InvalidPayloadException');
+      expect(await app.jobs()).toEqual([]);
+      await expect(bulk(`'b', [], ['priority' => 'none']`)).rejects.toThrow('INVALID_FIELD');
+      expect(new Set(await states(app))).toEqual(new Set(['cancelled 0']));
+    });
+
+    it('retries a job although it may not delete the failed one, and warns', async (test) => {
+      const { app, front } = await open(test);
+      await app.eval(`dispatch(new Task('a', ['$job->fail()']))`);
+      await app.run('queue:work', '--once');
+      front.rule = (url) => (url.includes('/delete') ? error(403, 'PERMISSION_DENIED') : undefined);
+      expect(await app.run('queue:retry', 'all')).toContain(
+        `gearmesh jobs delete ${(await app.jobs())[0]!.id}`,
+      );
+      expect(await states(app)).toEqual(['failed 1', 'queued 0']);
+    });
+  });
+
+  it('Messenger waits in no transport while another has messages', async (test) => {
+    const { app, front } = await open(test, 'console.php');
+    app.environment.GEARMESH_URL += '&block_for=600';
+    await app.eval(`for ($i = 0; $i < 5; $i++) $bus->dispatch(new Message("$i"))`);
+    const waitsAfter: number[] = [];
+    front.rule = (url) => void (url.includes('wait=') && waitsAfter.push(app.journal.length));
+    app.start('messenger:consume', '--sleep=0', 'high', 'default');
+    await until(WAIT_MS, () => waitsAfter.length > 2);
+    expect(waitsAfter.slice(0, 3)).toEqual([5, 5, 5]);
+  });
+});
