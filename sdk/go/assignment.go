@@ -259,8 +259,7 @@ func (a *Assignment) inputs(ctx context.Context, step *string) iter.Seq2[*Predec
 				return
 			}
 			for _, m := range page.Inputs {
-				failure := jobError(m.JobId, m.State, m.Error)
-				if !yield(&Predecessor{m.JobId, m.Function, stateOf(m.State), m.GroupId, m.Metadata, failure, a, m}, nil) {
+				if !yield(a.predecessor(m), nil) {
 					return
 				}
 			}
@@ -269,6 +268,10 @@ func (a *Assignment) inputs(ctx context.Context, step *string) iter.Seq2[*Predec
 			}
 		}
 	}
+}
+
+func (a *Assignment) predecessor(m *pb.Input) *Predecessor {
+	return &Predecessor{m.JobId, m.Function, stateOf(m.State), m.GroupId, m.Metadata, jobError(m.JobId, m.State, m.Error), a, m}
 }
 
 // Result decodes the result into the value to which target points. The error is [ErrWrongState] unless the job has succeeded.

@@ -147,7 +147,7 @@ func (a *Assignment) run(ctx context.Context) error {
 // isInterrupted is true if the worker, and not the job, has ended the context. A handler that gives up then returns its job.
 func (a *Assignment) isInterrupted() bool {
 	cause := context.Cause(a.ctx)
-	return cause == ErrStopping || cause == error(ErrLeaseLost)
+	return errors.Is(cause, ErrStopping) || errors.Is(cause, ErrLeaseLost)
 }
 
 // watchedContext shows whether its user could have noticed its end. If so, a nil error after that end may mean that it has given up.

@@ -175,7 +175,7 @@ func (s *step) succeededChildren(count int) ([]*Predecessor, error) {
 		return nil, errWaiting
 	}
 	byID := map[string]*Predecessor{}
-	for member, err := range s.job.inputs(s.leased, &s.record.Name) {
+	for member, err := range s.children() {
 		if err != nil {
 			return nil, stepRejection(err)
 		}

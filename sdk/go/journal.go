@@ -25,6 +25,7 @@ type journalWriter struct {
 	calls int
 	// warned has the function and text of each warning that was logged.
 	warned sync.Map
+	cache  valueCache
 }
 
 type queuedStep struct {
@@ -68,11 +69,29 @@ func (a *Assignment) recordStep(leased context.Context, record *pb.StepRecord) (
 
 // loadValues tries until the context ends.
 func (a *Assignment) loadValues(leased context.Context, entries ...*pb.JournalEntry) error {
-	for {
-		if err := a.worker.client.loadValues(leased, a.wire.JobId, entries); err == nil || !isStall(leased, err) {
+	cache, missing := &a.worker.journal.cache, map[string]*pb.JournalEntry{}
+	for _, entry := range entries {
+		if entry.GetValueId() == "" {
+			continue
+		}
+		key := a.wire.JobId + " " + *entry.ValueId
+		if value, ok := cache.get(key); ok {
+			entry.Value, entry.ValueId = []byte(value), nil
+		} else {
+			missing[key] = entry
+		}
+	}
+	for len(missing) > 0 {
+		if err := a.worker.client.loadValues(leased, a.wire.JobId, entries); err == nil {
+			break
+		} else if !isStall(leased, err) {
 			return err
 		}
 	}
+	for key, entry := range missing {
+		cache.set(key, entry.Value)
+	}
+	return nil
 }
 
 // loadValues sets the value of the entries that have only its id.

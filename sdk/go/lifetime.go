@@ -118,23 +118,6 @@ func (b *branch) cleanUp(ctx context.Context, err error) error {
 	return cmp.Or[error](root.finish(err), &suspension{[]string{standin.CleanedUp}})
 }
 
-// Patched guards new code. It returns false if the job had passed this point before the call was deployed. The answer is recorded as a step.
-func Patched(ctx context.Context, name string) bool {
-	b, entry, err := decision(ctx, name)
-	value := func(isNew bool) string { return fmt.Sprintf(`{"patched":%t}`, isNew) }
-	if err != nil || entry != nil {
-		return string(entry.GetValue()) == value(true)
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	isNew := !slices.ContainsFunc(b.steps[b.next:], func(later *pb.JournalEntry) bool {
-		_, hasBegun := b.active[later.Name]
-		return !hasBegun && string(later.Value) != value(false)
-	})
-	b.queued = append(b.queued, &pb.StepRecord{Kind: pb.EntryKind_ENTRY_KIND_RUN, Name: name, Value: []byte(value(isNew))})
-	return isNew
-}
-
 // decision claims the name of a step whose value the caller queues, and returns its stored entry or nil.
 func decision(ctx context.Context, name string) (*branch, *pb.JournalEntry, error) {
 	b, err := branchOf(ctx, name)

@@ -81,14 +81,41 @@ func TestStepsKeepASignalAfterItsTimeoutAndPayForTheEnd(t *testing.T) {
 }
 
 func TestStepsLoseNoMessageToTheLoserOfARace(t *testing.T) {
+	var value int
 	report := runSteps(t, func(ctx context.Context) error {
 		gearmesh.Race(ctx, "race", receive("chat"),
 			func(ctx context.Context) error { return gearmesh.Sleep(ctx, "tick", day) })
 		gearmesh.Sleep(ctx, "work", 2*day)
-		_, err := gearmesh.Receive(ctx, "again", 0, nil, "chat")
+		_, err := gearmesh.Receive(ctx, "again", 0, &value, "chat")
 		return err
-	}, gearmeshtest.Message("chat", 2*day, 1))
-	contains(t, report.Err, "takes these messages first")
+	}, gearmeshtest.Message("chat", 2*day, 7))
+	equal(t, []any{report.Err, value}, []any{nil, 7})
+}
+
+func TestStepsLeaveAJobWithAnUnknownPatch(t *testing.T) {
+	for _, isInterrupted := range []bool{false, true} {
+		var starts int
+		var charges []string
+		report := runSteps(t, func(ctx context.Context) error {
+			// The new code runs first, then the old one, and then one without the finished patch.
+			starts++
+			return gearmesh.Parallel(ctx, func(ctx context.Context) error {
+				name := "old"
+				if starts > 2 || starts == 1 && gearmesh.Patched(ctx, "bank") {
+					name = "new"
+				}
+				do(ctx, name, func(context.Context) error {
+					if isInterrupted && starts == 1 {
+						return errors.New("503")
+					}
+					charges = append(charges, name)
+					return nil
+				})
+				return gearmesh.Sleep(ctx, "pause", day)
+			})
+		})
+		equal(t, []any{report.Result, charges, starts > 2}, []any{1, []string{"new"}, true})
+	}
 }
 
 func TestStepsKeepTheMessageOfALoserThatHasFinished(t *testing.T) {
@@ -103,22 +130,32 @@ func TestStepsKeepTheMessageOfALoserThatHasFinished(t *testing.T) {
 	equal(t, report.Result, 7)
 }
 
-// The race, the message and the second Receive fall into one attempt.
+// testLostRace has a message that stops an action, children and another Receive.
 func testLostRace(t *testing.T, p place) {
-	fulfil.Handle(p.worker, func(ctx context.Context, job *gearmesh.Job[int]) (int, error) {
-		waits := make(chan error, 1)
-		gearmesh.Race(ctx, "race",
-			func(ctx context.Context) error { waits <- receive("chat")(ctx); return nil },
-			func(ctx context.Context) error {
-				return do(ctx, "work", func(context.Context) error { <-waits; return nil })
-			})
-		do(ctx, "send", func(ctx context.Context) error { _, err := p.client.Send(ctx, job.ID, "chat", 1, ""); return err })
-		_, err := gearmesh.Receive(ctx, "again", 0, nil, "chat")
-		return 0, err
+	started := make(chan bool, 9)
+	fulfil.Handle(p.worker, func(ctx context.Context, job *gearmesh.Job[int]) (value int, err error) {
+		winner, _ := gearmesh.Race(ctx, "race", receive("chat"), func(ctx context.Context) error {
+			return do(ctx, "answer", func(ctx context.Context) error { started <- true; <-ctx.Done(); return ctx.Err() })
+		}, func(ctx context.Context) error {
+			_, err := count.Call(ctx, "child", 1)
+			return err
+		}, receive("stop"))
+		do(ctx, "send", func(ctx context.Context) error { _, err := p.client.Send(ctx, job.ID, "chat", 10, ""); return err })
+		gearmesh.Receive(ctx, "again", 0, &value, "chat")
+		_, err = gearmesh.WaitSignal(ctx, "end", day, nil)
+		return winner + value, err
 	}, gearmesh.HandleDurable())
 	gearmeshtest.RunWorker(t, p.worker)
-	_, err := must(fulfil.Submit(t.Context(), p.client, 0)).Result(t.Context())
-	contains(t, err, "takes these messages first")
+	ctx := t.Context()
+	ticket := must(fulfil.Submit(ctx, p.client, 0))
+	<-started
+	for len(must(p.client.Job(ctx, ticket.ID)).Steps) < 3 {
+		time.Sleep(10 * time.Millisecond)
+	}
+	must(p.client.Send(ctx, ticket.ID, "stop", nil, ""))
+	equal(t, fmt.Sprint(must(p.client.WaitGroup(ctx, ticket.ID+"/child")).State), "cancelled")
+	must(p.client.Signal(ctx, ticket.ID, "end", nil))
+	equal(t, []any{must(ticket.Result(ctx)), len(started)}, []any{13, 0})
 }
 
 func TestStepsKeepTheWinnerOfARace(t *testing.T) {

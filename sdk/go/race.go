@@ -29,7 +29,14 @@ type race struct {
 	// waiting has the steps of all functions that wait. hasNews is true if one has ended since, which only a replay can use.
 	waiting []string
 	hasNews bool
+	// running is the number of branches that can continue, and idle ends when there is none. Only the outermost race counts.
+	running int
+	idle    context.Context
+	setIdle func()
 }
+
+// askPeriod is the time between the questions whether a step has ended while the action of a rival runs.
+const askPeriod = 500 * time.Millisecond
 
 // lane is one function of a race.
 type lane struct {
@@ -43,10 +50,10 @@ type lane struct {
 }
 
 // Race is a step that runs each function in a goroutine, as [Parallel] does. It returns the index and the error of the one that
-// finishes first, which is the same in each replay. The others stop at their next step, and the contexts of their actions end.
+// finishes first, which is the same in each replay. The others stop at their current steps, and the contexts of their actions end.
+// From feature level 8 on, their children are cancelled, and a message of such a step is unread again.
 //
-// The functions must wait only in steps. A wait wins when the running action has returned, so limit that with [StepTimeout]. The
-// index is -1 while the job waits.
+// The functions must wait only in steps. The index is -1 while the job waits.
 func Race(ctx context.Context, name string, functions ...func(ctx context.Context) error) (int, error) {
 	parent, entry, err := decision(ctx, name)
 	if err != nil {
@@ -61,7 +68,9 @@ func Race(ctx context.Context, name string, functions ...func(ctx context.Contex
 	}
 	open, finish := context.WithCancel(context.Background())
 	defer finish()
-	r.open = open
+	r.open, r.running = open, 1
+	r.idle, r.setIdle = context.WithCancel(context.Background())
+	defer r.setIdle()
 	r.replayed.Add(len(functions))
 	lanes := make([]*lane, len(functions))
 	for i := range lanes {
@@ -91,19 +100,20 @@ func Race(ctx context.Context, name string, functions ...func(ctx context.Contex
 	if err := parent.refusal(); err != nil {
 		return -1, err
 	}
-	parent.lost = append(parent.lost, found.Lost...)
 	for i, l := range lanes {
 		// A function can finish with a message and still lose.
 		if i != winner && branches[i].waiting == nil && parent.receivers[l.last] != nil {
-			parent.lost = append(parent.lost, l.last)
+			found.Lost = append(found.Lost, l.last)
 		}
 	}
+	parent.lost = append(parent.lost, found.Lost...)
 	for _, outer := range parent.lanes {
 		outer.waiting = slices.DeleteFunc(outer.waiting, func(name string) bool { return slices.Contains(found.Lost, name) })
 	}
 	if r.stored == nil {
 		value, _ := json.Marshal(found)
-		parent.queued = append(parent.queued, &pb.StepRecord{Kind: pb.EntryKind_ENTRY_KIND_RUN, Name: name, Value: value})
+		lost := &pb.Suspension{Steps: found.Lost}
+		parent.queued = append(parent.queued, &pb.StepRecord{Kind: pb.EntryKind_ENTRY_KIND_RUN, Name: name, Value: value, Lost: lost})
 	}
 	return winner, errs[winner]
 }
@@ -123,6 +133,53 @@ func (s *step) enterRaces() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return !isNew || !s.hasLost() && !slices.ContainsFunc(s.lanes, func(l *lane) bool { return l.hasNews })
+}
+
+// countRunning needs the mutex.
+func countRunning(lanes []*lane, change int) {
+	if len(lanes) == 0 {
+		return
+	}
+	if lanes[0].running += change; lanes[0].running <= 0 {
+		lanes[0].setIdle()
+	}
+}
+
+// outlastsRivals holds a waiting step for as long as another branch of its race runs. It returns true if the step has ended meanwhile.
+func (s *step) outlastsRivals() bool {
+	if s.entry == nil || s.isCut || !slices.ContainsFunc(s.lanes, func(l *lane) bool { return l.stored == nil }) {
+		return false
+	}
+	held, release := context.WithCancel(s.lanes[0].idle)
+	defer release()
+	name := s.record.Name
+	s.mu.Lock()
+	for _, l := range s.lanes {
+		defer context.AfterFunc(l.open, release)()
+		l.waiting = append(l.waiting, name)
+		l.arrive()
+	}
+	canAsk := s.room != nil
+	countRunning(s.lanes, -1)
+	s.mu.Unlock()
+	var ended []*pb.JournalEntry
+	for canAsk && len(ended) == 0 && sleep(held, askPeriod) {
+		result, err := s.write(&pb.StepRecord{Awaited: &pb.Suspension{Steps: []string{name}}})
+		if ended = result.GetEnded().GetEntries(); err != nil || s.job.loadValues(s.leased, ended...) != nil {
+			ended, canAsk = nil, false
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	countRunning(s.lanes, 1)
+	if len(ended) == 0 || s.hasLost() || slices.ContainsFunc(s.lanes, func(l *lane) bool { return l.hasNews }) {
+		return false
+	}
+	for _, l := range s.lanes {
+		l.waiting = slices.DeleteFunc(l.waiting, func(other string) bool { return other == name })
+	}
+	s.entry = ended[0]
+	return true
 }
 
 func (s *step) hasLost() bool {

@@ -53,11 +53,19 @@ type replay struct {
 	hasWorked atomic.Bool
 	// storing keeps steps from starting while earlier failures are being recorded.
 	storing sync.Mutex
+	// hasMarker is true if Patched has recorded the answer true. announced has the actions that have begun after that.
+	hasMarker bool
+	announced []string
+	// read has the children by the id of their group, until their step takes them. reading guards it.
+	read    map[string][]*pb.Input
+	reading sync.Mutex
 
 	// mu also guards the branches.
 	mu sync.Mutex
 	// active has the name of each step that has begun, with true until it has returned.
 	active map[string]bool
+	// seen also keeps the names that a clean-up frees.
+	seen map[string]bool
 	// end replaces the result of the handler. Once it is set, no step begins.
 	end error
 	// room is nil below feature level 7, and before the first record of a job. capacity is then unknown.
@@ -80,6 +88,8 @@ type branch struct {
 	parent    *branch
 	hasJoined bool
 	waiting   []string
+	// mustAnnounce is true if the latest step is a marker of new code.
+	mustAnnounce bool
 	// lanes has one element for each enclosing race.
 	lanes []*lane
 	// next is the position after that of the latest stored step.
@@ -132,6 +142,9 @@ func durable(next HandlerFunc) HandlerFunc {
 				r.write(&pb.StepRecord{CleansUp: new(true)})
 			}
 		}
+		if _, restarts := err.(*restart); err == nil || restarts {
+			err = cmp.Or(r.leave(), err)
+		}
 		if next, ok := err.(*restart); ok {
 			return r.restart(next)
 		}
@@ -150,6 +163,7 @@ func newReplay(a *Assignment, leased context.Context) *replay {
 		job: a, leased: leased, cancelledAt: -1, room: a.wire.Journal.GetReplay().GetRoom(),
 		stored: map[string]*pb.JournalEntry{}, signals: map[string]*pb.JournalEntry{}, receivers: map[string]*pb.JournalEntry{},
 		active: map[string]bool{}, positions: map[string]int{}, returnedAt: map[string]time.Time{},
+		seen: map[string]bool{}, read: map[string][]*pb.Input{}, announced: announcedIn(a.wire.Journal.GetReplay().GetOrder()),
 	}
 	for _, entry := range a.wire.Journal.GetEntries() {
 		switch entry.Kind {
@@ -159,6 +173,7 @@ func newReplay(a *Assignment, leased context.Context) *replay {
 			r.cancelledAt = len(r.steps)
 		default:
 			r.stored[entry.Name], r.positions[entry.Name], r.steps = entry, len(r.steps), append(r.steps, entry)
+			r.hasMarker = r.hasMarker || string(entry.Value) == newCode
 		}
 	}
 	r.count, r.recorded, r.capacity = len(r.steps), len(r.steps), len(r.steps)+int(r.room.GetSteps())
@@ -258,8 +273,12 @@ func takeStep(ctx context.Context, kind pb.EntryKind, name string, act func(*ste
 		err = errWaiting
 	} else if hasFailed {
 		err = &StepError{Step: name, Code: s.entry.ErrorCode, Message: s.entry.ErrorMessage}
-	} else if b.storeQueued() == nil {
-		b.guard(func() { err = act(s) })
+	} else if s.prepare() == nil {
+		b.guard(func() {
+			for err = act(s); err == errWaiting && s.outlastsRivals(); {
+				err = act(s)
+			}
+		})
 	}
 	if _, isFinal := err.(*StepError); isFinal && !hasFailed && isCall(s.record) && s.precedesCleanUp() {
 		err = errWaiting
@@ -319,7 +338,7 @@ func (s *step) begin() error {
 	if s.entry == nil {
 		s.count++
 	}
-	s.active[name], s.recordedBefore = true, s.recorded
+	s.active[name], s.seen[name], s.recordedBefore = true, true, s.recorded
 	s.running.Add(1)
 	return nil
 }
@@ -405,6 +424,11 @@ func (r *replay) write(record *pb.StepRecord) (*pb.StepResult, error) {
 			r.capacity = r.recorded + int(result.Room.Steps)
 		}
 		r.room = result.Room
+	}
+	if result.GetWithdrawn() {
+		for _, name := range record.Lost.GetSteps() {
+			delete(r.receivers, name)
+		}
 	}
 	return result, err
 }

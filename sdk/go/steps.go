@@ -166,8 +166,11 @@ func (b *branch) fork(ctx context.Context, functions []func(context.Context) err
 	branches, errs := make([]*branch, len(functions)), make([]error, len(functions))
 	var running sync.WaitGroup
 	b.mu.Lock()
+	// This branch counts as running again with the winner, or with the last function.
+	enclosing, left, isCounted := append(slices.Clip(b.lanes), lanes...), len(functions), len(functions) == 0
+	countRunning(enclosing, max(left-1, 0))
 	for i, function := range functions {
-		inner := &branch{replay: b.replay, parent: b, lanes: b.lanes, next: b.next}
+		inner := &branch{replay: b.replay, parent: b, lanes: b.lanes, next: b.next, mustAnnounce: b.mustAnnounce}
 		if branches[i] = inner; lanes != nil {
 			inner.lanes = append(slices.Clip(b.lanes), lanes[i])
 		}
@@ -175,7 +178,13 @@ func (b *branch) fork(ctx context.Context, functions []func(context.Context) err
 			defer func() {
 				b.mu.Lock()
 				defer b.mu.Unlock()
-				returned(i, inner.refusal() == nil)
+				hasFinished := inner.refusal() == nil
+				returned(i, hasFinished)
+				if left--; !isCounted && (left == 0 || lanes != nil && hasFinished) {
+					isCounted = true
+				} else {
+					countRunning(enclosing, -1)
+				}
 			}()
 			b.guard(func() { errs[i] = function(context.WithValue(ctx, scopeKey{}, inner)) })
 		})

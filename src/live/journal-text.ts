@@ -33,8 +33,10 @@ export function entryText(
   const what = kind === 'receive' ? 'message' : 'signal';
   if (state === 'ended') {
     if (kind === 'call') return `waited for group ${groupId}`;
-    if (kind === 'wait' || kind === 'receive')
+    if (kind === 'wait' || kind === 'receive') {
+      if (signals.length === 0) return 'lost a race';
       return signal === '' ? 'timed out' : `got the ${what} "${signal}"`;
+    }
     return ENDS[kind] ?? '';
   }
   if (until === null) return 'did not end';

@@ -205,8 +205,8 @@ class StateMachine implements Core {
     return jobView(this.#state, seq);
   }
 
-  assignedJob(seq: number): AssignedJob | null {
-    return assignedJob(this.#state, seq);
+  assignedJob(seq: number, withPayload = true): AssignedJob | null {
+    return assignedJob(this.#state, seq, withPayload);
   }
 
   assignmentBytes(seq: number): number {

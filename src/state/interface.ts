@@ -231,8 +231,8 @@ export interface Core {
 
   findJob(namespace: string, id: string): JobView | null;
   job(seq: number): JobView | null;
-  /** The fields of `job` that a worker receives. Cheaper than `job`. */
-  assignedJob(seq: number): AssignedJob | null;
+  /** The fields of `job` that a worker receives. Cheaper than `job`. `withPayload` false leaves out all that is stored with it. */
+  assignedJob(seq: number, withPayload?: boolean): AssignedJob | null;
   /** Upper limit for the bytes that the job takes in an answer to a worker; 0 if its record is gone. */
   assignmentBytes(seq: number): number;
   /**

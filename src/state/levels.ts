@@ -65,6 +65,7 @@
  *   - A restart keeps each signal that has ended no wait. The end of a job logs its unread messages and signals.
  *   - Signals, and messages that arrive before their steps, take no room from steps.
  *   - A failed group of children becomes an ordinary group if its parent succeeds or is deleted without a further step.
+ *   - The command `endRace`.
  */
 export const FIRST_LEVEL = 1;
 

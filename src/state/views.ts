@@ -104,13 +104,13 @@ export function jobView(state: State, seq: number): Complete<JobView> | null {
 }
 
 /** The part of `jobView` that the worker of a job receives. Null if the job's record is gone. */
-export function assignedJob(state: State, seq: number): Complete<AssignedJob> | null {
+export function assignedJob(state: State, seq: number, withPayload = true): Complete<AssignedJob> | null {
   const job = findRecord(state, seq);
   if (job === null) return null;
   const { fn, extras } = job;
   const scheduleId = job.cohort?.scheduleId || undefined;
   const entries = extras?.journal ? entriesOf(job) : undefined;
-  const payload = job.body(PAYLOAD);
+  const payload = withPayload ? job.body(PAYLOAD) : 0;
   const submission: Exhaustive<Submission, keyof AssignedJob> = readSubmission(
     payload === 0 ? NO_BYTES : state.payloads.get(payload),
   );

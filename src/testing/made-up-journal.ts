@@ -130,8 +130,15 @@ export class MadeUpJournal implements StepStore {
     const position = this.#steps.size - Number(this.isCancelled);
     const step = name === '' ? undefined : (this.#steps.get(name) ?? this.#add(record));
     if (step !== undefined) Object.assign(step.entry, { errorCode, errorMessage });
+    for (const loser of record.lost?.steps ?? []) this.#withdraw(this.#steps.get(loser));
     if (step !== undefined || restart !== undefined) this.attempt = 1;
-    return { entry: step && this.#view(step), error: undefined, room: this.#room(), position };
+    return {
+      entry: step && this.#view(step),
+      error: undefined,
+      room: this.#room(),
+      position,
+      withdrawn: true,
+    };
   }
 
   async fill(name: string, jobs: readonly JobInput[], fn: string | JobDefinition): Promise<void> {
@@ -158,7 +165,7 @@ export class MadeUpJournal implements StepStore {
     step.members = members;
   }
 
-  async *children(name: string): AsyncIterable<Input> {
+  async *children({ name }: JournalEntry): AsyncIterable<Input> {
     yield* this.#steps.get(name)!.members!;
   }
 
@@ -219,6 +226,12 @@ export class MadeUpJournal implements StepStore {
     this.names.push(name);
     this.#bytes += entry.value.length;
     return step;
+  }
+
+  #withdraw(step: Planned | undefined): void {
+    if (step?.entry.kind !== EntryKind.RECEIVE) return;
+    Object.assign(step, { endMs: Math.min(step.endMs, this.nowMs), cause: undefined });
+    step.entry.signal = '';
   }
 
   #restart(restart: Restart, awaited: readonly string[]): void {

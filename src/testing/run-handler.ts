@@ -14,9 +14,10 @@ import { JobIdGenerator } from '../client/submission/ulid.js';
 import { handlerOf } from '../worker/defined-handler.js';
 import { JobAbortedError } from '../worker/errors.js';
 import { withMiddleware } from '../worker/middleware.js';
+import { Abandoned } from '../worker/steps/abandoned.js';
 import { CLEANED_UP } from '../worker/steps/replay.js';
 import { withSteps } from '../worker/steps/steps.js';
-import type { DurableHandler } from '../worker/steps/types.js';
+import type { DurableHandler, DurableOptions } from '../worker/steps/types.js';
 import { readThrown } from '../worker/thrown.js';
 import type { Handler } from '../worker/types.js';
 import { attempt, type HandlerReport, type RunHandlerOptions } from './attempt.js';
@@ -96,7 +97,8 @@ export function runSteps<Fn extends string | JobDefinition>(
   ...rest: PayloadAnd<
     InputOf<Fn>,
     RunHandlerOptions &
-      Surroundings & {
+      Surroundings &
+      Pick<DurableOptions, 'unwind'> & {
         readonly deploy?: { readonly afterMs: number; readonly handler: NoInfer<DurableHandler<Fn>> };
       }
   >
@@ -106,7 +108,10 @@ export async function runSteps(
   handler: unknown,
   payload?: unknown,
   given: RunHandlerOptions &
-    Surroundings & { readonly deploy?: { readonly afterMs: number; readonly handler: unknown } } = {},
+    Surroundings &
+    Pick<DurableOptions, 'unwind'> & {
+      readonly deploy?: { readonly afterMs: number; readonly handler: unknown };
+    } = {},
 ): Promise<StepsReport> {
   const {
     signals,
@@ -115,11 +120,13 @@ export async function runSteps(
     childMs,
     cancelAfterMs,
     deploy,
+    unwind,
     id = ids.next(),
     checkpoint,
     ...options
   } = given;
   const journal = converted(() => new MadeUpJournal({ signals, messages, children, childMs, cancelAfterMs }));
+  const abandoned = converted(() => new Abandoned(unwind));
   journal.attempt = options.attempt ?? 1;
   for (let starts = 1, saved = checkpoint; ; starts++) {
     const { restart } = journal;
@@ -130,6 +137,7 @@ export async function runSteps(
       payload,
       { ...options, id, checkpoint: saved, attempt: journal.attempt },
       journal,
+      abandoned,
     );
     const end = (): StepsReport => ({ ...report, steps: journal.names, elapsedMs: journal.nowMs });
     if (!report.willRetry || starts === STARTS_MAX) return end();
@@ -154,6 +162,7 @@ async function runOnce(
   payload?: unknown,
   options: RunHandlerOptions = {},
   journal?: MadeUpJournal,
+  abandoned?: Abandoned,
 ): Promise<HandlerReport> {
   converted(() => {
     if (typeof handler !== 'function') throw new TypeError('handler: expected a function');
@@ -171,7 +180,7 @@ async function runOnce(
   );
   const wrapped = withMiddleware(
     options.middleware ?? [],
-    handlerOf(fn, journal ? withSteps(fn, handler) : handler),
+    handlerOf(fn, journal ? withSteps(fn, handler, abandoned) : handler),
   );
   const { sent, report } = await attempt(
     { ...spec, ...journal?.restart },

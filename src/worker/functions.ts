@@ -7,7 +7,9 @@ import { toDuration } from '../client/jobs/convert.js';
 import { functionName, isDefinition, type JobDefinition } from '../client/jobs/definition.js';
 import { handlerOf } from './defined-handler.js';
 import { type HandlerMiddleware, withMiddleware } from './middleware.js';
+import { Abandoned } from './steps/abandoned.js';
 import { withSteps } from './steps/steps.js';
+import type { DurableOptions } from './steps/types.js';
 import type { HandleOptions, Handler } from './types.js';
 
 interface Handled {
@@ -19,6 +21,7 @@ interface Handled {
 }
 
 const OPTIONS: Known<HandleOptions> = { concurrency: true, runTimeoutMs: true };
+const DURABLE_OPTIONS: Known<DurableOptions> = { ...OPTIONS, unwind: true };
 const LIMITS = new Set(['limits.functions-per-session-max', 'limits.functions-max']);
 
 /** True if the cluster rejected the functions of a worker: there are too many, or one is invalid or not permitted. */
@@ -59,17 +62,18 @@ export class Functions {
   }
 
   /** Adds a function or replaces its handler. Throws TypeError or RangeError for invalid arguments. */
-  set(given: string | JobDefinition, handler: unknown, options: HandleOptions, steps?: true): void {
+  set(given: string | JobDefinition, handler: unknown, options: DurableOptions, steps?: true): void {
     const fn = functionName(given);
     if (typeof fn !== 'string') throw new TypeError('the name of a function must be a string');
     if (typeof handler !== 'function') throw new TypeError(`the handler of '${fn}' must be a function`);
-    if (isDefinition(given)) rejectUnknown('options', options, OPTIONS);
-    else warnOfUnknown('worker.handle', options, OPTIONS);
+    const known = (steps ? DURABLE_OPTIONS : OPTIONS) as Known<DurableOptions>;
+    if (isDefinition(given)) rejectUnknown('options', options, known);
+    else warnOfUnknown('worker.handle', options, known);
     const { concurrency, runTimeoutMs } = options;
     if (concurrency !== undefined) positive('concurrency', concurrency);
     if (runTimeoutMs !== undefined && runTimeoutMs !== 0) positive('runTimeoutMs', runTimeoutMs);
     this.#all.set(fn, {
-      handler: handlerOf(given, steps ? withSteps(fn, handler) : handler),
+      handler: handlerOf(given, steps ? withSteps(fn, handler, new Abandoned(options.unwind)) : handler),
       steps,
       options: { concurrency, runTimeoutMs },
       update: this.#all.get(fn)?.update ?? this.#update,

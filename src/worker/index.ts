@@ -30,6 +30,7 @@ export type { HandlerMiddleware } from './middleware.js';
 export {
   type ChildOptions,
   type DurableHandler,
+  type DurableOptions,
   StepError,
   type Steps,
   type WaitResult,

@@ -15,6 +15,8 @@ export interface InputsHost {
   readonly lease: Lease;
   /** The durable step whose children are read. */
   readonly step?: string;
+  /** Returns those children, unless they must be read page by page. */
+  known?(): Promise<WireInput[] | undefined>;
   /** Size limit for results in memory, bytes. */
   readonly bytesMax: number;
   download(jobId: string): AsyncGenerator<Uint8Array, void, undefined>;
@@ -97,7 +99,8 @@ export class Inputs<Result = unknown> implements AsyncIterable<Input> {
         'the inputs cannot be read',
       );
     };
-    for await (const page of pages(read)) {
+    const known = await this.#host.known?.();
+    for await (const page of known ? [{ inputs: known }] : pages(read)) {
       for (const wire of page.inputs) {
         const input = new Input(wire, results);
         if (isSelected(input, this.#step)) yield input;

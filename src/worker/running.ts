@@ -182,12 +182,19 @@ export class Running implements JobContext {
   stepStore(): StepStore {
     const { steps } = this.#host;
     const lease = this.#lease();
+    const journal = this.#journal ?? { entries: [] };
+    const reader = steps.childReader(lease, journal.entries);
     return {
-      journal: this.#journal ?? { entries: [] },
+      journal,
       load: (entries) => steps.load(lease, this.job, entries),
       record: (step) => steps.record(lease, Object.assign(step, { leaseToken: this.leaseToken })),
       fill: (groupId, jobs) => steps.fill(lease, groupId, jobs),
-      children: (step) => new Inputs({ ...this.#inputsHost(), step }, undefined, this.strictValues),
+      children: (step) =>
+        new Inputs(
+          { ...this.#inputsHost(), step: step.name, known: () => reader.of(step) },
+          undefined,
+          this.strictValues,
+        ),
     };
   }
 

@@ -32,7 +32,7 @@ import { Running, type RunningHost } from './running.js';
 import { RunningJobs } from './running-jobs.js';
 import { onStopSignals } from './signals.js';
 import { StartQueue } from './start-queue.js';
-import type { DurableHandler } from './steps/types.js';
+import type { DurableHandler, DurableOptions } from './steps/types.js';
 import { readThrown, type Thrown } from './thrown.js';
 import type {
   HandleOptions,
@@ -195,7 +195,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
   durable<Fn extends string | JobDefinition>(
     fn: Fn,
     handler: NoInfer<DurableHandler<Fn>>,
-    options: HandleOptions = {},
+    options: DurableOptions = {},
   ): this {
     if (this.#phase !== 'new')
       throw new TypeError('the worker was already started: call durable() before start()');

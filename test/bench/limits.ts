@@ -108,6 +108,10 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     { figure: 'ratio', unit: ' × DBOS', least: 3 },
     { figure: 'stepCpu', unit: ' × plain job', most: 1 },
   ],
+  W45: [
+    { figure: 'children', unit: ' × first tenth', most: 2 },
+    { figure: 'chat', unit: ' × first tenth', most: 2 },
+  ],
   W36: [
     { figure: 'peakMiB', unit: ' MiB', most: 1_024 },
     { figure: 'ratio', unit: ' × without them', most: 3 },

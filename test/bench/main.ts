@@ -35,7 +35,7 @@ import { sdkWorkers } from './workloads/sdks.js';
 import { secureCost } from './workloads/secure.js';
 import { sickNode } from './workloads/sick.js';
 import { startup } from './workloads/startup.js';
-import { sleepers, tenSteps } from './workloads/steps.js';
+import { longJobs, sleepers, tenSteps } from './workloads/steps.js';
 import { viewed } from './workloads/viewed.js';
 import { watched } from './workloads/watched.js';
 
@@ -74,6 +74,7 @@ const ONCE: readonly (readonly [readonly string[], (context: Context) => Promise
   [['W34'], sharedLimitCost],
   [['W35'], tenSteps],
   [['W36'], sleepers],
+  [['W45'], longJobs],
 ];
 /** Workloads that the function `turns` runs on one shared cluster. */
 const IN_TURNS: readonly string[] = [...TURN, 'W3f', ...PARTS.map((part) => `W10${part}`), 'syncs'];

@@ -10,7 +10,7 @@ const DEFAULT_SCALE = 1_000_000;
 
 export const HELP = `Measures a three-node cluster of real processes on this machine, with real fdatasync. Jobs have 100 bytes unless a
 size is given. Other installed systems run the same workloads in turn.
-    npm run bench                       all workloads except W7d, W20, W22, W26, W27, W36 and W37, in about an hour
+    npm run bench                       all workloads except W7d, W20, W22, W26, W27, W36, W37 and W45, in about an hour
     npm run bench -- --only W1,W3       only these workloads
     npm run bench -- --peers none       other systems to measure: none, a list of names (rabbitmq,gearmand), or all (default)
     npm run bench -- --against DIR      also run W28 to W33 on this built checkout, in turn
@@ -79,6 +79,7 @@ size is given. Other installed systems run the same workloads in turn.
   W36  peak memory of a node, and p99 of other submissions, while --scale durable jobs sleep and wake in random order
   W37  one worker of Laravel: rate relative to Redis with appendfsync always; memory over a tenth of --scale jobs
   W39  one worker with plain gRPC calls, and one with HTTP: rate with one call for each job, relative to two
+  W45  one job of 500 turns, with children or with messages: time of its last tenth relative to its first
   syncs  calls of fdatasync and fsync per accepted job, counted by strace, if installed
   floor  cost of plain gRPC, ws and fdatasync with the message sizes of W1
   bare  time and CPU of a bare commit: three processes, plain TCP, one write and fdatasync each
@@ -138,6 +139,7 @@ const WORKLOADS = [
     'W36',
     'W37',
     'W39',
+    'W45',
     'syncs',
     'floor',
     'bare',
@@ -145,7 +147,7 @@ const WORKLOADS = [
   ...['apps', ...APP_FAMILIES, ...APPS],
 ] as const;
 /** Workloads that run only if selected by name, because they take minutes. */
-const LONG: readonly string[] = ['W7d', 'W20', 'W22', 'W26', 'W27', 'W36', 'W37'];
+const LONG: readonly string[] = ['W7d', 'W20', 'W22', 'W26', 'W27', 'W36', 'W37', 'W45'];
 /** Names that stand for a group of workloads. */
 const FAMILIES: Readonly<Record<string, readonly string[]>> = {
   apps: APPS,

@@ -1,5 +1,7 @@
 import { once } from 'node:events';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { PayloadServiceService } from '../../proto/gen/gearmesh/v1/payloads.js';
+import { WorkerServiceService } from '../../proto/gen/gearmesh/v1/worker.js';
 import { type Client, defineJob } from '../../src/client/index.js';
 import { NonRetryableError, Worker } from '../../src/worker/index.js';
 import { RealCluster } from '../support/real-cluster.js';
@@ -136,6 +138,62 @@ it('lets a signal stop a loop of actions, and a sleep end an action, also in the
   expect((await client.get(jobId)).journal!.at(-1)!.error).toMatchObject({ code: 'TIMEOUT' });
 });
 
+it('ends the losers of a race: an action, children, and a receive', async () => {
+  const answer = vi.fn(({ signal }: { signal: AbortSignal }) =>
+    once(signal, 'abort').then(() => signal.throwIfAborted()),
+  );
+  const { jobId } = await client.submit('answer');
+  for (const name of ['a', 'b']) await client.send(jobId, name, name);
+  await newWorker()
+    .durable('answer', async (_, step) => {
+      const receive = (name: string, message: string) => () =>
+        step.receive<string>(name, message, { timeoutMs });
+      const first = await step.race('first', { a: receive('a', 'a'), b: receive('b', 'b') });
+      const second = await step.receive<string>('rest', ['a', 'b'], { timeoutMs: 0 });
+      const { winner } = await step.race('second', {
+        answer: () => step.run('answer', answer),
+        child: () => step.call('child', 'unserved'),
+        chat: receive('chat', 'chat'),
+        stop: receive('stop', 'stop'),
+      });
+      return [[first.value.value!, second.value!].sort(), winner, (await receive('again', 'chat')()).value!];
+    })
+    .start();
+  await expect.poll(() => answer).toHaveBeenCalled();
+  await client.send(jobId, 'stop');
+  expect(await client.groups.wait(`${jobId}/child`)).toMatchObject({ state: 'cancelled' });
+  await client.send(jobId, 'chat', 'hi');
+  expect(await resultOf(jobId)).toEqual([['a', 'b'], 'stop', 'hi']);
+  expect(answer).toHaveBeenCalledOnce();
+});
+
+it('reads each earlier value once for each worker, and all results in one call', async () => {
+  const methods = [WorkerServiceService.listInputs, PayloadServiceService.readStepValues];
+  const spies = methods.map((method) => vi.spyOn(method, 'requestSerialize'));
+  onTestFinished(() => void vi.restoreAllMocks());
+  const reads = () => spies.flatMap(({ mock }) => mock.calls).length;
+  const start = async () => {
+    const worker = newWorker()
+      .handle('echo', (job) => job.payload)
+      .durable('turns', async (_, step) => {
+        let sum = (await step.run('large', () => 'x'.repeat(300_000))).length;
+        for (let turn = 0; turn < 20; turn++)
+          sum += ((await step.call(`${turn}`, 'echo', Uint8Array.of(1))) as Uint8Array)[0]!++;
+        await step.wait('end', { timeoutMs });
+        return sum;
+      });
+    await worker.start();
+    return worker;
+  };
+  const [{ jobId }, first] = [await client.submit('turns'), await start()];
+  await expect.poll(async () => (await client.get(jobId)).journal?.at(-1)?.name).toBe('end');
+  await first.stop();
+  expect(reads()).toBe(21);
+  await start();
+  await client.signal(jobId, 'end');
+  expect([await resultOf(jobId), reads()]).toEqual([300_020, 23]);
+});
+
 it('keeps unread messages and their ids through restarts with large inputs', async () => {
   const chat = defineJob<string[], string>('chat');
   const { jobId } = await client.submit(chat, [], { uniqueKey: 'ada' });
@@ -204,6 +262,7 @@ it('runs races at feature level 6, and names the level that a message needs', as
   const own = old.client();
   onTestFinished(() => own.close().then(() => old.remove()));
   await newWorker(old.endpoints)
+    .durable('race', (_, step) => step.race('race', { a: () => 1 }))
     .durable('order', async (_, step) => {
       const winner = await Promise.race([step.sleep('a', timeoutMs), step.sleep('b', 1).then(() => 'b')]);
       if (step.patched('new')) await step.receive(`after-${winner}`, 'chat', { timeoutMs });
@@ -212,6 +271,7 @@ it('runs races at feature level 6, and names the level that a message needs', as
   await expect(own.run('order', '', { retry: { maxAttempts: 1 } }).result).rejects.toThrow(
     /after-b.*needs feature level 7/,
   );
+  await expect(own.run('race', '').result).rejects.toThrow('a race needs feature level 8');
 });
 
 it('rejects a child that would wait behind its parent in an ordered key', async () => {

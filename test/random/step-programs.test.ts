@@ -19,7 +19,7 @@ const AROUND = {
   childMs: { quick: 7, slow: 70, bad: 23 },
 };
 
-function programOf(random: SeededRandom, name: string, depth: number): Program {
+function programOf(random: SeededRandom, name: string, depth: number, hasRaces = false): Program {
   if (depth === 0 || random.chance(150)) {
     const [ms, child, signal] = [
       random.below(80),
@@ -34,9 +34,20 @@ function programOf(random: SeededRandom, name: string, depth: number): Program {
       async (step) => `${name} ${(await step.wait(name, { signals: [signal], timeoutMs: ms })).timedOut}`,
     ]);
   }
-  const [a, b] = [programOf(random, `${name}a`, depth - 1), programOf(random, `${name}b`, depth - 1)];
+  const [a, b] = ['a', 'b'].map((side) => programOf(random, name + side, depth - 1, hasRaces)) as [
+    Program,
+    Program,
+  ];
   const caught = (error: unknown) => (error instanceof StepError ? `!${error.step}` : Promise.reject(error));
+  /** Also shows how far the loser has come. */
+  const race: Program = async (step, act) => {
+    const done: string[] = [];
+    const noting: typeof act = (one, text) => act(one, text).finally(() => done.push(one));
+    const { value } = await step.race(`${name}r`, { a: () => a(step, noting), b: () => b(step, noting) });
+    return `${value} after ${done.sort()}`;
+  };
   const inner = random.pick<Program>([
+    ...(hasRaces ? [race, race, (...all: Parameters<Program>) => race(...all).catch(caught)] : []),
     async (...all) => `${await a(...all)},${await b(...all)}`,
     (...all) => Promise.race([a(...all), b(...all)]),
     (...all) => Promise.race([a(...all), b(...all)]).catch(caught),
@@ -103,4 +114,16 @@ it.each(seeds(150, 3_000))('program %i has the same effects with crashes', async
   expect(calm).toMatchObject({ conflicts: [], end: expect.not.stringContaining('INVALID_STEP') });
   for (const permille of [50, 150, 300])
     expect(await run(program, () => random.chance(permille))).toEqual(calm);
+});
+
+// A crash can cost an action its lead, so two runs can have different winners.
+it.each(seeds(100, 3_000))('program %i keeps the winners of step.race through crashes', async (seed) => {
+  const random = new SeededRandom(seed);
+  const program = programOf(random, 's', 3, true);
+  for (const permille of [0, 50, 300]) {
+    const { effects, conflicts, end } = await run(program, () => random.chance(permille));
+    expect(conflicts).toEqual([]);
+    expect([effects.get('s') ?? end]).toEqual([end]);
+    expect(end).not.toMatch(/INVALID_STEP|STEP_CHANGED/);
+  }
 });

@@ -80,7 +80,7 @@ func (j *journal) room() *pb.JournalRoom {
 }
 
 func (j *journal) view() *pb.Journal {
-	view := &pb.Journal{Replay: &pb.ReplayState{Round: j.replay.Round, CleansUp: j.replay.CleansUp, Room: j.room()}}
+	view := &pb.Journal{Replay: &pb.ReplayState{Round: j.replay.Round, Order: j.replay.Order, CleansUp: j.replay.CleansUp, Room: j.room()}}
 	for _, step := range j.steps {
 		view.Entries = append(view.Entries, j.read(step))
 	}
@@ -99,7 +99,15 @@ func (j *journal) record(r *pb.StepRecord) *pb.StepResult {
 	if r.Restart != nil {
 		return j.restart(r)
 	}
-	result := &pb.StepResult{Position: new(uint32(len(j.steps))), Room: j.room()}
+	if r.Order != nil {
+		j.replay.Order = append(j.replay.Order, r.Order)
+	}
+	for _, name := range r.Lost.GetSteps() {
+		if lost := j.find(name); lost != nil && lost.Kind == pb.EntryKind_ENTRY_KIND_RECEIVE {
+			lost.end, lost.cause, lost.Signal = min(lost.end, j.now), nil, ""
+		}
+	}
+	result := &pb.StepResult{Position: new(uint32(len(j.steps))), Room: j.room(), Withdrawn: new(r.Lost != nil)}
 	if r.Name == "" {
 		return result
 	}
@@ -165,7 +173,7 @@ func (j *journal) restart(r *pb.StepRecord) *pb.StepResult {
 		})
 	})
 	j.job.Payload, j.job.ContentType, j.job.Attempt = r.Restart.Payload, r.Restart.ContentType, 1
-	j.steps, j.bytes = nil, 0
+	j.steps, j.bytes, j.replay.Order = nil, 0, nil
 	j.replay.Round++
 	clear(j.members)
 	return new(pb.StepResult)

@@ -5,6 +5,7 @@ Threads send the records, so two runs can have different winners. Each run must 
 
 import asyncio
 import os
+from functools import partial
 from random import Random
 
 import pytest
@@ -41,7 +42,7 @@ async def race(branches, cancels):
     return min(done, key=tasks.index).result()
 
 
-async def program(step, act, name, depth):
+async def program(step, act, name, depth, has_races):
     """Returns the branches that it has taken. `name` is also its seed."""
     random = Random(name)
     if depth == 0 or random.random() < 0.15:
@@ -53,8 +54,18 @@ async def program(step, act, name, depth):
             lambda: step.await_signal(name, random.randrange(80), signals=[random.choice([*SIGNALS])]),
         ]
         return f"{name} {bool(await random.choice(leaves)())}"
-    a, b = (lambda side=side: program(step, act, name + side, depth - 1) for side in "ab")
-    match random.randrange(6):
+    a, b = (lambda side=side: program(step, act, name + side, depth - 1, has_races) for side in "ab")
+    match random.randrange(8 if has_races else 6):
+        case 6 | 7:
+            done = []
+
+            async def noting(one, text):
+                await act(one, text)
+                done.append(one)
+                return text
+
+            sides = {side: partial(program, step, noting, name + side, depth - 1, True) for side in "ab"}
+            text = await caught(step.arace(f"{name}r", **sides)), sorted(done)
         case 0:
             text = await a(), await b()
         case 1:
@@ -73,8 +84,9 @@ async def program(step, act, name, depth):
     return await act(name, str(text))
 
 
+@pytest.mark.parametrize("has_races", [False, True])
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_program_keeps_its_branches(seed, monkeypatch):
+def test_a_program_keeps_its_branches(seed, has_races, monkeypatch):
     random, dead, effects, conflicts = Random(seed), [], {}, []
 
     def guarded(method):
@@ -102,7 +114,7 @@ def test_a_program_keeps_its_branches(seed, monkeypatch):
                 conflicts.append((name, effects[name], text))
             return text
 
-        return await act("end", await caught(program(step, act, str(seed), 3)))
+        return await act("end", await caught(program(step, act, str(seed), 3, has_races)))
 
     report = run_steps(
         handler,

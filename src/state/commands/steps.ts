@@ -25,6 +25,7 @@ import {
   VALUE,
 } from '../steps/journal.js';
 import { carriedOver, receiverOf, takeMessage } from '../steps/messages.js';
+import { withdrawSteps } from '../steps/races.js';
 import {
   claimRefusal,
   fixedRefusal,
@@ -33,7 +34,7 @@ import {
   roomOf,
   stepRefusal,
 } from '../steps/room.js';
-import { isStep, JOURNAL_LEVEL, LONG_STEPS_LEVEL, type NewEntry } from '../steps/types.js';
+import { isStep, JOURNAL_LEVEL, LONG_STEPS_LEVEL, type NewEntry, RACE_LEVEL } from '../steps/types.js';
 import { declare } from './declare.js';
 import { answer, limitRefusal, refuse } from './result.js';
 import { contentWith } from './update-job.js';
@@ -110,36 +111,48 @@ export const extendJournal = declare({
   level: LONG_STEPS_LEVEL,
   fields: EXTENSION,
   answers: 1,
-  apply(state, extension) {
-    const { token, round, step, order, cleansUp } = extension;
-    const job = leasedJob(state, token);
-    if (job === null) return;
-    if (round !== undefined && round !== headOf(job).round) return refuse(state, 'LEASE_LOST');
-    const entries = entriesOf(job);
-    const steps = entries.filter(isStep);
-    const at = steps.findIndex(({ name }) => name === step?.name);
-    const known = at < 0 ? undefined : steps[at];
-    if (known !== undefined && known.kind !== step!.kind) return refuse(state, 'ID_REUSED');
-    const isNew = step !== undefined && isNews(known, step);
-    if (order !== undefined) entries.push(toEntry({ kind: 'order', value: order }, state.wall));
-    const refusal =
-      (order && orderRefusal(state, entries)) ??
-      (isNew ? addStep(state, job, entries, known, extension) : null);
-    if (refusal !== null) return answer(state, refusal);
-    if (isNew) storeProgress(state, job, entries);
-    else if (order !== undefined) storeEntries(state, job, entries);
-    if (cleansUp) changeHead(state, job, { cleansUp, hasSteps: true });
-    expireChildren(state, job, entries);
-    const { steps: limitValue, limit } = roomOf(state, job, entries);
-    answer(state, {
-      seq: job.seq,
-      value: Number(isNew),
-      epoch: at < 0 ? steps.length : at,
-      limit,
-      limitValue,
-    });
-  },
+  apply: extend,
 });
+
+/** As `extendJournal`, for the step that names the winner of a race. `lost`: the steps at which the losers have stopped. */
+export const endRace = declare({
+  number: 100,
+  level: RACE_LEVEL,
+  fields: record(EXTENSION, { lost: list(text) }),
+  answers: 1,
+  apply: extend,
+});
+
+function extend(state: State, extension: ReadOf<typeof EXTENSION> & { lost?: readonly string[] }) {
+  const { token, round, step, order, cleansUp, lost } = extension;
+  const job = leasedJob(state, token);
+  if (job === null) return;
+  if (round !== undefined && round !== headOf(job).round) return refuse(state, 'LEASE_LOST');
+  const entries = entriesOf(job);
+  const steps = entries.filter(isStep);
+  const at = steps.findIndex(({ name }) => name === step?.name);
+  const known = at < 0 ? undefined : steps[at];
+  if (known !== undefined && known.kind !== step!.kind) return refuse(state, 'ID_REUSED');
+  const isNew = step !== undefined && isNews(known, step);
+  if (order !== undefined) entries.push(toEntry({ kind: 'order', value: order }, state.wall));
+  const refusal =
+    (order && orderRefusal(state, entries)) ??
+    (isNew ? addStep(state, job, entries, known, extension) : null);
+  if (refusal !== null) return answer(state, refusal);
+  if (isNew) storeProgress(state, job, entries);
+  else if (order !== undefined) storeEntries(state, job, entries);
+  if (isNew && lost !== undefined) withdrawSteps(state, job, entries, lost);
+  if (cleansUp) changeHead(state, job, { cleansUp, hasSteps: true });
+  expireChildren(state, job, entries);
+  const { steps: limitValue, limit } = roomOf(state, job, entries);
+  answer(state, {
+    seq: job.seq,
+    value: Number(isNew),
+    epoch: at < 0 ? steps.length : at,
+    limit,
+    limitValue,
+  });
+}
 
 /** Changes `entries`, or returns the refusal. */
 function addStep(

@@ -54,8 +54,30 @@ export function journalBytes({ page, extras }: JobRecord): Uint8Array {
   return page.attachments.get(extras?.journal?.id ?? 0) ?? NO_BYTES;
 }
 
+/**
+ * Each step reads its journal several times, and changes little but its end. These are the long journals that were read last, by the
+ * seq of their job. They count only as far as their bytes are equal, so they do not affect the state.
+ */
+const recent = new Map<number, { readonly bytes: Buffer; readonly entries: readonly Entry[] }>();
+const RECENT = { journalsMax: 8, bytesMin: 4_096, changedMax: 8 };
+
 export function entriesOf(job: JobRecord): Entry[] {
-  return readEntries(journalBytes(job));
+  const bytes = journalBytes(job);
+  if (bytes.length < RECENT.bytesMin) return readEntries(bytes);
+  const known = recent.get(job.seq);
+  if (known?.bytes.equals(bytes)) return [...known.entries];
+  const kept = [...(known?.entries ?? [])];
+  let length = known?.bytes.length ?? 0;
+  for (let tries = RECENT.changedMax; length > 0; tries--) {
+    if (known!.bytes.subarray(0, length).equals(bytes.subarray(0, length))) break;
+    for (const { stored } of kept.splice(tries > 0 ? -1 : 0)) length -= stored.length;
+  }
+  // The entries are views of their bytes, and outlast the attachment.
+  const entries = kept.concat(readEntries(Buffer.from(new Uint8Array(bytes.subarray(length)).buffer)));
+  recent.delete(job.seq);
+  recent.set(job.seq, { bytes: Buffer.from(bytes), entries });
+  if (recent.size > RECENT.journalsMax) recent.delete(recent.keys().next().value!);
+  return [...entries];
 }
 
 export function readEntries(bytes: Uint8Array): Entry[] {

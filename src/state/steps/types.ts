@@ -8,6 +8,8 @@ export const LONG_STEPS_LEVEL = 7;
 export const UNREAD_LEVEL = 8;
 /** First feature level at which a bulk retry runs the failed children of an ended parent that has taken no step since. */
 export const FREED_CHILDREN_LEVEL = 8;
+/** First feature level that withdraws the steps which have lost a race. */
+export const RACE_LEVEL = 8;
 
 /**
  * Limits of a journal, for its steps and for its signals apart. A page of 256 jobs is loaded with all its journals. From

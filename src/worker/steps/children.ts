@@ -1,5 +1,5 @@
 /** The jobs of `step.call` and `step.map`. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { JournalEntry } from '../../../proto/gen/gearmesh/v1/common.js';
 import { ULID_BYTES, ulidFromBytes } from '../../base/ulid.js';
 import { type Known, rejectUnknown, TEMPLATE_OPTIONS } from '../../client/common/known-options.js';
@@ -78,7 +78,7 @@ export async function encodeChildren(
 }
 
 function hashOf({ payload }: Encoded): string {
-  return createHash('sha256').update(payload).digest('hex').slice(0, 16);
+  return hash('sha256', payload).slice(0, 16);
 }
 
 /** For each payload, the index of its child. If all have changed, as by a deploy, each keeps the child at its index. */
@@ -88,9 +88,9 @@ function placesOf(
   before: readonly (string | undefined)[],
   now: readonly string[],
 ): number[] {
-  const unused = new Map(before.map((hash) => [hash, [] as number[]]));
-  for (const [index, hash] of before.entries()) unused.get(hash)!.push(index);
-  const places = now.map((hash) => unused.get(hash)?.shift() ?? -1);
+  const unused = new Map(before.map((one) => [one, [] as number[]]));
+  for (const [index, one] of before.entries()) unused.get(one)!.push(index);
+  const places = now.map((one) => unused.get(one)?.shift() ?? -1);
   if (!places.includes(-1)) return places;
   if (places.every((place) => place < 0)) {
     // Release 0.4.0 stored no hash for a single child.
@@ -111,7 +111,7 @@ function placesOf(
 
 /** The id of a child, as worker.proto defines it. Every SDK and every release must compute the same. */
 function childId({ groupId, startedAt }: JournalEntry, index: number): string {
-  const bytes = createHash('sha256').update(`${groupId}/${index}`).digest().subarray(0, ULID_BYTES);
+  const bytes = hash('sha256', `${groupId}/${index}`, 'buffer').subarray(0, ULID_BYTES);
   bytes.writeUIntBE(timestampMs(startedAt!), 0, 6);
   return ulidFromBytes(bytes);
 }

@@ -1,6 +1,8 @@
 /** The errors with which steps end an attempt. */
+import { cutText } from '../../base/cut-text.js';
 import { GearmeshError } from '../../client/common/errors.js';
 import { warnOnce } from '../../client/common/warnings.js';
+import { Snooze } from '../errors.js';
 import type { Running } from '../running.js';
 import { asError } from '../thrown.js';
 import { StepError } from './types.js';
@@ -40,25 +42,31 @@ export class AttemptEnded extends Error {
 
   constructor() {
     super('this attempt of the durable handler has ended: rethrow each error that is no StepError');
-    ignoreUnhandled();
   }
 }
 
-let isIgnoring = false;
+const NAME_BYTES_MAX = 200;
+export const NAME_RULE = `expected a name of 1 to ${NAME_BYTES_MAX} bytes without control characters`;
 
-/**
- * A branch that the handler would have awaited later rejects unseen, which must not end the process. A listener could not keep the
- * event from the listeners of the application, and would disable the default for all other rejections.
- */
-function ignoreUnhandled(): void {
-  if (isIgnoring) return;
-  isIgnoring = true;
-  const emit = process.emit;
-  const isUnwinding = (reason: unknown): boolean =>
-    reason instanceof AttemptEnded || (reason instanceof Error && reason.cause instanceof AttemptEnded);
-  process.emit = function (this: unknown, ...event: unknown[]): boolean {
-    return (event[0] === 'unhandledRejection' && isUnwinding(event[1])) || Reflect.apply(emit, this, event);
-  } as typeof process.emit;
+export function isName(name: unknown): name is string {
+  return (
+    typeof name === 'string' && /^[^\p{Cc}\p{Cs}]+$/u.test(name) && Buffer.byteLength(name) <= NAME_BYTES_MAX
+  );
+}
+
+export function invalid(name: string, text: string): StepError {
+  return new StepError(cutText(String(name), 2 * NAME_BYTES_MAX), 'INVALID_STEP', text);
+}
+
+/** Longest time for which a worker leaves a job to others. */
+const LEAVE_MS_MAX = 60_000;
+
+/** Leaves the job to a worker that knows this patch. */
+export function leaveJob(ctx: Running, patch: string): Snooze {
+  const text = 'the job has taken this patch, so it waits for a worker whose code calls step.patched for it';
+  notify(ctx, patch, text);
+  const snooze = new Snooze(Math.min(1_000 * 2 ** ctx.job.snoozes, LEAVE_MS_MAX));
+  return Object.assign(snooze, { message: `step "${patch}": ${text}` });
 }
 
 /** Writes a warning into the log of the job, and once for each function to the process. */

@@ -8,7 +8,7 @@ interface Receiver {
   isBypassed: boolean;
 }
 
-/** Notices a `receive` whose message the handler does not read. A promise does not show that it has lost a race. */
+/** Notices a `receive` whose message the handler does not read. A promise does not show that it has lost `Promise.race`. */
 export class Inbox {
   /** By the name of the step, until the handler has its message. */
   readonly #open = new Map<string, Receiver>();
@@ -18,7 +18,12 @@ export class Inbox {
   }
 
   /** Call it for each step; only a `receive` has `messages`. Returns an error if the step could skip a message. */
-  begin(name: string, messages: readonly string[] | undefined, turns: number): StepError | null {
+  begin(
+    name: string,
+    messages: readonly string[] | undefined,
+    turns: number,
+    isInRace: boolean,
+  ): StepError | null {
     for (const [earlier, receiver] of this.#open) {
       receiver.isBypassed ||= receiver.since < turns;
       if (receiver.isBypassed && messages?.some((one) => receiver.messages.includes(one)))
@@ -28,7 +33,8 @@ export class Inbox {
           `the step "${earlier}" takes these messages first: await that step, or use its timeout instead of a race`,
         );
     }
-    if (messages !== undefined) this.#open.set(name, { messages, since: turns, isBypassed: false });
+    if (messages !== undefined && !isInRace)
+      this.#open.set(name, { messages, since: turns, isBypassed: false });
     return null;
   }
 

@@ -6,12 +6,12 @@ import {
 } from '../../../proto/gen/gearmesh/v1/common.js';
 import type { StepRecord, StepResult } from '../../../proto/gen/gearmesh/v1/worker.js';
 import type { Running } from '../running.js';
+import { invalid } from './endings.js';
 import type { Order, Place } from './order.js';
+import { ANNOUNCED, NEW_CODE, OLD_CODE, Patches } from './patches.js';
 import type { StepStore } from './types.js';
 
 const NO_BYTES = new Uint8Array(0);
-/** The values of `patched`. */
-const [OLD_CODE, NEW_CODE] = [Buffer.from('{"patched":false}'), Buffer.from('{"patched":true}')];
 
 /** The journal as one attempt reads and extends it. */
 export class AttemptJournal {
@@ -21,6 +21,7 @@ export class AttemptJournal {
   /** Of the stored and the new steps. */
   readonly positions = new Map<string, number>();
   readonly round: number;
+  readonly patches: Patches;
   /** Number of steps before the cancellation; null: there is none. */
   readonly cancelledAt: number | null = null;
   /** Records that wait for `flush`. A failure is stored only if the handler continues, so a retry by hand repeats an uncaught one. */
@@ -34,6 +35,8 @@ export class AttemptJournal {
   #capacity = Infinity;
   #count: number;
   #flushed: Promise<unknown> | undefined;
+  /** True if the latest step is a marker of new code. */
+  #mustAnnounce = false;
 
   /** `onEnded` gets the entry of a waiting step that has ended. */
   constructor(
@@ -50,6 +53,7 @@ export class AttemptJournal {
     }
     for (const name of this.stored.keys()) this.positions.set(name, this.positions.size);
     this.round = replay?.round ?? 0;
+    this.patches = new Patches(this.stored.values(), order.events);
     this.#ctx = ctx;
     this.#order = order;
     this.#onEnded = onEnded;
@@ -76,12 +80,31 @@ export class AttemptJournal {
   /** The job has passed this point if a step after `latest`, the stored step that the handler has got last, is still to be replayed. */
   patched(name: string, latest: string, called: ReadonlySet<string>): boolean {
     const known = this.stored.get(name);
-    if (known !== undefined) return NEW_CODE.equals(known.value);
+    if (known !== undefined) {
+      const isNew = NEW_CODE.equals(known.value);
+      this.#mustAnnounce ||= isNew && this.positions.get(name) === this.positions.size - 1;
+      return isNew;
+    }
     const later = [...this.stored.values()].slice((this.positions.get(latest) ?? -1) + 1);
     const isNew = later.every((step) => called.has(step.name) || OLD_CODE.equals(step.value));
-    this.#count++;
-    this.queued.push({ kind: EntryKind.RUN, name, value: isNew ? NEW_CODE : OLD_CODE });
+    this.decide({ name, value: isNew ? NEW_CODE : OLD_CODE });
+    this.#mustAnnounce ||= isNew;
     return isNew;
+  }
+
+  /** Queues a step whose value the worker has determined. */
+  decide(step: Partial<StepRecord>): void {
+    this.#count++;
+    this.queued.push({ kind: EntryKind.RUN, ...step });
+  }
+
+  /** Stores what must precede the effects of a new step. */
+  prepare({ kind, name }: Place): Promise<unknown> | undefined {
+    const announces = this.#mustAnnounce && kind === EntryKind.RUN && !this.patches.announced.has(name);
+    this.#mustAnnounce = false;
+    if (!announces) return this.flush();
+    const order = Buffer.from(JSON.stringify([ANNOUNCED + name]));
+    return Promise.resolve(this.flush()).then(() => (this.hasLevel7 ? this.record({ order }) : null));
   }
 
   /** Stores the queued records, and the order with the first of them. */
@@ -112,7 +135,7 @@ export class AttemptJournal {
       errorCode = '',
       errorMessage = '',
     } = step;
-    const { timeout, order, cleansUp, awaited, restart } = step;
+    const { timeout, order, cleansUp, awaited, restart, lost } = step;
     const record = {
       kind,
       name,
@@ -127,6 +150,7 @@ export class AttemptJournal {
       cleansUp,
       awaited,
       restart,
+      lost,
     };
     let result: StepResult;
     try {
@@ -137,6 +161,8 @@ export class AttemptJournal {
     }
     const { room, position = this.positions.size, entry } = result;
     if (timeout !== undefined && room === undefined) throw needsLevel7();
+    if (lost !== undefined && !result.withdrawn)
+      throw invalid(name, 'a race needs feature level 8: upgrade the cluster');
     if (name !== '') this.#ctx.attempt = 1;
     if (name !== '' && !this.positions.has(name)) {
       this.#order.isShuffled ||= position !== this.positions.size;

@@ -5,14 +5,17 @@
  *
  * `Promise.all` rejects at the first failure, but stops no other branch. A failure is therefore *held* until no action and no child
  * runs. The branches that then wait are *behind* it: their next steps are *deferred* until the *reaction* has no step left, which
- * shows that the handler awaits them.
+ * shows that the handler awaits them. The functions of `step.race` do not hold up one another. Their new steps are deferred until no
+ * step is ready, because that one may win.
  */
 import { EntryKind, type JournalEntry } from '../../../proto/gen/gearmesh/v1/common.js';
+import { areRivals, isUndecided, type Lane } from './lanes.js';
 
 /** A step whose end the handler has not got. */
 export interface Place {
   readonly name: string;
   readonly kind: EntryKind;
+  readonly lanes: readonly Lane[];
   /** `loading`: it has ended, and its value is being read. `halted`: a cancellation came before its end. */
   phase: 'deferred' | 'active' | 'waiting' | 'loading' | 'ready' | 'held' | 'halted';
   /** `joined`: it was behind a failure, and the reaction has awaited it. */
@@ -51,6 +54,10 @@ export class Order<Step extends Place> {
     }
   }
 
+  get events(): Iterable<string> {
+    return this.#ranks.keys();
+  }
+
   in(...phases: Place['phase'][]): Step[] {
     const found: Step[] = [];
     for (const step of this.pending.values()) if (phases.includes(step.phase)) found.push(step);
@@ -63,7 +70,7 @@ export class Order<Step extends Place> {
   }
 
   /** Adds a step, and returns true if it must be deferred. `lateMs` is null if the handler has begun it in direct reaction to another. */
-  begin(step: Step, isNew: boolean, lateMs: number | null): boolean {
+  begin(step: Step, isNew: boolean, lateMs: number | null, mustDefer = false): boolean {
     if (!this.#late.delete(step.name) && isNew && lateMs !== null && this.pending.size > 0) {
       this.#unsaved.push([step.name, lateMs]);
       this.mustSave = true;
@@ -72,7 +79,14 @@ export class Order<Step extends Place> {
     this.pending.set(step.name, step);
     // A new step with a rank is a failure whose record was lost.
     if (!isNew || this.#ranks.has(step.name)) return false;
+    if (mustDefer || isUndecided(step.lanes)) return true;
     return this.#ahead.size > 0 || (step.side === 'behind' && this.#isReacting());
+  }
+
+  /** Removes a step that has lost a race. */
+  drop({ name }: Step): void {
+    this.pending.delete(name);
+    this.#ahead.delete(name);
   }
 
   awaited(step: Step): void {
@@ -113,7 +127,8 @@ export class Order<Step extends Place> {
   /** The deferred steps that may begin. */
   released(): Step[] {
     if (!this.has('deferred') || this.has('held', 'loading')) return [];
-    const deferred = this.in('deferred');
+    const isReady = this.has('ready');
+    const deferred = this.in('deferred').filter(({ lanes }) => !(isReady && isUndecided(lanes)));
     if (this.#firstRanked() || (this.#ahead.size > 0 && this.has('active', 'ready'))) return [];
     return this.#isReacting() ? deferred.filter(({ side }) => side !== 'behind') : deferred;
   }
@@ -128,13 +143,12 @@ export class Order<Step extends Place> {
     const ready = this.in('ready');
     if (ready.length === 1 && this.pending.size === 1) return ready;
     const first = least(ready, (a, b) => a.endMs - b.endMs || a.position - b.position);
-    const held = this.in('held').sort((a, b) => a.position - b.position);
-    const isActive = this.has('active');
-    if (
-      held.length > 0 &&
-      !isActive &&
-      !this.in('ready', 'waiting').some(({ kind }) => kind === EntryKind.CALL)
-    ) {
+    const calls = this.in('ready', 'waiting').filter(({ kind }) => kind === EntryKind.CALL);
+    const running = [...this.in('active'), ...calls];
+    const held = this.in('held')
+      .filter(({ lanes }) => running.every((other) => areRivals(lanes, other.lanes)))
+      .sort((a, b) => a.position - b.position);
+    if (held.length > 0) {
       const replayed = held.filter(({ name }) => this.#ahead.has(name));
       if (first === undefined) return replayed.length > 0 ? replayed : held;
       if (
@@ -144,7 +158,9 @@ export class Order<Step extends Place> {
       )
         return held;
     }
-    return first !== undefined && (canSave || first.kind === EntryKind.RUN || !isActive) ? [first] : [];
+    return first !== undefined && (canSave || first.kind === EntryKind.RUN || !this.has('active'))
+      ? [first]
+      : [];
   }
 
   #pass(step: Step): void {
@@ -153,7 +169,7 @@ export class Order<Step extends Place> {
     if (step.phase !== 'held') return;
     this.#ahead.delete(step.name);
     if (this.#beside.has(step)) return;
-    this.#beside = new Set(this.pending.values());
+    this.#beside = new Set([...this.pending.values()].filter(({ lanes }) => !areRivals(lanes, step.lanes)));
     for (const other of this.#beside) other.side = 'behind';
   }
 

@@ -1,20 +1,28 @@
-import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
+import { AsyncResource } from 'node:async_hooks';
 import { EntryKind, EntryState, type JournalEntry } from '../../../proto/gen/gearmesh/v1/common.js';
-import type { Restart, StepRecord } from '../../../proto/gen/gearmesh/v1/worker.js';
-import { cutText } from '../../base/cut-text.js';
+import type { Restart } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { timestampMs } from '../../client/jobs/convert.js';
 import { Suspension } from '../errors.js';
 import type { Running } from '../running.js';
-import { AttemptEnded, AttemptError, endingOf, notify } from './endings.js';
+import type { Abandoned } from './abandoned.js';
+import {
+  AttemptEnded,
+  AttemptError,
+  endingOf,
+  invalid,
+  isName,
+  leaveJob,
+  NAME_RULE,
+  notify,
+} from './endings.js';
 import { Inbox } from './inbox.js';
 import { AttemptJournal } from './journal.js';
-import { Order, type Place } from './order.js';
+import { hasLost, type Lane, mustStop, type Race } from './lanes.js';
+import { Order } from './order.js';
+import { type Scope, StepPromise, scope } from './scope.js';
+import { ASK_MS, askMs, newStep, type Step, type Turn } from './step.js';
 import { StepError } from './types.js';
 
-const NAME_BYTES_MAX = 200;
-/** While an action runs, the attempt asks this often whether a parallel step has ended, and sooner for a step that is due. */
-const ASK_MS = 1_000;
-const OVERDUE_MS = 100;
 /** Longest wait for a late step, which a deploy may have removed. */
 const LATE_MS_MAX = 60_000;
 /** Stops a handler that catches `AttemptEnded` in a loop. */
@@ -22,68 +30,32 @@ const UNWOUND_MAX = 5_000;
 /** See `StepRecord.cleans_up`. */
 export const CLEANED_UP = 'gearmesh:cleaned-up';
 
-/** How a step continues the handler. `record`: a failure that is not stored yet. Null: the step waits. */
-export type Turn =
-  | { readonly value: unknown }
-  | { readonly error: StepError; record?: Partial<StepRecord> | undefined }
-  | null;
-
-export interface Step extends Place {
-  /** Undefined until a step other than an action is recorded. */
-  entry: JournalEntry | undefined;
-  turn: Turn;
-  isAwaited: boolean;
-  /** Number of steps that had continued the handler before this one began. */
-  readonly since: number;
-  act(step: Step): Promise<Turn>;
-  /** Asks a running action to end. */
-  abort: (() => void) | null;
-  resolve(value: unknown): void;
-  reject(error: Error): void;
-}
-
 type End =
   | { readonly result: unknown }
   | { readonly error: unknown }
   | { readonly restart: Promise<Restart> };
-
-/** The step whose action is running. */
-export const inside = new AsyncLocalStorage<{
-  readonly replay: Replay;
-  readonly name: string;
-  mistake: StepError | null;
-}>();
-
-/** `await` calls `then` of a subclass, which shows when the handler waits for a step. */
-class StepPromise<T> extends Promise<T> {
-  onAwait: (() => void) | undefined;
-
-  // biome-ignore lint/suspicious/noThenProperty: this is a promise
-  override then<A = T, B = never>(
-    fulfilled?: ((value: T) => A | PromiseLike<A>) | null,
-    rejected?: ((reason: unknown) => B | PromiseLike<B>) | null,
-  ): Promise<A | B> {
-    this.onAwait?.();
-    const derived = super.then(fulfilled, rejected) as StepPromise<A | B>;
-    derived.onAwait = this.onAwait;
-    return derived;
-  }
-}
 
 /** One attempt of a durable handler. The promise of a step that waits never settles, so that no `catch` or `finally` sees a wait. */
 export class Replay {
   readonly journal: AttemptJournal;
   /** True once an action has run, or a child was submitted. */
   hasWorked = false;
+  /** The steps and races that have continued the handler with a failure. */
+  readonly rejected: { readonly isAwaited: boolean; readonly turn: unknown }[] = [];
+  readonly #root: Scope = { attempt: { isUnwound: false }, lanes: [] };
+  readonly #abandoned: Abandoned;
   readonly #order: Order<Step>;
   /** Undefined until the first `receive`. */
   #inbox: Inbox | undefined;
+  /** Names that no further step may have, and all names so far. They differ in a clean-up. */
   readonly #called = new Set<string>();
+  readonly #seen = new Set<string>();
+  /** The steps at which the losers of races have stopped. */
+  readonly #lost = new Set<string>();
   readonly #startMs = performance.now();
-  /** Number of steps that have continued the handler, the latest stored one, and those that did so with a failure. */
+  /** Number of steps that have continued the handler, and the latest stored one. */
   #turns = 0;
   #latest = '';
-  readonly #rejected: Step[] = [];
   /** True if a wait has ended beside other steps. It then wins each later race at once. */
   #hasWinner = false;
   /** True while the handler reacts to a step, and not to a timer or I/O. */
@@ -99,24 +71,44 @@ export class Replay {
   #end: End | null = null;
   #onIdle = (): void => {};
 
-  constructor(readonly ctx: Running) {
+  constructor(
+    readonly ctx: Running,
+    abandoned: Abandoned,
+  ) {
+    this.#abandoned = abandoned;
     const store = ctx.stepStore();
     this.#order = new Order(store.journal.entries, store.journal.replay?.order ?? []);
     this.journal = new AttemptJournal(ctx, store, this.#order, (entry) => this.#ended(entry));
+  }
+
+  get scope(): Scope {
+    const current = scope.getStore();
+    return current?.attempt === this.#root.attempt ? current : this.#root;
+  }
+
+  get hasEnded(): boolean {
+    return this.#end !== null;
   }
 
   /** Settles when the handler has ended or only waits, and no step is active. */
   async through(handler: () => unknown): Promise<unknown> {
     const { journal, ctx } = this;
     if (journal.stored.size > 0) await journal.store.load(journal.store.journal.entries);
+    const isOutside = () => this.#order.pending.size === 0;
+    const unwatch = this.#abandoned.watch({ ctx, seen: this.#seen, isOutside });
     await new Promise<void>((resolve) => {
       this.#onIdle = resolve;
-      (async () => handler())().then(
-        (result) => (journal.cancelledAt === null ? this.#returned({ result }) : this.#cleanUp()),
-        (error: unknown) =>
-          journal.cancelledAt !== null && this.#cleanUps.length > 0 ? this.#cleanUp() : this.#stop({ error }),
-      );
+      scope
+        .run(this.#root, async () => handler())
+        .then(
+          (result) => (journal.cancelledAt === null ? this.#returned({ result }) : this.#cleanUp()),
+          (error: unknown) =>
+            journal.cancelledAt !== null && this.#cleanUps.length > 0
+              ? this.#cleanUp()
+              : this.stop({ error }),
+        );
     });
+    unwatch();
     const end = this.#end!;
     const error = 'error' in end ? end.error : undefined;
     const continues = error instanceof Suspension || error instanceof AttemptError;
@@ -124,18 +116,16 @@ export class Replay {
     if (!this.hasWorked && error instanceof Suspension && error.steps[0] !== CLEANED_UP) ctx.cost ??= 0;
     // The next attempt must not repeat an action that has failed for good.
     for (const step of this.#order.in('held')) if (step.kind === EntryKind.RUN) this.#queueFailure(step);
-    for (const step of [...(this.#halted ?? []), ...this.#order.pending.values()]) this.#unwind(step);
+    this.#abandon([...(this.#halted ?? []), ...this.#order.pending.values()]);
     if (continues || (!('error' in end) && journal.queued.length > 0)) await journal.flush();
     // The cancellation may have come just before the first clean-up.
     else if (journal.queued.some(({ cleansUp }) => cleansUp))
       await journal.record({ cleansUp: true }).catch(() => {});
     if ('error' in end) throw end.error;
     if ('result' in end) return end.result;
+    const unread = new Set([...this.#order.pending.keys(), ...this.#lost, ...(this.#inbox?.unread ?? [])]);
     try {
-      await journal.record({
-        restart: await end.restart,
-        awaited: { steps: [...new Set([...this.#order.pending.keys(), ...(this.#inbox?.unread ?? [])])] },
-      });
+      await journal.record({ restart: await end.restart, awaited: { steps: [...unread] } });
     } catch (cause) {
       throw endingOf('restart', cause);
     }
@@ -144,25 +134,10 @@ export class Replay {
 
   /** `act` runs again with the new entry if the step ends during the attempt. */
   step<T>(kind: EntryKind, name: string, act: Step['act'], messages?: readonly string[]): Promise<T> {
-    const entry = this.journal.stored.get(name);
+    const [entry, { lanes }] = [this.journal.stored.get(name), this.scope];
     let step!: Step;
     const promise = new StepPromise<T>((resolve, reject) => {
-      step = {
-        kind,
-        name,
-        entry,
-        act,
-        resolve,
-        reject,
-        phase: 'deferred',
-        side: null,
-        endMs: -1,
-        position: 0,
-        turn: null,
-        isAwaited: false,
-        since: this.#turns,
-        abort: null,
-      };
+      step = newStep({ kind, name, lanes, entry, since: this.#turns, act, resolve, reject });
     });
     // A handler can await a step after others. An early failure must not end the process as an unhandled rejection.
     promise.catch(() => {});
@@ -171,30 +146,56 @@ export class Replay {
       this.#order.awaited(step);
       this.#inbox?.awaited(name, this.#turns, this.#order.pending.has(name));
     };
-    const nested = this.#claim(kind, name);
+    const nested = this.claim(kind, name);
+    if (nested === null && mustStop(lanes, name, entry)) {
+      this.#order.begin(step, false, null);
+      this.#drop(step);
+      this.#checkIdle();
+      return promise;
+    }
     if (messages !== undefined) this.#inbox ??= new Inbox();
-    const skipping = this.#inbox?.begin(name, messages, this.#turns);
-    if (skipping) this.#stop({ error: skipping });
+    const skipping = this.#inbox?.begin(name, messages, this.#turns, lanes.length > 0);
+    if (skipping) this.stop({ error: skipping });
     // The enclosing action must end, because the attempt waits for it.
     if (nested !== null) step.reject(nested);
-    else if (this.#end !== null) setImmediate(() => this.#unwind(step));
+    else if (this.#end !== null) setImmediate(() => this.#abandon([step]));
     else this.#begin(step);
     return promise;
   }
 
   patched(name: string): boolean {
-    this.#claim(EntryKind.RUN, name);
-    if (this.#end !== null) throw new AttemptEnded();
-    return this.journal.patched(name, this.#latest, this.#called);
+    this.claim(EntryKind.RUN, name);
+    if (this.#root.attempt.isUnwound) throw new AttemptEnded();
+    const count = this.journal.queued.length;
+    const isNew = this.journal.patched(name, this.#latest, this.#called);
+    if (this.#end !== null) this.journal.queued.length = count;
+    return isNew;
+  }
+
+  /** Stops the losers. No step continues the handler until they have returned. Resolves with true if the race may continue it. */
+  async close(race: Race, outer: readonly Lane[]): Promise<boolean> {
+    race.isClosed = true;
+    const losers = [...this.#order.pending.values()].filter(({ lanes }) => hasLost(lanes));
+    for (const step of losers) {
+      race.lost.add(step.name);
+      if (step.phase === 'active' || step.phase === 'loading') step.phase = 'loading';
+      else this.#drop(step);
+      step.abort?.(new Error('another function has won the race'));
+    }
+    await Promise.all(losers.map(({ performed }) => performed));
+    for (const name of race.lost) for (const names of [this.#seen, this.#lost]) names.add(name);
+    this.#beginTurn();
+    this.#checkIdle();
+    return this.#end === null && !hasLost(outer);
   }
 
   onCancel(cleanUp: () => unknown): void {
     const nested = this.#refuseNested('onCancel');
     if (nested !== null) throw nested;
     if (typeof cleanUp !== 'function')
-      this.#stop({ error: invalid('onCancel', 'expected a function, not its result') });
+      this.stop({ error: invalid('onCancel', 'expected a function, not its result') });
     else if (
-      this.#cleanUps.push(AsyncResource.bind(cleanUp)) === 1 &&
+      this.#cleanUps.push(AsyncResource.bind(() => scope.run(this.#root, cleanUp))) === 1 &&
       !this.journal.store.journal.replay?.cleansUp
     ) {
       this.journal.queued.push({ cleansUp: true });
@@ -211,8 +212,10 @@ export class Replay {
     restart.catch(() => {});
     const nested = this.#refuseNested('restart');
     if (nested !== null) return Promise.reject(nested);
-    if (this.#isBeforeCleanUp) this.#cleanUp();
-    else if (this.ctx.aborted !== null) this.#stop({ error: this.ctx.aborted });
+    if (this.scope.lanes.length > 0)
+      this.stop({ error: invalid('restart', 'it is inside a race: call it after that') });
+    else if (this.#isBeforeCleanUp) this.#cleanUp();
+    else if (this.ctx.aborted !== null) this.stop({ error: this.ctx.aborted });
     else this.#returned({ restart });
     return new Promise(() => {});
   }
@@ -222,20 +225,19 @@ export class Replay {
   }
 
   #refuseNested(name: string): StepError | null {
-    const outer = inside.getStore();
-    if (outer?.replay !== this) return null;
+    const outer = this.scope.action;
+    if (outer === undefined) return null;
     outer.mistake = invalid(name, `it is inside the step "${outer.name}": call it from the handler`);
-    this.#stop({ error: outer.mistake });
+    this.stop({ error: outer.mistake });
     return outer.mistake;
   }
 
   /** Ends the attempt if the step must not begin. Returns the error for a step inside an action. */
-  #claim(kind: EntryKind, name: string): StepError | null {
+  claim(kind: EntryKind, name: string): StepError | null {
     const nested = this.#refuseNested(name);
     const before = this.journal.stored.get(name)?.kind ?? kind;
     let error: Error | null = this.ctx.aborted;
-    if (!isName(name))
-      error = invalid(name, `expected a name of 1 to ${NAME_BYTES_MAX} bytes without control characters`);
+    if (!isName(name)) error = invalid(name, NAME_RULE);
     else if (this.#called.has(name))
       error = invalid(name, 'the name occurs twice: in a loop, put the index into the name');
     else if (before !== kind)
@@ -244,18 +246,21 @@ export class Replay {
         'STEP_CHANGED',
         `it is stored as a ${EntryKind[before]?.toLowerCase()}: give it a new name`,
       );
-    if (error !== null) this.#stop({ error });
+    if (error !== null) this.stop({ error });
     this.#called.add(name);
+    this.#seen.add(name);
     return nested;
   }
 
   #begin(step: Step): void {
     const lateMs = this.#isInTurn ? null : Math.ceil(performance.now() - this.#startMs);
     this.#beginTurn();
-    const isDeferred = this.#order.begin(step, step.entry === undefined, lateMs);
+    const isNew = step.entry === undefined;
+    const isDoubtful = isNew && this.journal.patches.unknown(this.#seen) !== undefined;
+    const isDeferred = this.#order.begin(step, isNew, lateMs, isDoubtful);
     if (this.#isBeforeCleanUp && !this.journal.hasEndedBeforeCancel(step.name)) step.phase = 'halted';
     else if (isDeferred) step.act = AsyncResource.bind(step.act);
-    else void this.#perform(step);
+    else step.performed = this.#perform(step);
     this.#checkIdle();
   }
 
@@ -273,11 +278,13 @@ export class Replay {
     step.phase = isNew ? 'active' : 'loading';
     try {
       if (entry === undefined) this.journal.reserve();
-      const flushed = isNew && this.journal.flush();
+      const flushed = isNew && this.journal.prepare(step);
       if (flushed) await flushed;
       const turn: Turn = entry?.errorCode
         ? { error: new StepError(name, entry.errorCode, entry.errorMessage) }
-        : await step.act(step);
+        : hasLost(step.lanes)
+          ? null
+          : await step.act(step);
       const endedAt = step.entry?.endedAt;
       if (kind !== EntryKind.RUN)
         step.endMs = (endedAt ? timestampMs(endedAt) : 0) - (overtakes ? Number.MAX_SAFE_INTEGER : 0);
@@ -287,8 +294,9 @@ export class Replay {
       if (this.#isBeforeCleanUp && turn !== null && 'record' in turn) step.phase = 'halted';
     } catch (error) {
       step.phase = 'halted';
-      this.#stop({ error: endingOf(name, error) });
+      if (!hasLost(step.lanes)) this.stop({ error: endingOf(name, error) });
     }
+    if (hasLost(step.lanes)) this.#drop(step);
     this.#checkIdle();
   }
 
@@ -296,7 +304,7 @@ export class Replay {
     const step = this.#order.pending.get(entry.name);
     if (step?.phase !== 'waiting' || this.#end !== null) return;
     step.entry = entry;
-    void this.#perform(step, true);
+    step.performed = this.#perform(step, true);
   }
 
   #queueFailure({ turn }: Step): void {
@@ -306,9 +314,19 @@ export class Replay {
   }
 
   /** An action may hold a lock of the process. The other steps are unwound only if the attempt has failed. */
-  #unwind({ kind, reject }: Step): void {
+  #abandon(all: readonly Step[]): void {
     const hasFailed = 'error' in this.#end! && !(this.#end.error instanceof Suspension);
-    if ((hasFailed || kind === EntryKind.RUN) && this.#unwound++ < UNWOUND_MAX) reject(new AttemptEnded());
+    const steps = all.filter(
+      ({ kind }) => (hasFailed || kind === EntryKind.RUN) && this.#unwound++ < UNWOUND_MAX,
+    );
+    const { attempt } = this.#root;
+    if (steps.length > 0)
+      this.#abandoned.add({ jobId: this.ctx.job.id, attempt, steps, startMs: this.#startMs });
+  }
+
+  #drop(step: Step): void {
+    this.#order.drop(step);
+    this.#lost.add(step.name);
   }
 
   #cleanUp(): void {
@@ -325,26 +343,28 @@ export class Replay {
       for (const cleanUp of this.#cleanUps.toReversed()) await cleanUp();
     })().then(
       () => this.#returned({ error: new Suspension([CLEANED_UP]) }),
-      (error: unknown) => this.#stop({ error }),
+      (error: unknown) => this.stop({ error }),
     );
   }
 
   /** The losers of a race, and the other steps after a failure within `Promise.all`, are rightly left behind. */
   #returned(end: End): void {
     if (this.#end !== null) return;
-    const hasLost = ({ isAwaited, since }: Step): boolean =>
+    const patch = this.journal.patches.unknown(this.#seen);
+    if (patch?.isPassed) this.stop({ error: leaveJob(this.ctx, patch.name) });
+    const isLoser = ({ isAwaited, since }: Step): boolean =>
       isAwaited && (since < this.#turns || this.#hasWinner);
-    const left = [...this.#order.pending.values()].filter((step) => !hasLost(step));
+    const left = [...this.#order.pending.values()].filter((step) => !isLoser(step));
     const unseen =
-      this.#rejected.find(({ isAwaited }) => !isAwaited) ?? left.find(({ phase }) => phase === 'held');
-    if (unseen !== undefined) this.#stop(unseen.turn as End);
+      this.rejected.find(({ isAwaited }) => !isAwaited) ?? left.find(({ phase }) => phase === 'held');
+    if (unseen !== undefined) this.stop(unseen.turn as End);
     const text =
       'the handler returned before its end: await each step, and use timeoutMs or step.sleep instead of a timer';
-    this.#stop(
-      left[0] === undefined || this.#rejected.length > 0 ? end : { error: invalid(left[0].name, text) },
+    this.stop(
+      left[0] === undefined || this.rejected.length > 0 ? end : { error: invalid(left[0].name, text) },
     );
     if (this.#end !== end) return;
-    for (const step of this.#order.in('active')) step.abort?.();
+    for (const step of this.#order.in('active')) step.abort?.(new AttemptEnded());
     // An unawaited branch, as in `forEach(async …)`, looks like the loser of a race.
     const cut = [...this.#order.pending.values()].find(
       ({ kind }) => kind === EntryKind.RUN || kind === EntryKind.CALL,
@@ -353,7 +373,7 @@ export class Replay {
       this.ctx.log(`warning: step "${cut.name}": the handler has ended without its result`);
   }
 
-  #stop(end: End): void {
+  stop(end: End): void {
     this.#end ??= end;
     clearTimeout(this.#askTimer);
     clearTimeout(this.#lateTimer);
@@ -372,10 +392,13 @@ export class Replay {
   #advance(): void {
     const order = this.#order;
     this.#isAdvancing = false;
-    if (this.ctx.aborted !== null && order.has('deferred')) this.#stop({ error: this.ctx.aborted });
+    if (this.ctx.aborted !== null && order.has('deferred')) this.stop({ error: this.ctx.aborted });
     if (this.#end !== null || this.#awaitsLateStep()) return;
-    const released = order.released();
-    for (const step of released) void this.#perform(step);
+    // A parallel branch may still ask for the marker, or reach the steps after it.
+    const patch = order.has('deferred') ? this.journal.patches.unknown(this.#seen) : undefined;
+    const isReplaying = patch && order.in('active', 'loading', 'ready', 'held').length > 0;
+    const released = patch?.isPassed || isReplaying ? [] : order.released();
+    for (const step of released) step.performed = this.#perform(step);
     if (released.length > 0) {
       this.#checkIdle();
       return;
@@ -387,7 +410,8 @@ export class Replay {
     }
     const waiting = order.in('waiting');
     if (order.has('active', 'loading')) this.#askLater(waiting);
-    else if (waiting.length > 0) this.#stop({ error: new Suspension(waiting.map(({ name }) => name)) });
+    else if (patch?.isPassed) this.stop({ error: leaveJob(this.ctx, patch.name) });
+    else if (waiting.length > 0) this.stop({ error: new Suspension(waiting.map(({ name }) => name)) });
     else if (this.#isBeforeCleanUp && order.pending.size > 0) this.#cleanUp();
   }
 
@@ -399,7 +423,7 @@ export class Replay {
       step.kind !== EntryKind.RUN && step.kind !== EntryKind.CALL && this.#order.pending.size > 0;
     if (this.journal.stored.has(step.name)) this.#latest = step.name;
     if ('error' in turn) {
-      this.#rejected.push(step);
+      this.rejected.push(step);
       step.reject(turn.error);
     } else step.resolve(this.#inbox ? this.#inbox.deliver(step.name, turn.value) : turn.value);
     this.#checkIdle();
@@ -426,26 +450,12 @@ export class Replay {
   #askLater(waiting: readonly Step[]): void {
     clearTimeout(this.#askTimer);
     if (waiting.length === 0 || !this.journal.hasLevel7 || this.ctx.aborted !== null) return;
-    const delays = waiting.map(({ kind, entry }) => {
-      const leftMs = entry?.dueAt && kind !== EntryKind.CALL ? timestampMs(entry.dueAt) - Date.now() : ASK_MS;
-      return leftMs > 0 ? leftMs + 1 : OVERDUE_MS;
-    });
     // The record of the action reports a lasting error.
     const ask = () =>
       this.journal
         .recordAndAsk({})
         .catch(() => {})
         .then(() => this.#checkIdle());
-    this.#askTimer = setTimeout(ask, Math.min(ASK_MS, ...delays));
+    this.#askTimer = setTimeout(ask, Math.min(...waiting.map(askMs)));
   }
-}
-
-function invalid(name: string, text: string): StepError {
-  return new StepError(cutText(String(name), 2 * NAME_BYTES_MAX), 'INVALID_STEP', text);
-}
-
-export function isName(name: unknown): name is string {
-  return (
-    typeof name === 'string' && /^[^\p{Cc}\p{Cs}]+$/u.test(name) && Buffer.byteLength(name) <= NAME_BYTES_MAX
-  );
 }

@@ -12,6 +12,7 @@ import { loadValues } from '../../client/payloads/step-values.js';
 import type { JobInput } from '../../client/submission/intake.js';
 import { callWithLease, type Lease, STALL_MS } from '../lease-call.js';
 import type { WorkerOptions } from '../types.js';
+import { ChildReader, ValueCache } from './stored-values.js';
 
 /** Limits of one call. */
 const RECORDS_MAX = 64;
@@ -28,6 +29,7 @@ interface Pending {
 /** The calls for the steps of all jobs of a worker. The records of one turn of the event loop share a call. */
 export class StepCalls {
   readonly #options: WorkerOptions;
+  readonly #cache = new ValueCache();
   #batch: Pending[] = [];
   #bytes = 0;
   /** Null until a step has children. */
@@ -45,13 +47,19 @@ export class StepCalls {
     });
   }
 
-  load(
+  async load(
     lease: Lease,
     { namespace, id: jobId }: { namespace: string; id: string },
     entries: readonly JournalEntry[],
   ): Promise<void> {
     const { readStepValues } = PayloadServiceService;
-    return loadValues(entries, (valueIds) =>
+    const missing = entries.filter((entry) => {
+      if (entry.valueId === undefined) return false;
+      const cached = this.#cache.get(`${jobId} ${entry.valueId}`);
+      entry.value = cached ?? entry.value;
+      return cached === undefined;
+    });
+    await loadValues(missing, (valueIds) =>
       callWithLease(
         lease,
         readStepValues,
@@ -60,6 +68,20 @@ export class StepCalls {
         'the steps cannot be read',
       ),
     );
+    for (const { valueId, value } of missing) this.#cache.set(`${jobId} ${valueId}`, value);
+  }
+
+  childReader(lease: Lease, entries: readonly JournalEntry[]): ChildReader {
+    return new ChildReader(this.#cache, entries, (steps) => {
+      const request = { leaseToken: lease.leaseToken, pageToken: '', calls: { steps } };
+      return callWithLease(
+        lease,
+        WorkerServiceService.listInputs,
+        request,
+        'read',
+        'the inputs cannot be read',
+      );
+    });
   }
 
   async fill({ ended: signal }: Lease, groupId: string, jobs: readonly JobInput[]): Promise<void> {

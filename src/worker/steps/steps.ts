@@ -12,9 +12,13 @@ import { readJson, writeJson } from '../../client/jobs/schema.js';
 import { throwIfOutcome } from '../errors.js';
 import type { Running } from '../running.js';
 import { readThrown } from '../thrown.js';
+import { Abandoned } from './abandoned.js';
 import { encodeChildren, encodeJob, jobsOf, resultsOf } from './children.js';
-import { AttemptEnded, AttemptError } from './endings.js';
-import { inside, isName, Replay, type Step, type Turn } from './replay.js';
+import { AttemptError, isName } from './endings.js';
+import { runRace } from './race.js';
+import { Replay } from './replay.js';
+import { scope } from './scope.js';
+import type { Step, Turn } from './step.js';
 import { type ChildOptions, type DurableHandler, StepError, type Steps, type WaitResult } from './types.js';
 
 const VALUE_BYTES_MAX = 1 << 20;
@@ -23,9 +27,13 @@ const MESSAGE_BYTES_MAX = 1_024;
 type Action = Parameters<Steps['run']>[1];
 
 /** Returns a plain handler that runs a durable one. */
-export function withSteps(fn: string | JobDefinition, handler: unknown): unknown {
+export function withSteps(
+  fn: string | JobDefinition,
+  handler: unknown,
+  abandoned = new Abandoned(),
+): unknown {
   return (_: unknown, ctx: Running) => {
-    const replay = new Replay(ctx);
+    const replay = new Replay(ctx, abandoned);
     return replay.through(() => (handler as DurableHandler)(ctx.job, new ReplayedSteps(fn, replay), ctx));
   };
 }
@@ -136,6 +144,10 @@ class ReplayedSteps implements Steps {
     return this.#call(name, fn, payloads, options, (results) => results);
   }
 
+  race<T>(name: string, functions: Readonly<Record<string, () => unknown>>): Promise<T> {
+    return runRace(this.#replay, name, functions);
+  }
+
   restart(input: unknown): Promise<never> {
     const encode = async () => {
       const { payload, contentType = '' } = await encodeJob(
@@ -167,18 +179,18 @@ class ReplayedSteps implements Steps {
     const own = new AbortController();
     let signal = null as AbortSignal | null;
     const id = `${ctx.job.id}${journal.round === 0 ? '' : `.${journal.round}`}/${step.name}`;
-    const scope = { replay, name: step.name, mistake: null };
-    step.abort = () => own.abort(new AttemptEnded());
+    const inside = { name: step.name, mistake: null };
+    step.abort = (reason) => own.abort(reason);
     replay.hasWorked = true;
     const context = new ActionContext(
       id,
       () => (signal ??= AbortSignal.any([ctx.innerSignal(), own.signal])),
     );
-    const running = inside.run(scope, action, context);
+    const running = scope.run({ ...replay.scope, action: inside }, action, context);
     const result = await (timeoutMs === undefined ? running : within(timeoutMs, running, own));
     throwIfOutcome(result);
     // Without its inner step, the result is incomplete.
-    if (scope.mistake !== null) throw scope.mistake;
+    if (inside.mistake !== null) throw inside.mistake;
     // The action may have given up, and a recorded step never runs again.
     if (ctx.hasUsedSignal && ctx.aborted !== null) throw ctx.aborted;
     signal?.throwIfAborted();
@@ -235,7 +247,7 @@ class ReplayedSteps implements Steps {
       }
       if (entry.state !== EntryState.ENDED) return null;
       const jobs = await (length === 1 ? encoded.catch(() => [null]) : encoded);
-      const results = await resultsOf(ctx, entry, fn, jobs, journal.store.children(name));
+      const results = await resultsOf(ctx, entry, fn, jobs, journal.store.children(entry));
       if (Array.isArray(results)) return { value: select(results) };
       return results && failed({ kind, name }, results.code, results.message);
     });

@@ -8,7 +8,7 @@ import type { JobInput } from '../../client/submission/intake.js';
 import { NonRetryableError } from '../errors.js';
 import type { Input } from '../inputs.js';
 import type { JobContext } from '../job.js';
-import type { Handler, JobOf } from '../types.js';
+import type { HandleOptions, Handler, JobOf } from '../types.js';
 
 /** Handler for `worker.durable`. It starts again after each wait or failure, so I/O, time and randomness belong inside steps. */
 export type DurableHandler<Fn extends string | JobDefinition = string> = (
@@ -16,6 +16,15 @@ export type DurableHandler<Fn extends string | JobDefinition = string> = (
   step: Steps<InputOf<Fn>>,
   ctx: JobContext,
 ) => ReturnType<Handler<Fn>>;
+
+/** Options of `worker.durable`. */
+export interface DurableOptions extends HandleOptions {
+  /**
+   * True: after a failed attempt, the open steps reject with an error that is no StepError, so that `finally` releases locks. `catch` must
+   * rethrow it. False: they never settle. Default: as false, until a later attempt stalls for seconds outside the steps.
+   */
+  readonly unwind?: boolean;
+}
 
 /** Options of the jobs that a step submits. */
 export type ChildOptions = Omit<JobOptions, 'id' | 'uniqueKey' | keyof JobRules> & {
@@ -34,7 +43,7 @@ type ResultOf<Fn> = Fn extends JobDefinition<never, unknown, never, infer Result
 
 /**
  * The steps of a job. Each needs a name of its own, of up to 200 bytes, by which later attempts find its result. Steps can run in
- * parallel, and a race has the same winner in each replay. While a step waits, its promise does not settle, and the job holds no worker.
+ * parallel. While a step waits, its promise does not settle, and the job holds no worker.
  */
 export interface Steps<Next = unknown> {
   /**
@@ -42,7 +51,7 @@ export interface Steps<Next = unknown> {
    * If it throws, the attempt fails. Rejects with StepError after the last attempt, or after a NonRetryableError.
    *
    * `timeoutMs` fails each run of the action that takes longer, with the code TIMEOUT. `signal` is aborted then, with `ctx.signal`,
-   * and if the handler returns without this step.
+   * if the step loses a race, and if the handler returns without it.
    */
   run<T>(
     name: string,
@@ -75,6 +84,19 @@ export interface Steps<Next = unknown> {
     payloads: readonly NoInfer<InputOf<Fn>>[],
     options?: ChildOptions,
   ): Promise<ResultOf<Fn>[]>;
+  /**
+   * Runs all functions, and records the one that finishes first. Returns its key and its value, or rejects with its error. The others stop
+   * at their current steps: actions are aborted and not retried, children are cancelled, and a message of such a step is unread again.
+   * The race ends when those actions have returned. Needs feature level 8.
+   */
+  race<Functions extends Readonly<Record<string, () => unknown>>>(
+    name: string,
+    functions: Functions,
+  ): Promise<
+    {
+      [Key in keyof Functions]: { readonly winner: Key; readonly value: Awaited<ReturnType<Functions[Key]>> };
+    }[keyof Functions]
+  >;
   /** Starts the handler afresh with this input and no steps. The job keeps its id, its options, and its unread messages and signals. */
   restart(input: Next): Promise<never>;
   /**
@@ -110,5 +132,5 @@ export interface StepStore {
   record(step: Omit<StepRecord, 'leaseToken'>): Promise<StepResult>;
   /** Submits the members of a group, and closes it. */
   fill(groupId: string, jobs: readonly JobInput[], fn: string | JobDefinition): Promise<void>;
-  children(step: string): AsyncIterable<Input>;
+  children(step: JournalEntry): AsyncIterable<Input>;
 }

@@ -89,6 +89,66 @@ async function startDbos(): Promise<{ run: Run; stop: () => Promise<void> } | nu
   return { run, stop: () => DBOS.shutdown().then(() => postgres.remove()) };
 }
 
+const TURNS = 500;
+
+/** One job takes 500 turns, each with a child, or with a message and an answer. Compares its last tenth with its first (W45). */
+export async function longJobs({ report, options }: Context): Promise<void> {
+  const cluster = await startCluster({ nodeFlags: ENGINE_FLAGS });
+  const client = cluster.client();
+  const marks: { ms: number; us: number }[] = [];
+  const mark = (turn: number): void => {
+    if (turn % (TURNS / 10) !== 0 || marks.length !== turn / (TURNS / 10)) return;
+    const { user, system } = process.cpuUsage();
+    marks.push({ ms: performance.now(), us: user + system + serversCpuUs(cluster) });
+  };
+  let answered = (): void => {};
+  const worker = new Worker({ endpoints: cluster.endpoints })
+    .handle('child', () => VALUE)
+    .durable('children', async (_, step) => {
+      for (let turn = 0; turn < TURNS; mark(++turn)) await step.call(`child-${turn}`, 'child', turn);
+    })
+    .durable('chat', async (_, step) => {
+      for (let turn = 0; turn < TURNS; mark(++turn)) {
+        await step.receive(`question-${turn}`, 'chat', { timeoutMs: HOUR_MS });
+        await step.run(`answer-${turn}`, () => VALUE.padEnd(1_000));
+      }
+    })
+    .on('job', ({ type }) => type === 'snoozed' && answered());
+  try {
+    await worker.start();
+    // Run 0 warms up.
+    for (let run = 0; run <= options.runs; run++)
+      for (const fn of ['children', 'chat']) {
+        marks.length = 0;
+        mark(0);
+        const suspended = () => new Promise<void>((resolve) => (answered = resolve));
+        let next = suspended();
+        const { jobId } = await client.submit(fn);
+        for (let turn = 0; fn === 'chat' && turn < TURNS; turn++) {
+          await next;
+          next = suspended();
+          await client.send(jobId, 'chat', VALUE);
+        }
+        await client.watch(jobId).result;
+        if (run === 0) continue;
+        const perTurn = (tenth: number, unit: 'ms' | 'us') =>
+          (marks[tenth]![unit] - marks[tenth - 1]![unit]) / (TURNS / 10);
+        const [first, last] = [perTurn(1, 'ms'), perTurn(10, 'ms')];
+        const [firstCpu, lastCpu] = [perTurn(1, 'us') / 1_000, perTurn(10, 'us') / 1_000];
+        report.add(
+          'W45',
+          `${fn}: a turn takes ${digits(first)} ms in the first tenth, and ${digits(last)} ms in the last; ` +
+            `CPU of the servers and the worker: ${digits(firstCpu)} and ${digits(lastCpu)} ms`,
+          { [fn]: last / first },
+          { run },
+        );
+      }
+  } finally {
+    await Promise.all([worker.stop(), client.close()]);
+    await cluster.remove();
+  }
+}
+
 /** Measures one node before and while `--scale` jobs sleep after a step, each for a random part of an hour (W36). */
 export async function sleepers({ report, options }: Context): Promise<void> {
   const cluster = await startCluster({ nodes: 1, nodeFlags: ENGINE_FLAGS });

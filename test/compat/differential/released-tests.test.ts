@@ -26,7 +26,15 @@ const RELEASED = ['test', 'docs', 'examples', 'sdk/go/*_test.go'];
 const DIFFERENCES = [
   // It expects no cost for a continuation that ends the job.
   'unit/worker/long-steps.test.ts: copies the input of a child at the call, and reports a later change',
+  // It needs the option `unwind` now: no `finally` runs without the `catch` beside it, which programs of 0.4.0 rely on.
+  'unit/worker/long-steps.test.ts: runs finally after a failed attempt, also in a branch that is not awaited yet',
 ];
+
+/** The Go tests run as one. These edits remove two that expect the rejection of a `Receive` after a race, which now gets the message. */
+const GO_DIFFERENCES = [
+  ['lifetime_test.go', 'func TestStepsLoseNoMessageToTheLoserOfARace', 'func removed'],
+  ['node_test.go', /"lost-race": +testLostRace,/, ''],
+] as const;
 
 it('the last release passes its own tests with the present code', { timeout: LIMIT_MS }, async () => {
   const cwd = mkdtempSync(join(tmpdir(), 'gearmesh-released-'));
@@ -47,6 +55,11 @@ it('the last release passes its own tests with the present code', { timeout: LIM
     });
   for (const path of ['node_modules', 'dist']) symlinkSync(join(ROOT, path), join(cwd, path), 'dir');
   extractReleased(releasesWithSdk('go').at(-1)!, RELEASED, cwd);
+  for (const [file, text, replacement] of GO_DIFFERENCES) {
+    const path = join(cwd, 'sdk/go', file);
+    expect(readFileSync(path, 'utf8')).toMatch(text);
+    writeFileSync(path, readFileSync(path, 'utf8').replace(text, replacement));
+  }
   writeFileSync(join(cwd, 'vitest.config.mjs'), `export default ${JSON.stringify({ test: SETTINGS })};`);
 
   const args = ['node_modules/vitest/vitest.mjs', 'run', '--reporter=json', '--outputFile=report.json'];

@@ -34,6 +34,12 @@ export const DURABLE_STEPS: readonly Mutant[] = [
   },
   {
     ...SIMULATED,
+    name: 'loser of a race keeps its message',
+    rule: 'a job gets its messages in order',
+    edits: [{ text: 'message?.takenBy && lost.has(message.takenBy)', replacement: 'false' }],
+  },
+  {
+    ...SIMULATED,
     name: 'restart forgets the ids of messages',
     rule: 'a job gets each message once',
     edits: [{ text: '[...ids.slice(-IDS_KEPT), ...unread]', replacement: 'unread' }],

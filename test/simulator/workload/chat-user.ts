@@ -6,9 +6,11 @@ import {
   CLEANED_UP,
   ENDLESS_RETRY,
   type EntryView,
+  isStep,
   type JobSpec,
   LONG_STEPS_LEVEL,
   type NewEntry,
+  RACE_LEVEL,
   SIGNAL_BYTES_MAX,
 } from '../../../src/state/types.js';
 import type { SeededRandom } from '../random.js';
@@ -23,7 +25,7 @@ const SIZES = [1, 2, SIGNAL_BYTES_MAX + 1, 4];
 const MESSAGES_PER_ROUND = 2;
 
 /**
- * Runs jobs that take messages, restart, time out a child, and are cancelled with another child. Checks that they get each message
+ * Runs jobs that take messages, restart, lose a race, time out a child, and are cancelled with another child. Checks that they get each message
  * once and in order, and that their clean-up begins after their children have ended. A lost message keeps its job from ending.
  */
 export class ChatUser {
@@ -85,6 +87,7 @@ export class ChatUser {
       return CLEANED_UP;
     }
     const sizes = SIZES.slice(round * MESSAGES_PER_ROUND).slice(0, MESSAGES_PER_ROUND);
+    if (round === 1 && !(await this.#loseRace(lease))) return 'race';
     for (const size of sizes) {
       const entry = await this.#step(lease, {
         kind: 'receive',
@@ -120,13 +123,24 @@ export class ChatUser {
     return 'last';
   }
 
+  /** Lets a `receive` lose a race, which must cost no message. Returns false if the job must be replayed. */
+  async #loseRace(lease: Assignment): Promise<boolean> {
+    const hasPassed = lease.job.journal?.some((entry) => isStep(entry) && entry.name !== 'loser');
+    if (hasPassed || !this.#context.hasLevel(RACE_LEVEL)) return true;
+    const loser = { kind: 'receive', name: 'loser', durationMs: MONTH_MS, signals: ['say'] } as const;
+    if (!(await this.#step(lease, loser))) return false;
+    await this.#context.world.sleep(this.#random.pick([0, 200]));
+    return (await this.#step(lease, { kind: 'run', name: 'race' }, ['loser'])) !== undefined;
+  }
+
   /** No worker runs the child of a `call`. */
   async #step(
     { token, job }: Assignment,
     fields: Pick<NewEntry, 'kind' | 'name'> & Partial<NewEntry>,
+    lost?: string[],
   ): Promise<EntryView | null | undefined> {
     const step = { value: NO_BYTES, durationMs: 0, signals: null, error: null, ...fields };
-    const request = { token, round: job.replay?.round ?? 0, step, cleansUp: true };
+    const request = { token, round: job.replay?.round ?? 0, step, cleansUp: true, lost };
     const entry = (await this.#call((node, call) => node.change('recordStep', request, call)))?.value?.entry;
     if (entry?.state === 'open') {
       const { groupId } = entry;

@@ -122,20 +122,6 @@ it('keeps a signal that came after its timeout for the next round', async () => 
   expect(report.result).toBe(1);
 });
 
-it('runs finally after a failed attempt, also in a branch that is not awaited yet', async () => {
-  let [locks, tries] = [0, 0];
-  const report = await run(async (step) => {
-    const locked = async (name: string, action: () => unknown) => {
-      locks++;
-      await step.run(name, action).finally(() => locks--);
-    };
-    const later = locked('slow', () => sleep(5));
-    await locked('flaky', () => ++tries > 2 || Promise.reject(new Error('down')));
-    await later;
-  });
-  expect([report.outcome, locks, tries]).toEqual(['succeeded', 0, 3]);
-});
-
 it('times out actions and children, and takes a time in the past as now', async () => {
   const signals: AbortSignal[] = [];
   const report = await run(

@@ -453,7 +453,14 @@ export interface ListInputsRequest {
   /** `next_page_token` of the previous page. Empty: the first page. */
   pageToken: string;
   /** Name of a CALL in the journal. If set, the call returns its children, sorted by their metadata `index`. */
-  step?: string | undefined;
+  step?:
+    | string
+    | undefined;
+  /**
+   * Names of up to 1,000 CALLs, instead of `step`. The only page has all children of as many as fit, in this order. Read a step
+   * whose `group_id` does not occur with `step`.
+   */
+  calls?: Suspension | undefined;
 }
 
 /** Response message for ListInputs. */
@@ -901,7 +908,14 @@ export interface StepRecord {
     | Suspension
     | undefined;
   /** Begins the next round, instead of a step. Suspend the job afterwards. */
-  restart?: Restart | undefined;
+  restart?:
+    | Restart
+    | undefined;
+  /**
+   * For a new RUN that names the winner of a race: the steps at which the losers have stopped. Their children are cancelled, each
+   * WAIT and RECEIVE ends, and its signal or message is unread again. Ignored below feature level 8.
+   */
+  lost?: Suspension | undefined;
 }
 
 /**
@@ -944,7 +958,11 @@ export interface StepResult {
     | Journal
     | undefined;
   /** State of the lease. Absent if it has ended, and after an error. */
-  lease?: LeaseStatus | undefined;
+  lease?:
+    | LeaseStatus
+    | undefined;
+  /** True if `lost` has taken effect. */
+  withdrawn?: boolean | undefined;
 }
 
 function createBaseWorkFrame(): WorkFrame {
@@ -2911,7 +2929,7 @@ export const LeaseStatus: MessageFns<LeaseStatus> = {
 };
 
 function createBaseListInputsRequest(): ListInputsRequest {
-  return { leaseToken: 0, pageToken: "", step: undefined };
+  return { leaseToken: 0, pageToken: "", step: undefined, calls: undefined };
 }
 
 export const ListInputsRequest: MessageFns<ListInputsRequest> = {
@@ -2924,6 +2942,9 @@ export const ListInputsRequest: MessageFns<ListInputsRequest> = {
     }
     if (message.step !== undefined) {
       writer.uint32(26).string(message.step);
+    }
+    if (message.calls !== undefined) {
+      Suspension.encode(message.calls, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -2965,6 +2986,14 @@ export const ListInputsRequest: MessageFns<ListInputsRequest> = {
             message.step = reader.string(true);
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.calls = Suspension.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2985,6 +3014,9 @@ export const ListInputsRequest: MessageFns<ListInputsRequest> = {
     message.leaseToken = object.leaseToken ?? 0;
     message.pageToken = object.pageToken ?? "";
     message.step = object.step ?? undefined;
+    message.calls = (object.calls !== undefined && object.calls !== null)
+      ? Suspension.fromPartial(object.calls)
+      : undefined;
     return message;
   },
 };
@@ -5713,6 +5745,7 @@ function createBaseStepRecord(): StepRecord {
     cleansUp: undefined,
     awaited: undefined,
     restart: undefined,
+    lost: undefined,
   };
 }
 
@@ -5759,6 +5792,9 @@ export const StepRecord: MessageFns<StepRecord> = {
     }
     if (message.restart !== undefined) {
       Restart.encode(message.restart, writer.uint32(114).fork()).join();
+    }
+    if (message.lost !== undefined) {
+      Suspension.encode(message.lost, writer.uint32(122).fork()).join();
     }
     return writer;
   },
@@ -5888,6 +5924,14 @@ export const StepRecord: MessageFns<StepRecord> = {
             message.restart = Restart.decode(reader, reader.uint32());
             continue;
           }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.lost = Suspension.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5926,6 +5970,9 @@ export const StepRecord: MessageFns<StepRecord> = {
       : undefined;
     message.restart = (object.restart !== undefined && object.restart !== null)
       ? Restart.fromPartial(object.restart)
+      : undefined;
+    message.lost = (object.lost !== undefined && object.lost !== null)
+      ? Suspension.fromPartial(object.lost)
       : undefined;
     return message;
   },
@@ -6061,6 +6108,7 @@ function createBaseStepResult(): StepResult {
     position: undefined,
     ended: undefined,
     lease: undefined,
+    withdrawn: undefined,
   };
 }
 
@@ -6083,6 +6131,9 @@ export const StepResult: MessageFns<StepResult> = {
     }
     if (message.lease !== undefined) {
       LeaseStatus.encode(message.lease, writer.uint32(50).fork()).join();
+    }
+    if (message.withdrawn !== undefined) {
+      writer.uint32(56).bool(message.withdrawn);
     }
     return writer;
   },
@@ -6148,6 +6199,14 @@ export const StepResult: MessageFns<StepResult> = {
             message.lease = LeaseStatus.decode(reader, reader.uint32());
             continue;
           }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.withdrawn = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6181,6 +6240,7 @@ export const StepResult: MessageFns<StepResult> = {
     message.lease = (object.lease !== undefined && object.lease !== null)
       ? LeaseStatus.fromPartial(object.lease)
       : undefined;
+    message.withdrawn = object.withdrawn ?? undefined;
     return message;
   },
 };

@@ -1392,6 +1392,7 @@ type ListInputsRequest struct {
 	LeaseToken    uint64                 `protobuf:"varint,1,opt,name=lease_token,json=leaseToken,proto3" json:"lease_token,omitempty"`
 	PageToken     string                 `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	Step          *string                `protobuf:"bytes,3,opt,name=step,proto3,oneof" json:"step,omitempty"`
+	Calls         *Suspension            `protobuf:"bytes,4,opt,name=calls,proto3,oneof" json:"calls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1445,6 +1446,13 @@ func (x *ListInputsRequest) GetStep() string {
 		return *x.Step
 	}
 	return ""
+}
+
+func (x *ListInputsRequest) GetCalls() *Suspension {
+	if x != nil {
+		return x.Calls
+	}
+	return nil
 }
 
 type ListInputsResponse struct {
@@ -2151,6 +2159,7 @@ type StepRecord struct {
 	CleansUp      *bool                  `protobuf:"varint,12,opt,name=cleans_up,json=cleansUp,proto3,oneof" json:"cleans_up,omitempty"`
 	Awaited       *Suspension            `protobuf:"bytes,13,opt,name=awaited,proto3,oneof" json:"awaited,omitempty"`
 	Restart       *Restart               `protobuf:"bytes,14,opt,name=restart,proto3,oneof" json:"restart,omitempty"`
+	Lost          *Suspension            `protobuf:"bytes,15,opt,name=lost,proto3,oneof" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2283,6 +2292,13 @@ func (x *StepRecord) GetRestart() *Restart {
 	return nil
 }
 
+func (x *StepRecord) GetLost() *Suspension {
+	if x != nil {
+		return x.Lost
+	}
+	return nil
+}
+
 type Restart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Payload       []byte                 `protobuf:"bytes,1,opt,name=payload,proto3" json:"payload,omitempty"`
@@ -2387,6 +2403,7 @@ type StepResult struct {
 	Position      *uint32                `protobuf:"varint,4,opt,name=position,proto3,oneof" json:"position,omitempty"`
 	Ended         *Journal               `protobuf:"bytes,5,opt,name=ended,proto3,oneof" json:"ended,omitempty"`
 	Lease         *LeaseStatus           `protobuf:"bytes,6,opt,name=lease,proto3,oneof" json:"lease,omitempty"`
+	Withdrawn     *bool                  `protobuf:"varint,7,opt,name=withdrawn,proto3,oneof" json:"withdrawn,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2461,6 +2478,13 @@ func (x *StepResult) GetLease() *LeaseStatus {
 		return x.Lease
 	}
 	return nil
+}
+
+func (x *StepResult) GetWithdrawn() bool {
+	if x != nil && x.Withdrawn != nil {
+		return *x.Withdrawn
+	}
+	return false
 }
 
 var File_gearmesh_sdk_worker_proto protoreflect.FileDescriptor
@@ -2615,14 +2639,16 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"\vLeaseStatus\x12)\n" +
 	"\x10cancel_requested\x18\x01 \x01(\bR\x0fcancelRequested\x126\n" +
 	"\bdeadline\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\x127\n" +
-	"\tremaining\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\tremaining\"u\n" +
+	"\tremaining\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\tremaining\"\xb4\x01\n" +
 	"\x11ListInputsRequest\x12\x1f\n" +
 	"\vlease_token\x18\x01 \x01(\x04R\n" +
 	"leaseToken\x12\x1d\n" +
 	"\n" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\x12\x17\n" +
-	"\x04step\x18\x03 \x01(\tH\x00R\x04step\x88\x01\x01B\a\n" +
-	"\x05_step\"i\n" +
+	"\x04step\x18\x03 \x01(\tH\x00R\x04step\x88\x01\x01\x123\n" +
+	"\x05calls\x18\x04 \x01(\v2\x18.gearmesh.sdk.SuspensionH\x01R\x05calls\x88\x01\x01B\a\n" +
+	"\x05_stepB\b\n" +
+	"\x06_calls\"i\n" +
 	"\x12ListInputsResponse\x12+\n" +
 	"\x06inputs\x18\x01 \x03(\v2\x13.gearmesh.sdk.InputR\x06inputs\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xaa\x03\n" +
@@ -2680,7 +2706,7 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"Suspension\x12\x14\n" +
 	"\x05steps\x18\x01 \x03(\tR\x05steps\"D\n" +
 	"\x12RecordStepsRequest\x12.\n" +
-	"\x05steps\x18\x01 \x03(\v2\x18.gearmesh.sdk.StepRecordR\x05steps\"\xe0\x04\n" +
+	"\x05steps\x18\x01 \x03(\v2\x18.gearmesh.sdk.StepRecordR\x05steps\"\x9c\x05\n" +
 	"\n" +
 	"StepRecord\x12\x1f\n" +
 	"\vlease_token\x18\x01 \x01(\x04R\n" +
@@ -2699,7 +2725,8 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"\x05order\x18\v \x01(\fH\x02R\x05order\x88\x01\x01\x12 \n" +
 	"\tcleans_up\x18\f \x01(\bH\x03R\bcleansUp\x88\x01\x01\x127\n" +
 	"\aawaited\x18\r \x01(\v2\x18.gearmesh.sdk.SuspensionH\x04R\aawaited\x88\x01\x01\x124\n" +
-	"\arestart\x18\x0e \x01(\v2\x15.gearmesh.sdk.RestartH\x05R\arestart\x88\x01\x01B\b\n" +
+	"\arestart\x18\x0e \x01(\v2\x15.gearmesh.sdk.RestartH\x05R\arestart\x88\x01\x01\x121\n" +
+	"\x04lost\x18\x0f \x01(\v2\x18.gearmesh.sdk.SuspensionH\x06R\x04lost\x88\x01\x01B\b\n" +
 	"\x06_roundB\n" +
 	"\n" +
 	"\b_timeoutB\b\n" +
@@ -2709,12 +2736,13 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"\n" +
 	"\b_awaitedB\n" +
 	"\n" +
-	"\b_restart\"F\n" +
+	"\b_restartB\a\n" +
+	"\x05_lost\"F\n" +
 	"\aRestart\x12\x18\n" +
 	"\apayload\x18\x01 \x01(\fR\apayload\x12!\n" +
 	"\fcontent_type\x18\x02 \x01(\tR\vcontentType\"I\n" +
 	"\x13RecordStepsResponse\x122\n" +
-	"\aresults\x18\x01 \x03(\v2\x18.gearmesh.sdk.StepResultR\aresults\"\xd1\x02\n" +
+	"\aresults\x18\x01 \x03(\v2\x18.gearmesh.sdk.StepResultR\aresults\"\x82\x03\n" +
 	"\n" +
 	"StepResult\x120\n" +
 	"\x05entry\x18\x01 \x01(\v2\x1a.gearmesh.sdk.JournalEntryR\x05entry\x12*\n" +
@@ -2722,11 +2750,14 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"\x04room\x18\x03 \x01(\v2\x19.gearmesh.sdk.JournalRoomH\x00R\x04room\x88\x01\x01\x12\x1f\n" +
 	"\bposition\x18\x04 \x01(\rH\x01R\bposition\x88\x01\x01\x120\n" +
 	"\x05ended\x18\x05 \x01(\v2\x15.gearmesh.sdk.JournalH\x02R\x05ended\x88\x01\x01\x124\n" +
-	"\x05lease\x18\x06 \x01(\v2\x19.gearmesh.sdk.LeaseStatusH\x03R\x05lease\x88\x01\x01B\a\n" +
+	"\x05lease\x18\x06 \x01(\v2\x19.gearmesh.sdk.LeaseStatusH\x03R\x05lease\x88\x01\x01\x12!\n" +
+	"\twithdrawn\x18\a \x01(\bH\x04R\twithdrawn\x88\x01\x01B\a\n" +
 	"\x05_roomB\v\n" +
 	"\t_positionB\b\n" +
 	"\x06_endedB\b\n" +
-	"\x06_lease*\x90\x01\n" +
+	"\x06_leaseB\f\n" +
+	"\n" +
+	"_withdrawn*\x90\x01\n" +
 	"\vOutcomeKind\x12\x1c\n" +
 	"\x18OUTCOME_KIND_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15OUTCOME_KIND_COMPLETE\x10\x01\x12\x15\n" +
@@ -2855,41 +2886,43 @@ var file_gearmesh_sdk_worker_proto_depIdxs = []int32{
 	15, // 39: gearmesh.sdk.Assignment.lease:type_name -> gearmesh.sdk.LeaseStatus
 	39, // 40: gearmesh.sdk.LeaseStatus.deadline:type_name -> google.protobuf.Timestamp
 	35, // 41: gearmesh.sdk.LeaseStatus.remaining:type_name -> google.protobuf.Duration
-	18, // 42: gearmesh.sdk.ListInputsResponse.inputs:type_name -> gearmesh.sdk.Input
-	43, // 43: gearmesh.sdk.Input.state:type_name -> gearmesh.sdk.JobState
-	34, // 44: gearmesh.sdk.Input.metadata:type_name -> gearmesh.sdk.Input.MetadataEntry
-	38, // 45: gearmesh.sdk.Input.result_blob:type_name -> gearmesh.sdk.Blob
-	37, // 46: gearmesh.sdk.Input.error:type_name -> gearmesh.sdk.JobError
-	44, // 47: gearmesh.sdk.OutcomeResult.error:type_name -> gearmesh.sdk.Status
-	1,  // 48: gearmesh.sdk.LeaseLost.reason:type_name -> gearmesh.sdk.LeaseLostReason
-	35, // 49: gearmesh.sdk.CancelRequest.grace:type_name -> google.protobuf.Duration
-	41, // 50: gearmesh.sdk.SaveCheckpointRequest.checkpoint:type_name -> gearmesh.sdk.Checkpoint
-	15, // 51: gearmesh.sdk.SaveCheckpointResponse.lease:type_name -> gearmesh.sdk.LeaseStatus
-	29, // 52: gearmesh.sdk.RecordStepsRequest.steps:type_name -> gearmesh.sdk.StepRecord
-	45, // 53: gearmesh.sdk.StepRecord.kind:type_name -> gearmesh.sdk.EntryKind
-	35, // 54: gearmesh.sdk.StepRecord.duration:type_name -> google.protobuf.Duration
-	35, // 55: gearmesh.sdk.StepRecord.timeout:type_name -> google.protobuf.Duration
-	27, // 56: gearmesh.sdk.StepRecord.awaited:type_name -> gearmesh.sdk.Suspension
-	30, // 57: gearmesh.sdk.StepRecord.restart:type_name -> gearmesh.sdk.Restart
-	32, // 58: gearmesh.sdk.RecordStepsResponse.results:type_name -> gearmesh.sdk.StepResult
-	46, // 59: gearmesh.sdk.StepResult.entry:type_name -> gearmesh.sdk.JournalEntry
-	44, // 60: gearmesh.sdk.StepResult.error:type_name -> gearmesh.sdk.Status
-	47, // 61: gearmesh.sdk.StepResult.room:type_name -> gearmesh.sdk.JournalRoom
-	42, // 62: gearmesh.sdk.StepResult.ended:type_name -> gearmesh.sdk.Journal
-	15, // 63: gearmesh.sdk.StepResult.lease:type_name -> gearmesh.sdk.LeaseStatus
-	2,  // 64: gearmesh.sdk.WorkerService.Work:input_type -> gearmesh.sdk.WorkFrame
-	24, // 65: gearmesh.sdk.WorkerService.SaveCheckpoint:input_type -> gearmesh.sdk.SaveCheckpointRequest
-	28, // 66: gearmesh.sdk.WorkerService.RecordSteps:input_type -> gearmesh.sdk.RecordStepsRequest
-	16, // 67: gearmesh.sdk.WorkerService.ListInputs:input_type -> gearmesh.sdk.ListInputsRequest
-	11, // 68: gearmesh.sdk.WorkerService.Work:output_type -> gearmesh.sdk.ServeFrame
-	25, // 69: gearmesh.sdk.WorkerService.SaveCheckpoint:output_type -> gearmesh.sdk.SaveCheckpointResponse
-	31, // 70: gearmesh.sdk.WorkerService.RecordSteps:output_type -> gearmesh.sdk.RecordStepsResponse
-	17, // 71: gearmesh.sdk.WorkerService.ListInputs:output_type -> gearmesh.sdk.ListInputsResponse
-	68, // [68:72] is the sub-list for method output_type
-	64, // [64:68] is the sub-list for method input_type
-	64, // [64:64] is the sub-list for extension type_name
-	64, // [64:64] is the sub-list for extension extendee
-	0,  // [0:64] is the sub-list for field type_name
+	27, // 42: gearmesh.sdk.ListInputsRequest.calls:type_name -> gearmesh.sdk.Suspension
+	18, // 43: gearmesh.sdk.ListInputsResponse.inputs:type_name -> gearmesh.sdk.Input
+	43, // 44: gearmesh.sdk.Input.state:type_name -> gearmesh.sdk.JobState
+	34, // 45: gearmesh.sdk.Input.metadata:type_name -> gearmesh.sdk.Input.MetadataEntry
+	38, // 46: gearmesh.sdk.Input.result_blob:type_name -> gearmesh.sdk.Blob
+	37, // 47: gearmesh.sdk.Input.error:type_name -> gearmesh.sdk.JobError
+	44, // 48: gearmesh.sdk.OutcomeResult.error:type_name -> gearmesh.sdk.Status
+	1,  // 49: gearmesh.sdk.LeaseLost.reason:type_name -> gearmesh.sdk.LeaseLostReason
+	35, // 50: gearmesh.sdk.CancelRequest.grace:type_name -> google.protobuf.Duration
+	41, // 51: gearmesh.sdk.SaveCheckpointRequest.checkpoint:type_name -> gearmesh.sdk.Checkpoint
+	15, // 52: gearmesh.sdk.SaveCheckpointResponse.lease:type_name -> gearmesh.sdk.LeaseStatus
+	29, // 53: gearmesh.sdk.RecordStepsRequest.steps:type_name -> gearmesh.sdk.StepRecord
+	45, // 54: gearmesh.sdk.StepRecord.kind:type_name -> gearmesh.sdk.EntryKind
+	35, // 55: gearmesh.sdk.StepRecord.duration:type_name -> google.protobuf.Duration
+	35, // 56: gearmesh.sdk.StepRecord.timeout:type_name -> google.protobuf.Duration
+	27, // 57: gearmesh.sdk.StepRecord.awaited:type_name -> gearmesh.sdk.Suspension
+	30, // 58: gearmesh.sdk.StepRecord.restart:type_name -> gearmesh.sdk.Restart
+	27, // 59: gearmesh.sdk.StepRecord.lost:type_name -> gearmesh.sdk.Suspension
+	32, // 60: gearmesh.sdk.RecordStepsResponse.results:type_name -> gearmesh.sdk.StepResult
+	46, // 61: gearmesh.sdk.StepResult.entry:type_name -> gearmesh.sdk.JournalEntry
+	44, // 62: gearmesh.sdk.StepResult.error:type_name -> gearmesh.sdk.Status
+	47, // 63: gearmesh.sdk.StepResult.room:type_name -> gearmesh.sdk.JournalRoom
+	42, // 64: gearmesh.sdk.StepResult.ended:type_name -> gearmesh.sdk.Journal
+	15, // 65: gearmesh.sdk.StepResult.lease:type_name -> gearmesh.sdk.LeaseStatus
+	2,  // 66: gearmesh.sdk.WorkerService.Work:input_type -> gearmesh.sdk.WorkFrame
+	24, // 67: gearmesh.sdk.WorkerService.SaveCheckpoint:input_type -> gearmesh.sdk.SaveCheckpointRequest
+	28, // 68: gearmesh.sdk.WorkerService.RecordSteps:input_type -> gearmesh.sdk.RecordStepsRequest
+	16, // 69: gearmesh.sdk.WorkerService.ListInputs:input_type -> gearmesh.sdk.ListInputsRequest
+	11, // 70: gearmesh.sdk.WorkerService.Work:output_type -> gearmesh.sdk.ServeFrame
+	25, // 71: gearmesh.sdk.WorkerService.SaveCheckpoint:output_type -> gearmesh.sdk.SaveCheckpointResponse
+	31, // 72: gearmesh.sdk.WorkerService.RecordSteps:output_type -> gearmesh.sdk.RecordStepsResponse
+	17, // 73: gearmesh.sdk.WorkerService.ListInputs:output_type -> gearmesh.sdk.ListInputsResponse
+	70, // [70:74] is the sub-list for method output_type
+	66, // [66:70] is the sub-list for method input_type
+	66, // [66:66] is the sub-list for extension type_name
+	66, // [66:66] is the sub-list for extension extendee
+	0,  // [0:66] is the sub-list for field type_name
 }
 
 func init() { file_gearmesh_sdk_worker_proto_init() }

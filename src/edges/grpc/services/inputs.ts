@@ -11,6 +11,8 @@ import type { Checker } from '../checks/validate.js';
 import { STATES, toBlob, toJobError, toMetadata } from '../convert/convert.js';
 import { parsePageToken, toPageToken } from '../convert/revision.js';
 
+const CALLS_MAX = 1_000;
+
 /** Reads a page of the inputs of a running job, for gRPC and plain HTTP. */
 export async function listInputs(
   api: NodeApi,
@@ -20,6 +22,12 @@ export async function listInputs(
   call: CallOptions,
 ): Promise<ListInputsResponse> {
   const token = checker.token('lease_token', request.leaseToken);
+  if (request.calls !== undefined) {
+    const { steps } = request.calls;
+    if (steps.length > CALLS_MAX) checker.add('calls.steps', `has more than ${CALLS_MAX} elements`);
+    checker.throwIfInvalid();
+    return { inputs: await childrenOf(api, token, steps, bytesMax, call), nextPageToken: '' };
+  }
   const query = ['inputs', token];
   const position = /^(?:(\d{1,3})\/(\d{1,16}))?$/.exec(parsePageToken(query, request.pageToken) ?? '?');
   if (position === null) checker.add('page_token', 'is not a next_page_token of this lease');
@@ -32,6 +40,32 @@ export async function listInputs(
     inputs,
     nextPageToken: toPageToken(query, next === null ? '' : `${next.condition}/${next.after}`),
   };
+}
+
+/** Ends before the first step whose children cannot be read in full. A call for that step alone reports the reason. */
+async function childrenOf(
+  api: NodeApi,
+  token: number,
+  steps: readonly string[],
+  bytesMax: number,
+  call: CallOptions,
+): Promise<Input[]> {
+  const all: Input[] = [];
+  let bytes = 0;
+  for (const step of steps) {
+    const page = await api
+      .listInputs({ token, condition: 0, after: 0, step }, call)
+      .catch((error: unknown) => {
+        if (error instanceof GearmeshError && error.code === 'NOT_FOUND') return null;
+        throw error;
+      });
+    if (page?.next !== null || all.length + page.jobs.length > CALLS_MAX) break;
+    const inputs = page.jobs.map(toInput);
+    for (const input of inputs) bytes += Input.encode(input).finish().length;
+    if (bytes > bytesMax) break;
+    all.push(...inputs);
+  }
+  return all;
 }
 
 function toInput(job: JobView): Input {

@@ -36,6 +36,7 @@ import {
   type JournalRoom,
   LONG_STEPS_LEVEL,
   type NewEntry,
+  RACE_LEVEL,
   type ReplayView,
   SIGNAL_BYTES_MAX,
   STEP_NAME_BYTES_MAX,
@@ -188,8 +189,11 @@ export async function recordStep(
   const order = input.order?.length
     ? checkValue(checker, input.order, JOURNAL_BYTES_MAX, 'order')
     : undefined;
+  const named = input.lost && checkAwaited(checker, 'lost.steps', input.lost.steps, 0);
+  if (named && step?.kind !== 'run') checker.add('lost', 'needs the kind RUN');
   checker.throwIfInvalid();
-  const request = { token, round, step, order, cleansUp, awaited };
+  const lost = api.featureLevel() < RACE_LEVEL ? undefined : named;
+  const request = { token, round, step, order, cleansUp, awaited, lost };
   const { entry, ended, position, room } = await (step && mayBeBlob
     ? inlineOrBlob(api, step.value, JOURNAL_BYTES_MAX, call, (value, blob) =>
         api.change('recordStep', blob ? { ...request, step: { ...step, value }, blob } : request, call),
@@ -200,6 +204,7 @@ export async function recordStep(
     error: undefined,
     room: room && toRoom(room),
     position: room && position,
+    withdrawn: lost && true,
     ended: ended.length === 0 ? undefined : toJournal(ended, true),
     lease: toLeaseStatus(api.leaseStatus(token)),
   };

@@ -2,7 +2,7 @@ import { ByteWriter } from '../../../base/bytes.js';
 import { writeSpec } from '../../../state/batch-spec.js';
 import type { FieldsOf } from '../../../state/commands/declare.js';
 import { sendMessage, sendOrStart, signalJob } from '../../../state/commands/messages.js';
-import { extendJournal, recordStep, restartJob } from '../../../state/commands/steps.js';
+import { endRace, extendJournal, recordStep, restartJob } from '../../../state/commands/steps.js';
 import { GearmeshError } from '../../../state/errors.js';
 import { limitReached } from '../../../state/limits.js';
 import {
@@ -62,6 +62,7 @@ const ON_LEASE = {
 type Extension = WithBlob<Omit<FieldsOf<typeof extendJournal>, 'cleansUp'>> & {
   readonly cleansUp?: boolean | undefined;
   readonly awaited?: readonly string[];
+  readonly lost?: readonly string[] | undefined;
 };
 
 /** See `StepResult` in worker.proto. `entry` is null for a new `run`, which is stored as it was sent. */
@@ -74,7 +75,7 @@ type Recorded = {
 
 const record: Operation<Extension, Recorded> = {
   ...ON_LEASE,
-  plan({ token, round, step, order, cleansUp = false, awaited = [] }, { core, claim }) {
+  plan({ token, round, step, order, cleansUp = false, awaited = [], lost }, { core, claim }) {
     const isPlain =
       step !== undefined &&
       step.kind !== 'receive' &&
@@ -82,24 +83,24 @@ const record: Operation<Extension, Recorded> = {
       !(order || cleansUp || claim);
     const isOld = isPlain && core.level < LONG_STEPS_LEVEL;
     if (!isOld && step !== undefined && step.value.length > UNCHECKED_BYTES) {
-      const others =
-        core
-          .assignedJob(core.seqOfToken(token))
-          ?.journal?.filter(({ kind, name }) => kind === 'run' && name !== step.name) ?? [];
+      const journal = core.assignedJob(core.seqOfToken(token), false)?.journal ?? [];
+      const others = journal.filter(({ kind, name }) => kind === 'run' && name !== step.name);
       if (others.reduce((sum, { value }) => sum + value.length, step.value.length) > JOURNAL_BYTES_MAX)
         throw limitReached('journalInlineBytesMax', JOURNAL_BYTES_MAX, NOT_RECORDED.journalInlineBytesMax);
     }
     return {
       command: isOld
         ? recordStep({ token, step })
-        : extendJournal({ token, round, step, claim, order, cleansUp }),
+        : lost === undefined
+          ? extendJournal({ token, round, step, claim, order, cleansUp })
+          : endRace({ token, round, step, claim, order, cleansUp, lost }),
       feature: isOld ? 'a step' : 'a message, a timeout of children or a clean-up',
       explain: explaining(step ? `step "${step.name}"` : 'the journal', NOT_RECORDED),
       result({ seq, value: isNew, epoch: position, limit, limitValue }, after) {
         const room = isOld ? undefined : { steps: limitValue, limit: limit as JournalRoom['limit'] };
         const hasEntry = step !== undefined && (isNew === 0 || step.kind !== 'run');
         if (!hasEntry && awaited.length === 0) return { entry: null, ended: [], position, room };
-        const journal = after.assignedJob(seq)!.journal ?? [];
+        const journal = after.assignedJob(seq, false)!.journal ?? [];
         const withSignal = (entry: EntryView): EntryView => {
           const signal =
             entry.kind === 'wait' &&
@@ -162,7 +163,7 @@ const signal: Operation<Signal, Delivered> = {
     feature: 'a signal',
     explain: notDelivered('signal', request),
     result({ seq }, core) {
-      const job = core.assignedJob(seq)!;
+      const job = core.assignedJob(seq, false)!;
       return {
         jobId: job.id,
         step: job.journal!.find((step) => step.kind === 'wait' && step.signal === request.name)?.name ?? '',
@@ -179,7 +180,7 @@ const message: Operation<WithBlob<FieldsOf<typeof sendMessage>>, Delivered> = {
     feature: 'a message',
     needsDiskSpace: true,
     explain: notDelivered('message', request),
-    result: ({ seq, limit: step }, core) => ({ jobId: core.assignedJob(seq)!.id, step }),
+    result: ({ seq, limit: step }, core) => ({ jobId: core.assignedJob(seq, false)!.id, step }),
   }),
 };
 
@@ -200,7 +201,7 @@ const messageOrStart: Operation<
       needsDiskSpace: true,
       explain: notDelivered('message', request),
       result: ({ seq, limit: step, epoch }, core) => ({
-        jobId: (core.assignedJob(seq) ?? core.endedJob(seq))?.id ?? '',
+        jobId: (core.assignedJob(seq, false) ?? core.endedJob(seq))?.id ?? '',
         step,
         hasStarted: epoch === 1,
       }),

@@ -12,6 +12,7 @@ from gearmesh._annotations import annotated, resolved
 from gearmesh._codec import JSON, Codec, exactly, in_json, warn
 from gearmesh._compare import Comparison
 from gearmesh._errors import InvalidPayload, control_of, described
+from gearmesh._steps.lanes import current_lanes, has_lost
 from gearmesh._steps.order import Done, Turn
 from gearmesh._steps.replay import Replay, inside
 from gearmesh._threads import in_thread, spawn
@@ -132,6 +133,8 @@ class Action:
         return done
 
     def _raised(self, error: BaseException) -> Turn:
+        if has_lost(current_lanes.get()):
+            return None
         ctx, kind = self._replay.ctx, control_of(error)[0]
         is_last = kind == "PermanentError" or (kind in ("", "RetryLater") and ctx.attempt >= ctx.max_attempts)
         if is_last and isinstance(error, Exception) and ctx._ending is None:

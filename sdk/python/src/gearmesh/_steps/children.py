@@ -141,7 +141,7 @@ def _places(replay: Replay, name: str, before: list[str | None], now: list[str])
 
 def _results(replay: Replay, entry: JournalEntry, function: Child[Any, Any], specs: list[JobSpec]) -> Turn:
     ctx = replay.ctx
-    members = {wire.job_id: wire for wire in ctx._listed(entry.name)}
+    members = {wire.job_id: wire for wire in replay.journal.values.children(entry)}
     ids = [_child_id(entry, index) for index in range(int(entry.value))]
     children: dict[str, Input[Any]] = {
         id: Input(members[id], ctx._result_of(members[id]), function._result_codec)

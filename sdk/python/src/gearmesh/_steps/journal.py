@@ -1,15 +1,16 @@
 """The journal as one attempt reads and extends it."""
 
+import json
 import math
 import threading
-from collections.abc import Container, Iterable
+from collections.abc import Container
 
 from gearmesh._context import Context
-from gearmesh._errors import Interrupted
-from gearmesh._payloads import load_values
+from gearmesh._errors import Interrupted, StepError
 from gearmesh._status import error_of_status
 from gearmesh._steps.order import Order
-from gearmesh._transport import Tries
+from gearmesh._steps.patches import ANNOUNCED, NEW_CODE, OLD_CODE, Patches
+from gearmesh._steps.stored_values import StoredValues
 from gearmesh.v1.common_pb2 import (
     ENTRY_KIND_CANCEL,
     ENTRY_KIND_RUN,
@@ -22,8 +23,6 @@ from gearmesh.v1.worker_pb2 import RecordStepsRequest, RecordStepsResponse, Step
 
 #: Limit of one call.
 _RECORDS_MAX = 64
-#: The values of `patched`.
-_OLD_CODE, _NEW_CODE = b'{"patched":false}', b'{"patched":true}'
 _NEEDS_LEVEL_7 = "receive, restart, on_cancel and the timeout of children need feature level 7"
 
 
@@ -46,6 +45,9 @@ class Journal:
         self.entries = dict(self.stored)
         self.positions = {name: at for at, name in enumerate(self.stored)}
         self.round = wire.replay.round
+        self.values, self.patches = StoredValues(ctx), Patches(self.stored.values(), order.events)
+        #: True if the latest step is a marker of new code, and the action that `flush` announces.
+        self._must_announce, self._announcing = False, ""
         #: Waiting steps that have ended during this attempt.
         self.news: list[JournalEntry] = []
         #: Records that wait for `flush`. A failure is stored only if the handler continues.
@@ -57,25 +59,22 @@ class Journal:
         self._capacity = self._count + self.room.steps if self.room else math.inf
         self._flushing, self._counting = threading.Lock(), threading.Lock()
 
-    def load(self, entries: Iterable[JournalEntry]) -> None:
-        if missing := [entry for entry in entries if entry.value_id]:
-            transport = self._ctx._transport
-            load_values(
-                transport,
-                self._ctx.job_id,
-                missing,
-                Tries(transport, changes=False, timeout=transport.stall_seconds),
-            )
-
     def precedes_cancel(self, name: str) -> bool:
         return self.positions.get(name, math.inf) < (self.cancelled_at or 0)
 
     def has_ended_before_cancel(self, name: str) -> bool:
         return self.precedes_cancel(name) and self.stored[name].state == ENTRY_STATE_ENDED
 
-    def reserve(self) -> None:
+    @property
+    def must_flush(self) -> bool:
+        return bool(self.queued or self._announcing)
+
+    def reserve(self, kind: int, name: str) -> None:
         """Counts a new step. Raises ValueError if it could not be recorded."""
         self._count += 1
+        if self._must_announce and kind == ENTRY_KIND_RUN and name not in self.patches.announced:
+            self._announcing = name
+        self._must_announce = False
         if self.room and (self._count > self._capacity or not self.room.steps):
             cure = "raise it and retry the job, or call step.restart earlier"
             raise ValueError(f"the job has reached {self.room.limit}: {cure}")
@@ -83,14 +82,20 @@ class Journal:
     def patched(self, name: str, latest: str, called: Container[str]) -> bool:
         """The job has passed this point if a stored step after `latest` is still to be replayed."""
         if name in self.stored:
-            return self.stored[name].value == _NEW_CODE
+            is_new = self.stored[name].value == NEW_CODE
+            self._must_announce |= is_new and self.positions[name] == len(self.positions) - 1
+            return is_new
         later = list(self.stored.values())[self.positions.get(latest, -1) + 1 :]
-        is_new = all(step.name in called or step.value == _OLD_CODE for step in later)
-        self._count += 1
-        self.queued.append(
-            StepRecord(kind=ENTRY_KIND_RUN, name=name, value=_NEW_CODE if is_new else _OLD_CODE)
-        )
+        is_new = all(step.name in called or step.value == OLD_CODE for step in later)
+        self.decide(StepRecord(name=name, value=NEW_CODE if is_new else OLD_CODE))
+        self._must_announce |= is_new
         return is_new
+
+    def decide(self, step: StepRecord) -> None:
+        """Queues a step whose value the worker has determined."""
+        step.kind = ENTRY_KIND_RUN
+        self._count += 1
+        self.queued.append(step)
 
     def queue_order(self) -> None:
         if self._order.must_save and self.room:
@@ -101,6 +106,9 @@ class Journal:
             while records := self.queued[:_RECORDS_MAX]:
                 self._record_all(records)
                 del self.queued[: len(records)]
+            if self._announcing and self.room:
+                self.record(StepRecord(order=json.dumps([ANNOUNCED + self._announcing]).encode()))
+            self._announcing = ""
 
     def record_and_ask(self, step: StepRecord) -> None:
         """Like `record`, and asks for the ends of the waiting steps."""
@@ -127,7 +135,9 @@ class Journal:
             raise Interrupted("lease-lost", "the lease has ended") if error.reason == "LEASE_LOST" else error
         if step.HasField("timeout") and not room:
             raise ValueError(_NEEDS_LEVEL_7)
-        self.load([result.entry, *result.ended.entries])
+        if step.HasField("lost") and not result.withdrawn:
+            raise StepError(step.name, "INVALID_STEP", "a race needs feature level 8: upgrade the cluster")
+        self.values.load([result.entry, *result.ended.entries])
         with self._counting:
             if step.name and step.name not in self.positions:
                 position = result.position if room else len(self.positions)

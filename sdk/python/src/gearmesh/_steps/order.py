@@ -5,17 +5,20 @@ first, by their position in the journal, then the others by the time of their en
 
 A failure is *held* until no action and no child runs. The branches that then wait are *behind* it: their
 next steps are *deferred* until the *reaction* has no step left, so that nothing is booked after an undo.
+The functions of a race do not hold up one another. Their new steps are deferred until no step is ready,
+because that one may win.
 """
 
 import json
 import math
 from asyncio import Event
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from contextvars import Context, copy_context
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from gearmesh._errors import StepError
+from gearmesh._steps.lanes import Lanes, are_rivals, current_lanes, is_undecided
 from gearmesh.v1.common_pb2 import ENTRY_KIND_CALL, ENTRY_KIND_RUN, EntryKind, Journal
 
 #: loading: it has ended, and its value is being read. halted: the handler will not get its end.
@@ -43,6 +46,7 @@ class Step:
     task: Any
     waiters: list[Any] = field(default_factory=list)
     context: Context = field(default_factory=copy_context)
+    lanes: Lanes = field(default_factory=current_lanes.get)
     #: Set when the handler may continue.
     passed: Event = field(default_factory=Event)
     phase: Phase = "deferred"
@@ -80,10 +84,14 @@ class Order:
                 else:
                     self.late[event[0]] = event[1], len(self._ranks)
 
+    @property
+    def events(self) -> Iterable[str]:
+        return self._ranks
+
     def having(self, *phases: Phase) -> list[Step]:
         return [step for step in list(self.pending.values()) if step.phase in phases]
 
-    def begin(self, step: Step, is_new: bool, late_ms: int | None) -> bool:
+    def begin(self, step: Step, is_new: bool, late_ms: int | None, must_defer: bool = False) -> bool:
         """Adds a step, and returns true if it must be deferred."""
         if self.late.pop(step.name, None) is None and is_new and late_ms is not None and self.pending:
             self._unsaved.append((step.name, late_ms))
@@ -92,6 +100,8 @@ class Order:
         # A new step with a rank is a failure whose record was lost.
         if not is_new or step.name in self._ranks:
             return False
+        if must_defer or is_undecided(step.lanes):
+            return True
         return bool(self.ahead) or (step.side == "behind" and self._is_reacting())
 
     def missing(self) -> str | None:
@@ -127,7 +137,10 @@ class Order:
             or (self.ahead and self.having("active", "ready"))
         ):
             return []
-        return [step for step in self.having("deferred") if step.side != "behind" or not self._is_reacting()]
+        deferred = [
+            s for s in self.having("deferred") if not (is_undecided(s.lanes) and self.having("ready"))
+        ]
+        return [step for step in deferred if step.side != "behind" or not self._is_reacting()]
 
     def take(self) -> bytes:
         """Returns the events since the last call, for `StepRecord.order`."""
@@ -136,8 +149,10 @@ class Order:
 
     def _choose(self, can_save: bool) -> list[Step]:
         first = min(self.having("ready"), key=lambda step: (step.end_ms, step.position), default=None)
-        held, is_active = sorted(self.having("held"), key=lambda step: step.position), self.having("active")
-        if held and not is_active and all(s.kind != ENTRY_KIND_CALL for s in self.having("ready", "waiting")):
+        is_active = self.having("active")
+        running = is_active + [s for s in self.having("ready", "waiting") if s.kind == ENTRY_KIND_CALL]
+        free = [s for s in self.having("held") if all(are_rivals(s.lanes, other.lanes) for other in running)]
+        if held := sorted(free, key=lambda step: step.position):
             replayed = [step for step in held if step.name in self.ahead]
             if first is None:
                 return replayed or held
@@ -151,7 +166,9 @@ class Order:
         self._side = "reaction" if step.phase == "held" or self._is_joined(step) else step.side
         self.ahead.discard(step.name)
         if step.phase == "held" and step not in self._beside:
-            self._beside = set(self.pending.values())
+            self._beside = {
+                other for other in self.pending.values() if not are_rivals(other.lanes, step.lanes)
+            }
             for other in self._beside:
                 other.side, other.waiters = "behind", waiters(other.task)
 

@@ -11,6 +11,7 @@ from typing import Any
 
 from gearmesh._context import Context
 from gearmesh._errors import GearmeshError, Interrupted, StepError, Suspension
+from gearmesh._steps.lanes import Race, has_lost, stopping_race
 from gearmesh._steps.order import Step, Turn, waiters
 from gearmesh._steps.pending import Pending
 from gearmesh._steps.replay import CLEANED_UP, Halted, Replay, Returned
@@ -29,8 +30,8 @@ from gearmesh.v1.worker_pb2 import StepRecord
 _QUIET_TURNS = 50
 #: Seconds after which the handler has had the chance to begin further steps.
 _TURN = 0.005
-#: While an action runs, seconds between the questions whether a parallel step has ended, or one that is due.
-_ASK, _OVERDUE = 1.0, 0.1
+#: While an action runs, seconds between the questions whether a step has ended: in parallel, in a race, due.
+_ASK, _RACE, _OVERDUE = 1.0, 0.5, 0.1
 #: Longest wait for a late step, which a deploy may have removed.
 _LATE_MAX = 60
 
@@ -46,6 +47,8 @@ class AsyncReplay(Replay):
         self._checks = 0
         #: True from a step's end until the handler has had the chance to react.
         self._is_in_turn = True
+        #: Number of races whose losers are ending. No step continues the handler meanwhile.
+        self._closing = 0
         self._timer: asyncio.TimerHandle | None = None
         self._asking: asyncio.Task[None] | None = None
         #: Set when the attempt has its end, and no step is active.
@@ -55,7 +58,7 @@ class AsyncReplay(Replay):
         """Returns or raises the outcome of the attempt. Returns a coroutine if the handler does."""
         result, unloaded = None, [one for one in self.journal.stored.values() if one.value_id]
         if not is_async:
-            self.journal.load(unloaded)
+            self.journal.values.load(unloaded)
         try:
             result = handler()
             if isinstance(result, Coroutine):
@@ -70,7 +73,7 @@ class AsyncReplay(Replay):
     async def _athrough(self, handler: Awaitable[Any], must_load: bool) -> Any:
         self._thread, self._task, journal = threading.get_ident(), asyncio.current_task(), self.journal
         if must_load:
-            await in_thread(lambda: journal.load(journal.stored.values()))
+            await in_thread(lambda: journal.values.load(journal.stored.values()))
         result = await self._until_idle(handler, Returned())
         if isinstance(self._end, Halted):
             # The other branches unwind first.
@@ -116,15 +119,58 @@ class AsyncReplay(Replay):
     def atake(
         self, kind: EntryKind, name: str, act: Callable[[], Awaitable[Turn]]
     ) -> Coroutine[Any, Any, Any]:
+        return self.claimed(kind, name, self._join(kind, name, act))
+
+    def claimed(self, kind: EntryKind, name: str, step: Coroutine[Any, Any, Any]) -> Coroutine[Any, Any, Any]:
         """Claims the name at once, so that a missing `await` is noticed."""
         self._claim(kind, name)
         text = "its result is used without await"
-        return Pending(
-            self._join(kind, name, act), lambda: self._abort(StepError(name, "INVALID_STEP", text))
-        )
+        return Pending(step, lambda: self._abort(StepError(name, "INVALID_STEP", text)))
+
+    def enter(self, race: str) -> None:
+        self._unseen[race], self._is_in_turn = self._turns, True
+        self._check_idle()
+
+    def close(self, race: Race) -> "list[asyncio.Task[None]]":
+        """Stops the steps of the losers, and returns the tasks that must end before `leave`."""
+        race.is_closed = True
+        race.ended.set()
+        self._closing += 1
+        lost = [name for name in self._unseen if has_lost(self._seen[name])]
+        race.lost += [name for name in lost if name not in race.lost]
+        for name in lost:
+            self._drop(name)
+        losing = [task for task, step in self._active.items() if has_lost(step.lanes)]
+        for task in losing:
+            # Any other step must be recorded before the cluster can withdraw it.
+            if self._active[task].kind == ENTRY_KIND_RUN:
+                task.cancel()
+        return losing
+
+    def leave(self, name: str, race: Race) -> None:
+        for lost in race.lost:
+            self._drop(lost)
+        self._unseen.pop(name, None)
+        self._closing, self._is_in_turn = self._closing - 1, True
+        self._check_idle()
+
+    def _drop(self, name: str) -> None:
+        if step := self._order.pending.pop(name, None):
+            step.passed.set()
+        self._order.ahead.discard(name)
+        self._unseen.pop(name, None)
+        self._held.pop(name, None)
+        self._seen.setdefault(name, ())
+        self._lost.add(name)
 
     async def _join(self, kind: EntryKind, name: str, act: Callable[[], Awaitable[Turn]]) -> Any:
         step = Step(kind, name, act, asyncio.current_task())
+        if race := stopping_race(step.lanes, name, self.journal.stored.get(name)):
+            self._order.begin(step, False, None)
+            self._drop(name)
+            self._check_idle()
+            await race.ended.wait()
+            raise asyncio.CancelledError
         if self._end is None:
             self._begin(step)
             try:
@@ -132,13 +178,17 @@ class AsyncReplay(Replay):
             except asyncio.CancelledError:
                 await self._abandon(step)
                 raise
+        if has_lost(step.lanes):
+            raise asyncio.CancelledError
         # An enclosing action must end, because the attempt waits for it.
         if self._end is not None and not self._outer():
             self._check_idle()
             await self._idle.wait()
             # asyncio would log the end of each task that the handler has not awaited.
             step.task.add_done_callback(lambda task: task.cancelled() or task.exception())
-        is_overtaken = self._unseen.get(name) != self._turns and step.task is not self._task
+        is_overtaken = (
+            self._unseen.get(name) != self._turns and step.task is not self._task and not step.lanes
+        )
         value = self._deliver(name, step.turn)
         if kind == ENTRY_KIND_RECEIVE and value is not None and is_overtaken and not waiters(step.task):
             value = self._unawaited[name] = Unread(value.name, value.value)
@@ -147,7 +197,9 @@ class AsyncReplay(Replay):
     def _begin(self, step: Step) -> None:
         late_ms = None if self._is_in_turn else math.ceil((time.monotonic() - self._started) * 1000)
         self._is_in_turn, self._unseen[step.name] = True, self._turns
-        is_deferred = self._order.begin(step, step.name not in self.journal.stored, late_ms)
+        is_new = step.name not in self.journal.stored
+        is_doubtful = is_new and self.journal.patches.unknown(self._seen) is not None
+        is_deferred = self._order.begin(step, is_new, late_ms, is_doubtful)
         if self._halts(step.name):
             step.phase = "halted"
         elif not is_deferred:
@@ -190,9 +242,9 @@ class AsyncReplay(Replay):
     async def _perform(self, step: Step, overtakes: bool) -> None:
         name, journal = step.name, self.journal
         try:
-            if self._prepare(name):
+            if self._prepare(step.kind, name):
                 journal.queue_order()
-                if journal.queued:
+                if journal.must_flush:
                     await in_thread(journal.flush)
             step.turn = self._stored_failure(name) or await step.act()
         except BaseException as error:
@@ -238,6 +290,8 @@ class AsyncReplay(Replay):
     def _advance(self) -> bool:
         """Continues the handler or ends the attempt. Returns false if it must wait for something else."""
         order, journal, self._is_in_turn = self._order, self.journal, False
+        if self._closing:
+            return False
         while journal.news:
             entry = journal.news.pop(0)
             if (step := order.pending.get(entry.name)) and step.phase == "waiting":
@@ -248,7 +302,7 @@ class AsyncReplay(Replay):
         elif late := order.missing():
             # A timer of the handler that has won a race must win again.
             self._later(min(order.late[late][0] * 1.5 / 1000, _LATE_MAX) + _ASK, lambda: self._give_up(late))
-        elif released := order.released():
+        elif released := self._released():
             for step in released:
                 self._start(step)
             return True
@@ -262,12 +316,22 @@ class AsyncReplay(Replay):
             self._rest(order.having("waiting"))
         return self._is_in_turn or self._end is not None
 
+    def _released(self) -> list[Step]:
+        """A parallel branch may still ask for an unknown marker, or reach the steps after it."""
+        patch = self.journal.patches.unknown(self._seen) if self._order.having("deferred") else None
+        if patch and (patch.is_passed or self._order.having("active", "loading", "ready", "held")):
+            return []
+        return self._order.released()
+
     def _rest(self, waiting: list[Step]) -> None:
+        if not self._active and self._order.having("deferred"):
+            self._leave_unknown_patch()
         if self._active:
             if waiting and self.journal.room and self.ctx._ending is None:
                 dues = [self.journal.entries[s.name].due_at for s in waiting if s.kind != ENTRY_KIND_CALL]
                 left = min((due.ToMilliseconds() / 1000 - time.time() for due in dues), default=_ASK)
-                self._later(min(_ASK, left + 0.001) if left > 0 else _OVERDUE, self._ask)
+                period = _RACE if any(step.lanes for step in waiting) else _ASK
+                self._later(min(period, left + 0.001) if left > 0 else _OVERDUE, self._ask)
         elif all(step.is_abandoned for step in self._order.pending.values()):
             return
         elif waiting:

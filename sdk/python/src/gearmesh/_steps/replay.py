@@ -10,8 +10,9 @@ from contextvars import ContextVar
 from typing import Any, NoReturn
 
 from gearmesh._context import Context
-from gearmesh._errors import STEP, GearmeshError, StepError, Suspension
+from gearmesh._errors import STEP, GearmeshError, Snooze, StepError, Suspension
 from gearmesh._steps.journal import Journal
+from gearmesh._steps.lanes import Lanes, current_lanes, has_lost
 from gearmesh._steps.order import Order, Turn
 from gearmesh._steps.signals import Signal, Unread
 from gearmesh._values import cut
@@ -65,7 +66,11 @@ class Replay:
         self.journal = Journal(ctx, self._order)
         #: True once an action has run, or a child was submitted.
         self.has_worked = False
+        #: Names that no further step may have, and all names so far with their lanes. A clean-up frees some.
         self._called: set[str] = set()
+        self._seen: dict[str, Lanes] = {}
+        #: The steps at which the losers of races have stopped.
+        self._lost: set[str] = set()
         #: Steps whose end the handler has not got, with `_turns` at their start. None: not awaited.
         self._unseen: dict[str, int | None] = {}
         #: Number of steps that have continued the handler, and the latest stored one.
@@ -83,6 +88,10 @@ class Replay:
         #: The thread of the event loop of an `async` handler.
         self._thread: int | None = None
 
+    @property
+    def has_ended(self) -> bool:
+        return self._end is not None
+
     def stop(self, end: BaseException, step: str = "") -> None:
         if self._end is None:
             self._end = end
@@ -95,9 +104,11 @@ class Replay:
             self.stop(StepError(name, "INVALID_STEP", text))
         self._claim(kind, name)
         turn: Turn = None
+        if name not in self.journal.stored and not self._halts(name):
+            self._leave_unknown_patch()
         if self._end is None and not self._halts(name):
             try:
-                if self._prepare(name):
+                if self._prepare(kind, name):
                     self.journal.flush()
                 turn = self._stored_failure(name) or act()
             except BaseException as error:
@@ -129,6 +140,8 @@ class Replay:
 
     def restart(self, encode: Callable[[], Restart]) -> NoReturn:
         self._refuse_nested("restart")
+        if current_lanes.get():
+            self._abort(StepError("restart", "INVALID_STEP", "it is inside a race: call it after that"))
         if self.ctx._ending is not None:
             self.stop(self.ctx._ending)
         try:
@@ -158,14 +171,24 @@ class Replay:
                 return loser
         return None
 
+    def _leave_unknown_patch(self) -> None:
+        """Leaves the job to a worker that knows the patch."""
+        patch = self.journal.patches.unknown(self._seen)
+        if patch and patch.is_passed and self._end is None:
+            text = (
+                "the job has taken this patch, so it waits for a worker whose code calls step.patched for it"
+            )
+            self.notify(patch.name, text)
+            self.stop(Snooze(min(2 ** min(self.ctx.snoozes, 6), 60)))
+
     def _unread(self) -> list[str]:
         return [*self._unseen, *(name for name, one in list(self._unawaited.items()) if type(one) is Unread)]
 
-    def _prepare(self, name: str) -> bool:
+    def _prepare(self, kind: EntryKind, name: str) -> bool:
         """Returns true if the step has effects, before which the journal must be flushed."""
         entry = self.journal.entries.get(name)
         if entry is None:
-            self.journal.reserve()
+            self.journal.reserve(kind, name)
         return entry is None or entry.state == ENTRY_STATE_OPEN
 
     def _halts(self, name: str) -> bool:
@@ -177,6 +200,7 @@ class Replay:
         """The losers of a race, and the other steps after a failure in `gather`, are rightly left behind."""
         if self._is_before_clean_up:
             self.stop(Halted())
+        self._leave_unknown_patch()
         for name, since in list(self._unseen.items()):
             if since is None or not (self._may_leave or since < self._turns):
                 text = "the handler returned before its end: await each step, and use step.using(timeout=)"
@@ -235,7 +259,9 @@ class Replay:
             return result
         self._end = None
         try:
-            journal.record(StepRecord(restart=end.restart, awaited={"steps": self._unread()}))
+            journal.record(
+                StepRecord(restart=end.restart, awaited={"steps": sorted({*self._unread(), *self._lost})})
+            )
         except Exception as error:
             self._broken("restart", error)
         raise self._end or Suspension(["restart"])
@@ -285,7 +311,7 @@ class Replay:
             code, text = "STEP_CHANGED", f"it is stored as a {before}: give it a new name"
         else:
             self._called.add(name)
-            self._unseen[name] = None
+            self._unseen[name], self._seen[name] = None, current_lanes.get()
             if self.ctx._ending is not None:
                 self.stop(self.ctx._ending)
             return
@@ -293,6 +319,8 @@ class Replay:
 
     def _broken(self, name: str, error: BaseException) -> None:
         """Ends the attempt after an error that does not come from an action. The handler does not see it."""
+        if has_lost(current_lanes.get()):
+            return
         is_final = isinstance(error, TypeError | ValueError)
         if isinstance(error, GearmeshError):
             is_final = error.reason in _FINAL and error.retry_after is None

@@ -10,6 +10,7 @@ from gearmesh._steps.action import Action
 from gearmesh._steps.children import Child, Children
 from gearmesh._steps.order import Done, Turn
 from gearmesh._steps.parallel import AsyncReplay
+from gearmesh._steps.race import run_race
 from gearmesh._steps.replay import is_name
 from gearmesh._steps.signals import Signal
 from gearmesh._threads import in_thread
@@ -143,6 +144,14 @@ class Steps:
 
     def amap(self, name: str, function: Child[In, T], inputs: Iterable[In]) -> Async[list[T]]:
         return self._later(ENTRY_KIND_CALL, name, self._children(name, function, lambda: inputs).many)
+
+    def arace(self, name: str, /, **functions: Callable[[], Any]) -> Async[tuple[str, Any]]:
+        """Runs all functions, and records the one that finishes first. Returns its keyword and its value.
+
+        The others are cancelled at their current steps: actions are not retried, children are cancelled, and
+        a message of such a step is unread again. Needs feature level 8.
+        """
+        return self._replay.claimed(ENTRY_KIND_RUN, name, run_race(self._replay, name, functions))
 
     def restart(self, *args: Any, **kwargs: Any) -> NoReturn:
         """Starts the handler afresh with this input and no steps. Also for an `async` handler.

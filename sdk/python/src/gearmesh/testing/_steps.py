@@ -123,7 +123,11 @@ class _Journal:
                     self._add(step)
                 entry = self._read(step.name)
                 entry.error_code, entry.error_message = step.error_code, step.error_message
-            return worker_pb2.StepResult(entry=entry, room=self._room(), position=position)
+            for lost in (self._entries.get(name) for name in step.lost.steps):
+                if lost and lost.kind == ENTRY_KIND_RECEIVE:
+                    lost.signal, self._ends[lost.name] = "", min(self._ends[lost.name], self.now)
+                    self._taken = {sent: name for sent, name in self._taken.items() if name != lost.name}
+            return worker_pb2.StepResult(entry=entry, room=self._room(), position=position, withdrawn=True)
 
     def wake(self, names: Sequence[str], delay: int) -> None:
         """Advances the clock by the delay, or to the first end of these steps. Stops at the cancellation."""

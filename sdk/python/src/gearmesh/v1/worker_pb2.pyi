@@ -293,14 +293,16 @@ class LeaseStatus(_message.Message):
     def __init__(self, cancel_requested: bool = ..., deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., remaining: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class ListInputsRequest(_message.Message):
-    __slots__ = ("lease_token", "page_token", "step")
+    __slots__ = ("lease_token", "page_token", "step", "calls")
     LEASE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     STEP_FIELD_NUMBER: _ClassVar[int]
+    CALLS_FIELD_NUMBER: _ClassVar[int]
     lease_token: int
     page_token: str
     step: str
-    def __init__(self, lease_token: _Optional[int] = ..., page_token: _Optional[str] = ..., step: _Optional[str] = ...) -> None: ...
+    calls: Suspension
+    def __init__(self, lease_token: _Optional[int] = ..., page_token: _Optional[str] = ..., step: _Optional[str] = ..., calls: _Optional[_Union[Suspension, _Mapping]] = ...) -> None: ...
 
 class ListInputsResponse(_message.Message):
     __slots__ = ("inputs", "next_page_token")
@@ -632,7 +634,7 @@ class RecordStepsRequest(_message.Message):
     def __init__(self, steps: _Optional[_Iterable[_Union[StepRecord, _Mapping]]] = ...) -> None: ...
 
 class StepRecord(_message.Message):
-    __slots__ = ("lease_token", "kind", "name", "value", "duration", "signals", "error_code", "error_message", "round", "timeout", "order", "cleans_up", "awaited", "restart")
+    __slots__ = ("lease_token", "kind", "name", "value", "duration", "signals", "error_code", "error_message", "round", "timeout", "order", "cleans_up", "awaited", "restart", "lost")
     LEASE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
@@ -647,6 +649,7 @@ class StepRecord(_message.Message):
     CLEANS_UP_FIELD_NUMBER: _ClassVar[int]
     AWAITED_FIELD_NUMBER: _ClassVar[int]
     RESTART_FIELD_NUMBER: _ClassVar[int]
+    LOST_FIELD_NUMBER: _ClassVar[int]
     lease_token: int
     kind: _common_pb2.EntryKind
     name: str
@@ -661,7 +664,8 @@ class StepRecord(_message.Message):
     cleans_up: bool
     awaited: Suspension
     restart: Restart
-    def __init__(self, lease_token: _Optional[int] = ..., kind: _Optional[_Union[_common_pb2.EntryKind, str]] = ..., name: _Optional[str] = ..., value: _Optional[bytes] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., signals: _Optional[_Iterable[str]] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., round: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., order: _Optional[bytes] = ..., cleans_up: bool = ..., awaited: _Optional[_Union[Suspension, _Mapping]] = ..., restart: _Optional[_Union[Restart, _Mapping]] = ...) -> None: ...
+    lost: Suspension
+    def __init__(self, lease_token: _Optional[int] = ..., kind: _Optional[_Union[_common_pb2.EntryKind, str]] = ..., name: _Optional[str] = ..., value: _Optional[bytes] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., signals: _Optional[_Iterable[str]] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., round: _Optional[int] = ..., timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., order: _Optional[bytes] = ..., cleans_up: bool = ..., awaited: _Optional[_Union[Suspension, _Mapping]] = ..., restart: _Optional[_Union[Restart, _Mapping]] = ..., lost: _Optional[_Union[Suspension, _Mapping]] = ...) -> None: ...
 
 class Restart(_message.Message):
     __slots__ = ("payload", "content_type")
@@ -678,17 +682,19 @@ class RecordStepsResponse(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[StepResult, _Mapping]]] = ...) -> None: ...
 
 class StepResult(_message.Message):
-    __slots__ = ("entry", "error", "room", "position", "ended", "lease")
+    __slots__ = ("entry", "error", "room", "position", "ended", "lease", "withdrawn")
     ENTRY_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
     ROOM_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     ENDED_FIELD_NUMBER: _ClassVar[int]
     LEASE_FIELD_NUMBER: _ClassVar[int]
+    WITHDRAWN_FIELD_NUMBER: _ClassVar[int]
     entry: _common_pb2.JournalEntry
     error: _status_pb2.Status
     room: _common_pb2.JournalRoom
     position: int
     ended: _common_pb2.Journal
     lease: LeaseStatus
-    def __init__(self, entry: _Optional[_Union[_common_pb2.JournalEntry, _Mapping]] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., room: _Optional[_Union[_common_pb2.JournalRoom, _Mapping]] = ..., position: _Optional[int] = ..., ended: _Optional[_Union[_common_pb2.Journal, _Mapping]] = ..., lease: _Optional[_Union[LeaseStatus, _Mapping]] = ...) -> None: ...
+    withdrawn: bool
+    def __init__(self, entry: _Optional[_Union[_common_pb2.JournalEntry, _Mapping]] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., room: _Optional[_Union[_common_pb2.JournalRoom, _Mapping]] = ..., position: _Optional[int] = ..., ended: _Optional[_Union[_common_pb2.Journal, _Mapping]] = ..., lease: _Optional[_Union[LeaseStatus, _Mapping]] = ..., withdrawn: bool = ...) -> None: ...

@@ -1,0 +1,44 @@
+"""`patched` records its answer as a *marker*.
+
+Code that never asks for a marker with the answer true is either older than the patch, and would repeat its
+work in the old way, or the finished patch was removed from it. Only the latter takes the later steps.
+"""
+
+from collections.abc import Container, Iterable
+from typing import NamedTuple
+
+from gearmesh.v1.common_pb2 import JournalEntry
+
+OLD_CODE, NEW_CODE = b'{"patched":false}', b'{"patched":true}'
+#: An action can have effects before it is recorded, so the first one after a marker is *announced* in the
+#: order, with this prefix. No step has such a name, so release 0.5.0 ignores it.
+ANNOUNCED = "\n"
+
+
+class Unknown(NamedTuple):
+    name: str
+    #: True if the handler has come as far as the marker.
+    is_passed: bool
+
+
+class Patches:
+    def __init__(self, stored: Iterable[JournalEntry], events: Iterable[str]) -> None:
+        self._steps: list[str] = []
+        #: Each with the number of steps before it.
+        self._markers: dict[str, int] = {}
+        for entry in stored:
+            if (value := entry.value) == NEW_CODE:
+                self._markers[entry.name] = len(self._steps)
+            elif value != OLD_CODE:
+                self._steps.append(entry.name)
+        self.announced = [one.removeprefix(ANNOUNCED) for one in events if one.startswith(ANNOUNCED)]
+
+    def unknown(self, seen: Container[str]) -> Unknown | None:
+        """The first marker that the handler has not asked for, unless it has begun all later steps."""
+        name = next((one for one in self._markers if one not in seen), None)
+        if name is None:
+            return None
+        at = self._markers[name]
+        if all(one in seen for one in self._steps[at:] + self.announced):
+            return None
+        return Unknown(name, at == 0 or any(one in seen for one in self._steps[at - 1 :]))

@@ -1,0 +1,63 @@
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
+import { attempt } from '../../../src/testing/attempt.js';
+import { MadeUpJournal } from '../../../src/testing/made-up-journal.js';
+import type { Handler, Steps } from '../../../src/worker/index.js';
+import { withSteps } from '../../../src/worker/steps/steps.js';
+
+type Act = (name: string) => Promise<unknown>;
+/** `isNew` is `patched` in the new code, and a constant before the patch and after its removal. */
+type Shape = (step: Steps, act: Act, isNew: () => boolean) => Promise<unknown>;
+
+const SHAPES: Record<string, Shape> = {
+  'replaces a step': async (step, act, isNew) => {
+    await act(isNew() ? 'new' : 'old');
+    await step.sleep('pause', 1);
+    await act('last');
+  },
+  'is beside a common step': async (step, act, isNew) => {
+    const name = isNew() ? 'new' : 'old';
+    await Promise.all([act(name), step.sleep('pause', 1)]);
+  },
+  'is in a parallel branch': (step, act, isNew) =>
+    Promise.all([
+      step.sleep('other', 1).then(() => act('last')),
+      act('a')
+        .then(() => act('b'))
+        .then(() => act(isNew() ? 'new' : 'old'))
+        .then(() => step.sleep('pause', 1)),
+    ]),
+  'adds the end': async (step, act, isNew) => isNew() && act('new').then(() => step.sleep('pause', 1)),
+};
+
+beforeEach(() => {
+  const spy = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => spy.mockRestore());
+});
+
+it.each(Object.keys(SHAPES).flatMap((name) => [[name, false] as const, [name, true] as const]))(
+  'old code leaves a job whose patch %s, and code without the patch continues it (interrupted: %s)',
+  async (name, isInterrupted) => {
+    const journal = new MadeUpJournal({});
+    const done: string[] = [];
+    const start = async (isNew: (step: Steps) => boolean, fails = false) => {
+      const handler = async (_: unknown, step: Steps) => {
+        const act: Act = (one) =>
+          step.run(one, () => (fails && one === 'new' ? Promise.reject(new Error('503')) : done.push(one)));
+        await SHAPES[name]!(step, act, () => isNew(step));
+      };
+      const spec = JobSpec.create({ function: 'f' });
+      const { report } = await attempt(spec, 'default', withSteps('f', handler) as Handler, {}, journal);
+      journal.wake([], 1);
+      return report;
+    };
+    await start((step) => step.patched('patch'), isInterrupted);
+    expect(await start(() => false)).toMatchObject({
+      outcome: 'snoozed',
+      logs: [expect.stringContaining('step "patch": the job has taken this patch')],
+    });
+    await start(() => true);
+    expect(await start(() => true)).toMatchObject({ outcome: 'succeeded' });
+    expect(done.filter((one) => one === 'new' || one === 'old')).toEqual(['new']);
+  },
+);
