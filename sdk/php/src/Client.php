@@ -116,7 +116,7 @@ final class Client
                 throw $error;
             }
         }
-        return (string) array_reduce($part, fn (mixed $_, array $job): string => $this->submitPart($function, [$job], $contentType));
+        return array_map(fn (array $job): string => $this->submitPart($function, [$job], $contentType), $part)[count($part) - 1];
     }
 
     /** @param list<array{string, Options, string}> $part */

@@ -53,7 +53,9 @@ final class Connection
     {
         $confirm = self::$unconfirmed[(int) getmypid()] ?? null;
         unset(self::$unconfirmed[(int) getmypid()]);
-        $confirm?->__invoke();
+        if ($confirm !== null) {
+            $confirm();
+        }
     }
 
     /**

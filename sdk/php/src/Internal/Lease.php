@@ -182,7 +182,7 @@ final class Lease
         return true;
     }
 
-    /** @param \Closure(): Response $answer */
+    /** @param \Closure(): mixed $answer waits for the answer to the outcome */
     private function confirm(\Closure $answer, ?int $retryMs): void
     {
         try {

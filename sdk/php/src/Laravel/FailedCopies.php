@@ -69,10 +69,11 @@ final class FailedCopies
         /** @var FailedJobProviderInterface $failer */
         $failer = $this->container->make('queue.failer');
         // The driver `database` finds rows only by their numbers.
-        /** @var ?object{id: string, payload: string} $row */
-        foreach ($failer instanceof DatabaseFailedJobProvider ? $failer->all() : [$failer->find($uuid)] as $row) {
-            if ($row !== null && str_contains($row->payload, self::link($id))) {
-                $failer->forget($row->id);
+        foreach ($failer instanceof DatabaseFailedJobProvider ? $failer->all() : [$failer->find($uuid)] as $found) {
+            /** @var array{id?: string, payload?: string} $row */
+            $row = (array) $found;
+            if (isset($row['id'], $row['payload']) && str_contains($row['payload'], self::link($id))) {
+                $failer->forget($row['id']);
             }
         }
     }

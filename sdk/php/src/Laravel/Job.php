@@ -32,7 +32,7 @@ final class Job extends \Illuminate\Queue\Jobs\Job implements JobContract
     /** @param bool $isInLoop true if a worker will ask for a further job, or report that it stops */
     public function __construct(
         private readonly Lease $lease,
-        private readonly FailedCopies $copies,
+        FailedCopies $copies,
         private readonly bool $isInLoop,
         Container $container,
         string $connectionName,

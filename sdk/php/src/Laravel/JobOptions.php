@@ -48,9 +48,10 @@ final class JobOptions
         $recipient = $job->notifiables->first();
         $options = Queues::ownOptions($job->notification, [$recipient, $channel]);
         // Each recipient and channel has its own job. With one unique key, only the first of them would be sent.
-        if (isset($options['unique']) && is_scalar($options['unique'])) {
+        $unique = $options['unique'] ?? null;
+        if (is_scalar($unique)) {
             $identity = $recipient instanceof QueueableEntity ? [$recipient::class, (string) $recipient->getQueueableId()] : $recipient;
-            $options['unique'] .= ':' . md5(serialize([$identity, $channel]));
+            $options['unique'] = (string) $unique . ':' . md5(serialize([$identity, $channel]));
         }
         return $options;
     }
