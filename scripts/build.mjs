@@ -8,7 +8,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { chmodSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -31,7 +31,8 @@ const digest = digestOf(
   'src',
   'proto',
   'scripts',
-  'test',
+  // An archive of the repository has no tests.
+  ...(existsSync(join(root, 'test')) ? ['test'] : []),
   'examples',
 );
 if (process.argv.includes('--if-changed') && readStamp() === digest) process.exit(0);

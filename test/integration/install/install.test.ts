@@ -298,6 +298,14 @@ describe.skipIf(!HAS_REGISTRY)('the package (tested only if an npm registry is r
     run('git', ['add', '--all'], clone);
     const author = ['-c', 'user.name=test', '-c', 'user.email=test@example.org'];
     run('git', [...author, 'commit', '--quiet', '--message', 'All'], clone);
+    // For a URL of GitHub, npm gets only the files of an archive.
+    run(
+      'bash',
+      ['-ec', 'git archive -o ../archive.tar HEAD; git rm -qr .; tar -xf ../archive.tar; git add --all'],
+      clone,
+    );
+    expect(filesOf(clone).filter((file) => file.startsWith('test/'))).toEqual([]);
+    run('git', [...author, 'commit', '--quiet', '--message', 'Archive'], clone);
     const folder = project('git', 'commonjs', `git+file://${clone}`);
     const packed = run('tar', ['-tzf', tarball], directory).trim().split('\n');
     const files = filesOf(join(folder, 'node_modules/gearmesh'));

@@ -1,8 +1,9 @@
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { cpSync, existsSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { CliProcess } from '../../support/cli.js';
+import { extractCommit } from '../../support/releases/sdk-sources.js';
 import { ROOT } from '../../support/root.js';
 
 /** Folder with the sources of the release, between `checkOut` and `removeCheckout`. */
@@ -11,9 +12,7 @@ export const CHECKOUT = join(ROOT, 'build/release-checkout');
 /** Writes the sources of a revision to `CHECKOUT`. They use the packages of this checkout if both have the same dependencies. */
 export function checkOut(revision: string): void {
   removeCheckout();
-  mkdirSync(CHECKOUT, { recursive: true });
-  run('git', ['archive', '--output', join(CHECKOUT, 'sources.tar'), revision], ROOT);
-  run('tar', ['-xf', 'sources.tar'], CHECKOUT);
+  extractCommit(revision, [], CHECKOUT);
   if (dependenciesOf(CHECKOUT) === dependenciesOf(ROOT)) {
     symlinkSync(join(ROOT, 'node_modules'), join(CHECKOUT, 'node_modules'), 'dir');
   } else run('npm', ['ci', '--ignore-scripts', '--prefer-offline'], CHECKOUT);

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { ROOT } from '../root.js';
 import { unpackTree } from './packed-tree.js';
@@ -36,7 +36,16 @@ export function unpackSdk(version: string, language: Language, directory: string
  */
 export function extractReleased(version: string, paths: readonly string[], directory: string): void {
   const commit = readFileSync(join(RELEASES, version, SDK_SOURCES, 'commit'), 'utf8').trim();
-  const input = execFileSync('git', ['archive', commit, '--', ...paths], { cwd: ROOT, maxBuffer: 2 ** 30 });
+  extractCommit(commit, paths, directory);
+}
+
+/** Unlike `git archive`, this includes the files that .gitattributes omits. The index of the checkout is not changed. */
+export function extractCommit(commit: string, paths: readonly string[], directory: string): void {
   mkdirSync(directory, { recursive: true });
-  execFileSync('tar', ['-xf', '-'], { cwd: directory, input });
+  const env = { ...process.env, GIT_INDEX_FILE: join(directory, '.index'), GIT_WORK_TREE: directory };
+  execFileSync('git', ['restore', '--source', commit, '--', ...(paths.length > 0 ? paths : ['.'])], {
+    cwd: ROOT,
+    env,
+  });
+  rmSync(env.GIT_INDEX_FILE, { force: true });
 }
