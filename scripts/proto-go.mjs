@@ -37,6 +37,7 @@ const USED = [
     'DeleteJob',
     'SignalJob',
     'SendMessage',
+    'SendOrStart',
   ].map((name) => `JobService.${name}`),
   ...['Work', 'SaveCheckpoint', 'ListInputs', 'RecordSteps'].map((name) => `WorkerService.${name}`),
 ];

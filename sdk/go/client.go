@@ -345,6 +345,7 @@ const (
 	needsLevel5 = "this call needs feature level 5"
 	needsLevel6 = "this call needs feature level 6"
 	needsLevel7 = "this call needs feature level 7"
+	needsLevel8 = "this call needs feature level 8"
 )
 
 // call sends a unary call. need explains the error of a node whose release lacks the method.

@@ -1,6 +1,7 @@
 package gearmesh
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"time"
@@ -145,11 +146,37 @@ type follower struct {
 	subscription *subscription
 
 	accepted bool
-	// running is the attempt that has started and not ended. failed is the latest attempt that has failed.
-	running, failed uint32
-	// nextChunk is the number of the next data chunk of the attempt chunksOf.
-	nextChunk uint64
-	chunksOf  uint32
+	// nextChunk is the number of the next data chunk of the lease. Attempts can repeat their numbers, but nodes of older releases
+	// send no lease. isRunning is true from the start of that lease until its end.
+	lease, nextChunk uint64
+	attempt          uint32
+	isRunning        bool
+	// failed is the latest failure.
+	failed *pb.JobEvent
+}
+
+// enter counts from 0 if the message belongs to a later lease. It returns false for an earlier one.
+func (f *follower) enter(m *pb.JobEvent) bool {
+	order := cmp.Compare(m.Attempt, f.attempt)
+	if m.GetLease() != 0 && f.lease != 0 {
+		order = cmp.Compare(m.GetLease(), f.lease)
+	} else if m.Kind == pb.JobEventKind_JOB_EVENT_KIND_STARTED && (!f.isRunning || order != 0) {
+		order = 1
+	}
+	if order > 0 {
+		f.lease, f.attempt, f.nextChunk, f.isRunning = m.GetLease(), m.Attempt, 0, false
+	} else if order == 0 {
+		f.lease = max(f.lease, m.GetLease())
+	}
+	return order >= 0
+}
+
+func (f *follower) isNewFailure(m *pb.JobEvent) bool {
+	order := 0
+	if m.FailedAt != nil && f.failed.GetFailedAt() != nil {
+		order = m.FailedAt.AsTime().Compare(f.failed.FailedAt.AsTime())
+	}
+	return cmp.Or(order, cmp.Compare(m.Attempt, f.failed.GetAttempt())) > 0
 }
 
 // read reports the new events in a message, and returns true for the last one.
@@ -160,38 +187,38 @@ func (f *follower) read(m *pb.JobEvent) bool {
 	}
 	event := Event{JobID: m.JobId, Attempt: int(m.Attempt), State: stateOf(m.State), Worker: m.Worker}
 	event.Progress, event.Err = progressOf(m.Progress), jobError(m.JobId, m.State, m.Error)
-	if m.Attempt > f.chunksOf {
-		f.chunksOf, f.nextChunk = m.Attempt, 0
-	}
 	switch m.Kind {
 	case pb.JobEventKind_JOB_EVENT_KIND_ACCEPTED:
+		f.isRunning = f.isRunning && event.State != Queued && event.State != Scheduled
 		if !f.accepted {
 			event.Kind, f.accepted = EventAccepted, true
 		} else if m.Progress != nil {
 			event = Event{Kind: EventProgress, JobID: m.JobId, Attempt: event.Attempt, Progress: event.Progress}
 		}
 	case pb.JobEventKind_JOB_EVENT_KIND_QUEUED:
-		event.Kind, f.running = EventQueued, 0
+		event.Kind, f.isRunning = EventQueued, false
 	case pb.JobEventKind_JOB_EVENT_KIND_STARTED:
-		if m.Attempt != f.running {
-			event.Kind, f.running, f.nextChunk = EventStarted, m.Attempt, 0
+		if f.enter(m) && !f.isRunning {
+			event.Kind, f.isRunning = EventStarted, true
 		}
 	case pb.JobEventKind_JOB_EVENT_KIND_PROGRESS:
 		event.Kind = EventProgress
 	case pb.JobEventKind_JOB_EVENT_KIND_DATA:
 		for i, chunk := range m.Data {
-			if number := m.DataFirst + uint64(i); number >= f.nextChunk && m.Attempt == f.chunksOf {
+			if number := m.DataFirst + uint64(i); f.enter(m) && number >= f.nextChunk {
 				f.nextChunk = number + 1
 				f.observe(Event{Kind: EventData, JobID: m.JobId, Attempt: event.Attempt, Data: chunk})
 			}
 		}
 	case pb.JobEventKind_JOB_EVENT_KIND_DATA_GAP:
-		if m.GapTo >= f.nextChunk && m.Attempt == f.chunksOf {
+		if m.Attempt == 0 && m.GetLease() != 0 {
+			event.Kind = EventDataGap
+		} else if f.enter(m) && m.GapTo >= f.nextChunk {
 			event.Kind, f.nextChunk = EventDataGap, m.GapTo+1
 		}
 	case pb.JobEventKind_JOB_EVENT_KIND_ATTEMPT_FAILED:
-		if m.Attempt > f.failed {
-			event.Kind, f.failed = EventAttemptFailed, m.Attempt
+		if f.isNewFailure(m) {
+			event.Kind, f.failed, f.isRunning = EventAttemptFailed, m, false
 		}
 	case pb.JobEventKind_JOB_EVENT_KIND_CANCELLING:
 		event.Kind = EventCancelling

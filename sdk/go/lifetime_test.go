@@ -130,6 +130,26 @@ func TestStepsKeepTheMessageOfALoserThatHasFinished(t *testing.T) {
 	equal(t, report.Result, 7)
 }
 
+func testSendOrStart(t *testing.T, p place) {
+	read, isSent := make(chan int, 2), make(chan bool)
+	fulfil.Handle(p.worker, func(ctx context.Context, job *gearmesh.Job[int]) (value int, err error) {
+		if _, err = gearmesh.Receive(ctx, "next", day, &value, "chat"); err != nil {
+			return 0, err
+		}
+		return 0, do(ctx, "close", func(context.Context) error { read <- job.Input + value; <-isSent; return nil })
+	}, gearmesh.HandleDurable())
+	gearmeshtest.RunWorker(t, p.worker)
+	send := func(input, value int, id string) gearmesh.Disposition {
+		return must(fulfil.SendOrStart(t.Context(), p.client, input, "chat", value, id, gearmesh.UniqueKey("ada"))).Disposition
+	}
+	equal(t, []any{send(10, 1, "m1"), <-read}, []any{gearmesh.Created, 11})
+	equal(t, []any{send(20, 2, ""), send(10, 1, "m1")}, []any{gearmesh.Coalesced, gearmesh.SameID})
+	close(isSent)
+	equal(t, <-read, 22)
+	_, err := fulfil.SendOrStart(t.Context(), p.client, 0, "chat", 3, "")
+	contains(t, err, "unique_key: is required")
+}
+
 // testLostRace has a message that stops an action, children and another Receive.
 func testLostRace(t *testing.T, p place) {
 	started := make(chan bool, 9)

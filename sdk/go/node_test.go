@@ -37,6 +37,7 @@ func TestNode(t *testing.T) {
 		"steps":       testSteps,
 		"long-steps":  testLongSteps,
 		"lost-race":   testLostRace,
+		"send-start":  testSendOrStart,
 		"limit":       testSharedLimit,
 		"rows":        testRowChecks,
 		"options":     testOptions,

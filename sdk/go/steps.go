@@ -223,8 +223,38 @@ func (d *Definition[In, Out]) Send(ctx context.Context, client *Client, uniqueKe
 	return client.signal(ctx, &pb.SignalJobRequest{Function: d.name, UniqueKey: uniqueKey, Name: name}, value, cmp.Or(id, rand.Text()))
 }
 
-// signal sends a message if it gets an id.
-func (c *Client) signal(ctx context.Context, request *pb.SignalJobRequest, value any, id string) (string, error) {
+// SendOrStart is like [Definition.Send], for the job with the option [UniqueKey]. It creates that job with this input if there is
+// none, or if the job ends without reading the message. The disposition of the ticket is [Created], [Coalesced], or [SameID] for a
+// repeated id.
+func (d *Definition[In, Out]) SendOrStart(ctx context.Context, client *Client, input In, name string, value any, id string, options ...Option) (*Ticket[Out], error) {
+	message := &pb.SignalJobRequest{Function: d.name, Name: name}
+	if err := client.fill(message, value, id); err != nil {
+		return nil, err
+	}
+	id = cmp.Or(id, rand.Text())
+	results, err := client.throughMiddleware(ctx, []*Submission{d.Submission(input, options...)}, func(ctx context.Context, jobs []*Submission) ([]SubmitResult, error) {
+		spec, err := jobs[0].spec(client.values)
+		response := new(pb.SendOrStartResponse)
+		if err == nil {
+			request := &pb.SendOrStartRequest{Namespace: message.Namespace, Job: spec, Name: name, Value: message.Value, Id: id}
+			err = client.call(ctx, "JobService/SendOrStart", request, response, needsLevel8)
+		}
+		result := SubmitResult{ID: response.Message.GetJobId(), Disposition: Coalesced, Err: plain(err)}
+		if response.Started {
+			result.Disposition = Created
+		} else if response.Message.GetDuplicate() {
+			result.Disposition = SameID
+		}
+		return []SubmitResult{result}, result.Err
+	})
+	if err = cmp.Or(err, results[0].Err); err != nil {
+		return nil, err
+	}
+	return &Ticket[Out]{ID: results[0].ID, Disposition: results[0].Disposition, client: client}, nil
+}
+
+// fill checks a signal or message, and adds its namespace and its value.
+func (c *Client) fill(request *pb.SignalJobRequest, value any, id string) error {
 	err := errors.Join(checkText("jobID", request.JobId), checkText("uniqueKey", request.UniqueKey), checkText("name", request.Name), checkText("id", id))
 	if err == nil && value != nil {
 		var lost *loss
@@ -235,9 +265,18 @@ func (c *Client) signal(ctx context.Context, request *pb.SignalJobRequest, value
 		}
 	}
 	if err != nil {
-		return "", newError(ErrInvalidField, "signal %q: %w", request.Name, err)
+		return newError(ErrInvalidField, "signal %q: %w", request.Name, err)
 	}
 	request.Namespace = c.pool.namespace
+	return nil
+}
+
+// signal sends a message if it gets an id.
+func (c *Client) signal(ctx context.Context, request *pb.SignalJobRequest, value any, id string) (string, error) {
+	err := c.fill(request, value, id)
+	if err != nil {
+		return "", err
+	}
 	response := new(pb.SignalJobResponse)
 	if id == "" {
 		err = plain(c.call(ctx, "JobService/SignalJob", request, response, needsLevel6))

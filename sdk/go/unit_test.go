@@ -2,6 +2,7 @@ package gearmesh
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -241,6 +242,29 @@ func TestRepeatedEventsAreReportedOnce(t *testing.T) {
 	}
 	want := "accepted0 started1 data1x attempt-failed1 started2 data2a data2b data2c queued1 started2 data2d ended2"
 	if got := strings.ReplaceAll(strings.Join(seen, ","), " ", ""); got != strings.ReplaceAll(want, " ", ",") {
+		t.Error(got)
+	}
+}
+
+func TestRepeatedAttemptsAreToldApartByTheirLeases(t *testing.T) {
+	var seen []string
+	f := follower{observe: func(e Event) { seen = append(seen, cmp.Or(string(e.Data), string(e.Kind))) }}
+	event := func(name string, attempt uint32, lease, first uint64, chunks string) *pb.JobEvent {
+		kind := pb.JobEventKind(pb.JobEventKind_value["JOB_EVENT_KIND_"+name])
+		return &pb.JobEvent{Kind: kind, Attempt: attempt, Lease: &lease, DataFirst: first, Data: bytes.Split([]byte(chunks), nil)}
+	}
+	failure := func(second int64) *pb.JobEvent {
+		return &pb.JobEvent{Kind: pb.JobEventKind_JOB_EVENT_KIND_ATTEMPT_FAILED, Attempt: 1, FailedAt: timestamp(time.Unix(second, 0))}
+	}
+	for _, m := range []*pb.JobEvent{
+		failure(1), event("STARTED", 2, 7, 0, ""), event("DATA", 2, 7, 0, "a"), event("QUEUED", 0, 0, 0, ""), event("DATA", 2, 7, 1, "b"),
+		event("STARTED", 1, 8, 0, ""), event("DATA_GAP", 0, 7, 0, ""), event("DATA", 1, 8, 0, "c"),
+		// Another node, after the end of the lease 8.
+		failure(1), event("STARTED", 1, 9, 0, ""), event("DATA", 1, 9, 0, "d"), event("DATA", 1, 9, 0, "de"), failure(2),
+	} {
+		f.read(m)
+	}
+	if got := strings.Join(seen, " "); got != "attempt-failed started a queued b started gap c started d e attempt-failed" {
 		t.Error(got)
 	}
 }

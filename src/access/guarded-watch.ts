@@ -79,12 +79,12 @@ class GuardedWatch implements JobWatcher, Watch, Activity, Scope {
     if (this.#passes()) this.#watcher.progress(numerator, denominator, message);
   }
 
-  data(attempt: number, first: number, chunks: readonly Uint8Array[]): void {
-    if (this.#passes()) this.#watcher.data(attempt, first, chunks);
+  data(attempt: number, first: number, chunks: readonly Uint8Array[], token: number): void {
+    if (this.#passes()) this.#watcher.data(attempt, first, chunks, token);
   }
 
-  dataGap(attempt: number, from: number, to: number): void {
-    if (this.#passes()) this.#watcher.dataGap(attempt, from, to);
+  dataGap(attempt: number, from: number, to: number, token: number): void {
+    if (this.#passes()) this.#watcher.dataGap(attempt, from, to, token);
   }
 
   failed(error: GearmeshError): void {

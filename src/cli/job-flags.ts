@@ -20,7 +20,13 @@ export interface JobFlags extends RetryFlags {
 export function addJobFlags(command: CliCommand): CliCommand {
   command
     .onEmpty('allow', 'payload', 'content-type')
-    .option('-f, --file <FILE>', 'Read the payload from a file.')
+    .option('-f, --file <FILE>', 'Read the payload from a file.');
+  return addOptionFlags(command);
+}
+
+/** The flags of a job apart from the source of its payload. */
+export function addOptionFlags(command: CliCommand): CliCommand {
+  command
     .option(
       '-k, --key <KEY>',
       'Party for whom the job runs, e.g. a tenant. Keys share the workers fairly and can have limits.',

@@ -1,19 +1,24 @@
-import { JobAction, JobOrder, JobServiceService, ListJobsRequest } from '../../proto/gen/gearmesh/v1/job.js';
+import { JobAction, JobServiceService } from '../../proto/gen/gearmesh/v1/job.js';
 import { Access } from './administration/access.js';
 import { type BulkOptions, type BulkResult, changeMany } from './administration/bulk.js';
 import { toUpdate } from './administration/changes.js';
 import { Cluster } from './administration/cluster.js';
-import { hasNewCondition, type JobFilter, toFilter } from './administration/job-filter.js';
+import type { JobFilter } from './administration/job-filter.js';
 import { Limits } from './administration/limits.js';
 import { Queues } from './administration/queues.js';
-import { type SendOptions, type SignalTarget, sendMessage, sendSignal } from './administration/signals.js';
+import {
+  type SendOptions,
+  type SignalTarget,
+  sendMessage,
+  sendOrStart,
+  sendSignal,
+} from './administration/signals.js';
 import {
   CLIENT_OPTIONS,
   FAILURES_OPTIONS,
   type FailuresOptions,
   GET_OPTIONS,
   type GetOptions,
-  LIST_OPTIONS,
   type ListOptions,
   type WatchOptions,
 } from './client-options.js';
@@ -26,7 +31,7 @@ import {
   warnOfUnknown,
 } from './common/known-options.js';
 import type { PayloadInput, PayloadStream } from './common/payload.js';
-import type { SignalResult } from './common/step-types.js';
+import type { SendOrStartResult, SignalResult } from './common/step-types.js';
 import type {
   CallOptions,
   CancelOptions,
@@ -43,12 +48,13 @@ import { type Calls, unary } from './connection/calls.js';
 import { Credentials } from './connection/credentials.js';
 import { Cursor, EndpointPool } from './connection/endpoints.js';
 import { withEnvironment } from './connection/environment.js';
-import { LevelCheck, olderNodeError, unaryOfLevel5 } from './connection/feature-level.js';
+import { LevelCheck, unaryOfLevel5 } from './connection/feature-level.js';
 import { routeOf } from './connection/leader.js';
-import { pages, toRead, toView } from './connection/reads.js';
+import { toRead, toView } from './connection/reads.js';
 import { allowsWebSockets } from './connection/websocket-offer.js';
 import { Groups, type GroupsHost } from './groups/groups.js';
 import { Workflow, type WorkflowOptions } from './groups/workflow.js';
+import { listJobs } from './job-list.js';
 import { converted, fromFailures, fromJob, toDuration } from './jobs/convert.js';
 import type { JobDefinition, PayloadAnd, WithInput } from './jobs/definition.js';
 import { getJob } from './payloads/step-values.js';
@@ -328,37 +334,8 @@ export class Client {
   }
 
   /** Iterates over jobs, oldest first by default. Pages are fetched on demand; `timeoutMs` applies to each page. */
-  async *list(options: ListOptions = {}): AsyncGenerator<JobInfo, void, undefined> {
-    warnOfUnknown('client.list', options, LIST_OPTIONS);
-    const { function: fn, uniqueKey, key, scheduleId } = options;
-    // For these conditions, '' means any value.
-    const released = {
-      function: fn || undefined,
-      uniqueKey: uniqueKey || undefined,
-      key: key || undefined,
-      scheduleId: scheduleId || undefined,
-    };
-    const filter = converted(() => toFilter({ ...options, ...released }));
-    const needsFilter = hasNewCondition(options);
-    const request = ListJobsRequest.create({
-      ...(needsFilter ? { filter } : filter),
-      namespace: this.namespace,
-      pageSize: options.pageSize ?? 0,
-      view: toView(options),
-      ...toRead(options),
-      order: options.order === 'newest-first' ? JobOrder.NEWEST_FIRST : JobOrder.UNSPECIFIED,
-    });
-    const read = (pageToken: string) =>
-      unary(this.#calls, JobServiceService.listJobs, { ...request, pageToken }, options, 'read');
-    for await (const page of pages(read)) {
-      if (needsFilter && !page.filtered) throw olderNodeError('this filter needs release 0.3.0');
-      for (const job of page.jobs) {
-        // An older node ignores these filters, and returns all jobs without the fields.
-        if ((options.key && job.key === '') || (options.scheduleId && job.scheduleId === ''))
-          throw olderNodeError();
-        yield fromJob(job);
-      }
-    }
+  list(options: ListOptions = {}): AsyncGenerator<JobInfo, void, undefined> {
+    return listJobs(this.#calls, this.namespace, options);
   }
 
   /**
@@ -394,6 +371,17 @@ export class Client {
   /** Sends a message with a JSON value of up to 1 MiB. One `step.receive` takes it, in the order of arrival. Rejects as `signal` does. */
   send(job: SignalTarget, name: string, value?: unknown, options: SendOptions = {}): Promise<SignalResult> {
     return sendMessage(this.#calls, this.namespace, { job, name, value }, options, this.#strictValues);
+  }
+
+  /** As `send`, to the job with the unique key of `job`. Creates that job if there is none, or if it ends without reading the message. */
+  sendOrStart<Fn extends string | JobDefinition>(
+    job: JobInput<Fn>,
+    name: string,
+    value?: unknown,
+    options: SendOptions = {},
+  ): Promise<SendOrStartResult> {
+    const host = { calls: this.#calls, intake: this.#intake, namespace: this.namespace };
+    return sendOrStart(host, { job, name, value }, options, this.#strictValues);
   }
 
   /** Deletes an ended job and its result. Rejects with WRONG_STATE if the job has not ended. */

@@ -245,6 +245,8 @@ export interface JobView extends AssignedJob {
   readonly resultContentType: string;
   readonly error: JobError | null;
   readonly dataCount: number;
+  /** Token of the latest lease that has ended with an outcome; 0: none. */
+  readonly lastToken: number;
   /** Set for a queued job behind a closed gate. Changes without a new `revision`. */
   readonly held?: Held | undefined;
   /** Absent: the job has no conditions. Their states change without a new `revision`. */

@@ -100,6 +100,7 @@ export function jobView(state: State, seq: number): Complete<JobView> | null {
     resultContentType: outcome.contentType,
     error: withStack(extras?.error ?? null, history.at(-1)?.error ?? null),
     dataCount: job.dataCount,
+    lastToken: job.lastToken,
   };
 }
 

@@ -73,7 +73,7 @@ export class Functions {
     if (concurrency !== undefined) positive('concurrency', concurrency);
     if (runTimeoutMs !== undefined && runTimeoutMs !== 0) positive('runTimeoutMs', runTimeoutMs);
     this.#all.set(fn, {
-      handler: handlerOf(given, steps ? withSteps(fn, handler, new Abandoned(options.unwind)) : handler),
+      handler: handlerOf(given, steps ? withSteps(given, handler, new Abandoned(options.unwind)) : handler),
       steps,
       options: { concurrency, runTimeoutMs },
       update: this.#all.get(fn)?.update ?? this.#update,

@@ -239,6 +239,7 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   [`gearmesh jobs update ${SHOWN_ID} 'corrected' --priority high`]: { before: waitingJob, stdout: ULID },
   [`gearmesh jobs signal ${SHOWN_ID} approval true`]: { before: waitingJob },
   [`gearmesh jobs send ${SHOWN_ID} bid 120`]: { before: waitingJob },
+  "gearmesh jobs send-or-start assistant ada chat '\"hello\"' --input '[]'": { stdout: ULID },
   [`gearmesh jobs acknowledge ${SHOWN_ID}`]: { before: failedJob, stdout: ULID },
   'gearmesh jobs acknowledge --state failed': { before: failedJob, stdout: /^[1-9] jobs? acknowledged$/ },
   [`gearmesh jobs delete ${SHOWN_ID}`]: { before: endedJob },

@@ -209,6 +209,14 @@ const ROWS: Readonly<Record<string, Row>> = {
     outside: 'NOT_FOUND',
     request: async (t) => ({ message: { ...(await job(t)), name: 'm' } }),
   },
+  'JobService/SendOrStart': {
+    ...SUBMIT,
+    request: async ({ namespace, function: fn }) => ({
+      namespace,
+      job: { function: fn, uniqueKey: 'u' },
+      name: 'm',
+    }),
+  },
   'JobService/RetryJob': { ...OPERATE, request: cancelledJob },
   'JobService/DeleteJob': { ...OPERATE, request: cancelledJob },
   'JobService/AcknowledgeJob': { ...OPERATE, request: failedJob },

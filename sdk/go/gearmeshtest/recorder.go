@@ -140,6 +140,8 @@ func (c *cluster) Call(request, response proto.Message) bool {
 		}
 	case *pb.SignalJobRequest:
 		c.signals = append(c.signals, SentSignal{request.JobId, request.Function, request.UniqueKey, request.Name, string(request.Value)})
+	case *pb.SendOrStartRequest:
+		c.signals = append(c.signals, SentSignal{"", request.Job.Function, request.Job.UniqueKey, request.Name, string(request.Value)})
 	case *pb.SetSharedLimitRequest, *pb.DeleteSharedLimitRequest:
 	default:
 		return false

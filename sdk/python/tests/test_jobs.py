@@ -18,9 +18,10 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 
 import gearmesh
 from gearmesh import After, Backoff, Context, Debounce, Progress, Unique, Worker
-from gearmesh._job import read_job
+from gearmesh._job import _events, read_job
 from gearmesh.opentelemetry import instrument
 from gearmesh.testing import local_node
+from gearmesh.v1.job_pb2 import JobEvent
 
 QUICK = Backoff(initial=0.001)
 
@@ -461,3 +462,43 @@ def test_a_submission_of_an_earlier_release_can_be_repeated(app, released):
     with pytest.raises(gearmesh.GearmeshError) as raised:
         bill.using(id=id).submit(Invoice(net=2))
     assert raised.value.reason == "ID_REUSED"
+
+
+@pytest.mark.parametrize(("count", "width"), [(1_000, 40), (100, 1_000)])
+def test_unset_fields_do_not_make_an_atomic_batch_too_large(app, count, width):
+    fields = {f"{'long' * (width // 100)}optional_field_{at}": (str | None, None) for at in range(width)}
+    product = pydantic.create_model("Product", id=(int, ...), **fields)
+
+    @app.function("change")
+    def change(one: product) -> list[str]:
+        return [*one.model_fields_set]
+
+    jobs = change.submit_many([product(id=at) for at in range(count)], atomic=True)
+    with Worker(app):
+        assert jobs[0].result(WAIT) == ["id"]
+
+
+def test_repeated_attempts_are_told_apart_by_their_leases():
+    def event(kind, attempt, lease=None, first=0, data="", failed=None):
+        failed_at = failed and {"seconds": failed}
+        chunks = [one.encode() for one in data]
+        kind = f"JOB_EVENT_KIND_{kind}"
+        return JobEvent(
+            kind=kind, attempt=attempt, lease=lease, data_first=first, data=chunks, failed_at=failed_at
+        )
+
+    received = [
+        *(event("ATTEMPT_FAILED", 1, failed=1), event("STARTED", 2, 7), event("DATA", 2, 7, 0, "a")),
+        *(
+            event("QUEUED", 0),
+            event("DATA", 2, 7, 1, "b"),
+            event("STARTED", 1, 8),
+            event("DATA", 1, 8, 0, "c"),
+        ),
+        event("DATA_GAP", 0, 7),
+        # Another node, after the end of the lease 8.
+        *(event("ACCEPTED", 1, 9), event("ATTEMPT_FAILED", 1, failed=1), event("STARTED", 1, 9)),
+        *(event("DATA", 1, 9, 0, "d"), event("DATA", 1, 9, 0, "de"), event("ATTEMPT_FAILED", 1, failed=2)),
+    ]
+    seen = " ".join(one.data.decode() or one.kind for one in _events(iter(received)))
+    assert seen == "attempt-failed started a queued b started c data-gap started d e attempt-failed"

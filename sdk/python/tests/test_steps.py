@@ -569,3 +569,27 @@ def test_a_continuation_that_ends_the_job_spends_its_cost():
         step.sleep("nap", DAY)
 
     assert run_steps(durable(handler)).cost is None
+
+
+def test_a_message_starts_its_job_or_the_next_one(app):
+    is_closing, is_sent, read = threading.Event(), threading.Event(), []
+
+    @app.function("chat", unique=lambda given: given["user"])
+    def chat(user: str, greeting: str, step: Steps) -> None:
+        message = step.receive("next", "chat", DAY)
+        step.run(
+            "close",
+            lambda: (read.append(f"{greeting} {message.value}"), is_closing.set(), is_sent.wait(WAIT)),
+        )
+
+    with gearmesh.Worker(app):
+        first = chat.send_or_start("chat", 1, "ada", greeting="hi", id="m1")
+        assert is_closing.wait(WAIT)
+        second = asyncio.run(chat.asend_or_start("chat", 2, "ada", "again"))
+        repeated = chat.send_or_start("chat", 1, "ada", "hi", id="m1")
+        is_sent.set()
+        until(lambda: len(read) == 2)
+    assert [job.disposition for job in (first, second, repeated)] == ["created", "coalesced", "same-id"]
+    assert (second.id, read) == (first.id, ["hi 1", "again 2"])
+    with pytest.raises(gearmesh.GearmeshError, match="unique_key: is required"):
+        chat.using(unique=None).send_or_start("chat", 3, "ada", "hi")

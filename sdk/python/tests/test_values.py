@@ -258,6 +258,43 @@ def test_a_deploy_changes_neither_a_value_nor_what_is_unset(notes):
     assert (got.model_fields_set, got.inner.model_fields_set) == ({"notes"}, set())
 
 
+@pytest.mark.parametrize("vat", [19, 7, ...])
+def test_a_model_is_created_without_its_unset_fields(vat):
+    seen = []
+
+    class Sent(BaseModel):
+        name: str | None = None
+        email: str | None = Field(None, alias="Email")
+        vat: int = 19
+
+    class Line(pydantic.create_model("Base", __base__=Sent, vat=(int, vat))):
+        def model_post_init(self, _):
+            seen.append((self.vat, {*self.model_fields_set}))
+
+    data, media = Codec(dict[str, list[Sent]], exact=True).encode({"a": [Sent(name="B")]}, "it")
+    assert data == b'{"a":[{"name":"B","Email"\t :null,"vat"\t :19}]}'
+    [got] = Codec(dict[str, list[Line]], exact=True).decode(data, media, "it")["a"]
+    assert (got.vat, got.model_fields_set) == (19, {"name"})
+    if vat == 19:
+        assert seen == [(19, {"name"})]
+    elif vat == 7:
+        assert seen[-1] == (19, {"name", "vat"})
+
+
+def test_the_option_exclude_unset_leaves_the_defaults_to_the_receiver():
+    bill = (app := gearmesh.App()).function("bill")(echo_invoice)
+    with gearmesh.testing.record(app) as recording:
+        for function in bill, bill.using(exclude_unset=True):
+            function.submit(Invoice())
+    assert [job.payload for job in recording.jobs] == [b'{"vat"\t :19}', b"{}"]
+    with pytest.raises(TypeError, match="exclude_unset: expected"):
+        bill.using(exclude_unset="yes")
+
+
+def echo_invoice(invoice: Invoice) -> Invoice:
+    return invoice
+
+
 def test_defaults_do_not_make_a_checkpoint_too_large():
     for count, first in (1, {"vat": 19}), (10_000, {}):
         save = gearmesh.App().function("f")(

@@ -1,4 +1,5 @@
 import { printable } from '../../base/printable.js';
+import { JSON_TYPE } from '../../client/common/payload.js';
 import { readJson } from '../../client/jobs/schema.js';
 import { signalJson } from '../../client/json-shapes.js';
 import { signalText } from '../../live/journal-text.js';
@@ -6,6 +7,7 @@ import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson } from '../context.js';
+import { addOptionFlags, type JobFlags, optionsOfJobFlags } from '../job-flags.js';
 
 export function signalCommand(context: CliContext): CliCommand {
   const signal = command('signal', 'Send a signal to a job with durable steps.');
@@ -24,6 +26,38 @@ export function sendCommand(context: CliContext): CliCommand {
     'gearmesh jobs send 01JZ0000000000000000000000 bid 120',
     'Send the next bid',
   );
+}
+
+export function sendOrStartCommand(context: CliContext): CliCommand {
+  const send = command(
+    'send-or-start',
+    'Send a message to the job with a unique key, and start that job if necessary.',
+  )
+    .argument('<function>', 'Function of the job.')
+    .argument('<unique>', 'Unique key of the job.')
+    .argument('<name>', 'Name of the message.')
+    .argument('[value]', 'Value of the message, as JSON.')
+    .option('--message-id <ID>', 'A repetition with this id has no effect.')
+    .option('--input <JSON>', 'Payload of a new job.');
+  type Flags = ClusterFlags & JobFlags & { input?: string; messageId?: string };
+  return addClusterFlags(addOptionFlags(send))
+    .example(
+      `gearmesh jobs send-or-start assistant ada chat '"hello"' --input '[]'`,
+      'Continue or begin a chat',
+    )
+    .action((fn: string, uniqueKey: string, name: string, text: string | undefined, flags: Flags) => {
+      const [value, input] = [parsed(text), parsed(flags.input, '--input')];
+      const contentType = flags.contentType ?? (input === undefined ? undefined : JSON_TYPE);
+      const job = { ...optionsOfJobFlags(flags), function: fn, uniqueKey, payload: flags.input, contentType };
+      return withClient(context, flags, async (client) => {
+        const result = await client.sendOrStart(job, name, value, {
+          signal: context.signal,
+          id: flags.messageId,
+        });
+        if (flags.json) printJson(context, { ...signalJson(result), started: result.started });
+        else print(context, result.jobId);
+      });
+    });
 }
 
 function sending(
@@ -58,9 +92,9 @@ function sending(
   );
 }
 
-function parsed(text: string | undefined): unknown {
+function parsed(text: string | undefined, field = 'value'): unknown {
   try {
-    return readJson('value', 'input', undefined, text, true);
+    return readJson(field, 'input', undefined, text, true);
   } catch (error) {
     throw new CliError(
       'USAGE',

@@ -17,7 +17,7 @@ import { oneOf, wholeNumber } from '../values.js';
 import { acknowledgeCommand, cancelCommand, deleteCommand, retryCommand } from './job-changes.js';
 import { explainCommand } from './job-explain.js';
 import { failuresCommand } from './job-failures.js';
-import { sendCommand, signalCommand } from './job-signal.js';
+import { sendCommand, sendOrStartCommand, signalCommand } from './job-signal.js';
 import { updateCommand } from './job-update.js';
 
 export function jobsCommand(context: CliContext): CliCommand {
@@ -32,6 +32,7 @@ export function jobsCommand(context: CliContext): CliCommand {
   jobs.addCommand(updateCommand(context));
   jobs.addCommand(signalCommand(context));
   jobs.addCommand(sendCommand(context));
+  jobs.addCommand(sendOrStartCommand(context));
   jobs.addCommand(cancelCommand(context));
   jobs.addCommand(retryCommand(context));
   jobs.addCommand(acknowledgeCommand(context));

@@ -1,19 +1,20 @@
 import { randomUUID } from 'node:crypto';
 import { JobServiceService } from '../../../proto/gen/gearmesh/v1/job.js';
 import { CALL_OPTIONS, rejectUnknown } from '../common/known-options.js';
-import type { SignalResult } from '../common/step-types.js';
+import type { SendOrStartResult, SignalResult } from '../common/step-types.js';
 import type { CallOptions } from '../common/types.js';
 import type { Calls } from '../connection/calls.js';
-import { unaryOfLevel6, unaryOfLevel7 } from '../connection/feature-level.js';
+import { unaryOfLevel6, unaryOfLevel7, unaryOfLevel8 } from '../connection/feature-level.js';
 import { converted } from '../jobs/convert.js';
 import { functionName, type JobDefinition } from '../jobs/definition.js';
 import { requiredText } from '../jobs/job-rules.js';
 import { writeJson } from '../jobs/schema.js';
+import type { Intake, JobInput } from '../submission/intake.js';
 
 /** The id of a job, or the function and unique key of an unfinished one. */
 export type SignalTarget = string | { readonly function: string | JobDefinition; readonly uniqueKey: string };
 
-/** Options of `client.send`. */
+/** Options of `client.send` and `client.sendOrStart`. */
 export interface SendOptions extends CallOptions {
   /** A repetition with this id has no effect. Up to 200 bytes. Default: a new id. */
   readonly id?: string;
@@ -29,10 +30,21 @@ function requestOf(namespace: string, { job, name, value }: Sent, isStrict: bool
       jobId: isById ? requiredText('job', job) : '',
       function: isById ? '' : requiredText('job.function', functionName(job.function)),
       uniqueKey: isById ? '' : requiredText('job.uniqueKey', job.uniqueKey),
-      name: requiredText('name', name),
-      value: Buffer.from(writeJson(`signal "${name}"`, 'input', value, isStrict) ?? ''),
+      ...contentOf(name, value, isStrict),
     };
   });
+}
+
+function contentOf(name: string, value: unknown, isStrict: boolean) {
+  return {
+    name: requiredText('name', name),
+    value: Buffer.from(writeJson(`signal "${name}"`, 'input', value, isStrict) ?? ''),
+  };
+}
+
+function messageId(options: SendOptions): string {
+  rejectUnknown('options', options, { ...CALL_OPTIONS, id: true });
+  return requiredText('id', options.id ?? randomUUID());
 }
 
 export async function sendSignal(
@@ -59,10 +71,7 @@ export async function sendMessage(
   options: SendOptions,
   isStrict: boolean,
 ): Promise<SignalResult> {
-  const id = converted(() => {
-    rejectUnknown('options', options, { ...CALL_OPTIONS, id: true });
-    return requiredText('id', options.id ?? randomUUID());
-  });
+  const id = converted(() => messageId(options));
   return unaryOfLevel7(
     calls,
     JobServiceService.sendMessage,
@@ -70,4 +79,29 @@ export async function sendMessage(
     options,
     'repeatable',
   );
+}
+
+export async function sendOrStart(
+  { calls, intake, namespace }: { calls: Calls; intake: Intake; namespace: string },
+  { job, name, value }: Omit<Sent, 'job'> & { job: JobInput<string | JobDefinition> },
+  options: SendOptions,
+  isStrict: boolean,
+): Promise<SendOrStartResult> {
+  const request = converted(() => ({
+    namespace,
+    id: messageId(options),
+    ...contentOf(name, value, isStrict),
+  }));
+  const own = { ...options };
+  return intake.stageTemplate(job, own, async (spec) => {
+    const method = JobServiceService.sendOrStart;
+    const { message, started } = await unaryOfLevel8(
+      calls,
+      method,
+      { ...request, job: spec },
+      own,
+      'repeatable',
+    );
+    return { ...message!, started };
+  });
 }

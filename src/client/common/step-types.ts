@@ -32,3 +32,8 @@ export interface SignalResult {
   /** Log position of the change. Opaque. */
   readonly revision: string;
 }
+
+export interface SendOrStartResult extends SignalResult {
+  /** True if this call has created the job. */
+  readonly started: boolean;
+}

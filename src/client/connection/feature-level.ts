@@ -29,6 +29,7 @@ export const unaryOfLevel4 = unaryOfNewer();
 export const unaryOfLevel5 = unaryOfNewer('this call needs feature level 5');
 export const unaryOfLevel6 = unaryOfNewer('this call needs feature level 6');
 export const unaryOfLevel7 = unaryOfNewer('this call needs feature level 7');
+export const unaryOfLevel8 = unaryOfNewer('this call needs feature level 8');
 
 const unaryOfRules = unaryOfNewer(
   'debounce, throttle, idempotency keys, groups and after need feature level 5',

@@ -22,9 +22,9 @@ export type RunEvent =
   | { readonly type: 'queued'; readonly attempt: number; readonly snoozed?: true }
   | { readonly type: 'started'; readonly attempt: number; readonly worker: string }
   | ({ readonly type: 'progress'; readonly attempt: number } & JobProgress)
-  /** Data chunk of the attempt. `number` counts from 0. */
+  /** Data chunk. `number` counts from 0 after each `started`. A snooze, a release or a step lets `attempt` repeat. */
   | { readonly type: 'data'; readonly attempt: number; readonly number: number; readonly chunk: Uint8Array }
-  /** Data chunks `from` to `to`, both included, are missing and will not arrive. */
+  /** Data chunks `from` to `to`, both included, are missing and will not arrive. With the attempt 0, they precede the latest start. */
   | { readonly type: 'gap'; readonly attempt: number; readonly from: number; readonly to: number }
   | {
       readonly type: 'attempt-failed';

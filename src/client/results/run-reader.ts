@@ -1,6 +1,6 @@
 import { JobState } from '../../../proto/gen/gearmesh/v1/common.js';
 import { Disposition, type JobEvent, JobEventKind } from '../../../proto/gen/gearmesh/v1/job.js';
-import { fromDisposition, fromJobError, fromState, fromTimestamp } from '../jobs/convert.js';
+import { fromDisposition, fromJobError, fromState, fromTimestamp, timestampMs } from '../jobs/convert.js';
 import type { RunEvent } from './run-events.js';
 
 const NO_ERROR = { code: '', message: '', details: new Uint8Array(0), stack: '' };
@@ -11,14 +11,15 @@ const NO_ERROR = { code: '', message: '', details: new Uint8Array(0), stack: '' 
  */
 export class EventReader {
   #accepted = false;
-  /** Attempt whose chunks are counted. */
+  /** Lease and attempt whose chunks are counted. Attempts can repeat their numbers, but nodes of older releases send no lease. */
+  #lease = 0;
   #attempt = 0;
   /** Number of the next expected chunk. */
   #nextChunk = 0;
-  /** Latest attempt whose start was emitted. */
-  #started = 0;
-  /** Latest attempt whose failure was emitted. */
-  #failed = 0;
+  /** True from the emitted start of that lease until its end. */
+  #isRunning = false;
+  /** Attempt and time of the latest emitted failure. The time is 0 if the node sends none. */
+  #failed = { attempt: 0, ms: 0 };
   /** Attempt for which the cancellation was emitted. -1: none. */
   #cancelling = -1;
   /** Latest emitted progress, as text. */
@@ -29,34 +30,31 @@ export class EventReader {
   read(event: JobEvent, emit: (event: RunEvent) => void): void {
     const { attempt } = event;
     if (event.kind !== JobEventKind.ATTEMPT_FAILED) this.#emitCurrentAttempt(emit);
-    if (attempt > this.#attempt) {
-      this.#attempt = attempt;
-      this.#nextChunk = 0;
-      this.#progress = '';
-    }
     switch (event.kind) {
       case JobEventKind.ACCEPTED:
         this.#accept(event, emit);
         break;
       case JobEventKind.QUEUED:
-        this.#forgetAttempt();
+        this.#isRunning = false;
         emit({ type: 'queued', attempt, ...(event.state === JobState.SCHEDULED && { snoozed: true }) });
         break;
       case JobEventKind.STARTED:
-        this.#emitStarted(attempt, event.worker, emit);
+        this.#emitStarted(event, emit);
         break;
       case JobEventKind.PROGRESS:
-        this.#emitProgress(event, emit);
+        if (this.#enter(event)) this.#emitProgress(event, emit);
         break;
       case JobEventKind.DATA:
-        this.#emitData(event, emit);
+        if (this.#enter(event)) this.#emitData(event, emit);
         break;
       case JobEventKind.DATA_GAP:
-        if (attempt === this.#attempt) this.#emitGap(event.gapTo + 1, emit);
+        if (attempt === 0 && event.lease)
+          emit({ type: 'gap', attempt, from: event.gapFrom, to: event.gapTo });
+        else if (this.#enter(event)) this.#emitGap(event.gapTo + 1, emit);
         break;
       case JobEventKind.ATTEMPT_FAILED:
-        if (attempt <= this.#failed) break;
-        this.#failed = attempt;
+        if (!this.#isNewFailure(event)) break;
+        this.#isRunning = false;
         emit({
           type: 'attempt-failed',
           attempt,
@@ -71,7 +69,7 @@ export class EventReader {
         emit({ type: 'cancelling', attempt });
         break;
       case JobEventKind.ENDED:
-        if (attempt === this.#attempt) this.#emitGap(event.dataCount, emit);
+        if (this.#enter(event)) this.#emitGap(event.dataCount, emit);
         emit({
           type: 'ended',
           attempt,
@@ -92,7 +90,7 @@ export class EventReader {
     const event = this.#running;
     if (event === null) return;
     this.#running = null;
-    this.#emitStarted(event.attempt, event.worker, emit);
+    this.#emitStarted(event, emit);
     if (event.progress !== undefined) this.#emitProgress(event, emit);
   }
 
@@ -100,7 +98,7 @@ export class EventReader {
     const { attempt } = event;
     if (this.#accepted) {
       // The attempt may have been released while no stream was open.
-      if (event.state === JobState.QUEUED || event.state === JobState.SCHEDULED) this.#forgetAttempt();
+      if (event.state === JobState.QUEUED || event.state === JobState.SCHEDULED) this.#isRunning = false;
       if (event.worker !== '') this.#running = event;
       else if (event.progress !== undefined) this.#emitProgress(event, emit);
       return;
@@ -119,27 +117,34 @@ export class EventReader {
     if (event.worker !== '') this.#running = { ...event, progress: undefined };
   }
 
-  /**
-   * Resets the counters of an attempt that was released. The next attempt has the same number, and numbers its chunks from 0
-   * again.
-   */
-  #forgetAttempt(): void {
-    if (this.#started <= this.#failed) return;
-    this.#started = this.#failed;
-    this.#attempt = this.#failed;
-    this.#nextChunk = 0;
-    this.#progress = '';
+  /** Counts from 0 if the event belongs to a later lease. Returns false for an earlier one. */
+  #enter({ lease = 0, attempt }: JobEvent, isStart = false): boolean {
+    let order = attempt - this.#attempt;
+    if (lease !== 0 && this.#lease !== 0) order = lease - this.#lease;
+    else if (isStart && !(this.#isRunning && order === 0)) order = 1;
+    if (order < 0) return false;
+    if (order > 0)
+      [this.#attempt, this.#nextChunk, this.#progress, this.#isRunning] = [attempt, 0, '', false];
+    if (order > 0 || lease !== 0) this.#lease = lease;
+    return true;
   }
 
-  #emitStarted(attempt: number, worker: string, emit: (event: RunEvent) => void): void {
-    if (attempt <= this.#started) return;
-    this.#started = attempt;
-    emit({ type: 'started', attempt, worker });
+  #isNewFailure({ attempt, failedAt }: JobEvent): boolean {
+    const [before, ms] = [this.#failed, failedAt ? timestampMs(failedAt) : 0];
+    const isNew = ms !== 0 && before.ms !== 0 && ms !== before.ms ? ms > before.ms : attempt > before.attempt;
+    if (isNew) this.#failed = { attempt, ms };
+    return isNew;
+  }
+
+  #emitStarted(event: JobEvent, emit: (event: RunEvent) => void): void {
+    if (!this.#enter(event, true) || this.#isRunning) return;
+    this.#isRunning = true;
+    emit({ type: 'started', attempt: event.attempt, worker: event.worker });
   }
 
   #emitProgress(event: JobEvent, emit: (event: RunEvent) => void): void {
     const { progress, attempt } = event;
-    if (progress === undefined || attempt < this.#attempt) return;
+    if (progress === undefined) return;
     const { numerator, denominator, message } = progress;
     const text = `${numerator}/${denominator} ${message}`;
     if (text === this.#progress) return;
@@ -148,7 +153,6 @@ export class EventReader {
   }
 
   #emitData(event: JobEvent, emit: (event: RunEvent) => void): void {
-    if (event.attempt < this.#attempt) return;
     let number = event.dataFirst;
     for (const chunk of event.data) {
       if (number >= this.#nextChunk) {

@@ -188,6 +188,20 @@ export class Intake {
     });
   }
 
+  /** Converts a job without an id, and calls `send` after the middleware, in the order of the calls. */
+  async stageTemplate<A extends Answer>(
+    job: AnyJob,
+    call: CallOptions,
+    send: (spec: JobSpec) => Promise<A>,
+  ): Promise<A> {
+    const spec = converted(() => {
+      rejectUnknown('job', job, JOB_INPUT);
+      if (toStream(job.payload) !== null) throw new TypeError('job.payload: a stream needs submit or run');
+      return this.#spec(job.id ?? '', job.function, job.payload, job, 'submit');
+    });
+    return this.#stageOne(outlineOf(job.function, job), spec, null, call, send);
+  }
+
   /** Waits for the staged calls, then closes the outlet. */
   async close(): Promise<void> {
     this.#closed = true;

@@ -172,6 +172,7 @@ type LeftOut =
   | 'atMostOnce'
   | 'runTimeoutMs'
   | 'retentionMs'
+  | 'lastToken'
   | 'dataCount';
 type ShownJob = Exhaustive<JobView, keyof JobDetail, Reshaped | Internal | LeftOut>;
 

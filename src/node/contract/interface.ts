@@ -283,10 +283,10 @@ export interface JobWatcher {
   /** The state of the job changed. `accepted` always comes first, even for a job that is already running; `ended` comes last. */
   state(kind: JobEventKindForWatchers, job: JobView): void;
   progress(numerator: number, denominator: number, message: string): void;
-  /** Chunks `first`, `first` + 1, … of the running attempt. */
-  data(attempt: number, first: number, chunks: readonly Uint8Array[]): void;
+  /** Chunks `first`, `first` + 1, … of the lease `token`. Several leases can have the same attempt. */
+  data(attempt: number, first: number, chunks: readonly Uint8Array[], token: number): void;
   /** The chunks `from` to `to`, both included, will not arrive. */
-  dataGap(attempt: number, from: number, to: number): void;
+  dataGap(attempt: number, from: number, to: number, token: number): void;
   /** The watch ended before the job did, because this node stops serving or the job was deleted. */
   failed(error: GearmeshError): void;
 }

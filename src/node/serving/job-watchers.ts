@@ -39,6 +39,10 @@ interface Watched {
   /** Messages of `token` that arrived before its start, for watchers that expect the start first. */
   buffered: BufferedMessage[];
   bufferedBytes: number;
+  /** Number of chunks, by token, of the leases that a newer one has replaced before their start was reported. */
+  skipped: Map<number, number> | null;
+  /** The position in the lease before `token`, whose last chunks can arrive after the next start. */
+  previous: { readonly token: number; next: number } | null;
   /** Progress that `add` reported from the job's state. If the worker's node replays the same report, it is skipped. */
   reported: Progress | null;
   /** The ended job while its end is delayed for the last data; otherwise null. */
@@ -89,7 +93,7 @@ export class JobWatchers implements LiveSink {
     const recent = this.#parts.core.wall - job.finishedWall < REPLAY_AFTER_END_MS;
     if (ended && (job.dataCount === 0 || !recent || this.#watched.has(job.seq))) {
       // The chunks can no longer be replayed: report the gap before the end.
-      if (job.dataCount > 0) watcher.dataGap(job.attempt, 0, job.dataCount - 1);
+      if (job.dataCount > 0) watcher.dataGap(job.attempt, 0, job.dataCount - 1, job.lastToken);
       this.#reportEnd(watcher, job);
       return { close: () => {} };
     }
@@ -101,7 +105,7 @@ export class JobWatchers implements LiveSink {
     let entry = this.#watched.get(job.seq);
     if (entry === undefined) {
       // A queued job with a token is reserved, so its attempt has not started.
-      const token = job.state === 'running' ? job.token : 0;
+      const token = job.state === 'running' ? job.token : ended ? job.lastToken : 0;
       entry = {
         watchers: new Set([watcher]),
         token,
@@ -110,6 +114,8 @@ export class JobWatchers implements LiveSink {
         next: 0,
         buffered: [],
         bufferedBytes: 0,
+        skipped: null,
+        previous: null,
         reported: isReported ? job.progress : null,
         end: null,
         endTimer: null,
@@ -121,8 +127,9 @@ export class JobWatchers implements LiveSink {
       const at = (): { token: number; next: number } => ({ token: added.token, next: added.next });
       this.#parts.liveData.watch(job.seq, at, this.#parts.core.nodeOfLease(job.seq));
     } else {
-      // The new watcher has missed the earlier chunks, unless they are still buffered for it until the start of the attempt.
-      if (entry.next > 0 && acceptsNow(entry, watcher)) watcher.dataGap(entry.attempt, 0, entry.next - 1);
+      // The new watcher has missed the earlier chunks of a running lease, unless they are still buffered for it until its start.
+      if (entry.next > 0 && job.token === entry.token && acceptsNow(entry, watcher))
+        watcher.dataGap(entry.attempt, 0, entry.next - 1, entry.token);
       entry.watchers.add(watcher);
     }
     const seq = job.seq;
@@ -157,6 +164,7 @@ export class JobWatchers implements LiveSink {
       entry.attempt = job.attempt;
       this.#notify(entry, 'started', job);
       if (job.token === entry.token) sendBuffered(entry);
+      else reportSkipped(entry, job.token);
       entry.startedToken = job.token;
       return;
     }
@@ -173,6 +181,7 @@ export class JobWatchers implements LiveSink {
 
   data(seq: number, token: number, first: number, chunks: readonly Uint8Array[]): void {
     const entry = this.#watched.get(seq);
+    if (entry?.previous?.token === token) reportLate(entry, first + chunks.length);
     if (entry === undefined || token < entry.token) return;
     if (token > entry.token) switchLease(entry, token);
     const known = entry.next - first;
@@ -187,8 +196,8 @@ export class JobWatchers implements LiveSink {
     entry.next = from + fresh.length;
     for (const watcher of entry.watchers) {
       if (!acceptsNow(entry, watcher)) continue;
-      if (from > missed) watcher.dataGap(entry.attempt, missed, from - 1);
-      watcher.data(entry.attempt, from, fresh);
+      if (from > missed) watcher.dataGap(entry.attempt, missed, from - 1, token);
+      watcher.data(entry.attempt, from, fresh, token);
     }
     if (entry.end !== null && entry.next >= entry.end.dataCount) this.#end(seq, entry, entry.end);
   }
@@ -256,9 +265,11 @@ export class JobWatchers implements LiveSink {
     this.#drop(seq, entry);
     // If this node installed a snapshot, it may have missed the start. So the attempt number is taken from the ended job.
     entry.attempt = job.attempt;
+    if (job.lastToken > entry.token) switchLease(entry, job.lastToken);
     sendBuffered(entry);
     for (const watcher of entry.watchers) {
-      if (entry.next < job.dataCount) watcher.dataGap(entry.attempt, entry.next, job.dataCount - 1);
+      if (entry.next < job.dataCount)
+        watcher.dataGap(entry.attempt, entry.next, job.dataCount - 1, entry.token);
       this.#reportEnd(watcher, job);
     }
   }
@@ -283,10 +294,29 @@ export class JobWatchers implements LiveSink {
 
 /** Switches to the data of a newer lease. */
 function switchLease(entry: Watched, token: number): void {
+  if (entry.next > 0 && !isAttemptKnown(entry))
+    entry.skipped = (entry.skipped ?? new Map()).set(entry.token, entry.next);
+  entry.previous =
+    isAttemptKnown(entry) && entry.token !== 0 ? { token: entry.token, next: entry.next } : null;
   entry.token = token;
   entry.next = 0;
   entry.buffered = [];
   entry.bufferedBytes = 0;
+}
+
+/** Reports a gap for late chunks. Its attempt is 0, so that a client which counts by attempt does not apply it to the current lease. */
+function reportLate({ previous, watchers }: Watched, end: number): void {
+  const { token, next } = previous!;
+  if (end <= next) return;
+  previous!.next = end;
+  for (const watcher of watchers) watcher.dataGap(0, next, end - 1, token);
+}
+
+/** Reports a gap for the chunks of a lease whose start this node has applied after the next lease sent data. */
+function reportSkipped(entry: Watched, token: number): void {
+  const count = entry.skipped?.get(token) ?? 0;
+  for (const watcher of count === 0 ? [] : entry.watchers)
+    if (watcher.acceptsEventsBeforeStart !== true) watcher.dataGap(entry.attempt, 0, count - 1, token);
 }
 
 /**
@@ -310,8 +340,9 @@ function bufferMessage(entry: Watched, one: BufferedMessage, bytes: number): voi
 
 /** Sends the buffered messages to the watchers that expect the start of the attempt first. */
 function sendBuffered(entry: Watched): void {
+  entry.skipped = null;
   if (isAttemptKnown(entry)) return;
-  const { buffered, next, attempt } = entry;
+  const { buffered, next, attempt, token } = entry;
   entry.buffered = [];
   entry.bufferedBytes = 0;
   for (const watcher of entry.watchers) {
@@ -322,11 +353,11 @@ function sendBuffered(entry: Watched): void {
         watcher.progress(one.progress.numerator, one.progress.denominator, one.progress.message);
         continue;
       }
-      if (one.first > at) watcher.dataGap(attempt, at, one.first - 1);
-      watcher.data(attempt, one.first, one.chunks);
+      if (one.first > at) watcher.dataGap(attempt, at, one.first - 1, token);
+      watcher.data(attempt, one.first, one.chunks, token);
       at = one.first + one.chunks.length;
     }
-    if (next > at) watcher.dataGap(attempt, at, next - 1);
+    if (next > at) watcher.dataGap(attempt, at, next - 1, token);
   }
 }
 
@@ -338,7 +369,7 @@ function failures(job: JobView, ended: boolean): JobView[] {
   const views: JobView[] = [];
   job.attempts.forEach(({ number, error }, i) => {
     if (error === null || number === 0) return;
-    const isLast = number === job.attempt;
+    const isLast = number === job.attempt && job.attempts.slice(i + 1).every((later) => later.number === 0);
     if (isLast && ended) return;
     // The record does not contain the states between earlier attempts. They are reported as queued.
     const past = isLast ? {} : { attempt: number, state: 'queued' as const };

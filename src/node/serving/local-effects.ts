@@ -96,7 +96,7 @@ export class LocalEffects implements Effects {
 
   job(seq: number, kind: JobEventKind): void {
     if (kind === 'ended') this.#parts.liveData.jobEnded(seq);
-    else if (kind === 'attempt-failed') this.#parts.liveData.leaseEnded(seq);
+    else if (kind === 'attempt-failed' || kind === 'queued') this.#parts.liveData.leaseEnded(seq);
     this.#parts.jobWatchers.job(seq, kind);
   }
 

@@ -246,7 +246,7 @@ describe('the JSON of a job', () => {
     fixture.node.watchJob = async (_namespace, id, watcher: JobWatcher) => {
       setImmediate(() => {
         watcher.state('accepted', jobView({ id }));
-        watcher.data(1, 0, [Buffer.from('part')]);
+        watcher.data(1, 0, [Buffer.from('part')], 1);
         watcher.state('ended', jobView({ id, state, attempt: 1, dataCount: 1, error }));
       });
       return { close: () => {} };

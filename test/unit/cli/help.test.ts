@@ -48,6 +48,7 @@ test('the list of commands is complete', () => {
     'jobs update',
     'jobs signal',
     'jobs send',
+    'jobs send-or-start',
     'jobs cancel',
     'jobs retry',
     'jobs acknowledge',

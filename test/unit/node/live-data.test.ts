@@ -155,6 +155,25 @@ describe('data of a running job', () => {
     expect(client.jobWatchers.size).toBe(0);
   });
 
+  it('of an earlier lease is no gap for a watcher that joins between two leases', () => {
+    const waiting = job({ seq: SEQ, state: 'scheduled' });
+    both(running(1), 'started');
+    client.jobWatchers.add(running(1), { ...watcher, state: () => {}, data: () => {} });
+    send(1, 0, 'a');
+    both(waiting, 'queued');
+    client.jobWatchers.add(waiting, watcher);
+    expect(events).toEqual(['accepted']);
+  });
+
+  it('is reported as a gap if the next lease overtakes it', () => {
+    client.jobWatchers.add(job({ seq: SEQ, state: 'queued' }), watcher);
+    send(1, 0, 'a', 'b');
+    send(2, 0, 'c');
+    for (const token of [1, 2, 3]) both(running(token), 'started');
+    send(2, 1, 'd');
+    expect(events.join()).toBe('accepted,started,gap 0-1,started,data 1 0 c,started,gap 1-1');
+  });
+
   const reserved = (token: number): JobView => job({ seq: SEQ, state: 'queued', token });
 
   it('is held back while the job is reserved, arrives after its start, and does not delay its end', () => {

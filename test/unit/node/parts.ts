@@ -44,6 +44,7 @@ export function job(fields: Partial<JobView> & { seq: number }): JobView {
     attempt: 0,
     attempts: [],
     dataCount: 0,
+    lastToken: 0,
     payload: none,
     payloadBlob: null,
     result: none,

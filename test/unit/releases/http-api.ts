@@ -155,6 +155,7 @@ async function repairOfJob(api: Responses): Promise<void> {
     await api.call('POST /v1/jobs/ID/steps', durable, `${lease}&${step}`);
   await api.call('GET /v1/jobs/ID/steps', durable, lease);
   await api.call('POST /v1/send/FUNCTION', 'durable', 'unique=u&name=chat');
+  await api.call('POST /v1/send-or-start/FUNCTION', 'durable', 'unique=u&name=chat');
   await api.call('POST /v1/jobs/ID/send', durable, 'name=chat&id=1', '1');
   await api.call('POST /v1/jobs/ID/restart', durable, `${lease}&round=0`, 'next');
   await api.call('POST /v1/submit/FUNCTION', fn, 'backoff-jitter=0', 'text');

@@ -228,6 +228,7 @@ async function jobs(samples: Samples, client: Client, worker: Worker): Promise<v
   await samples.run('jobs update', [waiting, '--priority', 'high']);
   await samples.run('jobs signal', [waiting, 'approval', 'true']);
   await samples.run('jobs send', [waiting, 'chat', '1']);
+  await samples.run('jobs send-or-start', ['desk', 'ada', 'chat', '1']);
   await samples.run('jobs cancel', [waiting]);
   await samples.run('jobs retry', [waiting]);
   await samples.run('jobs cancel', [waiting]);

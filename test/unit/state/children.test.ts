@@ -71,7 +71,7 @@ const inBulk = (f: CoreFixture, action: 'retry' | 'delete', seq: number) =>
     changeJobs({
       action,
       seqs: [seq],
-      states: ['succeeded', 'failed'],
+      states: ['succeeded', 'failed', 'cancelled'],
       revisionMax: 1e9,
       errorCode: '',
       errorSignature: '',
@@ -125,6 +125,16 @@ it.each([
   };
   for (const event of story.split(' ')) events[event]!();
   expect([inBulk(restored(f), 'retry', child), inBulk(f, 'retry', child)]).toEqual([retried, retried]);
+});
+
+it('a bulk retry leaves the children that their parent has given up', () => {
+  const { f, parent } = withParent({}, FREED_CHILDREN_LEVEL);
+  const child = childOf(f, parent);
+  f.advance(1);
+  onGroup(f, 'cancel', `${idOf(f, parent)}/c`);
+  failJob(f, child);
+  settle(f, parent);
+  expect([fate(f, child), inBulk(f, 'retry', child)]).toEqual(['CANCELLED', 0]);
 });
 
 it.each([false, true])('a clean-up waits for the grandchildren (in the handler: %s)', (cleansUp) => {

@@ -88,7 +88,7 @@ export enum JobEventKind {
   PROGRESS = 4,
   /** DATA - The worker sent data. */
   DATA = 5,
-  /** DATA_GAP - Data chunks are missing, and this stream will not deliver them. */
+  /** DATA_GAP - Data chunks are missing, and this stream will not deliver them. With `attempt` 0, they are the late end of an earlier `lease`. */
   DATA_GAP = 6,
   /**
    * ATTEMPT_FAILED - An attempt failed, and another one will follow. Attempts that failed before the call are reported after ACCEPTED,
@@ -408,7 +408,7 @@ export interface JobEvent {
   state: JobState;
   /** Log position of the latest change of the job. Opaque. In the same events as `state`. */
   revision: string;
-  /** Number of the attempt to which the event belongs. 0 before the first attempt. */
+  /** Number of the attempt to which the event belongs. 0 before the first attempt. Numbers repeat after a release, a snooze or a step. */
   attempt: number;
   /** Name of the worker. In STARTED and ATTEMPT_FAILED, and in ACCEPTED if the job is running. */
   worker: string;
@@ -416,7 +416,7 @@ export interface JobEvent {
   progress:
     | Progress
     | undefined;
-  /** In DATA: number of the first chunk in `data`. The chunks of each attempt are numbered from 0. Below 2^53. */
+  /** In DATA: number of the first chunk in `data`. The chunks of each `lease` are numbered from 0. Below 2^53. */
   dataFirst: number;
   /** In DATA: chunks with the numbers `data_first`, `data_first` + 1, and so on. */
   data: Uint8Array[];
@@ -448,7 +448,18 @@ export interface JobEvent {
    * In ENDED of a job that succeeded: reference to a result that is too large for messages. DownloadPayload returns the
    * bytes.
    */
-  resultBlob: Blob | undefined;
+  resultBlob:
+    | Blob
+    | undefined;
+  /**
+   * Token of the lease to which the event belongs; a later start has a higher one. In STARTED, PROGRESS, DATA, DATA_GAP and ENDED,
+   * and in ACCEPTED if the job is running. Absent before the first lease, and from nodes of release 0.5.0 and earlier.
+   */
+  lease?:
+    | number
+    | undefined;
+  /** In ATTEMPT_FAILED: time of the failure. Together with `attempt`, it identifies the failure. Absent from the same nodes. */
+  failedAt?: Timestamp | undefined;
 }
 
 /** Request message for GetJob. */
@@ -794,6 +805,35 @@ export interface SendMessageRequest {
     | undefined;
   /** A repetition with this id has no effect, and other content is rejected with ID_REUSED. Up to 200 bytes. Default: a new id. */
   id: string;
+}
+
+/** Request message for SendOrStart. */
+export interface SendOrStartRequest {
+  /** Namespace of the job. Default `default`. */
+  namespace: string;
+  /**
+   * Job to create, with a `unique_key` and a payload of up to 64 KiB. Required. It cannot have `id`, `run_at`, `delay`,
+   * `start_deadline`, `payload_blob`, `after`, `group_id` or `unique`. The next job is that of the latest call.
+   */
+  job:
+    | JobSpec
+    | undefined;
+  /** Name of the message, 1 to 200 bytes. */
+  name: string;
+  /** JSON, or empty. Up to 1 MiB. */
+  value: Uint8Array;
+  /** As for SendMessage. The cluster also recognises it after the end of the job, for the dedupe window (default 5 min). */
+  id: string;
+}
+
+/** Response message for SendOrStart. */
+export interface SendOrStartResponse {
+  /** As for SendMessage. A repetition names the job that has the message now, or else the job that first got it. */
+  message:
+    | SignalJobResponse
+    | undefined;
+  /** True if this call has created the job. */
+  started: boolean;
 }
 
 function createBaseJobSpec(): JobSpec {
@@ -2158,6 +2198,8 @@ function createBaseJobEvent(): JobEvent {
     disposition: 0,
     serverTime: undefined,
     resultBlob: undefined,
+    lease: undefined,
+    failedAt: undefined,
   };
 }
 
@@ -2219,6 +2261,12 @@ export const JobEvent: MessageFns<JobEvent> = {
     }
     if (message.resultBlob !== undefined) {
       Blob.encode(message.resultBlob, writer.uint32(154).fork()).join();
+    }
+    if (message.lease !== undefined) {
+      writer.uint32(160).uint64(message.lease);
+    }
+    if (message.failedAt !== undefined) {
+      Timestamp.encode(message.failedAt, writer.uint32(170).fork()).join();
     }
     return writer;
   },
@@ -2388,6 +2436,22 @@ export const JobEvent: MessageFns<JobEvent> = {
             message.resultBlob = Blob.decode(reader, reader.uint32());
             continue;
           }
+          case 20: {
+            if (tag !== 160) {
+              break;
+            }
+
+            message.lease = longToNumber(reader.uint64());
+            continue;
+          }
+          case 21: {
+            if (tag !== 170) {
+              break;
+            }
+
+            message.failedAt = Timestamp.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2433,6 +2497,10 @@ export const JobEvent: MessageFns<JobEvent> = {
       : undefined;
     message.resultBlob = (object.resultBlob !== undefined && object.resultBlob !== null)
       ? Blob.fromPartial(object.resultBlob)
+      : undefined;
+    message.lease = object.lease ?? undefined;
+    message.failedAt = (object.failedAt !== undefined && object.failedAt !== null)
+      ? Timestamp.fromPartial(object.failedAt)
       : undefined;
     return message;
   },
@@ -4708,6 +4776,178 @@ export const SendMessageRequest: MessageFns<SendMessageRequest> = {
   },
 };
 
+function createBaseSendOrStartRequest(): SendOrStartRequest {
+  return { namespace: "", job: undefined, name: "", value: new Uint8Array(0), id: "" };
+}
+
+export const SendOrStartRequest: MessageFns<SendOrStartRequest> = {
+  encode(message: SendOrStartRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.job !== undefined) {
+      JobSpec.encode(message.job, writer.uint32(18).fork()).join();
+    }
+    if (message.name !== "") {
+      writer.uint32(26).string(message.name);
+    }
+    if (message.value.length !== 0) {
+      writer.uint32(34).bytes(message.value);
+    }
+    if (message.id !== "") {
+      writer.uint32(42).string(message.id);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SendOrStartRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSendOrStartRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.job = JobSpec.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.name = reader.string(true);
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.value = reader.bytes();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.id = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SendOrStartRequest>): SendOrStartRequest {
+    return SendOrStartRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SendOrStartRequest>): SendOrStartRequest {
+    const message = createBaseSendOrStartRequest();
+    message.namespace = object.namespace ?? "";
+    message.job = (object.job !== undefined && object.job !== null) ? JobSpec.fromPartial(object.job) : undefined;
+    message.name = object.name ?? "";
+    message.value = object.value ?? new Uint8Array(0);
+    message.id = object.id ?? "";
+    return message;
+  },
+};
+
+function createBaseSendOrStartResponse(): SendOrStartResponse {
+  return { message: undefined, started: false };
+}
+
+export const SendOrStartResponse: MessageFns<SendOrStartResponse> = {
+  encode(message: SendOrStartResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.message !== undefined) {
+      SignalJobResponse.encode(message.message, writer.uint32(10).fork()).join();
+    }
+    if (message.started !== false) {
+      writer.uint32(16).bool(message.started);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SendOrStartResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSendOrStartResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.message = SignalJobResponse.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.started = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SendOrStartResponse>): SendOrStartResponse {
+    return SendOrStartResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SendOrStartResponse>): SendOrStartResponse {
+    const message = createBaseSendOrStartResponse();
+    message.message = (object.message !== undefined && object.message !== null)
+      ? SignalJobResponse.fromPartial(object.message)
+      : undefined;
+    message.started = object.started ?? false;
+    return message;
+  },
+};
+
 /** Submits, follows, reads and changes jobs. */
 export type JobServiceService = typeof JobServiceService;
 export const JobServiceService = {
@@ -4859,6 +5099,20 @@ export const JobServiceService = {
     responseSerialize: (value: SignalJobResponse): Buffer => toBuffer(SignalJobResponse, value),
     responseDeserialize: (value: Buffer): SignalJobResponse => fromBuffer(SignalJobResponse, value),
   },
+  /**
+   * As SendMessage, to the unfinished job with a unique key. If there is none, the same change creates it. If that job ends without
+   * reading the message, its end creates the next job, which gets the message. This does not apply to a message that has created a
+   * job, or whose job is cancelled after its arrival. Requires feature level 8. Errors: as for SubmitJob and SendMessage.
+   */
+  sendOrStart: {
+    path: "/gearmesh.v1.JobService/SendOrStart" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: SendOrStartRequest): Buffer => toBuffer(SendOrStartRequest, value),
+    requestDeserialize: (value: Buffer): SendOrStartRequest => fromBuffer(SendOrStartRequest, value),
+    responseSerialize: (value: SendOrStartResponse): Buffer => toBuffer(SendOrStartResponse, value),
+    responseDeserialize: (value: Buffer): SendOrStartResponse => fromBuffer(SendOrStartResponse, value),
+  },
   /** Deletes a job that has ended, and its result. Errors: as for CancelJob. */
   deleteJob: {
     path: "/gearmesh.v1.JobService/DeleteJob" as const,
@@ -4988,6 +5242,12 @@ export interface JobServiceServer extends UntypedServiceImplementation {
    * for SignalJob.
    */
   sendMessage: handleUnaryCall<SendMessageRequest, SignalJobResponse>;
+  /**
+   * As SendMessage, to the unfinished job with a unique key. If there is none, the same change creates it. If that job ends without
+   * reading the message, its end creates the next job, which gets the message. This does not apply to a message that has created a
+   * job, or whose job is cancelled after its arrival. Requires feature level 8. Errors: as for SubmitJob and SendMessage.
+   */
+  sendOrStart: handleUnaryCall<SendOrStartRequest, SendOrStartResponse>;
   /** Deletes a job that has ended, and its result. Errors: as for CancelJob. */
   deleteJob: handleUnaryCall<DeleteJobRequest, DeleteJobResponse>;
   /**
@@ -5190,6 +5450,26 @@ export interface JobServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: SignalJobResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * As SendMessage, to the unfinished job with a unique key. If there is none, the same change creates it. If that job ends without
+   * reading the message, its end creates the next job, which gets the message. This does not apply to a message that has created a
+   * job, or whose job is cancelled after its arrival. Requires feature level 8. Errors: as for SubmitJob and SendMessage.
+   */
+  sendOrStart(
+    request: SendOrStartRequest,
+    callback: (error: ServiceError | null, response: SendOrStartResponse) => void,
+  ): ClientUnaryCall;
+  sendOrStart(
+    request: SendOrStartRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: SendOrStartResponse) => void,
+  ): ClientUnaryCall;
+  sendOrStart(
+    request: SendOrStartRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: SendOrStartResponse) => void,
   ): ClientUnaryCall;
   /** Deletes a job that has ended, and its result. Errors: as for CancelJob. */
   deleteJob(

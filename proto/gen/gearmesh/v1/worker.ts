@@ -919,8 +919,8 @@ export interface StepRecord {
 }
 
 /**
- * Gives a job a new payload, removes its steps, and cancels its children. Messages and signals stay unless a step that is not
- * `awaited` has used them.
+ * Gives a job a new payload, removes its steps, and cancels its children. Messages and signals stay unless they have ended a step
+ * that is not `awaited`. Below feature level 8, each such WAIT removes all its signals.
  */
 export interface Restart {
   /** Up to 1 MiB. */

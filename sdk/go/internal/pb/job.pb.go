@@ -919,6 +919,8 @@ type JobEvent struct {
 	Disposition       Disposition            `protobuf:"varint,17,opt,name=disposition,proto3,enum=gearmesh.sdk.Disposition" json:"disposition,omitempty"`
 	ServerTime        *timestamppb.Timestamp `protobuf:"bytes,18,opt,name=server_time,json=serverTime,proto3" json:"server_time,omitempty"`
 	ResultBlob        *Blob                  `protobuf:"bytes,19,opt,name=result_blob,json=resultBlob,proto3" json:"result_blob,omitempty"`
+	Lease             *uint64                `protobuf:"varint,20,opt,name=lease,proto3,oneof" json:"lease,omitempty"`
+	FailedAt          *timestamppb.Timestamp `protobuf:"bytes,21,opt,name=failed_at,json=failedAt,proto3,oneof" json:"failed_at,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1082,6 +1084,20 @@ func (x *JobEvent) GetServerTime() *timestamppb.Timestamp {
 func (x *JobEvent) GetResultBlob() *Blob {
 	if x != nil {
 		return x.ResultBlob
+	}
+	return nil
+}
+
+func (x *JobEvent) GetLease() uint64 {
+	if x != nil && x.Lease != nil {
+		return *x.Lease
+	}
+	return 0
+}
+
+func (x *JobEvent) GetFailedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.FailedAt
 	}
 	return nil
 }
@@ -2146,6 +2162,134 @@ func (x *SendMessageRequest) GetId() string {
 	return ""
 }
 
+type SendOrStartRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Job           *JobSpec               `protobuf:"bytes,2,opt,name=job,proto3" json:"job,omitempty"`
+	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	Value         []byte                 `protobuf:"bytes,4,opt,name=value,proto3" json:"value,omitempty"`
+	Id            string                 `protobuf:"bytes,5,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SendOrStartRequest) Reset() {
+	*x = SendOrStartRequest{}
+	mi := &file_gearmesh_sdk_job_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SendOrStartRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SendOrStartRequest) ProtoMessage() {}
+
+func (x *SendOrStartRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_job_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SendOrStartRequest.ProtoReflect.Descriptor instead.
+func (*SendOrStartRequest) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_job_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *SendOrStartRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *SendOrStartRequest) GetJob() *JobSpec {
+	if x != nil {
+		return x.Job
+	}
+	return nil
+}
+
+func (x *SendOrStartRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SendOrStartRequest) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+func (x *SendOrStartRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+type SendOrStartResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Message       *SignalJobResponse     `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
+	Started       bool                   `protobuf:"varint,2,opt,name=started,proto3" json:"started,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SendOrStartResponse) Reset() {
+	*x = SendOrStartResponse{}
+	mi := &file_gearmesh_sdk_job_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SendOrStartResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SendOrStartResponse) ProtoMessage() {}
+
+func (x *SendOrStartResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_job_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SendOrStartResponse.ProtoReflect.Descriptor instead.
+func (*SendOrStartResponse) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_job_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *SendOrStartResponse) GetMessage() *SignalJobResponse {
+	if x != nil {
+		return x.Message
+	}
+	return nil
+}
+
+func (x *SendOrStartResponse) GetStarted() bool {
+	if x != nil {
+		return x.Started
+	}
+	return false
+}
+
 var File_gearmesh_sdk_job_proto protoreflect.FileDescriptor
 
 const file_gearmesh_sdk_job_proto_rawDesc = "" +
@@ -2217,7 +2361,7 @@ const file_gearmesh_sdk_job_proto_rawDesc = "" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\tR\x05jobId\x12;\n" +
 	"\vconsistency\x18\x03 \x01(\x0e2\x19.gearmesh.sdk.ConsistencyR\vconsistency\x12!\n" +
-	"\fmin_revision\x18\x04 \x01(\tR\vminRevision\"\xe1\x05\n" +
+	"\fmin_revision\x18\x04 \x01(\tR\vminRevision\"\xd2\x06\n" +
 	"\bJobEvent\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.gearmesh.sdk.JobEventKindR\x04kind\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\tR\x05jobId\x12,\n" +
@@ -2242,7 +2386,12 @@ const file_gearmesh_sdk_job_proto_rawDesc = "" +
 	"\vserver_time\x18\x12 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"serverTime\x123\n" +
 	"\vresult_blob\x18\x13 \x01(\v2\x12.gearmesh.sdk.BlobR\n" +
-	"resultBlob\"\xcf\x01\n" +
+	"resultBlob\x12\x19\n" +
+	"\x05lease\x18\x14 \x01(\x04H\x00R\x05lease\x88\x01\x01\x12<\n" +
+	"\tfailed_at\x18\x15 \x01(\v2\x1a.google.protobuf.TimestampH\x01R\bfailedAt\x88\x01\x01B\b\n" +
+	"\x06_leaseB\f\n" +
+	"\n" +
+	"_failed_at\"\xcf\x01\n" +
 	"\rGetJobRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\tR\x05jobId\x12)\n" +
@@ -2347,7 +2496,16 @@ const file_gearmesh_sdk_job_proto_rawDesc = "" +
 	"\brevision\x18\x04 \x01(\tR\brevision\"^\n" +
 	"\x12SendMessageRequest\x128\n" +
 	"\amessage\x18\x01 \x01(\v2\x1e.gearmesh.sdk.SignalJobRequestR\amessage\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id*\\\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\"\x95\x01\n" +
+	"\x12SendOrStartRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12'\n" +
+	"\x03job\x18\x02 \x01(\v2\x15.gearmesh.sdk.JobSpecR\x03job\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x14\n" +
+	"\x05value\x18\x04 \x01(\fR\x05value\x12\x0e\n" +
+	"\x02id\x18\x05 \x01(\tR\x02id\"j\n" +
+	"\x13SendOrStartResponse\x129\n" +
+	"\amessage\x18\x01 \x01(\v2\x1f.gearmesh.sdk.SignalJobResponseR\amessage\x12\x18\n" +
+	"\astarted\x18\x02 \x01(\bR\astarted*\\\n" +
 	"\vUniqueScope\x12\x1c\n" +
 	"\x18UNIQUE_SCOPE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11UNIQUE_SCOPE_LIVE\x10\x01\x12\x18\n" +
@@ -2372,7 +2530,7 @@ const file_gearmesh_sdk_job_proto_rawDesc = "" +
 	"\bJobOrder\x12\x19\n" +
 	"\x15JOB_ORDER_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16JOB_ORDER_OLDEST_FIRST\x10\x01\x12\x1a\n" +
-	"\x16JOB_ORDER_NEWEST_FIRST\x10\x022\xfb\x05\n" +
+	"\x16JOB_ORDER_NEWEST_FIRST\x10\x022\xcf\x06\n" +
 	"\n" +
 	"JobService\x12N\n" +
 	"\fSubmitStream\x12\x19.gearmesh.sdk.SubmitFrame\x1a\x1f.gearmesh.sdk.SubmitFrameResult(\x010\x01\x12C\n" +
@@ -2382,7 +2540,8 @@ const file_gearmesh_sdk_job_proto_rawDesc = "" +
 	"\tCancelJob\x12\x1e.gearmesh.sdk.CancelJobRequest\x1a\x1f.gearmesh.sdk.CancelJobResponse\x12I\n" +
 	"\bRetryJob\x12\x1d.gearmesh.sdk.RetryJobRequest\x1a\x1e.gearmesh.sdk.RetryJobResponse\x12L\n" +
 	"\tSignalJob\x12\x1e.gearmesh.sdk.SignalJobRequest\x1a\x1f.gearmesh.sdk.SignalJobResponse\x12P\n" +
-	"\vSendMessage\x12 .gearmesh.sdk.SendMessageRequest\x1a\x1f.gearmesh.sdk.SignalJobResponse\x12L\n" +
+	"\vSendMessage\x12 .gearmesh.sdk.SendMessageRequest\x1a\x1f.gearmesh.sdk.SignalJobResponse\x12R\n" +
+	"\vSendOrStart\x12 .gearmesh.sdk.SendOrStartRequest\x1a!.gearmesh.sdk.SendOrStartResponse\x12L\n" +
 	"\tDeleteJob\x12\x1e.gearmesh.sdk.DeleteJobRequest\x1a\x1f.gearmesh.sdk.DeleteJobResponse\x12L\n" +
 	"\tUpdateJob\x12\x1e.gearmesh.sdk.UpdateJobRequest\x1a\x1f.gearmesh.sdk.UpdateJobResponseB\\B\bJobProtoP\x01Z#gearmesh.invalid/sdk/go/internal/pb\xaa\x02\vGearmesh.V1\xca\x02\vGearmesh\\V1\xea\x02\fGearmesh::V1b\x06proto3"
 
@@ -2399,7 +2558,7 @@ func file_gearmesh_sdk_job_proto_rawDescGZIP() []byte {
 }
 
 var file_gearmesh_sdk_job_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_gearmesh_sdk_job_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_gearmesh_sdk_job_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_gearmesh_sdk_job_proto_goTypes = []any{
 	(UniqueScope)(0),              // 0: gearmesh.sdk.UniqueScope
 	(Disposition)(0),              // 1: gearmesh.sdk.Disposition
@@ -2428,99 +2587,106 @@ var file_gearmesh_sdk_job_proto_goTypes = []any{
 	(*SignalJobRequest)(nil),      // 24: gearmesh.sdk.SignalJobRequest
 	(*SignalJobResponse)(nil),     // 25: gearmesh.sdk.SignalJobResponse
 	(*SendMessageRequest)(nil),    // 26: gearmesh.sdk.SendMessageRequest
-	nil,                           // 27: gearmesh.sdk.JobSpec.MetadataEntry
-	nil,                           // 28: gearmesh.sdk.JobFilter.MetadataEntry
-	(Priority)(0),                 // 29: gearmesh.sdk.Priority
-	(*timestamppb.Timestamp)(nil), // 30: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 31: google.protobuf.Duration
-	(*RetryPolicy)(nil),           // 32: gearmesh.sdk.RetryPolicy
-	(*Blob)(nil),                  // 33: gearmesh.sdk.Blob
-	(*After)(nil),                 // 34: gearmesh.sdk.After
-	(JobState)(0),                 // 35: gearmesh.sdk.JobState
-	(*Status)(nil),                // 36: gearmesh.sdk.Status
-	(Consistency)(0),              // 37: gearmesh.sdk.Consistency
-	(*Progress)(nil),              // 38: gearmesh.sdk.Progress
-	(*JobError)(nil),              // 39: gearmesh.sdk.JobError
-	(JobView)(0),                  // 40: gearmesh.sdk.JobView
-	(*Job)(nil),                   // 41: gearmesh.sdk.Job
+	(*SendOrStartRequest)(nil),    // 27: gearmesh.sdk.SendOrStartRequest
+	(*SendOrStartResponse)(nil),   // 28: gearmesh.sdk.SendOrStartResponse
+	nil,                           // 29: gearmesh.sdk.JobSpec.MetadataEntry
+	nil,                           // 30: gearmesh.sdk.JobFilter.MetadataEntry
+	(Priority)(0),                 // 31: gearmesh.sdk.Priority
+	(*timestamppb.Timestamp)(nil), // 32: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 33: google.protobuf.Duration
+	(*RetryPolicy)(nil),           // 34: gearmesh.sdk.RetryPolicy
+	(*Blob)(nil),                  // 35: gearmesh.sdk.Blob
+	(*After)(nil),                 // 36: gearmesh.sdk.After
+	(JobState)(0),                 // 37: gearmesh.sdk.JobState
+	(*Status)(nil),                // 38: gearmesh.sdk.Status
+	(Consistency)(0),              // 39: gearmesh.sdk.Consistency
+	(*Progress)(nil),              // 40: gearmesh.sdk.Progress
+	(*JobError)(nil),              // 41: gearmesh.sdk.JobError
+	(JobView)(0),                  // 42: gearmesh.sdk.JobView
+	(*Job)(nil),                   // 43: gearmesh.sdk.Job
 }
 var file_gearmesh_sdk_job_proto_depIdxs = []int32{
-	27, // 0: gearmesh.sdk.JobSpec.metadata:type_name -> gearmesh.sdk.JobSpec.MetadataEntry
-	29, // 1: gearmesh.sdk.JobSpec.priority:type_name -> gearmesh.sdk.Priority
-	30, // 2: gearmesh.sdk.JobSpec.run_at:type_name -> google.protobuf.Timestamp
-	31, // 3: gearmesh.sdk.JobSpec.delay:type_name -> google.protobuf.Duration
-	32, // 4: gearmesh.sdk.JobSpec.retry:type_name -> gearmesh.sdk.RetryPolicy
-	31, // 5: gearmesh.sdk.JobSpec.run_timeout:type_name -> google.protobuf.Duration
-	30, // 6: gearmesh.sdk.JobSpec.start_deadline:type_name -> google.protobuf.Timestamp
-	31, // 7: gearmesh.sdk.JobSpec.result_retention:type_name -> google.protobuf.Duration
-	33, // 8: gearmesh.sdk.JobSpec.payload_blob:type_name -> gearmesh.sdk.Blob
-	34, // 9: gearmesh.sdk.JobSpec.after:type_name -> gearmesh.sdk.After
+	29, // 0: gearmesh.sdk.JobSpec.metadata:type_name -> gearmesh.sdk.JobSpec.MetadataEntry
+	31, // 1: gearmesh.sdk.JobSpec.priority:type_name -> gearmesh.sdk.Priority
+	32, // 2: gearmesh.sdk.JobSpec.run_at:type_name -> google.protobuf.Timestamp
+	33, // 3: gearmesh.sdk.JobSpec.delay:type_name -> google.protobuf.Duration
+	34, // 4: gearmesh.sdk.JobSpec.retry:type_name -> gearmesh.sdk.RetryPolicy
+	33, // 5: gearmesh.sdk.JobSpec.run_timeout:type_name -> google.protobuf.Duration
+	32, // 6: gearmesh.sdk.JobSpec.start_deadline:type_name -> google.protobuf.Timestamp
+	33, // 7: gearmesh.sdk.JobSpec.result_retention:type_name -> google.protobuf.Duration
+	35, // 8: gearmesh.sdk.JobSpec.payload_blob:type_name -> gearmesh.sdk.Blob
+	36, // 9: gearmesh.sdk.JobSpec.after:type_name -> gearmesh.sdk.After
 	5,  // 10: gearmesh.sdk.JobSpec.unique:type_name -> gearmesh.sdk.Unique
 	0,  // 11: gearmesh.sdk.Unique.scope:type_name -> gearmesh.sdk.UniqueScope
-	31, // 12: gearmesh.sdk.Unique.max_delay:type_name -> google.protobuf.Duration
-	31, // 13: gearmesh.sdk.Unique.window:type_name -> google.protobuf.Duration
+	33, // 12: gearmesh.sdk.Unique.max_delay:type_name -> google.protobuf.Duration
+	33, // 13: gearmesh.sdk.Unique.window:type_name -> google.protobuf.Duration
 	1,  // 14: gearmesh.sdk.SubmitResult.disposition:type_name -> gearmesh.sdk.Disposition
-	35, // 15: gearmesh.sdk.SubmitResult.state:type_name -> gearmesh.sdk.JobState
-	30, // 16: gearmesh.sdk.SubmitResult.server_time:type_name -> google.protobuf.Timestamp
-	36, // 17: gearmesh.sdk.SubmitResult.error:type_name -> gearmesh.sdk.Status
+	37, // 15: gearmesh.sdk.SubmitResult.state:type_name -> gearmesh.sdk.JobState
+	32, // 16: gearmesh.sdk.SubmitResult.server_time:type_name -> google.protobuf.Timestamp
+	38, // 17: gearmesh.sdk.SubmitResult.error:type_name -> gearmesh.sdk.Status
 	4,  // 18: gearmesh.sdk.SubmitFrame.jobs:type_name -> gearmesh.sdk.JobSpec
 	6,  // 19: gearmesh.sdk.SubmitFrameResult.results:type_name -> gearmesh.sdk.SubmitResult
-	30, // 20: gearmesh.sdk.SubmitFrameResult.server_time:type_name -> google.protobuf.Timestamp
-	36, // 21: gearmesh.sdk.SubmitFrameResult.error:type_name -> gearmesh.sdk.Status
+	32, // 20: gearmesh.sdk.SubmitFrameResult.server_time:type_name -> google.protobuf.Timestamp
+	38, // 21: gearmesh.sdk.SubmitFrameResult.error:type_name -> gearmesh.sdk.Status
 	9,  // 22: gearmesh.sdk.SubmitFrameResult.events:type_name -> gearmesh.sdk.FollowedEvent
 	11, // 23: gearmesh.sdk.FollowedEvent.event:type_name -> gearmesh.sdk.JobEvent
-	36, // 24: gearmesh.sdk.FollowedEvent.error:type_name -> gearmesh.sdk.Status
-	37, // 25: gearmesh.sdk.WatchJobRequest.consistency:type_name -> gearmesh.sdk.Consistency
+	38, // 24: gearmesh.sdk.FollowedEvent.error:type_name -> gearmesh.sdk.Status
+	39, // 25: gearmesh.sdk.WatchJobRequest.consistency:type_name -> gearmesh.sdk.Consistency
 	2,  // 26: gearmesh.sdk.JobEvent.kind:type_name -> gearmesh.sdk.JobEventKind
-	35, // 27: gearmesh.sdk.JobEvent.state:type_name -> gearmesh.sdk.JobState
-	38, // 28: gearmesh.sdk.JobEvent.progress:type_name -> gearmesh.sdk.Progress
-	39, // 29: gearmesh.sdk.JobEvent.error:type_name -> gearmesh.sdk.JobError
-	30, // 30: gearmesh.sdk.JobEvent.retry_at:type_name -> google.protobuf.Timestamp
+	37, // 27: gearmesh.sdk.JobEvent.state:type_name -> gearmesh.sdk.JobState
+	40, // 28: gearmesh.sdk.JobEvent.progress:type_name -> gearmesh.sdk.Progress
+	41, // 29: gearmesh.sdk.JobEvent.error:type_name -> gearmesh.sdk.JobError
+	32, // 30: gearmesh.sdk.JobEvent.retry_at:type_name -> google.protobuf.Timestamp
 	1,  // 31: gearmesh.sdk.JobEvent.disposition:type_name -> gearmesh.sdk.Disposition
-	30, // 32: gearmesh.sdk.JobEvent.server_time:type_name -> google.protobuf.Timestamp
-	33, // 33: gearmesh.sdk.JobEvent.result_blob:type_name -> gearmesh.sdk.Blob
-	40, // 34: gearmesh.sdk.GetJobRequest.view:type_name -> gearmesh.sdk.JobView
-	37, // 35: gearmesh.sdk.GetJobRequest.consistency:type_name -> gearmesh.sdk.Consistency
-	35, // 36: gearmesh.sdk.JobFilter.states:type_name -> gearmesh.sdk.JobState
-	28, // 37: gearmesh.sdk.JobFilter.metadata:type_name -> gearmesh.sdk.JobFilter.MetadataEntry
-	30, // 38: gearmesh.sdk.JobFilter.since:type_name -> google.protobuf.Timestamp
-	30, // 39: gearmesh.sdk.JobFilter.until:type_name -> google.protobuf.Timestamp
-	35, // 40: gearmesh.sdk.ListJobsRequest.states:type_name -> gearmesh.sdk.JobState
-	40, // 41: gearmesh.sdk.ListJobsRequest.view:type_name -> gearmesh.sdk.JobView
-	37, // 42: gearmesh.sdk.ListJobsRequest.consistency:type_name -> gearmesh.sdk.Consistency
-	3,  // 43: gearmesh.sdk.ListJobsRequest.order:type_name -> gearmesh.sdk.JobOrder
-	13, // 44: gearmesh.sdk.ListJobsRequest.filter:type_name -> gearmesh.sdk.JobFilter
-	41, // 45: gearmesh.sdk.ListJobsResponse.jobs:type_name -> gearmesh.sdk.Job
-	31, // 46: gearmesh.sdk.CancelJobRequest.grace:type_name -> google.protobuf.Duration
-	29, // 47: gearmesh.sdk.UpdateJobRequest.priority:type_name -> gearmesh.sdk.Priority
-	30, // 48: gearmesh.sdk.UpdateJobRequest.run_at:type_name -> google.protobuf.Timestamp
-	31, // 49: gearmesh.sdk.UpdateJobRequest.delay:type_name -> google.protobuf.Duration
-	24, // 50: gearmesh.sdk.SendMessageRequest.message:type_name -> gearmesh.sdk.SignalJobRequest
-	7,  // 51: gearmesh.sdk.JobService.SubmitStream:input_type -> gearmesh.sdk.SubmitFrame
-	10, // 52: gearmesh.sdk.JobService.WatchJob:input_type -> gearmesh.sdk.WatchJobRequest
-	12, // 53: gearmesh.sdk.JobService.GetJob:input_type -> gearmesh.sdk.GetJobRequest
-	14, // 54: gearmesh.sdk.JobService.ListJobs:input_type -> gearmesh.sdk.ListJobsRequest
-	16, // 55: gearmesh.sdk.JobService.CancelJob:input_type -> gearmesh.sdk.CancelJobRequest
-	18, // 56: gearmesh.sdk.JobService.RetryJob:input_type -> gearmesh.sdk.RetryJobRequest
-	24, // 57: gearmesh.sdk.JobService.SignalJob:input_type -> gearmesh.sdk.SignalJobRequest
-	26, // 58: gearmesh.sdk.JobService.SendMessage:input_type -> gearmesh.sdk.SendMessageRequest
-	20, // 59: gearmesh.sdk.JobService.DeleteJob:input_type -> gearmesh.sdk.DeleteJobRequest
-	22, // 60: gearmesh.sdk.JobService.UpdateJob:input_type -> gearmesh.sdk.UpdateJobRequest
-	8,  // 61: gearmesh.sdk.JobService.SubmitStream:output_type -> gearmesh.sdk.SubmitFrameResult
-	11, // 62: gearmesh.sdk.JobService.WatchJob:output_type -> gearmesh.sdk.JobEvent
-	41, // 63: gearmesh.sdk.JobService.GetJob:output_type -> gearmesh.sdk.Job
-	15, // 64: gearmesh.sdk.JobService.ListJobs:output_type -> gearmesh.sdk.ListJobsResponse
-	17, // 65: gearmesh.sdk.JobService.CancelJob:output_type -> gearmesh.sdk.CancelJobResponse
-	19, // 66: gearmesh.sdk.JobService.RetryJob:output_type -> gearmesh.sdk.RetryJobResponse
-	25, // 67: gearmesh.sdk.JobService.SignalJob:output_type -> gearmesh.sdk.SignalJobResponse
-	25, // 68: gearmesh.sdk.JobService.SendMessage:output_type -> gearmesh.sdk.SignalJobResponse
-	21, // 69: gearmesh.sdk.JobService.DeleteJob:output_type -> gearmesh.sdk.DeleteJobResponse
-	23, // 70: gearmesh.sdk.JobService.UpdateJob:output_type -> gearmesh.sdk.UpdateJobResponse
-	61, // [61:71] is the sub-list for method output_type
-	51, // [51:61] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	32, // 32: gearmesh.sdk.JobEvent.server_time:type_name -> google.protobuf.Timestamp
+	35, // 33: gearmesh.sdk.JobEvent.result_blob:type_name -> gearmesh.sdk.Blob
+	32, // 34: gearmesh.sdk.JobEvent.failed_at:type_name -> google.protobuf.Timestamp
+	42, // 35: gearmesh.sdk.GetJobRequest.view:type_name -> gearmesh.sdk.JobView
+	39, // 36: gearmesh.sdk.GetJobRequest.consistency:type_name -> gearmesh.sdk.Consistency
+	37, // 37: gearmesh.sdk.JobFilter.states:type_name -> gearmesh.sdk.JobState
+	30, // 38: gearmesh.sdk.JobFilter.metadata:type_name -> gearmesh.sdk.JobFilter.MetadataEntry
+	32, // 39: gearmesh.sdk.JobFilter.since:type_name -> google.protobuf.Timestamp
+	32, // 40: gearmesh.sdk.JobFilter.until:type_name -> google.protobuf.Timestamp
+	37, // 41: gearmesh.sdk.ListJobsRequest.states:type_name -> gearmesh.sdk.JobState
+	42, // 42: gearmesh.sdk.ListJobsRequest.view:type_name -> gearmesh.sdk.JobView
+	39, // 43: gearmesh.sdk.ListJobsRequest.consistency:type_name -> gearmesh.sdk.Consistency
+	3,  // 44: gearmesh.sdk.ListJobsRequest.order:type_name -> gearmesh.sdk.JobOrder
+	13, // 45: gearmesh.sdk.ListJobsRequest.filter:type_name -> gearmesh.sdk.JobFilter
+	43, // 46: gearmesh.sdk.ListJobsResponse.jobs:type_name -> gearmesh.sdk.Job
+	33, // 47: gearmesh.sdk.CancelJobRequest.grace:type_name -> google.protobuf.Duration
+	31, // 48: gearmesh.sdk.UpdateJobRequest.priority:type_name -> gearmesh.sdk.Priority
+	32, // 49: gearmesh.sdk.UpdateJobRequest.run_at:type_name -> google.protobuf.Timestamp
+	33, // 50: gearmesh.sdk.UpdateJobRequest.delay:type_name -> google.protobuf.Duration
+	24, // 51: gearmesh.sdk.SendMessageRequest.message:type_name -> gearmesh.sdk.SignalJobRequest
+	4,  // 52: gearmesh.sdk.SendOrStartRequest.job:type_name -> gearmesh.sdk.JobSpec
+	25, // 53: gearmesh.sdk.SendOrStartResponse.message:type_name -> gearmesh.sdk.SignalJobResponse
+	7,  // 54: gearmesh.sdk.JobService.SubmitStream:input_type -> gearmesh.sdk.SubmitFrame
+	10, // 55: gearmesh.sdk.JobService.WatchJob:input_type -> gearmesh.sdk.WatchJobRequest
+	12, // 56: gearmesh.sdk.JobService.GetJob:input_type -> gearmesh.sdk.GetJobRequest
+	14, // 57: gearmesh.sdk.JobService.ListJobs:input_type -> gearmesh.sdk.ListJobsRequest
+	16, // 58: gearmesh.sdk.JobService.CancelJob:input_type -> gearmesh.sdk.CancelJobRequest
+	18, // 59: gearmesh.sdk.JobService.RetryJob:input_type -> gearmesh.sdk.RetryJobRequest
+	24, // 60: gearmesh.sdk.JobService.SignalJob:input_type -> gearmesh.sdk.SignalJobRequest
+	26, // 61: gearmesh.sdk.JobService.SendMessage:input_type -> gearmesh.sdk.SendMessageRequest
+	27, // 62: gearmesh.sdk.JobService.SendOrStart:input_type -> gearmesh.sdk.SendOrStartRequest
+	20, // 63: gearmesh.sdk.JobService.DeleteJob:input_type -> gearmesh.sdk.DeleteJobRequest
+	22, // 64: gearmesh.sdk.JobService.UpdateJob:input_type -> gearmesh.sdk.UpdateJobRequest
+	8,  // 65: gearmesh.sdk.JobService.SubmitStream:output_type -> gearmesh.sdk.SubmitFrameResult
+	11, // 66: gearmesh.sdk.JobService.WatchJob:output_type -> gearmesh.sdk.JobEvent
+	43, // 67: gearmesh.sdk.JobService.GetJob:output_type -> gearmesh.sdk.Job
+	15, // 68: gearmesh.sdk.JobService.ListJobs:output_type -> gearmesh.sdk.ListJobsResponse
+	17, // 69: gearmesh.sdk.JobService.CancelJob:output_type -> gearmesh.sdk.CancelJobResponse
+	19, // 70: gearmesh.sdk.JobService.RetryJob:output_type -> gearmesh.sdk.RetryJobResponse
+	25, // 71: gearmesh.sdk.JobService.SignalJob:output_type -> gearmesh.sdk.SignalJobResponse
+	25, // 72: gearmesh.sdk.JobService.SendMessage:output_type -> gearmesh.sdk.SignalJobResponse
+	28, // 73: gearmesh.sdk.JobService.SendOrStart:output_type -> gearmesh.sdk.SendOrStartResponse
+	21, // 74: gearmesh.sdk.JobService.DeleteJob:output_type -> gearmesh.sdk.DeleteJobResponse
+	23, // 75: gearmesh.sdk.JobService.UpdateJob:output_type -> gearmesh.sdk.UpdateJobResponse
+	65, // [65:76] is the sub-list for method output_type
+	54, // [54:65] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_gearmesh_sdk_job_proto_init() }
@@ -2531,6 +2697,7 @@ func file_gearmesh_sdk_job_proto_init() {
 	file_gearmesh_sdk_common_proto_init()
 	file_gearmesh_sdk_status_proto_init()
 	file_gearmesh_sdk_job_proto_msgTypes[0].OneofWrappers = []any{}
+	file_gearmesh_sdk_job_proto_msgTypes[7].OneofWrappers = []any{}
 	file_gearmesh_sdk_job_proto_msgTypes[9].OneofWrappers = []any{}
 	file_gearmesh_sdk_job_proto_msgTypes[10].OneofWrappers = []any{}
 	file_gearmesh_sdk_job_proto_msgTypes[18].OneofWrappers = []any{}
@@ -2540,7 +2707,7 @@ func file_gearmesh_sdk_job_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gearmesh_sdk_job_proto_rawDesc), len(file_gearmesh_sdk_job_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   25,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -166,7 +166,7 @@ class Codec:
 
     def _draft(self, value: Any, form: _Form, data: bytes, subject: str) -> _Draft:
         try:
-            received = got = self.decode(data, JSON, subject)
+            received = got = self.decode(data, JSON, subject, takes_unset=True)
             comparison = self._comparison
         except Exception:
             if not self._is_result:
@@ -213,7 +213,8 @@ class Codec:
             if loss.kind != "changed" or not is_formatted:
                 warn(subject, str(loss), loss.problem)
 
-    def decode(self, data: bytes, content_type: str, subject: str) -> Any:
+    def decode(self, data: bytes, content_type: str, subject: str, *, takes_unset: bool = False) -> Any:
+        """`takes_unset` validates the values of all unset fields, as a receiver with other defaults does."""
         if self._is_none:
             return None
         if self._type is bytes or (self._may_be_bytes and content_type == _BYTES):
@@ -224,20 +225,13 @@ class Codec:
                 if media != JSON and not media.endswith("+json"):
                     is_text = self._type is str or media.startswith("text/")
                     return data.decode() if is_text else data if data or media else None
-            named = data
-            if self._schema.has_write_aliases:
-                with contextlib.suppress(ValueError):
-                    self._schema.restore_names(parsed := pydantic_core.from_json(data))
-                    named = pydantic_core.to_json(parsed)
-            value = self._adapter.validator.validate_json(named or b"null", by_alias=True, by_name=True)
-            if self._schema.has_models and _unset.MARK in data:
-                _unset.restore(value, data)
-            return value
+            is_marked = self._schema.has_models and _unset.MARK in data
+            return self._validate_marked(data, takes_unset) if is_marked else self._validate(data)
         except pydantic.ValidationError as error:
             # A deploy may have removed or retyped a field that the sender has not set.
             rest = _unset.without_unset(data, {name for one in error.errors() for name in one["loc"]})
             if rest.count(_unset.MARK) < data.count(_unset.MARK):
-                return self.decode(rest, content_type, subject)
+                return self.decode(rest, content_type, subject, takes_unset=takes_unset)
             problems = [
                 f"{'.'.join(map(str, problem['loc']))}: {problem['msg']}".removeprefix(": ")
                 for problem in error.errors()[:_LISTED_MAX]
@@ -245,6 +239,26 @@ class Codec:
             raise InvalidPayload(f"{subject}: {'; '.join(problems)}", "INVALID_FIELD") from None
         except UnicodeDecodeError as error:
             raise InvalidPayload(f"{subject}: {error}", "INVALID_FIELD") from None
+
+    def _validate(self, data: bytes) -> Any:
+        if self._schema.has_write_aliases:
+            with contextlib.suppress(ValueError):
+                self._schema.restore_names(parsed := pydantic_core.from_json(data))
+                data = pydantic_core.to_json(parsed)
+        return self._adapter.validator.validate_json(data or b"null", by_alias=True, by_name=True)
+
+    def _validate_marked(self, data: bytes, takes_unset: bool) -> Any:
+        """A model sees an unset field only if it would otherwise get another value than at the sender."""
+        if not takes_unset:
+            # A field may have lost its default, and a validator can raise anything without it.
+            with contextlib.suppress(Exception):
+                value = self._validate(_unset.without_unset(data))
+                data = _unset.without_equal(data, self._write(value, _FORMS[0]))
+                if _unset.MARK not in data:
+                    return value
+        value = self._validate(data)
+        _unset.restore(value, data)
+        return value
 
 
 def warn(subject: str, text: str, problem: str = "") -> None:

@@ -14,7 +14,7 @@ from gearmesh._context import Context, current
 from gearmesh._detached import Detached, made_current
 from gearmesh._errors import BatchError, GearmeshError, JobFailed
 from gearmesh._handler import Arguments, Definition, Handlers
-from gearmesh._job import Job, deadline_of, result_of, send_message, send_signal
+from gearmesh._job import Job, deadline_of, result_of, send_message, send_signal, start_request
 from gearmesh._options import Options, Template, merged
 from gearmesh._outbox_row import Row, row_of
 from gearmesh._schedules import Schedule, Timing
@@ -183,6 +183,22 @@ class Function(Generic[In, Out]):
     async def asend(self, name: str, value: Any = None, *, unique: str | int, id: str | None = None) -> str:
         return await in_thread(lambda: self.send(name, value, unique=unique, id=id))
 
+    @takes_arguments("id", leading=2)
+    def send_or_start(
+        self, name: str, value: Any, input: In = _NONE, /, *, id: str | None = None
+    ) -> Job[Out]:
+        """Like `send`, to the job with the option `unique`.
+
+        Creates that job with this input if there is none, or if it ends without reading the message.
+        """
+        return self._send_or_start(name, value, input, id)
+
+    @takes_arguments("id", leading=2)
+    async def asend_or_start(
+        self, name: str, value: Any, input: In = _NONE, /, *, id: str | None = None
+    ) -> Job[Out]:
+        return await in_thread(lambda: self._send_or_start(name, value, input, id))
+
     @takes_arguments("paused", *Timing.__annotations__)
     def schedule(self, input: In = _NONE, /, *, paused: bool = False, **timing: Unpack[Timing]) -> Schedule:
         """Declares a recurring job for `App.apply_schedules`. Makes no call."""
@@ -228,6 +244,13 @@ class Function(Generic[In, Out]):
             else:
                 await asyncio.wrap_future(submitter.enqueue(jobs))
         return jobs
+
+    def _send_or_start(self, name: str, value: Any, input: In, id: str | None) -> Job[Out]:
+        self._client._before_submit(self.name)
+        request, [job] = start_request(self._client, name, value, id), self._submissions([input])
+        with wrapped([job], self._client._submit_middleware):
+            self._client._submitter().send_or_start(job, request)
+        return self._job(job)
 
     def _run(self, spec: JobSpec, deadline: float | None, stop: Stop) -> Out:
         self._client._before_submit(self.name)

@@ -250,9 +250,20 @@ def send_signal(client: Client, name: str, value: Any, **target: str) -> str:
 
 
 def send_message(client: Client, name: str, value: Any, id: str | None, **target: str) -> str:
-    id = uuid.uuid4().hex if id in (None, "") else text("id", id)
-    request = job_pb2.SendMessageRequest(message=_signal(client, name, value, **target), id=id)
+    request = job_pb2.SendMessageRequest(message=_signal(client, name, value, **target), id=_message_id(id))
     return client._transport().call("JobService/SendMessage", request, job_pb2.SignalJobResponse).step
+
+
+def _message_id(id: str | None) -> str:
+    return uuid.uuid4().hex if id in (None, "") else text("id", id)
+
+
+def start_request(client: Client, name: str, value: Any, id: str | None) -> job_pb2.SendOrStartRequest:
+    """Returns the request without its job."""
+    sent = _signal(client, name, value)
+    return job_pb2.SendOrStartRequest(
+        namespace=sent.namespace, name=sent.name, value=sent.value, id=_message_id(id)
+    )
 
 
 def _with_values(transport: Transport, job_id: str, tries: int = 3) -> common_pb2.Job:
@@ -399,35 +410,64 @@ def _attempt(attempt: common_pb2.Attempt) -> Attempt:
     return Attempt(attempt.number, attempt.worker, started, ended, failure_of(attempt.error), attempt.log)
 
 
+class _Position:
+    """How far the events of a job were delivered. Attempts can repeat their numbers, but older nodes send no lease."""
+
+    def __init__(self) -> None:
+        self.lease = self.attempt = self.next_chunk = 0
+        #: True from the start of that lease until its end.
+        self.is_running = False
+        self.failed = JobEvent()
+
+    def enter(self, event: JobEvent) -> bool:
+        """Counts from 0 if the event belongs to a later lease. Returns false for an earlier one."""
+        order = event.attempt - self.attempt
+        if event.lease and self.lease:
+            order = event.lease - self.lease
+        elif event.kind == job_pb2.JOB_EVENT_KIND_STARTED and (order or not self.is_running):
+            order = 1
+        if order > 0:
+            self.lease, self.attempt, self.next_chunk, self.is_running = event.lease, event.attempt, 0, False
+        elif order == 0:
+            self.lease = event.lease or self.lease
+        return order >= 0
+
+    def is_new_failure(self, event: JobEvent) -> bool:
+        now, before = event.failed_at.ToMilliseconds(), self.failed.failed_at.ToMilliseconds()
+        return now > before if now and before and now != before else event.attempt > self.failed.attempt
+
+
 def _events(received: Iterator[JobEvent]) -> Iterator[Event]:
     """Omits the events that a second node repeats, and those of later releases."""
-    started = failed = 0
-    #: Attempt and number of the next data chunk.
-    position = (0, 0)
+    at = _Position()
     for event in received:
         kind, attempt = _KINDS.get(event.kind), event.attempt
         if event.kind == job_pb2.JOB_EVENT_KIND_ACCEPTED and event.HasField("progress"):
             kind = "progress"
+        if kind == "data-gap" and event.lease and not attempt:
+            yield Event(kind, attempt)
+            continue
+        if kind in ("started", "data", "data-gap") and not at.enter(event):
+            continue
         if kind == "data":
             for number, chunk in enumerate(event.data, event.data_first):
-                if (attempt, number) >= position:
-                    position = (attempt, number + 1)
+                if number >= at.next_chunk:
+                    at.next_chunk = number + 1
                     yield Event(kind, attempt, data=chunk)
             continue
         if kind == "data-gap":
-            if (attempt, event.gap_to) < position:
+            if event.gap_to < at.next_chunk:
                 continue
-            position = (attempt, event.gap_to + 1)
+            at.next_chunk = event.gap_to + 1
         elif kind == "started":
-            if attempt == started:
+            if at.is_running:
                 continue
-            started = attempt
+            at.is_running = True
         elif kind == "attempt-failed":
-            if attempt <= failed:
+            if not at.is_new_failure(event):
                 continue
-            failed = attempt
-        elif kind == "queued":
-            # After a snooze or release, the next attempt has the same number.
-            started, position = 0, (0, 0)
+            at.failed, at.is_running = event, False
+        elif kind == "queued" or STATES.get(event.state) in ("queued", "scheduled"):
+            at.is_running = False
         if kind is not None:
             yield Event(kind, attempt, event.worker, _progress(event), failure=failure_of(event.error))

@@ -7,8 +7,10 @@ from dataclasses import KW_ONLY, dataclass
 from datetime import datetime
 from typing import Any, Literal, TypedDict
 
+from gearmesh._codec import JSON
 from gearmesh._group import Group
 from gearmesh._job import Job
+from gearmesh._unset import without_unset
 from gearmesh._values import (
     Seconds,
     choice,
@@ -93,6 +95,7 @@ class Options(TypedDict, total=False):
     metadata: Mapping[str, str] | None
     traceparent: str | None
     content_type: str | None
+    exclude_unset: bool | None
     id: str | None
 
 
@@ -207,10 +210,15 @@ class Template:
             if retry.max_attempts > 1:
                 raise ValueError(f"at_most_once cannot be combined with attempts={retry.max_attempts}")
             retry.max_attempts = common_pb2.ATTEMPTS_AT_MOST_ONCE
+        if not isinstance(sparse := options.get("exclude_unset"), bool | None):
+            raise TypeError(f"exclude_unset: expected True or False, not {sparse!r}")
+        self._is_sparse = bool(sparse)
         self._foreground = job_pb2.JobSpec(function=function, retry=retry, **fields)
         self._background = job_pb2.JobSpec(function=function, retry=_for_a_day(retry), **fields)
 
     def spec(self, value: Any, payload: bytes, content_type: str, *, foreground: bool) -> job_pb2.JobSpec:
+        if self._is_sparse and content_type == JSON:
+            payload = without_unset(payload)
         spec = job_pb2.JobSpec(payload=payload, content_type=content_type)
         spec.MergeFrom(self._foreground if foreground else self._background)
         for option, field, compute in self._keys:

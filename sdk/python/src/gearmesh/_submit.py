@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, MutableMapping, Sequence
 from concurrent.futures import Future
 from typing import Literal
 
+from gearmesh._codec import JSON
 from gearmesh._errors import GearmeshError
 from gearmesh._payloads import INLINE_BYTES, upload
 from gearmesh._status import error_of_status, is_local_to_node, is_temporary
@@ -21,6 +22,7 @@ DISPOSITIONS: dict[int, Disposition] = {1: "created", 2: "same-id", 3: "coalesce
 
 _BATCH_JOBS = 1_000
 _BATCH_BYTES = 1 << 20
+_BATCH_LIMITS = ("all-or-nothing-bytes-max", "message-bytes-max")
 #: Seconds after which the idle thread for asyncio calls ends.
 _IDLE_SECONDS = 5
 
@@ -108,6 +110,15 @@ class Submitter:
                 if error.reason == "TIMED_OUT":
                     outage = error
 
+    def send_or_start(self, job: Submission, request: job_pb2.SendOrStartRequest) -> None:
+        """Gives the job its `job_id`, or raises the error."""
+        request.job.CopyFrom(job._spec)
+        response = self.transport.call("JobService/SendOrStart", request, job_pb2.SendOrStartResponse)
+        job.job_id = response.message.job_id
+        job._disposition = (
+            "created" if response.started else "same-id" if response.message.duplicate else "coalesced"
+        )
+
     def enqueue(self, jobs: Sequence[Submission]) -> Future[None]:
         """Like `submit`, in the background. Calls that arrive during a batch form the next one."""
         future: Future[None] = Future()
@@ -150,6 +161,8 @@ class Submitter:
             try:
                 response = transport.call("JobService/SubmitJobs", request, job_pb2.SubmitJobsResponse, tries)
             except GearmeshError as error:
+                if atomic and error.metadata.get("limit") in _BATCH_LIMITS and _shrink(jobs):
+                    continue
                 if len(jobs) == 1 and self.repair(jobs[0], error, tries.in_doubt):
                     continue
                 if not tries.is_single:
@@ -281,6 +294,15 @@ def _use_earlier_payload(job: Submission) -> bool:
     job._spec.payload, job._upload = job._earlier.pop(), None
     job._spec.ClearField("payload_blob")
     return True
+
+
+def _shrink(jobs: Sequence[Submission]) -> bool:
+    """Removes the values of unset fields. Returns false if there are none."""
+    before = sum(len(job._spec.payload) for job in jobs)
+    for job in jobs:
+        if job._spec.content_type == JSON:
+            job._spec.payload = without_unset(job._spec.payload)
+    return sum(len(job._spec.payload) for job in jobs) < before
 
 
 def _move_to_upload(job: Submission) -> bool:

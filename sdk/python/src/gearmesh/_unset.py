@@ -95,6 +95,24 @@ def without_unset(data: bytes, names: Container[object] | None = None) -> bytes:
     return data
 
 
+def without_equal(data: bytes, other: bytes) -> bytes:
+    """Removes the marked members that have the same value in the other JSON."""
+
+    def strip(ours: Any, theirs: Any) -> Any:
+        if isinstance(ours, list) and isinstance(theirs, list) and len(ours) == len(theirs):
+            return [*map(strip, ours, theirs)]
+        if not (isinstance(ours, dict) and isinstance(theirs, dict)):
+            return ours
+        equal = {name + _SUFFIX: to_json(part) for name, part in theirs.items() if name + _SUFFIX in ours}
+        return {
+            key: strip(part, theirs.get(key))
+            for key, part in ours.items()
+            if key not in equal or equal[key] != to_json(part)
+        }
+
+    return _written(strip(_parsed(data), from_json(other)))
+
+
 def restore(value: Any, data: bytes) -> None:
     """Makes the marked fields of a decoded value unset again. They keep their values."""
     _restore(value, _parsed(data))

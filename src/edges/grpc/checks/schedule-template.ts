@@ -21,6 +21,7 @@ export function checkTemplate(
   checker: Checker,
   deps: Pick<Deps, 'api'>,
   job: ProtoSpec | undefined,
+  creator = 'a schedule',
 ): JobSpec | null {
   if (job === undefined) {
     checker.add('job', 'is required');
@@ -31,7 +32,7 @@ export function checkTemplate(
   for (const [field, key] of PER_JOB_FIELDS) {
     const value = job[key];
     if (Array.isArray(value) ? value.length > 0 : value)
-      checker.add(field, 'cannot be set for the jobs of a schedule');
+      checker.add(field, `cannot be set for the jobs of ${creator}`);
   }
   const spec = checkJobSpec(checker, deps.api, deps.api.settings(), { ...job, id: '' }, false);
   checker.within('');

@@ -149,7 +149,7 @@ export function toChosenRetry(retry: RetryPolicy | null): ProtoRetry | undefined
 }
 
 /** Fields of a job that only the server uses, and fields that `Job` has in another form. */
-type Internal = 'replay' | 'createdUs' | 'startedUs' | 'session' | 'waiters';
+type Internal = 'replay' | 'lastToken' | 'createdUs' | 'startedUs' | 'session' | 'waiters';
 type Reshaped = 'seq' | 'token' | 'maxAttempts' | 'retentionMs';
 
 export function toJob(

@@ -88,9 +88,10 @@ export interface EventReceiver
   send(event: JobEvent): void;
 }
 
-/** Data chunks of one attempt that a slow client will not receive, `from` and `to` included. */
+/** Data chunks of one lease that a slow client will not receive, `from` and `to` included. */
 interface Gap {
   readonly attempt: number;
+  readonly token: number;
   readonly from: number;
   to: number;
 }
@@ -106,8 +107,9 @@ export class JobEventSender implements JobWatcher {
   readonly #disposition: Disposition;
   readonly #out: EventReceiver;
   #gap: Gap | null = null;
-  /** Attempt of the latest change of state. Progress events belong to it. */
+  /** Attempt of the latest change of state, and the latest lease. Progress events belong to them. */
   #attempt = 0;
+  #lease: number | undefined;
 
   constructor(deps: Deps, id: string, disposition: Disposition, out: EventReceiver) {
     this.#deps = deps;
@@ -124,26 +126,33 @@ export class JobEventSender implements JobWatcher {
     event.revision = toRevision(job.revision);
     event.attempt = job.attempt;
     this.#attempt = job.attempt;
+    if (job.state === 'running') this.#lease = job.token;
+    else if (job.finishedWall !== 0) this.#lease = job.lastToken || undefined;
     const last = job.attempts.at(-1);
     switch (kind) {
       case 'accepted':
         event.disposition = this.#disposition;
         event.serverTime = toTimestamp(this.#deps.api.wallMs());
         if (hasProgress(job)) event.progress = { ...job.progress };
-        if (job.state === 'running') event.worker = last?.worker ?? '';
+        if (job.state !== 'running') break;
+        event.worker = last?.worker ?? '';
+        event.lease = this.#lease;
         break;
       case 'started':
         event.worker = last?.worker ?? '';
+        event.lease = this.#lease;
         break;
       case 'attempt-failed':
         event.worker = last?.worker ?? '';
         event.error = toJobError(last?.error ?? job.error);
+        event.failedAt = toTimestampIfSet(last?.endedWall ?? 0);
         event.retryAt = job.state === 'scheduled' ? toTimestampIfSet(job.dueWall) : undefined;
         break;
       case 'ended':
         event.result = job.result;
         event.resultBlob = toBlob(job.resultBlob);
         event.resultContentType = job.resultContentType;
+        event.lease = this.#lease;
         event.dataCount = job.dataCount;
         event.error = toJobError(job.error);
         break;
@@ -159,25 +168,27 @@ export class JobEventSender implements JobWatcher {
     if (this.#isBufferFull) return;
     const event = this.#event(JobEventKind.PROGRESS);
     event.attempt = this.#attempt;
+    event.lease = this.#lease;
     event.progress = { numerator, denominator, message };
     this.#out.send(event);
   }
 
-  data(attempt: number, first: number, chunks: readonly Uint8Array[]): void {
+  data(attempt: number, first: number, chunks: readonly Uint8Array[], token: number): void {
     if (chunks.length === 0) return;
     if (this.#isBufferFull || this.#gap !== null) {
-      this.#extendGap(attempt, first, first + chunks.length - 1);
+      this.#extendGap(attempt, first, first + chunks.length - 1, token);
       return;
     }
     const event = this.#event(JobEventKind.DATA);
     event.attempt = attempt;
+    event.lease = token;
     event.dataFirst = first;
     event.data = chunks as Uint8Array[];
     this.#out.send(event);
   }
 
-  dataGap(attempt: number, from: number, to: number): void {
-    this.#extendGap(attempt, from, to);
+  dataGap(attempt: number, from: number, to: number, token: number): void {
+    this.#extendGap(attempt, from, to, token);
     if (!this.#isBufferFull) this.#sendGap();
   }
 
@@ -190,14 +201,14 @@ export class JobEventSender implements JobWatcher {
     return this.#out.waitingBytes >= this.#deps.limits.followBytesMax;
   }
 
-  #extendGap(attempt: number, from: number, to: number): void {
+  #extendGap(attempt: number, from: number, to: number, token: number): void {
     const gap = this.#gap;
-    if (gap !== null && gap.attempt === attempt && gap.to + 1 === from) {
+    if (gap !== null && gap.attempt === attempt && gap.token === token && gap.to + 1 === from) {
       gap.to = to;
       return;
     }
     this.#sendGap();
-    this.#gap = { attempt, from, to };
+    this.#gap = { attempt, token, from, to };
   }
 
   #sendGap(): void {
@@ -206,6 +217,7 @@ export class JobEventSender implements JobWatcher {
     this.#gap = null;
     const event = this.#event(JobEventKind.DATA_GAP);
     event.attempt = gap.attempt;
+    event.lease = gap.token;
     event.gapFrom = gap.from;
     event.gapTo = gap.to;
     this.#out.send(event);
@@ -232,6 +244,8 @@ export class JobEventSender implements JobWatcher {
       disposition: Disposition.UNSPECIFIED,
       serverTime: undefined,
       resultBlob: undefined,
+      lease: undefined,
+      failedAt: undefined,
     };
   }
 }

@@ -13,6 +13,7 @@ import {
 import type { ChangeResult } from '../../../node/contract/interface.js';
 import { checkFilter, isEmpty, ownConditions } from '../checks/job-filter.js';
 import { checkPageToken, fillPage, nextPageToken, readOptions } from '../checks/read-options.js';
+import { checkTemplate } from '../checks/schedule-template.js';
 import { Checker } from '../checks/validate.js';
 import { toJob } from '../convert/convert.js';
 import { toRevision } from '../convert/revision.js';
@@ -23,7 +24,7 @@ import type { Call } from '../transport/call.js';
 import { changeJobs } from './change-jobs.js';
 import { listFailures } from './failures.js';
 import { runJob, watchJob } from './follow.js';
-import { sendMessage, signalJob } from './journal.js';
+import { sendMessage, sendOrStart, signalJob } from './journal.js';
 import { submitJob, submitJobs } from './submit.js';
 import { submitStream } from './submit-stream.js';
 import { updateJob } from './update-job.js';
@@ -38,6 +39,11 @@ export const jobHandlers: Handlers<typeof JobServiceService> = {
   listJobs,
   cancelJob,
   sendMessage: ({ api }, request, { signal }) => sendMessage(api, new Checker(), request, { signal }),
+  sendOrStart({ api }, request, { signal }) {
+    const checker = new Checker();
+    const job = checkTemplate(checker, { api }, request.job, 'a message');
+    return sendOrStart(api, checker, request, job, { signal });
+  },
   signalJob: ({ api }, request, { signal }) => signalJob(api, new Checker(), request, { signal }),
   retryJob: changeById('retryJob'),
   deleteJob: changeById('deleteJob'),

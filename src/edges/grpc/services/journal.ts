@@ -10,6 +10,8 @@ import {
 } from '../../../../proto/gen/gearmesh/v1/common.js';
 import {
   type SendMessageRequest,
+  type SendOrStartRequest,
+  type SendOrStartResponse,
   SignalJobRequest,
   type SignalJobResponse,
 } from '../../../../proto/gen/gearmesh/v1/job.js';
@@ -33,12 +35,14 @@ import {
   type EntryView,
   isStep,
   JOURNAL_BYTES_MAX,
+  type JobSpec,
   type JournalRoom,
   LONG_STEPS_LEVEL,
   type NewEntry,
   RACE_LEVEL,
   type ReplayView,
   SIGNAL_BYTES_MAX,
+  START_BYTES_MAX,
   STEP_NAME_BYTES_MAX,
   STEP_VALUE_BYTES_MAX,
 } from '../../../state/types.js';
@@ -119,7 +123,12 @@ function checkStepName(checker: Checker, field: string, name: string): string {
 }
 
 /** A stored value that is not JSON would fail every later attempt. */
-function checkValue(checker: Checker, value: Uint8Array, bytesMax: number, field = 'value'): Uint8Array {
+export function checkValue(
+  checker: Checker,
+  value: Uint8Array,
+  bytesMax: number,
+  field = 'value',
+): Uint8Array {
   try {
     if (value.length > bytesMax) checker.add(field, `has ${value.length} bytes, the limit is ${bytesMax}`);
     else if (!isUtf8(value)) checker.add(field, 'must be UTF-8');
@@ -269,4 +278,26 @@ export async function sendMessage(
   const message = checkSignal(checker, input.message ?? SignalJobRequest.create(), STEP_VALUE_BYTES_MAX);
   const { jobId, step, value, revision } = await deliverMessage(api, message, id, call);
   return { jobId, step, duplicate: value === 0, revision: toRevision(revision) };
+}
+
+/** `job`: the checked job of the request; null after a violation. */
+export async function sendOrStart(
+  api: NodeApi,
+  checker: Checker,
+  input: Omit<SendOrStartRequest, 'job'>,
+  job: JobSpec | null,
+  call: CallOptions,
+): Promise<SendOrStartResponse> {
+  const id = checker.text('id', input.id, STEP_NAME_BYTES_MAX);
+  const namespace = checker.namespace('namespace', input.namespace);
+  const name = checkStepName(checker, 'name', input.name);
+  const value = checkValue(checker, input.value, STEP_VALUE_BYTES_MAX);
+  if (job?.uniqueKey === '') checker.add('job.unique_key', 'is required');
+  if (job !== null && job.payload.length > START_BYTES_MAX)
+    checker.add('job.payload', `has ${job.payload.length} bytes, the limit is ${START_BYTES_MAX}`);
+  checker.throwIfInvalid();
+  const message = { namespace, id: undefined, fn: job!.function, uniqueKey: job!.uniqueKey, name, value };
+  const sent = await deliverMessage(api, message, id, call, job!);
+  const { jobId, step, revision, hasStarted: started } = sent;
+  return { message: { jobId, step, duplicate: sent.value === 0, revision: toRevision(revision) }, started };
 }

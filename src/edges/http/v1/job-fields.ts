@@ -55,7 +55,15 @@ export function readRetry(options: Options) {
 
 /** Returns the job without its payload. Throws if an option is invalid. */
 export function readSpec(call: Call, foreground: boolean): JobSpec {
-  const { options, api, exchange, target } = call;
+  const { options, api } = call;
+  const spec = checkJobSpec(options, api, api.settings(), withRulesOf(call, wantedJob(call)), foreground);
+  options.throwIfInvalid();
+  return spec!;
+}
+
+/** The options of a job without its rules and its payload. Adds violations to the options. */
+export function wantedJob(call: Call): Complete<ProtoSpec> {
+  const { options, exchange, target } = call;
   const { headers } = exchange.request;
   const retry = readRetry(options);
   if (options.readFlag('at-most-once')) {
@@ -65,7 +73,7 @@ export function readSpec(call: Call, foreground: boolean): JobSpec {
   const hasRetry = Object.values(retry).some((value) => value !== undefined);
   const traceparent = String(headers.traceparent);
   const cost = options.readNumber('cost', 0, COST_MAX);
-  const wanted: Complete<ProtoSpec> = {
+  return {
     id: options.read('id') ?? '',
     function: target,
     payload: NO_BYTES,
@@ -88,9 +96,6 @@ export function readSpec(call: Call, foreground: boolean): JobSpec {
     // Proxies add this header without the caller's knowledge, so an invalid one must not fail the call.
     traceparent: TRACEPARENT.test(traceparent) ? traceparent : '',
   };
-  const spec = checkJobSpec(options, api, api.settings(), withRulesOf(call, wanted), foreground);
-  options.throwIfInvalid();
-  return spec!;
 }
 
 /** Fields of an assigned job that the response has in another form, and fields that it leaves out. */

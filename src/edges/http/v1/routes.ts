@@ -34,7 +34,7 @@ import {
 import { listFailures, listJobs } from './lists.js';
 import { getDemand, getQueue } from './queues.js';
 import { APPLY_OPTIONS, applySet } from './schedules.js';
-import { addStep, getSteps, restartJob, signal } from './steps.js';
+import { addStep, getSteps, restartJob, START_OPTIONS, sendOrStartJob, signal } from './steps.js';
 import { run, submit } from './submissions.js';
 
 export interface Route {
@@ -73,6 +73,7 @@ export const ROUTES: readonly Route[] = [
   post('/v1/signal/FUNCTION', 'submit', signal('function'), ['unique', 'name']),
   post('/v1/jobs/ID/send', 'submit', signal('jobId', 'message'), ['name', 'id']),
   post('/v1/send/FUNCTION', 'submit', signal('function', 'message'), ['unique', 'name', 'id']),
+  post('/v1/send-or-start/FUNCTION', 'submit', sendOrStartJob, START_OPTIONS),
   postEmpty('/v1/jobs/ID/retry', 'operate', changeJob('retry'), []),
   postEmpty('/v1/jobs/ID/acknowledge', 'operate', changeJob('acknowledge'), []),
   postEmpty('/v1/jobs/ID/delete', 'operate', changeJob('delete'), []),

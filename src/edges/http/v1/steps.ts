@@ -4,10 +4,20 @@ import { StepRecord } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import { fromEntry } from '../../../client/jobs/convert.js';
 import { entryJson, signalJson } from '../../../client/json-shapes.js';
 import { GearmeshError } from '../../../state/errors.js';
-import { SIGNAL_BYTES_MAX, STEP_VALUE_BYTES_MAX } from '../../../state/types.js';
-import { recordStep, sendMessage, signalJob, toJournal } from '../../grpc/services/journal.js';
+import { SIGNAL_BYTES_MAX, START_BYTES_MAX, STEP_VALUE_BYTES_MAX } from '../../../state/types.js';
+import { checkJobSpec } from '../../grpc/checks/validate-job.js';
+import {
+  checkValue,
+  recordStep,
+  sendMessage,
+  sendOrStart,
+  signalJob,
+  toJournal,
+} from '../../grpc/services/journal.js';
 import type { Call } from './call.js';
 import { readInline, sendContent } from './content.js';
+import { JOB_OPTIONS, wantedJob } from './job-fields.js';
+import { RULE_OPTIONS } from './job-rules.js';
 import { leasedJob, leaseHeaders, readToken } from './leases.js';
 import { json, noContent, type Reply } from './responses.js';
 
@@ -90,4 +100,30 @@ export function signal(
     );
     return json(200, signalJson(result));
   };
+}
+
+const PER_JOB_OPTIONS = ['delay', 'at', 'start-before', ...RULE_OPTIONS];
+/** `id` is that of the message. */
+export const START_OPTIONS = [
+  'name',
+  'input',
+  ...JOB_OPTIONS.filter((one) => !PER_JOB_OPTIONS.includes(one)),
+];
+
+export async function sendOrStartJob(call: Call): Promise<Reply> {
+  const { exchange, api, options, namespace } = call;
+  const input = options.read('input');
+  const payload = checkValue(options, Buffer.from(input ?? ''), START_BYTES_MAX, 'input');
+  const wanted = {
+    ...wantedJob(call),
+    id: '',
+    payload,
+    contentType: input === undefined ? '' : 'application/json',
+  };
+  if (wanted.uniqueKey === '') options.add('unique', 'is required');
+  const job = checkJobSpec(options, api, api.settings(), wanted, false);
+  const value = await readInline(call, STEP_VALUE_BYTES_MAX, 'the value of a message');
+  const request = { namespace, name: options.read('name') ?? '', value, id: options.read('id') ?? '' };
+  const { message, started } = await exchange.step((step) => sendOrStart(api, options, request, job, step));
+  return json(200, { ...signalJson(message!), started });
 }

@@ -147,7 +147,7 @@ describe('a client', () => {
     await node.until(() => node.watchers.length === 1);
     const [watcher] = node.watchers;
     watcher!.progress(1, 2, '');
-    watcher!.data(1, 0, [Buffer.from('d1'), Buffer.from('d2')]);
+    watcher!.data(1, 0, [Buffer.from('d1'), Buffer.from('d2')], 1);
     watcher!.progress(1, 2, 'careful');
     watcher!.state('ended', jobView({ state: 'succeeded', result: Buffer.from('r') }));
     const received = (await raw.packetsSoFar()).map(({ name, body }) => `${name} ${body}`);
@@ -206,7 +206,7 @@ describe('a client', () => {
     slow.socket.pause();
     const chunk = Buffer.alloc(1 << 20);
     for (let i = 0; i < 64 && node.watchesClosed === 0; i++) {
-      node.watchers[0]!.data(1, i, [chunk]);
+      node.watchers[0]!.data(1, i, [chunk], 1);
       await other.packetsSoFar();
     }
     expect(node.watchesClosed).toBe(1);
@@ -224,7 +224,7 @@ describe('a client', () => {
     await node.until(() => node.submitted.length === 2);
     const chunk = Buffer.alloc(1 << 20);
     for (let i = 0; i < 64 && node.watchesClosed === 0; i++) {
-      node.watchers[0]!.data(1, i, [chunk]);
+      node.watchers[0]!.data(1, i, [chunk], 1);
       await other.packetsSoFar();
     }
     socket.resume();

@@ -511,7 +511,7 @@ describe('a large result', () => {
     const [watcher] = node.watchers;
     watcher!.state('ended', jobView({ state: 'succeeded', resultBlob: node.blobs.put(bytesOf(8 << 20)) }));
     await node.until(() => node.blobs.reading === 1);
-    watcher!.data(1, 0, [Buffer.alloc(1 << 20)]);
+    watcher!.data(1, 0, [Buffer.alloc(1 << 20)], 1);
     await node.until(() => node.watchesClosed === 1);
     while (fixture.server.connections > 0) await fixture.clock.walk(30_000, 30_000);
     await node.until(() => node.blobs.reading === 0);

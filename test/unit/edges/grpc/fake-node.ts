@@ -80,6 +80,7 @@ export function jobView(overrides: Partial<JobView> = {}): JobView {
     resultContentType: '',
     error: null,
     dataCount: 0,
+    lastToken: 0,
     revision: 100,
     ...overrides,
   };

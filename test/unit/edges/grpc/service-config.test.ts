@@ -66,6 +66,7 @@ const NOT_RETRIED = [
   'SetKeyLimits',
   'SignalJob',
   'SendMessage',
+  'SendOrStart',
   'RecordSteps',
   'SetSharedLimit',
   'DeleteSharedLimit',

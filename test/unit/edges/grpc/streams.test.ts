@@ -182,8 +182,8 @@ describe('SubmitStream with keep_order and follow', () => {
   test('lets a job with much data neither delay another job nor cause gaps in its data', async () => {
     const { stream, answers, events } = await following(1, 2);
     const [busy, quiet] = fixture.node.watchers;
-    for (let i = 0; i < 10; i++) busy!.data(1, i, [Buffer.alloc(70_000)]);
-    quiet!.data(1, 0, [Buffer.alloc(1)]);
+    for (let i = 0; i < 10; i++) busy!.data(1, i, [Buffer.alloc(70_000)], 1);
+    quiet!.data(1, 0, [Buffer.alloc(1)], 1);
     for (const watcher of [busy, quiet]) watcher!.state('ended', ended);
     stream.end();
     await answers.end;
@@ -201,7 +201,7 @@ describe('SubmitStream with keep_order and follow', () => {
     });
     const { stream, answers, events } = await following(1, 2, 3);
     const [first, second] = fixture.node.watchers;
-    for (let i = 0; i < 3; i++) first!.data(1, i, [Buffer.alloc(1_000)]);
+    for (let i = 0; i < 3; i++) first!.data(1, i, [Buffer.alloc(1_000)], 1);
     second!.failed(new GearmeshError('NOT_FOUND'));
     stream.end();
     await answers.end;
@@ -258,8 +258,8 @@ describe('RunJob and WatchJob', () => {
     watcher.state('accepted', jobView());
     watcher.state('started', jobView({ state: 'running', attempt: 1, attempts }));
     watcher.progress(1, 2, 'half');
-    watcher.data(1, 0, [Buffer.from('x'), Buffer.from('y')]);
-    watcher.dataGap(1, 2, 5);
+    watcher.data(1, 0, [Buffer.from('x'), Buffer.from('y')], 1);
+    watcher.dataGap(1, 2, 5, 1);
     watcher.state(
       'attempt-failed',
       jobView({
@@ -357,7 +357,7 @@ describe('RunJob and WatchJob', () => {
     const watcher = fixture.node.watchers[0]!;
     watcher.state('accepted', jobView());
     const chunks = 300;
-    for (let i = 0; i < chunks; i++) watcher.data(1, i, [Buffer.alloc(10_000)]);
+    for (let i = 0; i < chunks; i++) watcher.data(1, i, [Buffer.alloc(10_000)], 1);
     watcher.state('ended', jobView({ state: 'succeeded', dataCount: chunks }));
     // The client starts to read only now.
     const events = new Answers(stream);

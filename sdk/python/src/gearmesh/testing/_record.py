@@ -11,7 +11,7 @@ from gearmesh._function import Function
 from gearmesh._submit import Submission, Submitter
 from gearmesh._values import to_datetime, to_seconds
 from gearmesh.testing._offline import Offline, replaced
-from gearmesh.v1 import common_pb2, group_pb2
+from gearmesh.v1 import common_pb2, group_pb2, job_pb2
 
 In = TypeVar("In")
 
@@ -82,6 +82,9 @@ class _Recorder(Submitter):
                 metadata=dict(spec.metadata),
             )
             self._recording.jobs.append(recorded)
+
+    def send_or_start(self, job: Submission, request: job_pb2.SendOrStartRequest) -> None:
+        self.submit([job])
 
 
 @contextlib.contextmanager

@@ -250,7 +250,7 @@ class WatchJobRequest(_message.Message):
     def __init__(self, namespace: _Optional[str] = ..., job_id: _Optional[str] = ..., consistency: _Optional[_Union[_common_pb2.Consistency, str]] = ..., min_revision: _Optional[str] = ...) -> None: ...
 
 class JobEvent(_message.Message):
-    __slots__ = ("kind", "job_id", "state", "revision", "attempt", "worker", "progress", "data_first", "data", "gap_from", "gap_to", "error", "retry_at", "result", "result_content_type", "data_count", "disposition", "server_time", "result_blob")
+    __slots__ = ("kind", "job_id", "state", "revision", "attempt", "worker", "progress", "data_first", "data", "gap_from", "gap_to", "error", "retry_at", "result", "result_content_type", "data_count", "disposition", "server_time", "result_blob", "lease", "failed_at")
     KIND_FIELD_NUMBER: _ClassVar[int]
     JOB_ID_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
@@ -270,6 +270,8 @@ class JobEvent(_message.Message):
     DISPOSITION_FIELD_NUMBER: _ClassVar[int]
     SERVER_TIME_FIELD_NUMBER: _ClassVar[int]
     RESULT_BLOB_FIELD_NUMBER: _ClassVar[int]
+    LEASE_FIELD_NUMBER: _ClassVar[int]
+    FAILED_AT_FIELD_NUMBER: _ClassVar[int]
     kind: JobEventKind
     job_id: str
     state: _common_pb2.JobState
@@ -289,7 +291,9 @@ class JobEvent(_message.Message):
     disposition: Disposition
     server_time: _timestamp_pb2.Timestamp
     result_blob: _common_pb2.Blob
-    def __init__(self, kind: _Optional[_Union[JobEventKind, str]] = ..., job_id: _Optional[str] = ..., state: _Optional[_Union[_common_pb2.JobState, str]] = ..., revision: _Optional[str] = ..., attempt: _Optional[int] = ..., worker: _Optional[str] = ..., progress: _Optional[_Union[_common_pb2.Progress, _Mapping]] = ..., data_first: _Optional[int] = ..., data: _Optional[_Iterable[bytes]] = ..., gap_from: _Optional[int] = ..., gap_to: _Optional[int] = ..., error: _Optional[_Union[_common_pb2.JobError, _Mapping]] = ..., retry_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., result: _Optional[bytes] = ..., result_content_type: _Optional[str] = ..., data_count: _Optional[int] = ..., disposition: _Optional[_Union[Disposition, str]] = ..., server_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., result_blob: _Optional[_Union[_common_pb2.Blob, _Mapping]] = ...) -> None: ...
+    lease: int
+    failed_at: _timestamp_pb2.Timestamp
+    def __init__(self, kind: _Optional[_Union[JobEventKind, str]] = ..., job_id: _Optional[str] = ..., state: _Optional[_Union[_common_pb2.JobState, str]] = ..., revision: _Optional[str] = ..., attempt: _Optional[int] = ..., worker: _Optional[str] = ..., progress: _Optional[_Union[_common_pb2.Progress, _Mapping]] = ..., data_first: _Optional[int] = ..., data: _Optional[_Iterable[bytes]] = ..., gap_from: _Optional[int] = ..., gap_to: _Optional[int] = ..., error: _Optional[_Union[_common_pb2.JobError, _Mapping]] = ..., retry_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., result: _Optional[bytes] = ..., result_content_type: _Optional[str] = ..., data_count: _Optional[int] = ..., disposition: _Optional[_Union[Disposition, str]] = ..., server_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., result_blob: _Optional[_Union[_common_pb2.Blob, _Mapping]] = ..., lease: _Optional[int] = ..., failed_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class GetJobRequest(_message.Message):
     __slots__ = ("namespace", "job_id", "view", "consistency", "min_revision")
@@ -575,3 +579,25 @@ class SendMessageRequest(_message.Message):
     message: SignalJobRequest
     id: str
     def __init__(self, message: _Optional[_Union[SignalJobRequest, _Mapping]] = ..., id: _Optional[str] = ...) -> None: ...
+
+class SendOrStartRequest(_message.Message):
+    __slots__ = ("namespace", "job", "name", "value", "id")
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    JOB_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    namespace: str
+    job: JobSpec
+    name: str
+    value: bytes
+    id: str
+    def __init__(self, namespace: _Optional[str] = ..., job: _Optional[_Union[JobSpec, _Mapping]] = ..., name: _Optional[str] = ..., value: _Optional[bytes] = ..., id: _Optional[str] = ...) -> None: ...
+
+class SendOrStartResponse(_message.Message):
+    __slots__ = ("message", "started")
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    STARTED_FIELD_NUMBER: _ClassVar[int]
+    message: SignalJobResponse
+    started: bool
+    def __init__(self, message: _Optional[_Union[SignalJobResponse, _Mapping]] = ..., started: bool = ...) -> None: ...
