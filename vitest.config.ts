@@ -17,7 +17,7 @@ const ISOLATED = [
   // They observe the timers, listeners or warnings of the whole process.
   'test/unit/client/{endpoints,known-options}.test.ts',
   'test/unit/edges/grpc/event-listeners.test.ts',
-  'test/unit/worker/credentials.test.ts',
+  'test/unit/worker/{abandoned,credentials}.test.ts',
   // Their fixture removes its certificates after the first file.
   'test/unit/front/*.test.ts',
 ];

@@ -1,11 +1,12 @@
 /**
  * A chat with a model, as a durable handler. It holds no worker between two messages, streams each answer, and shares a budget of
- * tokens with all other chats. After a crash, it pays for no recorded answer again. Cancelling the job is its stop button.
+ * tokens with all other chats. After a crash, it pays for no recorded answer again. The message `stop` ends an answer.
  *
  *     node dist/examples/assistant.js
  *     id=$(gearmesh submit assistant '[]')
  *     gearmesh jobs watch $id &
  *     gearmesh jobs send $id chat '"Which pump fits?"'
+ *     gearmesh jobs send $id stop
  *     gearmesh jobs cancel $id
  */
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -42,24 +43,29 @@ const worker = new Worker({ endpoints }).durable(assistant, async ({ input: hist
     );
   step.onCancel(archive);
   for (let turn = 0; turn < TURNS_MAX; turn++) {
-    const question = await step.receive<string>(`question-${turn}`, 'chat', { timeoutMs: WEEK });
+    const question = await step.receive<string>(`question-${turn}`, ['chat', 'stop'], { timeoutMs: WEEK });
     if (question.timedOut) return archive().then(() => history.length);
+    // This press of the button came after the answer.
+    if (question.signal === 'stop') continue;
     history.push(question.value);
-    const answer = await step.run(
-      `answer-${turn}`,
-      async ({ signal }) => {
-        let text = '';
-        for await (const tokens of model(history, signal)) {
-          text += tokens;
-          await ctx.data(tokens);
-        }
-        ctx.cost = (ctx.cost ?? 0) + text.length / 4;
-        console.log(`answered ${question.value}`);
-        return text;
-      },
-      { timeoutMs: 60_000 },
-    );
-    history.push(answer);
+    const answer = () =>
+      step.run(
+        `answer-${turn}`,
+        async ({ signal }) => {
+          let text = '';
+          for await (const tokens of model(history, signal)) {
+            text += tokens;
+            await ctx.data(tokens);
+          }
+          ctx.cost = (ctx.cost ?? 0) + text.length / 4;
+          console.log(`answered ${question.value}`);
+          return text;
+        },
+        { timeoutMs: 60_000 },
+      );
+    const stop = () => step.receive(`stop-${turn}`, 'stop', { timeoutMs: WEEK });
+    const end = await step.race(`turn-${turn}`, { answer, stop });
+    history.push(end.winner === 'answer' ? end.value : '(stopped)');
   }
   await archive();
   return step.restart(history.slice(-10));

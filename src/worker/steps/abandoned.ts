@@ -14,13 +14,17 @@ const STALL_MS = { sameJob: 4_000, otherJob: 60_000 };
 /** A stall that ends within this time after the unwinding shows that the handlers of the function hold locks. */
 const PROOF_MS = 20;
 /** Bounds the memory. Unwinding the latest handlers frees enough places to continue. */
-const HANDLERS_MAX = 64;
+const BYTES_MAX = 64 << 20;
+/** Stands for the variables of a handler. */
+const HANDLER_BYTES = 1 << 20;
 
 interface Handler {
   readonly jobId: string;
   readonly attempt: Scope['attempt'];
   readonly steps: readonly { readonly name: string; reject(error: Error): void }[];
   readonly startMs: number;
+  /** Size of its payload and its stored values. */
+  readonly bytes: number;
 }
 
 export interface Watched {
@@ -50,7 +54,10 @@ export class Abandoned {
     if (this.#unwinds || handler.attempt.isUnwound) unwind(handler);
     else if (this.#unwinds === undefined) {
       const tookMs = performance.now() - Math.max(handler.startMs, this.#unwoundMs);
-      if (this.#handlers.push({ ...handler, tookMs }) > HANDLERS_MAX) this.#handlers.shift();
+      const handlers = this.#handlers;
+      handlers.push({ ...handler, tookMs });
+      const total = () => handlers.reduce((sum, { bytes }) => sum + bytes + HANDLER_BYTES, 0);
+      while (handlers.length > 1 && total() > BYTES_MAX) handlers.shift();
       this.#review();
     }
   }
@@ -78,7 +85,9 @@ export class Abandoned {
     for (const [attempt, stall] of this.#stalls) {
       stall.ms = attempt.isOutside() && attempt.seen.size === stall.count ? stall.ms + TICK_MS : 0;
       stall.count = attempt.seen.size;
+      if (!attempt.ctx.live) this.#stalls.delete(attempt);
     }
+    this.#review();
     const stalled = [...this.#stalls].filter(([, { ms }]) => ms >= STALL_MS.sameJob);
     for (const [{ ctx, seen }, stall] of stalled) {
       const at = this.#handlers.findLastIndex(

@@ -319,9 +319,13 @@ export class Replay {
     const steps = all.filter(
       ({ kind }) => (hasFailed || kind === EntryKind.RUN) && this.#unwound++ < UNWOUND_MAX,
     );
-    const { attempt } = this.#root;
-    if (steps.length > 0)
-      this.#abandoned.add({ jobId: this.ctx.job.id, attempt, steps, startMs: this.#startMs });
+    if (steps.length === 0) return;
+    const { id: jobId, payloadSize } = this.ctx.job;
+    const bytes = this.journal.store.journal.entries.reduce(
+      (sum, { value }) => sum + value.length,
+      payloadSize,
+    );
+    this.#abandoned.add({ jobId, attempt: this.#root.attempt, steps, startMs: this.#startMs, bytes });
   }
 
   #drop(step: Step): void {

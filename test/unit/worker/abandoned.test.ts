@@ -104,6 +104,17 @@ it.each([
   expect(state.free).toBe(2);
 });
 
+it('keeps only the latest abandoned handlers', async () => {
+  const { limit, state } = limiter(100);
+  const start = workerOf((step) => limit(() => step.run('ask', down)));
+  for (let i = 0; i < 100; i++) await start('job');
+  const stalled = start('job');
+  await vi.advanceTimersByTimeAsync(6_000);
+  await stalled;
+  await new Promise(setImmediate);
+  expect(state.free).toBe(64);
+});
+
 it.each([
   ['after the abandoned step', 0, 0, 600_000, undefined],
   ['as in the abandoned attempt', 30_000, 30_000, 0, undefined],
