@@ -44,7 +44,7 @@ const TEXTS: Record<BulkAction, { readonly done: string; readonly whySkipped: st
     whySkipped:
       'unique key in use, condition not met, undo started, parent has continued, or state changed in the meantime',
   },
-  delete: { done: 'deleted', whySkipped: 'retried or deleted in the meantime' },
+  delete: { done: 'deleted', whySkipped: 'parent unfinished, or retried or deleted in the meantime' },
   acknowledge: { done: 'acknowledged', whySkipped: 'acknowledged, retried or deleted in the meantime' },
 };
 

@@ -50,11 +50,12 @@ function update(action: Action, change: Partial<Outcome>): Outcome | undefined {
 
 /** Why an action on many jobs may leave out some of them. */
 const WHY_LEFT: Readonly<Record<BulkAsk['do'], string>> = {
-  'retry-failures': 'changed in the meantime, or unique key in use',
+  'retry-failures': 'changed in the meantime, parent has continued, or unique key in use',
   'acknowledge-failures': 'changed in the meantime',
-  'delete-failures': 'changed in the meantime',
+  'delete-failures': 'changed in the meantime, or parent unfinished',
   'end-backoff': 'started in the meantime',
-  'retry-members': 'deleted, changed in the meantime, condition not met, undo started, or unique key in use',
+  'retry-members':
+    'deleted, changed in the meantime, condition not met, undo started, parent has continued, or unique key in use',
 };
 
 async function performSteps(action: Action, ask: BulkAsk): Promise<void> {
