@@ -12,9 +12,14 @@ const links = new Map(
     { target: target!, title },
   ]),
 );
-const tables = page
-  .match(/^\| feature .*(\n\|.*)+/gm)!
-  .map((table) => table.split('\n').map((line) => line.slice(2, -2).split(' | ')));
+const tables = page.match(/^\| feature .*(\n\|.*)+/gm)!.map((table) =>
+  table.split('\n').map((line) =>
+    line
+      .split('|')
+      .slice(1, -1)
+      .map((cell) => cell.trim()),
+  ),
+);
 const rows = tables.flatMap((table) => table.slice(2));
 const labelOf = (cell: string): string => /\]\[([\w-]+)\]/.exec(cell)?.[1] ?? '';
 
@@ -29,11 +34,11 @@ test.each(rows.filter(([, ours]) => !ours!.startsWith('no')))(
   },
 );
 
-test('each cell of another product links to a page, or is marked as not verified', () => {
+test('each entry of another product links to a page', () => {
   for (const [head, , ...body] of tables)
     for (const row of body) expect(row, row[0]).toHaveLength(head!.length);
   for (const [, , ...others] of rows) {
-    for (const cell of others.filter((one) => !one.startsWith('?')))
+    for (const cell of others.flatMap((one) => one.split(/[,;] (?=[[A-Z])/)).filter((one) => one !== ''))
       expect(links.get(labelOf(cell))?.target, cell).toMatch(/^https:/);
   }
 });
