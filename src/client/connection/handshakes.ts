@@ -1,6 +1,6 @@
 import { once } from 'node:events';
-import { connect, type Socket } from 'node:net';
-import type { ChannelCredentials, experimental } from '@grpc/grpc-js';
+import { connect, Socket } from 'node:net';
+import { type ChannelCredentials, credentials, type experimental } from '@grpc/grpc-js';
 import { offersWebSockets } from './websocket-offer.js';
 
 /** A further connection to the address of an HTTP/2 connection, with the same certificates and checks. */
@@ -12,6 +12,21 @@ export interface Twin {
   giveUp(): void;
 }
 
+type Connect = experimental.SecureConnector['connect'];
+
+/** grpc-js shows its sockets only to a private method of the credentials, which any of its versions may change. */
+function hasConnectors(): boolean {
+  try {
+    const connector = credentials.createInsecure()._createSecureConnector({ path: '' }, {});
+    return typeof connector.connect === 'function' && typeof connector.destroy === 'function';
+  } catch {
+    return false;
+  }
+}
+
+/** False: the SDK uses plain gRPC, with the keepalive of grpc-js and without WebSockets. */
+export const SEES_SOCKETS = hasConnectors();
+
 /**
  * TLS handshakes of one channel. If a channel is closed during a handshake, grpc-js completes the handshake and then leaves the
  * socket open. A busy node would spend its time and its connections on these sockets, so this class closes them.
@@ -20,29 +35,30 @@ export class Handshakes {
   /** Credentials with which the channel must be created. */
   readonly credentials: ChannelCredentials;
   /** True once a server has accepted a TCP connection. */
-  hasBegun = false;
+  hasBegun = !SEES_SOCKETS;
   /** Time for which the channel has waited for the look-up of its name, milliseconds. Null until it has an address. */
-  lookUpMs: number | null = null;
+  lookUpMs: number | null = SEES_SOCKETS ? null : 0;
   readonly #createdAt = performance.now();
   readonly #connected: (socket: Socket, tcp: Socket) => void;
   /** Open connections that may offer WebSockets, oldest first. */
-  readonly #open = new Map<Socket, experimental.SecureConnector>();
+  readonly #open = new Map<Socket, Connect>();
 
   /** @param connected called after each handshake; without TLS at once, with the same socket twice */
   constructor(original: ChannelCredentials, connected: (socket: Socket, tcp: Socket) => void) {
     this.#connected = connected;
     this.credentials = Object.create(original);
+    if (!SEES_SOCKETS) return;
     this.credentials._createSecureConnector = (...args) =>
       this.#watch(original._createSecureConnector(...args));
   }
 
   /** Opens a connection for a WebSocket. Null unless the server of the channel offers them. */
   twin(): Twin | null {
-    const [original, connector] = [...this.#open].findLast(([socket]) => offersWebSockets(socket)) ?? [];
+    const [original, shake] = [...this.#open].findLast(([socket]) => offersWebSockets(socket)) ?? [];
     if (original?.remotePort === undefined) return null;
     const tcp = connect({ host: original.remoteAddress, port: original.remotePort, noDelay: true });
     tcp.on('error', () => {}); // 'close' follows
-    const socket = once(tcp, 'connect').then(async () => (await connector!.connect(tcp)).socket);
+    const socket = once(tcp, 'connect').then(async () => (await shake!(tcp)).socket);
     return { tcp, socket, giveUp: () => void this.#open.delete(original) };
   }
 
@@ -51,25 +67,25 @@ export class Handshakes {
     this.lookUpMs ??= performance.now() - this.#createdAt;
     const pending = new Set<Socket>();
     let isDestroyed = false;
-    return {
-      connect: async (socket) => {
-        // grpc-js closes the socket after a rejection.
-        if (isDestroyed) throw new Error('the channel is closed');
-        this.hasBegun = true;
-        pending.add(socket);
-        const result = await connector.connect(socket).finally(() => pending.delete(socket));
-        this.#connected(result.socket, socket);
-        this.#open.set(result.socket, connector);
-        result.socket.once('close', () => this.#open.delete(result.socket));
-        return result;
-      },
-      destroy: () => {
-        isDestroyed = true;
-        for (const socket of pending) socket.destroy();
-        connector.destroy();
-      },
-      waitForReady: () => connector.waitForReady(),
-      getCallCredentials: () => connector.getCallCredentials(),
+    const [shake, destroy] = [connector.connect.bind(connector), connector.destroy.bind(connector)];
+    connector.connect = async (tcp, ...more) => {
+      if (!(tcp instanceof Socket)) return shake(tcp, ...more);
+      // grpc-js closes the socket after a rejection.
+      if (isDestroyed) throw new Error('the channel is closed');
+      this.hasBegun = true;
+      pending.add(tcp);
+      const result = await shake(tcp, ...more).finally(() => pending.delete(tcp));
+      const socket = result?.socket instanceof Socket ? result.socket : null;
+      this.#connected(socket ?? tcp, tcp);
+      if (socket !== null) this.#open.set(socket, shake);
+      socket?.once('close', () => this.#open.delete(socket));
+      return result;
     };
+    connector.destroy = () => {
+      isDestroyed = true;
+      for (const socket of pending) socket.destroy();
+      destroy();
+    };
+    return connector;
   }
 }

@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import type { ChannelOptions } from '@grpc/grpc-js';
 import { sentBytes, unsentBytes } from '../../base/sent-bytes.js';
 import { timerMs } from '../common/timers.js';
+import { SEES_SOCKETS } from './handshakes.js';
 
 /** Number of checks within the time limit. Time is counted in checks, so that a blocked event loop does not look like a silent node. */
 const CHECKS = 16;
@@ -42,9 +43,9 @@ export class Keepalive {
       options;
     this.pingMs = intervalMs > 0 ? timerMs(intervalMs) : 0;
     this.#checkMs = intervalMs > 0 ? timerMs((intervalMs + timeoutMs) / CHECKS) : 0;
-    // Only grpc-js checks a connection without calls.
-    const checksIdle = options['grpc.keepalive_permit_without_calls'] === 1;
-    this.options = checksIdle
+    // Only grpc-js checks a connection without calls, or one whose socket it hides.
+    const isLeftToGrpc = options['grpc.keepalive_permit_without_calls'] === 1 || !SEES_SOCKETS;
+    this.options = isLeftToGrpc
       ? options
       : { ...options, 'grpc.keepalive_timeout_ms': Math.max(timeoutMs, ANSWER_MS) };
   }
