@@ -29,6 +29,9 @@ export function watchDisk({ options, running, isDone, successor, tidy }: DiskWat
   const check = async (): Promise<void> => {
     const free = await disk.freeBytes(directory);
     if (isDone()) return;
+    // Otherwise a node could not be replaced while the disks of all nodes are nearly full.
+    const isVoter = engine.cluster.voterNames.includes(engine.cluster.ownName);
+    engine.cluster.spareDiskBytes = isVoter ? 0 : free - diskReserveBytes / 2;
     if (free < diskReserveBytes !== low) {
       low = !low;
       engine.cluster.isDiskLow = low;

@@ -98,6 +98,8 @@ export interface SnapshotCursor {
     skip: (key: string, version: number) => boolean,
     mayShare?: boolean,
   ): { key: string; version: number; bytes: Uint8Array | null; spilled?: SpillRecord } | null;
+  /** Frees the bodies that this snapshot has copied to the spill store. After a failure, they would keep the disk full. */
+  freeSpilledCopies(): void;
   /** Ends the snapshot early and drops the copies that were made for it. */
   cancel(): void;
 }

@@ -54,6 +54,8 @@ export class PackWriter implements SnapshotWriter {
   readonly #mark: SnapshotMark;
   readonly #pages = new Map<string, PageRef>();
   readonly #links = new Map<SharedFile, NewLink>();
+  /** The files that have got their pack number from this snapshot. */
+  readonly #numbered: SharedFile[] = [];
   /** Packs with shared pages. The spill store decides when these pages move. */
   readonly #shared = new Set<number>();
   /** Sizes of the packs that this snapshot writes or links. */
@@ -114,6 +116,7 @@ export class PackWriter implements SnapshotWriter {
     invariant(this.#state === 'open', 'the snapshot is still being written', { state: this.#state });
     if (this.#host.base?.packs.has(file.pack) !== true && !this.#links.has(file)) {
       file.pack = this.#host.newPackNumber();
+      this.#numbered.push(file);
       this.#links.set(file, { pack: file.pack, pages: [], release: file.hold() });
     }
     const page = { key, version, pack: file.pack, offset, length, crc };
@@ -149,6 +152,7 @@ export class PackWriter implements SnapshotWriter {
     if (this.#state === 'ended') return;
     this.#state = 'ended';
     this.#host.ended();
+    for (const file of this.#numbered) file.pack = 0;
     this.#releaseFiles();
     try {
       await Promise.all(this.#filling.map((pack) => pack?.abort()));

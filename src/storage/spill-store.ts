@@ -199,14 +199,16 @@ class SpillFiles implements OpenSpill {
     return this.isWasteful && this.#scattered.has(Math.floor(handle / FILE_FACTOR));
   }
 
-  review(roomBytes?: number): void {
+  review(roomBytes?: number, includesShared = true): void {
     this.#hasRoom = roomBytes === undefined;
     if (roomBytes === undefined) {
       this.#selectScattered();
       return;
     }
     this.#scattered.clear();
-    const sparse = [...this.#files.values()].filter(({ live, length }) => live * 2 < length);
+    const sparse = [...this.#files.values()].filter(
+      ({ live, length, pack }) => live * 2 < length && (includesShared || pack === 0),
+    );
     let left = roomBytes;
     for (const file of sparse.sort((a, b) => a.live - b.live)) {
       left -= file.live;

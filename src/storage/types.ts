@@ -185,8 +185,9 @@ export interface OpenSpill extends SpillStore {
   /**
    * Lets the store select files to be emptied. Before the first call it selects none, because moved data needs room. `roomBytes` is
    * for a nearly full disk: the store then selects the files that are less than half used, as far as their data fits into that room.
+   * Without `includesShared`, it leaves out the files that a snapshot would keep.
    */
-  review(roomBytes?: number): void;
+  review(roomBytes?: number, includesShared?: boolean): void;
   /** Resolves when few bytes wait for the disk, or when waiting is useless because no background write is running. */
   whenAccepting(): Promise<void>;
   /** Resolves when the unused files are deleted. */

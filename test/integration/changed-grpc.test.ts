@@ -41,7 +41,7 @@ const program = (change: string[][]): string => `
   const worker = new Worker({ endpoints }).handle('f', () => 'done');
   const client = new Client({ endpoints });
   await worker.start();
-  console.log((await client.run('f', '').result).text(), applied.size === change.length);
+  console.log(await (await client.run('f', '').result).text(), applied.size === change.length);
   await Promise.all([worker.stop(), client.close()]);`;
 
 it.each(Object.entries(CHANGES))('a job runs if %s', async (_, change) => {

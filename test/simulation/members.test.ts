@@ -111,3 +111,13 @@ it('adds a node again at once after its removal, with its new disk', async () =>
   expect(await f.settled(added, 60_000)).toBe('done');
   await f.expectMembers('n1 n2 n3 n4?');
 });
+
+it('a new member takes the payloads of stored jobs into the first half of the reserve of its disk', async () => {
+  const reserve = 4 << 20;
+  const f = await MembersFixture.started(11, { nodes: 3, diskReserveBytes: reserve });
+  await f.submitBlob(f.leader, BLOB);
+  const [node] = f.waiting(1);
+  node!.disk.sizeBytes = reserve;
+  await f.change('add', [node!]);
+  expect(f.files(node!)).toHaveLength(1);
+});

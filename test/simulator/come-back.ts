@@ -98,19 +98,20 @@ export async function restartAll(cluster: SimCluster): Promise<void> {
 }
 
 /** Every job whose number is a multiple of `stayEvery` stays. Returns the number of the others. */
-export async function fill(cluster: SimCluster, stayEvery: number): Promise<number> {
+export async function fill(cluster: SimCluster, stayEvery: number, sizes = [PAYLOAD_BYTES]): Promise<number> {
   const { world } = cluster;
   let [accepted, leaving] = [0, 0];
   for (let acceptedMs = world.now; world.now - acceptedMs < FULL_MS; ) {
     const stays = (accepted + 1) % stayEvery === 0;
     // A minority of full disks stops no jobs, and these nodes would exit in the end.
     const isAhead = cluster.nodes.some(({ node }) => node?.diskSpace === 'elsewhere');
-    if (!isAhead && (await submit(cluster, stays ? 'stays' : 'leaves'))) {
+    const bytes = sizes.length === 1 ? sizes[0]! : world.random.pick(sizes);
+    if (!isAhead && (await submit(cluster, stays ? 'stays' : 'leaves', bytes))) {
       accepted++;
       if (!stays) leaving++;
       acceptedMs = world.now;
     }
-    await world.run(world.now + PACE_MS, () => false);
+    await world.run(world.now + (PACE_MS * bytes) / PAYLOAD_BYTES, () => false);
   }
   return leaving;
 }

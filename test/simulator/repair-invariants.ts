@@ -89,6 +89,7 @@ export function watchAttachments(core: Core, report: (text: string) => void): ()
         for (const text of attachmentViolations(page)) report(`${text} at index ${cursor.index}`);
         return part;
       },
+      freeSpilledCopies: () => cursor.freeSpilledCopies(),
       cancel() {
         isRunning = false;
         cursor.cancel();

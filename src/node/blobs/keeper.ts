@@ -231,13 +231,15 @@ export class BlobKeeper {
 
   #fetchMore(): void {
     const { clock, transfers, cluster } = this.#parts;
-    if (this.#stopped || cluster.isDiskLow) return;
+    if (this.#stopped || (cluster.isDiskLow && cluster.spareDiskBytes <= 0)) return;
+    const fetchesMax = cluster.isDiskLow ? 1 : FETCHES_MAX;
     const now = clock.monotonicMs();
     let checks = CHECKS_MAX;
     for (const missing of this.#missing.values()) {
-      if (this.#stopped || this.#fetching.size >= FETCHES_MAX || checks-- === 0) return;
-      const { id } = missing.ref;
+      if (this.#stopped || this.#fetching.size >= fetchesMax || checks-- === 0) return;
+      const { id, size } = missing.ref;
       if (missing.retryAtMs > now || this.#fetching.has(id)) continue;
+      if (cluster.isDiskLow && size > cluster.spareDiskBytes) continue;
       if (transfers.receives(id)) this.#stopSilentSender(id);
       else this.#fetch(missing);
     }
@@ -257,7 +259,9 @@ export class BlobKeeper {
     const backoffMs = Math.min(BACKOFF_MAX_MS, FIRST_BACKOFF_MS * 2 ** Math.min(10, missing.attempts));
     missing.attempts += 1;
     missing.retryAtMs = this.#parts.clock.monotonicMs() + backoffMs;
-    void this.#fetchFrom(peer, ref).then((reason) => {
+    const { cluster } = this.#parts;
+    cluster.spareDiskBytes -= ref.size;
+    void this.#fetchFrom(peer, ref, cluster.isDiskLow).then((reason) => {
       if (reason !== null && this.#missing.get(ref.id) === missing) this.#failed(missing, peer, reason);
       this.#fetchMore();
     });
@@ -292,9 +296,10 @@ export class BlobKeeper {
   }
 
   /** Fetches a blob. Resolves with null when the blob is here, otherwise with the reason of the failure. */
-  async #fetchFrom(peer: string, ref: BlobRef): Promise<string | null> {
+  async #fetchFrom(peer: string, ref: BlobRef, usesReserve = false): Promise<string | null> {
     const { fetches, store, cluster, fatal } = this.#parts;
-    if (cluster.isDiskLow) return DISK_LOW;
+    if (cluster.isDiskLow && !usesReserve) return DISK_LOW;
+    const host = usesReserve ? { ...this.#intake, cluster: { isDiskLow: false } } : this.#intake;
     if (this.#isIntact(ref.id)) return null;
     if (this.#stopped || this.#fetching.has(ref.id) || store.writes(ref.id))
       return 'the blob is already being written';
@@ -307,7 +312,7 @@ export class BlobKeeper {
     try {
       const draft = await store.begin(ref.id, this.#damaged.has(ref.id));
       const reason = await new Promise<string | null>((onEnd) => {
-        const sink = new Intake(this.#intake, draft, ref, onEnd);
+        const sink = new Intake(host, draft, ref, onEnd);
         stop = stopReason === null ? fetches.get(peer, ref, 0, sink) : null;
         if (stop === null) sink.stopped(stopReason ?? 'the peer is not connected or its queue is full');
       });

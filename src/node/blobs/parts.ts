@@ -22,7 +22,7 @@ export interface BlobsParts {
   readonly raftId: number;
   /** Membership as of the newest entry applied here. Empty while a snapshot replaces the state. */
   readonly membership: () => Membership;
-  readonly cluster: Pick<KnownCluster, 'ownName' | 'members' | 'peerNames' | 'isDiskLow'>;
+  readonly cluster: Pick<KnownCluster, 'ownName' | 'members' | 'peerNames' | 'isDiskLow' | 'spareDiskBytes'>;
   /** True if this node is the leader or is connected to it, and all entries known to be committed are applied here. */
   readonly upToDate: () => boolean;
   /** Free disk space, bytes. */

@@ -123,16 +123,15 @@ export class Snapshots {
   async freeSpace(freeBytes: number): Promise<void> {
     const { spill, wal, reserveBytes, segmentBytes } = this.#parts;
     const isLow = freeBytes < reserveBytes;
-    // Moved bodies are on the disk twice until the next snapshot, and need their room again after a start.
-    const mayMove = this.#taking === null && !this.#dead.hasUnshared;
-    spill.review(isLow ? (mayMove ? freeBytes / 2 : 0) : undefined);
-    // A snapshot that can free a completely full disk needs some room first, and gets that of the next segment. The free space
+    // Bodies that move out of a shared file are on the disk twice until the next snapshot, and need their room again after a start.
+    spill.review(isLow ? (this.#taking === null ? freeBytes / 2 : 0) : undefined, !this.#dead.hasUnshared);
+    // A snapshot that can free a full disk needs some room first, and gets that of the next segment. The free space
     // then includes up to two segments.
     const { failure } = this.#full;
     const before = this.#logSpace;
     const isStuck =
       failure !== null &&
-      freeBytes < segmentBytes * (before === 'none' ? 3 : 1 / 4) &&
+      freeBytes < segmentBytes * (before === 'none' ? 3 : 1) &&
       (failure.from !== undefined || this.#dead.bytes >= segmentBytes);
     this.#logSpace = isStuck ? 'none' : isLow ? 'low' : 'enough';
     const need = this.#taking === null ? this.#dead.need(freeBytes, this.#grownBytes) : null;
@@ -258,6 +257,7 @@ export class Snapshots {
       await writer.finish();
     } catch (error) {
       cursor.cancel();
+      cursor.freeSpilledCopies();
       await writer.abort();
       if (this.#full.handle(error, { index: mark.index })) return;
       throw error;

@@ -97,8 +97,16 @@ export class SpilledBodies implements BodyStore {
   }
 
   release(handle: number): void {
-    if (handle > 0) this.#memory.release(handle);
-    const slot = handle > 0 ? this.#takeCopy(handle) : -handle;
+    if (handle < 0) this.#free(-handle);
+    else if (handle > 0) {
+      this.#memory.release(handle);
+      this.freeCopy(handle);
+    }
+  }
+
+  /** Frees the copy on disk of a body in memory, if it has one. */
+  freeCopy(handle: number): void {
+    const slot = this.#takeCopy(handle);
     if (slot !== 0) this.#free(slot);
   }
 
@@ -113,13 +121,14 @@ export class SpilledBodies implements BodyStore {
   }
 
   /**
-   * Returns the snapshot page of a large body in the spill store; null if it is not there. With `mayCopy`, a body in memory is
-   * copied there if possible.
+   * Returns the snapshot page of a large body in the spill store; null if it is not there. With `copied`, a body in memory is
+   * copied there if possible, and added to that list.
    */
-  pageOnDisk(handle: number, name: number, mayCopy: boolean): SpillRecord | null {
+  pageOnDisk(handle: number, name: number, copied: number[] | null): SpillRecord | null {
     if (handle > 0 && !this.#copies.has(handle)) {
-      if (!mayCopy || this.#store?.accepts !== true) return null;
+      if (copied === null || this.#store?.accepts !== true) return null;
       this.#copies.set(handle, this.#write(handle, name));
+      copied.push(handle);
     }
     const slot = this.#copies.get(handle) ?? -handle;
     if (this.#notes[slot * NOTES + NAME] !== name) return null;

@@ -20,6 +20,8 @@ class Cursor implements SnapshotCursor {
   /** Page that was loaded from disk for this snapshot. */
   #loaded: JobPage | null = null;
   #ended = false;
+  /** Handles of the bodies in memory that this snapshot has copied to the spill store. */
+  readonly #copied: number[] = [];
 
   constructor(state: State) {
     this.#state = state;
@@ -52,12 +54,17 @@ class Cursor implements SnapshotCursor {
     const { key, version } = part;
     const isWritten = skip(key, version);
     // The snapshot follows a body that has moved to another spill file. Otherwise the disk would have the body twice.
+    const { body } = part;
     const spilled =
-      mayShare && part.body && jobs.payloads.pageOnDisk(part.body.handle, part.body.name, !isWritten);
+      mayShare && body && jobs.payloads.pageOnDisk(body.handle, body.name, isWritten ? null : this.#copied);
     if (spilled) return { key, version, bytes: null, spilled };
     if (isWritten) return { key, version, bytes: null };
     part.encode(this.#writer);
     return { key, version, bytes: this.#writer.take() };
+  }
+
+  freeSpilledCopies(): void {
+    for (const handle of this.#copied.splice(0)) this.#state.jobs.payloads.freeCopy(handle);
   }
 
   /** Frozen pages come first: each is in memory twice, and cannot move to disk, until it is written. */

@@ -188,6 +188,28 @@ describe('dead bytes are freed without new writes', () => {
     await acceptsAgain(cluster);
   });
 
+  it('if the log has outgrown the free space, so that no snapshot fits at a start', async () => {
+    const cluster = await formed({ jobsMemoryBytes: 8 * MiB });
+    const node = cluster.nodes[0]!;
+    const sizes = [300, 2_000, 6_000, 9_000, 30_000];
+    node.disk.sizeBytes = 8 * MiB;
+    let isLate = true;
+    const full = Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' });
+    node.stalls.add(({ kind, path }) =>
+      isLate && node.disk.free < 3.5 * MiB && kind === 'write' && path.includes('/snapshots/')
+        ? Promise.reject(full)
+        : null,
+    );
+    await fill(cluster, 5, sizes);
+    isLate = false;
+    node.kill(false);
+    node.boot();
+    await waitFor(cluster, () => whyNotAtRest(cluster));
+    await pass(cluster.world, 3_000);
+    await purge(cluster);
+    await acceptsAgain(cluster);
+  });
+
   it.each([false, true])('on a disk without a free byte (restarted: %s)', async (isRestarted) => {
     const cluster = await formed();
     const node = cluster.nodes[0]!;
