@@ -156,7 +156,10 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
       const [, finished] = await app.jobs();
       front.rule = (url) => (url.includes(`${finished!.id}/done`) ? 'drop' : undefined);
       const { child, ended } = app.start(...work);
-      await expect.poll(() => states(app)).toEqual(['succeeded 1', 'running 1', 'running 1']);
+      // The request for the next job can be part of the dropped call.
+      const hasNext = () =>
+        front.requests.some((url) => url.includes(`${finished!.id}/done`) && url.includes('next='));
+      await until(WAIT_MS, async () => hasNext() || (await states(app))[2] === 'running 1');
       await until(
         WAIT_MS,
         () => front.requests.filter((url) => url.includes(`${finished!.id}/done`)).length > 1,
@@ -169,6 +172,43 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
         ['first', 'finished'],
         ['succeeded 1', 'succeeded 1', 'queued 0'],
       ]);
+    });
+  });
+
+  describe('a success that carries the request for the next job', () => {
+    /** Runs short jobs until `action` is taken after such a success. On a busy machine, that can need many jobs. */
+    async function interrupt(test: TestContext, action: string) {
+      const { app, front } = await open(test);
+      app.environment.OBSERVE = '1';
+      const hasNext = `(fn () => (fn () => $this->next)->call($this->queues))->call(app("queue")->connection())`;
+      const step = `self::$afterwards = \\'if (${hasNext} && self::note("interrupted") === 1) { ${action}; }\\'`;
+      await app.eval(`Queue::bulk(array_map(fn ($i) => new Task("job$i", ['${step}']), range(1, 40)))`);
+      const worker = app.start(...WORK);
+      await app.noted('interrupted');
+      await until(WAIT_MS, () => front.requests.some((url) => url.includes('/release')));
+      expect(front.requests.filter((url) => url.includes('next=default'))).not.toEqual([]);
+      await expect.poll(async () => new Set(await states(app))).toEqual(new Set(['succeeded 1', 'queued 0']));
+      return { app, worker };
+    }
+    const runs = (app: Application) => app.journal.filter((line) => /^job\d+$/.test(line)).sort();
+    const ALL = Array.from({ length: 40 }, (_, i) => `job${i + 1}`).sort();
+
+    it.for([
+      ['is killed', 'posix_kill(getmypid(), SIGKILL)'],
+      ['is stopped', 'posix_kill(getmypid(), SIGTERM)'],
+      ['has a fatal error', 'str_repeat("x", 1 << 30)'],
+    ])('costs no try if the worker %s', async ([, action], test) => {
+      const { app, worker } = await interrupt(test, action!);
+      await worker.ended;
+      await app.start(...WORK).ended;
+      expect([runs(app), new Set(await states(app))]).toEqual([ALL, new Set(['succeeded 1'])]);
+    });
+
+    it('is withdrawn while the worker pauses, which then runs each job once', async (test) => {
+      const { app, worker } = await interrupt(test, 'posix_kill(getmypid(), SIGUSR2)');
+      worker.child.kill('SIGCONT');
+      await worker.ended;
+      expect([runs(app), new Set(await states(app))]).toEqual([ALL, new Set(['succeeded 1'])]);
     });
   });
 

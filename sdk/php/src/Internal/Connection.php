@@ -23,7 +23,7 @@ final class Connection
     public const OUTCOME_TIMEOUT = 60;
     public const TEMPORARY = ['UNAVAILABLE', 'NO_LEADER', 'SHUTTING_DOWN', 'OUTCOME_UNKNOWN', 'CANCELLED'];
 
-    /** @var array<int, \Closure(): void> by process id: waits for the answer to the call that `post` has sent */
+    /** @var array<int, \Closure(): mixed> by process id: waits for the answer to the call that `post` has sent */
     private static array $unconfirmed = [];
 
     /** Seconds by which the clock of the cluster is ahead. It changes when a call that was never applied is rejected for its id. */
@@ -75,7 +75,7 @@ final class Connection
      * Sends a call without waiting. `confirm`, which every later `call` of the process begins with, passes its end to `$then`.
      *
      * @param Query $query
-     * @param \Closure(\Closure(): Response): void $then
+     * @param \Closure(\Closure(): Response): mixed $then
      */
     public function post(string $path, array $query, int $timeoutMin, \Closure $then): void
     {

@@ -16,12 +16,15 @@ final class HeartbeatProcess
     private const POLL_US = 50_000;
     /** After this many bytes, the pipe is read again soon, because a full pipe stops the worker. */
     private const BUSY_BYTES = 16_384;
-    /** Time until the first extension or repetition. A repeated request can return a lease that is about to end. */
+    /** Time until the first extension, repetition or withdrawal. A repeated request can return a lease that is about to end. */
     private const FIRST_CALL_SECONDS = 1;
 
     /** @var array<int, HeldJob> by lease token */
     private array $held = [];
-    /** @var array<string, array{Connection, array<string, scalar|list<string>>}> requests for a job without an answer, by their id */
+    /**
+     * @var array<string, array{Connection, array<string, scalar|list<string>>, float}> requests for a job that has not begun, by their
+     * id. The number is the time of their withdrawal.
+     */
     private array $requests = [];
     /** @var array<string, Connection> by their settings */
     private array $connections = [];
@@ -43,6 +46,7 @@ final class HeartbeatProcess
             foreach ($this->held as $job) {
                 $this->serve($job);
             }
+            $this->withdrawUnclaimed();
             usleep($this->isBusy ? 1_000 : self::POLL_US);
         }
         foreach ($this->held as $job) {
@@ -59,8 +63,8 @@ final class HeartbeatProcess
                 default => $this->fail($job, 'WORKER_LOST', 'the worker exited or was killed during the job'),
             };
         }
-        foreach ($this->requests as [$connection, $query]) {
-            $this->withdraw($connection, $query);
+        foreach ($this->requests as [$connection, $query, $withdrawAt]) {
+            $this->withdraw($connection, $query, $withdrawAt === INF ? $this->fatalError : null);
         }
     }
 
@@ -70,14 +74,17 @@ final class HeartbeatProcess
         $this->connection = $this->connections[serialize([$url, $options])] ??= new Connection(new Settings($url, $options));
     }
 
-    /** @param ?array<string, scalar|list<string>> $query null if the request has ended without a job */
-    public function request(string $requestId, ?array $query): void
+    /**
+     * @param ?array<string, scalar|list<string>> $query null if the request has ended without a job
+     * @param bool $isClaimed false if the worker does not wait for the job yet
+     */
+    public function request(string $requestId, ?array $query, bool $isClaimed = true): void
     {
         assert($this->connection !== null);
         if ($query === null) {
             unset($this->requests[$requestId]);
         } else {
-            $this->requests[$requestId] = [$this->connection, $query];
+            $this->requests[$requestId] = [$this->connection, $query, $isClaimed ? INF : Connection::now() + self::FIRST_CALL_SECONDS];
         }
     }
 
@@ -201,12 +208,23 @@ final class HeartbeatProcess
         $this->call($job, 'fail', ['code' => $code, 'retry' => $job->mayRetry, 'after' => $after], $job->prefix . $message);
     }
 
+    private function withdrawUnclaimed(): void
+    {
+        foreach ($this->requests as $id => [$connection, $query, $withdrawAt]) {
+            // The pipe can have a claim by now.
+            if (Connection::now() >= $withdrawAt && $this->read() && ($this->requests[$id][2] ?? null) === $withdrawAt) {
+                unset($this->requests[$id]);
+                $this->withdraw($connection, $query, null);
+            }
+        }
+    }
+
     /**
      * Gets the job of a request, if there is one, and returns it to its queue.
      *
      * @param array<string, scalar|list<string>> $query
      */
-    private function withdraw(Connection $connection, array $query): void
+    private function withdraw(Connection $connection, array $query, ?string $fatalError): void
     {
         try {
             $answer = $connection->call('lease', $query);
@@ -217,7 +235,7 @@ final class HeartbeatProcess
         $job = new HeldJob($connection, $answer->header('Gearmesh-Job'), (int) $answer->header('Gearmesh-Lease'), '', 0, 0);
         if ($job->id !== '') {
             // A payload that exceeds the memory limit would end one worker after another, so that attempt counts.
-            $this->fatalError === null ? $this->call($job, 'release', [], 'NOT_STARTED') : $this->fail($job, 'FATAL_ERROR', $this->fatalError);
+            $fatalError === null ? $this->call($job, 'release', [], 'NOT_STARTED') : $this->fail($job, 'FATAL_ERROR', $fatalError);
         }
     }
 

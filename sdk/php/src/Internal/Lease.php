@@ -29,6 +29,7 @@ final class Lease
     /**
      * @param int $retryAfter seconds from now in which the job does not run again if its worker dies
      * @param \Closure(?int): void $ended called when the cluster has accepted the outcome, with the delay of a retry
+     * @param \Closure(): ?NextRequest $next returns the request that a posted success carries
      */
     public function __construct(
         private readonly Connection $connection,
@@ -38,6 +39,7 @@ final class Lease
         string $requestId,
         int $retryAfter,
         private readonly \Closure $ended,
+        private readonly \Closure $next,
     ) {
         $this->id = $response->header('Gearmesh-Job');
         $this->token = (int) $response->header('Gearmesh-Lease');
@@ -107,8 +109,11 @@ final class Lease
         if ($guard === null) {
             $this->end('done', []);
         } elseif ($this->close('done', [], '')) {
-            $then = fn (\Closure $answer) => $guard(fn () => $this->confirm($answer, null));
-            $this->connection->post("jobs/$this->id/done", ['lease' => $this->token], Connection::OUTCOME_TIMEOUT, $then);
+            $next = ($this->next)();
+            $finish = fn (\Closure $answer): mixed => $next === null ? $answer() : $next->finish($answer, fn () => $this->call('done', [], ''));
+            $then = fn (\Closure $answer) => $guard(fn () => $this->confirm(fn (): mixed => $finish($answer), null));
+            $query = ['lease' => $this->token] + ($next?->options() ?? []);
+            $this->connection->post("jobs/$this->id/done", $query, Connection::OUTCOME_TIMEOUT, $then);
         }
     }
 

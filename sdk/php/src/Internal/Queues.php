@@ -20,6 +20,8 @@ final class Queues
 
     /** Seconds for which a worker waits for a job that it has retried without a delay. The cluster needs a moment to queue it. */
     private const RETRY_WAIT = 0.25;
+    /** A success requests the next job if its own job and the pause before it have together taken fewer seconds. Longer jobs gain nothing. */
+    private const SHORT_CYCLE = 0.1;
 
     /**
      * @var array<string, list<string>> request ids without an open lease, by process and queues. They are used again, in turn: a frozen
@@ -28,6 +30,11 @@ final class Queues
     private array $requestIds = [];
     /** @var array<string, true> the queues in which this worker has retried a job without a delay since its last wait */
     private array $retried = [];
+    /** @var ?array{string, float} process and queues of the last posted success, and its time, until the next request */
+    private ?array $lastSuccess = null;
+    /** @var array<int, NextRequest> by process id */
+    private array $next = [];
+    private bool $nodesKnowNext = true;
 
     /** @param int $retryAfter seconds after its start at which the job of a dead worker runs again */
     public function __construct(private readonly Client $client, private readonly int $retryAfter = 0)
@@ -87,13 +94,16 @@ final class Queues
      *
      * @param list<string> $queues in the order of their importance
      * @param float $wait seconds for which to wait for a job
+     * @param bool $isWholeRound true if the worker has no other queues
      */
-    public function lease(array $queues, float $wait): ?Lease
+    public function lease(array $queues, float $wait, bool $isWholeRound = false): ?Lease
     {
         $connection = $this->client->connection;
         $heartbeat = Heartbeat::ofThisProcess();
-        $heartbeat->select($connection->settings);
         $slot = implode("\n", [getmypid(), ...$queues]);
+        $pause = $isWholeRound && ($this->lastSuccess[0] ?? null) === $slot ? Connection::now() - ($this->lastSuccess[1] ?? 0.0) : INF;
+        $this->lastSuccess = null;
+        $sent = $this->claimNext($slot);
         $requestId = $this->requestIds[$slot][0] ??= Client::newId();
         $query = [
             'function' => array_values(array_unique($queues)),
@@ -102,8 +112,9 @@ final class Queues
             'once' => $requestId,
             'worker' => sprintf('%s-%d', gethostname(), getmypid()),
         ];
+        $heartbeat->select($connection->settings);
         $heartbeat->send('request', $requestId, $query);
-        $response = $this->request($query, $queues, $wait);
+        $response = $this->request($query, $queues, $wait, $sent);
         $checkpoint = $response === null || $response->header('Gearmesh-Checkpoint') === ''
             ? null
             : $connection->call("jobs/{$response->header('Gearmesh-Job')}/checkpoint", ['lease' => $response->header('Gearmesh-Lease')], null);
@@ -117,7 +128,16 @@ final class Queues
             $this->requestIds[$slot][] = $requestId;
             $this->retried += $retryMs !== null && $retryMs <= 0 ? [rawurldecode($response->header('Gearmesh-Function')) => true] : [];
         };
-        return new Lease($connection, $heartbeat, $response, $checkpoint, $requestId, $this->retryAfter, $ended);
+        $shortUntil = Connection::now() + self::SHORT_CYCLE - $pause;
+        $next = function () use ($connection, $heartbeat, $slot, $query, $shortUntil): ?NextRequest {
+            $this->lastSuccess = [$slot, $now = Connection::now()];
+            if ($now >= $shortUntil || !$this->nodesKnowNext || isset($this->next[(int) getmypid()])) {
+                return null;
+            }
+            $query['once'] = $this->requestIds[$slot][0] ??= Client::newId();
+            return $this->next[(int) getmypid()] = new NextRequest($connection, $heartbeat, $slot, $query);
+        };
+        return new Lease($connection, $heartbeat, $response, $checkpoint, $requestId, $this->retryAfter, $ended, $next);
     }
 
     /** @return array{waiting: array<int>, scheduled: int, running: int, oldest_waiting_since: ?string} */
@@ -165,14 +185,33 @@ final class Queues
         } while ($query['page'] !== '');
     }
 
+    /** Returns the answer to the request that the last success has carried, if there was one and its job can begin. */
+    private function claimNext(string $slot): ?Response
+    {
+        $next = $this->next[(int) getmypid()] ?? null;
+        unset($this->next[(int) getmypid()]);
+        if ($next === null) {
+            return null;
+        }
+        $isClaimed = $next->claim($slot);
+        if (!$isClaimed) {
+            // The heartbeat may still use this id.
+            array_shift($this->requestIds[$next->slot]);
+            $next->withdraw();
+        }
+        Connection::confirm();
+        $this->nodesKnowNext = !$next->isUnknown;
+        return $isClaimed ? $next->answer : null;
+    }
+
     /**
      * @param Options $query
      * @param list<string> $queues
+     * @param ?Response $response an earlier answer to this request
      */
-    private function request(array $query, array $queues, float $wait): ?Response
+    private function request(array $query, array $queues, float $wait, ?Response $response): ?Response
     {
         $connection = $this->client->connection;
-        $response = null;
         if (Connection::hasPosted()) {
             // The request and the outcome share their wait for the disks. An empty answer may have overtaken the outcome.
             try {

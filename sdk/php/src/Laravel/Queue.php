@@ -170,7 +170,7 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
         }
         $functions = $isLast ? array_map(strval(...), array_keys($this->requested)) : [$this->getQueue($name)];
         $this->round = $isLast ? [] : $this->round;
-        $lease = $this->queues->lease($functions, $isLast ? $this->client->connection->settings->seconds('block_for') : 0);
+        $lease = $this->queues->lease($functions, $isLast ? $this->client->connection->settings->seconds('block_for') : 0, $isLast);
         if ($lease === null) {
             $this->empty += array_combine($later, $later);
             return null;

@@ -60,7 +60,8 @@ final class Transport implements TransportInterface, QueueReceiverInterface, Lis
     public function getFromQueues(array $queueNames, int $fetchSize = 1): iterable
     {
         return self::translated(function () use ($queueNames): array {
-            $lease = $this->queues->lease(array_values($queueNames), $this->worker->wait($this->client->connection->settings->seconds('block_for')));
+            $wait = $this->worker->wait($this->client->connection->settings->seconds('block_for'));
+            $lease = $this->queues->lease(array_values($queueNames), $wait, $this->worker->transports === 1);
             return $lease === null ? [] : $this->receive($lease);
         });
     }
