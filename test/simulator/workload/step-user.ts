@@ -110,7 +110,7 @@ export class StepUser {
       await this.#context.world.sleep(this.#random.pick([0, RACE_MS / 4]));
     }
     const reply = await this.#call((node, call) => node.settle(namespace, job.id, outcome, call));
-    if (reply?.value && job.function === 'order' && outcome.kind === 'complete')
+    if (reply?.value?.error === null && job.function === 'order' && outcome.kind === 'complete')
       await this.#retryChild(job.id);
   }
 
