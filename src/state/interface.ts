@@ -78,6 +78,8 @@ export interface LeaseView
   extends Pick<JobView, 'seq' | 'namespace' | 'function' | 'session' | 'createdUs' | 'startedWall'> {
   /** Of the session. */
   readonly epoch: number;
+  /** The name of the worker, and the duration that it has asked for. Absent for a worker with a stream. */
+  readonly poll?: { readonly name: string; readonly durationMs: number } | undefined;
   /** As in the assignment. */
   readonly runTimeoutMs: number;
   /** Wall ms at which a lease of fixed duration or the grace of a cancellation ends; 0 if there is neither. */

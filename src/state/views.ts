@@ -153,12 +153,14 @@ export function leaseView(state: State, token: number): LeaseView | null {
   if (job === null) return null;
   const { seq, session, createdUs, startedWall } = job;
   const endUs = earlier(job.leaseEndUs, job.extras?.cancelDueUs ?? 0);
+  const holder = state.sessions.get(session);
   return {
     seq,
     namespace: job.fn.namespace,
     function: job.fn.name,
     session,
-    epoch: state.sessions.get(session)?.epoch ?? 0,
+    epoch: holder?.epoch ?? 0,
+    poll: holder?.isPoll ? { name: holder.name, durationMs: holder.durationMs } : undefined,
     createdUs,
     startedWall,
     runTimeoutMs: assignedTimeoutMs(state, job),

@@ -106,11 +106,11 @@ describe.each(['grpc', 'http'] as const)('over %s', (edge) => {
   });
 });
 
-it('keeps the order of functions, and rejects the options of a request without `next`', async () => {
+it('keeps the order of functions and the terms of the lease, and rejects the options of a request without `next`', async () => {
   const [, older] = await submit('low', 2);
   const [newer] = await submit('high', 1);
   const api = http(cluster.nodes[0]!);
-  let answer = await api.call('POST lease?function=low&wait=30s');
+  let answer = await api.call('POST lease?function=low&wait=30s&worker=first&for=1h');
   const done = (more: string) =>
     api.call(
       `POST jobs/${answer.headers['gearmesh-job']}/done?lease=${answer.headers['gearmesh-lease']}&${more}`,
@@ -119,6 +119,9 @@ it('keeps the order of functions, and rejects the options of a request without `
   for (const id of [newer, older, undefined]) {
     answer = await done('next=high&next=low&ordered=true');
     expect(answer.headers['gearmesh-job']).toBe(id);
+    if (id === undefined) break;
+    expect(Number(answer.headers['gearmesh-remaining-ms'])).toBeGreaterThan(1_800_000);
+    expect((await client.get(id)).attempts.at(-1)!.worker).toBe('first');
   }
 });
 

@@ -475,7 +475,7 @@ export abstract class NodeCalls implements NodeApi {
     const running = this.requireOpen();
     if (running.engine.diskSpace !== 'nowhere') return running;
     const { diskReserveBytes } = this.options;
-    const message = 'the disks of too many nodes are nearly full: free disk space';
+    const message = 'half of the disks or more have less free space than disk-reserve-bytes: free disk space';
     throw limitReached('diskReserveBytes', diskReserveBytes, message, 5_000);
   }
 

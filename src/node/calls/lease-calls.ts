@@ -124,6 +124,7 @@ export function leaseStatus(engine: Engine, core: Core, token: number): LeaseSta
   const remainingUs = lease.dueUs - core.elapsedUs - engine.ledUs;
   return {
     cancelRequested: lease.cancelRequested,
+    poll: lease.poll,
     deadlineWall: deadlineOf(lease, lease.endWall),
     remainingMs: lease.dueUs === 0 ? null : Math.max(0, Math.floor(remainingUs / 1000)),
   };

@@ -237,6 +237,8 @@ export interface LeaseStatus {
   readonly deadlineWall: number;
   /** Null: no end. */
   readonly remainingMs: number | null;
+  /** As in `LeaseView`. */
+  readonly poll?: { readonly name: string; readonly durationMs: number } | undefined;
 }
 
 export interface ExtendResult {

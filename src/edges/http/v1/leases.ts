@@ -2,7 +2,13 @@ import { JobError } from '../../../../proto/gen/gearmesh/v1/common.js';
 import { JobOutcome, OutcomeKind } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import { headline } from '../../../base/report-text.js';
 import { inDoubt } from '../../../node/contract/in-doubt.js';
-import type { Assignment, CallOptions, LeaseRequest, ReadOptions } from '../../../node/contract/interface.js';
+import type {
+  Assignment,
+  CallOptions,
+  LeaseRequest,
+  LeaseStatus,
+  ReadOptions,
+} from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
 import {
   CHECKPOINT_BYTES_MAX,
@@ -32,8 +38,8 @@ import { readInline, readMessage, readReport, reserveBody, sendContent, withCont
 import { assignmentHeaders } from './job-fields.js';
 import { type Headers, noContent, type Reply } from './responses.js';
 
-function readLeaseMs({ options }: Call): number {
-  return options.readMs('for', LEASE_MS_MIN, LEASE_MS_MAX, LEASE_MS_DEFAULT);
+function readLeaseMs({ options }: Call, defaultMs = LEASE_MS_DEFAULT): number {
+  return options.readMs('for', LEASE_MS_MIN, LEASE_MS_MAX, defaultMs);
 }
 
 /** Throws if `lease`, or an option that was read before, is invalid. */
@@ -48,8 +54,8 @@ export function readToken({ options }: Call): number {
 /** Options of a request for a job, beside its functions and its `wait`. */
 export const LEASE_OPTIONS = ['for', 'once', 'worker', 'steps', 'ordered'];
 
-/** `field` is the option that names the functions. */
-function readLeaseRequest(call: Call, field: string): LeaseRequest {
+/** `field` is the option that names the functions. `last` has the defaults. */
+function readLeaseRequest(call: Call, field: string, last?: LeaseStatus['poll']): LeaseRequest {
   const { options, api, namespace, exchange } = call;
   const steps = options.readFlag('steps');
   const wanted = options
@@ -58,12 +64,15 @@ function readLeaseRequest(call: Call, field: string): LeaseRequest {
   if (wanted.length === 0) options.add(field, 'is required');
   return {
     namespace,
-    worker: options.name('worker', options.read('worker') ?? `http@${exchange.request.socket.remoteAddress}`),
+    worker: options.name(
+      'worker',
+      options.read('worker') ?? last?.name ?? `http@${exchange.request.socket.remoteAddress}`,
+    ),
     functions: checkFunctions(options, field, wanted, api),
     isOrdered: options.readFlag('ordered'),
     maxJobs: 1,
     bytesMax: LEASE_BYTES_DEFAULT,
-    durationMs: readLeaseMs(call),
+    durationMs: readLeaseMs(call, last?.durationMs),
     requestId: options.text('once', options.read('once') ?? '', NAME_BYTES_MAX),
     waitMs: 0,
   };
@@ -72,7 +81,7 @@ function readLeaseRequest(call: Call, field: string): LeaseRequest {
 /** The request for a job that accompanies an outcome. */
 function readNext(call: Call): LeaseRequest | null {
   const isAsked = call.options.has('next') || LEASE_OPTIONS.some((name) => call.options.has(name));
-  return isAsked ? readLeaseRequest(call, 'next') : null;
+  return isAsked ? readLeaseRequest(call, 'next', call.api.leaseStatus(readToken(call))?.poll) : null;
 }
 
 export function lease(call: Call): Promise<Reply | null> {
