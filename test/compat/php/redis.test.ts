@@ -212,7 +212,7 @@ describe.skipIf(!REQUIRED && (PHP_MISSING !== null || !HAS_REDIS))('compared wit
       record[name]?.filter((line) => line === 'runs').length ?? 0;
     const names = Object.keys(judge);
     const lost = names.filter(
-      (name) => runs(gearmesh, name) < runs(judge, name) && !gearmesh[name]!.includes('failed'),
+      (name) => runs(gearmesh, name) < runs(judge, name) && gearmesh[name]?.includes('failed') === false,
     );
     const extra = names.filter((name) => runs(gearmesh, name) > 0 && judge[name]!.at(-1) === 'JobQueued');
     expect(lost).not.toEqual([]);
