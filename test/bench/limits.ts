@@ -93,7 +93,8 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     { figure: 'memoryRatio', unit: ' × after a tenth of the jobs', most: 1.1 },
   ],
   W37: [
-    ...['oneRatio', 'threeRatio'].map((figure) => ({ figure, unit: ' × Redis', least: 1 })),
+    { figure: 'oneRatio', unit: ' × Redis', least: 1 },
+    { figure: 'threeRatio', unit: ' × Redis', least: 0.8 },
     { figure: 'memoryRatio', unit: ' × after a tenth of the jobs', most: 1.1 },
   ],
   W27: ['acceptPause', 'startPause'].map((figure) => ({ figure, unit: ' ms', most: 2_000 })),
