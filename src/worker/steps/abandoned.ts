@@ -18,6 +18,9 @@ const BYTES_MAX = 64 << 20;
 /** Stands for the variables of a handler. */
 const HANDLER_BYTES = 1 << 20;
 
+const HELD_LOCK =
+  'the attempt has stalled outside the steps for a minute. A lock around a wait is never released: take locks inside an action';
+
 interface Handler {
   readonly jobId: string;
   readonly attempt: Scope['attempt'];
@@ -43,6 +46,8 @@ export class Abandoned {
   readonly #stalls = new Map<Watched, { ms: number; count: number }>();
   #timer: NodeJS.Timeout | undefined;
   #unwoundMs = 0;
+  /** True once a handler was left at a wait. Such a handler is never unwound, because its job has not failed. */
+  hasWaited = false;
 
   constructor(unwinds?: boolean) {
     if (unwinds !== undefined && typeof unwinds !== 'boolean')
@@ -73,7 +78,7 @@ export class Abandoned {
   }
 
   #review(): void {
-    if (this.#handlers.length > 0 && this.#stalls.size > 0) {
+    if ((this.#handlers.length > 0 || this.hasWaited) && this.#stalls.size > 0) {
       this.#timer ??= setInterval(() => this.#tick(), TICK_MS);
     } else {
       clearInterval(this.#timer);
@@ -86,6 +91,8 @@ export class Abandoned {
       stall.ms = attempt.isOutside() && attempt.seen.size === stall.count ? stall.ms + TICK_MS : 0;
       stall.count = attempt.seen.size;
       if (!attempt.ctx.live) this.#stalls.delete(attempt);
+      else if (this.hasWaited && stall.ms === STALL_MS.otherJob)
+        notify(attempt.ctx, [...attempt.seen].at(-1) ?? '', HELD_LOCK);
     }
     this.#review();
     const stalled = [...this.#stalls].filter(([, { ms }]) => ms >= STALL_MS.sameJob);

@@ -316,6 +316,7 @@ export class Replay {
   /** An action may hold a lock of the process. The other steps are unwound only if the attempt has failed. */
   #abandon(all: readonly Step[]): void {
     const hasFailed = 'error' in this.#end! && !(this.#end.error instanceof Suspension);
+    if (!hasFailed && all.length > 0) this.#abandoned.hasWaited = true;
     const steps = all.filter(
       ({ kind }) => (hasFailed || kind === EntryKind.RUN) && this.#unwound++ < UNWOUND_MAX,
     );

@@ -88,6 +88,9 @@ export interface Steps<Next = unknown> {
    * Runs all functions, and records the one that finishes first. Returns its key and its value, or rejects with its error. The others stop
    * at their current steps: actions are aborted and not retried, children are cancelled, and a message of such a step is unread again.
    * The race ends when those actions have returned. Needs feature level 8.
+   *
+   * While the job waits for a retry, no function finishes. A stop that is sent before a race ends it at once: to stop only one turn of a
+   * chat, put the number of that turn into the name of the signal.
    */
   race<Functions extends Readonly<Record<string, () => unknown>>>(
     name: string,
@@ -104,7 +107,16 @@ export interface Steps<Next = unknown> {
    * first unfinished step. The clean-ups then run, the latest first.
    */
   onCancel(cleanUp: () => unknown): void;
-  /** Guards new code: false if the job had passed this point before the call was deployed. The answer is recorded as a step. */
+  /**
+   * Guards new code: false if the job has recorded a later step before the call was deployed. The answer is recorded as a step, so
+   * `name` must differ from the names of all other steps.
+   *
+   * - An old action that has only failed so far is not recorded, so its job takes the new code. If that repeats the same effect, pass it
+   *   the same idempotency key.
+   * - A job that has taken the new code waits for a worker with this call, and notes that in its log. After a rollback, keep one such
+   *   worker until these jobs have ended.
+   * - Remove the call and the old code only when all jobs that were submitted before the deploy have ended.
+   */
   patched(name: string): boolean;
 }
 

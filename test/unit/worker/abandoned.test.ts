@@ -62,6 +62,17 @@ it.each([new Error('503'), new Snooze(1)])('shows a handler no passing failure: 
   expect(events).toEqual(['shipped', 'ended']);
 });
 
+it('warns of a lock that a waiting handler has kept', async () => {
+  const { limit } = limiter(1);
+  const start = workerOf((step) => limit(() => step.sleep('pack', 9)));
+  await start('a');
+  void start('b');
+  await vi.advanceTimersByTimeAsync(70_000);
+  expect(vi.mocked(process.emitWarning).mock.calls.join()).toContain(
+    'A lock around a wait is never released',
+  );
+});
+
 it('unwinds at once with the option, also a branch that is not awaited yet and wraps its errors later', async () => {
   const { emit } = process;
   let [locks, tries] = [0, 0];

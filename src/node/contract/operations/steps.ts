@@ -31,7 +31,7 @@ function explaining(subject: string, texts: Readonly<Record<string, string>>) {
     });
 }
 
-const RESTART = ': raise it, or let the handler restart earlier';
+const RESTART = ': raise it, or let the handler read its messages or restart earlier';
 const CURES: Readonly<Record<string, string>> = { journalStepsMax: RESTART, journalBytesMax: RESTART };
 
 const NOT_RECORDED = {
