@@ -13,6 +13,9 @@ export const AT_MOST_ONCE = 1_000_001;
 export const AT_MOST_ONCE_LEVEL = 6;
 /** Reason of a release which declares that no work on the job has begun. */
 export const UNSTARTED_REASON = 'NOT_STARTED';
+/** As `UNSTARTED_REASON`, and the job returns to its place in the queue. Below `IN_PLACE_LEVEL`, it is an ordinary reason. */
+export const IN_PLACE_REASON = 'KEEP_PLACE';
+export const IN_PLACE_LEVEL = 8;
 
 export interface RetryPolicy {
   /** Number of attempts, the first included, or `AT_MOST_ONCE`. 0: the default. */

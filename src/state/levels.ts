@@ -66,6 +66,7 @@
  *   - Signals, and messages that arrive before their steps, take no room from steps.
  *   - A failed group of children becomes an ordinary group if its parent succeeds or is deleted without a further step.
  *   - The command `endRace`.
+ *   - A job that is released with `IN_PLACE_REASON` returns to its place.
  */
 export const FIRST_LEVEL = 1;
 

@@ -173,6 +173,8 @@ export interface Settle extends Call {
   readonly type: 'settle';
   /** True for a release which declares that the work has not begun. */
   readonly isUnstarted?: boolean;
+  /** The released job may return to its former place. */
+  readonly keepsPlace?: boolean;
   readonly job: string;
   /** 0 if the protocol does not show it (Gearman). */
   readonly token: number;

@@ -125,6 +125,20 @@ it('keeps the order of functions and the terms of the lease, and rejects the opt
   }
 });
 
+it('a job that the worker does not need returns to its place', async () => {
+  const ids = await submit('place', 2);
+  const api = http(cluster.nodes[0]!);
+  for (const [reason, id] of [
+    ['KEEP_PLACE', ids[0]],
+    ['NOT_STARTED', ids[0]],
+    ['', ids[1]],
+  ]) {
+    const { headers } = await api.call('POST lease?function=place&wait=30s');
+    expect([headers['gearmesh-job'], headers['gearmesh-attempt']]).toEqual([id, '1']);
+    await api.call(`POST jobs/${id}/release?lease=${headers['gearmesh-lease']}`, reason);
+  }
+});
+
 it('a waiting call returns when the cluster has given up its node, instead of missing jobs', async () => {
   const [node, other] = await cluster.followers();
   const waiting = take(node!, 'frozen', 'frozen', 300);

@@ -5,6 +5,7 @@ import { BLOB_CLAIM, type BlobClaim } from '../blob-refs.js';
 import { bodyLength, hasContent } from '../bodies.js';
 import { OUTCOME, RETRYABLE } from '../codec.js';
 import { ALIAS } from '../dedupe.js';
+import { IN_PLACE_LEVEL, IN_PLACE_REASON } from '../failure-types.js';
 import { LIMIT_USE } from '../flow/format.js';
 import { pauseKeyOf } from '../flow/job-steps.js';
 import { CACHED_KEYS, PREFETCHED, prefetchOutcomes } from '../flow/prefetch.js';
@@ -45,7 +46,8 @@ const reported = {
   retryAfterMs: 0,
   pauseKeyMs: 0,
   awaited: [] as string[],
-  isUnstarted: false,
+  /** Of a release. */
+  reason: '',
   error: null as JobError | null,
 };
 
@@ -94,7 +96,7 @@ export function outcomes(state: State, reader: ByteReader): void {
     } else if (kind === OUTCOME.suspend) {
       reported.awaited = list(text).read(reader);
     } else if (kind === OUTCOME.release) {
-      reported.isUnstarted = reader.string() === UNSTARTED_REASON;
+      reported.reason = reader.string();
     } else {
       throw new MalformedBytesError(`unknown outcome kind ${kind}`);
     }
@@ -190,8 +192,11 @@ function applyOutcome(state: State, seq: number): void {
   } else if (job.isCancelRequested) {
     endCancelled(state, job);
   } else if (reported.kind === OUTCOME.release) {
+    const keepsPlace =
+      isUndelivered(state, session, job) ||
+      (state.level >= IN_PLACE_LEVEL && reported.reason === IN_PLACE_REASON);
     if (reserved) returnUnstarted(state, job, isAhead);
-    else requeueReleased(state, job, isUndelivered(state, session, job), reported.isUnstarted);
+    else requeueReleased(state, job, keepsPlace, reported.reason === UNSTARTED_REASON);
   } else if (reported.kind === OUTCOME.suspend) {
     suspend(state, job, reported.awaited);
   } else if (reported.kind === OUTCOME.snooze) {

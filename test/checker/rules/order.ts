@@ -90,10 +90,15 @@ function stayAfter(history: JobHistory, before: Lease, lease: Lease, { tokens }:
   const ends = history.settles.filter((one) => one.token === before.token && one.fate === 'done');
   // After a failure or a snooze the job joins the queue at the end of a delay, which the history does not show.
   const handedBack = ends.filter((one) => one.outcome === 'release');
+  const keepsPlace = history.settles.some(
+    (one) => one.token === before.token && one.keepsPlace && mayHaveApplied(one),
+  );
   return {
     history,
     lease,
-    from: Math.max(tokens.grantedAfter(before.token), ...ends.map((one) => firstReport(history, one))),
+    from: keepsPlace
+      ? history.createdAfter
+      : Math.max(tokens.grantedAfter(before.token), ...ends.map((one) => firstReport(history, one))),
     joined: Math.min(...handedBack.map(endOf)),
     before,
   };

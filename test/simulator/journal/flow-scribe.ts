@@ -50,13 +50,13 @@ export class FlowScribe implements Scribe<FlowEvent> {
         this.#readUpdate(core);
         this.#changed(core, seq, kind);
       },
-      assigned: (session, _epoch, seq, token) => {
+      assigned: (_session, _epoch, seq, token) => {
         this.#readUpdate(core);
         const job = this.#jobs.get(seq)!;
         // A job that becomes due can be assigned without the event `queued`.
         if (job.isScheduled) this.#queue(job);
         job.token = token;
-        job.mayBeUndelivered = core.stateOf(seq) === 'running' && core.session(session)?.reserves === true;
+        job.mayBeUndelivered = core.stateOf(seq) === 'running';
         job.pause = undefined;
         this.#leases.set(token, job);
         this.#step('leased', job);

@@ -1,4 +1,5 @@
 import type { Assignment, OutcomeResult, SessionOutcome } from '../../../src/node/index.js';
+import { IN_PLACE_REASON } from '../../../src/state/failure-types.js';
 import { type BlobRef, type Outcome, UNSTARTED_REASON } from '../../../src/state/types.js';
 import type { Settle } from '../../checker/history.js';
 import type { SeededRandom } from '../random.js';
@@ -91,7 +92,7 @@ export function outcomeOf(
         kind: 'release',
         jobId: job,
         token,
-        reason: token % 2 === 0 ? UNSTARTED_REASON : 'simulated',
+        reason: [UNSTARTED_REASON, 'simulated', IN_PLACE_REASON, 'simulated'][token % 4]!,
         pauseKeyMs,
       };
     case 'snooze':
@@ -140,6 +141,8 @@ export function recordOutcome(
     token: showsToken ? outcome.token : 0,
     outcome: outcome.kind === 'suspend' ? 'snooze' : outcome.kind,
     ...(outcome.kind === 'release' && outcome.reason === UNSTARTED_REASON && { isUnstarted: true }),
+    ...(outcome.kind === 'release' &&
+      outcome.reason === IN_PLACE_REASON && { isUnstarted: true, keepsPlace: true }),
     ...(outcome.kind === 'snooze' && { delayMs: outcome.delayMs }),
     result: outcome.kind === 'complete' ? textOf(outcome.result, outcome.resultBlob) : '',
     retryable: outcome.kind === 'fail' && outcome.retryable === true,

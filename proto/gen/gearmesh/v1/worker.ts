@@ -242,7 +242,8 @@ export interface JobOutcome {
     | undefined;
   /**
    * RELEASE: reason in plain text, up to 4 KiB. The text NOT_STARTED declares that no work on the job has begun. With any other
-   * reason, a job with ATTEMPTS_AT_MOST_ONCE fails with INTERRUPTED.
+   * reason, a job with ATTEMPTS_AT_MOST_ONCE fails with INTERRUPTED. From feature level 8 on, KEEP_PLACE declares the same, and
+   * returns the job to its place instead of the end of its queue.
    */
   reason: string;
   /**

@@ -235,7 +235,7 @@ final class HeartbeatProcess
         $job = new HeldJob($connection, $answer->header('Gearmesh-Job'), (int) $answer->header('Gearmesh-Lease'), '', 0, 0);
         if ($job->id !== '') {
             // A payload that exceeds the memory limit would end one worker after another, so that attempt counts.
-            $fatalError === null ? $this->call($job, 'release', [], 'NOT_STARTED') : $this->fail($job, 'FATAL_ERROR', $fatalError);
+            $fatalError === null ? $this->call($job, 'release', [], 'KEEP_PLACE') : $this->fail($job, 'FATAL_ERROR', $fatalError);
         }
     }
 

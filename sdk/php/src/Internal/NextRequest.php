@@ -78,7 +78,7 @@ final class NextRequest
         try {
             if ($answer->status !== 204) {
                 $query = ['lease' => $answer->header('Gearmesh-Lease')];
-                $this->connection->call("jobs/{$answer->header('Gearmesh-Job')}/release", $query, 'NOT_STARTED');
+                $this->connection->call("jobs/{$answer->header('Gearmesh-Job')}/release", $query, 'KEEP_PLACE');
             }
         } catch (GearmeshException $error) {
             // The heartbeat can have been faster.
