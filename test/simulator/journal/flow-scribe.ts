@@ -21,8 +21,8 @@ interface KnownJob {
   lastStep?: JobStep['type'];
   /** 0 without a lease. */
   token: number;
-  /** True from a start for a Gearman worker without a reservation, until the job waits again or ends. */
-  mayBeUndelivered?: boolean;
+  /** True from a start, after which a job can return to its place, until the job waits again or ends. */
+  mayReturn?: boolean;
   /** The pause of the outcome that is being applied, if a worker has reported it. */
   pause?: KeyPause | undefined;
 }
@@ -56,7 +56,7 @@ export class FlowScribe implements Scribe<FlowEvent> {
         // A job that becomes due can be assigned without the event `queued`.
         if (job.isScheduled) this.#queue(job);
         job.token = token;
-        job.mayBeUndelivered = core.stateOf(seq) === 'running';
+        job.mayReturn = false;
         job.pause = undefined;
         this.#leases.set(token, job);
         this.#step('leased', job);
@@ -128,17 +128,17 @@ export class FlowScribe implements Scribe<FlowEvent> {
         // The repair of a predecessor takes a job out of its queue.
         if (job.lastStep === 'queued' && core.stateOf(seq) === 'scheduled') this.#step('withdrawn', job);
         if (core.stateOf(seq) === 'scheduled') job.isScheduled = true;
-        else if (job.mayBeUndelivered && core.assignedJob(seq)!.startedWall === 0)
-          this.#step('returned', job);
+        else if (job.mayReturn && core.assignedJob(seq)!.startedWall === 0) this.#step('returned', job);
         else if (job.token === 0) this.#queue(job);
-        job.mayBeUndelivered &&= job.token !== 0;
+        job.mayReturn &&= job.token !== 0;
         return;
       case 'started':
+        job.mayReturn = true;
         this.#step('started', job);
         return;
       case 'ended':
       case 'deleted':
-        job.mayBeUndelivered = false;
+        job.mayReturn = false;
         this.#release(job.token);
         this.#step(kind === 'ended' && core.stateOf(seq) === 'failed' ? 'failed' : 'ended', job);
     }
