@@ -213,7 +213,7 @@ function plain(value: unknown): Plain {
 
 /**
  * Returns up to 20 differences between recorded contents and those found now, each with its path. Fields that the
- * release did not have yet are ignored.
+ * release did not have yet are ignored, and so is the count of workers, which is not stored.
  */
 export function differences(recorded: unknown, found: unknown, path = ''): string[] {
   if (Array.isArray(recorded) && Array.isArray(found)) {
@@ -228,7 +228,7 @@ export function differences(recorded: unknown, found: unknown, path = ''): strin
     );
     return inner.slice(0, 20);
   }
-  if (recorded === found) return [];
+  if (recorded === found || /^queues\[\d+\]\.workers$/.test(path)) return [];
   return [`${path}: ${JSON.stringify(found)} instead of ${JSON.stringify(recorded)}`];
 }
 
