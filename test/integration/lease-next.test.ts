@@ -102,7 +102,7 @@ describe.each(['grpc', 'http'] as const)('over %s', (edge) => {
     const ids = await submit(fn, 2);
     await client.queues.limit(fn, { all: { running: 1 } });
     const held = (await take(cluster.nodes[2]!, fn, fn))!;
-    expect((await send(cluster.nodes[2]!, 'done', held, fn, 'slot'))?.jobId).toBe(ids[1]);
+    expect((await send(cluster.nodes[2]!, 'done', held, fn, `${fn}-next`))?.jobId).toBe(ids[1]);
   });
 });
 

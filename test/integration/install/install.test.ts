@@ -301,7 +301,10 @@ describe.skipIf(!HAS_REGISTRY)('the package (tested only if an npm registry is r
     // For a URL of GitHub, npm gets only the files of an archive.
     run(
       'bash',
-      ['-ec', 'git archive -o ../archive.tar HEAD; git rm -qr .; tar -xf ../archive.tar; git add --all'],
+      [
+        '-ec',
+        'git archive -o ../archive.tar HEAD; git rm -qr .; git clean -qfdx; tar -xf ../archive.tar; git add --all',
+      ],
       clone,
     );
     expect(filesOf(clone).filter((file) => file.startsWith('test/'))).toEqual([]);
