@@ -3,6 +3,7 @@ import type { GearmeshError } from '../../state/errors.js';
 import type {
   JobPage,
   JobQuery,
+  LeaseView,
   QueuePage,
   QueueQuery,
   SchedulePage,
@@ -231,14 +232,11 @@ export interface SubmitResult {
 }
 
 /** What each answer to a worker without a stream reports about its lease. */
-export interface LeaseStatus {
-  readonly cancelRequested: boolean;
+export interface LeaseStatus extends Pick<LeaseView, 'cancelRequested' | 'poll'> {
   /** Wall ms; 0: no end. */
   readonly deadlineWall: number;
   /** Null: no end. */
   readonly remainingMs: number | null;
-  /** As in `LeaseView`. */
-  readonly poll?: { readonly name: string; readonly durationMs: number } | undefined;
 }
 
 export interface ExtendResult {
