@@ -128,7 +128,9 @@ function ownReasons(job: JobInfo, { time, command }: Formats): Reason[] {
       if (job.dueAt === undefined && job.after.length > 0) return [];
       const due = `${time(job.dueAt)}; to run it now: ${command({ name: 'jobs update', args: [job.id], flags: { now: true } })}`;
       if (isSnoozed(job)) {
-        const text = `a worker snoozed the job (${counted(job.snoozes, 'snooze')} so far); it is due at ${due}`;
+        const line = job.log.trim().split('\n').at(-1);
+        const logged = line ? ` and last logged: ${line}` : '';
+        const text = `a worker snoozed the job (${counted(job.snoozes, 'snooze')} so far)${logged}; it is due at ${due}`;
         return [{ code: 'SNOOZED', text }];
       }
       if (attempt === 0) return [{ code: 'NOT_DUE', text: `the job is scheduled for ${due}` }];

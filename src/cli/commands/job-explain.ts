@@ -31,7 +31,10 @@ export function explainCommand(context: CliContext): CliCommand {
         const { signal } = context;
         const leaderless = await leaderlessStatus(client, signal);
         const read = { consistency: leaderless !== null ? 'eventual' : 'linearizable', signal } as const;
-        const job = await client.get(id, read);
+        const basic = await client.get(id, read);
+        // The log can have the reason for a snooze. Not every caller may read it.
+        const job =
+          basic.snoozes > 0 ? await client.get(id, { ...read, view: 'full' }).catch(() => basic) : basic;
         // A function without a queue has neither workers nor a limit.
         const queue = await client.queues
           .get(job.function, read)

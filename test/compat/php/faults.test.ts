@@ -246,15 +246,28 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
       await expect.poll(async () => (await states(app))[1]).toBe('succeeded 1');
     });
 
+    it.for([
+      ['a kill before the job begins costs no try', 'posix_kill(getmypid(), SIGKILL)', 'queued 0'],
+      ['a listener that exits uses up the try', 'exit(1)', 'scheduled 1'],
+    ])('%s', async ([, action, state], test) => {
+      const { app } = await open(test);
+      await app.eval(`dispatch(new Task('a'))`);
+      const listener = `Queue::before(function () { ${action}; });`;
+      await app.start(
+        'eval',
+        `${listener} app('queue.worker')->daemon('gearmesh', 'default', new Illuminate\\Queue\\WorkerOptions())`,
+      ).ended;
+      expect([app.journal, await states(app)]).toEqual([[], [state]]);
+    });
+
     it('requests all queues with one call', async (test) => {
       const { app, front } = await open(test);
       app.start(...WORK, '--queue=a,b,c');
       await until(WAIT_MS, () => front.requests.length > 9);
-      // The connection is opened in the first round.
       const functions = front.requests.map((url) =>
         new URLSearchParams(url.split('?')[1]).getAll('function').join(),
       );
-      expect(functions.slice(-3)).toEqual(['a,b,c', 'a,b,c', 'a,b,c']);
+      expect(new Set(functions)).toEqual(new Set(['a,b,c']));
     });
 
     it('leaves no job of a bulk dispatch that fails late', async (test) => {

@@ -22,6 +22,7 @@ const JOB = {
   attempts: [],
   retry: { maxAttempts: 5 },
   cancelReason: '',
+  log: '',
 } as unknown as JobInfo;
 
 const QUEUE = {
@@ -68,6 +69,11 @@ test.each<[string, Partial<JobInfo>, Partial<QueueInfo>, string[]]>([
 ])('the explanation of a job covers %s', (_, job, queue, codes) => {
   const reasons = explainJob({ ...JOB, ...job }, { ...QUEUE, ...queue }, formats);
   expect(reasons.map(({ code }) => code)).toEqual(codes);
+});
+
+test('the explanation of a snooze contains the last line of the log', () => {
+  const job = { ...JOB, state: 'scheduled' as const, dueAt: AT, snoozes: 1, log: 'first\nthe reason\n' };
+  expect(explainJob(job, null, formats)[0]!.text).toContain('and last logged: the reason; it is due');
 });
 
 test('the explanation of a backoff contains the last error and the time of the next attempt', () => {

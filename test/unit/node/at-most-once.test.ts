@@ -1,19 +1,20 @@
 /** Goal: however its lease ends, a job that must never start twice returns to its queue only if it cannot have begun. */
 import { describe, expect, it } from 'vitest';
 import type { Assignment, SessionPort } from '../../../src/node/index.js';
+import { IN_PLACE_REASON } from '../../../src/state/failure-types.js';
 import { AT_MOST_ONCE, ENDLESS_RETRY, UNSTARTED_REASON } from '../../../src/state/types.js';
 import { SimFixture } from './sim-fixture.js';
 
 const retry = { ...ENDLESS_RETRY, maxAttempts: AT_MOST_ONCE, fallbacks: 0 };
 const nothing = (): void => {};
-type End = 'release' | 'unstarted' | 'detach' | 'attach' | 'goodbye' | 'crash' | 'silence';
+type End = 'release' | 'unstarted' | 'in place' | 'detach' | 'attach' | 'goodbye' | 'crash' | 'silence';
 
 /** Assigns a job, ends its lease, and returns the job. */
 async function jobAfter(end: End, reserves: boolean, acknowledges: boolean) {
   const fixture = await SimFixture.started(13);
   const { follower, leader } = fixture;
   const api = follower.node!;
-  await fixture.until(() => fixture.core(follower).level >= 6, 600_000);
+  await fixture.until(() => fixture.core(follower).level >= 8, 600_000);
   const got: Assignment[] = [];
   const port: SessionPort = {
     assigned: (jobs) => got.push(...jobs),
@@ -34,6 +35,7 @@ async function jobAfter(end: End, reserves: boolean, acknowledges: boolean) {
   const ends = {
     release: () => release('the worker stops'),
     unstarted: () => release(UNSTARTED_REASON),
+    'in place': () => release(IN_PLACE_REASON),
     detach: () => session.detach(),
     attach: () => api.attachSession({ session: session.id, secret: session.secret, heldTokens: [] }, port),
     goodbye: () => session.close(),
@@ -46,7 +48,7 @@ async function jobAfter(end: End, reserves: boolean, acknowledges: boolean) {
 }
 
 describe.each<[string, boolean, End[]]>([
-  ['gRPC', false, ['unstarted']],
+  ['gRPC', false, ['unstarted', 'in place']],
   ['Gearman', true, ['release', 'detach', 'attach']],
 ])('a job of a %s worker', (_, reserves, returns) => {
   it.each<End>(['release', 'detach', 'attach', 'goodbye', 'crash', 'silence'])(

@@ -60,6 +60,8 @@ final class HeartbeatProcess
             match (true) {
                 $job->hasTimedOut => $this->fail($job, 'TIMEOUT', 'the job exceeded its timeout, and the heartbeat killed its worker'),
                 $this->fatalError !== null => $this->fail($job, 'FATAL_ERROR', $this->fatalError),
+                // The job goes to the end of its queue, because it may have crashed a listener of the worker.
+                !$job->hasBegun && !$this->hasStopped => $this->call($job, 'release', [], 'NOT_STARTED'),
                 default => $this->fail($job, 'WORKER_LOST', 'the worker exited or was killed during the job'),
             };
         }
@@ -88,7 +90,7 @@ final class HeartbeatProcess
         }
     }
 
-    /** The job of a request begins. */
+    /** The worker has received the job of a request. */
     public function hold(string $requestId, int $token, string $id, string $prefix, int $retryAfter): void
     {
         $now = Connection::now();
@@ -103,6 +105,13 @@ final class HeartbeatProcess
         $job->outcome = [$action, $query, (string) base64_decode($bodyBase64)];
         $job->dueAt = Connection::now() + self::FIRST_CALL_SECONDS;
         $job->repeatUntil = Connection::now() + Connection::OUTCOME_TIMEOUT;
+    }
+
+    public function begin(int $token): void
+    {
+        if (isset($this->held[$token])) {
+            $this->held[$token]->hasBegun = true;
+        }
     }
 
     public function limit(int $token, float $seconds, ?string $checkpoint): void
@@ -124,6 +133,7 @@ final class HeartbeatProcess
     {
         if (isset($this->held[$token])) {
             $this->held[$token]->mayRetry = false;
+            $this->begin($token);
         }
     }
 

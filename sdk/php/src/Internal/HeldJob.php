@@ -7,6 +7,8 @@ namespace Gearmesh\Internal;
 /** What the `HeartbeatProcess` knows of a lease. Times are those of `Connection::now`. */
 final class HeldJob
 {
+    /** False until code of the job can have run. */
+    public bool $hasBegun = false;
     public float $killAt = INF;
     public bool $hasTimedOut = false;
     /** Checkpoint to store after a timeout. */

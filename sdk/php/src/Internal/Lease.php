@@ -66,6 +66,12 @@ final class Lease
         }
     }
 
+    /** From now on, a kill of this process uses up the attempt. */
+    public function begin(): void
+    {
+        $this->heartbeat->send('begin', $this->token);
+    }
+
     /** Lets the heartbeat kill this process if the attempt lasts longer, and then store the checkpoint. 0: no limit. */
     public function killAfter(float $seconds, ?string $checkpoint = null): void
     {

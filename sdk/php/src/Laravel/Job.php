@@ -41,6 +41,10 @@ final class Job extends \Illuminate\Queue\Jobs\Job implements JobContract
         $this->container = $container;
         $this->connectionName = $connectionName;
         $this->queue = $queue;
+        // Other callers of `pop` may process the body without `fire`.
+        if (!$isInLoop) {
+            $lease->begin();
+        }
         if ($lease->checkpoint?->body === FailedCopies::CHECKPOINT) {
             try {
                 $copies->forgetRow($lease->id, (string) $this->uuid());
@@ -81,6 +85,7 @@ final class Job extends \Illuminate\Queue\Jobs\Job implements JobContract
             $this->lease->killAfter($timeout + self::TIMEOUT_GRACE, (string) $this->attempts());
         }
         $this->isRunning = true;
+        $this->lease->begin();
         try {
             parent::fire();
         } catch (\Throwable $error) {

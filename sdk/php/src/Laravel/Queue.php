@@ -13,7 +13,6 @@ use Illuminate\Contracts\Queue\ClearableQueue;
 use Illuminate\Contracts\Queue\Queue as QueueContract;
 use Illuminate\Queue\Attributes\Delay;
 use Illuminate\Queue\Events\JobExceptionOccurred;
-use Illuminate\Queue\Events\Looping;
 use Illuminate\Queue\Events\WorkerStopping;
 use Illuminate\Queue\QueueManager;
 use Illuminate\Queue\Worker;
@@ -52,10 +51,6 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
     ) {
         $this->queues = new Queues($client, $retryAfter);
         $this->dispatchAfterCommit = $afterCommit;
-        $events->listen(Looping::class, function (Looping $event): void {
-            $this->round = $event->connectionName === $this->connectionName ? explode(',', $event->queue) : [];
-            $this->requested = $this->empty = [];
-        });
         $events->listen(JobExceptionOccurred::class, static function (JobExceptionOccurred $event): void {
             if ($event->job instanceof Job) {
                 $event->job->error = $event->exception;
@@ -65,6 +60,13 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
             $this->newest?->get()?->workerStops();
             Connection::confirm();
         });
+    }
+
+    /** A worker is about to ask for these queues, which are separated by commas. */
+    public function beginRound(string $queues): void
+    {
+        $this->round = explode(',', $queues);
+        $this->requested = $this->empty = [];
     }
 
     public function size(mixed $queue = null): int

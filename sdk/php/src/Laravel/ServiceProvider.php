@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace Gearmesh\Laravel;
 
 use Illuminate\Contracts\Config\Repository;
+use Illuminate\Queue\Events\Looping;
 use Illuminate\Queue\QueueManager;
 
 /** Adds the queue driver `gearmesh`, and a connection of that name unless the application has one. */
@@ -18,8 +19,16 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
             $url = env('GEARMESH_URL', 'gearmesh://127.0.0.1');
             $config->set('queue.connections.gearmesh', ['driver' => 'gearmesh', 'url' => $url, 'queue' => 'default']);
         }
-        $this->callAfterResolving('queue', function (QueueManager $manager): void {
+        $this->callAfterResolving('queue', function (QueueManager $manager) use ($config): void {
             $manager->addConnector('gearmesh', fn (): Connector => $this->app->make(Connector::class));
+            // A listener of the connection itself would miss the first round, in which the connection is opened.
+            $manager->looping(static function (Looping $event) use ($manager, $config): void {
+                $isOwn = $config->get("queue.connections.$event->connectionName.driver") === 'gearmesh';
+                $queue = $isOwn ? $manager->connection($event->connectionName) : null;
+                if ($queue instanceof Queue) {
+                    $queue->beginRound($event->queue);
+                }
+            });
         });
     }
 }

@@ -140,6 +140,7 @@ final class Transport implements TransportInterface, QueueReceiverInterface, Lis
     private function receive(Lease $lease): array
     {
         $this->leases[$lease] = true;
+        $lease->begin();
         $checkpoint = $lease->checkpoint;
         try {
             $envelope = $this->codec->decode($checkpoint ?? $lease->response, $lease->metadata);
