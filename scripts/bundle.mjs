@@ -1,6 +1,6 @@
 // Creates build/bundle/ (or --out DIR) for the container image: the bundled server, protos and licences. The npm package is
 // different: `npm pack` creates it from the root of the repository.
-import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
@@ -22,6 +22,9 @@ cpSync(join(root, 'proto'), join(out, 'proto'), {
   recursive: true,
   filter: (path) => relative(root, path) !== join('proto', 'gen'),
 });
+// The optional package for checksums has a binary for this machine, which cannot be bundled.
+const native = 'node_modules/@node-rs';
+if (existsSync(join(root, native))) cpSync(join(root, native), join(out, native), { recursive: true });
 const bin = { gearmesh: './gearmesh.mjs' };
 const about = { name, version, description, license, private: true, type: 'module', bin, engines };
 writeFileSync(join(out, 'package.json'), `${JSON.stringify(about, null, 2)}\n`);

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import type { WebSocket } from 'ws';
 import type { Clock } from '../base/clock.js';
+import { freeJoinedReads } from '../base/free-bytes.js';
 import { writeMessage } from '../base/websocket-message.js';
 import { decodeFrame, MalformedFrameError, type WireFrame } from './codec.js';
 import type { PeerLimits } from './limits.js';
@@ -51,6 +52,7 @@ export class ChannelSocket {
     this.#isClient = Boolean(ws.url);
     socket.setNoDelay(true);
     ws.on('message', (data, isBinary) => this.#onMessage(data as Buffer, isBinary));
+    freeJoinedReads(ws, socket);
     // After the connection is open, an error means that the peer violated the protocol. `ws` itself replies with a close
     // frame.
     ws.on('error', (error) => {

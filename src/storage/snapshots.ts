@@ -1,7 +1,7 @@
-import { crc32 } from 'node:zlib';
 import { invariant } from '../base/invariant.js';
 import type { Log } from '../base/log.js';
 import type { SnapshotMark } from '../consensus/types.js';
+import { crc32 } from './crc32.js';
 import { type Disk, type DiskFile, FILE_BYTES } from './disk.js';
 import { readFile, TEMPORARY } from './durable-file.js';
 import { diskError, StorageError } from './errors.js';

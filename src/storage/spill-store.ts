@@ -1,9 +1,9 @@
-import { crc32 } from 'node:zlib';
 import { NO_BYTES } from '../base/bytes.js';
 import type { Clock, Timer } from '../base/clock.js';
 import { invariant } from '../base/invariant.js';
 import type { Log } from '../base/log.js';
 import type { SpillKind, SpillRecord } from '../state/stores.js';
+import { crc32 } from './crc32.js';
 import { type Disk, FILE_BYTES, fileLimit } from './disk.js';
 import { diskError, StorageError } from './errors.js';
 import { FILE_FACTOR, type SpillFile, SpillReader } from './spill-file.js';

@@ -18,8 +18,9 @@
  * everything before it was synced. The first write batch of a segment proves the same for the previous segment up to
  * `previousEnd`.
  */
-import { crc32 } from 'node:zlib';
+
 import type { EntryKind, HardState, LogEntry } from '../consensus/types.js';
+import { crc32 } from './crc32.js';
 import { newerFormat } from './errors.js';
 
 /** Size of a page in the page cache, and of a sector on most disks, in bytes. */

@@ -1,4 +1,5 @@
 import { isAnyArrayBuffer, isDataView, isUint8Array } from 'node:util/types';
+import { FREED_BYTES_MIN } from '../../base/free-bytes.js';
 import { LossError, type Origin, reportLoss, stringify } from './json.js';
 
 /** Payload or result of a job. Bytes and strings are sent as they are, other values as JSON. */
@@ -85,7 +86,12 @@ export function ownPayload(
   origin: Origin,
 ): EncodedPayload {
   const encoded = encode(value, contentType, origin);
-  return bytesOf(value) === null ? encoded : { ...encoded, bytes: Buffer.from(encoded.bytes) };
+  if (bytesOf(value) === null) return encoded;
+  const { length } = encoded.bytes;
+  // A part of the pool of `Buffer` could not be freed.
+  const bytes = length < FREED_BYTES_MIN ? Buffer.allocUnsafe(length) : Buffer.allocUnsafeSlow(length);
+  bytes.set(encoded.bytes);
+  return { ...encoded, bytes };
 }
 
 /** Returns a view of the bytes of a value; null if the value is not binary. JSON would turn a buffer or `DataView` into `{}`. */

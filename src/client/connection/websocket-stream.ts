@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import { Metadata, status } from '@grpc/grpc-js';
 import { WebSocket } from 'ws';
 import { WatchFitnessResponse } from '../../../proto/gen/gearmesh/v1/fitness.js';
+import { freeJoinedReads } from '../../base/free-bytes.js';
 import { type Ending, type Notice, type Request, UNWRITTEN_MAX } from '../../base/stream-protocol.js';
 import { writeMessage } from '../../base/websocket-message.js';
 import type { Twin } from './handshakes.js';
@@ -147,6 +148,7 @@ export class WebSocketStream<Q, R> extends EventEmitter implements Stream<Q> {
     this.#ws = ws;
     this.#socket = socket;
     ws.on('message', (bytes: Buffer, isBinary) => this.#receive(bytes, isBinary));
+    freeJoinedReads(ws, socket);
     ws.on('close', () => this.#end({ code: status.UNAVAILABLE, details: 'Connection dropped' }));
     keepalive.addSocket(socket, host.twin.tcp);
     keepalive.addCall(this);

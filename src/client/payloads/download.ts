@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { ClientReadableStream } from '@grpc/grpc-js';
 import { PayloadPart, PayloadServiceService } from '../../../proto/gen/gearmesh/v1/payloads.js';
+import { freeBytes } from '../../base/free-bytes.js';
 import { AbortedError, GearmeshError, timedOut } from '../common/errors.js';
 import { timerMs } from '../common/timers.js';
 import { serverStream } from '../connection/calls.js';
@@ -117,9 +118,12 @@ export async function* messages<R>(
   }
 }
 
-/** Concatenates all chunks. */
+/** Concatenates all chunks of a download, and frees them. */
 export async function collect(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
   const parts: Uint8Array[] = [];
   for await (const chunk of chunks) parts.push(chunk);
-  return parts.length === 1 ? parts[0]! : Buffer.concat(parts);
+  if (parts.length === 1) return parts[0]!;
+  const bytes = Buffer.concat(parts);
+  parts.forEach(freeBytes);
+  return bytes;
 }

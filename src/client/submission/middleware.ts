@@ -1,4 +1,5 @@
 import type { JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
+import { exposeBytes } from '../../base/free-bytes.js';
 import { GearmeshError } from '../common/errors.js';
 import { converted, copyMetadata } from '../jobs/convert.js';
 
@@ -50,6 +51,7 @@ export async function throughChain<A extends Answer>(
 
   const pass = async (spec: JobSpec, index: number): Promise<void> => {
     const { function: fn, payload, contentType, key = '', traceparent } = spec;
+    exposeBytes(payload);
     const metadata = { ...spec.metadata };
     const job: Submission = { namespace, function: fn, payload, contentType, key, metadata, traceparent };
     const arrive = async (): Promise<{ readonly jobId: string }> => {

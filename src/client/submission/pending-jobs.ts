@@ -1,4 +1,5 @@
 import type { JobEvent, JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
+import { freeBytes } from '../../base/free-bytes.js';
 import type { GearmeshError } from '../common/errors.js';
 import type { SubmitResult } from '../common/types.js';
 import { Delivery } from '../connection/delivery.js';
@@ -157,6 +158,8 @@ export class SingleJob extends PendingJob {
   }
 
   protected override resolved(result: SubmitResult): void {
+    // A run can submit its job again, and an earlier transmission can still wait in a socket.
+    if (this.follower === null && !this.mayBeRepeated) freeBytes(this.spec.payload);
     this.#resolve(result);
   }
 

@@ -28,7 +28,7 @@ import { describeSaas } from './saas.js';
 import { followTutorial } from './tutorial.js';
 
 const TSC = join(ROOT, 'node_modules/typescript/bin/tsc');
-/** `npm install` must add fewer packages than this: Gearmesh, the SDK's three dependencies, and their own dependencies. */
+/** `npm install` must add fewer packages than this: Gearmesh, its four dependencies, and their own dependencies. */
 const PACKAGES_MAX = 40;
 /** Installing from git takes longer, because npm installs the build tools and compiles the whole project. */
 const GIT_MS = 900_000;

@@ -137,7 +137,7 @@ describe('the bundle', () => {
     expect(helpWith(`${changed.slice(0, -1)}x`)).toContain('TIME within');
   });
 
-  it('contains only the server, the dashboard, the protos and the licences', () => {
+  it('contains only the server, the dashboard, the protos, the licences and the package for checksums', () => {
     expect(readdirSync(out).sort()).toEqual([
       ...['LICENSE', 'NOTICE', 'THIRD-PARTY-LICENSES', 'dashboard', 'gearmesh.mjs', 'package.json'],
       ...['program.mjs', 'proto'],

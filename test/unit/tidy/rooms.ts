@@ -365,6 +365,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'proto',
       'type base/fields',
       'base/decode-text',
+      'base/free-bytes',
       'base/random',
       'base/sent-bytes',
       'base/stream-protocol',

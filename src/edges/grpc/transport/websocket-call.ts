@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import { type Metadata, type StatusObject, status } from '@grpc/grpc-js';
 import type { WebSocket } from 'ws';
 import type { Clock, Timer } from '../../../base/clock.js';
+import { freeJoinedReads } from '../../../base/free-bytes.js';
 import { type Ending, type Notice, type Request, UNWRITTEN_MAX } from '../../../base/stream-protocol.js';
 import { writeMessage } from '../../../base/websocket-message.js';
 import { DETAILS_TRAILER } from '../errors.js';
@@ -60,6 +61,7 @@ export class WebSocketCall extends EventEmitter implements DuplexCall<unknown> {
       if (isBinary) this.#receive(bytes);
       else this.#request(bytes.toString('latin1', 0, 8) as Request);
     });
+    freeJoinedReads(ws, socket);
     ws.on('ping', (data) => this.#showLife(data));
     ws.on('error', () => this.#finish()).on('close', () => this.#finish());
     socket.prependListener('data', ({ length }: Buffer) => this.#arrived(length));

@@ -1,0 +1,46 @@
+/**
+ * The garbage collector frees buffers late, and about every 25 MB of them start a major collection. With large payloads, that takes
+ * more than half of the CPU time of a client or worker. Buffers whose end is known are therefore freed at once.
+ */
+import type { Socket } from 'node:net';
+
+/** Size from which freeing a buffer costs less than collecting it. */
+export const FREED_BYTES_MIN = 8 << 10;
+/** Bytes of a buffer that may lie outside a view which owns it, such as the head of a message. */
+const HEAD_BYTES_MAX = 32;
+
+const exposed = new WeakSet<ArrayBufferLike>();
+
+/** Prevents `freeBytes`, because a user's code can hold the bytes. */
+export function exposeBytes(bytes: Uint8Array): void {
+  if (bytes.length >= FREED_BYTES_MIN) exposed.add(bytes.buffer);
+}
+
+/** Frees bytes that nothing reads or writes any more; they are then empty. Has no effect on a part of a buffer, and on Node.js 20. */
+export function freeBytes(bytes: Uint8Array): void {
+  if (bytes.length < FREED_BYTES_MIN) return;
+  const buffer: ArrayBufferLike & { transfer?(length: number): unknown } = bytes.buffer;
+  if (buffer.byteLength - bytes.length <= HEAD_BYTES_MAX && !exposed.has(buffer)) buffer.transfer?.(0);
+}
+
+/**
+ * Frees the reads of a socket after `ws` has joined them into messages. A read that contains a whole message stays, because that
+ * message is a view of it. `ws` must emit its events while it handles a read, which is its default.
+ */
+export function freeJoinedReads(ws: NodeJS.EventEmitter, socket: Socket): void {
+  /** The read that `ws` handles, and those before it that belong to its incomplete message. Null if a view of it was emitted. */
+  let newest: Buffer | null = null;
+  const earlier: Buffer[] = [];
+  socket.prependListener('data', (read: Buffer) => {
+    if (newest !== null) earlier.push(newest);
+    newest = read.length >= FREED_BYTES_MIN ? read : null;
+  });
+  const emitted = (bytes: Buffer): void => {
+    if (newest !== null && bytes.buffer === newest.buffer) newest = null;
+  };
+  ws.on('ping', emitted).on('pong', emitted);
+  ws.on('message', (bytes: Buffer) => {
+    emitted(bytes);
+    while (earlier.length > 0) freeBytes(earlier.pop()!);
+  });
+}
