@@ -6,7 +6,7 @@ import { type Places, placed } from './places.js';
 export const FUNCTION = 'bench';
 export const payload = Buffer.alloc(100, 'x');
 /** Number of clients, each with its own connection. */
-export const CONNECTIONS = 8;
+const CONNECTIONS = 8;
 /** Number of pending submissions of each client. */
 export const IN_FLIGHT = 64;
 /** Jobs per call of `submitManyFor`, and number of pending calls of each client. */

@@ -5,13 +5,6 @@ import { SecureCluster } from '../support/secure-cluster.js';
 import { FUNCTION } from './bench-cluster.js';
 
 const started = new Set<RealCluster>();
-/**
- * Retention of ended jobs, in milliseconds. It is short, so that each measurement includes the cost of removing its ended jobs.
- * With the default of one day, no job would reach the end of its retention during the benchmark.
- */
-const RETENTION_MS = 500;
-const RETENTION_FLAG = '--jobs-retention-ms';
-export const DEFAULT_RETENTION = [RETENTION_FLAG, '86400000'];
 const TOKEN_LIFETIME_MS = 86_400_000;
 /** Exit code for each signal: 128 plus the number of the signal. */
 const SIGNALS = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const;
@@ -45,9 +38,7 @@ export async function startSecureCluster(options: RealClusterOptions = {}): Prom
 
 /** The nodes are not bundled, so that their CPU profiles name the file of each function. */
 function withDefaults(options: RealClusterOptions): RealClusterOptions {
-  const given = options.flags ?? [];
-  const flags = given.includes(RETENTION_FLAG) ? given : [RETENTION_FLAG, String(RETENTION_MS), ...given];
-  return { program: UNBUNDLED_ENTRY, ...options, flags };
+  return { program: UNBUNDLED_ENTRY, ...options };
 }
 
 async function launch(cluster: RealCluster): Promise<RealCluster> {

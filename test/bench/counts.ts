@@ -5,6 +5,7 @@ import { digits } from './report.js';
 
 /** Counters that are reported for one job, with their texts. */
 const PER_JOB = {
+  leaderUs: "µs of the leader's main thread",
   syncs: 'syncs',
   reads: 'reads',
   writes: 'writes',
@@ -15,7 +16,7 @@ const PER_JOB = {
   pageLoads: 'pages loaded',
 } as const;
 
-/** Totals of all servers so far, except `entries` and `fileBytesWritten`, which are those of one node. Absent: not known. */
+/** Totals of all servers so far, except `leaderUs`, `entries` and `fileBytesWritten`, which are those of one node. Absent: not known. */
 export type Counters = Partial<
   Record<keyof typeof PER_JOB | 'serversUs' | 'entries' | 'fileBytesWritten' | 'snapshots', number>
 >;
@@ -32,6 +33,10 @@ export function kernelCounters(pids: readonly number[]): Counters {
     writes: sumIn(io, /^syscw: (\d+)/gm),
     switches: sumIn(threads, /ctxt_switches:\s+(\d+)/g),
   };
+}
+
+export function mainThreadUs(pid: number): number {
+  return Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, 'utf8'), 10) / 1_000;
 }
 
 function sumIn(files: readonly string[], pattern: RegExp): number {

@@ -1,68 +1,43 @@
 import { cpus } from 'node:os';
+import { version } from '../../src/server/version.js';
 import { backlog } from './applications/backlog.js';
 import { dueFromDisk } from './applications/due.js';
 import { applications } from './applications/run.js';
 import { chosenPeers } from './comparison/chosen.js';
-import { markdown } from './comparison/markdown.js';
 import { compared, ratioLines } from './comparison/ratios.js';
 import { turns } from './comparison/turns.js';
 import type { Context } from './context.js';
 import { fdatasync } from './gauge.js';
 import { HELP, type Options, readOptions } from './options.js';
-import { PEERS } from './peers/index.js';
 import { Report } from './report.js';
 import { TURN } from './turn.js';
 import { backupAndRestore } from './workloads/backup.js';
 import { bulkRetry } from './workloads/bulk.js';
 import { commandRoundTrips } from './workloads/commands.js';
-import { bareCommit } from './workloads/commit.js';
 import { deep, deepest } from './workloads/deep.js';
 import { frozen, killed, stopped } from './workloads/failover.js';
-import { keysCost, membersCost, sharedLimitCost, windowsMemory } from './workloads/features.js';
-import { floor } from './workloads/floor.js';
 import { PARTS } from './workloads/gearman.js';
-import { startsByTurns } from './workloads/gearman-starts.js';
 import { growth } from './workloads/growth.js';
 import { idle } from './workloads/idle.js';
 import { laravelWorker } from './workloads/laravel.js';
-import { midnight } from './workloads/midnight.js';
 import { outage } from './workloads/outage.js';
 import { outbox } from './workloads/outbox.js';
-import { pauses } from './workloads/pauses.js';
-import { payloads } from './workloads/payloads.js';
 import { plainWorkers } from './workloads/plain-workers.js';
 import { sdkWorkers } from './workloads/sdks.js';
-import { secureCost } from './workloads/secure.js';
 import { sickNode } from './workloads/sick.js';
-import { startup } from './workloads/startup.js';
 import { longJobs, sleepers, tenSteps } from './workloads/steps.js';
-import { viewed } from './workloads/viewed.js';
-import { watched } from './workloads/watched.js';
 
 /** Workloads that run once and start their own servers. The function of a row runs if one of the row's names is selected. */
 const ONCE: readonly (readonly [readonly string[], (context: Context) => Promise<void>])[] = [
-  [['floor'], floor],
-  [['bare'], bareCommit],
-  [['W4'], payloads],
   [['W5j', 'W5f', 'W5w'], growth],
   [['W6'], killed],
   [['W6t'], stopped],
   [['W6s'], frozen],
   [['W7', 'W8'], deep],
   [['W7d'], deepest],
-  [['W9'], pauses],
-  [['W11'], startup],
-  [['W12'], watched],
-  [['W13'], startsByTurns],
-  [['W14'], secureCost],
   [['W15'], commandRoundTrips],
-  [['W16'], keysCost],
-  [['W17'], midnight],
-  [['W18'], viewed],
   [['W19'], bulkRetry],
   [['W20'], outage],
-  [['W21'], membersCost],
-  [['W22'], windowsMemory],
   [['W23'], outbox],
   [['W24'], backupAndRestore],
   [['W25'], idle],
@@ -71,13 +46,12 @@ const ONCE: readonly (readonly [readonly string[], (context: Context) => Promise
   [['W33'], dueFromDisk],
   [['W38'], backlog],
   [['W39'], plainWorkers],
-  [['W34'], sharedLimitCost],
   [['W35'], tenSteps],
   [['W36'], sleepers],
   [['W45'], longJobs],
 ];
 /** Workloads that the function `turns` runs on one shared cluster. */
-const IN_TURNS: readonly string[] = [...TURN, 'W3f', ...PARTS.map((part) => `W10${part}`), 'syncs'];
+const IN_TURNS: readonly string[] = [...TURN, ...PARTS.map((part) => `W10${part}`)];
 
 const options = optionsOrExit();
 if (options === null) process.stdout.write(HELP);
@@ -95,31 +69,30 @@ function optionsOrExit(): Options | null {
 /** Runs the selected workloads and returns the exit code. */
 async function bench(options: Options): Promise<number> {
   const print = (line: string): void => {
-    if (!options.json) process.stdout.write(`${line}\n`);
+    (options.json ? process.stderr : process.stdout).write(`${line}\n`);
   };
   const report = new Report(print);
   const context: Context = { report, options };
   const any = (names: readonly string[]): boolean => names.some((name) => options.only.has(name));
   const disk = await fdatasync(200, 1);
-  report.add(
-    'disk',
-    `fdatasync of 4 KiB, preallocated: p50 ${disk.p50.toFixed(2)} ms, p99 ${disk.p99.toFixed(2)} ms; ${cpus().length} × ${cpus()[0]?.model ?? 'unknown'}; Node ${process.version}`,
-    disk,
-  );
+  const conditions =
+    `Measured on ${new Date().toLocaleDateString('en-GB', { dateStyle: 'long' })} with Gearmesh ${version()} and Node.js ${process.versions.node}, ` +
+    `on ${cpus().length} cores (${cpus()[0]?.model ?? 'unknown'}).\nAn \`fdatasync\` of 4 KiB took ${disk.p50.toFixed(2)} ms.`;
+  print(conditions);
   const peers = await chosenPeers(options.peers, report);
   const comparesFailover = peers.length > 0 && options.only.has('W6');
   const failed = any(IN_TURNS) || comparesFailover ? await turns(context, peers) : [];
   failed.push(...(await applications(context, peers)));
-  for (const [names, run] of ONCE) if (any(names)) await run(context);
+  for (const [names, run] of ONCE.filter(([names]) => any(names)))
+    await run(context).catch((error: Error) => {
+      process.stderr.write(`${error.stack}\n`);
+      failed.push(names[0]!);
+    });
   if (options.only.has('W27')) failed.push(...(await sickNode(context, peers)));
 
   report.checkLimits();
   const lines = compared(report);
   for (const line of ratioLines(lines)) print(line);
-  if (options.markdown) {
-    print('');
-    print(markdown(report, lines, new Map(PEERS.map((peer) => [peer.name, peer.durability]))));
-  }
   if (options.json) {
     const rows = report.rows.map(({ figures, workload, run, side, ...row }) => ({
       ...figures,
@@ -129,7 +102,7 @@ async function bench(options: Options): Promise<number> {
       label: row.label,
       calm: report.isCalm({ figures, workload, run, side, ...row }),
     }));
-    process.stdout.write(`${JSON.stringify({ rows, ratios: lines })}\n`);
+    process.stdout.write(`${JSON.stringify({ conditions, rows, ratios: lines })}\n`);
   }
   if (failed.length > 0) process.stderr.write(`failed: ${failed.join(', ')}\n`);
   return failed.length > 0 ? 1 : 0;

@@ -10,7 +10,8 @@ const DEFAULT_SCALE = 1_000_000;
 
 export const HELP = `Measures a three-node cluster of real processes on this machine, with real fdatasync. Jobs have 100 bytes unless a
 size is given. Other installed systems run the same workloads in turn.
-    npm run bench                       all workloads except W7d, W20, W22, W26, W27, W36, W37 and W45, in about an hour
+    npm run bench                       all workloads except W7d, W20, W26, W27, W36, W37 and W45
+    npm run bench:publish               measures the published figures, and writes their tables into the manual
     npm run bench -- --only W1,W3       only these workloads
     npm run bench -- --peers none       other systems to measure: none, a list of names (rabbitmq,gearmand), or all (default)
     npm run bench -- --against DIR      also run W28 to W33 on this built checkout, in turn
@@ -21,11 +22,10 @@ size is given. Other installed systems run the same workloads in turn.
     npm run bench -- --fill 310         run whole cycles for 310 s first, so that the dedupe window is full
     npm run bench -- --kills 50         number of leader failures in each of W6, W6t and W6s (20)
     npm run bench -- --scale 5000000    largest number of waiting jobs in W5, W7 and W8 (1000000). W5 uses a hundredth of it
-                                        for functions and workers, at most 10,000. Below a million, W4 uses fewer payloads
+                                        for functions and workers, at most 10,000
     npm run bench -- --sick loss,leader rows of W27: conditions, leader or follower (all); docs/internals/benchmark.md lists them
     npm run bench -- --profile DIR      write a CPU profile of each node
-    npm run bench -- --json             print one line of JSON instead of text
-    npm run bench -- --markdown         also print tables in Markdown
+    npm run bench -- --json             print one line of JSON, and the text to standard error
 
   Repeated, for Gearmesh and each other system in turn:
   W1   acknowledged submissions, one job per call
@@ -35,119 +35,49 @@ size is given. Other installed systems run the same workloads in turn.
   W3h  like W3, with whole cycles at half the rate of W2 in the background
   Repeated, the loads of applications (connections × pending calls), with counts per job; "apps" selects them all:
   W28  64 × 1 of 1 KiB: W28a acknowledged submissions, W28c whole cycles; also with gRPC instead of WebSockets, and with TLS
-  W29  8 × 8 of 16 KiB, for twice --seconds: W29a acknowledged submissions, W29c whole cycles, also with a short retention
+  W29  8 × 8 of 16 KiB: W29a acknowledged submissions, W29c whole cycles
   W30  like W28a, with 4 ms added to each sync
   W31  64 × 1 without an SDK, only for Gearmesh: W31g SubmitJob, W31h HTTP
-  W32  whole cycles, 8 × 4: W32s of 64 KiB, W32a of 250 KiB, W32b of 270 KiB, W32c of 500 KiB; 4 × 2: W32d of 2 MiB
+  W32  whole cycles, 8 × 4: W32s of 64 KiB, W32a of 250 KiB, W32c of 500 KiB; 4 × 2: W32d of 2 MiB
   W33  other submissions while jobs on disk (15 % of --scale, 2 KiB) become due in order and in random order; only for Gearmesh
   W38  a backlog of 2 GiB: bytes written, and other submissions during its purge; only for Gearmesh
-  Repeated, for Gearmesh (W10 also for gearmand):
-  W3f  foreground round trip by gRPC, one job at a time
+  Repeated, for Gearmesh and gearmand:
   W10  Gearman protocol, in turn with a gearmand that keeps its jobs in memory, if installed:
        W10a background submissions, W10b whole cycles, W10c round trip of a foreground job, one at a time,
        W10d and W10e whole cycles with 8 workers and with 1, W10f submissions to nodes that have just started,
        W10p the round trip with Perl's client and worker, if installed
   Once:
-  W4   payloads of 1 MiB and 64 MiB, only submitted or also returned by a worker, relative to the speed of the disk
   W5   growth: W1 and W2 with many waiting jobs (W5j), functions (W5f) and workers (W5w)
   W6   leader killed: time to the reply of a submission sent afterwards; also for other clusters, if installed
   W6t  leader stopped gracefully (SIGTERM): longest gap between acknowledged submissions
   W6s  leader frozen (SIGSTOP): time to the reply of a submission sent afterwards
-  W7   memory per waiting job
+  W7   memory per waiting job, and restart with these jobs
   W7d  peak memory of a node with ten times as many jobs (10,000,000), also after a restart; only if selected by name
-  W8   restart with many waiting jobs; submissions while snapshots are taken
-  W9   event loop delay and garbage collection pauses at half the rate of W2
-  W11  npm ci, and npm start until ready, in a copy of this repository
-  W12  submissions while clients watch all queues of 10,000 functions; lists of 40,000 functions
-  W13  time from submission to start with Gearman workers that use all nodes in turn; also for gearmand, if installed
-  W14  CPU per job in W1 and W2 with TLS and access control, relative to plain text
+  W8   submissions while snapshots of many waiting jobs are taken
   W15  time from submission to result of a short command: gearmesh agent, gearmesh work, and a bare fork
-  W16  CPU per job with 100,000 keys, relative to jobs without keys
-  W17  longest event loop delay while 10,000 schedules are due in the same second
-  W18  CPU of 64 open dashboard pages; first view and submissions with 10,000 functions and --scale jobs
   W19  bulk retry of --scale jobs: delay of other submissions, and continuation after the leader is killed
   W20  peak memory of a node of 512 MiB while --scale jobs fail with the same stack, after a kill, and during their retry
-  W21  CPU per member of a group, relative to a plain job
-  W22  memory of a million windows of unique keys
   W23  outbox, if PostgreSQL is installed: rate of the relay with a quarter of --scale rows, relative to inserts; commit to start
   W24  backup and restore of --scale waiting jobs: time, peak memory, and p99 of other submissions relative to no backup
   W25  CPU of an idle node
   W26  workers of the SDKs with empty jobs: Python relative to Celery, Go relative to TypeScript; memory after ten times the jobs
   W27  one sick node: longest pause of accepts and starts for each condition; a hung disk also for RabbitMQ, if installed
-  W34  CPU per job under a shared limit, relative to a plain job
   W35  handlers of ten steps, 64 at a time: rate relative to DBOS on PostgreSQL, if installed; CPU per step relative to a plain job
   W36  peak memory of a node, and p99 of other submissions, while --scale durable jobs sleep and wake in random order
-  W37  one worker of Laravel: rate relative to Redis with appendfsync always; memory over a tenth of --scale jobs
+  W37  one worker of Laravel: rate relative to Redis with appendfsync always; memory over a hundredth of --scale jobs
   W39  one worker with plain gRPC calls, and one with HTTP: rate with one call for each job, relative to two
   W45  one job of 500 turns, with children or with messages: time of its last tenth relative to its first
-  syncs  calls of fdatasync and fsync per accepted job, counted by strace, if installed
-  floor  cost of plain gRPC, ws and fdatasync with the message sizes of W1
-  bare  time and CPU of a bare commit: three processes, plain TCP, one write and fdatasync each
 `;
 
 const APPS = [...APPLICATIONS.map(({ workload }) => workload), 'W33', 'W38'];
 const APP_FAMILIES = ['W28', 'W29', 'W31', 'W32'];
 const WORKLOADS = [
-  ...[
-    'W1',
-    'W1b',
-    'W2',
-    'W3',
-    'W3h',
-    'W3f',
-    'W4',
-    'W5',
-    'W5j',
-    'W5f',
-    'W5w',
-    'W6',
-    'W6t',
-    'W6s',
-    'W7',
-    'W7d',
-    'W8',
-    'W9',
-  ],
-  ...[
-    'W10',
-    'W10a',
-    'W10b',
-    'W10c',
-    'W10d',
-    'W10e',
-    'W10f',
-    'W10p',
-    'W11',
-    'W12',
-    'W13',
-    'W14',
-    'W15',
-    'W16',
-    'W17',
-    'W18',
-    'W19',
-    'W20',
-    'W21',
-    'W22',
-    'W23',
-    'W24',
-    'W25',
-    'W26',
-    'W27',
-    'W34',
-    'W35',
-    'W36',
-    'W37',
-    'W39',
-    'W45',
-    'syncs',
-    'floor',
-    'bare',
-  ],
+  ...'W1 W1b W2 W3 W3h W5 W5j W5f W5w W6 W6t W6s W7 W7d W8 W10 W10a W10b W10c W10d W10e W10f W10p'.split(' '),
+  ...'W15 W19 W20 W23 W24 W25 W26 W27 W35 W36 W37 W39 W45'.split(' '),
   ...['apps', ...APP_FAMILIES, ...APPS],
-] as const;
+];
 /** Workloads that run only if selected by name, because they take minutes. */
-const LONG: readonly string[] = ['W7d', 'W20', 'W22', 'W26', 'W27', 'W36', 'W37', 'W45'];
+const LONG: readonly string[] = ['W7d', 'W20', 'W26', 'W27', 'W36', 'W37', 'W45'];
 /** Names that stand for a group of workloads. */
 const FAMILIES: Readonly<Record<string, readonly string[]>> = {
   apps: APPS,
@@ -177,7 +107,6 @@ export interface Options {
   readonly sick: { readonly conditions: readonly string[]; readonly roles: readonly Role[] };
   readonly profile: string | undefined;
   readonly json: boolean;
-  readonly markdown: boolean;
 }
 
 /** Parses the arguments. Returns null if help is requested. Throws if an argument is invalid. */
@@ -195,7 +124,6 @@ export function readOptions(args: readonly string[]): Options | null {
       scale: { type: 'string', default: String(DEFAULT_SCALE) },
       fill: { type: 'string', default: '0' },
       json: { type: 'boolean', default: false },
-      markdown: { type: 'boolean', default: false },
       against: { type: 'string' },
       sick: { type: 'string' },
       profile: { type: 'string' },
@@ -217,16 +145,14 @@ export function readOptions(args: readonly string[]): Options | null {
     sick: sickRows(values.sick?.split(',') ?? []),
     profile: values.profile,
     json: values.json,
-    markdown: values.markdown,
   };
 }
 
 function workloads(text: string): Set<string> {
-  const known: readonly string[] = WORKLOADS;
   const names = text.split(',');
-  const unknown = names.find((name) => !known.includes(name));
+  const unknown = names.find((name) => !WORKLOADS.includes(name));
   if (unknown !== undefined)
-    throw new Error(`--only ${unknown}: unknown workload; use any of ${known.join(', ')}`);
+    throw new Error(`--only ${unknown}: unknown workload; use any of ${WORKLOADS.join(', ')}`);
   return new Set(names.flatMap((name) => [name, ...(FAMILIES[name] ?? [])]));
 }
 

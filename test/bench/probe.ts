@@ -9,7 +9,7 @@ import { startCluster, startSecureCluster } from './clusters.js';
 const ANSWER_MS = 30_000;
 const PROBE = fileURLToPath(new URL('./children/probe.js', import.meta.url));
 
-/** Starts a cluster whose nodes can be asked for their memory usage and garbage collection pauses. */
+/** Starts a cluster whose nodes can be asked for their memory usage. */
 export async function probedCluster(
   flags: readonly string[] = [],
   options: RealClusterOptions = {},
@@ -26,7 +26,7 @@ export async function probedCluster(
   });
 }
 
-/** Returns the measurements of a node since the last call. */
+/** Returns the measurements of a node. */
 export async function probe(cluster: RealCluster, node: RealNode): Promise<Probed> {
   const file = join(cluster.directory, `${node.name}.probe`);
   rmSync(file, { force: true });

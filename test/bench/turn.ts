@@ -8,7 +8,7 @@ const WARM_STARTS = 3_000;
 /** Number of measured jobs of W3. */
 const COUNTED_STARTS = 600;
 /** Time between two jobs of W3, in milliseconds. */
-export const PACE_MS = 2;
+const PACE_MS = 2;
 /** Number of measured fdatasync calls. */
 const GAUGE_SYNCS = 300;
 

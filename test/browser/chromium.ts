@@ -10,7 +10,7 @@ const PROGRAM =
     .flatMap((folder) => ['chromium', 'chromium-browser', 'google-chrome'].map((name) => join(folder, name)))
     .find((path) => existsSync(path));
 
-export const HAS_CHROMIUM = PROGRAM !== undefined;
+const HAS_CHROMIUM = PROGRAM !== undefined;
 
 /** True if the tests are skipped for lack of a browser. In CI they run and fail. */
 export const NO_CHROMIUM = !HAS_CHROMIUM && !REQUIRED;

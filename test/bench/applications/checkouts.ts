@@ -4,8 +4,7 @@ import { parseMetrics } from '../../support/prometheus.js';
 import type { RealCluster, RealClusterOptions } from '../../support/real-cluster.js';
 import { ROOT } from '../../support/root.js';
 import { purge } from '../bench-cluster.js';
-import { DEFAULT_RETENTION } from '../clusters.js';
-import type { Counters } from '../counts.js';
+import { type Counters, mainThreadUs } from '../counts.js';
 import type { Options } from '../options.js';
 import { Loads } from '../peers/loads.js';
 import { syncPrefix } from '../peers/slow-syncs.js';
@@ -19,15 +18,12 @@ export interface Checkout {
   readonly transport?: 'grpc';
   /** True: with TLS on all ports, and with access control. */
   readonly isSecure?: boolean;
-  /** True: with the short retention of the other workloads. */
-  readonly hasShortRetention?: boolean;
 }
 
 /** The other ways to run this checkout. */
 export const VARIANTS: readonly Checkout[] = [
   { side: 'grpc', root: ROOT, transport: 'grpc' },
   { side: 'tls', root: ROOT, isSecure: true },
-  { side: 'short', root: ROOT, hasShortRetention: true },
 ];
 
 export function checkouts({ against }: Options): Checkout[] {
@@ -52,7 +48,7 @@ export async function countedCluster(
   );
   const { nodes } = cluster;
   const counters = async (): Promise<Counters> => {
-    const total: Counters = {};
+    const total: Counters = { leaderUs: mainThreadUs((await cluster.leader()).pid) };
     for (const node of nodes) {
       const metrics = parseMetrics(await node.text('/metrics'));
       const disk = countsFiles ? diskCounters(node.directory) : undefined;
@@ -79,8 +75,7 @@ export async function countedCluster(
 export async function startCheckout(checkout: Checkout, { places, profile }: Options): Promise<Loads> {
   const nodeFlags =
     profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${join(profile, checkout.side)}`];
-  const flags = checkout.hasShortRetention ? [] : DEFAULT_RETENTION;
-  const { cluster, counters } = await countedCluster(checkout, { nodeFlags, flags });
+  const { cluster, counters } = await countedCluster(checkout, { nodeFlags });
   const client = cluster.client();
   return await Loads.start({
     version: checkout.root,

@@ -5,7 +5,7 @@ import type { Load, Peer, ShapedPeer } from '../peers/peer.js';
 import { withSlowSyncs } from '../peers/slow-syncs.js';
 import { measureLoad } from '../turn.js';
 import { type Checkout, checkouts, startCheckout, VARIANTS } from './checkouts.js';
-import { APPLICATIONS, type Application } from './table.js';
+import { APPLICATIONS, type Application, REPLICATED } from './table.js';
 
 /** Time that W30 adds to each sync. */
 const SYNC_MS = 4;
@@ -55,7 +55,7 @@ async function inTurns(
   };
   for (const load of loads) {
     const others = [
-      ...(load.shape.driver === undefined ? peers : []),
+      ...(load.shape.driver === undefined ? peers.filter((peer) => isComparable(peer, load)) : []),
       ...variants.filter(({ name }) => load.variants?.includes(name)),
     ];
     for (let run = 1; run <= options.runs * TURNS; run++) {
@@ -75,9 +75,14 @@ async function inTurns(
   return [...failures.keys()].map((side) => side || 'Gearmesh');
 }
 
+/** Large payloads mostly measure the disk, which the three nodes of a cluster share. A single server would write a third. */
+function isComparable({ name }: Peer, { shape }: Application): boolean {
+  return shape.payloadBytes <= 1_024 || REPLICATED.includes(name);
+}
+
 async function measure(
   { options, report }: Context,
-  { workload, shape, hasWorkers, hasSlowSyncs, duration = 1 }: Application,
+  { workload, shape, hasWorkers, hasSlowSyncs }: Application,
   { side, system, run }: { side: string; system: ShapedPeer; run: number },
 ): Promise<void> {
   const work = (seconds: number): Promise<Load> =>
@@ -90,7 +95,7 @@ async function measure(
     ...(hasSlowSyncs ? [`syncs + ${SYNC_MS} ms`] : []),
   ];
   const unit = `${hasWorkers ? 'whole cycles' : 'acknowledged submissions'}/s (${details.join(', ')})`;
-  const seconds = (options.seconds * duration) / TURNS;
+  const seconds = options.seconds / TURNS;
   await measureLoad({ report, side, running: system, run, seconds }, workload, unit, work);
   if (!hasWorkers) await system.purge();
   await quiet(system.pids, (options.seconds * 1_000) / TURNS);

@@ -6,6 +6,9 @@ const MEDIUM: Shape = { connections: 8, inFlight: 8, payloadBytes: 16 * KiB };
 const PLAIN: Shape = { ...SINGLE, payloadBytes: PIPELINED.payloadBytes };
 const large = (kib: number): Shape => ({ connections: 8, inFlight: 4, payloadBytes: kib * KiB });
 
+/** The other systems that sync each job on a majority of three nodes. */
+export const REPLICATED: readonly string[] = ['nats-always', 'rabbitmq'];
+
 export interface Application {
   readonly workload: string;
   /** A shape with a driver of its own is only for Gearmesh. */
@@ -14,8 +17,6 @@ export interface Application {
   readonly hasSlowSyncs?: boolean;
   /** Those of `VARIANTS` on which the load also runs. */
   readonly variants?: readonly string[];
-  /** Duration as a multiple of a turn. Default: 1. */
-  readonly duration?: number;
   /** Goal: the smallest ratio to the rate of each system with synced replicas. */
   readonly least?: number;
 }
@@ -24,15 +25,14 @@ export interface Application {
 export const APPLICATIONS: readonly Application[] = [
   { workload: 'W28c', shape: SINGLE, hasWorkers: true, variants: ['grpc', 'tls'], least: 1.5 },
   { workload: 'W28a', shape: SINGLE, hasWorkers: false, variants: ['grpc', 'tls'], least: 1.5 },
-  { workload: 'W29c', shape: MEDIUM, hasWorkers: true, variants: ['short'], duration: 2, least: 1.25 },
-  { workload: 'W29a', shape: MEDIUM, hasWorkers: false, duration: 2, least: 1.25 },
+  { workload: 'W29c', shape: MEDIUM, hasWorkers: true, least: 1.25 },
+  { workload: 'W29a', shape: MEDIUM, hasWorkers: false, least: 1.25 },
   { workload: 'W30', shape: SINGLE, hasWorkers: false, hasSlowSyncs: true, least: 1.25 },
   { workload: 'W31g', shape: { ...PLAIN, driver: 'stub' }, hasWorkers: false },
   { workload: 'W31h', shape: { ...PLAIN, driver: 'http' }, hasWorkers: false },
-  { workload: 'W32s', shape: large(64), hasWorkers: true, least: 1 },
-  { workload: 'W32a', shape: large(250), hasWorkers: true, least: 1 },
-  { workload: 'W32b', shape: large(270), hasWorkers: true, least: 1 },
-  { workload: 'W32c', shape: large(500), hasWorkers: true, least: 1 },
+  { workload: 'W32s', shape: large(64), hasWorkers: true, least: 1.25 },
+  { workload: 'W32a', shape: large(250), hasWorkers: true, least: 1.25 },
+  { workload: 'W32c', shape: large(500), hasWorkers: true, least: 1.25 },
   {
     workload: 'W32d',
     shape: { connections: 4, inFlight: 2, payloadBytes: 2_048 * KiB },

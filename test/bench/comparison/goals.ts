@@ -1,4 +1,4 @@
-import { APPLICATIONS } from '../applications/table.js';
+import { APPLICATIONS, REPLICATED } from '../applications/table.js';
 
 /** Required ratio of Gearmesh to another system. */
 export interface Goal {
@@ -17,7 +17,7 @@ const GOALS: readonly Goal[] = [
   ...APPLICATIONS.flatMap(({ workload, least }) =>
     least === undefined
       ? []
-      : ['nats-always', 'rabbitmq'].map((side): Goal => ({ workload, figure: 'perSecond', side, least })),
+      : REPLICATED.map((side): Goal => ({ workload, figure: 'perSecond', side, least })),
   ),
   { workload: 'W1', figure: 'perSecond', side: 'nats-always', least: 1.2 },
   { workload: 'W1', figure: 'perSecond', side: 'rabbitmq', least: 3 },

@@ -3,15 +3,15 @@ import { median, sorted } from '../gauge.js';
 import { digits, type Report } from '../report.js';
 import { goalOf, reached, shownGoal } from './goals.js';
 
-/** For each workload, the figure by which the systems are compared. `tail` names the figure for its tail latency. */
+/** For each workload, the figure by which the systems are compared. */
 const COMPARED = [
-  ...APPLICATIONS.map(({ workload }) => ({ workload, figure: 'perSecond', unit: '/s', tail: 'p99' })),
-  { workload: 'W1', figure: 'perSecond', unit: '/s', tail: 'p99' },
-  { workload: 'W1b', figure: 'perSecond', unit: '/s', tail: 'p99' },
-  { workload: 'W2', figure: 'perSecond', unit: '/s', tail: 'p99' },
-  { workload: 'W3', figure: 'p50', unit: ' ms', tail: 'p99' },
-  { workload: 'W3h', figure: 'p50', unit: ' ms', tail: 'p99' },
-  { workload: 'W6', figure: 'p50', unit: ' ms', tail: 'max' },
+  ...APPLICATIONS.map(({ workload }) => ({ workload, figure: 'perSecond', unit: '/s' })),
+  { workload: 'W1', figure: 'perSecond', unit: '/s' },
+  { workload: 'W1b', figure: 'perSecond', unit: '/s' },
+  { workload: 'W2', figure: 'perSecond', unit: '/s' },
+  { workload: 'W3', figure: 'p50', unit: ' ms' },
+  { workload: 'W3h', figure: 'p50', unit: ' ms' },
+  { workload: 'W6', figure: 'p50', unit: ' ms' },
 ] as const;
 
 /** Median and range of one system in one workload. */
@@ -23,13 +23,6 @@ export interface Compared {
   readonly least: number;
   readonly most: number;
   readonly unit: string;
-  /** 99th percentile of the latencies, or the longest failover (W6), in milliseconds; NaN if not measured. */
-  readonly tail: number;
-  /** CPU time of the servers and of the clients per job, in microseconds; NaN if not measured. */
-  readonly serversUs: number;
-  readonly clientUs: number;
-  /** Share of a core that the busiest client process used; NaN if not measured. */
-  readonly busiestClient: number;
   /** For each turn, the value of Gearmesh divided by that of this system, ascending. */
   readonly ratios: ArrayLike<number>;
   /** Their median. */
@@ -44,7 +37,7 @@ export interface Compared {
 export function compared(report: Report): Compared[] {
   const sides = [...new Set(['', ...report.rows.map((row) => row.side)])];
   const lines: Compared[] = [];
-  for (const { workload, figure, unit, tail } of COMPARED) {
+  for (const { workload, figure, unit } of COMPARED) {
     const ours = report.values(workload, figure);
     for (const side of sides) {
       const values = sorted(report.values(workload, figure, side));
@@ -65,10 +58,6 @@ export function compared(report: Report): Compared[] {
         median: middle,
         least: values[0]!,
         most: values.at(-1)!,
-        tail: report.median(workload, tail, side),
-        serversUs: report.median(workload, 'serversUs', side),
-        clientUs: report.median(workload, 'clientUs', side),
-        busiestClient: report.median(workload, 'busiestClient', side),
         ratios,
         ratio,
         goal: goal === null ? '' : shownGoal(goal),
@@ -93,11 +82,11 @@ export function ratioLines(lines: readonly Compared[]): string[] {
     });
 }
 
-export function range(line: Pick<Compared, 'median' | 'least' | 'most' | 'unit'>): string {
+function range(line: Pick<Compared, 'median' | 'least' | 'most' | 'unit'>): string {
   const median = `${digits(line.median)}${line.unit}`;
   return line.least === line.most ? median : `${median} (${digits(line.least)} to ${digits(line.most)})`;
 }
 
-export function ratioRange({ ratio, ratios }: Compared): string {
+function ratioRange({ ratio, ratios }: Compared): string {
   return range({ median: ratio, least: ratios[0]!, most: ratios[ratios.length - 1]!, unit: '' });
 }

@@ -9,8 +9,6 @@ import { TURN, takeTurn } from '../turn.js';
 import { watchUnrest } from '../unrest.js';
 import { fill } from '../workloads/fill.js';
 import { gearman, gearmanSummary, PARTS } from '../workloads/gearman.js';
-import { roundTrip } from '../workloads/round-trip.js';
-import { countSyncs, whyNotCounted } from './syncs.js';
 
 const MIB = 1024 * 1024;
 /**
@@ -18,7 +16,6 @@ const MIB = 1024 * 1024;
  * remaining time is reserved for the workloads that run once.
  */
 const OTHERS_SHARE = 0.5;
-const SYNC_SECONDS = 2;
 /**
  * Duration of the first load of the warm-up, as a multiple of `--seconds`. Servers run for weeks, so the compilation of their code in the first
  * seconds must not count.
@@ -41,18 +38,16 @@ export async function turns(context: Context, peers: readonly Peer[]): Promise<s
     // Warms up Gearmesh. The other systems warm up in `Peer.start`.
     await system.cyclesFor(options.seconds * WARM_LOADS);
     await system.submitFor(options.seconds * 2);
-    await system.submitManyFor(options.seconds * 2);
+    if (options.only.has('W1b')) await system.submitManyFor(options.seconds * 2);
     await system.purge();
     for (let run = 1; run <= options.runs; run++) {
       const { seconds } = options;
       const entries = (): Promise<number> => appliedIndex(cluster);
       await takeTurn({ report, side: '', running: system, run, seconds, entries }, options.only);
-      if (options.only.has('W3f')) await roundTrip(system, report, run);
       if (parts.length > 0) {
         await gearman({ cluster, report, run, seconds, compare: options.peers !== 'none' }, parts);
       }
       await system.purge();
-      if (run === 1) await syncs(context, '', system);
       for (const peer of peers) {
         if (!failed.has(peer.name) && !(await peerTurn(context, peer, run))) failed.add(peer.name);
       }
@@ -80,22 +75,19 @@ export async function turns(context: Context, peers: readonly Peer[]): Promise<s
 async function peerTurn(context: Context, peer: Peer, run: number): Promise<boolean> {
   const { options, report } = context;
   const side = peer.name;
-  // True if no workload of `TURN` is selected. That leaves at most W6 and `syncs`, which are measured only in the first run.
+  // True if no workload of `TURN` is selected. That leaves at most W6, which is measured only in the first run.
   const hasNoTurn = !TURN.some((one) => options.only.has(one));
   if (run > 1 && (hasNoTurn || performance.now() > options.minutes * 60_000 * OTHERS_SHARE)) {
     if (!hasNoTurn) report.add('peers', 'no time for another turn', {}, { run, side });
     return true;
   }
-  if (hasNoTurn && !options.only.has('W6') && !options.only.has('syncs')) return true;
+  if (hasNoTurn && !options.only.has('W6')) return true;
   try {
     const running = await peer.start(options.places);
     try {
       if (run === 1) report.add('peers', `version ${running.version}; ${peer.durability}`, {}, { side });
       await takeTurn({ report, side, running, run, seconds: options.seconds }, options.only);
-      if (run === 1) {
-        await syncs(context, side, running);
-        await failover(context, side, running);
-      }
+      if (run === 1) await failover(context, side, running);
     } finally {
       await running.stop();
     }
@@ -104,28 +96,6 @@ async function peerTurn(context: Context, peer: Peer, run: number): Promise<bool
     report.add('peers', `failed, left out from here on: ${String(error)}`, {}, { run, side });
     return false;
   }
-}
-
-/** Counts the syncs per accepted job, in a separate load, because tracing slows the servers down. */
-async function syncs({ options, report }: Context, side: string, running: RunningPeer): Promise<void> {
-  if (!options.only.has('syncs')) return;
-  const why = whyNotCounted();
-  if (why !== null) {
-    report.add('syncs', `skipped: ${why}`, {}, { side });
-    return;
-  }
-  let jobs = 0;
-  const count = await countSyncs(running.pids, async () => {
-    ({ jobs } = await running.submitFor(Math.min(SYNC_SECONDS, options.seconds)));
-  });
-  await running.purge();
-  const perJob = count / jobs;
-  report.add(
-    'syncs',
-    `${count} calls of fdatasync and fsync, all servers together, for ${jobs} accepted jobs: ${perJob.toFixed(4)} per job`,
-    { perJob, count, jobs },
-    { side },
-  );
 }
 
 async function failover({ options, report }: Context, side: string, running: RunningPeer): Promise<void> {

@@ -8,8 +8,6 @@ import { ask, Server } from './server.js';
 
 /** Line of the reply to `stats` that follows all job counts. The rest of the reply is not needed. */
 const LAST_LINE = /^current-waiting: \d+$/m;
-/** The default of 64 KiB is too small for W32. */
-const PAYLOAD_BYTES_MAX = 4 * 1024 * 1024;
 
 async function start(onDisk: boolean): Promise<Loads> {
   const [port] = (await freePorts(1)) as [number];
@@ -22,8 +20,6 @@ async function start(onDisk: boolean): Promise<Loads> {
     '127.0.0.1',
     '-p',
     String(port),
-    '-z',
-    String(PAYLOAD_BYTES_MAX),
   ];
   if (onDisk) command.push('-b', binlog, '-f0');
   const server = new Server({

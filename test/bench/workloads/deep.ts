@@ -37,11 +37,13 @@ const WARM_MS = 1_000;
 /** A 99th percentile is computed only from at least this many submissions. */
 const LATENCIES_MIN = 100;
 
-/** Measures memory per waiting job (W7), and restarts and submissions during snapshots with many waiting jobs (W8). */
+/** Measures memory and restarts with many waiting jobs (W7), and submissions during their snapshots (W8). */
 export async function deep(context: Context): Promise<void> {
   const { options, report } = context;
   const snapshotBytes = Math.max(MIB, options.scale * SNAPSHOT_BYTES_PER_JOB);
-  const cluster = await probedCluster(['--snapshot-log-bytes', String(snapshotBytes)]);
+  const cluster = await probedCluster(
+    options.only.has('W8') ? ['--snapshot-log-bytes', String(snapshotBytes)] : [],
+  );
   try {
     const isMeasured = options.only.has('W7');
     const unused = isMeasured ? await settled(cluster, options.scale) : [];
@@ -50,17 +52,17 @@ export async function deep(context: Context): Promise<void> {
     if (isMeasured) await warmUp(cluster, Math.min(2, options.seconds));
     const idle = isMeasured ? await collected(cluster, options.scale) : [];
     await fillQueue(cluster, DEEP, options.scale);
-    if (isMeasured) await memory(context, cluster, unused, idle);
+    if (isMeasured) {
+      await memory(context, cluster, unused, idle);
+      const { text, figures } = await restart(cluster, options.scale);
+      report.add('W7', text, figures);
+    }
     if (options.only.has('W8')) {
       const spinBefore = spin();
-      const restarts = await restart(cluster, options.scale);
       const during = await snapshots(context, cluster);
-      report.add(
-        'W8',
-        `${options.scale} waiting jobs: ${restarts.text}; ${during.text}`,
-        { ...restarts.figures, ...during.figures },
-        { speed: { spinBefore, spinAfter: spin() } },
-      );
+      report.add('W8', `${options.scale} waiting jobs: ${during.text}`, during.figures, {
+        speed: { spinBefore, spinAfter: spin() },
+      });
     }
     const found = await waiting(cluster, [DEEP]);
     if (found !== options.scale)

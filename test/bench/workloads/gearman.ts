@@ -140,8 +140,6 @@ export function gearmanSummary(report: Report): void {
     const gearmandText = theirs.length === 0 ? '' : `, gearmand ${line(theirs)}, ratio ${digits(ratio)}`;
     report.add('W10', `${part} ${LOADS[part].name}: ${line(ours)}${gearmandText}`, {});
   }
-  const ratio = report.median('W3f', 'p50') / report.median('W10c', 'value');
-  if (!Number.isNaN(ratio)) report.add('W3f', `median, relative to W10c: ${digits(ratio)}`, { ratio });
 }
 
 /** Starts a new gearmand for each measurement, so that its memory contains nothing from earlier ones. */

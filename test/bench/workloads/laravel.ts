@@ -89,11 +89,10 @@ export async function laravelWorker({ report, options }: Context): Promise<void>
     });
   const [one, three] = (await Promise.all(clusters.map(sideOf))) as [Side, Side];
   const redis = new Side(path, { QUEUE_CONNECTION: 'redis', REDIS_PORT: `${port}` });
-  // Only the worker whose memory is reported needs many jobs.
-  const jobsOf = (side: Side): number => Math.ceil(options.scale / (side === one ? 100 : 500));
+  const jobs = Math.ceil(options.scale / 1_000);
   try {
     for (let round = 0; round < ROUNDS; round++)
-      for (const side of [redis, one, three]) await side.drain(jobsOf(side));
+      for (const side of [redis, one, three]) await side.drain(jobs);
   } finally {
     await Promise.all([redis, one, three].map((side) => side.stop()));
     await Promise.all([server.kill(), ...clusters.map((cluster) => cluster.remove())]);
@@ -103,9 +102,9 @@ export async function laravelWorker({ report, options }: Context): Promise<void>
   for (const [name, side] of Object.entries({ one, three })) {
     const rate = median(side.rates);
     const text = `Laravel with a cluster of ${name}: ${rate.toFixed(0)} jobs/s; with Redis: ${base.toFixed(0)} jobs/s`;
-    report.add('W37', text, { [`${name}Ratio`]: rate / base });
+    report.add('W37', text, { [name]: rate, redis: base, [`${name}Ratio`]: rate / base });
   }
   const [first, last] = [one.mib[0]!, one.mib.at(-1)!];
-  const text = `worker and heartbeat: ${first.toFixed(1)} MiB after ${jobsOf(one)} jobs, ${last.toFixed(1)} MiB after ${ROUNDS * jobsOf(one)}`;
+  const text = `worker and heartbeat: ${first.toFixed(1)} MiB after ${jobs} jobs, ${last.toFixed(1)} MiB after ${ROUNDS * jobs}`;
   report.add('W37', text, { memoryRatio: last / first });
 }

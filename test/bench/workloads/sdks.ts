@@ -39,7 +39,7 @@ function plans(withCelery: boolean): Plan[] {
   const python = { share: 1 / 50, missing: MISSING.python() };
   const celery = {
     share: 1 / 250,
-    missing: withCelery ? MISSING.celery() : '--peers is not "all"',
+    missing: withCelery ? MISSING.celery() : '--peers is "none"',
     isPeer: true,
   };
   return [
@@ -58,7 +58,7 @@ export async function sdkWorkers({ report, options }: Context): Promise<void> {
   const client = cluster.client({ order: 'leader' });
   const running: { plan: Plan; side: Side; rounds: Round[] }[] = [];
   try {
-    for (const plan of plans(options.peers === 'all')) {
+    for (const plan of plans(options.peers !== 'none')) {
       if (plan.missing !== null) {
         process.stderr.write(`W26 skips ${plan.name}: ${plan.missing}\n`);
         continue;

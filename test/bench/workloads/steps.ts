@@ -139,7 +139,7 @@ export async function longJobs({ report, options }: Context): Promise<void> {
           'W45',
           `${fn}: a turn takes ${digits(first)} ms in the first tenth, and ${digits(last)} ms in the last; ` +
             `CPU of the servers and the worker: ${digits(firstCpu)} and ${digits(lastCpu)} ms`,
-          { [fn]: last / first },
+          { [fn]: last / first, [`${fn} first`]: first, [`${fn} last`]: last },
           { run },
         );
       }

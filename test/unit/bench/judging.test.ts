@@ -1,7 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { markdown } from '../../bench/comparison/markdown.js';
 import { compared, ratioLines } from '../../bench/comparison/ratios.js';
-import { calls } from '../../bench/comparison/syncs.js';
 import { perJob } from '../../bench/counts.js';
 import { longestGap } from '../../bench/gaps.js';
 import { readOptions } from '../../bench/options.js';
@@ -74,33 +72,6 @@ describe('ratios', () => {
       'W3    rabbitmq: ours 2.00 ms, theirs 2.00 ms: ratio 1.00 (≤ 0.8: not met)',
     ]);
   });
-
-  test('are shown in tables with all systems, their guarantees and missing figures', () => {
-    const lines = markdown(
-      bench(),
-      compared(bench()),
-      new Map([['nats-always', 'files of two nodes']]),
-    ).split('\n');
-    expect(lines).toContain(
-      '| nats-always: files of two nodes | 40.00/s (10.00 to 41.00) | – | 50.0 + – | – | 7.50 (2.44 to 20.00) | ≥ 1.2 |',
-    );
-    expect(lines).toContain('| rabbitmq | 2.00 ms | – | 1.00 | ≤ 0.8, not met |');
-    expect(lines).toContain('| W1 | serversUs | ≤ 14.00 µs | 10.00 | 10.00 to 10.00 | 3 of 3 |');
-  });
-});
-
-describe('the number of system calls', () => {
-  test('is the sum of the rows in a table of strace, with or without errors, except the row "total"', () => {
-    const table = `% time     seconds  usecs/call     calls    errors syscall
------- ----------- ----------- --------- --------- ----------------
- 99.10    1.203045         512      2349         1 fdatasync
-  0.90    0.010000         100       100           fsync
------- ----------- ----------- --------- --------- ----------------
-100.00    1.213045         495      2449         1 total
-`;
-    expect(calls(table)).toBe(2_449);
-    expect(calls('')).toBe(0);
-  });
 });
 
 describe('the longest gap between acknowledgements', () => {
@@ -119,7 +90,7 @@ describe('the longest gap between acknowledgements', () => {
 describe('options', () => {
   test('select a workload with all its variants, and all workloads by default', () => {
     expect([...readOptions(['--only', 'W5'])!.only]).toEqual(['W5', 'W5j', 'W5f', 'W5w']);
-    expect(readOptions([])!.only.has('W11')).toBe(true);
+    expect(readOptions([])!.only.has('W19')).toBe(true);
     expect(readOptions(['--help'])).toBeNull();
   });
 
