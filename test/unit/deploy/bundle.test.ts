@@ -139,8 +139,8 @@ describe('the bundle', () => {
 
   it('contains only the server, the dashboard, the protos, the licences and the package for checksums', () => {
     expect(readdirSync(out).sort()).toEqual([
-      ...['LICENSE', 'NOTICE', 'THIRD-PARTY-LICENSES', 'dashboard', 'gearmesh.mjs', 'package.json'],
-      ...['program.mjs', 'proto'],
+      ...['LICENSE', 'NOTICE', 'THIRD-PARTY-LICENSES', 'dashboard', 'gearmesh.mjs', 'node_modules'],
+      ...['package.json', 'program.mjs', 'proto'],
     ]);
     expect(readFileSync(join(out, 'NOTICE'), 'utf8')).toContain('etcd');
     expect(readdirSync(join(out, 'proto'))).not.toContain('gen');
