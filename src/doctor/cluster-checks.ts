@@ -4,7 +4,7 @@ import { counted, roughly } from '../base/phrases.js';
 import type { ClusterInfo } from '../client/index.js';
 import { canLose } from '../health/restart-check.js';
 import { problemsOf, RECOVERY, replaceAction } from '../health/rules.js';
-import { BACKUP_LEVEL } from '../state/levels.js';
+import { SINCE } from '../state/levels.js';
 import { type Finding, findingsOf } from './finding.js';
 
 /** As in the alert GearmeshBackupOld. */
@@ -135,9 +135,9 @@ function checkLevel(cluster: ClusterInfo): Finding[] {
 
 function checkBackup({ lastBackupAt, featureLevel }: ClusterInfo, nowWall: number): Finding {
   const { ok, unknown, warning } = findingsOf('backup');
-  if (featureLevel < BACKUP_LEVEL) {
+  if (featureLevel < SINCE.backupTimes) {
     return unknown(
-      `backups are recorded from feature level ${BACKUP_LEVEL} on`,
+      `backups are recorded from feature level ${SINCE.backupTimes} on`,
       'run "gearmesh backup list STORE"',
     );
   }

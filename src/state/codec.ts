@@ -45,10 +45,10 @@ export const SPEC_FLAG = {
   endless: 8192,
   /** Needs feature level 4. */
   key: 16384,
-  /** Needs `GROUP_LEVEL`. */
+  /** Needs `SINCE.relations`. */
   relations: 32768,
 } as const;
-/** The five bits from this one on hold `RetryPolicy.fallbacks`. They are ignored below `REPAIR_LEVEL`. */
+/** The five bits from this one on hold `RetryPolicy.fallbacks`. They are ignored below `SINCE.queueDefaults`. */
 export const FALLBACKS_SHIFT = 16;
 
 /**

@@ -1,6 +1,6 @@
 import { isUlid } from '../base/ulid.js';
 import type { AccessCopy, AccessView } from './access/access-state.js';
-import { ACCESS_LEVEL, type Scope } from './access/types.js';
+import type { Scope } from './access/types.js';
 import { advanceTo, applyEntry } from './apply.js';
 import { findJob, findTombstone } from './commands/job-id.js';
 import { liveJobs } from './commands/submit.js';
@@ -28,7 +28,7 @@ import type {
 import { type JobFilter, matchingJobs, type SeqPage, selectJobs } from './job-filter.js';
 import { holderOf } from './jobs/leases.js';
 import { findRecord, recordOf } from './jobs/record.js';
-import { FIRST_LEVEL } from './levels.js';
+import { FIRST_LEVEL, SINCE } from './levels.js';
 import { mayFillAhead, mayStartAhead } from './matching/ahead.js';
 import { assignmentBytes } from './matching/assignment-bytes.js';
 import { startNewCluster, startRestoredCluster } from './new-cluster.js';
@@ -77,7 +77,7 @@ export interface CoreOptions {
   readonly clusterName: string;
   /** Feature level of a new cluster. Default: 1. */
   readonly level?: number | undefined;
-  /** True if a new cluster begins with the flag `enforced`. Ignored below `ACCESS_LEVEL`. */
+  /** True if a new cluster begins with the flag `enforced`. Ignored below `SINCE.accessControl`. */
   readonly enforced?: boolean | undefined;
 }
 
@@ -90,7 +90,7 @@ class StateMachine implements Core {
     this.#options = options;
     this.#state = this.#fresh();
     this.#state.start();
-    this.#state.access.setEnforced(options.enforced === true && this.level >= ACCESS_LEVEL);
+    this.#state.access.setEnforced(options.enforced === true && this.level >= SINCE.accessControl);
   }
 
   get appliedIndex(): number {

@@ -1,21 +1,16 @@
 /** Types and limits for jobs that go wrong: retry policies, defaults of functions, errors, logs and checkpoints. */
 
-/** First feature level with bulk changes, stacks, logs, checkpoints, snoozes, acknowledgements, updates and defaults. */
-export const REPAIR_LEVEL = 5;
-
 export const STACK_BYTES_MAX = 16 * 1024;
 /** Limit for the log of the current attempt, and for the logs of all ended attempts of a job together. */
 export const LOG_BYTES_MAX = 64 * 1024;
 export const CHECKPOINT_BYTES_MAX = 64 * 1024;
 
-/** `RetryPolicy.maxAttempts` of a job that has one attempt and never starts twice. Nodes reject it below `AT_MOST_ONCE_LEVEL`. */
+/** `RetryPolicy.maxAttempts` of a job that has one attempt and never starts twice. Nodes reject it below `SINCE.atMostOnce`. */
 export const AT_MOST_ONCE = 1_000_001;
-export const AT_MOST_ONCE_LEVEL = 6;
 /** Reason of a release which declares that no work on the job has begun. */
 export const UNSTARTED_REASON = 'NOT_STARTED';
-/** As `UNSTARTED_REASON`, and the job returns to its place in the queue. Below `IN_PLACE_LEVEL`, it is an ordinary reason. */
+/** As `UNSTARTED_REASON`, and the job returns to its place in the queue. Below `SINCE.releaseInPlace`, it is an ordinary reason. */
 export const IN_PLACE_REASON = 'KEEP_PLACE';
-export const IN_PLACE_LEVEL = 8;
 
 export interface RetryPolicy {
   /** Number of attempts, the first included, or `AT_MOST_ONCE`. 0: the default. */

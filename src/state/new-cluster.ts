@@ -4,7 +4,7 @@ import { functionsFull } from './commands/submit.js';
 import { reviewGroup } from './groups/lifecycle.js';
 import type { Restore } from './interface.js';
 import { startWaiterGrace } from './jobs/waiters.js';
-import { FOLLOW_LEVEL, SUPPORTED_LEVEL } from './levels.js';
+import { SINCE, SUPPORTED_LEVEL } from './levels.js';
 import { removeIfDone } from './matching/classes.js';
 import { beginClose, releaseJobs } from './sessions-end.js';
 import { numberBase, type State } from './state.js';
@@ -56,7 +56,7 @@ export function startNewCluster(state: State, members: Uint8Array, wall: number)
   if (state.lostData?.access === true) state.access.lockDown();
   state.lostData = null;
   // The stores of the old cluster refuse the new one.
-  if (state.level >= FOLLOW_LEVEL) state.lastBackupWall = state.lastFollowWall = 0;
+  if (state.level >= SINCE.followTime) state.lastBackupWall = state.lastFollowWall = 0;
   state.configuration = state.index;
   state.members = Buffer.from(members);
 }

@@ -7,7 +7,7 @@ import type { SubmittedSpec } from './commands/spec.js';
 import { CHOSEN_RELATIONS } from './groups/format.js';
 import { OPTIONS_DIGEST_MAX, PAYLOAD } from './jobs/fields.js';
 import type { JobRecord } from './jobs/record.js';
-import { CORRECTED_LEVEL } from './levels.js';
+import { SINCE } from './levels.js';
 import { SUBMITTED_RETRY } from './shared-formats.js';
 import type { State } from './state.js';
 import type { FunctionName } from './tables/function-order.js';
@@ -16,7 +16,7 @@ import { FOLLOWED_RETENTION_MS_MIN } from './types.js';
 
 /*
  * Decides whether a submission with a known id is a repetition. The digest from `batch-spec.ts` is the checksum of the stored
- * body, so it covers the traceparent and none of the options. Below `CORRECTED_LEVEL` it decides alone. From that level on, the
+ * body, so it covers the traceparent and none of the options. Below `SINCE.repetitionComparesOptions` it decides alone. From that level on, the
  * traceparent is left out, because each try can have its own, and the options count.
  */
 
@@ -85,21 +85,21 @@ function withOptions(digest: number, options: number): number {
 
 /** The digest that a submission and its repetitions share. */
 export function repetitionDigest(state: State, fn: FunctionName, spec: SubmittedSpec): number {
-  return state.level < CORRECTED_LEVEL
+  return state.level < SINCE.repetitionComparesOptions
     ? spec.digest
     : withOptions(untracedDigest(fn, spec), optionsDigest(spec));
 }
 
 /** As `repetitionDigest`, for the submission that created a job. */
 export function repetitionDigestOfJob(state: State, job: JobRecord): number {
-  if (state.level < CORRECTED_LEVEL) return job.digest;
+  if (state.level < SINCE.repetitionComparesOptions) return job.digest;
   return job.extras?.submissionDigest ?? withOptions(untracedDigestOfJob(state, job), job.optionsDigest);
 }
 
 /** True if the submission repeats the one with the digest `known`, which can date from a lower feature level. */
 export function repeats(state: State, fn: FunctionName, spec: SubmittedSpec, known: number): boolean {
   if (known === spec.digest) return true;
-  if (state.level < CORRECTED_LEVEL) return false;
+  if (state.level < SINCE.repetitionComparesOptions) return false;
   const untraced = untracedDigest(fn, spec);
   return known === untraced || known === withOptions(untraced, optionsDigest(spec));
 }

@@ -1,5 +1,5 @@
 import type { FunctionState } from './functions.js';
-import { RESERVE_LEVEL } from './levels.js';
+import { SINCE } from './levels.js';
 import type { CommonLimit } from './setting-types.js';
 import type { State } from './state.js';
 
@@ -49,7 +49,7 @@ export function exceeds(
 ): boolean {
   const max = state.settings[limit];
   if (used + added <= max) return false;
-  if (state.level < RESERVE_LEVEL) return true;
+  if (state.level < SINCE.namespaceReserves) return true;
   return (
     added > 0 && (used + added > max + max / RESERVE || useOf(state, limit, namespace) + added > max / LITTLE)
   );

@@ -13,7 +13,6 @@ import { type FunctionState, FunctionTable } from './functions.js';
 import { GuestTable } from './groups/guest-table.js';
 import { PredecessorTable } from './groups/predecessors.js';
 import { GroupTable } from './groups/table.js';
-import { GROUP_LEVEL } from './groups/types.js';
 import { RecentFailures } from './inspect/failures.js';
 import { FailureGroups } from './jobs/failure-groups.js';
 import { U_FIELDS, U_ID } from './jobs/fields.js';
@@ -22,7 +21,7 @@ import { SleepingPages } from './jobs/sleeping-pages.js';
 import { SpillPolicy } from './jobs/spill-policy.js';
 import { SpilledBodies } from './jobs/spilled-bodies.js';
 import { JobList, JobTable } from './jobs/table.js';
-import { BACKUP_LEVEL, FIRST_LEVEL, FOLLOW_LEVEL, SUPPORTED_LEVEL } from './levels.js';
+import { FIRST_LEVEL, SINCE, SUPPORTED_LEVEL } from './levels.js';
 import type { Session, SessionClass } from './matching/class.js';
 import { type NodeState, NodeTable } from './nodes.js';
 import { Pollers } from './pollers.js';
@@ -230,7 +229,7 @@ export function readLevel(reader: ByteReader): number {
 
 /**
  * The page `meta` has: format, level, name of the cluster, log index, `COUNTERS`, `SETTING_VALUES`, `UNFINISHED`, from
- * `GROUP_LEVEL` on `GROUP_COUNTERS`, from `BACKUP_LEVEL` on `BACKUP_TIMES`, and from `FOLLOW_LEVEL` on `lastFollowWall`.
+ * `SINCE.relations` on `GROUP_COUNTERS`, from `SINCE.backupTimes` on `BACKUP_TIMES`, and from `SINCE.followTime` on `lastFollowWall`.
  */
 const COUNTERS = record({
   partition: f64,
@@ -284,9 +283,9 @@ class MetaPage extends PlainPage {
       settingKeys(state.level).map((key) => state.settings[key]),
     );
     UNFINISHED.write(writer, state);
-    if (state.level >= GROUP_LEVEL) GROUP_COUNTERS.write(writer, state);
-    if (state.level >= BACKUP_LEVEL) BACKUP_TIMES.write(writer, state);
-    if (state.level >= FOLLOW_LEVEL) writer.f64(state.lastFollowWall);
+    if (state.level >= SINCE.relations) GROUP_COUNTERS.write(writer, state);
+    if (state.level >= SINCE.backupTimes) BACKUP_TIMES.write(writer, state);
+    if (state.level >= SINCE.followTime) writer.f64(state.lastFollowWall);
   }
 
   restore(reader: ByteReader): void {
@@ -301,8 +300,8 @@ class MetaPage extends PlainPage {
     if (values.length > keys.length) throw new NewerStateError(`a snapshot with ${values.length} settings`);
     state.settings = { ...state.settings, ...Object.fromEntries(values.map((value, i) => [keys[i], value])) };
     UNFINISHED.readInto(reader, state);
-    if (state.level >= GROUP_LEVEL) GROUP_COUNTERS.readInto(reader, state);
-    if (state.level >= BACKUP_LEVEL) BACKUP_TIMES.readInto(reader, state);
-    if (state.level >= FOLLOW_LEVEL) state.lastFollowWall = reader.f64();
+    if (state.level >= SINCE.relations) GROUP_COUNTERS.readInto(reader, state);
+    if (state.level >= SINCE.backupTimes) BACKUP_TIMES.readInto(reader, state);
+    if (state.level >= SINCE.followTime) state.lastFollowWall = reader.f64();
   }
 }

@@ -10,6 +10,7 @@ import { unqueue } from './jobs/lifecycle.js';
 import { endWaiting, queueAt } from './jobs/queueing.js';
 import { type JobRecord, recordOf } from './jobs/record.js';
 import type { JobList } from './jobs/table.js';
+import { SINCE } from './levels.js';
 import type { Session } from './matching/class.js';
 import { matchAll } from './matching/match.js';
 import { purgeEarly } from './purge.js';
@@ -18,7 +19,6 @@ import { beginClose, releaseJobs } from './sessions-end.js';
 import type { State } from './state.js';
 import { expireChildren } from './steps/ending.js';
 import { addSweep, SWEEP } from './sweep.js';
-import { DELIVERY_LEVEL } from './types.js';
 
 /** Minimum time for which an ended job is kept when `retainedBytesMax` is exceeded, so that its caller can fetch the result. */
 export const FETCH_MS = 60_000;
@@ -127,7 +127,7 @@ function endGrace(state: State, session: Session): void {
 /** Seq of the job with this lease if the worker has not confirmed the assignment and the state times that, else 0. */
 function unacknowledged(state: State, token: number): number {
   const seq = state.tokens.get(token);
-  if (seq === 0 || state.level >= DELIVERY_LEVEL) return 0;
+  if (seq === 0 || state.level >= SINCE.nodeTimesDeliveries) return 0;
   return recordOf(state, seq).isAcknowledged ? 0 : seq;
 }
 

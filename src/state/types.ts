@@ -92,7 +92,7 @@ export interface JobSpec {
   readonly seed: number;
   /** The party for whom the job runs, for limits, order and fairness. Absent or '': none. Needs feature level 4. */
   readonly key?: string | undefined;
-  /** Absent: the job has no group, no conditions and no rules for its unique key. Needs `GROUP_LEVEL`. */
+  /** Absent: the job has no group, no conditions and no rules for its unique key. Needs `SINCE.relations`. */
   readonly relations?: Relations | undefined;
 }
 
@@ -123,7 +123,7 @@ export interface FunctionSpec {
   readonly concurrency: number;
   /** Run timeout for this function in this session, milliseconds; 0: the timeout of the job. */
   readonly runTimeoutMs: number;
-  /** True if the worker replays journals. Needs `JOURNAL_LEVEL`. */
+  /** True if the worker replays journals. Needs `SINCE.durableSteps`. */
   readonly steps?: true;
 }
 
@@ -156,9 +156,9 @@ export type Outcome = {
       readonly dataCount: number;
     }
   | { readonly kind: 'release'; readonly seq: number; readonly token: number; readonly reason: string }
-  // Needs `REPAIR_LEVEL`.
+  // Needs `SINCE.attemptDetails`.
   | { readonly kind: 'snooze'; readonly seq: number; readonly token: number; readonly delayMs: number }
-  // Needs `JOURNAL_LEVEL`.
+  // Needs `SINCE.durableSteps`.
   | {
       readonly kind: 'suspend';
       readonly seq: number;
@@ -467,12 +467,3 @@ export interface InputPage {
   /** Null: the listing is complete. */
   readonly next: InputPosition | null;
 }
-
-/** First feature level that reserves jobs ahead, and passes reserved jobs to other sessions. */
-export const AHEAD_LEVEL = 5;
-
-/** First feature level that undoes the start of a returned job. */
-export const UNDONE_START_LEVEL = 6;
-
-/** First feature level at which the node of a worker times its acknowledgements, and the history shows unacknowledged deliveries. */
-export const DELIVERY_LEVEL = 7;

@@ -9,13 +9,13 @@ import {
   ENDLESS_RETRY,
   encodeEntry,
   encodeNodeUp,
-  FLOW_LEVEL,
   type JobSpec,
   NO_FLOW,
   type Outcome,
   type SnapshotCursor,
 } from '../../src/state/index.js';
 import { JOBS_PER_PAGE } from '../../src/state/jobs/fields.js';
+import { SINCE } from '../../src/state/levels.js';
 import { accessContent, randomAccessChange } from '../unit/state/access-fixture.js';
 import { CoreChecker } from '../unit/state/core-checker.js';
 import {
@@ -196,7 +196,7 @@ export class History {
             : null,
       traceparent: s.a % 3 === 0 ? `span ${s.c}` : '',
       seed: s.b,
-      key: fixture.core.level < FLOW_LEVEL ? '' : KEYS[(s.a + s.c * 2) % KEYS.length],
+      key: fixture.core.level < SINCE.keysAndLimits ? '' : KEYS[(s.a + s.c * 2) % KEYS.length],
     };
   }
 
@@ -241,7 +241,7 @@ export class History {
               ...complete(seq, token, 'r'.repeat(s.c % 7 === 0 ? 700 : s.c % 5)),
               resultBlob: s.b % 4 === 0 ? this.#blob(s) : null,
             };
-    const pauseKeyMs = fixture.core.level >= FLOW_LEVEL && s.a % 7 === 0 ? s.b % 90 : 0;
+    const pauseKeyMs = fixture.core.level >= SINCE.keysAndLimits && s.a % 7 === 0 ? s.b % 90 : 0;
     this.outcomes.push({ session: session.id, outcome });
     fixture.do((b) =>
       b.outcomes(session.id, session.epoch, s.c % 12, [{ ...outcome, pauseKeyMs }], s.b % 2 === 0),

@@ -14,14 +14,12 @@ import {
   type After,
   ALL_ON,
   type Core,
-  GROUP_LEVEL,
-  GUEST_LEVEL,
   JOB_STATES,
   type JobSpec,
   ON,
-  STEP_LEVEL,
   type Unique,
 } from '../../src/state/index.js';
+import { SINCE } from '../../src/state/levels.js';
 import type { RelationEvent } from '../checker/journal/relation-events.js';
 import { RelationModel } from '../checker/journal/relations.js';
 import { withListeners } from '../simulator/journal/journal.js';
@@ -72,7 +70,7 @@ export class RelationHistory extends History {
           event.type === 'ended' ? (event.isSuperseded ? 'superseded' : event.ending) : event.type,
         );
     };
-    fixture.do((b) => b.level(GROUP_LEVEL));
+    fixture.do((b) => b.level(SINCE.relations));
     const limits = {
       groupsMax: 6 + below(8),
       keptJobsMax: 8 + below(40),
@@ -85,7 +83,7 @@ export class RelationHistory extends History {
   }
 
   get #isRaised(): boolean {
-    return this.fixture.core.level >= STEP_LEVEL;
+    return this.fixture.core.level >= SINCE.workflowRoles;
   }
 
   #pick<T>(items: readonly T[]): T {
@@ -101,8 +99,8 @@ export class RelationHistory extends History {
     const { fixture } = this;
     if (fixture.core.lastBatch(fixture.incarnation) < 0) this.run(this.#step(36));
     const kind = this.#below(100);
-    if (kind < 4) fixture.do((b) => b.level(this.#isRaised ? GUEST_LEVEL : STEP_LEVEL));
-    if (kind > 96 && fixture.core.level >= GUEST_LEVEL) fixture.do(makeRoom({ spared: 0 }).encode);
+    if (kind < 4) fixture.do((b) => b.level(this.#isRaised ? SINCE.guests : SINCE.workflowRoles));
+    if (kind > 96 && fixture.core.level >= SINCE.guests) fixture.do(makeRoom({ spared: 0 }).encode);
     if (kind < 24) this.#submit();
     else if (kind < 36) this.#changeGroup();
     else if (kind < 54) this.#work();

@@ -1,9 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { FLOW_LEVEL } from '../../src/state/index.js';
 import { JOBS_PER_PAGE, M_FIELDS } from '../../src/state/jobs/fields.js';
 import { NO_MORE } from '../../src/state/jobs/page.js';
-import { CORRECTED_LEVEL, SUPPORTED_LEVEL } from '../../src/state/levels.js';
+import { SINCE, SUPPORTED_LEVEL } from '../../src/state/levels.js';
 import { byLane, PROPERTY_SEED } from '../support/lane.js';
 import { History, step } from './history.js';
 
@@ -46,7 +45,9 @@ describe('random histories', () => {
       fc.property(fc.array(fc.noBias(step), { minLength: 150, maxLength: 250, size: 'max' }), (steps) => {
         const history = new History();
         const { fixture } = history;
-        fixture.do((b) => b.level([FLOW_LEVEL, CORRECTED_LEVEL, SUPPORTED_LEVEL][steps.length % 3]!));
+        fixture.do((b) =>
+          b.level([SINCE.keysAndLimits, SINCE.repetitionComparesOptions, SUPPORTED_LEVEL][steps.length % 3]!),
+        );
         fixture.do((b) => b.settings({ keysMax: 8 }));
         fixture.do((b) => b.queueFlow('default', 'f', { ordered: true }));
         for (const s of steps) {

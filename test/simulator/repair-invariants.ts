@@ -4,8 +4,8 @@ import { errorSignature } from '../../src/state/jobs/error-signature.js';
 import { attachmentsOf } from '../../src/state/jobs/extras.js';
 import type { JobPage } from '../../src/state/jobs/page.js';
 import { readJobPage } from '../../src/state/jobs/read-page.js';
+import { SINCE } from '../../src/state/levels.js';
 import type { BodyStore } from '../../src/state/stores.js';
-import { REPAIR_LEVEL } from '../../src/state/types.js';
 
 const ALL = { pageSize: Number.POSITIVE_INFINITY, after: 0, budget: Number.POSITIVE_INFINITY };
 const JOB_PAGE = /^jobs\/(\d+)$/;
@@ -19,10 +19,10 @@ const NO_BODIES: BodyStore = {
 
 /**
  * Compares the failure groups and the counters of unacknowledged jobs with the records, and returns the differences. Each signature
- * must have room for a group of its own. Below `REPAIR_LEVEL` it loads no page from disk, so that recorded runs stay the same.
+ * must have room for a group of its own. Below `SINCE.jobRepairs` it loads no page from disk, so that recorded runs stay the same.
  */
 export function failureViolations(core: Core): string[] {
-  if (core.level < REPAIR_LEVEL) return [];
+  if (core.level < SINCE.jobRepairs) return [];
   const counted = new Tally();
   const recounted = new Tally();
   for (const { namespace, function: fn, signature, jobs, unacknowledged } of core.failureGroups(() => true)) {

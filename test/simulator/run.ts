@@ -1,6 +1,6 @@
 import { DEFAULT_TIMINGS } from '../../src/node/index.js';
-import { CORRECTED_LEVEL, FIRST_LEVEL, RESERVE_LEVEL, SCOPE_LEVEL } from '../../src/state/levels.js';
-import { DEFAULT_SETTINGS, FLOW_LEVEL, type Settings } from '../../src/state/types.js';
+import { FIRST_LEVEL, SINCE } from '../../src/state/levels.js';
+import { DEFAULT_SETTINGS, type Settings } from '../../src/state/types.js';
 import { checkAccess } from '../checker/access/check.js';
 import { check, type Guarantees, Recorder } from '../checker/index.js';
 import { SimCluster, type SimClusterOptions } from './cluster.js';
@@ -112,14 +112,15 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
     // Only one node is old, so that the level of the loads is reached during the run.
     const older = [
       FIRST_LEVEL,
-      FLOW_LEVEL - 1,
-      FLOW_LEVEL,
-      CORRECTED_LEVEL,
-      SCOPE_LEVEL,
-      RESERVE_LEVEL,
+      SINCE.keysAndLimits - 1,
+      SINCE.keysAndLimits,
+      SINCE.repetitionComparesOptions,
+      SINCE.scopeChecks,
+      SINCE.namespaceReserves,
     ].filter(
       // A level that came after a recorded run must not change its choice.
-      (level) => level !== plan.level && level <= Math.max(CORRECTED_LEVEL, plan.level ?? level),
+      (level) =>
+        level !== plan.level && level <= Math.max(SINCE.repetitionComparesOptions, plan.level ?? level),
     );
     world.random.pick(cluster.nodes).featureLevelMax = world.random.pick(older);
   } else if (plan.faults.includes('upgrade')) {

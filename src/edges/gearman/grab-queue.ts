@@ -1,5 +1,5 @@
 import type { Timer } from '../../base/clock.js';
-import { AHEAD_LEVEL } from '../../state/types.js';
+import { SINCE } from '../../state/levels.js';
 import type { Answer } from './answers.js';
 import type { Deps } from './deps.js';
 import type { GrabKind } from './held-job.js';
@@ -71,7 +71,7 @@ export class GrabQueue {
     const { api, clock, reservations } = this.#deps;
     const nowMs = clock.monotonicMs();
     const other = reservations.oldest(this.#worker.offered);
-    const mayTakeOver = other !== null && api.featureLevel() >= AHEAD_LEVEL;
+    const mayTakeOver = other !== null && api.featureLevel() >= SINCE.reservationAhead;
     if (mayTakeOver && nowMs - other.sinceMs >= TAKE_OVER_MS) this.#worker.takeOver(other);
     else if (mayTakeOver && mayWait) this.#after(TAKE_OVER_MS + 1, () => this.noJobYet(false));
     else if (this.#jobExpectedUntilMs > nowMs) this.answerWithin(this.#jobExpectedUntilMs - nowMs);

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '../../base/clock.js';
 import type { NodeApi } from '../../node/contract/interface.js';
-import { UNDONE_START_LEVEL } from '../../state/types.js';
+import { SINCE } from '../../state/levels.js';
 import { BEGUN_RESERVE_MS, type GearmanLimits, WAKE_GRACE_MS } from './limits.js';
 
 interface ReservationParts {
@@ -39,7 +39,7 @@ export class Reservation<Job extends ReservedJob = ReservedJob> {
     this.sinceMs = clock.monotonicMs();
     this.#all = reservations;
     if (!job.begun) reservations.add(this);
-    const waitsLong = job.begun && (worker.isLate || api.featureLevel() < UNDONE_START_LEVEL);
+    const waitsLong = job.begun && (worker.isLate || api.featureLevel() < SINCE.undeliveredJobReturns);
     this.#timer = clock.setTimer(waitsLong ? BEGUN_RESERVE_MS : limits.reserveMs, () => {
       worker.isLate ||= job.begun;
       api.wakeWorkers(job.function);

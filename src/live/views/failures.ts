@@ -1,6 +1,7 @@
 import { cut } from '../../base/phrases.js';
 import { errorSignature } from '../../state/jobs/error-signature.js';
-import { type FailureGroup, REPAIR_LEVEL } from '../../state/types.js';
+import { SINCE } from '../../state/levels.js';
+import type { FailureGroup } from '../../state/types.js';
 import type { FailedCounts, FailureAction, FailureList, FailureRow, Query } from '../view-types.js';
 import { each, type Steps, type ViewContext } from './context.js';
 import { accepts, DEFAULT_ROWS, finder, fitting } from './lists.js';
@@ -27,7 +28,7 @@ export function* failures(context: ViewContext, query: Query & { view: 'failures
     unacknowledged: groups.reduce((sum, group) => sum + group.unacknowledged, 0),
     evicted,
     asOf: { lastJob: core.lastJob, index: core.appliedIndex },
-    hasActions: core.level >= REPAIR_LEVEL,
+    hasActions: core.level >= SINCE.jobRepairs,
   };
 }
 
@@ -69,6 +70,6 @@ function failureRow({ core, audience }: ViewContext, group: FailureGroup): Failu
     error: { code: group.code, message: cut(group.message, MESSAGE_LENGTH) },
     exampleId,
     scope,
-    actions: core.level >= REPAIR_LEVEL ? audience.offer('operate', group, ...actions) : [],
+    actions: core.level >= SINCE.jobRepairs ? audience.offer('operate', group, ...actions) : [],
   };
 }

@@ -1,13 +1,7 @@
 import { jobsAre, roughly, rounded } from '../../base/phrases.js';
 import { GearmeshError } from '../../state/errors.js';
-import {
-  DEFAULT_NAMES,
-  type KeyView,
-  type QueueDefaults,
-  REPAIR_LEVEL,
-  type Settings,
-  STEP_LEVEL,
-} from '../../state/types.js';
+import { SINCE } from '../../state/levels.js';
+import { DEFAULT_NAMES, type KeyView, type QueueDefaults, type Settings } from '../../state/types.js';
 import { FunctionFigures } from '../board/function-figures.js';
 import { type Finding, verdict } from '../verdict.js';
 import {
@@ -89,7 +83,7 @@ export function functionRow({ board, audience }: ViewContext, fn: FunctionFigure
 /** Sums by namespace. A page has room for the buttons of three. */
 export function backoffsOf({ core, audience }: ViewContext, some: readonly FunctionFigures[]): Backoff[] {
   const sums = new Map<string, number>();
-  for (const fn of core.level >= STEP_LEVEL ? some : []) {
+  for (const fn of core.level >= SINCE.retryInBackoff ? some : []) {
     if (fn.inBackoff > 0 && audience.offer('operate', fn, 'end-backoff').length > 0)
       sums.set(fn.namespace, (sums.get(fn.namespace) ?? 0) + fn.inBackoff);
   }
@@ -145,7 +139,7 @@ export function* functionDetail(context: ViewContext, name: FunctionName): Steps
     defaults: {
       own: queue.defaults ?? {},
       cluster: audience.rights.somewhere('readCluster') ? clusterDefaults(core.settings) : {},
-      actions: core.level >= REPAIR_LEVEL ? audience.offer('operate', fn, 'defaults') : [],
+      actions: core.level >= SINCE.queueDefaults ? audience.offer('operate', fn, 'defaults') : [],
     },
   };
 }

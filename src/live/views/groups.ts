@@ -1,15 +1,8 @@
 import { cut } from '../../base/phrases.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { ListedGroup } from '../../state/inspect/types.js';
-import {
-  type AfterView,
-  BULK_STATES,
-  endOf,
-  GROUP_LEVEL,
-  type GroupView,
-  STEP_LEVEL,
-  type Step,
-} from '../../state/types.js';
+import { SINCE } from '../../state/levels.js';
+import { type AfterView, BULK_STATES, endOf, type GroupView, type Step } from '../../state/types.js';
 import type { ConditionRow, GroupDetail, GroupList, GroupRow, GroupsQuery, StepRow } from '../group-types.js';
 import type { ListQuery } from '../view-types.js';
 import { each, type Steps, type ViewContext } from './context.js';
@@ -37,7 +30,7 @@ export function* groups({ core, audience }: ViewContext, query: GroupsQuery & Li
     core.inspector.groups(parent ? { namespace: namespace || 'default', id: parent } : undefined),
     visit,
   );
-  return { rows: fitting(rows), total, isSupported: core.level >= GROUP_LEVEL };
+  return { rows: fitting(rows), total, isSupported: core.level >= SINCE.relations };
 }
 
 function groupRow(group: GroupView): GroupRow {
@@ -64,7 +57,7 @@ export function groupDetail({ core, audience }: ViewContext, namespace: string, 
   }
   const { parentId, functions, keep, failFast, idleTimeoutMs, retentionMs } = group;
   const hasCleanUp =
-    core.level >= STEP_LEVEL &&
+    core.level >= SINCE.workflowRoles &&
     group.steps.some(({ after }) => after.some(({ on }) => endOf(on) !== 'succeeded'));
   const detail: GroupDetail = {
     ...groupRow(group),

@@ -2,12 +2,12 @@ import { characterStart, cutBytes } from '../../base/cut-text.js';
 import type { Exhaustive } from '../../base/fields.js';
 import { cut } from '../../base/phrases.js';
 import { GearmeshError } from '../../state/errors.js';
+import { SINCE } from '../../state/levels.js';
 import {
   type Attempt,
   ENDLESS_RETRY,
   type JobError,
   type JobView,
-  REPAIR_LEVEL,
   STACK_BYTES_MAX,
 } from '../../state/types.js';
 import { awaitedSteps, entryText } from '../journal-text.js';
@@ -92,7 +92,8 @@ function errorText(error: JobError | null, length: number): ErrorText | null {
 
 function canUpdate({ core }: ViewContext, job: JobView): boolean {
   return (
-    core.level >= REPAIR_LEVEL && (job.state === 'scheduled' || (job.state === 'queued' && job.token === 0))
+    core.level >= SINCE.jobRepairs &&
+    (job.state === 'scheduled' || (job.state === 'queued' && job.token === 0))
   );
 }
 
@@ -108,7 +109,7 @@ function actionsOf(context: ViewContext, job: JobView): JobAction[] {
   const { audience, core } = context;
   if (job.state === 'succeeded') return audience.offer('operate', job, 'delete');
   const retry: JobAction[] = job.after?.some(({ state }) => state === 'unmet') ? [] : ['retry'];
-  if (job.unacknowledged && core.level >= REPAIR_LEVEL)
+  if (job.unacknowledged && core.level >= SINCE.jobRepairs)
     return audience.offer('operate', job, ...retry, 'acknowledge', 'delete');
   if (job.finishedWall !== 0) return audience.offer('operate', job, ...retry, 'delete');
   if (job.cancelRequested) return [];

@@ -1,7 +1,7 @@
 import { formatCalendar } from '../../base/calendar.js';
 import { timingText } from '../../base/cron-timing.js';
 import { ulidTimeMs } from '../../base/ulid.js';
-import { TIMING_LEVEL } from '../../state/schedules/types.js';
+import { SINCE } from '../../state/levels.js';
 import type { ScheduleView } from '../../state/types.js';
 import type { List, ListQuery, ScheduleAction, ScheduleRow } from '../view-types.js';
 import type { Steps, ViewContext } from './context.js';
@@ -52,7 +52,9 @@ function lastRunAt({ lastJobId, lastWall }: ScheduleView): number {
 function scheduleRow({ core, board, audience }: ViewContext, schedule: ScheduleView): ScheduleRow {
   const { id, namespace, paused, fired, missed, skipped, skippedBy, overlapped } = schedule;
   const controls: ScheduleAction[] =
-    core.level < TIMING_LEVEL ? [] : ['trigger-schedule', paused ? 'resume-schedule' : 'pause-schedule'];
+    core.level < SINCE.scheduleTimings
+      ? []
+      : ['trigger-schedule', paused ? 'resume-schedule' : 'pause-schedule'];
   return {
     id,
     ...(schedule.set !== '' && { declaredAs: `${schedule.name} in the set ${schedule.set}` }),

@@ -1,10 +1,10 @@
 import type { Clock } from '../../base/clock.js';
 import type { AccessView } from '../../state/access/access-state.js';
 import { hourOf } from '../../state/access/tokens.js';
-import { ACCESS_LEVEL } from '../../state/access/types.js';
 import { access } from '../../state/commands/access.js';
 import { raiseLevel } from '../../state/commands/cluster.js';
 import type { Core } from '../../state/interface.js';
+import { SINCE } from '../../state/levels.js';
 import type { AccessSource, Scope } from '../contract/access.js';
 import { proposeCommand } from '../proposals/propose.js';
 import { hasState, type Running } from './running.js';
@@ -76,7 +76,7 @@ export class ReplicaAccess implements AccessSource {
     // that has stored this command replays the change after a restart, even if it reaches no leader.
     const engine = this.#parts.running()?.engine;
     if (this.#changes > 0 && engine?.acceptsBatches === true) {
-      void proposeCommand(engine.proposals, raiseLevel({ level: ACCESS_LEVEL }), {
+      void proposeCommand(engine.proposals, raiseLevel({ level: SINCE.accessControl }), {
         repeatable: false,
         hasCaller: false,
       });

@@ -1,13 +1,6 @@
 import type { GearmeshError } from '../../state/errors.js';
-import {
-  AT_MOST_ONCE,
-  AT_MOST_ONCE_LEVEL,
-  endOf,
-  FLOW_LEVEL,
-  GROUP_LEVEL,
-  type JobSpec,
-  STEP_LEVEL,
-} from '../../state/types.js';
+import { SINCE } from '../../state/levels.js';
+import { AT_MOST_ONCE, endOf, type JobSpec } from '../../state/types.js';
 import type { SubmitOptions, SubmitResult } from '../contract/interface.js';
 import { type CallParts, submit, submitUnlessRefused } from './job-calls.js';
 import { levelError } from './needs-level.js';
@@ -25,7 +18,7 @@ export function admitJobs(
 ): Promise<SubmitResult[]> {
   const { memory } = running.engine;
   const send = (): Promise<SubmitResult[]> => {
-    if (parts.core.level >= AT_MOST_ONCE_LEVEL && !memory.isLow)
+    if (parts.core.level >= SINCE.atMostOnce && !memory.isLow)
       return submit(parts, namespace, specs, options);
     const memoryError = memory.refusalOfJobs(namespace);
     return submitUnlessRefused(
@@ -44,12 +37,11 @@ export function admitJobs(
 
 function levelErrorOf(running: Running, spec: JobSpec): GearmeshError | null {
   const { level } = running.booted.core;
-  if (level >= AT_MOST_ONCE_LEVEL) return null;
-  if (spec.retry?.maxAttempts === AT_MOST_ONCE)
-    return levelError(running, AT_MOST_ONCE_LEVEL, 'at-most-once');
+  if (level >= SINCE.atMostOnce) return null;
+  if (spec.retry?.maxAttempts === AT_MOST_ONCE) return levelError(running, SINCE.atMostOnce, 'at-most-once');
   if (spec.relations?.after.some(({ on }) => on !== endOf(on)))
-    return levelError(running, STEP_LEVEL, 'a fan-out or an undo step');
-  if (spec.relations !== undefined && level < GROUP_LEVEL)
-    return levelError(running, GROUP_LEVEL, 'a group, a condition or a rule for a unique key');
-  return spec.key && level < FLOW_LEVEL ? levelError(running, FLOW_LEVEL, 'a key') : null;
+    return levelError(running, SINCE.workflowRoles, 'a fan-out or an undo step');
+  if (spec.relations !== undefined && level < SINCE.relations)
+    return levelError(running, SINCE.relations, 'a group, a condition or a rule for a unique key');
+  return spec.key && level < SINCE.keysAndLimits ? levelError(running, SINCE.keysAndLimits, 'a key') : null;
 }

@@ -1,9 +1,9 @@
 import type { Log } from '../../base/log.js';
 import { REQUESTED } from '../../state/access/audited-call.js';
-import { ACCESS_LEVEL } from '../../state/access/types.js';
 import { actor as actorCommand } from '../../state/commands/access.js';
 import type { Command } from '../../state/commands/declare.js';
 import type { Core } from '../../state/interface.js';
+import { SINCE } from '../../state/levels.js';
 import type { CallOptions } from '../contract/interface.js';
 import type { AuditTarget } from '../contract/operations/operation.js';
 import { type Commands, proposeCommand } from '../proposals/propose.js';
@@ -70,7 +70,7 @@ export function auditRequest(
   level = running?.booted.core.level ?? 0,
 ): void {
   const { actor } = call;
-  if (actor === undefined || running === null || level < ACCESS_LEVEL) {
+  if (actor === undefined || running === null || level < SINCE.accessControl) {
     logRequest(log, call, operation);
     return;
   }

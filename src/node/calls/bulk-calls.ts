@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/clock.js';
 import { changeJobs } from '../../state/commands/change-jobs.js';
 import type { JobFilter } from '../../state/job-filter.js';
-import { REPAIR_LEVEL, STEP_LEVEL } from '../../state/types.js';
+import { SINCE } from '../../state/levels.js';
 import { type BulkPosition, type BulkRequest, type BulkStep, DEFERRED_MAX } from '../contract/bulk.js';
 import type { CallOptions } from '../contract/interface.js';
 import type { AuditTarget } from '../contract/operations/operation.js';
@@ -45,13 +45,13 @@ async function takeStep(running: () => Running, request: BulkRequest, call: Call
     running().booted.core.appliedIndex < position.asOf.index
   )
     await running().engine.reads.linearizable(call.signal);
-  needsLevel(running(), REPAIR_LEVEL, 'a bulk change');
+  needsLevel(running(), SINCE.jobRepairs, 'a bulk change');
   const { booted, engine } = running();
   const { core } = booted;
   const { action, dryRun, reason, graceMs } = request;
   const before = position ?? start(request.asOf ?? { lastJob: core.lastJob, index: core.appliedIndex });
   const onlyBackoff = action === 'retry' && request.filter.states.includes('scheduled');
-  if (onlyBackoff) needsLevel(running(), STEP_LEVEL, 'a retry of jobs in backoff');
+  if (onlyBackoff) needsLevel(running(), SINCE.retryInBackoff, 'a retry of jobs in backoff');
   const isCancel = action === 'cancel';
   const revisionMax = isCancel ? Number.MAX_SAFE_INTEGER : before.asOf.index;
   const filter = {

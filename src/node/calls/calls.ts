@@ -10,13 +10,12 @@ import type {
   SchedulePage,
   ScheduleQuery,
 } from '../../state/interface.js';
+import { SINCE } from '../../state/levels.js';
 import { limitReached } from '../../state/limits.js';
 import {
   type BlobRef,
   DEFAULT_SETTINGS,
   type FailureGroup,
-  FLOW_LEVEL,
-  GROUP_LEVEL,
   type GroupPage,
   type GroupQuery,
   type GroupView,
@@ -234,8 +233,9 @@ export abstract class NodeCalls implements NodeApi {
 
   listJobs(query: JobQuery, read: ReadOptions): Promise<JobPage> {
     return this.#read(read, (core, running) => {
-      if (query.key || query.scheduleId) needsLevel(running, FLOW_LEVEL, 'a filter by key or schedule');
-      if (query.groupId) needsLevel(running, GROUP_LEVEL, 'a filter by group');
+      if (query.key || query.scheduleId)
+        needsLevel(running, SINCE.keysAndLimits, 'a filter by key or schedule');
+      if (query.groupId) needsLevel(running, SINCE.relations, 'a filter by group');
       return core.listJobs({ ...query, budget: Math.min(query.budget, LIST_BUDGET) });
     });
   }
@@ -258,7 +258,7 @@ export abstract class NodeCalls implements NodeApi {
 
   #readGroups<T>(read: ReadOptions, find: (core: Core) => T): Promise<T> {
     return this.#read(read, (core) => {
-      needsLevel(this.requireServing(), GROUP_LEVEL, 'a group');
+      needsLevel(this.requireServing(), SINCE.relations, 'a group');
       return find(core);
     });
   }

@@ -1,5 +1,6 @@
+import { SINCE } from '../../state/levels.js';
 import type { ClusterMember, ClusterView, MemberCondition } from '../contract/interface.js';
-import { MEMBERSHIP_LEVEL, type Member } from '../contract/members.js';
+import type { Member } from '../contract/members.js';
 import type { NodeOptions } from '../contract/options.js';
 import type { NodeStatus } from '../contract/status.js';
 import type { Booted } from '../engine/boot.js';
@@ -24,7 +25,8 @@ export function clusterView(
     if (status?.sickness && !status.draining) return 'stalled';
     if (status === undefined || node?.up !== true) return 'starting';
     // From this level on, a learner can stay one for long.
-    const isBehind = core.level < MEMBERSHIP_LEVEL || status.applied + CAUGHT_UP_ENTRIES < core.appliedIndex;
+    const isBehind =
+      core.level < SINCE.memberChanges || status.applied + CAUGHT_UP_ENTRIES < core.appliedIndex;
     if (learners.has(one.raftId) && isBehind) return 'catching-up';
     if (status.draining) return 'draining';
     return node.stalled ? 'stalled' : 'serving';

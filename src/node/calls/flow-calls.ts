@@ -1,7 +1,8 @@
 import { type Clock, nextTurn } from '../../base/clock.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
-import { FLOW_LEVEL, type KeyPage, type KeyQuery, type KeyView } from '../../state/types.js';
+import { SINCE } from '../../state/levels.js';
+import type { KeyPage, KeyQuery, KeyView } from '../../state/types.js';
 import { queueError } from '../contract/answers.js';
 import type { FlowApi, TopKeysQuery } from '../contract/flow.js';
 import type { ReadOptions } from '../contract/interface.js';
@@ -79,7 +80,7 @@ export class FlowCalls implements FlowApi {
   async #coreWith(namespace: string, fn: string, read: ReadOptions): Promise<Core> {
     const running = this.#parts.requireServing();
     await waitForState(running.engine.reads, read);
-    needsLevel(running, FLOW_LEVEL, 'a list of keys');
+    needsLevel(running, SINCE.keysAndLimits, 'a list of keys');
     const { core } = running.booted;
     if (core.queue(namespace, fn) === null) throw queueError(new GearmeshError('NOT_FOUND'), fn);
     return core;

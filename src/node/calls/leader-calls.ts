@@ -1,9 +1,8 @@
-import { ACCESS_LEVEL } from '../../state/access/types.js';
 import { GearmeshError } from '../../state/errors.js';
+import { SINCE } from '../../state/levels.js';
 import type { MemberChange } from '../contract/cluster.js';
 import { inDoubt } from '../contract/in-doubt.js';
 import type { CallOptions, LeadershipResult, LevelResult } from '../contract/interface.js';
-import { MEMBERSHIP_LEVEL } from '../contract/members.js';
 import type { NodeOptions } from '../contract/options.js';
 import type { KnownStatus } from '../contract/status.js';
 import { changeMembers, notMember } from '../members/member-change.js';
@@ -89,7 +88,7 @@ export class LeaderCalls {
     if (kind === 'replace') return this.#changeAtLeader(change, call, progress);
     const { engine } = requireServing();
     await engine.reads.linearizable(call.signal);
-    needsLevel(requireServing(), MEMBERSHIP_LEVEL, `cluster ${kind}`);
+    needsLevel(requireServing(), SINCE.memberChanges, `cluster ${kind}`);
     const isMember = (name: string): boolean => engine.members.some((member) => member.name === name);
     const stranger = names.find((name) => !isMember(name));
     if (kind !== 'add' && stranger !== undefined) throw notMember(stranger, engine.members);
@@ -153,7 +152,7 @@ export class LeaderCalls {
     auditRequest(running(), options.log, call, operation);
     const result = await this.#raiseLevel(call);
     // The raise that enables the audit log can be recorded only afterwards.
-    if (before < ACCESS_LEVEL && result.level >= ACCESS_LEVEL) {
+    if (before < SINCE.accessControl && result.level >= SINCE.accessControl) {
       auditRequest(running(), options.log, call, operation, result.level);
     }
     return result;

@@ -3,7 +3,8 @@ import type { BlobClaim } from '../../state/blob-refs.js';
 import type { Command } from '../../state/commands/declare.js';
 import { setZone } from '../../state/commands/zone.js';
 import { GearmeshError } from '../../state/errors.js';
-import { AT_MOST_ONCE, AT_MOST_ONCE_LEVEL, type BlobRef } from '../../state/types.js';
+import { SINCE } from '../../state/levels.js';
+import { AT_MOST_ONCE, type BlobRef } from '../../state/types.js';
 import { proposeWithBlobs } from '../blobs/references.js';
 import type { CallOptions, ChangeResult } from '../contract/interface.js';
 import type { Operation } from '../contract/operations/operation.js';
@@ -87,7 +88,7 @@ export class OperationCalls {
       running().engine.memory.refusal(subject.namespace);
     if (refusal) throw refusal;
     const isAtMostOnce = plan.jobs?.some((job) => job?.retry?.maxAttempts === AT_MOST_ONCE);
-    const level = Math.max(command.level, isAtMostOnce ? AT_MOST_ONCE_LEVEL : 0);
+    const level = Math.max(command.level, isAtMostOnce ? SINCE.atMostOnce : 0);
     if (running().booted.core.level < level) {
       // Another node may just have raised the level.
       await running().engine.reads.linearizable(call.signal);

@@ -1,8 +1,7 @@
 import type { Random } from '../../base/random.js';
 import { raftIdFromDiskId } from '../../consensus/index.js';
 import type { Hello } from '../../peer/types.js';
-import { ACCESS_LEVEL } from '../../state/access/types.js';
-import { FIRST_LEVEL } from '../../state/levels.js';
+import { FIRST_LEVEL, SINCE } from '../../state/levels.js';
 import type { Settings } from '../../state/types.js';
 import type { Formation, Member } from '../contract/members.js';
 import { askSupported } from '../replication/feature-levels.js';
@@ -37,7 +36,7 @@ export async function proposeFormation(
   const listed = [...hellos.keys()];
   const levels = await Promise.all(listed.map((peer) => askSupported(requests, peer, REQUEST_MS)));
   const level = Math.min(parts.supports, ...levels);
-  const enforced = level >= ACCESS_LEVEL && (await allCheckCallers(parts, listed));
+  const enforced = level >= SINCE.accessControl && (await allCheckCallers(parts, listed));
   const members = [memberOf(name, memory.diskId, parts.ownPeerAddress)];
   for (const peer of peers) {
     const hello = hellos.get(peer.name);
@@ -82,7 +81,7 @@ export function collectPromises(
   );
 }
 
-/** True if this node and these peers check their callers. The peers must support `ACCESS_LEVEL`. */
+/** True if this node and these peers check their callers. The peers must support `SINCE.accessControl`. */
 async function allCheckCallers(
   { requests, checksCallers }: FounderParts,
   peers: readonly string[],

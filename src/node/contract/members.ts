@@ -18,9 +18,6 @@ export interface Member {
   readonly leaving?: true;
 }
 
-/** First feature level at which members can be added, removed and moved. */
-export const MEMBERSHIP_LEVEL = 5;
-
 const ANNOUNCED = { announced: true } as const;
 const LEAVING = { leaving: true } as const;
 
@@ -41,7 +38,7 @@ export interface Formation {
   readonly level: number;
   /** Present if the cluster begins with the flag `enforced`. */
   readonly enforced?: true;
-  /** For a disk that an existing cluster adds, from `MEMBERSHIP_LEVEL` on: see `MemberList`. */
+  /** For a disk that an existing cluster adds, from `SINCE.memberChanges` on: see `MemberList`. */
   readonly configuration?: number;
   /**
    * Number of this proposal of the founder, the node that forms the cluster. A higher number replaces a lower one. 0 if an

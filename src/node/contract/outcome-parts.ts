@@ -1,12 +1,6 @@
 import { outcomeBytes, type ReportedOutcome } from '../../state/batch-outcome.js';
-import {
-  type BlobRef,
-  FLOW_LEVEL,
-  JOURNAL_LEVEL,
-  type Outcome,
-  REPAIR_LEVEL,
-  SHARED_LEVEL,
-} from '../../state/types.js';
+import { SINCE } from '../../state/levels.js';
+import type { BlobRef, Outcome } from '../../state/types.js';
 import type { SessionOutcome } from './interface.js';
 
 /** Byte limit for the outcomes of one proposal. It leaves space for other commands in the same log entry. */
@@ -21,24 +15,25 @@ export function unsupported(
   outcome: ReportedOutcome,
   level: number,
 ): { feature: string; needed: number } | null {
-  if (outcome.kind === 'snooze' && level < REPAIR_LEVEL) return { feature: 'a snooze', needed: REPAIR_LEVEL };
-  if (outcome.kind === 'suspend' && level < JOURNAL_LEVEL)
-    return { feature: 'a step', needed: JOURNAL_LEVEL };
-  return (outcome.pauseKeyMs ?? 0) > 0 && level < FLOW_LEVEL
-    ? { feature: 'pause_key', needed: FLOW_LEVEL }
+  if (outcome.kind === 'snooze' && level < SINCE.attemptDetails)
+    return { feature: 'a snooze', needed: SINCE.attemptDetails };
+  if (outcome.kind === 'suspend' && level < SINCE.durableSteps)
+    return { feature: 'a step', needed: SINCE.durableSteps };
+  return (outcome.pauseKeyMs ?? 0) > 0 && level < SINCE.keysAndLimits
+    ? { feature: 'pause_key', needed: SINCE.keysAndLimits }
     : null;
 }
 
-/** Adds the seq. Below `REPAIR_LEVEL`, a failure is reported without its stack. */
+/** Adds the seq. Below `SINCE.attemptDetails`, a failure is reported without its stack. */
 export function placeOutcome(outcome: ReportedOutcome, seq: number, level: number): Outcome {
   // A cluster below this level has no shared limit.
-  const limitUse = level < SHARED_LEVEL ? undefined : outcome.limitUse;
+  const limitUse = level < SINCE.sharedLimits ? undefined : outcome.limitUse;
   if (outcome.kind === 'complete') {
     // In Node.js 20, `{ ...outcome, seq }` gives each object a hidden class of its own, which costs 1.5 µs for each job.
     const { kind, token, result, resultBlob, resultContentType, dataCount, pauseKeyMs } = outcome;
     return { kind, seq, token, result, resultBlob, resultContentType, dataCount, pauseKeyMs, limitUse };
   }
-  if (outcome.kind !== 'fail' || level >= REPAIR_LEVEL) return { ...outcome, seq, limitUse };
+  if (outcome.kind !== 'fail' || level >= SINCE.attemptDetails) return { ...outcome, seq, limitUse };
   return { ...outcome, seq, limitUse, error: { ...outcome.error, stack: undefined } };
 }
 

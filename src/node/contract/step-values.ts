@@ -2,8 +2,9 @@
 import { crc32 } from 'node:zlib';
 import { NO_BYTES } from '../../base/bytes.js';
 import { GearmeshError } from '../../state/errors.js';
+import { SINCE } from '../../state/levels.js';
 import { limitName } from '../../state/limits.js';
-import { type BlobRef, type JobSpec, LONG_STEPS_LEVEL, SIGNAL_BYTES_MAX } from '../../state/types.js';
+import { type BlobRef, type JobSpec, SIGNAL_BYTES_MAX } from '../../state/types.js';
 import type { CallOptions, NodeApi } from './interface.js';
 import type { RequestOf } from './operations/table.js';
 
@@ -22,7 +23,7 @@ export async function inlineOrBlob<T>(
   } catch (error) {
     const isFull =
       error instanceof GearmeshError && error.metadata.limit === limitName('journalInlineBytesMax');
-    if (!isFull || api.featureLevel() < LONG_STEPS_LEVEL) throw error;
+    if (!isFull || api.featureLevel() < SINCE.longSteps) throw error;
   }
   const writer = await api.createBlob(value.length, call);
   try {

@@ -3,7 +3,7 @@ import { createConsensus, raftIdFromDiskId } from '../../consensus/index.js';
 import type { Consensus, HardState, InitialState, Membership, SnapshotMark } from '../../consensus/types.js';
 import { createCore } from '../../state/index.js';
 import type { Core } from '../../state/interface.js';
-import { SHARING_LEVEL } from '../../state/levels.js';
+import { SINCE } from '../../state/levels.js';
 import {
   type BlobStore,
   createBodyStore,
@@ -245,7 +245,7 @@ export async function writeState(
   const writer = await store.begin(mark);
   const cursor = core.beginSnapshot();
   let sliceEnd = clock.monotonicMs() + SLICE_MS;
-  const next = () => cursor.next(() => false, spill !== undefined && core.level >= SHARING_LEVEL);
+  const next = () => cursor.next(() => false, spill !== undefined && core.level >= SINCE.spillFilesAsPacks);
   for (let page = next(); page !== null; page = next()) {
     const { key, version, bytes, spilled } = page;
     if (spilled !== undefined) {

@@ -3,12 +3,10 @@ import type { Command } from '../../state/commands/declare.js';
 import { makeRoom } from '../../state/commands/make-room.js';
 import { dropUnused } from '../../state/commands/queues.js';
 import type { Core } from '../../state/interface.js';
-import { RESERVE_LEVEL } from '../../state/levels.js';
+import { SINCE } from '../../state/levels.js';
 import type { MemoryRoom } from '../contract/memory-room.js';
 import { MEMORY_CROWDED_SHARE } from '../contract/options.js';
 
-/** First feature level with the command `dropUnused`. */
-const LEVEL = 2;
 /** Unused functions are removed above this share of `functionsMax`. */
 const FULL_SHARE = 0.8;
 /** See `makeRoom`. */
@@ -43,9 +41,10 @@ export class CleanUp {
     const now = clock.monotonicMs();
     const isCrowded = memory.ownShare >= MEMORY_CROWDED_SHARE;
     if (isCrowded) this.#crowdedMs = now;
-    if (core.level < LEVEL || now - this.#checkedMs < CHECK_INTERVAL_MS) return;
+    if (core.level < SINCE.dropUnused || now - this.#checkedMs < CHECK_INTERVAL_MS) return;
     this.#checkedMs = now;
-    if (now - this.#crowdedMs < PEAK_MS && core.level >= RESERVE_LEVEL) propose(makeRoom({ spared: SPARED }));
+    if (now - this.#crowdedMs < PEAK_MS && core.level >= SINCE.makeRoom)
+      propose(makeRoom({ spared: SPARED }));
     const kept = Math.min(core.settings.functionsMax * FULL_SHARE, isCrowded ? DROP_MAX : Infinity);
     const excess = Math.ceil(core.counts().functions - kept);
     if (excess <= 0) return;

@@ -1,8 +1,9 @@
 import type { Consensus } from '../../consensus/types.js';
 import type { Core } from '../../state/interface.js';
+import { SINCE } from '../../state/levels.js';
 import type { Blobs } from '../blobs/blobs.js';
 import type { KnownCluster } from '../contract/known-cluster.js';
-import { type Formation, MEMBERSHIP_LEVEL, type Member } from '../contract/members.js';
+import type { Formation, Member } from '../contract/members.js';
 import type { NodeOptions } from '../contract/options.js';
 import type { PeerRequests } from '../replication/peer-requests.js';
 
@@ -53,7 +54,7 @@ export class Learners {
       members: cluster.members,
       settings: {},
       level: core.level,
-      ...(core.level >= MEMBERSHIP_LEVEL && { configuration: cluster.configuration }),
+      ...(core.level >= SINCE.memberChanges && { configuration: cluster.configuration }),
       attempt: 0,
     };
     const before = await requests.request(name, 'form.decided', null, REQUEST_MS);

@@ -1,10 +1,10 @@
 import type { MembershipChange } from '../../consensus/types.js';
 import type { Announcement } from '../../peer/types.js';
 import { GearmeshError } from '../../state/errors.js';
-import { FIRST_LEVEL } from '../../state/levels.js';
+import { FIRST_LEVEL, SINCE } from '../../state/levels.js';
 import type { MemberChange } from '../contract/cluster.js';
 import { inDoubt } from '../contract/in-doubt.js';
-import { MEMBERSHIP_LEVEL, type Member } from '../contract/members.js';
+import type { Member } from '../contract/members.js';
 import { askSupported } from '../replication/feature-levels.js';
 import { REQUEST_MS } from './learners.js';
 import { namesOf, promotable, type Roster, refused } from './roster.js';
@@ -173,16 +173,16 @@ class Steps {
       return roster.placed(hello);
     }
     const node = this.#announcement(name);
-    if (node !== null && core.level >= MEMBERSHIP_LEVEL) {
+    if (node !== null && core.level >= SINCE.memberChanges) {
       roster.checkFit(node);
       // A disk that was replaced earlier has voted under its id, and must not return.
       if (node.clusterId === null || node.diskId === roster.find(name)?.diskId) return roster.placed(node);
     }
     if (this.#isStarted) return this.#log(`${name} cannot be reached: waiting for it`);
     if (!this.#hasWaited(CONNECT_MS)) return null;
-    if (node !== null && core.level < MEMBERSHIP_LEVEL) {
+    if (node !== null && core.level < SINCE.memberChanges) {
       throw refused(
-        `${name} runs at ${node.peer}. Another address needs feature level ${MEMBERSHIP_LEVEL}: until then, put it into --peers of all nodes`,
+        `${name} runs at ${node.peer}. Another address needs feature level ${SINCE.memberChanges}: until then, put it into --peers of all nodes`,
       );
     }
     throw refused(

@@ -1,5 +1,6 @@
 import { GearmeshError } from '../../state/errors.js';
-import { MEMBERSHIP_LEVEL, type Member } from '../contract/members.js';
+import { SINCE } from '../../state/levels.js';
+import type { Member } from '../contract/members.js';
 import { namesOf, promotable, type Roster } from './roster.js';
 
 /** Interval at which the leader reads the number of replicas. */
@@ -37,7 +38,7 @@ export class Placement {
   /** Called a few times per second at the leader. */
   check(): void {
     const roster = this.#roster;
-    if (this.#isBusy || roster.parts.core.level < MEMBERSHIP_LEVEL || roster.isJoint) return;
+    if (this.#isBusy || roster.parts.core.level < SINCE.memberChanges || roster.isJoint) return;
     this.#isBusy = true;
     void this.#run();
   }

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib';
 import type { Clock } from '../../base/clock.js';
 import type { LogEntry } from '../../consensus/types.js';
-import { CORRECTED_LEVEL } from '../../state/levels.js';
+import { SINCE } from '../../state/levels.js';
 import type { DataDirectory } from '../../storage/index.js';
 import type { NodeStatus } from '../contract/status.js';
 
@@ -117,7 +117,7 @@ export class LogHistory {
 
   #write(): Promise<void> | null {
     // Below this level, a data directory has only the files of the released versions.
-    if (!this.#isChanged || this.#writing !== null || this.#parts.core.level < CORRECTED_LEVEL) return null;
+    if (!this.#isChanged || this.#writing !== null || this.#parts.core.level < SINCE.logHistory) return null;
     this.#isChanged = false;
     this.#writtenMs = this.#parts.clock.monotonicMs();
     this.#pauseMs = Math.min(2 * this.#pauseMs, WRITE_MS_MAX);

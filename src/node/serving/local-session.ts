@@ -12,13 +12,8 @@ import {
 import { appendLog } from '../../state/commands/reports.js';
 import { credit, sessionClose, sessionDetach, sessionFunctions } from '../../state/commands/sessions.js';
 import type { GearmeshError } from '../../state/errors.js';
-import {
-  AHEAD_LEVEL,
-  type FunctionSpec,
-  type LeaseLostReason,
-  type Outcome,
-  REPAIR_LEVEL,
-} from '../../state/types.js';
+import { SINCE } from '../../state/levels.js';
+import type { FunctionSpec, LeaseLostReason, Outcome } from '../../state/types.js';
 import { proposeWithBlobs } from '../blobs/references.js';
 import { leaseError, levelTooLow } from '../contract/answers.js';
 import type {
@@ -119,7 +114,11 @@ export class LocalSession implements WorkerSession {
 
   settle(outcomes: readonly SessionOutcome[], credit: number, startNow = false): Promise<OutcomeResult[]> {
     const { level } = this.#parts.core;
-    if (level < REPAIR_LEVEL && this.#open && outcomes.some((one) => unsupported(one, level) !== null)) {
+    if (
+      level < SINCE.attemptDetails &&
+      this.#open &&
+      outcomes.some((one) => unsupported(one, level) !== null)
+    ) {
       return sendUnlessRefused<SessionOutcome, OutcomeResult>(
         outcomes,
         (one) => {
@@ -244,7 +243,7 @@ export class LocalSession implements WorkerSession {
     const { core } = this.#parts;
     const count = this.#pace.depth;
     if (count < Math.max(1, running) || this.#isLeaving || this.#queue.isReturning) return null;
-    if (core.level < AHEAD_LEVEL || !core.mayFillAhead(this.id)) return null;
+    if (core.level < SINCE.reservationAhead || !core.mayFillAhead(this.id)) return null;
     this.#queue.mayHaveAhead = true;
     return reserveAhead({ session: this.id, epoch: this.epoch, count });
   }
@@ -313,7 +312,7 @@ export class LocalSession implements WorkerSession {
 
   log(token: number, offset: number | null, text: Uint8Array): void {
     const { core } = this.#parts;
-    if (core.level < REPAIR_LEVEL || core.seqOfToken(token) === 0 || this.#isForbidden(token)) return;
+    if (core.level < SINCE.attemptDetails || core.seqOfToken(token) === 0 || this.#isForbidden(token)) return;
     this.#propose(appendLog({ token, offset, text }), false);
   }
 

@@ -1,5 +1,6 @@
 import { GearmeshError } from '../../state/errors.js';
-import { DELIVERY_LEVEL, type LeaseLostReason } from '../../state/types.js';
+import { SINCE } from '../../state/levels.js';
+import type { LeaseLostReason } from '../../state/types.js';
 import type { WorkerSession } from '../contract/interface.js';
 import { LocalSession } from './local-session.js';
 import { type SessionStart, type SessionsParts, sessionContinues } from './session-parts.js';
@@ -105,7 +106,7 @@ export class Sessions {
 
   /** Returns the jobs that their workers have not acknowledged in time. Must be called every `passedMs`. */
   checkAcknowledgements(passedMs: number): void {
-    if (this.#parts.core.level < DELIVERY_LEVEL) return;
+    if (this.#parts.core.level < SINCE.nodeTimesDeliveries) return;
     for (const session of this.#local.values()) session.checkAcknowledgements(passedMs);
   }
 

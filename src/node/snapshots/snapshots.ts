@@ -4,7 +4,7 @@ import type { Log } from '../../base/log.js';
 import type { Consensus, RaftMessage, SnapshotMark } from '../../consensus/types.js';
 import type { PeerFrame, Transport } from '../../peer/types.js';
 import type { Core } from '../../state/interface.js';
-import { FIRST_LEVEL, SHARING_LEVEL } from '../../state/levels.js';
+import { FIRST_LEVEL, SINCE } from '../../state/levels.js';
 import type { OpenSpill } from '../../storage/index.js';
 import type { LogSpace, SnapshotStore, Wal } from '../../storage/types.js';
 import type { KnownCluster } from '../contract/known-cluster.js';
@@ -225,7 +225,7 @@ export class Snapshots {
       await this.#parts.allowLevel(allowed);
     }
     this.#parts.begins();
-    const mayShare = core.level >= SHARING_LEVEL;
+    const mayShare = core.level >= SINCE.spillFilesAsPacks;
     const sizes = this.#dead.measure();
     const cursor = core.beginSnapshot();
     const mark: SnapshotMark = {

@@ -1,8 +1,5 @@
 /** Types and limits of access control. Tokens, grants and the audit log are part of the replicated state. */
 
-/** Feature level that tokens, grants, the flag `enforced` and the audit log need. */
-export const ACCESS_LEVEL = 3;
-
 /** The position of a role is its number in the log and in snapshots. */
 export const ROLES = ['viewer', 'submitter', 'worker', 'operator', 'admin'] as const;
 export type Role = (typeof ROLES)[number];

@@ -8,7 +8,6 @@ import { tiesOf } from '../groups/admission.js';
 import { SUPERSEDED } from '../groups/conditions.js';
 import { FROM_ACCEPTANCE, type Ties } from '../groups/format.js';
 import { addMember } from '../groups/members.js';
-import { STEP_LEVEL } from '../groups/types.js';
 import { setTimer } from '../jobs/due.js';
 import {
   CANCELLED,
@@ -26,7 +25,7 @@ import { addRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import { isEndless, retryToStore } from '../jobs/retry-policy.js';
 import { changeWaiting } from '../jobs/update.js';
 import { changeCount as countWaiters, recordSubmitter } from '../jobs/waiters.js';
-import { CORRECTED_LEVEL } from '../levels.js';
+import { SINCE } from '../levels.js';
 import { optionsDigest, repetitionDigest } from '../repetition.js';
 import type { State } from '../state.js';
 import { mixId, mixText } from '../tables/hash.js';
@@ -82,7 +81,7 @@ function replace(state: State, job: JobRecord, spec: SubmittedSpec): void {
   );
   const blob = spec.payloadBlob && takeBlob(state, spec.payloadBlob);
   state.jobsReplaced++;
-  if (state.level >= STEP_LEVEL) takeOptions(state, job, spec);
+  if (state.level >= SINCE.replacementTakesOptions) takeOptions(state, job, spec);
   changeWaiting(state, job, job.priority, dueWall, { body: spec.body, blob });
 }
 
@@ -122,7 +121,7 @@ export function createJob(
     ((spec.flags & SPEC_FLAG.priority) << FLAG_PRIORITY_SHIFT) |
     ((spec.flags & SPEC_FLAG.foreground) !== 0 ? FLAG_FOREGROUND : 0) |
     (endless ? FLAG_ENDLESS : 0) |
-    (state.level < CORRECTED_LEVEL ? 0 : optionsDigest(spec) << OPTIONS_DIGEST_SHIFT) |
+    (state.level < SINCE.repetitionComparesOptions ? 0 : optionsDigest(spec) << OPTIONS_DIGEST_SHIFT) |
     QUEUED;
   job.createdWall = state.wall;
   job.createdUs = state.elapsedUs;

@@ -3,15 +3,8 @@ import { ACCESS_CHANGE, type AccessChange, type AdminChange, changeProblems } fr
 import { TOKEN_PREFIX } from '../access/names.js';
 import type { KeyDigest } from '../access/token-text.js';
 import { hourOf } from '../access/tokens.js';
-import {
-  ACCESS_LEVEL,
-  type Actor,
-  ADMIN,
-  GRANTS_MAX,
-  type Grant,
-  TOKENS_MAX,
-  type TokenKey,
-} from '../access/types.js';
+import { type Actor, ADMIN, GRANTS_MAX, type Grant, TOKENS_MAX, type TokenKey } from '../access/types.js';
+import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import type { CommandResult } from '../types.js';
 import { declare } from './declare.js';
@@ -29,7 +22,7 @@ const UNCHANGED: Result = { value: 0 };
 /** Names the caller of the next command in the batch, which must have one answer. It becomes the outcome of an audit record. */
 export const actor = declare({
   number: 32,
-  level: ACCESS_LEVEL,
+  level: SINCE.accessControl,
   fields: AUDITED_CALL,
   answers: 0,
   apply(state, call) {
@@ -44,7 +37,7 @@ export const actor = declare({
  */
 export const access = declare({
   number: 33,
-  level: ACCESS_LEVEL,
+  level: SINCE.accessControl,
   fields: ACCESS_CHANGE,
   answers: 1,
   apply(state, change) {

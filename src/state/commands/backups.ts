@@ -1,5 +1,5 @@
 import { count } from '../format.js';
-import { BACKUP_LEVEL, FOLLOW_LEVEL } from '../levels.js';
+import { SINCE } from '../levels.js';
 import { reopen } from '../matching/match.js';
 import { record } from '../record-format.js';
 import { declare } from './declare.js';
@@ -8,7 +8,7 @@ import { answer } from './result.js';
 /** Records the time up to which a backup contains all changes. The recorded time never decreases, and never lies in the future. */
 export const noteBackup = declare({
   number: 65,
-  level: BACKUP_LEVEL,
+  level: SINCE.backupTimes,
   fields: record({ wall: count }),
   answers: 1,
   apply(state, { wall }) {
@@ -20,7 +20,7 @@ export const noteBackup = declare({
 /** As `noteBackup`, for a copy of the log. The time 0 reports that the store has lost the backup, and withdraws both records. */
 export const noteFollow = declare({
   number: 73,
-  level: FOLLOW_LEVEL,
+  level: SINCE.followTime,
   fields: record({ wall: count }),
   answers: 1,
   apply(state, { wall }) {
@@ -33,7 +33,7 @@ export const noteFollow = declare({
 /** Resumes the queues that a restore has paused. Answer: `value` is their number. */
 export const resumeRestored = declare({
   number: 66,
-  level: BACKUP_LEVEL,
+  level: SINCE.backupTimes,
   fields: record({}),
   answers: 1,
   apply(state) {

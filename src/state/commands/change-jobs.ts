@@ -7,11 +7,12 @@ import { RUNNING } from '../jobs/fields.js';
 import type { JobPage } from '../jobs/page.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
 import { changeWaiting } from '../jobs/update.js';
+import { SINCE } from '../levels.js';
 import { purgeEarly } from '../purge.js';
 import { record } from '../record-format.js';
 import type { State } from '../state.js';
 import { isLeftByParent, isReadByParent } from '../steps/children.js';
-import { BULK_ACTIONS, type CommandResult, REPAIR_LEVEL, STEP_LEVEL } from '../types.js';
+import { BULK_ACTIONS, type CommandResult } from '../types.js';
 import { declare } from './declare.js';
 import { cancelLive, queueAgain, retryRefusal } from './jobs.js';
 import { answer } from './result.js';
@@ -31,7 +32,7 @@ function holdsBack(state: State, job: JobRecord): boolean {
  */
 export const changeJobs = declare({
   number: 57,
-  level: REPAIR_LEVEL,
+  level: SINCE.jobRepairs,
   fields: record({
     action: oneOf('bulk action', BULK_ACTIONS),
     seqs: list(count),
@@ -63,7 +64,7 @@ export const changeJobs = declare({
         deleteEnded(state, seq);
       } else if (action === 'acknowledge') {
         if (!acknowledgeFailure(state, job)) continue;
-      } else if (job.isInBackoff && state.level >= STEP_LEVEL) {
+      } else if (job.isInBackoff && state.level >= SINCE.retryInBackoff) {
         if (purgeEarly(state, job.fn, seq)) continue;
         changeWaiting(state, job, job.priority, 0, undefined);
       } else {

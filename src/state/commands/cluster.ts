@@ -1,7 +1,7 @@
 import { type NodeUp, UnknownCommandError } from '../codec.js';
 import { bool, converted, count, f64, list, u32 } from '../format.js';
 import { startWaiterGrace } from '../jobs/waiters.js';
-import { SUPPORTED_LEVEL } from '../levels.js';
+import { SINCE, SUPPORTED_LEVEL } from '../levels.js';
 import type { NodeState } from '../nodes.js';
 import { record } from '../record-format.js';
 import { isValidSetting, SETTING_KEYS, settingKeys } from '../settings.js';
@@ -110,7 +110,8 @@ export const changeSettings = declare({
       if (key === undefined || !isValidSetting(key, value)) isValid = false;
       else next[key] = value;
     }
-    if (state.level >= 2 && next.initialBackoffMs > next.maxBackoffMs) isValid = false;
+    if (state.level >= SINCE.backoffSettingsChecked && next.initialBackoffMs > next.maxBackoffMs)
+      isValid = false;
     if (!isValid || next.dedupeWindowMinMs > next.dedupeWindowMs) {
       refuse(state, 'INVALID_FIELD');
       return;

@@ -3,7 +3,6 @@ import { changedFlow, FLOW_CHANGE, KEY_CHANGE } from '../flow/format.js';
 import { isKeyInUse, keysFull } from '../flow/job-steps.js';
 import { ensureKey, reviewKey } from '../flow/review.js';
 import {
-  FLOW_LEVEL,
   type FlowLimit,
   KEY_BYTES_MAX,
   KEY_PAUSE_MS_MAX,
@@ -16,6 +15,7 @@ import {
 } from '../flow/types.js';
 import { setFlow } from '../flow/upkeep.js';
 import { text } from '../format.js';
+import { SINCE } from '../levels.js';
 import { record } from '../record-format.js';
 import type { State } from '../state.js';
 import { declare } from './declare.js';
@@ -25,7 +25,7 @@ import { answer, refuse, refuseLimit } from './result.js';
 /** Changes the limits and the order of a function. Leases above a new limit continue. */
 export const queueFlow = declare({
   number: 42,
-  level: FLOW_LEVEL,
+  level: SINCE.keysAndLimits,
   appliesBelowLevel: true,
   fields: record(QUEUE, { change: FLOW_CHANGE }),
   answers: 1,
@@ -47,7 +47,7 @@ export const queueFlow = declare({
 /** Changes the limit, the weight or the pause of one key, which need not have jobs. */
 export const keyFlow = declare({
   number: 43,
-  level: FLOW_LEVEL,
+  level: SINCE.keysAndLimits,
   appliesBelowLevel: true,
   fields: record(QUEUE, { key: text, change: KEY_CHANGE }),
   answers: 1,
@@ -78,9 +78,9 @@ export const keyFlow = declare({
   },
 });
 
-/** Refuses an invalid command, and any command below `FLOW_LEVEL`. */
+/** Refuses an invalid command, and any command below `SINCE.keysAndLimits`. */
 function isRefused(state: State, isValid: boolean): boolean {
-  if (state.level >= FLOW_LEVEL && isValid) return false;
+  if (state.level >= SINCE.keysAndLimits && isValid) return false;
   refuse(state, isValid ? 'WRONG_STATE' : 'INVALID_FIELD');
   return true;
 }

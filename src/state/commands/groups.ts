@@ -3,13 +3,8 @@ import { GROUP_OPTIONS, REACH } from '../groups/format.js';
 import { cancelGroup, closeGroup, countedGroups, deleteGroup, recount } from '../groups/lifecycle.js';
 import { isWorkflow } from '../groups/roles.js';
 import { Group } from '../groups/table.js';
-import {
-  GROUP_DEPTH_MAX,
-  GROUP_LEVEL,
-  type GroupOptions,
-  type Objection,
-  STEP_LEVEL,
-} from '../groups/types.js';
+import { GROUP_DEPTH_MAX, type GroupOptions, type Objection } from '../groups/types.js';
+import { SINCE } from '../levels.js';
 import { record } from '../record-format.js';
 import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
@@ -30,7 +25,7 @@ function isSame(a: GroupOptions, b: GroupOptions): boolean {
 /** Creates a group, or finds the one with the same id and options. Answer: `value` is 1 for a new group. */
 export const groupCreate = declare({
   number: 45,
-  level: GROUP_LEVEL,
+  level: SINCE.relations,
   fields: record(GROUP, { parentId: text, options: GROUP_OPTIONS }),
   answers: 1,
   apply(state, { namespace, id, reach, parentId, options }) {
@@ -71,7 +66,7 @@ export const groupCreate = declare({
 function onGroup(
   number: number,
   act: (state: State, group: Group) => Objection | undefined,
-  level = GROUP_LEVEL,
+  level = SINCE.relations,
 ) {
   return declare({
     number,
@@ -101,7 +96,7 @@ export const groupWindDown = onGroup(
     if (group.isCancelled) return undefined;
     return group.hasEnded ? 'group' : void cancelGroup(state, group, true);
   },
-  STEP_LEVEL,
+  SINCE.workflowRoles,
 );
 
 export const groupDelete = onGroup(64, (state, group) => {

@@ -19,14 +19,14 @@ import { addToTotal, clearRunner, enterState, unqueue } from '../jobs/lifecycle.
 import { block, endWaiting, queue } from '../jobs/queueing.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import { changeWaiters } from '../jobs/waiters.js';
-import { CORRECTED_LEVEL } from '../levels.js';
+import { SINCE } from '../levels.js';
 import { purgeEarly } from '../purge.js';
 import { record } from '../record-format.js';
 import { exceeds } from '../reserves.js';
 import { ID } from '../shared-formats.js';
 import type { State } from '../state.js';
 import { mixText } from '../tables/hash.js';
-import { type CommandResult, REPAIR_LEVEL } from '../types.js';
+import type { CommandResult } from '../types.js';
 import { uniqueHolder } from '../unique/holders.js';
 import { declare } from './declare.js';
 import { findJob } from './job-id.js';
@@ -101,7 +101,7 @@ export function cancelLive(state: State, job: JobRecord, reason: string, graceMs
 
 /**
  * Queues a failed, cancelled or expired job again, like a new job. It keeps its id, its creation time, and its options except the
- * start deadline. From `REPAIR_LEVEL` on it also keeps its history, checkpoint and journal.
+ * start deadline. From `SINCE.jobRepairs` on it also keeps its history, checkpoint and journal.
  */
 export const retry = declare({
   number: 16,
@@ -130,10 +130,10 @@ export function retryRefusal(state: State, job: JobRecord): Partial<CommandResul
   if (isUndone(state, job) || (job.state === CANCELLED && job.hasBegunCleanUp))
     return { refusal: 'WRONG_STATE', limit: 'undone' };
   // Its payload is older than that of a job which may have run since.
-  if (state.level >= CORRECTED_LEVEL && isSuperseded(job))
+  if (state.level >= SINCE.supersededIsFinal && isSuperseded(job))
     return { refusal: 'WRONG_STATE', limit: 'superseded' };
   // The jobs behind a stopped key can fill a limit or hold the unique key, and they end only after this retry.
-  if (state.level >= CORRECTED_LEVEL && job.stopsKey) return null;
+  if (state.level >= SINCE.keyStopperSpared && job.stopsKey) return null;
   if (uniqueHolder(state, fn, job.extras?.uniqueKey ?? '') !== 0) return { refusal: 'WRONG_STATE' };
   if (exceeds(state, 'jobsMax', fn.namespace, countedJobs(state, null)))
     return limitRefusal(state, 'jobsMax');
@@ -189,7 +189,7 @@ export function queueAgain(state: State, job: JobRecord, isByHand = true): void 
 /** The start deadline is not kept, even if it has not passed yet. */
 function extrasAfterRetry(state: State, before: Extras): Extras | null {
   const { uniqueKey, retry, payloadBlob, history, log, checkpoint, submissionDigest } = before;
-  if (state.level < REPAIR_LEVEL) return Object.assign(newExtras(), { uniqueKey, retry, payloadBlob });
+  if (state.level < SINCE.jobRepairs) return Object.assign(newExtras(), { uniqueKey, retry, payloadBlob });
   const journal = before.journal && { ...before.journal, awaited: null };
   const kept = { uniqueKey, retry, payloadBlob, history, log, checkpoint, journal, submissionDigest };
   if (Object.values(kept).every((value) => value === null || value === '')) return null;
@@ -202,7 +202,7 @@ function extrasAfterRetry(state: State, before: Extras): Extras | null {
 /** Acknowledges a failed job. Answer: `value` is 1 if it was unacknowledged. */
 export const acknowledgeJob = declare({
   number: 58,
-  level: REPAIR_LEVEL,
+  level: SINCE.jobRepairs,
   fields: JOB,
   answers: 1,
   apply(state, { namespace, id }) {
@@ -215,7 +215,7 @@ export const acknowledgeJob = declare({
 /** Acknowledges failures that their callers have received. `revision` identifies the failure, because a job can fail again. */
 export const failuresDelivered = declare({
   number: 59,
-  level: REPAIR_LEVEL,
+  level: SINCE.jobRepairs,
   fields: list(record({ seq: count, revision: count })),
   answers: 0,
   apply(state, failures) {

@@ -3,6 +3,7 @@ import { loseUnacknowledged, returnUnstarted, revokeLease } from '../jobs/attemp
 import { setTimer } from '../jobs/due.js';
 import { acknowledge, assign, start } from '../jobs/leases.js';
 import { findRecord, recordOf } from '../jobs/record.js';
+import { SINCE } from '../levels.js';
 import { emptyAhead, fillAhead } from '../matching/ahead.js';
 import { matchLater, stopPoll, updateAvailability } from '../matching/availability.js';
 import { joinClass, removeIfDone } from '../matching/classes.js';
@@ -10,7 +11,6 @@ import { record } from '../record-format.js';
 import { close } from '../sessions-end.js';
 import { FUNCTION_SPECS } from '../shared-formats.js';
 import type { State } from '../state.js';
-import { AHEAD_LEVEL, DELIVERY_LEVEL, UNDONE_START_LEVEL } from '../types.js';
 import { declare } from './declare.js';
 import { answer, refuse } from './result.js';
 import { attachToOrigin, EPOCH, refusesSession } from './sessions.js';
@@ -37,7 +37,7 @@ export const acks = declare({
 /** Ends the leases that a connected worker has not acknowledged in time. Ignored for an old epoch. */
 export const returnUnacknowledged = declare({
   number: 85,
-  level: DELIVERY_LEVEL,
+  level: SINCE.nodeTimesDeliveries,
   fields: record(EPOCH, TOKENS),
   answers: 0,
   apply(state, { session, epoch, tokens }) {
@@ -68,7 +68,7 @@ export const startReserved = declare({
 /** Reserves waiting jobs for a session, up to `count` beyond its credit. Ignored for an old epoch. */
 export const reserveAhead = declare({
   number: 67,
-  level: AHEAD_LEVEL,
+  level: SINCE.reservationAhead,
   fields: record(EPOCH, { count }),
   answers: 0,
   apply(state, { session: id, epoch, count }) {
@@ -83,7 +83,7 @@ export const reserveAhead = declare({
  */
 export const returnAhead = declare({
   number: 69,
-  level: AHEAD_LEVEL,
+  level: SINCE.reservationAhead,
   fields: record(EPOCH, { after: count }),
   answers: 1,
   apply(state, { session: id, epoch, after }) {
@@ -99,7 +99,7 @@ export const returnAhead = declare({
  */
 export const passReserved = declare({
   number: 68,
-  level: AHEAD_LEVEL,
+  level: SINCE.reservationAhead,
   fields: record({ token: count, to: count }),
   answers: 0,
   apply(state, { token, to }) {
@@ -198,7 +198,7 @@ export const leaseRequest = declare({
 /** Like `leaseRequest`, with a limit in bytes: see `Session.bytesMax`. */
 export const leaseWithin = declare({
   number: 55,
-  level: 2,
+  level: SINCE.leaseWithin,
   appliesBelowLevel: true,
   fields: record({ bytesMax: count }, POLL),
   answers: 1,
@@ -248,7 +248,7 @@ export const leaseStop = declare({
 /** Ends a long poll whose answer was not sent, and releases its jobs. A sick node may not know the session, so it names the request. */
 export const leaseWithdraw = declare({
   number: 71,
-  level: UNDONE_START_LEVEL,
+  level: SINCE.lateCallsWithdrawn,
   fields: record({ namespace: text, requestId: text }),
   answers: 0,
   apply(state, { namespace, requestId }) {

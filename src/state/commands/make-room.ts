@@ -3,7 +3,7 @@ import { deleteGroup, toEvict } from '../groups/lifecycle.js';
 import { deleteEnded, endedCount } from '../jobs/ended.js';
 import { FAILED } from '../jobs/fields.js';
 import { recordOf } from '../jobs/record.js';
-import { RESERVE_LEVEL } from '../levels.js';
+import { SINCE } from '../levels.js';
 import { record } from '../record-format.js';
 import type { State } from '../state.js';
 import { FETCH_MS } from '../timers.js';
@@ -23,7 +23,7 @@ function pinnedRows({ keys, cohorts }: State): number {
  */
 export const makeRoom = declare({
   number: 86,
-  level: RESERVE_LEVEL,
+  level: SINCE.makeRoom,
   fields: record({ spared: u32 }),
   answers: 0,
   apply(state, { spared }) {

@@ -9,6 +9,7 @@ import { nextId } from '../groups/fan-out.js';
 import { settle } from '../groups/settle.js';
 import { RUNNING } from '../jobs/fields.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
+import { SINCE } from '../levels.js';
 import { matchAll } from '../matching/match.js';
 import { record } from '../record-format.js';
 import { idAt } from '../schedules/ids.js';
@@ -26,7 +27,6 @@ import {
 import { receiverOf, receiversOf, takeMessage } from '../steps/messages.js';
 import { claimRefusal, fixedRefusal, messageRefusal } from '../steps/room.js';
 import { wakeIfReady } from '../steps/suspension.js';
-import { JOURNAL_LEVEL, LONG_STEPS_LEVEL, UNREAD_LEVEL } from '../steps/types.js';
 import type { FunctionName } from '../tables/function-order.js';
 import type { CommandResult } from '../types.js';
 import { jobToJoin, uniqueHolder } from '../unique/holders.js';
@@ -60,7 +60,7 @@ function addressee(
 /** The first signal of a name stays, and another value is refused with ID_REUSED. Answer: `value` is 1 for a new signal. */
 export const signalJob = declare({
   number: 84,
-  level: JOURNAL_LEVEL,
+  level: SINCE.durableSteps,
   fields: SIGNAL,
   answers: 1,
   apply(state, signal) {
@@ -87,7 +87,7 @@ type Message = ReadOf<typeof MESSAGE>;
 /** As `signalJob`, by `messageId` instead of the name. `claim` is the value. Answer: `limit` names the step that has taken it. */
 export const sendMessage = declare({
   number: 89,
-  level: LONG_STEPS_LEVEL,
+  level: SINCE.longSteps,
   fields: MESSAGE,
   answers: 1,
   apply(state, sent) {
@@ -139,7 +139,7 @@ function deliver(
  */
 export const sendOrStart = declare({
   number: 105,
-  level: UNREAD_LEVEL,
+  level: SINCE.sendOrStart,
   fields: record(MESSAGE, { start: VALUE }),
   answers: 1,
   apply(state, sent) {

@@ -5,7 +5,7 @@ import { BLOB_CLAIM, type BlobClaim } from '../blob-refs.js';
 import { bodyLength, hasContent } from '../bodies.js';
 import { OUTCOME, RETRYABLE } from '../codec.js';
 import { ALIAS } from '../dedupe.js';
-import { IN_PLACE_LEVEL, IN_PLACE_REASON } from '../failure-types.js';
+import { IN_PLACE_REASON } from '../failure-types.js';
 import { LIMIT_USE } from '../flow/format.js';
 import { pauseKeyOf } from '../flow/job-steps.js';
 import { CACHED_KEYS, PREFETCHED, prefetchOutcomes } from '../flow/prefetch.js';
@@ -26,6 +26,7 @@ import { RESULT, SUCCEEDED } from '../jobs/fields.js';
 import { isUndelivered, start, unassign } from '../jobs/leases.js';
 import { findRecord, recordOf } from '../jobs/record.js';
 import { removeCheckpoint } from '../jobs/reports.js';
+import { SINCE } from '../levels.js';
 import { matchLater } from '../matching/availability.js';
 import { removeIfDone } from '../matching/classes.js';
 import type { State } from '../state.js';
@@ -194,7 +195,7 @@ function applyOutcome(state: State, seq: number): void {
   } else if (reported.kind === OUTCOME.release) {
     const keepsPlace =
       isUndelivered(state, session, job) ||
-      (state.level >= IN_PLACE_LEVEL && reported.reason === IN_PLACE_REASON);
+      (state.level >= SINCE.releaseInPlace && reported.reason === IN_PLACE_REASON);
     if (reserved) returnUnstarted(state, job, isAhead);
     else requeueReleased(state, job, keepsPlace, reported.reason === UNSTARTED_REASON);
   } else if (reported.kind === OUTCOME.suspend) {

@@ -5,6 +5,7 @@ import { bool, list, oneOf, text, u32 } from '../format.js';
 import { type FunctionState, JOBS_MAX } from '../functions.js';
 import { STATES } from '../job-filter.js';
 import { EXPIRED, QUEUED, RUNNING, SCHEDULED, SUCCEEDED } from '../jobs/fields.js';
+import { SINCE } from '../levels.js';
 import { reopen } from '../matching/match.js';
 import { dropPurges } from '../purge.js';
 import { record } from '../record-format.js';
@@ -12,15 +13,11 @@ import { QUEUE_DEFAULTS } from '../shared-formats.js';
 import type { State } from '../state.js';
 import { groupsRead } from '../steps/children.js';
 import { addSweep, CLOSES, PACED, SWEEP } from '../sweep.js';
-import { DEFAULT_NAMES, type QueueDefaults, REPAIR_LEVEL } from '../types.js';
+import { DEFAULT_NAMES, type QueueDefaults } from '../types.js';
 import { declare } from './declare.js';
 import { answer, refuse, refuseLimit } from './result.js';
 import { functionsFull } from './submit.js';
 
-/** First feature level at which jobs that are being purged are no longer assigned. */
-const CLOSING_LEVEL = 2;
-/** First feature level at which long purges are paced. */
-const PACING_LEVEL = 7;
 /** A purge that fits into this many entries is not paced, because its caller may count on an empty queue at the next call. */
 const QUICK_ENTRIES = 4;
 const WAITING = (1 << SCHEDULED) | (1 << QUEUED);
@@ -85,7 +82,7 @@ export const queueLimits = declare({
 /** Removes the defaults in `clear`, and sets those in `defaults`. Refused if the initial backoff would exceed the longest one. */
 export const queueDefaults = declare({
   number: 51,
-  level: REPAIR_LEVEL,
+  level: SINCE.queueDefaults,
   fields: record(QUEUE, { defaults: QUEUE_DEFAULTS, clear: list(oneOf('default', DEFAULT_NAMES)) }),
   answers: 1,
   apply(state, { namespace, fn: name, defaults, clear }) {
@@ -140,8 +137,9 @@ export const purge = declare({
 });
 
 function addPurges(state: State, fn: FunctionState, mask: number, jobs: number): void {
-  const pace = state.level >= PACING_LEVEL && jobs > QUICK_ENTRIES * state.settings.sweepSteps ? PACED : 0;
-  const waiting = state.level >= CLOSING_LEVEL ? mask & WAITING : 0;
+  const pace =
+    state.level >= SINCE.pacedPurges && jobs > QUICK_ENTRIES * state.settings.sweepSteps ? PACED : 0;
+  const waiting = state.level >= SINCE.purgeClosesQueue ? mask & WAITING : 0;
   if (waiting !== 0) {
     fn.purging = true;
     addSweep(state, SWEEP.purge, fn.id, waiting | CLOSES | pace, state.lastOrder);
@@ -184,7 +182,7 @@ export const queueDrop = declare({
 /** Removes at most `most` functions that nothing uses. Their totals are lost. */
 export const dropUnused = declare({
   number: 56,
-  level: 2,
+  level: SINCE.dropUnused,
   appliesBelowLevel: true,
   fields: record({ most: u32 }),
   answers: 0,

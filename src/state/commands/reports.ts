@@ -2,9 +2,9 @@ import { bytes, count, optional, text } from '../format.js';
 import { start } from '../jobs/leases.js';
 import { type JobRecord, recordOf } from '../jobs/record.js';
 import { appendToLog, storeCheckpoint } from '../jobs/reports.js';
+import { SINCE } from '../levels.js';
 import { record } from '../record-format.js';
 import type { State } from '../state.js';
-import { REPAIR_LEVEL } from '../types.js';
 import { declare } from './declare.js';
 import { answer, refuse } from './result.js';
 
@@ -25,7 +25,7 @@ function changeLeased(state: State, token: number, change: (job: JobRecord) => v
 
 export const appendLog = declare({
   number: 60,
-  level: REPAIR_LEVEL,
+  level: SINCE.attemptDetails,
   fields: record({ token: count, offset: optional(count, null), text: bytes }),
   answers: 1,
   apply: (state, log) => changeLeased(state, log.token, (job) => appendToLog(job, log.offset, log.text)),
@@ -33,7 +33,7 @@ export const appendLog = declare({
 
 export const saveCheckpoint = declare({
   number: 61,
-  level: REPAIR_LEVEL,
+  level: SINCE.attemptDetails,
   fields: record({ token: count, number: count, contentType: text, value: bytes }),
   answers: 1,
   apply: (state, { token, number, ...checkpoint }) =>

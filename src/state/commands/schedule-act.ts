@@ -1,19 +1,14 @@
 import { countTimes } from '../../base/cron-timing.js';
 import { variants } from '../codec.js';
 import { count, type ReadOf } from '../format.js';
+import { SINCE } from '../levels.js';
 import { record } from '../record-format.js';
 import { digestOf } from '../schedules/format.js';
 import { requestedIdAt } from '../schedules/ids.js';
 import { setPaused, timesOf, touchSchedule } from '../schedules/plan.js';
 import { checkJob, submitChecked, wouldOverlap } from '../schedules/submission.js';
 import type { Schedule } from '../schedules/table.js';
-import {
-  BACKFILL_TIMES_MAX,
-  BACKFILLS_MAX,
-  DISPOSITIONS,
-  PROBLEM,
-  TIMING_LEVEL,
-} from '../schedules/types.js';
+import { BACKFILL_TIMES_MAX, BACKFILLS_MAX, DISPOSITIONS, PROBLEM } from '../schedules/types.js';
 import type { State } from '../state.js';
 import type { JobId } from '../tables/hash.js';
 import { declare } from './declare.js';
@@ -33,7 +28,7 @@ export const ACT = variants('schedule action', ACTION.pause, {
  */
 export const scheduleAct = declare({
   number: 50,
-  level: TIMING_LEVEL,
+  level: SINCE.scheduleTimings,
   fields: ACT,
   answers: 1,
   apply: act,

@@ -3,12 +3,13 @@ import { NO_CALENDAR } from '../../base/calendar.js';
 import type { Timing } from '../../base/cron-timing.js';
 import { ALIAS } from '../dedupe.js';
 import { bool, type Format, list, optional, type ReadOf, text } from '../format.js';
+import { SINCE } from '../levels.js';
 import { record } from '../record-format.js';
 import { exceeds } from '../reserves.js';
 import { chosenText, type Declared, hasTiming, matches, redeclare } from '../schedules/declared.js';
 import { digestOf, TIMING } from '../schedules/format.js';
 import { plan } from '../schedules/plan.js';
-import { SETS_LEVEL, type SetReport } from '../schedules/sets.js';
+import type { SetReport } from '../schedules/sets.js';
 import { type Schedule, tailKey } from '../schedules/table.js';
 import { newTiming, PROBLEM } from '../schedules/types.js';
 import { ID } from '../shared-formats.js';
@@ -50,7 +51,7 @@ interface Step {
  */
 export const scheduleApply = declare({
   number: 62,
-  level: SETS_LEVEL,
+  level: SINCE.scheduleSets,
   fields: APPLICATION,
   answers: 1,
   apply(state, request) {

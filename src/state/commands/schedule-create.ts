@@ -4,7 +4,7 @@ import { SPEC_FLAG } from '../codec.js';
 import { ALIAS } from '../dedupe.js';
 import { type ReadOf, text } from '../format.js';
 import { retryToStore } from '../jobs/retry-policy.js';
-import { CORRECTED_LEVEL } from '../levels.js';
+import { SINCE } from '../levels.js';
 import { record } from '../record-format.js';
 import { digestWithTrace, untracedDigest } from '../repetition.js';
 import { exceeds } from '../reserves.js';
@@ -82,7 +82,7 @@ export function createOnce(state: State, creation: Creation, options: Options | 
     refuseLimit(state, 'schedulesMax');
   } else {
     const schedule = create(state, creation);
-    if (options !== null || state.level >= CORRECTED_LEVEL)
+    if (options !== null || state.level >= SINCE.repetitionComparesOptions)
       Object.assign(schedule.ensureExtras(), options, {
         timing,
         key: spec.key,
@@ -107,7 +107,7 @@ function digestsOf(
   const { timing = null, paused = false } = options ?? {};
   const withTimes = (digest: number): number =>
     timing === null ? digestWith(digest, calendar) : digestOf(timing, [digest]);
-  if (state.level < CORRECTED_LEVEL) return [withTimes(job.digest)];
+  if (state.level < SINCE.repetitionComparesOptions) return [withTimes(job.digest)];
   const fn = { namespace, name };
   const untraced = withTimes(untracedDigest(fn, job));
   const known = state.schedules.byId(job);

@@ -3,19 +3,13 @@ import type { Timing } from '../../base/cron-timing.js';
 import { offsetAt } from '../../base/zone.js';
 import { variants } from '../codec.js';
 import { bool, count, optional, type ReadOf, text } from '../format.js';
-import { CORRECTED_LEVEL } from '../levels.js';
+import { SINCE } from '../levels.js';
 import { record } from '../record-format.js';
 import { repetitionDigest } from '../repetition.js';
 import { digestOf, TIMING } from '../schedules/format.js';
 import { jitterDelayMs, timesOf, touchSchedule } from '../schedules/plan.js';
 import type { Schedule } from '../schedules/table.js';
-import {
-  newTiming,
-  PROBLEM,
-  type ScheduleChange,
-  type ScheduleRequest,
-  TIMING_LEVEL,
-} from '../schedules/types.js';
+import { newTiming, PROBLEM, type ScheduleChange, type ScheduleRequest } from '../schedules/types.js';
 import type { State } from '../state.js';
 import type { JobSpec, ScheduleSpec } from '../types.js';
 import { type Command, declare, type FieldsOf } from './declare.js';
@@ -35,7 +29,7 @@ export const UPDATE = record(REQUEST, {
  */
 export const scheduleSet = declare({
   number: 49,
-  level: TIMING_LEVEL,
+  level: SINCE.scheduleTimings,
   fields: variants('schedule action', ACTION.create, {
     create: record({ options: record({ timing: TIMING, paused: bool }) }, CREATION),
     update: UPDATE,
@@ -68,7 +62,7 @@ export function updateOf(
 export function update(state: State, request: ReadOf<typeof UPDATE>): void {
   const { namespace, expectedVersion, job } = request;
   const digests = [digestOf(request.timing, [ACTION.update, job?.spec.digest ?? -1])];
-  if (state.level >= CORRECTED_LEVEL) {
+  if (state.level >= SINCE.repetitionComparesOptions) {
     const jobDigest = job === null ? -1 : repetitionDigest(state, { namespace, name: job.name }, job.spec);
     digests.unshift(digestOf(request.timing, [ACTION.update, jobDigest, expectedVersion]));
   }
@@ -93,7 +87,8 @@ export function update(state: State, request: ReadOf<typeof UPDATE>): void {
 export function updatedTiming(state: State, { extras }: Schedule, timing: Timing): Timing {
   const stored = extras?.timing;
   const isKept =
-    state.level >= CORRECTED_LEVEL && stored?.expression.toLowerCase() === timing.expression.toLowerCase();
+    state.level >= SINCE.anyMinuteIgnoresClockChanges &&
+    stored?.expression.toLowerCase() === timing.expression.toLowerCase();
   return isKept ? { ...timing, cron: stored.cron } : newTiming(state.level, timing);
 }
 

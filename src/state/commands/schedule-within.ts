@@ -1,7 +1,7 @@
 import { variants } from '../codec.js';
 import { list, text } from '../format.js';
 import { reaches } from '../groups/table.js';
-import { SCOPE_LEVEL } from '../levels.js';
+import { SINCE } from '../levels.js';
 import { record } from '../record-format.js';
 import type { State } from '../state.js';
 import type { JobId } from '../tables/hash.js';
@@ -19,7 +19,7 @@ import { idRefusal } from './submit.js';
  */
 export const scheduleWithin = declare({
   number: 70,
-  level: SCOPE_LEVEL,
+  level: SINCE.scopeChecks,
   fields: record({
     reach: list(text),
     change: variants('schedule change', 1, {

@@ -1,6 +1,7 @@
 import { count, fixedBytes, list, type ReadOf, text } from '../format.js';
 import { acknowledge, holderOf, recountRunning, start } from '../jobs/leases.js';
 import { recordOf } from '../jobs/record.js';
+import { SINCE } from '../levels.js';
 import { matchLater, updateAvailability } from '../matching/availability.js';
 import type { Session } from '../matching/class.js';
 import { checkFunctions, clearGrace, joinClass, leaveClass } from '../matching/classes.js';
@@ -65,7 +66,7 @@ export const sessionAttach = declare({
  */
 export const sessionAttachFrom = declare({
   number: 72,
-  level: 6,
+  level: SINCE.lateCallsWithdrawn,
   fields: record({ epoch: count }, ATTACH),
   answers: 1,
   apply: (state, request) => attach(state, request, request.epoch),

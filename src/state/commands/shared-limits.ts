@@ -1,10 +1,11 @@
 import { joinShared, leaveShared, reviewShared } from '../flow/shared.js';
 import { SharedLimit } from '../flow/shared-table.js';
-import { NO_SHARED_LIMIT, SHARED_LEVEL, type SharedSettings } from '../flow/types.js';
+import { NO_SHARED_LIMIT, type SharedSettings } from '../flow/types.js';
 import { count, list, optional, type ReadOf, text, u32 } from '../format.js';
 import type { FunctionState } from '../functions.js';
 import { REACH } from '../groups/format.js';
 import { reaches } from '../groups/table.js';
+import { SINCE } from '../levels.js';
 import { record } from '../record-format.js';
 import type { State } from '../state.js';
 import { declare } from './declare.js';
@@ -27,7 +28,7 @@ const CHANGE = record({
  */
 export const sharedLimitSet = declare({
   number: 81,
-  level: SHARED_LEVEL,
+  level: SINCE.sharedLimits,
   fields: record(NAMED, { functions: list(text), change: CHANGE, pauseMs: optional(count, undefined) }),
   answers: 1,
   apply(state, { namespace, name, reach, functions, change, pauseMs }) {
@@ -70,7 +71,7 @@ export const sharedLimitSet = declare({
 
 export const sharedLimitDelete = declare({
   number: 82,
-  level: SHARED_LEVEL,
+  level: SINCE.sharedLimits,
   fields: NAMED,
   answers: 1,
   apply(state, { namespace, name, reach }) {

@@ -6,6 +6,7 @@ import { Group } from '../groups/table.js';
 import { start } from '../jobs/leases.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
 import { changeContent } from '../jobs/update.js';
+import { SINCE } from '../levels.js';
 import { bit, flags, record, unless } from '../record-format.js';
 import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
@@ -34,7 +35,7 @@ import {
   roomOf,
   stepRefusal,
 } from '../steps/room.js';
-import { isStep, JOURNAL_LEVEL, LONG_STEPS_LEVEL, type NewEntry, RACE_LEVEL } from '../steps/types.js';
+import { isStep, type NewEntry } from '../steps/types.js';
 import { declare } from './declare.js';
 import { answer, limitRefusal, refuse } from './result.js';
 import { contentWith } from './update-job.js';
@@ -72,7 +73,7 @@ function storeProgress(state: State, job: JobRecord, entries: readonly Entry[]):
  */
 export const recordStep = declare({
   number: 83,
-  level: JOURNAL_LEVEL,
+  level: SINCE.durableSteps,
   fields: record({ token: count, step: NEW_ENTRY }),
   answers: 1,
   apply(state, { token, step }) {
@@ -108,7 +109,7 @@ const EXTENSION = record(
 /** Replaces `recordStep`. The answer also has the position of the step as `epoch`, and the room as `limit` and `limitValue`. */
 export const extendJournal = declare({
   number: 87,
-  level: LONG_STEPS_LEVEL,
+  level: SINCE.longSteps,
   fields: EXTENSION,
   answers: 1,
   apply: extend,
@@ -117,7 +118,7 @@ export const extendJournal = declare({
 /** As `extendJournal`, for the step that names the winner of a race. `lost`: the steps at which the losers have stopped. */
 export const endRace = declare({
   number: 100,
-  level: RACE_LEVEL,
+  level: SINCE.races,
   fields: record(EXTENSION, { lost: list(text) }),
   answers: 1,
   apply: extend,
@@ -196,7 +197,7 @@ function isRepaired(state: State, job: JobRecord, { name, value }: Entry): boole
 /** Begins the round after `round`, as `Restart` in worker.proto describes. The lease continues. `claim` is the payload. */
 export const restartJob = declare({
   number: 88,
-  level: LONG_STEPS_LEVEL,
+  level: SINCE.longSteps,
   fields: record({
     token: count,
     round: u32,

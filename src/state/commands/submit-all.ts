@@ -3,8 +3,8 @@ import { blobLimit } from '../blob-claims.js';
 import { isKeyInUse, keysFull } from '../flow/job-steps.js';
 import { takesGuests } from '../groups/guests.js';
 import type { Group } from '../groups/table.js';
-import { STEP_LEVEL } from '../groups/types.js';
 import { recordSubmitter } from '../jobs/waiters.js';
+import { SINCE } from '../levels.js';
 import { repeats, repetitionDigest } from '../repetition.js';
 import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
@@ -113,7 +113,7 @@ function checkAll(state: State, namespace: string, items: readonly Item[]): bool
         }
         const key = spec.uniqueKey === '' ? '' : `${name}\u0000${spec.uniqueKey}`;
         const { groupId = '', unique = null } = spec.relations ?? {};
-        const isMixed = state.level >= STEP_LEVEL && (groupIds.get(key) ?? groupId) !== groupId;
+        const isMixed = state.level >= SINCE.joinsWithinGroup && (groupIds.get(key) ?? groupId) !== groupId;
         if (isMixed && groupId !== '' && !takesGuests(state, state.groups.find(namespace, groupId)))
           refuseOutsider(verdict);
         if (key !== '') groupIds.set(key, isMixed ? '' : groupId);

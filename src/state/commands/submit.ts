@@ -5,18 +5,18 @@ import { ALIAS, Dedupe } from '../dedupe.js';
 import { isKeyInUse, keysFull } from '../flow/job-steps.js';
 import { CACHED_KEYS, PREFETCHED, prefetchSubmissions } from '../flow/prefetch.js';
 import { costIn } from '../flow/shared.js';
-import { FLOW_LEVEL } from '../flow/types.js';
 import type { FunctionState } from '../functions.js';
 import { isYoungerThanGroup, type Pending, relationsDenial, relationsLimit } from '../groups/admission.js';
 import { recordOf } from '../jobs/record.js';
 import { recordSubmitter } from '../jobs/waiters.js';
+import { SINCE } from '../levels.js';
 import { repeats, repetitionDigestOfJob } from '../repetition.js';
 import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
 import { isLockedByOwner } from '../steps/suspension.js';
 import type { FunctionName } from '../tables/function-order.js';
 import { type JobId, mixId } from '../tables/hash.js';
-import { GROUP_LEVEL, type PriorityRank, type Refusal } from '../types.js';
+import type { PriorityRank, Refusal } from '../types.js';
 import { decideJoining, needsOutsider } from '../unique/holders.js';
 import { acceptSubmission, submitterWaits } from './accept.js';
 import { SubmittedSpec } from './spec.js';
@@ -124,8 +124,8 @@ export function checkRoom(
   const shared = fn?.flow?.shared;
   setVerdict(into, 'created', 0, null);
   if (
-    (spec.key !== '' && state.level < FLOW_LEVEL) ||
-    (spec.relations !== null && state.level < GROUP_LEVEL)
+    (spec.key !== '' && state.level < SINCE.keysAndLimits) ||
+    (spec.relations !== null && state.level < SINCE.relations)
   ) {
     into.refusal = 'WRONG_STATE';
   } else if (spec.payloadBytes > settings.payloadBytesMax) {

@@ -4,10 +4,11 @@ import { bytes, count, oneOf, optional, text, type WrittenOf } from '../format.j
 import { QUEUED } from '../jobs/fields.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
 import { type Content, changeWaiting, payloadBody } from '../jobs/update.js';
+import { SINCE } from '../levels.js';
 import { purgeEarly } from '../purge.js';
 import { record } from '../record-format.js';
 import type { State } from '../state.js';
-import { type PriorityRank, REPAIR_LEVEL } from '../types.js';
+import type { PriorityRank } from '../types.js';
 import { declare } from './declare.js';
 import { findJob } from './job-id.js';
 import { JOB } from './jobs.js';
@@ -34,7 +35,7 @@ const UPDATE = record(JOB, {
 /** Changes a scheduled job, or a queued one that no session has reserved. */
 export const updateJob = declare({
   number: 44,
-  level: REPAIR_LEVEL,
+  level: SINCE.jobRepairs,
   fields: UPDATE,
   answers: 1,
   apply(state, update) {

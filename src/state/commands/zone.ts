@@ -1,13 +1,13 @@
 import { supersedes } from '../../base/zone.js';
+import { SINCE } from '../levels.js';
 import { ZONE } from '../schedules/format.js';
 import { replanAll } from '../schedules/plan.js';
-import { TIMING_LEVEL } from '../schedules/types.js';
 import { declare } from './declare.js';
 
 /** Stores the offsets of a time zone, unless the state has the same or newer ones. */
 export const setZone = declare({
   number: 48,
-  level: TIMING_LEVEL,
+  level: SINCE.scheduleTimings,
   fields: ZONE,
   answers: 0,
   apply(state, zone) {

@@ -1,5 +1,6 @@
 import type { FunctionState } from '../functions.js';
 import { RUNNING } from '../jobs/fields.js';
+import { SINCE } from '../levels.js';
 import { announceJob } from '../matching/availability.js';
 import type { State } from '../state.js';
 import type { PriorityRank } from '../types.js';
@@ -7,7 +8,7 @@ import { Flow } from './flow.js';
 import { type Gate, HOLD } from './gate.js';
 import type { Key } from './keys.js';
 import { listOf } from './lanes.js';
-import { type FlowLimit, OPEN_GATE_LEVEL } from './types.js';
+import type { FlowLimit } from './types.js';
 
 /*
  * A review follows every change of a gate or a lane. It decides whether the gate is open, and updates the turn and the timer.
@@ -130,7 +131,7 @@ function dueOf(state: State, flow: Flow, key: Key): number {
 
 /** Elapsed µs at which the oldest starts of an open gate expire; 0: none. Time passes only with entries, and the demand needs it. */
 function roomGrowsUs(state: State, { hold, starts }: Gate, { perMs }: FlowLimit): number {
-  return starts === null || hold !== HOLD.open || state.level < OPEN_GATE_LEVEL
+  return starts === null || hold !== HOLD.open || state.level < SINCE.openGateTimer
     ? 0
     : starts[0]! + perMs * 1000;
 }

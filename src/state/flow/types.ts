@@ -1,8 +1,5 @@
 /** Types and bounds of keys and limits. `state/types.ts` exports them too. */
 
-/** First feature level with keys and limits. */
-export const FLOW_LEVEL = 4;
-
 /** Maximum size of a key in bytes of UTF-8. */
 export const KEY_BYTES_MAX = 255;
 export const KEY_WEIGHT_MAX = 1_000;
@@ -21,11 +18,6 @@ export interface FlowLimit {
 }
 
 export const NO_LIMIT: FlowLimit = { runningMax: 0, startsMax: 0, perMs: 0 };
-
-/** First feature level with shared limits. */
-export const SHARED_LEVEL = 6;
-/** First feature level at which an open gate has a timer for the expiry of its starts. */
-export const OPEN_GATE_LEVEL = 7;
 
 /** The entry of a job's metadata with its estimated cost. As metadata, it passes through all edges, SDKs and stored formats. */
 export const COST_KEY = 'gearmesh-cost';

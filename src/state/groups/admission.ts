@@ -3,9 +3,9 @@ import { Dedupe } from '../dedupe.js';
 import type { FunctionState } from '../functions.js';
 import { jobId } from '../inspect/by-id.js';
 import { findRecord, recordOf } from '../jobs/record.js';
+import { SINCE } from '../levels.js';
 import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
-import { LONG_STEPS_LEVEL } from '../steps/types.js';
 import type { FunctionName } from '../tables/function-order.js';
 import { mixId } from '../tables/hash.js';
 import type { Refusal, Settings } from '../types.js';
@@ -151,7 +151,7 @@ export function tiesOf(
     cleanUpDepth,
     isStep,
     isTemplate: after.some(({ on }) => on === 'each'),
-    isChild: state.level >= LONG_STEPS_LEVEL && Boolean(group?.ownerSeq),
+    isChild: state.level >= SINCE.protectedChildren && Boolean(group?.ownerSeq),
   };
 }
 

@@ -1,12 +1,13 @@
 import { SUCCEEDED } from '../jobs/fields.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
+import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import { mayWait } from './admission.js';
 import { endingOf } from './conditions.js';
 import { recount, recountGuest, resumeGroup } from './lifecycle.js';
 import { groupOf, noteFunction, reviewKept } from './members.js';
 import type { Group } from './table.js';
-import { GUEST_LEVEL, type JobEnding } from './types.js';
+import type { JobEnding } from './types.js';
 
 /*
  * The submission of a member can join a job outside its group by the unique key. That job becomes a *guest*: the group waits for it,
@@ -18,7 +19,7 @@ const SEARCHED_MAX = 200;
 
 /** False also for the children of a job: the guest could be that job. */
 export function takesGuests(state: State, group: Group | null): boolean {
-  return state.level >= GUEST_LEVEL && !group?.path[0]?.ownerSeq;
+  return state.level >= SINCE.guests && !group?.path[0]?.ownerSeq;
 }
 
 /** Such a group gets no member, and none of its members can wait again. */

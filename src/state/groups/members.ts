@@ -2,6 +2,7 @@ import type { Cohort } from '../flow/cohorts.js';
 import { setKept } from '../jobs/ended-lists.js';
 import { RUNNING, SUCCEEDED } from '../jobs/fields.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
+import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import { purges } from '../sweep.js';
 import { currentEnding, decide, endingOf, isSuperseded } from './conditions.js';
@@ -9,7 +10,7 @@ import type { Ties } from './format.js';
 import { recount, resumeGroup, reviewGroup } from './lifecycle.js';
 import { reactsToFailure } from './roles.js';
 import type { Group } from './table.js';
-import { STEP_LEVEL, STEPS_MAX } from './types.js';
+import { STEPS_MAX } from './types.js';
 
 /* The effects of each step in the life of a job with ties on its group and its predecessors. */
 
@@ -104,7 +105,9 @@ export function indexMember(state: State, job: JobRecord): void {
 
 /** True if other members have taken the place of this one, so that it is neither counted nor an input. */
 export function hasGivenWay(state: State, job: JobRecord): boolean {
-  return job.ties!.isTemplate ? job.state === SUCCEEDED : state.level >= STEP_LEVEL && isSuperseded(job);
+  return job.ties!.isTemplate
+    ? job.state === SUCCEEDED
+    : state.level >= SINCE.workflowRoles && isSuperseded(job);
 }
 
 /** Call it for a new job, before it is queued or blocked. */

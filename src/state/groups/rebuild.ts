@@ -1,9 +1,9 @@
+import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import { addSweep, SWEEP } from '../sweep.js';
 import { currentEnding, noteEnding } from './conditions.js';
 import { recount, reviewGroup } from './lifecycle.js';
 import { countConditions, linkCohort } from './members.js';
-import { GROUP_LEVEL } from './types.js';
 
 const ROWS_PER_STEP = 1_024;
 
@@ -46,5 +46,5 @@ function repair(state: State): void {
       noteEnding(state, seq, currentEnding(state, cohort.ties!.after.find((one) => one.seq === seq)!));
   }
   state.windows.forgetLost((seq) => !state.jobs.has(seq));
-  if (state.level >= GROUP_LEVEL) addSweep(state, SWEEP.releaseKept, state.lastJob, 0);
+  if (state.level >= SINCE.relations) addSweep(state, SWEEP.releaseKept, state.lastJob, 0);
 }

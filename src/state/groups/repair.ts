@@ -3,10 +3,10 @@ import { QUEUED, RUNNING } from '../jobs/fields.js';
 import { unqueue } from '../jobs/lifecycle.js';
 import { block } from '../jobs/queueing.js';
 import { type JobRecord, recordOf } from '../jobs/record.js';
+import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import { purges } from '../sweep.js';
 import { groupOf, groupsAwaiting } from './members.js';
-import { STEP_LEVEL } from './types.js';
 
 /* A retry and the reactions to the failure compete. A reaction that has not started waits again; an undo that has started wins. */
 
@@ -17,7 +17,7 @@ function hasStarted(job: JobRecord): boolean {
 
 /** The cohorts with jobs that a failure of this job, or of a group around it, has released. `seq` is that of the job or group. */
 function* reactions(state: State, job: JobRecord): Iterable<[cohort: Cohort, seq: number]> {
-  if (state.level < STEP_LEVEL) return;
+  if (state.level < SINCE.retryBlocksAgain) return;
   for (const { seq } of [job, ...groupsAwaiting(state, job)]) {
     for (const cohort of state.predecessors.get(seq)?.dependents ?? []) {
       const { reacting, blocked, skipped } = cohort;

@@ -1,8 +1,9 @@
 import { findRecord } from '../jobs/record.js';
+import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import type { Condition, Ties } from './format.js';
 import type { Group } from './table.js';
-import { endOf, STEP_LEVEL } from './types.js';
+import { endOf } from './types.js';
 
 /*
  * Roles are decided when a job or group is created, and stored, so that a raise of the feature level changes no decision.
@@ -15,7 +16,7 @@ import { endOf, STEP_LEVEL } from './types.js';
  */
 
 export function isWorkflow(state: State, group: Group | null | undefined): boolean {
-  return state.level >= STEP_LEVEL && group?.options.fingerprint !== undefined;
+  return state.level >= SINCE.workflowRoles && group?.options.fingerprint !== undefined;
 }
 
 /** The roles of a new member of `group`. */
@@ -24,7 +25,7 @@ export function rolesOf(
   group: Group | null,
   after: readonly Condition[],
 ): Pick<Ties, 'cleanUpDepth' | 'isStep'> {
-  if (group === null || state.level < STEP_LEVEL) return { cleanUpDepth: 0, isStep: false };
+  if (group === null || state.level < SINCE.workflowRoles) return { cleanUpDepth: 0, isStep: false };
   const { path } = group;
   let { cleanUpDepth } = group;
   let isStep = after.length > 0 && isWorkflow(state, path[0]);

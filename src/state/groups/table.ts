@@ -3,9 +3,9 @@ import { Counts } from '../../base/counts.js';
 import { matches } from '../access/names.js';
 import type { Cohort } from '../flow/cohorts.js';
 import { f64, list, text, u8 } from '../format.js';
+import { SINCE } from '../levels.js';
 import { bit, flags, record, unless } from '../record-format.js';
 import type { Pages } from '../snapshot/page.js';
-import { LONG_STEPS_LEVEL } from '../steps/types.js';
 import type { Hash64 } from '../tables/hash.js';
 import { hashEncoded, RowTable } from '../tables/row-table.js';
 import { TimerHeap } from '../tables/timer-heap.js';
@@ -182,7 +182,7 @@ export class GroupTable {
 
   /** Number of groups that do not count for `groupsMax`. */
   uncountedAt(level: number): number {
-    return level < LONG_STEPS_LEVEL ? 0 : this.endedOwned.size;
+    return level < SINCE.protectedChildren ? 0 : this.endedOwned.size;
   }
 
   /** Oldest first. */

@@ -1,12 +1,5 @@
 import type { JobState } from '../job-states.js';
 
-/** First feature level with groups, conditions and rules for unique keys. */
-export const GROUP_LEVEL = 5;
-/** First feature level with roles, fan-outs, undo steps, and the retry of jobs in backoff. */
-export const STEP_LEVEL = 6;
-/** First feature level at which a group waits for a job outside it that a member has joined. */
-export const GUEST_LEVEL = 7;
-
 export const CONDITIONS_MAX = 100;
 export const GROUP_DEPTH_MAX = 8;
 /** Maximum number of different functions among the members of a group. */

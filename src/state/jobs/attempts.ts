@@ -2,7 +2,7 @@ import { NO_BYTES } from '../../base/bytes.js';
 import { TOTAL } from '../functions.js';
 import { SUPERSEDED } from '../groups/conditions.js';
 import { groupOf, indexMember } from '../groups/members.js';
-import { CORRECTED_LEVEL } from '../levels.js';
+import { SINCE } from '../levels.js';
 import type { Session } from '../matching/class.js';
 import { removeIfDone } from '../matching/classes.js';
 import type { State } from '../state.js';
@@ -10,13 +10,7 @@ import { expireChildren, stopChildren } from '../steps/ending.js';
 import { changeHead, entriesOf, headOf, storeEntries, toEntry } from '../steps/journal.js';
 import { wakeWall } from '../steps/suspension.js';
 import { mix32 } from '../tables/hash.js';
-import {
-  DELIVERY_LEVEL,
-  type JobError,
-  type JobEventKind,
-  type LeaseLostReason,
-  type RetryPolicy,
-} from '../types.js';
+import type { JobError, JobEventKind, LeaseLostReason, RetryPolicy } from '../types.js';
 import { followerOf, supersededBy } from '../unique/holders.js';
 import { end } from './ended.js';
 import { CANCELLED, EXPIRED, FAILED, FLAG_CANCEL, QUEUED } from './fields.js';
@@ -80,7 +74,7 @@ export function loseLease(
 /** Ends a lease whose job may or may not have reached its worker. That costs no attempt, but shows in the history. */
 export function loseUnacknowledged(state: State, job: JobRecord, reason: LeaseLostReason): void {
   // The end of the other jobs adds their attempt to the history.
-  if (state.level >= DELIVERY_LEVEL && !job.isCancelRequested && !isAtMostOnce(job))
+  if (state.level >= SINCE.nodeTimesDeliveries && !job.isCancelRequested && !isAtMostOnce(job))
     recordDelivery(state, job);
   loseLease(state, job.seq, reason, null);
 }
@@ -260,7 +254,7 @@ export function failAttempt(
 function backoffMs(state: State, policy: RetryPolicy, attempt: number, seed: number): number {
   const { maxBackoffMs, multiplierPermille, jitterPermille } = policy;
   let backoff = Math.min(policy.initialBackoffMs, maxBackoffMs);
-  const last = state.level < CORRECTED_LEVEL ? Math.min(attempt, 64) : attempt;
+  const last = state.level < SINCE.unboundedBackoff ? Math.min(attempt, 64) : attempt;
   for (let i = 1, before = -1; i < last && backoff !== before; i++) {
     before = backoff;
     backoff = Math.min(Math.floor((backoff * multiplierPermille) / 1000), maxBackoffMs);

@@ -4,13 +4,13 @@ import { TOTAL } from '../functions.js';
 import { awaitedEnding, endingOf, isUnmet, noteEnding, outcomeWord } from '../groups/conditions.js';
 import { noteGuestEnding, removeGuest } from '../groups/guests.js';
 import { endMember, mustKeep } from '../groups/members.js';
-import { CORRECTED_LEVEL, SCOPE_LEVEL } from '../levels.js';
+import { SINCE } from '../levels.js';
 import { repetitionDigestOfJob } from '../repetition.js';
 import type { State } from '../state.js';
 import { endSteps, lingerForChildren, removeSteps } from '../steps/ending.js';
 import { settleUnread } from '../steps/unread.js';
 import { mixId, mixText } from '../tables/hash.js';
-import { FOLLOWED_RETENTION_MS_MIN, type QueueDefaults, REPAIR_LEVEL } from '../types.js';
+import { FOLLOWED_RETENTION_MS_MIN, type QueueDefaults } from '../types.js';
 import { setTimer } from './due.js';
 import { awaitsRepair, countEnded, listEnded, unlistEnded } from './ended-lists.js';
 import { NO_WAITERS } from './extras.js';
@@ -119,15 +119,15 @@ export function endedCount(state: State): number {
  * feature level 1, the job that ended first in the whole cluster is deleted.
  */
 export function deleteOldest(state: State): void {
-  if (state.level >= 2) evictFrom(state, state.retained.most(state.functions)!);
+  if (state.level >= SINCE.evictionFromLargest) evictFrom(state, state.retained.most(state.functions)!);
   else deleteEnded(state, firstEnded(state));
 }
 
 /** Deletes the oldest job of a group. A job that stops its key is spared instead, because its deletion would continue the key. */
 export function evictFrom(state: State, group: JobList): void {
   const job = recordOf(state, firstCounted(state, group));
-  if (state.level < CORRECTED_LEVEL || !job.stopsKey) {
-    if (state.level >= REPAIR_LEVEL && job.state === FAILED) {
+  if (state.level < SINCE.keyStopperSpared || !job.stopsKey) {
+    if (state.level >= SINCE.jobRepairs && job.state === FAILED) {
       state.pages.touch(job.fn.page);
       job.fn.failedEvicted++;
     }
@@ -189,7 +189,7 @@ function replaceByTombstone(state: State, job: JobRecord): void {
     job.lastToken === 0 ? job.revision : job.lastRevision,
     repetitionDigestOfJob(state, job),
     outcomeWord(job),
-    state.level < SCOPE_LEVEL ? null : job.fn.namespace,
+    state.level < SINCE.scopeChecks ? null : job.fn.namespace,
   );
   clearRunner(state, job);
   state.ids.remove(mixId(a, b, c, d), job.seq);

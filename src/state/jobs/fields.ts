@@ -107,6 +107,6 @@ export const FLAG_BLOCKED = 2048;
 export const FLAG_KEPT = 4096;
 /** The ended job has changed its list, so it may follow jobs that have ended later. Shares its bit with FLAG_BLOCKED. */
 export const FLAG_MOVED = 2048;
-/** The 18 bits from this one on hold `optionsDigest` of the submission; 0 for a job from below `CORRECTED_LEVEL`. */
+/** The 18 bits from this one on hold `optionsDigest` of the submission; 0 for a job from below `SINCE.repetitionComparesOptions`. */
 export const OPTIONS_DIGEST_SHIFT = 13;
 export const OPTIONS_DIGEST_MAX = 2 ** 18 - 1;

@@ -1,9 +1,10 @@
 import { releaseSlots, startSlots, takeSlots } from '../flow/job-steps.js';
 import { type FunctionState, TOTAL } from '../functions.js';
+import { SINCE } from '../levels.js';
 import { matchLater, rotate } from '../matching/availability.js';
 import type { Session } from '../matching/class.js';
 import type { State } from '../state.js';
-import { DELIVERY_LEVEL, type PriorityRank, UNDONE_START_LEVEL } from '../types.js';
+import type { PriorityRank } from '../types.js';
 import { clearTimer, setTimer } from './due.js';
 import { FLAG_ACKED, FLAG_AHEAD, RUNNING } from './fields.js';
 import { addToTotal, enterState, rank, unrank } from './lifecycle.js';
@@ -51,7 +52,7 @@ function countStart(state: State, fn: FunctionState): void {
 
 /** Takes back the count of a start: see `FunctionState.startsUndone`. */
 export function uncountStart(state: State, fn: FunctionState): void {
-  if (state.level < UNDONE_START_LEVEL) return;
+  if (state.level < SINCE.releaseUndoesStart) return;
   state.pages.touch(fn.page);
   fn.startsUndone++;
 }
@@ -62,7 +63,10 @@ export function uncountStart(state: State, fn: FunctionState): void {
  */
 export function isUndelivered(state: State, session: Session, job: JobRecord): boolean {
   return (
-    state.level >= UNDONE_START_LEVEL && session.reserves && job.state === RUNNING && !job.isAcknowledged
+    state.level >= SINCE.undeliveredJobReturns &&
+    session.reserves &&
+    job.state === RUNNING &&
+    !job.isAcknowledged
   );
 }
 
@@ -81,7 +85,7 @@ function createLease(state: State, session: Session, job: JobRecord): number {
     job.flags |= FLAG_ACKED;
   } else {
     job.flags &= ~FLAG_ACKED;
-    if (state.level < DELIVERY_LEVEL) state.acks.push(token, state.elapsedUs);
+    if (state.level < SINCE.nodeTimesDeliveries) state.acks.push(token, state.elapsedUs);
   }
   state.jobs.push(session.held, job);
   state.tokens.add(token, job.seq);
@@ -207,7 +211,7 @@ export function acknowledge(state: State, job: JobRecord): void {
 
 /** Starts the acknowledgement timeout for the jobs of a session that has lost its node. */
 export function awaitAcknowledgements(state: State, session: Session): void {
-  if (state.level < DELIVERY_LEVEL) return;
+  if (state.level < SINCE.nodeTimesDeliveries) return;
   for (let seq = session.held.head; seq !== 0; seq = state.jobs.next(session.held, seq)) {
     const job = recordOf(state, seq);
     if (job.isAcknowledged || job.state !== RUNNING) continue;

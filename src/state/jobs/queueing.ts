@@ -1,7 +1,7 @@
 import { NO_BYTES } from '../../base/bytes.js';
 import { joinLane } from '../flow/job-steps.js';
 import { listBlocked } from '../groups/conditions.js';
-import { CORRECTED_LEVEL } from '../levels.js';
+import { SINCE } from '../levels.js';
 import { announceJob } from '../matching/availability.js';
 import type { Session } from '../matching/class.js';
 import { removeIfDone } from '../matching/classes.js';
@@ -92,7 +92,7 @@ export function endWaiting(
   const extras = job.ensureExtras();
   if (next === CANCELLED) extras.cancelReason = reason;
   // The error of an earlier attempt stays in the history.
-  if (state.level >= CORRECTED_LEVEL) extras.error = null;
+  if (state.level >= SINCE.cancellationReplacesError) extras.error = null;
   extras.error ??= next === CANCELLED ? { code, message: reason, details: NO_BYTES } : NOT_STARTED;
   end(state, job, next);
   if (holder !== null) removeIfDone(state, holder);

@@ -211,7 +211,7 @@ export class JobRecord implements JobPlace {
     return key?.hasFailed === true && key.lock === this.seq;
   }
 
-  /** True if the job has failed and needs attention. A foreground job from below `REPAIR_LEVEL` counts as delivered. */
+  /** True if the job has failed and needs attention. A foreground job from below `SINCE.jobRepairs` counts as delivered. */
   get isUnacknowledged(): boolean {
     if (this.state !== FAILED || this.extras?.isFailureAcknowledged === true) return false;
     return (this.flags & FLAG_FOREGROUND) === 0 || this.optionsDigest !== 0;

@@ -1,6 +1,7 @@
+import { SINCE } from '../levels.js';
 import { withFallbacks } from '../shared-formats.js';
 import type { State } from '../state.js';
-import { AT_MOST_ONCE, ENDLESS_RETRY, FALLBACK, REPAIR_LEVEL, type RetryPolicy } from '../types.js';
+import { AT_MOST_ONCE, ENDLESS_RETRY, FALLBACK, type RetryPolicy } from '../types.js';
 import { FLAG_ENDLESS } from './fields.js';
 import type { JobRecord } from './record.js';
 
@@ -22,7 +23,7 @@ export function isEndless(retry: RetryPolicy | null): boolean {
 
 /** The policy of a submission, as the feature level stores it. */
 export function retryToStore(state: State, retry: RetryPolicy | null): RetryPolicy | null {
-  return retry === null || state.level >= REPAIR_LEVEL ? retry : withFallbacks(retry, 0);
+  return retry === null || state.level >= SINCE.queueDefaults ? retry : withFallbacks(retry, 0);
 }
 
 /** True if the job must never start twice. */

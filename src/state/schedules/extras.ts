@@ -17,7 +17,7 @@ export interface Backfill {
   left: number;
 }
 
-/** The part of a schedule's record that exists from `TIMING_LEVEL` on. */
+/** The part of a schedule's record that exists from `SINCE.scheduleTimings` on. */
 export class ScheduleExtras {
   /** Null: the calendar applies. */
   timing: Timing | null = null;

@@ -1,14 +1,13 @@
 import { previousFiring } from '../../base/calendar.js';
 import { beforeNewest, countTimes, nextTime, type Times } from '../../base/cron-timing.js';
 import { offsetAt } from '../../base/zone.js';
-import { CORRECTED_LEVEL } from '../levels.js';
+import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import type { ScheduleExtras } from './extras.js';
 import { idAt, requestedIdAt } from './ids.js';
 import { FIRST_KEY, jitterDelayMs, plan, replanNext, timesOf, touchSchedule } from './plan.js';
 import { checkJob, liveJobsOf, submitChecked, wouldOverlap } from './submission.js';
 import type { Schedule } from './table.js';
-import { TIMING_LEVEL } from './types.js';
 
 /** A time that is later than this is missed. */
 const LATE_MS_MAX = 10_000;
@@ -40,7 +39,7 @@ export function fireSchedule(state: State, key: number): number {
   else if (extras === null || extras.timing === null) fireCalendar(state, schedule);
   else fireTiming(state, schedule, extras);
   plan(state, schedule);
-  if (state.level < TIMING_LEVEL) return 0;
+  if (state.level < SINCE.scheduleTimings) return 0;
   return steps + (schedule.fired - fired) * Math.floor(payloadBytes(state, schedule) / BYTES_PER_STEP);
 }
 
@@ -60,7 +59,7 @@ function skipUntilRestore(state: State, schedule: Schedule): void {
 /** Of the due minutes of a calendar, only the latest one gets a job. */
 function fireCalendar(state: State, schedule: Schedule): void {
   const minute = previousFiring(schedule.content.calendar, state.wall);
-  if (state.level >= TIMING_LEVEL && minute > schedule.nextWall) {
+  if (state.level >= SINCE.scheduleTimings && minute > schedule.nextWall) {
     addMissed(state, schedule, countTimes(timesOf(state, schedule), schedule.nextWall, minute));
   }
   fireAt(state, schedule, minute);
@@ -104,7 +103,7 @@ export function addMissed(state: State, schedule: Schedule, count: number): void
  */
 function chooseTime(state: State, schedule: Schedule, times: Times, oldest: number): number {
   const skips = times.timing.overlap === 'skip';
-  if (state.level < CORRECTED_LEVEL || (!skips && schedule.content.uniqueKey === '')) return oldest;
+  if (state.level < SINCE.newestDueTimeFires || (!skips && schedule.content.uniqueKey === '')) return oldest;
   const now = Math.floor(state.wall) - jitterDelayMs(schedule);
   const older = countTimes(times, oldest, now);
   if (older === 0) return oldest;

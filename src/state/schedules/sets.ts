@@ -2,9 +2,6 @@
 import { bool, type Format, text } from '../format.js';
 import { record } from '../record-format.js';
 
-/** First feature level with the command `scheduleApply`. */
-export const SETS_LEVEL = 5;
-
 /** The place of a schedule in its set. */
 export interface Membership {
   readonly set: string;

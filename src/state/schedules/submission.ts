@@ -6,10 +6,10 @@ import { SubmittedSpec } from '../commands/spec.js';
 import { checkRoom, isKnownId } from '../commands/submit.js';
 import { newVerdict, type Verdict } from '../commands/verdict.js';
 import { Dedupe } from '../dedupe.js';
+import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import { type JobId, mix32, mixNumber } from '../tables/hash.js';
 import type { Schedule } from './table.js';
-import { TIMING_LEVEL } from './types.js';
 
 /** Body of a submission without content: an empty meta and no payload. */
 const EMPTY_BODY = Buffer.alloc(4);
@@ -51,7 +51,7 @@ export function submitChecked(state: State, schedule: Schedule, verdict: Verdict
   } else {
     schedule.fired++;
     state.firingsCreated++;
-    if (state.level >= TIMING_LEVEL) {
+    if (state.level >= SINCE.scheduleTimings) {
       schedule.ensureExtras().lastJob = { a: job.a, b: job.b, c: job.c, d: job.d };
     }
   }
@@ -76,7 +76,7 @@ function fill(state: State, schedule: Schedule, id: JobId): void {
   job.flags = content.priority;
   job.uniqueKey = content.uniqueKey;
   job.key = schedule.extras?.key ?? '';
-  job.scheduleId = state.level >= TIMING_LEVEL ? schedule.id : '';
+  job.scheduleId = state.level >= SINCE.scheduleTimings ? schedule.id : '';
   job.retry = content.retry;
   job.runTimeoutMs = content.runTimeoutMs;
   job.retentionMs = content.retentionMs;

@@ -49,7 +49,7 @@ export class Schedule {
   /** Why the last refused firing was refused: the name of the limit that was reached, or a `Refusal`. '': none was refused. */
   skippedBy = '';
   revision = 0;
-  /** Always null below `TIMING_LEVEL`. */
+  /** Always null below `SINCE.scheduleTimings`. */
   extras: ScheduleExtras | null = null;
   /** Null: the schedule has no set. Change it with `ScheduleTable.setNames`. */
   membership: Membership | null = null;

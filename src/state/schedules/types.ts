@@ -1,10 +1,8 @@
 import type { Timing } from '../../base/cron-timing.js';
 import type { Zone } from '../../base/zone.js';
 import type { Disposition } from '../job-states.js';
-import { CORRECTED_LEVEL } from '../levels.js';
+import { SINCE } from '../levels.js';
 
-/** First feature level with the commands `zone`, `scheduleSet` and `scheduleAct`. */
-export const TIMING_LEVEL = 4;
 /** Maximum number of unfinished backfills of one schedule, and of times in one backfill. */
 export const BACKFILLS_MAX = 8;
 export const BACKFILL_TIMES_MAX = 100_000;
@@ -16,7 +14,12 @@ export const BACKFILL_TIMES_MAX = 100_000;
  */
 export function newTiming(level: number, timing: Timing): Timing {
   const { cron, expression } = timing;
-  if (level < CORRECTED_LEVEL || cron === null || expression.split(' ').at(-5)?.[0] !== '*') return timing;
+  if (
+    level < SINCE.anyMinuteIgnoresClockChanges ||
+    cron === null ||
+    expression.split(' ').at(-5)?.[0] !== '*'
+  )
+    return timing;
   return { ...timing, cron: { ...cron, fixedHour: 0 } };
 }
 
@@ -34,14 +37,14 @@ export const PROBLEM = {
   uncheckedFunction: 10,
 } as const;
 
-/** The parts of `ScheduleSpec` that need `TIMING_LEVEL`. */
+/** The parts of `ScheduleSpec` that need `SINCE.scheduleTimings`. */
 export interface ScheduleOptions {
   /** Replaces the calendar, which must then be `NO_CALENDAR`. */
   readonly timing?: Timing;
   readonly paused?: boolean;
 }
 
-/** The parts of `ScheduleView` that change only from `TIMING_LEVEL` on. See `ScheduleExtras`. */
+/** The parts of `ScheduleView` that change only from `SINCE.scheduleTimings` on. See `ScheduleExtras`. */
 export interface ScheduleStatus {
   readonly timing: Timing | null;
   readonly anchorWall: number;

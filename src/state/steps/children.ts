@@ -3,13 +3,13 @@ import type { FunctionState } from '../functions.js';
 import type { Group } from '../groups/table.js';
 import { RUNNING } from '../jobs/fields.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
+import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import { entriesOf } from './journal.js';
-import { LONG_STEPS_LEVEL } from './types.js';
 
 /** True if the parent has reacted to the failure of this child, or has gone on without it. See also `freeFailedChildren`. */
 export function isLeftByParent(state: State, { ties }: JobRecord): boolean {
-  if (state.level < LONG_STEPS_LEVEL || ties === null) return false;
+  if (state.level < SINCE.protectedChildren || ties === null) return false;
   const group = state.groups.get(ties.groupSeq);
   if (group === null) return ties.isChild;
   if (!group.isStep || group.parent !== null) return false;
@@ -21,7 +21,7 @@ export function isLeftByParent(state: State, { ties }: JobRecord): boolean {
 }
 
 function hasLiveOwner(state: State, group: Group | null): boolean {
-  if (state.level < LONG_STEPS_LEVEL || !group?.ownerSeq) return false;
+  if (state.level < SINCE.protectedChildren || !group?.ownerSeq) return false;
   return (findRecord(state, group.ownerSeq)?.state ?? Infinity) <= RUNNING;
 }
 

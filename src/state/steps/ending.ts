@@ -4,6 +4,7 @@ import { releaseBlob } from '../blob-claims.js';
 import { cancelGroup, recount, reviewGroup, stopLingering } from '../groups/lifecycle.js';
 import { CANCELLED, SUCCEEDED } from '../jobs/fields.js';
 import type { JobRecord } from '../jobs/record.js';
+import { SINCE } from '../levels.js';
 import { announceJob } from '../matching/availability.js';
 import type { State } from '../state.js';
 import { addSweep, SWEEP } from '../sweep.js';
@@ -18,7 +19,7 @@ import {
   ownedGroups,
   storeEntries,
 } from './journal.js';
-import { FREED_CHILDREN_LEVEL, isStep, LONG_STEPS_LEVEL } from './types.js';
+import { isStep } from './types.js';
 
 /** A job that can be retried keeps its groups. After its failure, its children continue. */
 export function endSteps(state: State, job: JobRecord): void {
@@ -44,7 +45,8 @@ export function stopChildren(state: State, job: JobRecord, releases: boolean): v
 
 /** Call it before the group of an ending job counts that end. The job then counts there as an open group, until `stopLingering`. */
 export function lingerForChildren(state: State, job: JobRecord): void {
-  if (state.level < LONG_STEPS_LEVEL || job.state === SUCCEEDED || !hasLiveChildren(state, job)) return;
+  if (state.level < SINCE.protectedChildren || job.state === SUCCEEDED || !hasLiveChildren(state, job))
+    return;
   changeHead(state, job, { lingers: true });
   const group = state.groups.get(job.ties?.groupSeq ?? 0);
   if (group !== null) recount(state, group, null, 'open');
@@ -64,7 +66,7 @@ export function removeSteps(state: State, job: JobRecord): void {
  * bulk retry runs its jobs. If a job has failed after it caught the error, its reaction may have begun without a record.
  */
 function freeFailedChildren(state: State, job: JobRecord): void {
-  if (state.level < FREED_CHILDREN_LEVEL) return;
+  if (state.level < SINCE.freedChildren) return;
   const entries = entriesOf(job);
   for (const call of entries) {
     const group = call.kind === 'call' ? ownedGroup(state, job, call.name) : null;

@@ -1,9 +1,10 @@
 /** Each message is given to one `receive`, at the arrival of the later of the two. */
 import { NO_BYTES } from '../../base/bytes.js';
 import type { JobRecord } from '../jobs/record.js';
+import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import { changeEntry, type Entry, toEntry } from './journal.js';
-import { type EntryView, UNREAD_LEVEL } from './types.js';
+import type { EntryView } from './types.js';
 import { journalView } from './view.js';
 
 /** Number of taken messages whose ids outlast a restart. */
@@ -45,7 +46,7 @@ export function readSignals(
   if (entries.every(({ kind }) => kind !== 'signal')) return new Set();
   return new Set(
     journalView(state, job, entries).flatMap(({ kind, name, signal, signals }) =>
-      kind !== 'wait' || awaited?.has(name) ? [] : state.level < UNREAD_LEVEL ? signals : signal,
+      kind !== 'wait' || awaited?.has(name) ? [] : state.level < SINCE.unreadMessages ? signals : signal,
     ),
   );
 }

@@ -3,6 +3,7 @@ import { blobLimit, blobRefusal } from '../blob-claims.js';
 import type { BlobClaim } from '../blob-refs.js';
 import { limitRefusal } from '../commands/result.js';
 import type { JobRecord } from '../jobs/record.js';
+import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import type { CommandResult } from '../types.js';
 import type { Entry } from './journal.js';
@@ -13,7 +14,6 @@ import {
   JOURNAL_ENTRIES_MAX,
   type JournalRoom,
   SIGNAL_BYTES_MAX,
-  UNREAD_LEVEL,
 } from './types.js';
 
 export type Refused = Partial<CommandResult> | null;
@@ -35,7 +35,7 @@ function inlineRefusal(counted: readonly Entry[], limitValue: number): Refused {
     : null;
 }
 
-/** Checks the fixed limits: those of signals, and those of steps below `LONG_STEPS_LEVEL`. */
+/** Checks the fixed limits: those of signals, and those of steps below `SINCE.longSteps`. */
 export function fixedRefusal(entries: readonly Entry[], ofSignals: boolean): Refused {
   const counted = entries.filter(({ kind }) => (kind === 'signal') === ofSignals);
   if (counted.length > JOURNAL_ENTRIES_MAX)
@@ -50,7 +50,12 @@ export function roomOf(
   entries: readonly Entry[],
   hasBegun = false,
 ): JournalRoom {
-  return roomBeside(state, job, state.level < UNREAD_LEVEL ? entries : withoutEarly(entries), hasBegun);
+  return roomBeside(
+    state,
+    job,
+    state.level < SINCE.unreadMessages ? entries : withoutEarly(entries),
+    hasBegun,
+  );
 }
 
 /** Leaves out what was sent while no step waited for it. The limits of the senders bound that, and it must not fail the job. */

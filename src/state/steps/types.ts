@@ -1,19 +1,8 @@
 /** Types and bounds of durable steps. `state/types.ts` exports them too. */
 
-/** First feature level with journals. */
-export const JOURNAL_LEVEL = 6;
-/** First feature level with large values, messages, restarts, timeouts of children, and clean-up. */
-export const LONG_STEPS_LEVEL = 7;
-/** First feature level at which an unread message or signal is kept, passed on or reported, and takes no room from steps. */
-export const UNREAD_LEVEL = 8;
-/** First feature level at which a bulk retry runs the failed children of an ended parent that has taken no step since. */
-export const FREED_CHILDREN_LEVEL = 8;
-/** First feature level that withdraws the steps which have lost a race. */
-export const RACE_LEVEL = 8;
-
 /**
  * Limits of a journal, for its steps and for its signals apart. A page of 256 jobs is loaded with all its journals. From
- * `LONG_STEPS_LEVEL` on, the values of steps and messages beyond these sizes are blobs.
+ * `SINCE.longSteps` on, the values of steps and messages beyond these sizes are blobs.
  */
 export const JOURNAL_ENTRIES_MAX = 1_000;
 export const JOURNAL_BYTES_MAX = 256 * 1024;

@@ -3,17 +3,17 @@ import { isSuperseded } from '../groups/conditions.js';
 import { CANCELLED, SUCCEEDED } from '../jobs/fields.js';
 import type { JobRecord } from '../jobs/record.js';
 import { appendToLog } from '../jobs/reports.js';
+import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import { type Entry, entriesOf, storeEntries } from './journal.js';
 import { readSignals } from './messages.js';
-import { UNREAD_LEVEL } from './types.js';
 
 /**
  * Call it when a job with a journal has entered its end state. Passes messages on to `State.passedOn`, and reports the others in the
  * log of the job. A job that has failed or expired needs no report, because its retry reads them.
  */
 export function settleUnread(state: State, job: JobRecord): void {
-  if (state.level < UNREAD_LEVEL) return;
+  if (state.level < SINCE.unreadMessages) return;
   const entries = entriesOf(job);
   const read = readSignals(state, job, entries);
   const unread = entries.filter(({ kind, name, message }) =>

@@ -6,10 +6,10 @@ import { addGuest, mayAwait, takesGuests } from '../groups/guests.js';
 import { recount } from '../groups/lifecycle.js';
 import { groupOf } from '../groups/members.js';
 import type { Group } from '../groups/table.js';
-import { type After, endOf, STEP_LEVEL } from '../groups/types.js';
+import { type After, endOf } from '../groups/types.js';
 import { SUCCEEDED } from '../jobs/fields.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
-import { CORRECTED_LEVEL } from '../levels.js';
+import { SINCE } from '../levels.js';
 import { purgeEarly } from '../purge.js';
 import type { State } from '../state.js';
 import type { FunctionName } from '../tables/function-order.js';
@@ -52,7 +52,7 @@ function holdersOf(state: State, fn: FunctionState, uniqueKey: string): number[]
 /** As `uniqueHolder`, but first removes a job that a running purge selects. A later submission must not be lost with it. */
 export function jobToJoin(state: State, fn: FunctionState, uniqueKey: string): number {
   const seq = uniqueHolder(state, fn, uniqueKey);
-  const isPurged = seq !== 0 && state.level >= CORRECTED_LEVEL && purgeEarly(state, fn, seq);
+  const isPurged = seq !== 0 && state.level >= SINCE.purgeBeforeJoin && purgeEarly(state, fn, seq);
   return isPurged ? jobToJoin(state, fn, uniqueKey) : seq;
 }
 
@@ -77,7 +77,9 @@ export function decideJoining(
     const job = recordOf(state, holder);
     const { token, attempt, isAhead } = job;
     const holders =
-      state.level < STEP_LEVEL ? [holder] : holdersOf(state, fn!, spec.uniqueKey).slice(-FOLLOWED_MAX);
+      state.level < SINCE.joinsWithinGroup
+        ? [holder]
+        : holdersOf(state, fn!, spec.uniqueKey).slice(-FOLLOWED_MAX);
     const group = state.groups.find(names.namespace, spec.relations!.groupId);
     // The worker of a reserved job already has its payload. New content gets all its attempts, in a job of its own.
     if ((token !== 0 && unique.waiting) || (isAhead && unique.replace)) into.follows = holders;
@@ -100,7 +102,7 @@ function hasSameFate(
   after: readonly After[],
   holders: readonly number[],
 ): boolean {
-  if (state.level < STEP_LEVEL) return true;
+  if (state.level < SINCE.replacementTakesOptions) return true;
   const isHost = group !== null && takesGuests(state, group);
   const becomesGuest = isHost && !maySupersede(state, job, group);
   // A new member that followed these jobs could wait for its own group.
@@ -117,7 +119,7 @@ function hasSameFate(
 function maySupersede(state: State, job: JobRecord, newGroup: Group | null): boolean {
   if (state.guests.has(job.seq)) return false;
   const group = groupOf(state, job);
-  return state.level < STEP_LEVEL || group === null || newGroup?.isWithin(group) === true;
+  return state.level < SINCE.joinsWithinGroup || group === null || newGroup?.isWithin(group) === true;
 }
 
 /**
@@ -131,7 +133,9 @@ export function needsOutsider(
   { seq, follows }: Joining,
 ): boolean {
   const group =
-    relations && state.level >= STEP_LEVEL ? state.groups.find(namespace, relations.groupId) : null;
+    relations && state.level >= SINCE.joinsWithinGroup
+      ? state.groups.find(namespace, relations.groupId)
+      : null;
   if (group === null || takesGuests(state, group)) return false;
   const isMember = (job: JobRecord): boolean => groupOf(state, job)?.isWithin(group) === true;
   if (seq === 0)

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Client } from '../../../src/client/index.js';
-import { LONG_STEPS_LEVEL } from '../../../src/state/steps/types.js';
+import { SINCE } from '../../../src/state/levels.js';
 import { hasGo } from '../../support/go.js';
 import { HAS_PYTHONS } from '../../support/python.js';
 import { DAY_MS } from '../../support/releases/features.js';
@@ -56,7 +56,7 @@ describe.each(releasesWith('handlers'))('the waiting handlers of release %s', (v
       await client.cluster.raiseFeatureLevel();
       await client.signal({ function: 'order', uniqueKey: 'approval' }, 'approval', 'late');
       await client.limits.set('packers', { pauseMs: 0 });
-      const hasChats = LEVELS[version]! >= LONG_STEPS_LEVEL;
+      const hasChats = LEVELS[version]! >= SINCE.longSteps;
       const results: Record<string, unknown> = {};
       await withWorker(folder, language, ROOT, cluster.endpoints[0]!, async () => {
         for await (const { id, uniqueKey } of client.list({ function: 'order' }))

@@ -78,19 +78,19 @@ export const MEMBERS: readonly Mutant[] = [
     [
       'commands change members below level 5',
       'membership level - ',
-      'needsLevel(requireServing(), MEMBERSHIP_LEVEL,',
+      'needsLevel(requireServing(), SINCE.memberChanges,',
       'needsLevel(requireServing(), 1,',
     ],
     [
       'the scale changes members below level 5',
       'membership level - ',
-      'roster.parts.core.level < MEMBERSHIP_LEVEL ||',
+      'roster.parts.core.level < SINCE.memberChanges ||',
       '',
     ],
     [
       'a member moves below level 5',
       'membership level - ',
-      'node !== null && core.level >= MEMBERSHIP_LEVEL',
+      'node !== null && core.level >= SINCE.memberChanges',
       'node !== null',
     ],
   ]),

@@ -54,7 +54,7 @@ export const DURABLE_STEPS: readonly Mutant[] = [
     ...SIMULATED,
     name: 'restart drops a signal after a timeout',
     rule: 'a restart keeps the unread signals',
-    edits: [{ text: 'state.level < UNREAD_LEVEL ? signals : signal', replacement: 'signals' }],
+    edits: [{ text: 'state.level < SINCE.unreadMessages ? signals : signal', replacement: 'signals' }],
   },
   {
     ...SIMULATED,
@@ -91,7 +91,7 @@ export const DURABLE_STEPS: readonly Mutant[] = [
     [
       'unread messages fill the journal',
       'refuses the sender, and lets the handler read all accepted messages',
-      'state.level < UNREAD_LEVEL ? entries : withoutEarly(entries)',
+      'state.level < SINCE.unreadMessages ? entries : withoutEarly(entries)',
       'state.level < Infinity ? entries : withoutEarly(entries)',
     ],
     [

@@ -1,6 +1,6 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { JOURNAL_LEVEL } from '../../../src/state/steps/types.js';
+import { SINCE } from '../../../src/state/levels.js';
 import { Worker } from '../../../src/worker/index.js';
 import { SeededRandom } from '../../simulator/random.js';
 import { stallEnvironment } from '../../support/disk-stall.js';
@@ -91,7 +91,7 @@ export async function recordLog(
     for (let round = 0; round < ROUNDS; round++) {
       if (round > 0 && round % ROUNDS_PER_LEVEL === 0 && work.level < highestLevel) {
         work.level = await raiseLevel(cluster, work.level + 1);
-        if (work.level === JOURNAL_LEVEL) await durable.start();
+        if (work.level === SINCE.durableSteps) await durable.start();
       }
       const calls = async (): Promise<void> => {
         for (let i = 0; i < CALLS_PER_ROUND / PARALLEL; i++) await work.step();

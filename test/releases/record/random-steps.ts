@@ -1,5 +1,5 @@
 import type { Client } from '../../../src/client/index.js';
-import { LONG_STEPS_LEVEL } from '../../../src/state/steps/types.js';
+import { SINCE } from '../../../src/state/levels.js';
 import type { DurableHandler } from '../../../src/worker/index.js';
 import type { SeededRandom } from '../../simulator/random.js';
 
@@ -12,7 +12,7 @@ export function randomSteps(
   cluster: { readonly level: number },
 ): DurableHandler {
   return async (_job, step) => {
-    const isLong = cluster.level >= LONG_STEPS_LEVEL;
+    const isLong = cluster.level >= SINCE.longSteps;
     if (isLong) step.onCancel(() => step.run('undo', () => random.below(100)));
     await step.run('run', () =>
       random.chance(200) ? Promise.reject(new Error('by chance')) : random.below(100),

@@ -15,7 +15,7 @@ import {
   type Limit,
   type Timing,
 } from '../../../src/client/index.js';
-import { JOURNAL_LEVEL } from '../../../src/state/steps/types.js';
+import { SINCE } from '../../../src/state/levels.js';
 import type { SeededRandom } from '../../simulator/random.js';
 import { RawGearman } from '../../support/gearman.js';
 import { rawCall } from '../../support/raw.js';
@@ -95,7 +95,7 @@ export class RandomWork {
     [
       30,
       () =>
-        this.#from(JOURNAL_LEVEL, () =>
+        this.#from(SINCE.durableSteps, () =>
           randomCallOfLevel6(this.#random, this.#client, this.#function(), this.#job()),
         ),
     ],

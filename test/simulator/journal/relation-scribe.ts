@@ -1,6 +1,7 @@
 import type { Core } from '../../../src/state/interface.js';
+import { SINCE } from '../../../src/state/levels.js';
 import type { Effects, GroupView, JobEventKind, JobSpec, JobView } from '../../../src/state/types.js';
-import { endOf, GUEST_LEVEL, STEP_LEVEL } from '../../../src/state/types.js';
+import { endOf } from '../../../src/state/types.js';
 import type { JournalEntry } from '../../checker/journal/journal.js';
 import type { Ending, RelationEvent } from '../../checker/journal/relation-events.js';
 import type { Scribe } from './journal.js';
@@ -85,7 +86,7 @@ export class RelationScribe implements Scribe<RelationEvent> {
     const risen = [...this.#groups.values()].filter(
       ({ id, counts }) => counts.coalesced > (before.get(id)?.counts.coalesced ?? 0),
     );
-    if (risen.length > 0 && core.level >= GUEST_LEVEL)
+    if (risen.length > 0 && core.level >= SINCE.guests)
       events.push({
         type: 'joined',
         job: this.#jobs.get(seq)!.job,
@@ -149,7 +150,7 @@ export class RelationScribe implements Scribe<RelationEvent> {
 
   /** Groups have no effects of their own, so they are read before each event that can depend on them. */
   #readGroups(core: Core, events: RelationEvent[]): void {
-    if (!this.#isRaised && core.level >= STEP_LEVEL) {
+    if (!this.#isRaised && core.level >= SINCE.workflowRoles) {
       this.#isRaised = true;
       events.push({ type: 'raised' });
     }

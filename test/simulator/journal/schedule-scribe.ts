@@ -1,5 +1,5 @@
 import type { Core } from '../../../src/state/interface.js';
-import { CORRECTED_LEVEL } from '../../../src/state/levels.js';
+import { SINCE } from '../../../src/state/levels.js';
 import type { Effects, ScheduleView } from '../../../src/state/types.js';
 import type { JournalEntry } from '../../checker/journal/journal.js';
 import type { Firing, ScheduleEvent, ScheduleSettings } from '../../checker/journal/schedule-events.js';
@@ -63,7 +63,8 @@ export class ScheduleScribe implements Scribe<ScheduleEvent> {
       // If the level has just been raised, only the stored timing shows whether the raise came first.
       if (expression !== known.expression)
         known.countsMinutes =
-          this.#level >= CORRECTED_LEVEL || (core.level >= CORRECTED_LEVEL && cron?.fixedHour === 0);
+          this.#level >= SINCE.repetitionComparesOptions ||
+          (core.level >= SINCE.repetitionComparesOptions && cron?.fixedHour === 0);
       known.expression = expression;
       known.settings = settingsOf(view, known.countsMinutes);
       events.push(known.settings);
@@ -83,7 +84,7 @@ export class ScheduleScribe implements Scribe<ScheduleEvent> {
       job,
       nominalWall,
       isRegular,
-      prefersNewest: core.level >= CORRECTED_LEVEL,
+      prefersNewest: core.level >= SINCE.repetitionComparesOptions,
     };
     this.#firings.set(seq, firing);
     events.push(firing);

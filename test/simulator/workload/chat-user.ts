@@ -2,15 +2,14 @@ import { NO_BYTES } from '../../../src/base/bytes.js';
 import type { CallOptions } from '../../../src/node/contract/interface.js';
 import { deliverMessage } from '../../../src/node/contract/step-values.js';
 import type { Assignment, NodeApi } from '../../../src/node/index.js';
+import { SINCE } from '../../../src/state/levels.js';
 import {
   CLEANED_UP,
   ENDLESS_RETRY,
   type EntryView,
   isStep,
   type JobSpec,
-  LONG_STEPS_LEVEL,
   type NewEntry,
-  RACE_LEVEL,
   SIGNAL_BYTES_MAX,
 } from '../../../src/state/types.js';
 import type { SeededRandom } from '../random.js';
@@ -56,7 +55,7 @@ export class ChatUser {
     };
     for (let number = 0; context.phase !== 'ended'; number++) {
       await context.world.sleep(this.#random.between(5, 200));
-      if (!context.hasLevel(LONG_STEPS_LEVEL)) continue;
+      if (!context.hasLevel(SINCE.longSteps)) continue;
       if (context.phase === 'active' && number % 12 === 0) await this.#submit({ function: 'chat' });
       const reply = await this.#call((node, call) =>
         node.leaseJobs({ ...poll, requestId: `chat.${number}` }, call),
@@ -126,7 +125,7 @@ export class ChatUser {
   /** Lets a `receive` lose a race, which must cost no message. Returns false if the job must be replayed. */
   async #loseRace(lease: Assignment): Promise<boolean> {
     const hasPassed = lease.job.journal?.some((entry) => isStep(entry) && entry.name !== 'loser');
-    if (hasPassed || !this.#context.hasLevel(RACE_LEVEL)) return true;
+    if (hasPassed || !this.#context.hasLevel(SINCE.races)) return true;
     const loser = { kind: 'receive', name: 'loser', durationMs: MONTH_MS, signals: ['say'] } as const;
     if (!(await this.#step(lease, loser))) return false;
     await this.#context.world.sleep(this.#random.pick([0, 200]));

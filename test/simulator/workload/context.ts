@@ -1,6 +1,6 @@
 import type { CallOptions, NodeApi } from '../../../src/node/index.js';
 import { GearmeshError } from '../../../src/state/errors.js';
-import { FLOW_LEVEL } from '../../../src/state/types.js';
+import { SINCE } from '../../../src/state/levels.js';
 import type { Fate, HistoryEvent } from '../../checker/history.js';
 import type { Recorder } from '../../checker/recorder.js';
 import type { Gates, Login } from '../access/gates.js';
@@ -98,7 +98,7 @@ export class WorkloadContext {
 
   /** True if a running node has reached the feature level of keys, limits and timings. Other nodes may still lag. */
   get hasFlowLevel(): boolean {
-    return this.hasLevel(FLOW_LEVEL);
+    return this.hasLevel(SINCE.keysAndLimits);
   }
 
   /** True under the load `repair`. */

@@ -2,13 +2,13 @@ import { NO_BYTES } from '../../../src/base/bytes.js';
 import type { CallOptions } from '../../../src/node/contract/interface.js';
 import { deliverMessage } from '../../../src/node/contract/step-values.js';
 import type { Assignment, NodeApi } from '../../../src/node/index.js';
+import { SINCE } from '../../../src/state/levels.js';
 import {
   CLEANED_UP,
   ENDLESS_RETRY,
   type NewEntry,
   type Outcome,
   SIGNAL_BYTES_MAX,
-  UNREAD_LEVEL,
 } from '../../../src/state/types.js';
 import type { SeededRandom } from '../random.js';
 import { ignoreReply, type WorkloadContext } from './context.js';
@@ -53,7 +53,7 @@ export class DeskUser {
     const poll = { namespace, worker: namespace, functions, maxJobs: 8, bytesMax: 1 << 20 };
     for (let number = 0; context.phase !== 'ended'; number++) {
       await context.world.sleep(this.#random.between(5, 100));
-      if (!context.hasLevel(UNREAD_LEVEL)) continue;
+      if (!context.hasLevel(SINCE.unreadMessages)) continue;
       const request = { ...poll, waitMs: 300, durationMs: 2_000, requestId: `desk.${number}` };
       const reply = await this.#call((node, call) => node.leaseJobs(request, call));
       for (const lease of reply?.value ?? []) {
@@ -67,7 +67,8 @@ export class DeskUser {
     const context = this.#context;
     while (context.phase === 'active') {
       await context.world.sleep(this.#random.between(1, 1_000));
-      if (!context.hasLevel(UNREAD_LEVEL) || this.#sent - this.#readers.length >= UNREAD_MAX) continue;
+      if (!context.hasLevel(SINCE.unreadMessages) || this.#sent - this.#readers.length >= UNREAD_MAX)
+        continue;
       const number = this.#sent + 1;
       const value = Buffer.alloc(number + (number % 7 === 0 ? LARGE : 0), '1');
       const start = {

@@ -1,15 +1,13 @@
 import type { CallOptions, NodeApi, SubmitResult } from '../../../src/node/index.js';
+import { SINCE } from '../../../src/state/levels.js';
 import {
   type After,
   ENDLESS_RETRY,
-  GROUP_LEVEL,
   type GroupOptions,
-  GUEST_LEVEL,
   type JobSpec,
   ON,
   type On,
   type Relations,
-  STEP_LEVEL,
   type Unique,
 } from '../../../src/state/types.js';
 import { type RelationScribe, uniqueKeyOf } from '../journal/relation-scribe.js';
@@ -64,7 +62,7 @@ export class RelationClient {
       this.#saga,
     ];
     while (context.phase === 'active') {
-      const scenario = context.hasLevel(GROUP_LEVEL) ? this.#random.pick(scenarios) : this.#early;
+      const scenario = context.hasLevel(SINCE.relations) ? this.#random.pick(scenarios) : this.#early;
       this.#playing++;
       context.runInBackground(
         RELATION_USER,
@@ -116,7 +114,7 @@ export class RelationClient {
     const callbacks = ON.map((on) => this.#spec({ after: [{ isGroup: true, id, on }] }));
     await this.#submit(callbacks);
     const members: string[] = [];
-    if (this.#context.hasLevel(GUEST_LEVEL) && random.chance(500)) {
+    if (this.#context.hasLevel(SINCE.guests) && random.chance(500)) {
       const uniqueKey = this.#name();
       const guest = this.#spec({}, { uniqueKey, delayMs: random.pick([0, 2_000]) });
       members.push(guest.id);
@@ -161,7 +159,7 @@ export class RelationClient {
 
   /** A computed fan-out with a delayed undo and a clean-up of two steps. The client repairs it, or cancels it with clean-up. */
   async #saga(): Promise<void> {
-    if (!this.#context.hasLevel(STEP_LEVEL)) return this.#workflow();
+    if (!this.#context.hasLevel(SINCE.workflowRoles)) return this.#workflow();
     const random = this.#random;
     const groupId = await this.#create('', { keep: true, failFast: random.chance(300), fingerprint: 'saga' });
     const after = ({ id }: JobSpec, on: On): After[] => [{ isGroup: false, id, on }];

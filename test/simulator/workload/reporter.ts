@@ -1,5 +1,6 @@
 import type { SessionOutcome } from '../../../src/node/index.js';
-import { type JobView, REPAIR_LEVEL } from '../../../src/state/types.js';
+import { SINCE } from '../../../src/state/levels.js';
+import type { JobView } from '../../../src/state/types.js';
 import type { SeededRandom } from '../random.js';
 import type { WorkerConnection } from './connection.js';
 import { ignoreReply, type WorkloadContext } from './context.js';
@@ -65,7 +66,7 @@ export class Reporter {
   #isLong({ job }: Lease): boolean {
     const context = this.#context;
     if (context.phase !== 'active' || !LONG_JOB.test(job)) return false;
-    return context.hasLevel(REPAIR_LEVEL) || this.#random.chance(200);
+    return context.hasLevel(SINCE.jobRepairs) || this.#random.chance(200);
   }
 
   async #save({ job, token }: Lease, number: number): Promise<void> {

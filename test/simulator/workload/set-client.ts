@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { parseCron } from '../../../src/base/cron-parser.js';
 import { DEFAULT_TIMING } from '../../../src/base/cron-timing.js';
 import type { SetRequest } from '../../../src/node/contract/operations/schedule-sets.js';
-import { SETS_LEVEL } from '../../../src/state/schedules/sets.js';
+import { SINCE } from '../../../src/state/levels.js';
 import type { JobSpec } from '../../../src/state/types.js';
 import type { SetVersion } from '../../checker/journal/sets.js';
 import { SET, type SetScribe } from '../journal/set-scribe.js';
@@ -44,7 +44,7 @@ export class SetClient {
     const context = this.#context;
     const random = this.#random;
     while (context.phase === 'active') {
-      if (context.hasLevel(SETS_LEVEL)) {
+      if (context.hasLevel(SINCE.scheduleSets)) {
         const names = NAMES.filter(() => random.chance(850));
         await this.#deploy(Object.fromEntries(names.map((name) => [name, random.pick(PERIODS_MS)])));
         if (context.phase === 'active' && random.chance(300)) await this.#send(random.pick(this.#answered));

@@ -1,9 +1,8 @@
 import { UlidSource } from '../../../src/base/ulid.js';
-import { CORRECTED_LEVEL } from '../../../src/state/levels.js';
+import { SINCE } from '../../../src/state/levels.js';
 import { OWN_PAGE_BYTES } from '../../../src/state/stores.js';
 import {
   AT_MOST_ONCE,
-  AT_MOST_ONCE_LEVEL,
   type BlobRef,
   COST_KEY,
   ENDLESS_RETRY,
@@ -68,9 +67,9 @@ export class SpecSource {
     // A key disappears only with the last record of its jobs.
     const retention = key.startsWith(GUEST) ? { retentionMs: this.#random.pick([200, 2_000]) } : {};
     const plain = this.create({ key, ...retention, ...fields });
-    const isTraced = plain.seed % 3 === 0 && this.#context.hasLevel(CORRECTED_LEVEL);
+    const isTraced = plain.seed % 3 === 0 && this.#context.hasLevel(SINCE.repetitionComparesOptions);
     let spec = isTraced ? withSpan(plain, 0) : plain;
-    if (spec.retry?.maxAttempts === 1 && spec.seed % 2 === 0 && this.#context.hasLevel(AT_MOST_ONCE_LEVEL))
+    if (spec.retry?.maxAttempts === 1 && spec.seed % 2 === 0 && this.#context.hasLevel(SINCE.atMostOnce))
       spec = { ...spec, retry: { ...spec.retry, maxAttempts: AT_MOST_ONCE } };
     if (loads.includes('shared') && spec.seed % 5 > 0)
       spec = { ...spec, metadata: [[COST_KEY, `${spec.seed % 9}`]] };

@@ -1,14 +1,8 @@
 import { NO_BYTES } from '../../../src/base/bytes.js';
 import type { CallOptions } from '../../../src/node/contract/interface.js';
 import type { Assignment, NodeApi } from '../../../src/node/index.js';
-import {
-  ENDLESS_RETRY,
-  type EntryView,
-  JOURNAL_LEVEL,
-  type JobSpec,
-  LONG_STEPS_LEVEL,
-  type Outcome,
-} from '../../../src/state/types.js';
+import { SINCE } from '../../../src/state/levels.js';
+import { ENDLESS_RETRY, type EntryView, type JobSpec, type Outcome } from '../../../src/state/types.js';
 import type { SeededRandom } from '../random.js';
 import { ignoreReply, type WorkloadContext } from './context.js';
 import { SpecSource } from './specs.js';
@@ -54,7 +48,7 @@ export class StepUser {
     const context = this.#context;
     for (let number = 1; context.phase !== 'ended'; number++) {
       await context.world.sleep(this.#random.between(5, 200));
-      if (!context.hasLevel(JOURNAL_LEVEL)) continue;
+      if (!context.hasLevel(SINCE.durableSteps)) continue;
       if (context.phase === 'active' && number % 6 === 0) await this.#submit({ function: 'order' });
       const hasSteps = number % 5 !== 0;
       const functions = ['order', 'child'].map((name) => ({
@@ -124,7 +118,7 @@ export class StepUser {
       groupId: `${id}/child`,
     };
     const request = { action: 'retry' as const, filter, reason: '', graceMs: 0, dryRun: false };
-    if (!this.#context.hasLevel(LONG_STEPS_LEVEL) || this.#context.phase !== 'active') return;
+    if (!this.#context.hasLevel(SINCE.longSteps) || this.#context.phase !== 'active') return;
     const reply = await this.#call((node, call) =>
       node.changeJobs({ ...request, asOf: null, position: null }, call),
     );

@@ -29,7 +29,7 @@ import {
   QueueServiceService,
 } from '../../../proto/gen/gearmesh/v1/queue.js';
 import { ListSchedulesRequest, ScheduleServiceService } from '../../../proto/gen/gearmesh/v1/schedule.js';
-import { GROUP_LEVEL } from '../../../src/state/types.js';
+import { SINCE } from '../../../src/state/levels.js';
 import { rawCall } from '../raw.js';
 
 /** Credentials of the administrator of all recorded clusters. */
@@ -101,7 +101,7 @@ export async function readContents(endpoint: string): Promise<Contents> {
   const groups: Plain[] = [];
   const blobs: Record<string, string> = {};
   for (const namespace of new Set(queues.map((queue) => queue.namespace))) {
-    if (featureLevel >= GROUP_LEVEL) groups.push(...(await readGroups(endpoint, namespace)));
+    if (featureLevel >= SINCE.relations) groups.push(...(await readGroups(endpoint, namespace)));
     let pageToken = '';
     do {
       const request = ListJobsRequest.fromPartial({

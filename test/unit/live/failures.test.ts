@@ -4,12 +4,13 @@ import type { BulkAsk } from '../../../src/live/protocol.js';
 import type { BulkRequest } from '../../../src/node/contract/bulk.js';
 import type { NodeApi } from '../../../src/node/index.js';
 import { GearmeshError } from '../../../src/state/errors.js';
-import { type JobError, REPAIR_LEVEL } from '../../../src/state/types.js';
+import { SINCE } from '../../../src/state/levels.js';
+import type { JobError } from '../../../src/state/types.js';
 import { ManualClock } from '../edges/grpc/manual-clock.js';
 import { CoreFixture, fail } from '../state/fixture.js';
 import { LiveFixture } from './fixture.js';
 
-async function started(state = new CoreFixture(), level = REPAIR_LEVEL): Promise<LiveFixture> {
+async function started(state = new CoreFixture(), level = SINCE.jobRepairs): Promise<LiveFixture> {
   state.do((b) => b.level(level));
   const f = new LiveFixture(state);
   await f.pass(1);
@@ -66,7 +67,7 @@ describe('failed jobs in the dashboard', () => {
   });
 
   it('offer no action that the feature level lacks', async () => {
-    const f = await started(new CoreFixture(), REPAIR_LEVEL - 1);
+    const f = await started(new CoreFixture(), SINCE.jobRepairs - 1);
     const [job] = failJobs(f, [{}]);
     expect((await f.watch({ view: 'failures' })).seen).toMatchObject([
       { hasActions: false, rows: [{ actions: [] }] },

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { COMMANDS } from '../../../src/state/apply.js';
-import { SHARING_LEVEL } from '../../../src/state/levels.js';
+import { SINCE } from '../../../src/state/levels.js';
 import { unpackTree } from '../../support/releases/packed-tree.js';
 import {
   DATA,
@@ -56,11 +56,14 @@ describe.each(releases())('the present state machine and that of release %s', (v
     expect([...found].sort((a, b) => a - b)).toEqual(FORMATS[version]!.commands);
   });
 
-  it.runIf(LEVELS[version]! >= SHARING_LEVEL)('are compared on a snapshot that links spill files', () => {
-    unpackTree(read('one', DATA), directory);
-    const snapshots = join(directory, 'n1/snapshots');
-    expect(readdirSync(snapshots).map((name) => statSync(join(snapshots, name)).nlink)).toContain(2);
-  });
+  it.runIf(LEVELS[version]! >= SINCE.spillFilesAsPacks)(
+    'are compared on a snapshot that links spill files',
+    () => {
+      unpackTree(read('one', DATA), directory);
+      const snapshots = join(directory, 'n1/snapshots');
+      expect(readdirSync(snapshots).map((name) => statSync(join(snapshots, name)).nlink)).toContain(2);
+    },
+  );
 
   it('write the same bytes for every kind of snapshot page', async () => {
     const kinds = new Set<string>();

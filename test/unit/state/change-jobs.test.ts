@@ -1,18 +1,18 @@
 import { expect, it } from 'vitest';
 import { changeJobs } from '../../../src/state/commands/change-jobs.js';
+import { SINCE } from '../../../src/state/levels.js';
 import {
   BULK_STATES,
   type BulkAction,
   type CommandResult,
   type FlowChange,
-  REPAIR_LEVEL,
 } from '../../../src/state/types.js';
 import { type CoreFixture, fail, type RecordedEffects } from './fixture.js';
 import { assigned, settle, submitKeys, submitMany, take, withFlow } from './flow-fixture.js';
 
 function atBulkLevel(flow: FlowChange = {}): CoreFixture {
   const f = withFlow(flow);
-  f.do((b) => b.level(REPAIR_LEVEL));
+  f.do((b) => b.level(SINCE.jobRepairs));
   return f;
 }
 

@@ -3,12 +3,8 @@ import { expect, it } from 'vitest';
 import { changeJobs } from '../../../src/state/commands/change-jobs.js';
 import { deleteJob } from '../../../src/state/commands/jobs.js';
 import { extendJournal, restartJob } from '../../../src/state/commands/steps.js';
-import {
-  FREED_CHILDREN_LEVEL,
-  LONG_STEPS_LEVEL,
-  type NewEntry,
-  type Settings,
-} from '../../../src/state/types.js';
+import { SINCE } from '../../../src/state/levels.js';
+import type { NewEntry, Settings } from '../../../src/state/types.js';
 import { restored, run } from './failure-fixture.js';
 import { asFunction, type CoreFixture, SECRET } from './fixture.js';
 import { idOf, settle } from './flow-fixture.js';
@@ -25,7 +21,7 @@ import {
   retryJob,
 } from './group-fixture.js';
 
-function withParent(settings: Partial<Settings> = {}, level = LONG_STEPS_LEVEL) {
+function withParent(settings: Partial<Settings> = {}, level = SINCE.longSteps) {
   const f = atStepLevel(settings);
   const functions = [{ ...asFunction('f'), steps: true as const }];
   f.do((b) => b.level(level));
@@ -109,7 +105,7 @@ it.each([
   ['catch fail delete', 0],
   ['catch restart succeed', 0],
 ])('a bulk retry runs a failed child only if its parent has taken no step since: %s', (story, retried) => {
-  const { f, parent } = withParent({}, FREED_CHILDREN_LEVEL);
+  const { f, parent } = withParent({}, SINCE.freedChildren);
   const [child, sibling] = [childOf(f, parent), childOf(f, parent, 'sibling')];
   f.advance(1);
   failJob(f, child);
@@ -128,7 +124,7 @@ it.each([
 });
 
 it('a bulk retry leaves the children that their parent has given up', () => {
-  const { f, parent } = withParent({}, FREED_CHILDREN_LEVEL);
+  const { f, parent } = withParent({}, SINCE.freedChildren);
   const child = childOf(f, parent);
   f.advance(1);
   onGroup(f, 'cancel', `${idOf(f, parent)}/c`);

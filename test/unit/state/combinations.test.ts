@@ -1,7 +1,7 @@
 /** Goal: each cell of the tables in docs/using/combinations.md. */
 import { describe, expect, it } from 'vitest';
 import type { CommandResult, JobSpec, Settings } from '../../../src/state/index.js';
-import { CORRECTED_LEVEL } from '../../../src/state/levels.js';
+import { SINCE } from '../../../src/state/levels.js';
 import { fail } from './fixture.js';
 import { heldBy, idOf, setFlow, setKey, settle, submitMany, take } from './flow-fixture.js';
 import { HOUR, MIDNIGHT, MINUTE, SECOND, TimingFixture } from './timing-fixture.js';
@@ -9,7 +9,7 @@ import { HOUR, MIDNIGHT, MINUTE, SECOND, TimingFixture } from './timing-fixture.
 const JOB = { key: 'k', payload: Buffer.from('payload') };
 const STOPPING = { ordered: true, stopAfterFailure: true };
 
-function started(level = CORRECTED_LEVEL): TimingFixture {
+function started(level = SINCE.repetitionComparesOptions): TimingFixture {
   const f = new TimingFixture({ ackTimeoutMs: 1e9 });
   f.do((b) => b.level(level));
   return f;
@@ -41,7 +41,11 @@ interface Obstacle {
 }
 
 /** Returns what happens to a job that enters the queue in this way, after the obstacle was raised. */
-function enter(way: (typeof WAYS_IN)[number], obstacle: Obstacle, level = CORRECTED_LEVEL): string {
+function enter(
+  way: (typeof WAYS_IN)[number],
+  obstacle: Obstacle,
+  level = SINCE.repetitionComparesOptions,
+): string {
   const f = started(level);
   const job = { ...JOB, ...obstacle.job };
   f.create('* * * * *', { overlap: obstacle.overlap ?? 'allow' }, job);
@@ -211,7 +215,7 @@ describe('ways out of a queue', () => {
     const f = started(4);
     const stopping = ['a', 'b', 'c'].map((key) => stopKey(f, { key }));
     const others = [1, 2, 3].map(() => stopKey(f, { key: '' }));
-    f.do((b) => b.level(CORRECTED_LEVEL));
+    f.do((b) => b.level(SINCE.repetitionComparesOptions));
     set(f, { retainedJobsMax: 2 });
     const states = (one: TimingFixture): string =>
       [...stopping, ...others].map((seq) => one.state(seq)).join(' ');

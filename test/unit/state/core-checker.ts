@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
 import { type Core, JOB_STATES, type JobView } from '../../../src/state/index.js';
-import { CORRECTED_LEVEL } from '../../../src/state/levels.js';
+import { SINCE } from '../../../src/state/levels.js';
 import { flowViolations } from '../../simulator/flow-invariants.js';
 
 const ENDED = new Set(['succeeded', 'failed', 'cancelled', 'expired']);
@@ -13,7 +13,7 @@ export class CoreChecker {
   /** Summary of each ended job by its seq, to detect a later change. */
   readonly #ends = new Map<number, string>();
   readonly #ids = new Set<string>();
-  /** Jobs that have stopped their key, from `CORRECTED_LEVEL` on. Limits and unique keys do not apply to them. */
+  /** Jobs that have stopped their key, from `SINCE.repetitionComparesOptions` on. Limits and unique keys do not apply to them. */
   readonly #exempt = new Set<number>();
   /** Jobs that were skipped. Limits do not apply to their revival. */
   readonly #skipped = new Set<number>();
@@ -43,7 +43,7 @@ export class CoreChecker {
     this.#formerQueues = structuredClone(this.#core.queues(null));
     const jobs = this.#jobs();
     for (const { seq, id, namespace, function: fn, key, state } of jobs) {
-      if (state !== 'failed' || !key || this.#core.level < CORRECTED_LEVEL) continue;
+      if (state !== 'failed' || !key || this.#core.level < SINCE.repetitionComparesOptions) continue;
       if (this.#core.key(namespace, fn, key).held?.blockedBy === id) this.#exempt.add(seq);
     }
     for (const { seq, after = [], error } of jobs) {

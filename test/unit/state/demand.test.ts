@@ -1,7 +1,7 @@
 /** Goal: the demand is the number of leases that a worker with unlimited room would bring about. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { OPEN_GATE_LEVEL } from '../../../src/state/flow/types.js';
+import { SINCE } from '../../../src/state/levels.js';
 import type { CoreFixture } from './fixture.js';
 import { setFlow, setKey, settle, submitKeys, submitMany, take, withFlow } from './flow-fixture.js';
 
@@ -41,7 +41,7 @@ it('predicts the assignments under each combination of limits', () => {
 
 it.each(['all', 'perKey'])('grows without a write when starts leave the window of the limit %s', (limit) => {
   const f = withFlow({ [limit]: limitOf(0, 5) });
-  f.do((b) => b.level(OPEN_GATE_LEVEL));
+  f.do((b) => b.level(SINCE.openGateTimer));
   submitKeys(f, 'aaa');
   for (const seq of take(f, 3)) settle(f, seq);
   submitKeys(f, 'aaaaaa');

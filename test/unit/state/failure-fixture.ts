@@ -1,12 +1,6 @@
 import type { Command } from '../../../src/state/commands/declare.js';
-import {
-  type CommandResult,
-  type FlowChange,
-  type Outcome,
-  REPAIR_LEVEL,
-  type Settings,
-  type SpillOptions,
-} from '../../../src/state/index.js';
+import type { CommandResult, FlowChange, Outcome, Settings, SpillOptions } from '../../../src/state/index.js';
+import { SINCE } from '../../../src/state/levels.js';
 import { type CoreFixture, fail } from './fixture.js';
 import { withFlow } from './flow-fixture.js';
 
@@ -17,7 +11,7 @@ export function atRepairLevel(
 ): CoreFixture {
   const f = withFlow(flow, {}, spill);
   f.do((b) => {
-    b.level(REPAIR_LEVEL);
+    b.level(SINCE.jobRepairs);
     b.settings({ jitterPermille: 0, ...settings });
   });
   return f;

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { acknowledgeJob, failuresDelivered } from '../../../src/state/commands/jobs.js';
-import { REPAIR_LEVEL } from '../../../src/state/index.js';
+import { SINCE } from '../../../src/state/levels.js';
 import { atRepairLevel, failure, restored, run } from './failure-fixture.js';
 import type { CoreFixture } from './fixture.js';
 import { idOf, settle, submitKeys, submitMany, take, withFlow } from './flow-fixture.js';
@@ -55,7 +55,7 @@ it('of the failures from below the level, only those of background jobs are unac
   const f = withFlow();
   failAll(f, ['background']);
   failAll(f, ['foreground'], true);
-  f.do((b) => b.level(REPAIR_LEVEL));
+  f.do((b) => b.level(SINCE.jobRepairs));
   expect(groups(f)).toEqual([
     ['E: background', 1, 1],
     ['E: foreground', 1, 0],

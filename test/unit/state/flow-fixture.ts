@@ -1,13 +1,13 @@
-import {
-  type CommandResult,
-  FLOW_LEVEL,
-  type FlowChange,
-  type JobSpec,
-  type KeyChange,
-  type Outcome,
-  type Settings,
-  type SpillOptions,
+import type {
+  CommandResult,
+  FlowChange,
+  JobSpec,
+  KeyChange,
+  Outcome,
+  Settings,
+  SpillOptions,
 } from '../../../src/state/index.js';
+import { SINCE } from '../../../src/state/levels.js';
 import { asFunction, CoreFixture, complete, type RecordedEffects, SECRET } from './fixture.js';
 
 /** A core at the feature level of keys, whose function `f` has these limits. Assignments need no acknowledgement. */
@@ -18,7 +18,7 @@ export function withFlow(
 ): CoreFixture {
   const f = new CoreFixture({ ackTimeoutMs: 1e9 }, spill);
   f.do((b) => {
-    b.level(FLOW_LEVEL);
+    b.level(SINCE.keysAndLimits);
     b.settings(settings);
     b.queueFlow('default', 'f', flow);
   });

@@ -6,14 +6,15 @@ import {
   groupWindDown,
 } from '../../../src/state/commands/groups.js';
 import type { After, GroupOptions, JobSpec, On, Reach, Relations, Unique } from '../../../src/state/index.js';
-import { type Settings, STEP_LEVEL } from '../../../src/state/types.js';
+import { SINCE } from '../../../src/state/levels.js';
+import type { Settings } from '../../../src/state/types.js';
 import { atRepairLevel, failure, run } from './failure-fixture.js';
 import type { CoreFixture } from './fixture.js';
 import { idOf, settle } from './flow-fixture.js';
 
 export function atStepLevel(settings: Partial<Settings> = {}): CoreFixture {
   const f = atRepairLevel(settings);
-  f.do((b) => b.level(STEP_LEVEL));
+  f.do((b) => b.level(SINCE.workflowRoles));
   return f;
 }
 

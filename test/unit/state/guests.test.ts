@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { GUEST_LEVEL, type JobSpec, type Relations } from '../../../src/state/index.js';
+import type { JobSpec, Relations } from '../../../src/state/index.js';
+import { SINCE } from '../../../src/state/levels.js';
 import { restored, textOf } from './failure-fixture.js';
 import type { CoreFixture } from './fixture.js';
 import { settle, take } from './flow-fixture.js';
@@ -19,7 +20,7 @@ import {
 
 function withGroup(options: Parameters<typeof createGroup>[2] = {}): CoreFixture {
   const f = atStepLevel({ retentionMs: 1_000 });
-  f.do((b) => b.level(GUEST_LEVEL));
+  f.do((b) => b.level(SINCE.guests));
   take(f, 99);
   createGroup(f, 'g', options);
   return f;

@@ -5,13 +5,8 @@ import { ByteWriter, NO_BYTES } from '../../../src/base/bytes.js';
 import { writeSpec } from '../../../src/state/batch-spec.js';
 import { sendMessage, sendOrStart, signalJob } from '../../../src/state/commands/messages.js';
 import { extendJournal, restartJob } from '../../../src/state/commands/steps.js';
-import {
-  type JobSpec,
-  LONG_STEPS_LEVEL,
-  type NewEntry,
-  type Settings,
-  UNREAD_LEVEL,
-} from '../../../src/state/types.js';
+import { SINCE } from '../../../src/state/levels.js';
+import type { JobSpec, NewEntry, Settings } from '../../../src/state/types.js';
 import { restored, run, textOf } from './failure-fixture.js';
 import { asFunction, type CoreFixture, SECRET } from './fixture.js';
 import { settle } from './flow-fixture.js';
@@ -19,7 +14,7 @@ import { atStepLevel, cancelJob, failJob, fate, unique } from './group-fixture.j
 
 const ADDRESS = { namespace: 'default', id: undefined, fn: 'f', uniqueKey: 'ada' };
 
-function withWorker(settings: Partial<Settings> = {}, level = UNREAD_LEVEL): CoreFixture {
+function withWorker(settings: Partial<Settings> = {}, level = SINCE.unreadMessages): CoreFixture {
   const f = atStepLevel();
   const functions = [{ ...asFunction('f'), steps: true as const }];
   const session = { namespace: 'default', name: 'w', secretDigest: SECRET, resumable: true, reserves: false };
@@ -62,8 +57,8 @@ const unreadOf = (f: CoreFixture, seq: number) =>
 
 describe('a restart', () => {
   it.each([
-    [UNREAD_LEVEL, ['late', '', 'no']],
-    [LONG_STEPS_LEVEL, ['', '', '']],
+    [SINCE.unreadMessages, ['late', '', 'no']],
+    [SINCE.longSteps, ['', '', '']],
   ])('keeps the signals that have ended no wait (level %i)', (level, expected) => {
     const f = withWorker({}, level);
     const job = f.submit({ uniqueKey: 'ada' });
@@ -80,10 +75,10 @@ describe('a restart', () => {
 describe('the end of a job', () => {
   it.each([
     [
-      UNREAD_LEVEL,
+      SINCE.unreadMessages,
       'warning: message "chat": 2 unread at the end of the job\nwarning: signal "late": 1 unread at the end of the job\n',
     ],
-    [LONG_STEPS_LEVEL, ''],
+    [SINCE.longSteps, ''],
   ])('reports what is unread (level %i)', (level, log) => {
     const f = withWorker({}, level);
     const job = f.submit({ uniqueKey: 'ada' });
@@ -191,14 +186,14 @@ describe('the room of a journal', () => {
   }
 
   it('refuses the sender, and lets the handler read all accepted messages', () => {
-    const [old, { f, job, sent, room }] = [filled(LONG_STEPS_LEVEL), filled(UNREAD_LEVEL)];
+    const [old, { f, job, sent, room }] = [filled(SINCE.longSteps), filled(SINCE.unreadMessages)];
     expect([old.room(), old.sent, room()]).toEqual([0, sent, 1_000]);
     for (let at = 0; at < sent; at++) expect(receive(f, job, `${at}`)).toHaveLength(1_000);
     expect(room()).toBe(1_000 - sent);
   });
 
   it('counts the messages for which steps have waited', () => {
-    const { f, job, sent, room } = filled(UNREAD_LEVEL);
+    const { f, job, sent, room } = filled(SINCE.unreadMessages);
     for (let at = 0; at < sent + 5 && room() > 0; at++)
       if (receive(f, job, `${at}`, 1_000) === '')
         run(f, sendMessage(message('1'.repeat(1_000), `more ${at}`)));

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { groupCreate } from '../../../src/state/commands/groups.js';
 import type { JobSpec } from '../../../src/state/index.js';
-import { RESERVE_LEVEL } from '../../../src/state/levels.js';
+import { SINCE } from '../../../src/state/levels.js';
 import { COMMON_LIMITS, type CommonLimit } from '../../../src/state/setting-types.js';
 import { restored } from './failure-fixture.js';
 import { asFunction, type CoreFixture, SECRET } from './fixture.js';
@@ -45,7 +45,7 @@ it.each(COMMON_LIMITS)('one namespace can use all of %s, and ten others a hundre
     }
   };
   expect([fill('careless'), fill('early')]).toEqual([200, 0]);
-  f.do((b) => b.level(RESERVE_LEVEL));
+  f.do((b) => b.level(SINCE.namespaceReserves));
   f = restored(f);
   expect(ADD[limit](f, 'careless', 'more')).toBe(limit);
   expect([...'abcdefghijk'].map(fill)).toEqual([...Array(10).fill(2), 0]);

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import type { Timing } from '../../../src/base/cron-timing.js';
 import type { CommandResult, JobSpec, ScheduleView, Settings } from '../../../src/state/index.js';
-import { SETS_LEVEL } from '../../../src/state/schedules/sets.js';
+import { SINCE } from '../../../src/state/levels.js';
 import { PROBLEM } from '../../../src/state/schedules/types.js';
 import { FALLBACK } from '../../../src/state/types.js';
 import { timingOf } from '../../support/timings.js';
@@ -19,7 +19,7 @@ type Request = Parameters<TimingFixture['builder']['scheduleApply']>[0];
 class SetFixture extends TimingFixture {
   constructor(settings: Partial<Settings> = {}) {
     super(settings);
-    this.do((b) => b.level(SETS_LEVEL));
+    this.do((b) => b.level(SINCE.scheduleSets));
   }
 
   requestOf(wanted: Record<string, Wanted>, more: Partial<Request> = {}): Request {

@@ -2,11 +2,8 @@ import { NO_CALENDAR } from '../../../src/base/calendar.js';
 import type { Timing } from '../../../src/base/cron-timing.js';
 import type { Zone } from '../../../src/base/zone.js';
 import type { CommandResult, JobSpec, JobView, ScheduleView, Settings } from '../../../src/state/index.js';
-import {
-  type ScheduleChange,
-  type ScheduleRequest,
-  TIMING_LEVEL,
-} from '../../../src/state/schedules/types.js';
+import { SINCE } from '../../../src/state/levels.js';
+import type { ScheduleChange, ScheduleRequest } from '../../../src/state/schedules/types.js';
 import { timingOf } from '../../support/timings.js';
 import { CoreFixture } from './fixture.js';
 import type { ScheduleAction } from './test-builder.js';
@@ -25,7 +22,7 @@ export class TimingFixture extends CoreFixture {
   constructor(settings: Partial<Settings> = {}) {
     super(settings);
     this.wall = MIDNIGHT;
-    for (let level = 2; level <= TIMING_LEVEL; level++) this.do((b) => b.level(level));
+    for (let level = 2; level <= SINCE.scheduleTimings; level++) this.do((b) => b.level(level));
   }
 
   static with(expression: string, more: Partial<Timing> = {}, job: Partial<JobSpec> = {}): TimingFixture {

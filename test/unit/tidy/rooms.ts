@@ -210,6 +210,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'base',
       'proto',
       'state/errors',
+      'state/levels',
       'state/limits',
       'state/setting-bounds',
       'state/types',
@@ -230,7 +231,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   },
   'src/edges/gearman': {
     purpose: "Gearman's packets and text commands, answered through `NodeApi`",
-    imports: ['base', 'state/errors', 'state/types', CONTRACT, ...SECURITY],
+    imports: ['base', 'state/errors', 'state/levels', 'state/types', CONTRACT, ...SECURITY],
     packages: ['node:*'],
   },
   'src/live': {
@@ -239,6 +240,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'base',
       'type state',
       'state/errors',
+      'state/levels',
       'state/types',
       'state/access/names',
       'state/access/types',
@@ -285,6 +287,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'node/contract/operations/schedule-sets',
       'node/contract/in-doubt',
       'state/errors',
+      'state/levels',
       'state/setting-bounds',
       'state/types',
       'edges/grpc',

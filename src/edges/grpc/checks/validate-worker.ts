@@ -12,11 +12,11 @@ import { characterStart, cutBytes, cutText } from '../../../base/cut-text.js';
 import type { NodeApi, SessionOutcome } from '../../../node/contract/interface.js';
 import type { RequestOf } from '../../../node/contract/operations/table.js';
 import { GearmeshError } from '../../../state/errors.js';
+import { SINCE } from '../../../state/levels.js';
 import { limitReached } from '../../../state/limits.js';
 import {
   CHECKPOINT_BYTES_MAX,
   type FunctionSpec,
-  JOURNAL_LEVEL,
   type JobError,
   KEY_PAUSE_MS_MAX,
   LOG_BYTES_MAX,
@@ -44,10 +44,10 @@ export function checkFunctions(
     checker.within(field, i);
     if (seen.has(fn.name)) checker.add('name', 'occurs more than once');
     seen.add(fn.name);
-    if (fn.steps && api.featureLevel() < JOURNAL_LEVEL) {
+    if (fn.steps && api.featureLevel() < SINCE.durableSteps) {
       // A node that has not caught up may have missed a raise of the level.
       if (api.phase !== 'ready') throw new GearmeshError('NO_LEADER');
-      checker.add('steps', `needs feature level ${JOURNAL_LEVEL}: upgrade the cluster`);
+      checker.add('steps', `needs feature level ${SINCE.durableSteps}: upgrade the cluster`);
     }
     return {
       ...(fn.steps && { steps: true as const }),

@@ -27,6 +27,7 @@ import { inDoubt } from '../../../node/contract/in-doubt.js';
 import type { CallOptions, NodeApi } from '../../../node/contract/interface.js';
 import { deliverMessage, inlineOrBlob } from '../../../node/contract/step-values.js';
 import type { GearmeshError } from '../../../state/errors.js';
+import { SINCE } from '../../../state/levels.js';
 import { limitName } from '../../../state/limits.js';
 import { SETTING_BOUNDS } from '../../../state/setting-bounds.js';
 import {
@@ -37,9 +38,7 @@ import {
   JOURNAL_BYTES_MAX,
   type JobSpec,
   type JournalRoom,
-  LONG_STEPS_LEVEL,
   type NewEntry,
-  RACE_LEVEL,
   type ReplayView,
   SIGNAL_BYTES_MAX,
   START_BYTES_MAX,
@@ -190,7 +189,7 @@ export async function recordStep(
     );
     return { entry: undefined, error: undefined, lease: toLeaseStatus(api.leaseStatus(token)) };
   }
-  const mayBeBlob = readsBlobs && api.featureLevel() >= LONG_STEPS_LEVEL;
+  const mayBeBlob = readsBlobs && api.featureLevel() >= SINCE.longSteps;
   const hasStep = input.kind !== EntryKind.UNSPECIFIED || round === undefined;
   const step = hasStep
     ? checkStep(checker, input, mayBeBlob ? STEP_VALUE_BYTES_MAX : JOURNAL_BYTES_MAX)
@@ -201,7 +200,7 @@ export async function recordStep(
   const named = input.lost && checkAwaited(checker, 'lost.steps', input.lost.steps, 0);
   if (named && step?.kind !== 'run') checker.add('lost', 'needs the kind RUN');
   checker.throwIfInvalid();
-  const lost = api.featureLevel() < RACE_LEVEL ? undefined : named;
+  const lost = api.featureLevel() < SINCE.races ? undefined : named;
   const request = { token, round, step, order, cleansUp, awaited, lost };
   const { entry, ended, position, room } = await (step && mayBeBlob
     ? inlineOrBlob(api, step.value, JOURNAL_BYTES_MAX, call, (value, blob) =>

@@ -11,6 +11,7 @@ import {
 import type { Timer } from '../../../base/clock.js';
 import type { BlobWriter, JobReadOptions } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
+import { SINCE } from '../../../state/levels.js';
 import { limitReached } from '../../../state/limits.js';
 import type { BlobRef, JobView } from '../../../state/types.js';
 import { Checker, invalid } from '../checks/validate.js';
@@ -22,9 +23,6 @@ import type { Handlers } from '../transport/add-service.js';
 import type { Call, RequestStream, ResponseStream } from '../transport/call.js';
 import { findInput } from './inputs.js';
 import { findJob } from './job-steps.js';
-
-/** First feature level at which all nodes recognise a repeated payload both in a message and in a blob. */
-const EITHER_FORM_LEVEL = 7;
 
 export const payloadHandlers: Handlers<typeof PayloadServiceService> = {
   uploadPayload: (deps, requests) => new Upload(deps, requests).run(),
@@ -68,7 +66,8 @@ class Upload {
       const { api } = this.#deps;
       return {
         blob,
-        payloadBytesMax: api.featureLevel() < EITHER_FORM_LEVEL ? undefined : api.settings().payloadBytesMax,
+        payloadBytesMax:
+          api.featureLevel() < SINCE.payloadInEitherForm ? undefined : api.settings().payloadBytesMax,
       };
     } catch (error) {
       this.#writer?.abort();

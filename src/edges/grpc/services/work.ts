@@ -2,8 +2,9 @@ import type { ServeFrame, WorkerHello, WorkFrame } from '../../../../proto/gen/g
 import type { Timer } from '../../../base/clock.js';
 import type { SessionOutcome, WorkerSession } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
+import { SINCE } from '../../../state/levels.js';
 import { SETTING_BOUNDS } from '../../../state/setting-bounds.js';
-import { JOURNAL_BYTES_MAX, JOURNAL_LEVEL, LONG_STEPS_LEVEL } from '../../../state/types.js';
+import { JOURNAL_BYTES_MAX } from '../../../state/types.js';
 import { Checker } from '../checks/validate.js';
 import {
   checkData,
@@ -156,9 +157,9 @@ class WorkStream {
         frameBytesMax: limits.messageBytesMax,
         blobBytesMax: settings.blobBytesMax,
         journalBytesMax:
-          api.featureLevel() < JOURNAL_LEVEL
+          api.featureLevel() < SINCE.durableSteps
             ? undefined
-            : api.featureLevel() < LONG_STEPS_LEVEL
+            : api.featureLevel() < SINCE.longSteps
               ? JOURNAL_BYTES_MAX
               : api.settings().journalBytesMax,
       },

@@ -9,7 +9,7 @@ import {
   ruleProblem,
   rulesOf,
 } from '../../../client/jobs/rule-options.js';
-import { GROUP_LEVEL } from '../../../state/types.js';
+import { SINCE } from '../../../state/levels.js';
 import { DELAY_MS_MAX, DURATION_MS_MAX, UNIQUE_KEY_BYTES_MAX } from '../../grpc/limits.js';
 import type { Call } from './call.js';
 
@@ -34,7 +34,7 @@ export function withRulesOf(call: Call, spec: ProtoSpec): ProtoSpec {
   const hasRules = RULE_OPTIONS.some((name) => options.has(name));
   const level = api.featureLevel();
   // Released versions ignored the header, so it must not make one of their requests fail.
-  const isIgnored = !hasRules && (spec.uniqueKey !== '' || (level !== 0 && level < GROUP_LEVEL));
+  const isIgnored = !hasRules && (spec.uniqueKey !== '' || (level !== 0 && level < SINCE.relations));
   const hasHeader = exchange.request.headers['idempotency-key'] !== undefined && !isIgnored;
   if (!hasHeader && !hasRules) return spec;
   const readMs = (name: string, min: number, max: number): number | undefined =>

@@ -8,7 +8,7 @@ import { creationOf, scheduleSet, updateOf } from '../../../state/commands/sched
 import { scheduleWithin } from '../../../state/commands/schedule-within.js';
 import { jobId } from '../../../state/inspect/by-id.js';
 import type { Core } from '../../../state/interface.js';
-import { SCOPE_LEVEL } from '../../../state/levels.js';
+import { SINCE } from '../../../state/levels.js';
 import { idText, requestedIdAt } from '../../../state/schedules/ids.js';
 import { DISPOSITIONS, type ScheduleRequest } from '../../../state/schedules/types.js';
 import type { Reach, ScheduleSpec } from '../../../state/types.js';
@@ -157,7 +157,7 @@ function commandOf(
   { reach }: Within<ById>,
   change: FieldsOf<typeof scheduleWithin>['change'],
 ): Command {
-  if (reach && core.level >= SCOPE_LEVEL) return scheduleWithin({ reach, change });
+  if (reach && core.level >= SINCE.scopeChecks) return scheduleWithin({ reach, change });
   if (change.kind === 'act') return scheduleAct(change.request);
   return change.kind === 'update'
     ? scheduleSet({ ...change.request, kind: 'update' })

@@ -4,6 +4,7 @@ import type { FieldsOf } from '../../../state/commands/declare.js';
 import { sendMessage, sendOrStart, signalJob } from '../../../state/commands/messages.js';
 import { endRace, extendJournal, recordStep, restartJob } from '../../../state/commands/steps.js';
 import { GearmeshError } from '../../../state/errors.js';
+import { SINCE } from '../../../state/levels.js';
 import { limitReached } from '../../../state/limits.js';
 import {
   type BlobRef,
@@ -13,7 +14,6 @@ import {
   JOURNAL_BYTES_MAX,
   type JobSpec,
   type JournalRoom,
-  LONG_STEPS_LEVEL,
 } from '../../../state/types.js';
 import type { Operation, Subject } from './operation.js';
 
@@ -81,7 +81,7 @@ const record: Operation<Extension, Recorded> = {
       step.kind !== 'receive' &&
       step.timeoutMs === undefined &&
       !(order || cleansUp || claim);
-    const isOld = isPlain && core.level < LONG_STEPS_LEVEL;
+    const isOld = isPlain && core.level < SINCE.longSteps;
     if (!isOld && step !== undefined && step.value.length > UNCHECKED_BYTES) {
       const journal = core.assignedJob(core.seqOfToken(token), false)?.journal ?? [];
       const others = journal.filter(({ kind, name }) => kind === 'run' && name !== step.name);

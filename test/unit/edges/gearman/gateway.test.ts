@@ -9,7 +9,8 @@ import { PACKET_TYPE, packet, REQUEST_MAGIC } from '../../../../src/edges/gearma
 import { plainPort } from '../../../../src/front/plain-port.js';
 import type { SubmitResult } from '../../../../src/node/contract/interface.js';
 import { GearmeshError } from '../../../../src/state/errors.js';
-import { type SessionView, UNDONE_START_LEVEL } from '../../../../src/state/types.js';
+import { SINCE } from '../../../../src/state/levels.js';
+import type { SessionView } from '../../../../src/state/types.js';
 import { testGate } from '../../../support/access.js';
 import { argsOf, RawGearman } from '../../../support/gearman.js';
 import { assignment, FakeNode, type FakeSession, JOB_ID, jobView, reservation } from '../grpc/fake-node.js';
@@ -585,7 +586,7 @@ describe('a worker', () => {
 
   it('with a long round trip gets a job although a slow cluster assigns each one after NO_JOB', async () => {
     const gateway = await startGateway();
-    gateway.node.featureLevel = () => UNDONE_START_LEVEL;
+    gateway.node.featureLevel = () => SINCE.releaseUndoesStart;
     const { raw, session, port } = await sleepingWorker(gateway);
     for (const [token, answer] of [
       [11, 'NO_JOB'],
