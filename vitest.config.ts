@@ -34,7 +34,7 @@ const SLOW_UNIT = [
 ];
 
 /** The short simulations of single rules. */
-const RULES = ['test/simulation/rules/*.test.ts'];
+const RULES = ['test/sim-runs/rules/*.test.ts'];
 
 /** The tests of real clusters in `npm test`. */
 const SMOKE = ['test/integration/{basics,leader-loss}.test.ts'];
@@ -138,7 +138,7 @@ export default defineConfig({
       project('smoke', 1, SMOKE, { ...PROCESSES, ...CROWDED }),
       project('unit-slow', 3, SLOW_UNIT, { ...IN_PROCESS, testTimeout: 300_000, maxWorkers: OVERLAPPING }),
       project('random', 2, below('random'), COMPUTING),
-      project('simulation', 2, below('simulation'), COMPUTING),
+      project('simulation', 2, below('sim-runs'), COMPUTING),
       project('torture', 2, below('torture'), COMPUTING),
       project('fault', 3, below('fault'), { ...PROCESSES, ...CROWDED, maxWorkers: OVERLAPPING }),
       ...['integration', 'browser', 'examples', 'compat', 'agent'].map((name) =>

@@ -52,7 +52,7 @@ function readUnrendered(folder) {
 /** Returns those paths that the HTTP listener of a node serves. */
 async function servedPaths(paths) {
   const { createHttpServer } = await loadTs('src/edges/http/index.ts');
-  const { systemClock } = await loadTs('src/base/system-clock.ts');
+  const { systemClock } = await loadTs('src/base/time/system-clock.ts');
   const { plainPort } = await loadTs('src/front/plain-port.ts');
   const log = { info() {}, warn() {}, error() {} };
   const server = createHttpServer({

@@ -207,6 +207,6 @@ ${rows.join('\n')}
 }
 
 const { ERRORS } = await loadTs('src/state/errors.ts');
-const { GRPC_STATUS } = await loadTs('src/edges/grpc/errors.ts');
+const { GRPC_STATUS } = await loadTs('src/edges/api/errors.ts');
 writePage('docs/reference/api.md', apiPage(readProtos()));
 writePage('docs/reference/errors.md', errorsPage(ERRORS, GRPC_STATUS));

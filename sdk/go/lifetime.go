@@ -149,11 +149,11 @@ func StepTimeout(ctx context.Context, timeout time.Duration) context.Context {
 // actionContext also ends with the timeout of the step, and with a lost race.
 func (s *step) actionContext(ctx context.Context) (context.Context, func()) {
 	timeout, hasTimeout := ctx.Value(timeoutKey{}).(time.Duration)
-	if !hasTimeout && s.lanes == nil {
+	if !hasTimeout && s.racers == nil {
 		return ctx, func() {}
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
-	for _, l := range s.lanes {
+	for _, l := range s.racers {
 		context.AfterFunc(l.open, func() { cancel(errors.New("gearmesh: another function has won the race")) })
 	}
 	if !hasTimeout {

@@ -38,8 +38,8 @@ type race struct {
 // askPeriod is the time between the questions whether a step has ended while the action of a rival runs.
 const askPeriod = 500 * time.Millisecond
 
-// lane is one function of a race.
-type lane struct {
+// racer is one function of a race.
+type racer struct {
 	*race
 	index  int
 	arrive func()
@@ -72,22 +72,22 @@ func Race(ctx context.Context, name string, functions ...func(ctx context.Contex
 	r.idle, r.setIdle = context.WithCancel(context.Background())
 	defer r.setIdle()
 	r.replayed.Add(len(functions))
-	lanes := make([]*lane, len(functions))
-	for i := range lanes {
-		lanes[i] = &lane{race: r, index: i, arrive: sync.OnceFunc(r.replayed.Done)}
+	racers := make([]*racer, len(functions))
+	for i := range racers {
+		racers[i] = &racer{race: r, index: i, arrive: sync.OnceFunc(r.replayed.Done)}
 	}
-	branches, errs := parent.fork(ctx, functions, lanes, func(i int, hasFinished bool) {
+	branches, errs := parent.fork(ctx, functions, racers, func(i int, hasFinished bool) {
 		if hasFinished && r.stored == nil {
 			finish()
 		}
-		lanes[i].arrive()
+		racers[i].arrive()
 	})
 	parent.mu.Lock()
 	defer parent.mu.Unlock()
 	found := verdict{Winner: -1}
 	for i, b := range branches {
 		found.Lost, parent.queued = append(found.Lost, b.waiting...), append(parent.queued, b.queued...)
-		if b.waiting == nil && !r.hasNews && (found.Winner < 0 || lanes[i].endMs < lanes[found.Winner].endMs) {
+		if b.waiting == nil && !r.hasNews && (found.Winner < 0 || racers[i].endMs < racers[found.Winner].endMs) {
 			found.Winner = i
 		}
 	}
@@ -100,14 +100,14 @@ func Race(ctx context.Context, name string, functions ...func(ctx context.Contex
 	if err := parent.refusal(); err != nil {
 		return -1, err
 	}
-	for i, l := range lanes {
+	for i, l := range racers {
 		// A function can finish with a message and still lose.
 		if i != winner && branches[i].waiting == nil && parent.receivers[l.last] != nil {
 			found.Lost = append(found.Lost, l.last)
 		}
 	}
 	parent.lost = append(parent.lost, found.Lost...)
-	for _, outer := range parent.lanes {
+	for _, outer := range parent.racers {
 		outer.waiting = slices.DeleteFunc(outer.waiting, func(name string) bool { return slices.Contains(found.Lost, name) })
 	}
 	if r.stored == nil {
@@ -121,7 +121,7 @@ func Race(ctx context.Context, name string, functions ...func(ctx context.Contex
 // enterRaces returns false if the step must not begin, because its function has lost or may have lost.
 func (s *step) enterRaces() bool {
 	isNew := s.entry == nil || s.entry.State == pb.EntryState_ENTRY_STATE_OPEN
-	for _, l := range slices.Backward(s.lanes) {
+	for _, l := range slices.Backward(s.racers) {
 		if l.stored != nil && l.stored.Winner != l.index && (isNew || slices.Contains(l.stored.Lost, s.record.Name)) {
 			return false
 		}
@@ -132,35 +132,35 @@ func (s *step) enterRaces() bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return !isNew || !s.hasLost() && !slices.ContainsFunc(s.lanes, func(l *lane) bool { return l.hasNews })
+	return !isNew || !s.hasLost() && !slices.ContainsFunc(s.racers, func(l *racer) bool { return l.hasNews })
 }
 
 // countRunning needs the mutex.
-func countRunning(lanes []*lane, change int) {
-	if len(lanes) == 0 {
+func countRunning(racers []*racer, change int) {
+	if len(racers) == 0 {
 		return
 	}
-	if lanes[0].running += change; lanes[0].running <= 0 {
-		lanes[0].setIdle()
+	if racers[0].running += change; racers[0].running <= 0 {
+		racers[0].setIdle()
 	}
 }
 
 // outlastsRivals holds a waiting step for as long as another branch of its race runs. It returns true if the step has ended meanwhile.
 func (s *step) outlastsRivals() bool {
-	if s.entry == nil || s.isCut || !slices.ContainsFunc(s.lanes, func(l *lane) bool { return l.stored == nil }) {
+	if s.entry == nil || s.isCut || !slices.ContainsFunc(s.racers, func(l *racer) bool { return l.stored == nil }) {
 		return false
 	}
-	held, release := context.WithCancel(s.lanes[0].idle)
+	held, release := context.WithCancel(s.racers[0].idle)
 	defer release()
 	name := s.record.Name
 	s.mu.Lock()
-	for _, l := range s.lanes {
+	for _, l := range s.racers {
 		defer context.AfterFunc(l.open, release)()
 		l.waiting = append(l.waiting, name)
 		l.arrive()
 	}
 	canAsk := s.room != nil
-	countRunning(s.lanes, -1)
+	countRunning(s.racers, -1)
 	s.mu.Unlock()
 	var ended []*pb.JournalEntry
 	for canAsk && len(ended) == 0 && sleep(held, askPeriod) {
@@ -171,11 +171,11 @@ func (s *step) outlastsRivals() bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	countRunning(s.lanes, 1)
-	if len(ended) == 0 || s.hasLost() || slices.ContainsFunc(s.lanes, func(l *lane) bool { return l.hasNews }) {
+	countRunning(s.racers, 1)
+	if len(ended) == 0 || s.hasLost() || slices.ContainsFunc(s.racers, func(l *racer) bool { return l.hasNews }) {
 		return false
 	}
-	for _, l := range s.lanes {
+	for _, l := range s.racers {
 		l.waiting = slices.DeleteFunc(l.waiting, func(other string) bool { return other == name })
 	}
 	s.entry = ended[0]
@@ -183,7 +183,7 @@ func (s *step) outlastsRivals() bool {
 }
 
 func (s *step) hasLost() bool {
-	return slices.ContainsFunc(s.lanes, func(l *lane) bool { return l.open.Err() != nil })
+	return slices.ContainsFunc(s.racers, func(l *racer) bool { return l.open.Err() != nil })
 }
 
 // lostReceiver returns the Receive that has lost a race, and has or may get a message which this new step would skip.
@@ -210,16 +210,16 @@ func (s *step) lostReceiver() string {
 func (s *step) rivals() *pb.Suspension {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.lanes) == 0 {
+	if len(s.racers) == 0 {
 		return nil
 	}
-	return &pb.Suspension{Steps: slices.Clone(s.lanes[0].waiting)}
+	return &pb.Suspension{Steps: slices.Clone(s.racers[0].waiting)}
 }
 
 func (s *step) noteRivals(ended []*pb.JournalEntry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, l := range s.lanes {
+	for _, l := range s.racers {
 		for _, entry := range ended {
 			l.hasNews = l.hasNews || l.stored == nil && slices.Contains(l.waiting, entry.Name)
 		}
@@ -238,7 +238,7 @@ func (s *step) noteEnd(err error) {
 	if s.record.Kind == pb.EntryKind_ENTRY_KIND_RECEIVE {
 		s.receivers[name] = s.entry
 	}
-	for _, l := range s.lanes {
+	for _, l := range s.racers {
 		l.last = name
 		switch {
 		case err == errWaiting && !s.isCut:

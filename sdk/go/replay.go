@@ -90,8 +90,8 @@ type branch struct {
 	waiting   []string
 	// mustAnnounce is true if the latest step is a marker of new code.
 	mustAnnounce bool
-	// lanes has one element for each enclosing race.
-	lanes []*lane
+	// racers has one element for each enclosing race.
+	racers []*racer
 	// next is the position after that of the latest stored step.
 	next int
 	// queued has failures and decisions. They are recorded only if the branch continues, so that a retry by hand repeats a step

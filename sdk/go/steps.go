@@ -161,18 +161,18 @@ func Parallel(ctx context.Context, functions ...func(ctx context.Context) error)
 	return cmp.Or(parent.refusal(), cmp.Or(errs...))
 }
 
-// fork runs each function in a branch of its own, and waits for all. lanes is nil unless they race.
-func (b *branch) fork(ctx context.Context, functions []func(context.Context) error, lanes []*lane, returned func(i int, hasFinished bool)) ([]*branch, []error) {
+// fork runs each function in a branch of its own, and waits for all. racers is nil unless they race.
+func (b *branch) fork(ctx context.Context, functions []func(context.Context) error, racers []*racer, returned func(i int, hasFinished bool)) ([]*branch, []error) {
 	branches, errs := make([]*branch, len(functions)), make([]error, len(functions))
 	var running sync.WaitGroup
 	b.mu.Lock()
 	// This branch counts as running again with the winner, or with the last function.
-	enclosing, left, isCounted := append(slices.Clip(b.lanes), lanes...), len(functions), len(functions) == 0
+	enclosing, left, isCounted := append(slices.Clip(b.racers), racers...), len(functions), len(functions) == 0
 	countRunning(enclosing, max(left-1, 0))
 	for i, function := range functions {
-		inner := &branch{replay: b.replay, parent: b, lanes: b.lanes, next: b.next, mustAnnounce: b.mustAnnounce}
-		if branches[i] = inner; lanes != nil {
-			inner.lanes = append(slices.Clip(b.lanes), lanes[i])
+		inner := &branch{replay: b.replay, parent: b, racers: b.racers, next: b.next, mustAnnounce: b.mustAnnounce}
+		if branches[i] = inner; racers != nil {
+			inner.racers = append(slices.Clip(b.racers), racers[i])
 		}
 		running.Go(func() {
 			defer func() {
@@ -180,7 +180,7 @@ func (b *branch) fork(ctx context.Context, functions []func(context.Context) err
 				defer b.mu.Unlock()
 				hasFinished := inner.refusal() == nil
 				returned(i, hasFinished)
-				if left--; !isCounted && (left == 0 || lanes != nil && hasFinished) {
+				if left--; !isCounted && (left == 0 || racers != nil && hasFinished) {
 					isCounted = true
 				} else {
 					countRunning(enclosing, -1)

@@ -1,4 +1,4 @@
-import type { Remote } from '../base/remote.js';
+import type { Remote } from '../base/wire/remote.js';
 import { GuardedCaller } from './caller.js';
 import { type Credential, connectionCredential, headerCredential, UNKNOWN_KEY } from './identify.js';
 import { Judge } from './judge.js';

@@ -1,4 +1,4 @@
-import type { Clock } from '../base/clock.js';
+import type { Clock } from '../base/time/clock.js';
 import type { AccessSource } from '../node/contract/access.js';
 
 /** Minimum average time between two rounds, and the number of rounds that may start without a delay. */

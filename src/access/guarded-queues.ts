@@ -1,4 +1,4 @@
-import { nextTurn } from '../base/clock.js';
+import { nextTurn } from '../base/time/clock.js';
 import type { CallOptions, QueueNames, QueueReading, ReadOptions } from '../node/contract/interface.js';
 import type { QueuePage, QueueQuery } from '../state/interface.js';
 import type { SessionView } from '../state/types.js';

@@ -1,4 +1,4 @@
-import type { Remote } from '../base/remote.js';
+import type { Remote } from '../base/wire/remote.js';
 import type { NodeApi } from '../node/contract/interface.js';
 import type { CatchUp } from './catch-up.js';
 import type { Policy, PolicyOptions } from './policy.js';

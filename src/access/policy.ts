@@ -1,5 +1,5 @@
-import type { Clock, Timer } from '../base/clock.js';
 import type { Log } from '../base/log.js';
+import type { Clock, Timer } from '../base/time/clock.js';
 import type { AccessSource } from '../node/contract/access.js';
 import { ADMIN, ANONYMOUS } from '../state/access/types.js';
 import type { CatchUp } from './catch-up.js';

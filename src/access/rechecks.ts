@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../base/clock.js';
+import type { Clock, Timer } from '../base/time/clock.js';
 
 /** Number of callers and activities that are checked in one turn of the event loop. */
 const STEPS_PER_TURN = 500;

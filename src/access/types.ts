@@ -1,4 +1,4 @@
-import type { Remote } from '../base/remote.js';
+import type { Remote } from '../base/wire/remote.js';
 import type { Scope } from '../node/contract/access.js';
 import type { NodeApi } from '../node/contract/interface.js';
 import type { Permission } from '../node/contract/permissions.js';

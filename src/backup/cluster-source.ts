@@ -5,14 +5,14 @@ import {
 } from '../../proto/gen/gearmesh/v1/backup.js';
 import { ClusterServiceService, GetClusterRequest } from '../../proto/gen/gearmesh/v1/cluster.js';
 import { Consistency } from '../../proto/gen/gearmesh/v1/common.js';
-import { GearmeshError } from '../client/common/errors.js';
 import { serverStream, unary } from '../client/connection/calls.js';
 import { Credentials } from '../client/connection/credentials.js';
 import { Cursor, EndpointPool } from '../client/connection/endpoints.js';
 import { isRetryable } from '../client/connection/status.js';
 import type { Method } from '../client/connection/stream.js';
-import { toTimestamp } from '../client/jobs/convert.js';
 import { isSlowReader, messages } from '../client/payloads/download.js';
+import { GearmeshError } from '../model/errors.js';
+import { toTimestamp } from '../model/jobs/convert.js';
 import type { BlobRef } from '../state/types.js';
 import type { ClusterName } from './archive.js';
 import { BackupError } from './errors.js';

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StateHead } from '../../proto/gen/gearmesh/v1/backup.js';
-import { fromTimestamp } from '../client/jobs/convert.js';
+import { fromTimestamp } from '../model/jobs/convert.js';
 import type { BlobRef } from '../state/types.js';
 import { Archive, type Place } from './archive.js';
 import { BaseWriter, type WrittenBase } from './base-writer.js';

@@ -1,5 +1,5 @@
 import { reasonUnusable } from '../node/cluster/salvage.js';
-import { NewerStateError, UnknownCommandError } from '../state/codec.js';
+import { NewerStateError, UnknownCommandError } from '../state/encoding/codec.js';
 import { StorageError } from '../storage/index.js';
 
 /**

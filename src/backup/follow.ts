@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type LogEntry, ReadLogResponse } from '../../proto/gen/gearmesh/v1/backup.js';
-import { isoTime } from '../base/date-time.js';
-import { GearmeshError } from '../client/common/errors.js';
-import { fromTimestamp } from '../client/jobs/convert.js';
+import { isoTime } from '../base/time/date-time.js';
+import { GearmeshError } from '../model/errors.js';
+import { fromTimestamp } from '../model/jobs/convert.js';
 import { Archive } from './archive.js';
 import { refOf, writeBlob } from './blobs.js';
 import { readCatalog } from './catalog.js';

@@ -1,6 +1,6 @@
 /** Compares the history in a store with that of a running cluster. */
 import type { ReadLogResponse } from '../../proto/gen/gearmesh/v1/backup.js';
-import { GearmeshError } from '../client/common/errors.js';
+import { GearmeshError } from '../model/errors.js';
 import type { Salvaged } from '../node/cluster/salvage.js';
 import type { Archive } from './archive.js';
 import type { Base, Catalog } from './catalog.js';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isoTime } from '../base/date-time.js';
+import { isoTime } from '../base/time/date-time.js';
 import { Archive } from './archive.js';
 import type { WrittenBase } from './base-writer.js';
 import type { ClusterSource } from './cluster-source.js';

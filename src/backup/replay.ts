@@ -1,5 +1,5 @@
 import { type LogEntry, ReadStateResponse } from '../../proto/gen/gearmesh/v1/backup.js';
-import { systemClock } from '../base/system-clock.js';
+import { systemClock } from '../base/time/system-clock.js';
 import { OfflineState } from '../node/cluster/offline-state.js';
 import type { Core } from '../state/interface.js';
 import type { BlobRef } from '../state/types.js';

@@ -1,7 +1,7 @@
-import { isoTime } from '../base/date-time.js';
 import { SILENT_LOG } from '../base/log.js';
 import { systemRandom } from '../base/random.js';
-import { systemClock } from '../base/system-clock.js';
+import { isoTime } from '../base/time/date-time.js';
+import { systemClock } from '../base/time/system-clock.js';
 import { raftIdFromDiskId } from '../consensus/index.js';
 import { writeFirstState } from '../node/cluster/recovered-disk.js';
 import { encodeMembers } from '../node/contract/members.js';

@@ -1,4 +1,4 @@
-import { isoTime } from '../base/date-time.js';
+import { isoTime } from '../base/time/date-time.js';
 import type { Archive } from './archive.js';
 import { drain } from './blobs.js';
 import { type Base, type Catalog, windowsOf } from './catalog.js';

@@ -1,4 +1,4 @@
-import { systemClock } from '../base/system-clock.js';
+import { systemClock } from '../base/time/system-clock.js';
 import { type Salvaged, salvage } from '../node/cluster/salvage.js';
 import type { BlobRef } from '../state/types.js';
 import { readIdentity } from '../storage/identity.js';

@@ -1,4 +1,4 @@
-import { isoTime } from '../base/date-time.js';
+import { isoTime } from '../base/time/date-time.js';
 
 /** A period in wall ms, including both ends. */
 export interface Window {

@@ -1,7 +1,7 @@
 import { createInterface } from 'node:readline';
 import { CliError } from './cli-error.js';
 import type { CliContext } from './context.js';
-import { isTerminal } from './terminal.js';
+import { isTerminal } from './output/terminal.js';
 
 /** Returns if the user agrees to `plan`, for example "delete 5 jobs". Throws CliError otherwise, and without a terminal. */
 export async function confirm(context: CliContext, plan: string): Promise<void> {

@@ -1,5 +1,5 @@
 import type { Readable, Writable } from 'node:stream';
-import { printable, printableLines } from '../base/printable.js';
+import { printable, printableLines } from '../base/text/printable.js';
 import type { ProcessContext } from '../server/process-context.js';
 import type { ProcessStart } from './replace-process.js';
 

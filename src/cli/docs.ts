@@ -1,7 +1,7 @@
 import { PassThrough } from 'node:stream';
 import type { Argument, Option } from 'commander';
 import { EXIT_CODES } from '../base/exit-codes.js';
-import { addClusterFlags } from './cluster-client.js';
+import { addClusterFlags } from './cluster/cluster-client.js';
 import { type CliCommand, command } from './command.js';
 import type { CliContext } from './context.js';
 import { program } from './program.js';

@@ -1,11 +1,11 @@
-import { timerMs } from '../client/common/timers.js';
+import { timerMs } from '../client/connection/timers.js';
 import type { Client, JobEndedError, Run, RunEvent } from '../client/index.js';
-import { contentJson, errorJson } from '../client/json-shapes.js';
+import { contentJson, errorJson } from '../model/json-shapes.js';
 import { CliError } from './cli-error.js';
-import { type ClusterFlags, cliError, nextCommand } from './cluster-client.js';
+import { type ClusterFlags, cliError, nextCommand } from './cluster/cluster-client.js';
 import type { CliContext } from './context.js';
 import { indented, printJson, printNotice } from './context.js';
-import { ContentPrinter } from './terminal.js';
+import { ContentPrinter } from './output/terminal.js';
 
 /** Signals that end the wait for a job. */
 export interface WaitLimit {

@@ -1,5 +1,5 @@
 import type { Client, GearmeshError } from '../client/index.js';
-import { type ClusterFlags, nextCommand } from './cluster-client.js';
+import { type ClusterFlags, nextCommand } from './cluster/cluster-client.js';
 import { type CliContext, printNotice } from './context.js';
 
 /** Makes a change that creates the queue if it is missing. Prints a notice in that case, because the name may be mistyped. */

@@ -1,4 +1,4 @@
-import { printable } from '../base/printable.js';
+import { printable } from '../base/text/printable.js';
 import { readLimitedText } from '../config/read-file.js';
 import { type Parameters, parseUrl } from '../outbox/url.js';
 import { CliError } from './cli-error.js';

@@ -1,4 +1,4 @@
-import { printableLines } from '../base/printable.js';
+import { printableLines } from '../base/text/printable.js';
 import { version } from '../server/version.js';
 import type { CliCommand } from './command.js';
 import { command } from './command.js';
@@ -27,7 +27,7 @@ import { versionCommand } from './commands/version.js';
 import { whoamiCommand } from './commands/whoami.js';
 import { workCommand } from './commands/work.js';
 import type { CliContext } from './context.js';
-import { checkValues } from './doubtful-values.js';
+import { checkValues } from './flags/doubtful-values.js';
 
 const NO_TOKEN_FLAG =
   "error: unknown option '--token': use --token-file FILE, or the variable GEARMESH_TOKEN\n";

@@ -1,10 +1,10 @@
 import { accessSync, constants, createReadStream, statSync } from 'node:fs';
 import { addAbortSignal, type Readable } from 'node:stream';
-import { decodeText } from '../base/decode-text.js';
+import { decodeText } from '../base/text/decode-text.js';
 import type { SubmittedFields } from '../client/index.js';
 import { CliError } from './cli-error.js';
 import type { CliContext } from './context.js';
-import { isTerminal } from './terminal.js';
+import { isTerminal } from './output/terminal.js';
 import { fileProblem, readTextFile } from './text-file.js';
 
 /**

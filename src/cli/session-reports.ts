@@ -1,8 +1,8 @@
 import { TlsMismatchError } from '../client/connection/connect-error.js';
 import { GearmeshError, type Worker } from '../worker/index.js';
-import { cliError } from './cluster-client.js';
+import { cliError } from './cluster/cluster-client.js';
+import { securityHint } from './cluster/security-hints.js';
 import { type CliContext, printNotice } from './context.js';
-import { securityHint } from './security-hints.js';
 
 /** Prints the changes of the session and the errors of the worker. */
 export function reportSessions(context: CliContext, worker: Worker): void {

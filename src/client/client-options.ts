@@ -1,5 +1,5 @@
 /** The options of a client and of its reads. */
-import { JOB_FILTER, type JobFilter } from './administration/job-filter.js';
+
 import {
   ENDPOINT_ORDERS,
   type Known,
@@ -7,8 +7,9 @@ import {
   SECURITY_OPTIONS,
   TRANSPORTS,
   VIEWS,
-} from './common/known-options.js';
-import type { ClientOptions, ReadOptions } from './common/types.js';
+} from '../model/known-options.js';
+import type { ClientOptions, ReadOptions } from '../model/types.js';
+import { JOB_FILTER, type JobFilter } from './administration/job-filter.js';
 
 export interface GetOptions extends ReadOptions {
   /** `full` also returns payload, result, checkpoint, logs, and the stacks and details of errors. Default `basic`. */

@@ -1,4 +1,27 @@
 import { JobAction, JobServiceService } from '../../proto/gen/gearmesh/v1/job.js';
+import type { GearmeshError } from '../model/errors.js';
+import { converted, fromFailures, fromJob, toDuration } from '../model/jobs/convert.js';
+import type { JobDefinition, PayloadAnd, WithInput } from '../model/jobs/definition.js';
+import {
+  CALL_OPTIONS,
+  CANCEL_OPTIONS,
+  READ_OPTIONS,
+  rejectUnknown,
+  warnOfUnknown,
+} from '../model/known-options.js';
+import type { PayloadInput, PayloadStream } from '../model/payload.js';
+import type { SendOrStartResult, SignalResult } from '../model/step-types.js';
+import type {
+  CallOptions,
+  CancelOptions,
+  Change,
+  ClientOptions,
+  Failures,
+  JobChanges,
+  JobInfo,
+  SubmitOptions,
+  SubmitResult,
+} from '../model/types.js';
 import { Access } from './administration/access.js';
 import { type BulkOptions, type BulkResult, changeMany } from './administration/bulk.js';
 import { toUpdate } from './administration/changes.js';
@@ -22,27 +45,6 @@ import {
   type ListOptions,
   type WatchOptions,
 } from './client-options.js';
-import type { GearmeshError } from './common/errors.js';
-import {
-  CALL_OPTIONS,
-  CANCEL_OPTIONS,
-  READ_OPTIONS,
-  rejectUnknown,
-  warnOfUnknown,
-} from './common/known-options.js';
-import type { PayloadInput, PayloadStream } from './common/payload.js';
-import type { SendOrStartResult, SignalResult } from './common/step-types.js';
-import type {
-  CallOptions,
-  CancelOptions,
-  Change,
-  ClientOptions,
-  Failures,
-  JobChanges,
-  JobInfo,
-  SubmitOptions,
-  SubmitResult,
-} from './common/types.js';
 import { endpointList } from './connection/addresses.js';
 import { type Calls, unary } from './connection/calls.js';
 import { Credentials } from './connection/credentials.js';
@@ -55,8 +57,6 @@ import { allowsWebSockets } from './connection/websocket-offer.js';
 import { Groups, type GroupsHost } from './groups/groups.js';
 import { Workflow, type WorkflowOptions } from './groups/workflow.js';
 import { listJobs } from './job-list.js';
-import { converted, fromFailures, fromJob, toDuration } from './jobs/convert.js';
-import type { JobDefinition, PayloadAnd, WithInput } from './jobs/definition.js';
 import { getJob } from './payloads/step-values.js';
 import type { JobResult } from './results/result.js';
 import { Schedules } from './schedules/schedules.js';

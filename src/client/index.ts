@@ -18,8 +18,41 @@
  *
  * @module gearmesh/client
  */
+
+export type * from '../model/access-types.js';
+export {
+  AbortedError,
+  type FieldViolation,
+  GearmeshError,
+  JobCancelledError,
+  type JobEnd,
+  JobEndedError,
+  JobExpiredError,
+  JobFailedError,
+  type Outcome,
+  type Reason,
+  type StatusCode,
+} from '../model/errors.js';
+export type * from '../model/groups/group-types.js';
+export { defineJob, type JobDefaults, type JobDefinition } from '../model/jobs/definition.js';
+export type { Json } from '../model/jobs/schema.js';
+export type * from '../model/limit-types.js';
+export {
+  decodeJson,
+  decodePayload,
+  decodeText,
+  type EncodedPayload,
+  encodePayload,
+  type JsonValue,
+  type PayloadInput,
+  type PayloadStream,
+} from '../model/payload.js';
+export type * from '../model/rule-types.js';
+export type * from '../model/schedules/schedule-types.js';
+export type * from '../model/security-options.js';
+export type * from '../model/step-types.js';
+export type * from '../model/types.js';
 export type { Access } from './administration/access.js';
-export type * from './administration/access-types.js';
 export type { BulkOptions, BulkResult } from './administration/bulk.js';
 export type { Cluster, ReplaceOptions } from './administration/cluster.js';
 export type { JobFilter } from './administration/job-filter.js';
@@ -36,45 +69,13 @@ export {
   type SubmitManyOptions,
   type WatchOptions,
 } from './client.js';
-export {
-  AbortedError,
-  type FieldViolation,
-  GearmeshError,
-  JobCancelledError,
-  type JobEnd,
-  JobEndedError,
-  JobExpiredError,
-  JobFailedError,
-  type Outcome,
-  type Reason,
-  type StatusCode,
-} from './common/errors.js';
-export type * from './common/limit-types.js';
-export {
-  decodeJson,
-  decodePayload,
-  decodeText,
-  type EncodedPayload,
-  encodePayload,
-  type JsonValue,
-  type PayloadInput,
-  type PayloadStream,
-} from './common/payload.js';
-export type * from './common/rule-types.js';
-export type * from './common/security-options.js';
-export type * from './common/step-types.js';
-export type * from './common/types.js';
 export { toMermaid } from './groups/group-picture.js';
-export type * from './groups/group-types.js';
 export type { Groups } from './groups/groups.js';
 export type { AfterStep, Step, StepOptions, Workflow, WorkflowOptions } from './groups/workflow.js';
-export { defineJob, type JobDefaults, type JobDefinition } from './jobs/definition.js';
-export type { Json } from './jobs/schema.js';
 export { PayloadStreamError } from './payloads/source.js';
 export { PayloadLostError } from './payloads/upload.js';
 export type { JobResult } from './results/result.js';
 export type { RunEvent } from './results/run-events.js';
-export type * from './schedules/schedule-types.js';
 export type { GetScheduleOptions, ListSchedulesOptions, Schedules } from './schedules/schedules.js';
 export type { Submission, SubmitMiddleware } from './submission/middleware.js';
 export type { OutboxOptions, SqlConnection } from './submission/outbox.js';

@@ -1,12 +1,12 @@
 import { JobOrder, JobServiceService, ListJobsRequest } from '../../proto/gen/gearmesh/v1/job.js';
+import { converted, fromJob } from '../model/jobs/convert.js';
+import { warnOfUnknown } from '../model/known-options.js';
+import type { JobInfo } from '../model/types.js';
 import { hasNewCondition, toFilter } from './administration/job-filter.js';
 import { LIST_OPTIONS, type ListOptions } from './client-options.js';
-import { warnOfUnknown } from './common/known-options.js';
-import type { JobInfo } from './common/types.js';
 import { type Calls, unary } from './connection/calls.js';
 import { olderNodeError } from './connection/feature-level.js';
 import { pages, toRead, toView } from './connection/reads.js';
-import { converted, fromJob } from './jobs/convert.js';
 
 /** See `Client.list`. */
 export async function* listJobs(

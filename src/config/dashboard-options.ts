@@ -1,4 +1,4 @@
-import { parseAddress } from '../base/address.js';
+import { parseAddress } from '../base/wire/address.js';
 import { choice, count, onOff, text } from './option.js';
 
 /** The entries of `dashboard-hosts`, in lower case. */

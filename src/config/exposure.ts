@@ -1,4 +1,4 @@
-import { showAddress } from '../base/address.js';
+import { showAddress } from '../base/wire/address.js';
 import type { OptionKey, Values } from './options.js';
 
 const CLIENT_LISTENERS = ['listen-grpc', 'listen-http', 'listen-gearman'] as const;

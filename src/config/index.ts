@@ -1,4 +1,4 @@
-export { showAddress } from '../base/address.js';
+export { showAddress } from '../base/wire/address.js';
 export { ConfigError } from './load.js';
 export { environmentNameOf, flagOf, isReplicated, OPTIONS } from './options.js';
 export type { ReplicatedOption } from './replicated.js';

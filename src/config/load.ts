@@ -1,5 +1,5 @@
 import { type Document, parseDocument, visit } from 'yaml';
-import { suggestion } from '../base/similar.js';
+import { suggestion } from '../base/text/similar.js';
 import { misplacedSpace, unreadableCharacter } from './file-text.js';
 import type { Option } from './option.js';
 import { environmentNameOf, flagOf } from './options.js';

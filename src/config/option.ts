@@ -1,5 +1,5 @@
-import { type Address, parseAddress, showAddress } from '../base/address.js';
-import { parseMs, showMs } from '../base/durations.js';
+import { parseMs, showMs } from '../base/time/durations.js';
+import { type Address, parseAddress, showAddress } from '../base/wire/address.js';
 
 /** Types of options, with their parsers. A value is text from a flag, the environment or YAML. */
 

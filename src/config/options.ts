@@ -1,4 +1,4 @@
-import { SETTING_BOUNDS } from '../state/setting-bounds.js';
+import { SETTING_BOUNDS } from '../state/settings/setting-bounds.js';
 import { DEFAULT_SETTINGS, type Settings } from '../state/types.js';
 import { DASHBOARD_OPTIONS } from './dashboard-options.js';
 import type { Option } from './option.js';

@@ -1,5 +1,5 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
-import { decodeText } from '../base/decode-text.js';
+import { decodeText } from '../base/text/decode-text.js';
 
 const CHUNK_BYTES = 64 << 10;
 

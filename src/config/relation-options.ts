@@ -1,5 +1,5 @@
 /** The limits of groups, conditions, windows and durable steps. */
-import { SETTING_BOUNDS } from '../state/setting-bounds.js';
+import { SETTING_BOUNDS } from '../state/settings/setting-bounds.js';
 import { DEFAULT_SETTINGS } from '../state/types.js';
 import { bytes, count } from './option.js';
 

@@ -1,4 +1,4 @@
-import { suggestion } from '../base/similar.js';
+import { suggestion } from '../base/text/similar.js';
 import type { Settings } from '../state/types.js';
 import type { Option } from './option.js';
 import { flagOf, OPTION_OF_SETTING, OPTIONS } from './options.js';

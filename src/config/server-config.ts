@@ -1,4 +1,4 @@
-import { type Address, parseAddress, showAddress } from '../base/address.js';
+import { type Address, parseAddress, showAddress } from '../base/wire/address.js';
 import type { Settings } from '../state/types.js';
 import { checkExposure } from './exposure.js';
 import type { SourceKind, Sources } from './load.js';

@@ -6,7 +6,6 @@ import { Durability, LostEntriesError } from './durability.js';
 import { idOf, ridOf } from './ids.js';
 import { LogRecord, MemoryLog } from './log.js';
 import { checkChanges, decodeProposal, encodeProposal, MembershipError, membershipOf } from './membership.js';
-import { Outbox, requiredWrite } from './outbox.js';
 import { RaftLibrary } from './raft-library.js';
 import { ReadRequests } from './read-requests.js';
 import { peerProgress, roleOf } from './status.js';
@@ -27,6 +26,7 @@ import type {
   SnapshotMark,
 } from './types.js';
 import { markOf, unwrap, wrap } from './wire.js';
+import { requiredWrite, Withheld } from './withheld.js';
 
 /** Maximum size and number of committed entries in one output, so that applying them never takes long. */
 const committedBytesMax = 4 * 1024 * 1024;
@@ -57,7 +57,7 @@ class RaftConsensus implements Consensus {
   readonly #log: MemoryLog;
   readonly #library: RaftLibrary;
   readonly #durability: Durability;
-  readonly #outbox = new Outbox();
+  readonly #withheld = new Withheld();
   readonly #reads: ReadRequests;
   /** Persistent state as last given to the driver. */
   #written: HardState;
@@ -416,12 +416,12 @@ class RaftConsensus implements Consensus {
     const { raft } = this.#library;
     const { lastCompleted, lastStarted } = this.#durability;
     const leaving: Message[] = [];
-    this.#outbox.release(lastCompleted, raft.term, leaving);
+    this.#withheld.release(lastCompleted, raft.term, leaving);
     if (raft.msgs.length > 0) {
       for (const m of raft.msgs) {
         if (m.to === raft.id) continue;
         const write = requiredWrite(m, lastStarted, this.#termWrite);
-        if (write > lastCompleted) this.#outbox.hold(m, write);
+        if (write > lastCompleted) this.#withheld.hold(m, write);
         else leaving.push(m);
       }
       raft.msgs = [];

@@ -1,6 +1,6 @@
 /** Checks of the status of a cluster. They work with the status of every release. */
 
-import { counted, roughly } from '../base/phrases.js';
+import { counted, roughly } from '../base/text/phrases.js';
 import type { ClusterInfo } from '../client/index.js';
 import { canLose } from '../health/restart-check.js';
 import { problemsOf, RECOVERY, replaceAction } from '../health/rules.js';

@@ -1,5 +1,5 @@
 /** Checks of the machine of a node: disk, clock, open files and memory. */
-import { counted, roughly, rounded, whole } from '../base/phrases.js';
+import { counted, roughly, rounded, whole } from '../base/text/phrases.js';
 import { FREE_SPACE } from '../health/rules.js';
 import { type Finding, findingsOf, orElse } from './finding.js';
 

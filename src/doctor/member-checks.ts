@@ -1,6 +1,6 @@
 /** Checks of a node as a member of its cluster: its connections, its data, and the limits that it applies. */
 
-import { counted, whole } from '../base/phrases.js';
+import { counted, whole } from '../base/text/phrases.js';
 import { isLimitNear } from '../health/rules.js';
 import type { LimitReading } from '../obs/index.js';
 import type { PeerCheck } from '../peer/index.js';

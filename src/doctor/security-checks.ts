@@ -1,6 +1,6 @@
 /** Checks of the certificates and the access control of a node. */
 import type { AccessMode } from '../access/types.js';
-import { roughly } from '../base/phrases.js';
+import { roughly } from '../base/text/phrases.js';
 import type { CertificateState } from '../front/types.js';
 import { expiresSoon } from '../health/rules.js';
 import { type Finding, findingsOf, orElse } from './finding.js';

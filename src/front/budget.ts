@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../base/clock.js';
+import type { Clock, Timer } from '../base/time/clock.js';
 
 /**
  * Share of the time for the measured parts of handshakes. OpenSSL processes the second message of a client without a callback

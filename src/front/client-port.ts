@@ -1,8 +1,8 @@
 import type { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import type { Clock, Timer } from '../base/clock.js';
-import type { Remote } from '../base/remote.js';
+import type { Clock, Timer } from '../base/time/clock.js';
+import type { Remote } from '../base/wire/remote.js';
 import type { TlsSide } from './certificates.js';
 import { callerName, expiryOf, fingerprintOf, leadsToCa, NAME_BYTES_MAX } from './identity.js';
 import { plainRemote } from './plain-port.js';

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { isIP, type LookupFunction, type Socket } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
-import type { Remote } from '../base/remote.js';
+import type { Remote } from '../base/wire/remote.js';
 import type { TlsSide } from './certificates.js';
 import { explainHandshake, explainVerification } from './explain.js';
 import { allowsUsage, hostProblem } from './identity.js';

@@ -1,6 +1,6 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
-import { decodeText } from '../base/decode-text.js';
+import { decodeText } from '../base/text/decode-text.js';
 
 const FILE_BYTES_MAX = 4 * 2 ** 20;
 

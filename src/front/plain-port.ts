@@ -1,5 +1,5 @@
 import { connect, type Server, type Socket } from 'node:net';
-import type { Remote } from '../base/remote.js';
+import type { Remote } from '../base/wire/remote.js';
 import type { PeerFront, PortCounts } from './types.js';
 
 export interface Counted {

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Timer } from '../base/clock.js';
+import type { Timer } from '../base/time/clock.js';
 import {
   describeFile,
   filesOf,

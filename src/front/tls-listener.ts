@@ -6,9 +6,9 @@ import {
   type TLSSocket,
   type Server as TlsServer,
 } from 'node:tls';
-import type { Clock, Timer } from '../base/clock.js';
 import type { Log } from '../base/log.js';
 import type { LogEvent } from '../base/log-events.js';
+import type { Clock, Timer } from '../base/time/clock.js';
 import type { HandshakeBudget } from './budget.js';
 import type { TlsSide } from './certificates.js';
 import { CLOSED_EARLY, explainHandshake } from './explain.js';

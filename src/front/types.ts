@@ -1,7 +1,7 @@
 import type { LookupFunction, Server, Socket } from 'node:net';
-import type { Clock } from '../base/clock.js';
 import type { Log } from '../base/log.js';
-import type { Remote } from '../base/remote.js';
+import type { Clock } from '../base/time/clock.js';
+import type { Remote } from '../base/wire/remote.js';
 
 export type PortName = 'grpc' | 'http' | 'gearman' | 'peer';
 

@@ -1,4 +1,4 @@
-import { counted } from '../base/phrases.js';
+import { counted } from '../base/text/phrases.js';
 import { conditionText, type NodeFacts } from './rules.js';
 
 interface NodeInfo extends NodeFacts {

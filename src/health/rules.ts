@@ -1,5 +1,5 @@
 /** The rules by which `status`, `doctor`, the dashboard and the probes judge a cluster and its nodes. */
-import { counted, roughly } from '../base/phrases.js';
+import { counted, roughly } from '../base/text/phrases.js';
 
 /** A caller passes the facts that it has. An absent fact causes no problem. */
 export interface NodeFacts {

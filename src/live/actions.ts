@@ -1,5 +1,5 @@
-import type { Clock } from '../base/clock.js';
-import { jobsAre, labelOf } from '../base/phrases.js';
+import { jobsAre, labelOf } from '../base/text/phrases.js';
+import type { Clock } from '../base/time/clock.js';
 import type { CallOptions, NodeApi, ReadOptions } from '../node/contract/interface.js';
 import { deliverMessage } from '../node/contract/step-values.js';
 import { GearmeshError } from '../state/errors.js';

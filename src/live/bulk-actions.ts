@@ -1,4 +1,4 @@
-import type { Clock } from '../base/clock.js';
+import type { Clock } from '../base/time/clock.js';
 import type { BulkPosition, BulkRequest } from '../node/contract/bulk.js';
 import type { CallOptions, NodeApi } from '../node/contract/interface.js';
 import { GearmeshError } from '../state/errors.js';

@@ -1,6 +1,6 @@
 import { isUlid } from '../base/ulid.js';
 import { GearmeshError } from '../state/errors.js';
-import { SETTING_BOUNDS } from '../state/setting-bounds.js';
+import { SETTING_BOUNDS } from '../state/settings/setting-bounds.js';
 import {
   DEFAULT_NAMES,
   type DefaultName,

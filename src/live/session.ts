@@ -1,5 +1,5 @@
 import type { Caller } from '../access/types.js';
-import type { Timer } from '../base/clock.js';
+import type { Timer } from '../base/time/clock.js';
 import { ADMIN, ANONYMOUS } from '../state/access/types.js';
 import { GearmeshError } from '../state/errors.js';
 import { perform } from './actions.js';

@@ -1,4 +1,4 @@
-import type { Timer } from '../base/clock.js';
+import type { Timer } from '../base/time/clock.js';
 import type { Inspector } from '../state/inspect/types.js';
 import type { Audience } from './audience.js';
 import { failureOf } from './failure.js';

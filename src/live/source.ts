@@ -1,5 +1,5 @@
-import type { Clock } from '../base/clock.js';
 import type { Log } from '../base/log.js';
+import type { Clock } from '../base/time/clock.js';
 import type { NodeApi, QueueReading } from '../node/contract/interface.js';
 import type { Core } from '../state/interface.js';
 import type { ClusterDetail } from './view-types.js';

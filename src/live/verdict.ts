@@ -1,4 +1,4 @@
-import { counted, cut, jobsAre, labelOf, roughly, rounded, whole } from '../base/phrases.js';
+import { counted, cut, jobsAre, labelOf, roughly, rounded, whole } from '../base/text/phrases.js';
 import {
   type ClusterFacts,
   expiresSoon,

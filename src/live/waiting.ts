@@ -1,5 +1,5 @@
 /** Why a job waits, for `gearmesh jobs explain` and for the dashboard. */
-import { showMs } from '../base/durations.js';
+import { showMs } from '../base/time/durations.js';
 import type { Held, JobView, PlaceInLine, QueueView } from '../state/types.js';
 
 export interface WaitReason {

@@ -1,7 +1,7 @@
 import { type DestinationStream, destination, pino, stdTimeFunctions } from 'pino';
 import type { Log } from '../base/log.js';
 import { type LogEvent, logMessage } from '../base/log-events.js';
-import { printableLines } from '../base/printable.js';
+import { printableLines } from '../base/text/printable.js';
 
 export interface LoggerOptions {
   readonly level: 'debug' | 'info' | 'warn' | 'error';

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { Registry } from 'prom-client';
-import type { Address } from '../base/address.js';
+import type { Address } from '../base/wire/address.js';
 
 const CONNECTIONS_MAX = 32;
 const IDLE_MS = 30_000;

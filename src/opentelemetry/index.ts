@@ -23,8 +23,8 @@ import {
   SpanStatusCode,
   trace,
 } from '@opentelemetry/api';
-import { GearmeshError } from '../client/common/errors.js';
 import type { Submission, SubmitMiddleware } from '../client/submission/middleware.js';
+import { GearmeshError } from '../model/errors.js';
 import type { HandlerMiddleware } from '../worker/middleware.js';
 import { readThrown } from '../worker/thrown.js';
 import { SDK_VERSION } from '../worker/version.js';

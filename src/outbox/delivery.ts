@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import type { Client, JobInput } from '../client/client.js';
-import { GearmeshError } from '../client/common/errors.js';
 import { isRetryable } from '../client/connection/status.js';
 import { INLINE_BYTES } from '../client/submission/large.js';
 import { CLOSE_GROUP } from '../client/submission/outbox.js';
+import { GearmeshError } from '../model/errors.js';
 import { jobIdOf, parseOptions, type Row, toJob } from './row.js';
 import { DUPLICATE_MEMBER, type Refusal, type Table } from './table.js';
 

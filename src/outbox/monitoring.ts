@@ -1,6 +1,6 @@
 import type { Server } from 'node:http';
 import { Counter, Gauge, Registry } from 'prom-client';
-import type { Address } from '../base/address.js';
+import type { Address } from '../base/wire/address.js';
 import { serveRegistry } from '../obs/metrics-port.js';
 import { Database } from './database.js';
 import type { Relay } from './relay.js';

@@ -1,6 +1,6 @@
 import type { Client } from '../client/client.js';
-import { GearmeshError } from '../client/common/errors.js';
 import { delay } from '../client/connection/backoff.js';
+import { GearmeshError } from '../model/errors.js';
 import { Database } from './database.js';
 import { type Delivered, deliver } from './delivery.js';
 import { Lock } from './lock.js';

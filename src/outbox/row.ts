@@ -1,11 +1,11 @@
 import { ulidFromBytes, ulidToBytes } from '../base/ulid.js';
 import type { JobInput } from '../client/client.js';
-import { JOB_OPTIONS, rejectUnknown } from '../client/common/known-options.js';
-import { JSON_TYPE } from '../client/common/payload.js';
-import type { JobOptions, RetryPolicy } from '../client/common/types.js';
-import { toSpec } from '../client/jobs/convert.js';
-import { LONG_RETRY } from '../client/jobs/fallback-retry.js';
-import { flag, withRules } from '../client/jobs/job-rules.js';
+import { toSpec } from '../model/jobs/convert.js';
+import { LONG_RETRY } from '../model/jobs/fallback-retry.js';
+import { flag, withRules } from '../model/jobs/job-rules.js';
+import { JOB_OPTIONS, rejectUnknown } from '../model/known-options.js';
+import { JSON_TYPE } from '../model/payload.js';
+import type { JobOptions, RetryPolicy } from '../model/types.js';
 
 /** A row of the table that waits for its submission. */
 export interface Row {

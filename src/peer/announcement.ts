@@ -1,5 +1,5 @@
 import { type IncomingMessage, request } from 'node:http';
-import { parseAddress } from '../base/address.js';
+import { parseAddress } from '../base/wire/address.js';
 import { ANNOUNCE_PATH, type PeerContext } from './context.js';
 import type { Announcement, PeerAddress } from './types.js';
 

@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net';
 import type { WebSocket } from 'ws';
-import type { Clock } from '../base/clock.js';
-import { freeJoinedReads } from '../base/free-bytes.js';
-import { writeMessage } from '../base/websocket-message.js';
+import type { Clock } from '../base/time/clock.js';
+import { freeJoinedReads } from '../base/wire/free-bytes.js';
+import { writeMessage } from '../base/wire/websocket-message.js';
 import { decodeFrame, MalformedFrameError, type WireFrame } from './codec.js';
 import type { PeerLimits } from './limits.js';
 import type { Channel } from './types.js';

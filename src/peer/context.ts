@@ -1,6 +1,6 @@
-import type { Clock } from '../base/clock.js';
 import type { Log } from '../base/log.js';
 import type { Random } from '../base/random.js';
+import type { Clock } from '../base/time/clock.js';
 import type { PeerFront } from '../front/types.js';
 import type { PeerLimits } from './limits.js';
 import type { Names } from './names.js';

@@ -1,7 +1,7 @@
 import type { LookupFunction, Socket } from 'node:net';
 import WebSocket from 'ws';
-import { showAddress } from '../base/address.js';
-import type { Timer } from '../base/clock.js';
+import type { Timer } from '../base/time/clock.js';
+import { showAddress } from '../base/wire/address.js';
 import { type ChannelEnd, ChannelSocket, CLOSE } from './channel-socket.js';
 import { encodeFrame, type WireFrame } from './codec.js';
 import { CHANNEL_PATH, type PeerContext } from './context.js';

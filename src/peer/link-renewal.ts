@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../base/clock.js';
+import type { Clock, Timer } from '../base/time/clock.js';
 import { CLOSE } from './channel-socket.js';
 import type { Link } from './link.js';
 

@@ -1,6 +1,6 @@
 import dns, { type LookupAddress } from 'node:dns';
 import { isIP, type LookupFunction } from 'node:net';
-import type { Clock } from '../base/clock.js';
+import type { Clock } from '../base/time/clock.js';
 
 /** Time for which a connection waits for a look-up although the previous addresses are known, milliseconds. */
 const PATIENCE_MS = 100;

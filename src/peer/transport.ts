@@ -1,9 +1,9 @@
-import { showAddress } from '../base/address.js';
 import { MalformedBytesError } from '../base/bytes.js';
-import type { Clock, Timer } from '../base/clock.js';
 import { invariant } from '../base/invariant.js';
 import type { Log } from '../base/log.js';
 import { type Random, systemRandom } from '../base/random.js';
+import type { Clock, Timer } from '../base/time/clock.js';
+import { showAddress } from '../base/wire/address.js';
 import type { PeerFront } from '../front/types.js';
 import { Acceptor } from './acceptor.js';
 import { checkAlive, portProblem } from './alive.js';

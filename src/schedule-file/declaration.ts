@@ -1,11 +1,12 @@
 /** Reads the parsed content of a file that declares a set of schedules. Its keys are the flags of `schedules create`. */
-import { parseTime } from '../base/date-time.js';
-import { parseMs } from '../base/durations.js';
+
 import type { Complete } from '../base/fields.js';
-import { momentIn } from '../base/moment.js';
-import { suggestion } from '../base/similar.js';
-import type { JsonValue } from '../client/common/payload.js';
-import type { DeclaredSchedule } from '../client/schedules/schedule-types.js';
+import { suggestion } from '../base/text/similar.js';
+import { parseTime } from '../base/time/date-time.js';
+import { parseMs } from '../base/time/durations.js';
+import { momentIn } from '../base/time/moment.js';
+import type { JsonValue } from '../model/payload.js';
+import type { DeclaredSchedule } from '../model/schedules/schedule-types.js';
 
 /** Largest file, MiB. */
 export const FILE_MIB_MAX = 1;

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { Server } from 'node:net';
-import type { Clock } from '../base/clock.js';
 import type { Log } from '../base/log.js';
+import type { Clock } from '../base/time/clock.js';
 
 /**
  * Smallest number of file descriptors that `reservedFiles` reserves for the node itself. The exception is a very low limit of

@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url';
-import type { Clock } from '../base/clock.js';
 import type { Log } from '../base/log.js';
+import type { Clock } from '../base/time/clock.js';
 import { hostList } from '../config/dashboard-options.js';
 import { type ServerConfig, showAddress } from '../config/index.js';
 import type { HttpOptions } from '../edges/http/index.js';

@@ -1,5 +1,5 @@
-import type { Clock, Timer } from '../base/clock.js';
 import type { Log } from '../base/log.js';
+import type { Clock, Timer } from '../base/time/clock.js';
 
 const TICK_MS = 200;
 /** The pause between two rounds is this share of the time for which the node is stranded, within its bounds. */

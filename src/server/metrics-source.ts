@@ -1,5 +1,5 @@
-import type { Clock } from '../base/clock.js';
-import { ICU_ZONE_DATA } from '../base/zone-data.js';
+import type { Clock } from '../base/time/clock.js';
+import { ICU_ZONE_DATA } from '../base/time/zone-data.js';
 import type { ServerConfig } from '../config/index.js';
 import { OPTION_OF_SETTING } from '../config/options.js';
 import { canLose } from '../health/restart-check.js';

@@ -1,7 +1,7 @@
 import { getHeapStatistics } from 'node:v8';
 import { EXIT_CODES } from '../base/exit-codes.js';
 import { systemRandom } from '../base/random.js';
-import { systemClock } from '../base/system-clock.js';
+import { systemClock } from '../base/time/system-clock.js';
 import { differentSettings, type ServerConfig } from '../config/index.js';
 import { createLogger } from '../obs/index.js';
 import { realDisk } from '../storage/index.js';

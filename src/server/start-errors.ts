@@ -1,6 +1,6 @@
 import { access, constants, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { shellWord } from '../base/command-line.js';
+import { shellWord } from '../base/text/command-line.js';
 import { flagOf, type ServerConfig, showAddress } from '../config/index.js';
 
 /** Folders whose owner must stay, because other programs use them. */

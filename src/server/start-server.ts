@@ -1,7 +1,7 @@
 import type { Gate } from '../access/types.js';
-import type { Clock } from '../base/clock.js';
 import type { Log } from '../base/log.js';
 import type { Random } from '../base/random.js';
+import type { Clock } from '../base/time/clock.js';
 import { type ServerConfig, showAddress } from '../config/index.js';
 import { createGearmanServer, type GearmanServer } from '../edges/gearman/index.js';
 import { createGrpcServer } from '../edges/grpc/index.js';

@@ -1,13 +1,5 @@
 import { ByteReader, MalformedBytesError } from '../base/bytes.js';
 import { invariant } from '../base/invariant.js';
-import {
-  BATCH_NODE_UP,
-  ENTRY_VERSION,
-  JOB_COMMAND,
-  NODE_UP,
-  readBatchKind,
-  UnknownCommandError,
-} from './codec.js';
 import * as access from './commands/access.js';
 import * as backups from './commands/backups.js';
 import * as changeJobs from './commands/change-jobs.js';
@@ -35,12 +27,20 @@ import { submit } from './commands/submit.js';
 import { submitAll } from './commands/submit-all.js';
 import * as updateJob from './commands/update-job.js';
 import * as zone from './commands/zone.js';
-import { readCount } from './format.js';
+import {
+  BATCH_NODE_UP,
+  ENTRY_VERSION,
+  JOB_COMMAND,
+  NODE_UP,
+  readBatchKind,
+  UnknownCommandError,
+} from './encoding/codec.js';
+import { readCount } from './encoding/format.js';
 import { settle } from './groups/settle.js';
 import { matchAll } from './matching/match.js';
 import { recreateNode } from './snapshot/repair.js';
 import type { State } from './state.js';
-import { runSweeps } from './sweeps.js';
+import { runSweeps } from './sweeps/sweeps.js';
 import { fireDue } from './timers.js';
 import type { Effects } from './types.js';
 

@@ -11,6 +11,18 @@ import { listInputs } from './groups/inputs.js';
 import { groupView, listGroups } from './groups/views.js';
 import { jobId } from './inspect/by-id.js';
 import { inspectorOf } from './inspect/inspector.js';
+import { type JobFilter, matchingJobs, type SeqPage, selectJobs } from './inspect/job-filter.js';
+import { listQueues, queueView, queueViews, tally } from './inspect/queue-views.js';
+import type { QueueCounters } from './inspect/tally.js';
+import {
+  assignedJob,
+  endedView,
+  jobState,
+  jobView,
+  leaseView,
+  sessionView,
+  waitedUs,
+} from './inspect/views.js';
 import type {
   Core,
   JobPage,
@@ -25,24 +37,21 @@ import type {
   ScheduleQuery,
   SnapshotCursor,
 } from './interface.js';
-import { type JobFilter, matchingJobs, type SeqPage, selectJobs } from './job-filter.js';
 import { holderOf } from './jobs/leases.js';
 import { findRecord, recordOf } from './jobs/record.js';
 import { FIRST_LEVEL, SINCE } from './levels.js';
 import { mayFillAhead, mayStartAhead } from './matching/ahead.js';
 import { assignmentBytes } from './matching/assignment-bytes.js';
 import { startNewCluster, startRestoredCluster } from './new-cluster.js';
-import { listQueues, queueView, queueViews, tally } from './queue-views.js';
 import { useOf } from './reserves.js';
 import type { ScheduleSummary } from './schedules/types.js';
 import { listSchedules, scheduleView } from './schedules/views.js';
-import type { CommonLimit } from './setting-types.js';
-import { withDefaults } from './settings.js';
+import type { CommonLimit } from './settings/setting-types.js';
+import { withDefaults } from './settings/settings.js';
 import { beginSnapshot } from './snapshot/cursor.js';
 import { beginRestore } from './snapshot/restore.js';
 import { State } from './state.js';
 import type { BodyStore, SpillOptions } from './stores.js';
-import type { QueueCounters } from './tally.js';
 import { nextDue } from './timers.js';
 import {
   type AssignedJob,
@@ -65,7 +74,6 @@ import {
   type Settings,
 } from './types.js';
 import { uniqueHolder } from './unique/holders.js';
-import { assignedJob, endedView, jobState, jobView, leaseView, sessionView, waitedUs } from './views.js';
 
 export interface CoreOptions {
   readonly payloads: BodyStore;

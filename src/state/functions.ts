@@ -1,13 +1,13 @@
 import type { ByteReader } from '../base/bytes.js';
 import type { Scope } from './access/types.js';
+import { converted, count, f64, list, repeated, text } from './encoding/format.js';
+import { bit, flags, record, storedIf, unless } from './encoding/record-format.js';
+import { QUEUE_DEFAULTS } from './encoding/shared-formats.js';
 import { FLOW, Flow } from './flow/flow.js';
 import type { Lanes } from './flow/lanes.js';
-import { converted, count, f64, list, repeated, text } from './format.js';
 import { F_FIELDS, F_ORDER, SUCCEEDED } from './jobs/fields.js';
 import { JobList, type JobTable } from './jobs/table.js';
 import type { ClassPlace } from './matching/class.js';
-import { bit, flags, record, storedIf, unless } from './record-format.js';
-import { QUEUE_DEFAULTS } from './shared-formats.js';
 import type { Pages } from './snapshot/page.js';
 import { FunctionOrder } from './tables/function-order.js';
 import { ListPage, ListPages } from './tables/list-pages.js';

@@ -1,6 +1,7 @@
-export { createBatchBuilder } from './batch-builder.js';
-export { isBlobRef, sameBlob } from './blob-refs.js';
-export { COPY_COUNT_VALID_MS } from './blob-table.js';
+export { isBlobRef, sameBlob } from './blobs/blob-refs.js';
+export { COPY_COUNT_VALID_MS } from './blobs/blob-table.js';
+export { createCore } from './core.js';
+export { createBatchBuilder } from './encoding/batch-builder.js';
 export {
   checkBatch,
   encodeEntry,
@@ -8,8 +9,7 @@ export {
   entryWall,
   readBatchHead,
   UnknownCommandError,
-} from './codec.js';
-export { createCore } from './core.js';
+} from './encoding/codec.js';
 export * from './errors.js';
 export type * from './interface.js';
 export { FIRST_LEVEL, SUPPORTED_LEVEL } from './levels.js';

@@ -1,12 +1,12 @@
 import type { ByteWriter } from '../base/bytes.js';
 import type { AccessCopy, AccessView } from './access/access-state.js';
 import type { Scope } from './access/types.js';
+import type { JobFilter, JobQuery, SeqPage } from './inspect/job-filter.js';
+import type { QueueCounters } from './inspect/tally.js';
 import type { Inspector } from './inspect/types.js';
-import type { JobFilter, JobQuery, SeqPage } from './job-filter.js';
 import type { ScheduleSummary } from './schedules/types.js';
-import type { CommonLimit } from './setting-types.js';
+import type { CommonLimit } from './settings/setting-types.js';
 import type { SpillRecord } from './stores.js';
-import type { QueueCounters } from './tally.js';
 import type {
   AssignedJob,
   BlobRef,

@@ -6,9 +6,9 @@ import type { Restore } from './interface.js';
 import { startWaiterGrace } from './jobs/waiters.js';
 import { SINCE, SUPPORTED_LEVEL } from './levels.js';
 import { removeIfDone } from './matching/classes.js';
-import { beginClose, releaseJobs } from './sessions-end.js';
 import { numberBase, type State } from './state.js';
 import type { Effects } from './types.js';
+import { beginClose, releaseJobs } from './workers/sessions-end.js';
 
 /** Number of restore epochs that the numbers of jobs and leases can represent. */
 const EPOCHS = 256;

@@ -1,6 +1,6 @@
 import type { ByteReader, ByteWriter } from '../base/bytes.js';
-import { type Format, f64, list, text } from './format.js';
-import { bit, flags, record } from './record-format.js';
+import { type Format, f64, list, text } from './encoding/format.js';
+import { bit, flags, record } from './encoding/record-format.js';
 import { type Pages, PlainPage } from './snapshot/page.js';
 
 /** Maximum number of remembered nodes. Beyond it, the node that is down and has the oldest incarnation is removed. */

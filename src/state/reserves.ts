@@ -1,6 +1,6 @@
 import type { FunctionState } from './functions.js';
 import { SINCE } from './levels.js';
-import type { CommonLimit } from './setting-types.js';
+import type { CommonLimit } from './settings/setting-types.js';
 import type { State } from './state.js';
 
 /*

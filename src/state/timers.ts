@@ -13,12 +13,12 @@ import type { JobList } from './jobs/table.js';
 import { SINCE } from './levels.js';
 import type { Session } from './matching/class.js';
 import { matchAll } from './matching/match.js';
-import { purgeEarly } from './purge.js';
 import { fireSchedule } from './schedules/fire.js';
-import { beginClose, releaseJobs } from './sessions-end.js';
 import type { State } from './state.js';
 import { expireChildren } from './steps/ending.js';
-import { addSweep, SWEEP } from './sweep.js';
+import { purgeEarly } from './sweeps/purge.js';
+import { addSweep, SWEEP } from './sweeps/sweep.js';
+import { beginClose, releaseJobs } from './workers/sessions-end.js';
 
 /** Minimum time for which an ended job is kept when `retainedBytesMax` is exceeded, so that its caller can fetch the result. */
 export const FETCH_MS = 60_000;

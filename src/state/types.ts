@@ -1,4 +1,4 @@
-import type { Calendar } from '../base/calendar.js';
+import type { Calendar } from '../base/time/calendar.js';
 import type { AuditRecord } from './access/types.js';
 import type { Attempt, Checkpoint, JobError, QueueDefaults, RetryPolicy } from './failure-types.js';
 import type { FlowView, Held, LimitUse } from './flow/types.js';
@@ -12,7 +12,7 @@ export * from './failure-types.js';
 export * from './flow/types.js';
 export * from './groups/types.js';
 export * from './job-states.js';
-export * from './setting-types.js';
+export * from './settings/setting-types.js';
 export * from './steps/types.js';
 
 /** Types of the input and output of the state machine. Times: `*Us` is the elapsed clock in µs, `*Wall` the wall clock in ms. */

@@ -1,7 +1,7 @@
 import { NO_BYTES } from '../base/bytes.js';
-import type { Clock, Timer } from '../base/clock.js';
 import { invariant } from '../base/invariant.js';
 import type { Log } from '../base/log.js';
+import type { Clock, Timer } from '../base/time/clock.js';
 import type { SpillKind, SpillRecord } from '../state/stores.js';
 import { crc32 } from './crc32.js';
 import { type Disk, FILE_BYTES, fileLimit } from './disk.js';

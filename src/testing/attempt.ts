@@ -3,11 +3,11 @@
 import { JobState } from '../../proto/gen/gearmesh/v1/common.js';
 import type { JobSpec } from '../../proto/gen/gearmesh/v1/job.js';
 import { Assignment, type JobOutcome, Input as WireInput } from '../../proto/gen/gearmesh/v1/worker.js';
-import { decodePayload, ownPayload, type PayloadInput } from '../client/common/payload.js';
-import type { JobOptions, JobProgress } from '../client/common/types.js';
-import { fromRetry, toTimestamp } from '../client/jobs/convert.js';
-import { functionName, type JobDefinition } from '../client/jobs/definition.js';
 import type { ResultHost } from '../client/results/result.js';
+import { fromRetry, toTimestamp } from '../model/jobs/convert.js';
+import { functionName, type JobDefinition } from '../model/jobs/definition.js';
+import { decodePayload, ownPayload, type PayloadInput } from '../model/payload.js';
+import type { JobOptions, JobProgress } from '../model/types.js';
 import { encodeCheckpoint } from '../worker/checkpoints.js';
 import { checkStep, Input, Inputs } from '../worker/inputs.js';
 import type { JobContext } from '../worker/job.js';

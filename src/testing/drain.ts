@@ -1,8 +1,8 @@
 /** Brings the jobs of a node to their end. It only moves times forward, through the public API; the node does the scheduling. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../client/client.js';
-import { GearmeshError } from '../client/common/errors.js';
-import type { JobInfo, JobState, QueueInfo } from '../client/common/types.js';
+import { GearmeshError } from '../model/errors.js';
+import type { JobInfo, JobState, QueueInfo } from '../model/types.js';
 
 const POLL_MS = 5;
 /** Time for which no job can continue before the drain fails, milliseconds. A worker may be about to connect. */

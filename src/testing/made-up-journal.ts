@@ -11,13 +11,13 @@ import {
   type StepResult,
   Input as WireInput,
 } from '../../proto/gen/gearmesh/v1/worker.js';
-import { rejectUnknown } from '../client/common/known-options.js';
-import { decodePayload, type PayloadInput } from '../client/common/payload.js';
-import { fromDuration, toSpec, toTimestamp } from '../client/jobs/convert.js';
-import type { JobDefinition } from '../client/jobs/definition.js';
-import { writeJson } from '../client/jobs/schema.js';
 import type { ResultHost } from '../client/results/result.js';
 import type { JobInput } from '../client/submission/intake.js';
+import { fromDuration, toSpec, toTimestamp } from '../model/jobs/convert.js';
+import type { JobDefinition } from '../model/jobs/definition.js';
+import { writeJson } from '../model/jobs/schema.js';
+import { rejectUnknown } from '../model/known-options.js';
+import { decodePayload, type PayloadInput } from '../model/payload.js';
 import { handlerOf } from '../worker/defined-handler.js';
 import { Input } from '../worker/inputs.js';
 import type { Job } from '../worker/job.js';

@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { Client } from '../client/client.js';
-import type { GearmeshError } from '../client/common/errors.js';
 import { isAccessError } from '../client/connection/status.js';
+import type { GearmeshError } from '../model/errors.js';
 
 const PROGRAM = fileURLToPath(new URL('../../gearmesh.mjs', import.meta.url));
 const HOST = '127.0.0.1';

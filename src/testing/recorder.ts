@@ -13,15 +13,15 @@ import {
   type SignalJobRequest,
 } from '../../proto/gen/gearmesh/v1/job.js';
 import type { StandIn } from '../client/client.js';
-import { AbortedError, closedError, GearmeshError } from '../client/common/errors.js';
-import type { PayloadStream } from '../client/common/payload.js';
-import type { CallOptions, SubmitResult } from '../client/common/types.js';
 import { toRead } from '../client/connection/reads.js';
-import { toTimestamp } from '../client/jobs/convert.js';
 import { toBytesOrSource } from '../client/payloads/source.js';
 import type { ForegroundJob } from '../client/submission/pending-jobs.js';
 import { Run } from '../client/submission/run.js';
 import type { RunHost, RunStart } from '../client/submission/run-types.js';
+import { AbortedError, closedError, GearmeshError } from '../model/errors.js';
+import { toTimestamp } from '../model/jobs/convert.js';
+import type { PayloadStream } from '../model/payload.js';
+import type { CallOptions, SubmitResult } from '../model/types.js';
 import type { Handler } from '../worker/types.js';
 import { attempt } from './attempt.js';
 

@@ -1,16 +1,11 @@
-import { type Known, rejectUnknown } from '../client/common/known-options.js';
-import { decodePayload, decodeText, type PayloadInput } from '../client/common/payload.js';
-import { converted } from '../client/jobs/convert.js';
-import {
-  type InputOf,
-  isDefinition,
-  type JobDefinition,
-  type PayloadAnd,
-} from '../client/jobs/definition.js';
-import { prepare } from '../client/jobs/prepare.js';
-import { readJson } from '../client/jobs/schema.js';
 import { specOf } from '../client/submission/intake.js';
 import { JobIdGenerator } from '../client/submission/ulid.js';
+import { converted } from '../model/jobs/convert.js';
+import { type InputOf, isDefinition, type JobDefinition, type PayloadAnd } from '../model/jobs/definition.js';
+import { prepare } from '../model/jobs/prepare.js';
+import { readJson } from '../model/jobs/schema.js';
+import { type Known, rejectUnknown } from '../model/known-options.js';
+import { decodePayload, decodeText, type PayloadInput } from '../model/payload.js';
 import { handlerOf } from '../worker/defined-handler.js';
 import { JobAbortedError } from '../worker/errors.js';
 import { withMiddleware } from '../worker/middleware.js';

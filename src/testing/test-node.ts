@@ -1,6 +1,6 @@
 import { Client, positive } from '../client/client.js';
-import { rejectUnknown } from '../client/common/known-options.js';
-import type { JobInfo } from '../client/common/types.js';
+import { rejectUnknown } from '../model/known-options.js';
+import type { JobInfo } from '../model/types.js';
 import type { WorkerOptions } from '../worker/types.js';
 import { Worker } from '../worker/worker.js';
 import { drain, jobsOf } from './drain.js';

@@ -1,7 +1,7 @@
 import type { Checkpoint } from '../../proto/gen/gearmesh/v1/common.js';
 import { WorkerServiceService } from '../../proto/gen/gearmesh/v1/worker.js';
-import { GearmeshError } from '../client/common/errors.js';
-import { type EncodedPayload, ownPayload, type PayloadInput } from '../client/common/payload.js';
+import { GearmeshError } from '../model/errors.js';
+import { type EncodedPayload, ownPayload, type PayloadInput } from '../model/payload.js';
 import { callWithLease, type Lease } from './lease-call.js';
 import { asError, UnsendableError } from './thrown.js';
 

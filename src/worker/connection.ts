@@ -1,12 +1,12 @@
 import type { ServeFrame, Welcome, WorkFrame } from '../../proto/gen/gearmesh/v1/worker.js';
-import { GearmeshError } from '../client/common/errors.js';
 import { delay } from '../client/connection/backoff.js';
 import { TlsMismatchError } from '../client/connection/connect-error.js';
 import type { Cursor, EndpointPool, Opened } from '../client/connection/endpoints.js';
 import { TICK_MS } from '../client/connection/monitor.js';
 import { Renewal } from '../client/connection/renewal.js';
 import { isAccessError, isRetryable } from '../client/connection/status.js';
-import { fromDuration, timestampMs } from '../client/jobs/convert.js';
+import { GearmeshError } from '../model/errors.js';
+import { fromDuration, timestampMs } from '../model/jobs/convert.js';
 import { awaitNextCredential } from './expiry.js';
 import { refusesFunctions } from './functions.js';
 import { WorkStream } from './stream.js';

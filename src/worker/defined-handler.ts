@@ -1,6 +1,6 @@
-import { JSON_TYPE } from '../client/common/payload.js';
-import { isDefinition, type JobDefinition } from '../client/jobs/definition.js';
-import { MismatchError, readJson, writeJson } from '../client/jobs/schema.js';
+import { isDefinition, type JobDefinition } from '../model/jobs/definition.js';
+import { MismatchError, readJson, writeJson } from '../model/jobs/schema.js';
+import { JSON_TYPE } from '../model/payload.js';
 import { NonRetryableError, throwIfOutcome } from './errors.js';
 import type { Job, JobContext } from './job.js';
 import type { Running } from './running.js';

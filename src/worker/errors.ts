@@ -1,4 +1,4 @@
-import { warnOfUnknown } from '../client/common/known-options.js';
+import { warnOfUnknown } from '../model/known-options.js';
 import { isError, property } from './values.js';
 
 /** Thrown by a handler if a retry would fail too. The job fails without further attempts. */

@@ -1,6 +1,6 @@
-import type { GearmeshError } from '../client/common/errors.js';
 import { delay } from '../client/connection/backoff.js';
 import type { EndpointPool, Opened } from '../client/connection/endpoints.js';
+import type { GearmeshError } from '../model/errors.js';
 
 /** Interval between calls of the functions in `token` and `tls` while the credential is about to expire, milliseconds. */
 const POLL_MS = 1_000;

@@ -1,5 +1,5 @@
-import { cutText } from '../base/cut-text.js';
-import { printable, printableLines } from '../base/printable.js';
+import { cutText } from '../base/text/cut-text.js';
+import { printable, printableLines } from '../base/text/printable.js';
 import { TEXT_BYTES_MAX } from './stack.js';
 import { readThrown } from './thrown.js';
 import type { JobReport } from './types.js';

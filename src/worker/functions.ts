@@ -1,10 +1,10 @@
 import type { WorkerFunction } from '../../proto/gen/gearmesh/v1/worker.js';
 import { positive } from '../client/client.js';
-import { GearmeshError } from '../client/common/errors.js';
-import { type Known, rejectUnknown, warnOfUnknown } from '../client/common/known-options.js';
 import { isAccessError } from '../client/connection/status.js';
-import { toDuration } from '../client/jobs/convert.js';
-import { functionName, isDefinition, type JobDefinition } from '../client/jobs/definition.js';
+import { GearmeshError } from '../model/errors.js';
+import { toDuration } from '../model/jobs/convert.js';
+import { functionName, isDefinition, type JobDefinition } from '../model/jobs/definition.js';
+import { type Known, rejectUnknown, warnOfUnknown } from '../model/known-options.js';
 import { handlerOf } from './defined-handler.js';
 import { type HandlerMiddleware, withMiddleware } from './middleware.js';
 import { Abandoned } from './steps/abandoned.js';

@@ -20,9 +20,9 @@
  *
  * @module gearmesh/worker
  */
-export { GearmeshError } from '../client/common/errors.js';
-export type { JsonValue, PayloadInput, PayloadStream } from '../client/common/payload.js';
-export type { SecurityOptions, TlsOptions } from '../client/common/security-options.js';
+export { GearmeshError } from '../model/errors.js';
+export type { JsonValue, PayloadInput, PayloadStream } from '../model/payload.js';
+export type { SecurityOptions, TlsOptions } from '../model/security-options.js';
 export { JobAbortedError, NonRetryableError, ReleaseJob, RetryAfter, Snooze } from './errors.js';
 export type { Input, Inputs } from './inputs.js';
 export type { Job, JobContext, LaterOptions } from './job.js';

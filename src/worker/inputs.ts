@@ -1,13 +1,13 @@
 import { type Input as WireInput, WorkerServiceService } from '../../proto/gen/gearmesh/v1/worker.js';
-import { GearmeshError } from '../client/common/errors.js';
-import type { JobErrorInfo, JobState } from '../client/common/types.js';
 import { pages } from '../client/connection/reads.js';
-import { fromJobError, fromState } from '../client/jobs/convert.js';
-import { functionName, isDefinition, type JobDefinition } from '../client/jobs/definition.js';
-import { readJson } from '../client/jobs/schema.js';
 import { collect } from '../client/payloads/download.js';
 import { ResultContent, type ResultHost } from '../client/results/result.js';
 import { tooLargeForMemory } from '../client/submission/large.js';
+import { GearmeshError } from '../model/errors.js';
+import { fromJobError, fromState } from '../model/jobs/convert.js';
+import { functionName, isDefinition, type JobDefinition } from '../model/jobs/definition.js';
+import { readJson } from '../model/jobs/schema.js';
+import type { JobErrorInfo, JobState } from '../model/types.js';
 import { callWithLease, type Lease } from './lease-call.js';
 
 /** Parts of a running job that its inputs use. */

@@ -1,6 +1,6 @@
 import { format } from 'node:util';
 import type { AppendLogRequest } from '../../proto/gen/gearmesh/v1/worker.js';
-import { characterStart } from '../base/cut-text.js';
+import { characterStart } from '../base/text/cut-text.js';
 import { describe } from './values.js';
 
 /** Size of the text that the cluster keeps of an attempt, bytes. */

@@ -1,11 +1,11 @@
 import type { Assignment } from '../../proto/gen/gearmesh/v1/worker.js';
 import type { Exhaustive } from '../base/fields.js';
-import { decodeJson, decodePayload, decodeText, type PayloadInput } from '../client/common/payload.js';
-import type { Priority } from '../client/common/types.js';
-import { fromPriority, fromTimestamp } from '../client/jobs/convert.js';
-import type { JobDefinition } from '../client/jobs/definition.js';
 import { collect } from '../client/payloads/download.js';
 import { tooLargeForMemory } from '../client/submission/large.js';
+import { fromPriority, fromTimestamp } from '../model/jobs/convert.js';
+import type { JobDefinition } from '../model/jobs/definition.js';
+import { decodeJson, decodePayload, decodeText, type PayloadInput } from '../model/payload.js';
+import type { Priority } from '../model/types.js';
 import type { RetryAfter } from './errors.js';
 import type { Inputs } from './inputs.js';
 

@@ -3,13 +3,13 @@ import {
   type JobOutcome,
   WorkerServiceService,
 } from '../../proto/gen/gearmesh/v1/worker.js';
-import type { GearmeshError } from '../client/common/errors.js';
 import { callOnce } from '../client/connection/calls.js';
 import { Delivery } from '../client/connection/delivery.js';
 import type { Cursor } from '../client/connection/endpoints.js';
 import { download } from '../client/payloads/download.js';
 import { bytesSource, type Source } from '../client/payloads/source.js';
 import { uploadAndUse } from '../client/submission/large.js';
+import type { GearmeshError } from '../model/errors.js';
 import type { JobLog } from './job-log.js';
 import { STALL_MS } from './lease-call.js';
 

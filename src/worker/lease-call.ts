@@ -1,10 +1,10 @@
-import { GearmeshError } from '../client/common/errors.js';
 import { delay } from '../client/connection/backoff.js';
 import type { RetrySafety } from '../client/connection/calls.js';
 import type { Cursor } from '../client/connection/endpoints.js';
 import { unaryOfLevel5 } from '../client/connection/feature-level.js';
 import { isRetryable } from '../client/connection/status.js';
 import type { Method } from '../client/connection/stream.js';
+import { GearmeshError } from '../model/errors.js';
 
 /** Time after which a call that has no answer is repeated at the next node, milliseconds. It doubles with each timeout. */
 const CALL_MS = 5_000;

@@ -2,13 +2,13 @@
 import { hostname } from 'node:os';
 import type { WorkerHello } from '../../proto/gen/gearmesh/v1/worker.js';
 import { endpointList, positive } from '../client/client.js';
-import { ENDPOINT_ORDERS, type Known, SECURITY_OPTIONS, TRANSPORTS } from '../client/common/known-options.js';
 import { Credentials } from '../client/connection/credentials.js';
 import { Cursor, EndpointPool } from '../client/connection/endpoints.js';
 import type { routeOf } from '../client/connection/leader.js';
 import { allowsWebSockets } from '../client/connection/websocket-offer.js';
-import { toDuration } from '../client/jobs/convert.js';
 import { INLINE_BYTES, PAYLOAD_BYTES_MAX } from '../client/submission/large.js';
+import { toDuration } from '../model/jobs/convert.js';
+import { ENDPOINT_ORDERS, type Known, SECURITY_OPTIONS, TRANSPORTS } from '../model/known-options.js';
 import { LargeTransfers } from './large.js';
 import type { RunningHost } from './running.js';
 import { StepCalls } from './steps/step-calls.js';

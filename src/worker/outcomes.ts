@@ -1,7 +1,7 @@
 import { type JobOutcome, OutcomeKind, type OutcomeResult } from '../../proto/gen/gearmesh/v1/worker.js';
-import type { GearmeshError } from '../client/common/errors.js';
 import { errorOfStatus, isRetryable } from '../client/connection/status.js';
 import { INLINE_LIMIT } from '../client/submission/large.js';
+import type { GearmeshError } from '../model/errors.js';
 import type { Outbox } from './outbox.js';
 import { bareOutcome, type Running } from './running.js';
 import { readThrown } from './thrown.js';

@@ -1,5 +1,5 @@
 import type { EventEmitter } from 'node:events';
-import type { GearmeshError } from '../client/common/errors.js';
+import type { GearmeshError } from '../model/errors.js';
 import { FailurePrinter } from './failure-printer.js';
 import { asError } from './thrown.js';
 import type { JobReport, SessionReport, WorkerEvents } from './types.js';

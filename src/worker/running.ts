@@ -1,7 +1,11 @@
 import { type Assignment, type JobOutcome, OutcomeKind } from '../../proto/gen/gearmesh/v1/worker.js';
-import { cutText } from '../base/cut-text.js';
-import { GearmeshError } from '../client/common/errors.js';
-import { warnOfUnknown } from '../client/common/known-options.js';
+import { cutText } from '../base/text/cut-text.js';
+import type { Cursor } from '../client/connection/endpoints.js';
+import { bytesSource, toBytesOrSource } from '../client/payloads/source.js';
+import { GearmeshError } from '../model/errors.js';
+import { toDuration } from '../model/jobs/convert.js';
+import type { JobDefinition } from '../model/jobs/definition.js';
+import { warnOfUnknown } from '../model/known-options.js';
 import {
   bytesOf,
   type EncodedPayload,
@@ -10,12 +14,8 @@ import {
   type PayloadStream,
   streamType,
   toStream,
-} from '../client/common/payload.js';
-import { warnOnce } from '../client/common/warnings.js';
-import type { Cursor } from '../client/connection/endpoints.js';
-import { toDuration } from '../client/jobs/convert.js';
-import type { JobDefinition } from '../client/jobs/definition.js';
-import { bytesSource, toBytesOrSource } from '../client/payloads/source.js';
+} from '../model/payload.js';
+import { warnOnce } from '../model/warnings.js';
 import { Checkpoints, encodeCheckpoint } from './checkpoints.js';
 import { checkedDelay, JobAbortedError, NOT_STARTED, RetryAfter, throwIfOutcome } from './errors.js';
 import { checkStep, Inputs, type InputsHost } from './inputs.js';

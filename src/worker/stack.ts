@@ -1,5 +1,5 @@
 /** Writes the stack of a failed attempt. The cluster stores equal stacks once, so the text omits what varies between equal failures. */
-import { cutText } from '../base/cut-text.js';
+import { cutText } from '../base/text/cut-text.js';
 import { describe, property, text } from './values.js';
 
 /** Size limit for the messages of errors and progress, bytes. */

@@ -4,11 +4,11 @@ import {
   WorkerServiceService,
   type WorkFrame,
 } from '../../proto/gen/gearmesh/v1/worker.js';
-import { GearmeshError } from '../client/common/errors.js';
 import type { Opened } from '../client/connection/endpoints.js';
 import { type CallStatus, errorOfCall } from '../client/connection/status.js';
 import type { Stream } from '../client/connection/stream.js';
-import { fromDuration } from '../client/jobs/convert.js';
+import { GearmeshError } from '../model/errors.js';
+import { fromDuration } from '../model/jobs/convert.js';
 import { emptyFrame } from './outbox.js';
 
 /**

@@ -1,7 +1,7 @@
 import { isUint8Array } from 'node:util/types';
-import { GearmeshError } from '../client/common/errors.js';
-import { bytesOf, type PayloadStream } from '../client/common/payload.js';
 import { PayloadStreamError } from '../client/payloads/source.js';
+import { GearmeshError } from '../model/errors.js';
+import { bytesOf, type PayloadStream } from '../model/payload.js';
 import { decisiveError, Suspension } from './errors.js';
 import { stackOf } from './stack.js';
 import { describe, isA, isError, property, text } from './values.js';

@@ -1,8 +1,8 @@
 import type { ChannelOptions } from '@grpc/grpc-js';
-import type { PayloadInput, PayloadStream } from '../client/common/payload.js';
-import type { SecurityOptions } from '../client/common/security-options.js';
-import type { EndpointOrder } from '../client/common/types.js';
-import type { JobDefinition } from '../client/jobs/definition.js';
+import type { JobDefinition } from '../model/jobs/definition.js';
+import type { PayloadInput, PayloadStream } from '../model/payload.js';
+import type { SecurityOptions } from '../model/security-options.js';
+import type { EndpointOrder } from '../model/types.js';
 import type { Job, JobContext } from './job.js';
 
 /** Options of `Worker`. Its constructor throws RangeError for a number outside its range. */

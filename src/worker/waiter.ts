@@ -1,4 +1,4 @@
-import { timerMs } from '../client/common/timers.js';
+import { timerMs } from '../client/connection/timers.js';
 
 /** Waits for one condition at a time. */
 export class Waiter {

@@ -8,16 +8,16 @@ import type {
   WorkerFunction,
   WorkFrame,
 } from '../../proto/gen/gearmesh/v1/worker.js';
-import { closedError, type GearmeshError } from '../client/common/errors.js';
-import { rejectUnknown, warnOfUnknown } from '../client/common/known-options.js';
-import type { PayloadInput, PayloadStream } from '../client/common/payload.js';
 import { Cursor, type EndpointPool } from '../client/connection/endpoints.js';
 import { withEnvironment } from '../client/connection/environment.js';
 import { olderNodeError } from '../client/connection/feature-level.js';
 import { routeOf } from '../client/connection/leader.js';
-import { timestampMs } from '../client/jobs/convert.js';
-import type { JobDefinition } from '../client/jobs/definition.js';
 import { INLINE_BYTES } from '../client/submission/large.js';
+import { closedError, type GearmeshError } from '../model/errors.js';
+import { timestampMs } from '../model/jobs/convert.js';
+import type { JobDefinition } from '../model/jobs/definition.js';
+import { rejectUnknown, warnOfUnknown } from '../model/known-options.js';
+import type { PayloadInput, PayloadStream } from '../model/payload.js';
 import { Connection } from './connection.js';
 import { Credit } from './credit.js';
 import { JobAbortedError, NOT_STARTED } from './errors.js';

@@ -19,7 +19,7 @@ import {
 import { systemRandom } from '../../src/base/random.js';
 import { UlidSource } from '../../src/base/ulid.js';
 import { Client, type DeclaredSchedule } from '../../src/client/index.js';
-import { toTimestamp } from '../../src/edges/grpc/convert/time.js';
+import { toTimestamp } from '../../src/edges/api/convert/time.js';
 import { Worker } from '../../src/worker/index.js';
 import { rawCall } from '../support/raw.js';
 import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';

@@ -3,7 +3,7 @@ import { build, type Plugin } from 'esbuild';
 import { ROOT } from '../support/root.js';
 import { type Mutant, mutated, sources } from './mutant.js';
 
-const ENTRY = 'test/simulation/cli/child.ts';
+const ENTRY = 'test/sim-runs/cli/child.ts';
 /** The Raft library, a port of etcd's Raft. Unlike other npm packages it is bundled, because bugs are planted in it. */
 const PORT_PACKAGE = /^@coaty\/consensus\.raft(\/|$)/;
 

@@ -1,4 +1,4 @@
-import type { Outcome } from '../simulation/cli/messages.js';
+import type { Outcome } from '../sim-runs/cli/messages.js';
 import type { SimPlan } from '../simulator/plan.js';
 import type { SimViolation } from '../simulator/report.js';
 

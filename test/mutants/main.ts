@@ -1,7 +1,7 @@
 import { cpus } from 'node:os';
 import { parseArgs } from 'node:util';
-import { Pool } from '../simulation/cli/pool.js';
-import { table } from '../simulation/cli/tally.js';
+import { Pool } from '../sim-runs/cli/pool.js';
+import { table } from '../sim-runs/cli/tally.js';
 import { planOf, type SimPlan, withoutAccess } from '../simulator/plan.js';
 import { bundle } from './build.js';
 import { type Find, type Hunted, hunt } from './hunt.js';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect } from 'vitest';
-import { parseCalendar } from '../../src/base/calendar.js';
+import { parseCalendar } from '../../src/base/time/calendar.js';
 import {
   type BlobRef,
   COPY_COUNT_VALID_MS,

@@ -2,7 +2,7 @@ import { createGate, type GateOptions } from '../../src/access/gate.js';
 import type { AdminTokens, Gate } from '../../src/access/types.js';
 import { SILENT_LOG } from '../../src/base/log.js';
 import { systemRandom } from '../../src/base/random.js';
-import { systemClock } from '../../src/base/system-clock.js';
+import { systemClock } from '../../src/base/time/system-clock.js';
 import type { AccessSource, Scope } from '../../src/node/contract/access.js';
 import type { NodeApi } from '../../src/node/contract/interface.js';
 import { newTokenText, parseToken } from '../../src/state/access/token-text.js';

@@ -6,7 +6,7 @@ import { onTestFinished } from 'vitest';
 import { FolderStore } from '../../src/backup/folder-store.js';
 import { LOG, rangeOfLog } from '../../src/backup/names.js';
 import type { Window } from '../../src/backup/windows.js';
-import { systemClock } from '../../src/base/system-clock.js';
+import { systemClock } from '../../src/base/time/system-clock.js';
 import { run } from '../../src/cli/main.js';
 import type { Client } from '../../src/client/index.js';
 import { salvage } from '../../src/node/cluster/salvage.js';

@@ -2,7 +2,7 @@ import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SILENT_LOG } from '../../src/base/log.js';
-import { systemClock } from '../../src/base/system-clock.js';
+import { systemClock } from '../../src/base/time/system-clock.js';
 import { type CertificateSpec, issue, type PemPair } from '../../src/cli/certs/issue.js';
 import { openFront } from '../../src/front/front.js';
 import type { Front, FrontOptions, TlsFiles } from '../../src/front/types.js';

@@ -1,5 +1,5 @@
 import { Comparison, CountedQueues } from '../../src/node/calls/queue-reading.js';
-import { COLUMNS, QueueCounters } from '../../src/state/tally.js';
+import { COLUMNS, QueueCounters } from '../../src/state/inspect/tally.js';
 import type { QueueView } from '../../src/state/types.js';
 
 /**

@@ -4,7 +4,7 @@
  */
 import { SILENT_LOG } from '../../src/base/log.js';
 import type { Random } from '../../src/base/random.js';
-import { systemClock } from '../../src/base/system-clock.js';
+import { systemClock } from '../../src/base/time/system-clock.js';
 import { raftIdFromDiskId } from '../../src/consensus/index.js';
 import { DEFAULT_TIMINGS, type NodeOptions } from '../../src/node/contract/options.js';
 import { boot, FORMATION_NOTE } from '../../src/node/engine/boot.js';

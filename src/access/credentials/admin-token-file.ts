@@ -1,5 +1,5 @@
-import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 import type { AdminTokens } from '../types.js';
 import { digestOf, isTokenText } from './bearer-token.js';
 import { problemLog } from './problem-log.js';

@@ -2,8 +2,8 @@ import { type ClientRequest, get as getHttp } from 'node:http';
 import { get as getHttps } from 'node:https';
 import { isIP, type Socket } from 'node:net';
 import { connect } from 'node:tls';
-import type { Clock } from '../../base/clock.js';
-import { decodeText } from '../../base/decode-text.js';
+import { decodeText } from '../../base/text/decode-text.js';
+import type { Clock } from '../../base/time/clock.js';
 import { openTunnel, proxyFor, withoutBrackets } from './egress-proxy.js';
 import type { Environment } from './oidc-options.js';
 

@@ -1,6 +1,6 @@
 import { createLocalJWKSet, type JWK } from 'jose';
-import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 import type { KeySource } from './key-source.js';
 import { problemLog } from './problem-log.js';
 

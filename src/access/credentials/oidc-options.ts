@@ -1,5 +1,5 @@
-import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import type { Clock } from '../../base/time/clock.js';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 

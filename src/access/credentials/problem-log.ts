@@ -1,6 +1,6 @@
-import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { LogEvent } from '../../base/log-events.js';
+import type { Clock } from '../../base/time/clock.js';
 
 const REPEAT_MS = 60_000;
 

@@ -1,5 +1,5 @@
 import { readFile, stat } from 'node:fs/promises';
-import { decodeText } from '../../base/decode-text.js';
+import { decodeText } from '../../base/text/decode-text.js';
 
 const FILE_BYTES_MAX = 1024 * 1024;
 

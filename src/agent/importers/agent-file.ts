@@ -16,7 +16,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { type Document, isMap, isSeq, parseDocument, YAMLMap } from 'yaml';
-import { printable } from '../../base/printable.js';
+import { printable } from '../../base/text/printable.js';
 import { IS_ROOT } from '../launcher/accounts.js';
 import { controllersOf } from '../launcher/cgroups.js';
 import { loadConfiguration } from '../launcher/configuration.js';

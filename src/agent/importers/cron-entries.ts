@@ -2,9 +2,9 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
-import type { Zone } from '../../base/zone.js';
-import { ICU_ZONE_DATA, sampleZone } from '../../base/zone-data.js';
-import type { DeclaredSchedule } from '../../client/schedules/schedule-types.js';
+import type { Zone } from '../../base/time/zone.js';
+import { ICU_ZONE_DATA, sampleZone } from '../../base/time/zone-data.js';
+import type { DeclaredSchedule } from '../../model/schedules/schedule-types.js';
 import { variablesIn } from '../launcher/environment-file.js';
 import { ifPossible } from '../launcher/tools.js';
 import { sharesGap } from './cron-times.js';

@@ -1,7 +1,7 @@
 /** Converts the time fields of Debian's cron into an expression that has the same times in a schedule. */
-import { countMatches } from '../../base/cron.js';
-import { type Field as CronField, parseCron } from '../../base/cron-parser.js';
-import type { Zone } from '../../base/zone.js';
+import { countMatches } from '../../base/time/cron.js';
+import { type Field as CronField, parseCron } from '../../base/time/cron-parser.js';
+import type { Zone } from '../../base/time/zone.js';
 import { Rejection } from './types.js';
 
 type Field = Omit<CronField, 'words'>;

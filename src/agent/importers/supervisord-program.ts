@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { constants } from 'node:os';
 import { resolve } from 'node:path';
-import { suggestion } from '../../base/similar.js';
+import { suggestion } from '../../base/text/similar.js';
 import { SYSTEM_PATH } from '../launcher/tools.js';
 import { asProgramText, mapValues } from './literal-text.js';
 import type { SectionReader } from './supervisord-section.js';

@@ -1,5 +1,5 @@
 /** The keys of the agent's file, with the form of their values. */
-import { parseMs } from '../../base/durations.js';
+import { parseMs } from '../../base/time/durations.js';
 import { endpointList } from '../../client/connection/addresses.js';
 import type { Address, ExitRule, Range } from './messages.js';
 import { patternOf } from './parameters.js';

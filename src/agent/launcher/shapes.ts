@@ -10,7 +10,7 @@ import {
   type Pair,
   parseDocument,
 } from 'yaml';
-import { suggestion } from '../../base/similar.js';
+import { suggestion } from '../../base/text/similar.js';
 import { misplacedSpace } from '../../config/file-text.js';
 
 /** Keys from the top of the file to a value. */

@@ -10,8 +10,8 @@ import {
   type Stats,
 } from 'node:fs';
 import { join } from 'node:path';
-import { shellWord } from '../../base/command-line.js';
-import { decodeText } from '../../base/decode-text.js';
+import { shellWord } from '../../base/text/command-line.js';
+import { decodeText } from '../../base/text/decode-text.js';
 import { asUser, type Identity } from './accounts.js';
 import { FILE_BYTES_MAX, outputOf, tool } from './tools.js';
 

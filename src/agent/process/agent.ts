@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { timerMs } from '../../client/common/timers.js';
+import { timerMs } from '../../client/connection/timers.js';
 import { type Handler, type JobReport, ReleaseJob, type SessionReport, Worker } from '../../worker/index.js';
 import { log } from '../launcher/log.js';
 import type { FunctionPlan, Plans, ProgramPlan, Refused, Setup } from '../launcher/messages.js';

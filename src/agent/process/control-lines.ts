@@ -1,4 +1,4 @@
-import { parseMs } from '../../base/durations.js';
+import { parseMs } from '../../base/time/durations.js';
 import { requestedInput } from './input-answers.js';
 
 /** Parses what a command writes to descriptor 3. */

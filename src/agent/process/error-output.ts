@@ -1,4 +1,4 @@
-import { cutText } from '../../base/cut-text.js';
+import { cutText } from '../../base/text/cut-text.js';
 
 const MESSAGE_BYTES = 4_096;
 /** Enough for the 1,024 frames that Java prints. */

@@ -1,6 +1,6 @@
 /** Answers the lines with which a command reads the inputs of its job, for `gearmesh agent` and `gearmesh work`. */
 import { buffer } from 'node:stream/consumers';
-import { inputJson } from '../../client/json-shapes.js';
+import { inputJson } from '../../model/json-shapes.js';
 import type { Input, JobContext } from '../../worker/index.js';
 
 /** Larger results are not in the list, because a command reads that as one line. */

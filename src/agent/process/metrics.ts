@@ -1,5 +1,5 @@
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
-import type { Address } from '../../base/address.js';
+import type { Address } from '../../base/wire/address.js';
 import { serveRegistry } from '../../obs/metrics-port.js';
 import type { AgentStatus, FunctionStatus, GearmanStatus, ProgramStatus } from './status.js';
 

@@ -1,4 +1,4 @@
-import { asciiJson } from '../../base/printable.js';
+import { asciiJson } from '../../base/text/printable.js';
 import { auditHash } from '../../state/access/audit-hash.js';
 import type { AuditRecord } from '../../state/access/types.js';
 

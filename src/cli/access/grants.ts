@@ -1,12 +1,12 @@
-import { printable } from '../../base/printable.js';
+import { printable } from '../../base/text/printable.js';
 import type { Grant, GrantInfo, Withdrawal } from '../../client/index.js';
 import { grantProblems } from '../../state/access/names.js';
 import type { Role } from '../../state/access/types.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, namespaceOf } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, namespaceOf } from '../cluster/cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { type CliContext, print, table } from '../context.js';
-import { counted } from '../plural.js';
+import { counted } from '../output/plural.js';
 
 export interface ScopeFlags extends ClusterFlags {
   readonly function?: readonly string[];

@@ -11,13 +11,13 @@ import { checkEmpty, hasData } from '../../backup/restore-directory.js';
 import { backUpStoppedNode } from '../../backup/stopped-node.js';
 import { type Survey, survey } from '../../backup/survey.js';
 import { type Window, windowText } from '../../backup/windows.js';
-import { isoTime } from '../../base/date-time.js';
 import { EXIT_CODES } from '../../base/exit-codes.js';
+import { isoTime } from '../../base/time/date-time.js';
 import { OPTIONS } from '../../config/index.js';
-import { type ClusterFlags, REFUSED_MS } from '../cluster-client.js';
-import { connectionOf } from '../connection.js';
+import { type ClusterFlags, REFUSED_MS } from '../cluster/cluster-client.js';
+import { connectionOf } from '../cluster/connection.js';
 import { type CliContext, print, printJson, printNotice, table } from '../context.js';
-import { counted } from '../plural.js';
+import { counted } from '../output/plural.js';
 import type { CreateFlags, FollowFlags, PruneFlags, RestoreFlags, SurveyFlags } from './flags.js';
 import { jobsMemoryBytes, withPlace, withSpill } from './place.js';
 

@@ -1,4 +1,4 @@
-import type { ClusterFlags } from '../cluster-client.js';
+import type { ClusterFlags } from '../cluster/cluster-client.js';
 
 /** Flags of the commands of `gearmesh backup`. Durations are milliseconds. */
 export interface StoreFlags {

@@ -15,7 +15,7 @@ import { OPTIONS } from '../../config/index.js';
 import { planMemory } from '../../server/memory/memory-plan.js';
 import { memoryPerNode } from '../../server/memory/server-memory.js';
 import { CliError } from '../cli-error.js';
-import { cliError } from '../cluster-client.js';
+import { cliError } from '../cluster/cluster-client.js';
 import type { CliContext } from '../context.js';
 import { readTextFile } from '../text-file.js';
 import type { StoreFlags } from './flags.js';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { connect, type DetailedPeerCertificate } from 'node:tls';
-import { parseAddress } from '../../base/address.js';
+import { parseAddress } from '../../base/wire/address.js';
 import { parseCertificates, readPem } from '../../front/pem-file.js';
 import { CliError } from '../cli-error.js';
 

@@ -1,14 +1,14 @@
-import { printable } from '../../base/printable.js';
+import { printable } from '../../base/text/printable.js';
 import { delay } from '../../client/connection/backoff.js';
 import type { Client, GearmeshError } from '../../client/index.js';
 import type { AuditRecord } from '../../state/access/types.js';
 import { exportLine, verifyExport } from '../access/audit-export.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson, printNotice } from '../context.js';
+import { wholeNumber } from '../flags/values.js';
 import { readTextFile } from '../text-file.js';
-import { wholeNumber } from '../values.js';
 
 interface AuditFlags extends ClusterFlags {
   readonly after?: number;

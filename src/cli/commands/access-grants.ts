@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { Argument } from 'commander';
 import type { Withdrawal } from '../../client/index.js';
-import { grantJson, withdrawalJson } from '../../client/json-shapes.js';
+import { grantJson, withdrawalJson } from '../../model/json-shapes.js';
 import { ROLES, type Role } from '../../state/access/types.js';
 import {
   addScopeFlags,
@@ -12,7 +12,7 @@ import {
   type ScopeFlags,
 } from '../access/grants.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson } from '../context.js';
 

@@ -1,6 +1,6 @@
 import { Option } from 'commander';
 import type { Client, GearmeshError, Grant, GrantInfo, IssuedToken, TokenInfo } from '../../client/index.js';
-import { grantJson, tokenJson, withdrawalJson } from '../../client/json-shapes.js';
+import { grantJson, tokenJson, withdrawalJson } from '../../model/json-shapes.js';
 import { tokenNameProblem } from '../../state/access/names.js';
 import { ROLES, type Role } from '../../state/access/types.js';
 import {
@@ -18,11 +18,11 @@ import {
   cliError,
   clusterCommandLine,
   withClient,
-} from '../cluster-client.js';
+} from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson, printNotice, table } from '../context.js';
-import { timeText } from '../terminal.js';
-import { duration, durationWithUnit, lifetime } from '../values.js';
+import { duration, durationWithUnit, lifetime } from '../flags/values.js';
+import { timeText } from '../output/terminal.js';
 
 interface IssueFlags extends ClusterFlags {
   /** Lifetime, milliseconds; 0: no expiry. */

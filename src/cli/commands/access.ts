@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { Argument } from 'commander';
 import { createSecretFile } from '../access/secret-file.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson, printNotice } from '../context.js';
 import { auditCommand } from './access-audit.js';

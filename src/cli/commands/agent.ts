@@ -6,7 +6,7 @@ import type { ProgramDefinition } from '../../agent/launcher/programs.js';
 import { askAgent, type ControlAnswer, type ControlRequest } from '../../agent/process/control-socket.js';
 import type { AgentStatus } from '../../agent/process/status.js';
 import { EXIT_CODES } from '../../base/exit-codes.js';
-import { printable } from '../../base/printable.js';
+import { printable } from '../../base/text/printable.js';
 import { CliError } from '../cli-error.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson, printNotice, table } from '../context.js';

@@ -1,11 +1,11 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { OPTIONS } from '../../config/index.js';
 import type { CreateFlags, FollowFlags, PruneFlags, RestoreFlags, SurveyFlags } from '../backup/flags.js';
-import { addClusterFlags } from '../cluster-client.js';
+import { addClusterFlags } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import type { CliContext } from '../context.js';
-import { pastTime } from '../filter-flags.js';
-import { durationWithUnit, positiveDuration } from '../values.js';
+import { pastTime } from '../flags/filter-flags.js';
+import { durationWithUnit, positiveDuration } from '../flags/values.js';
 
 const STORE = 'A folder, or s3://BUCKET/PREFIX.';
 const TIMEOUT = 'Longest time to wait for a node at the start. Default: 30s.';

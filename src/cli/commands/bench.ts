@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import type { Client, GearmeshError } from '../../client/index.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson, printNotice } from '../context.js';
-import { counted } from '../plural.js';
-import { wholeNumber } from '../values.js';
+import { wholeNumber } from '../flags/values.js';
+import { counted } from '../output/plural.js';
 
 interface BenchFlags extends ClusterFlags {
   readonly jobs: number;

@@ -3,7 +3,7 @@ import { certificateShape } from '../certs/shape.js';
 import { clientSubject, nodeSubject, type Subject } from '../certs/subjects.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, fieldsText, print, printJson, table } from '../context.js';
-import { duration, wholeNumber } from '../values.js';
+import { duration, wholeNumber } from '../flags/values.js';
 
 const SHOW_TIMEOUT_MS = 10_000;
 const CREATE_EXAMPLE = [

@@ -1,5 +1,5 @@
 import type { Client, ReplaceOptions } from '../../client/index.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson, printNotice } from '../context.js';
 

@@ -1,19 +1,19 @@
 import type { Client, ClusterInfo, RecoveryInfo } from '../../client/index.js';
-import { clusterJson, recoveryJson } from '../../client/json-shapes.js';
 import { conditionText, type HealthProblem, headlineOf, problemsOf } from '../../health/rules.js';
+import { clusterJson, recoveryJson } from '../../model/json-shapes.js';
 import {
   addClusterFlags,
   type ClusterFlags,
   clusterCommandLine,
   EVENTUAL_HELP,
   withClient,
-} from '../cluster-client.js';
+} from '../cluster/cluster-client.js';
+import { readStatus, UNCONFIRMED_NOTE } from '../cluster/read-status.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson, table } from '../context.js';
-import { readStatus, UNCONFIRMED_NOTE } from '../read-status.js';
-import { timeText } from '../terminal.js';
+import { timeText } from '../output/terminal.js';
 import { memberCommands } from './cluster-members.js';
 import { settingsCommand } from './settings.js';
 import { canRestartCommand, upgradeCommand } from './upgrade.js';

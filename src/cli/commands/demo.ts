@@ -11,10 +11,10 @@ import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printNotice } from '../context.js';
-import { DevCluster } from '../dev-cluster.js';
-import { freeBasePort } from '../dev-ports.js';
-import { counted } from '../plural.js';
-import { wholeNumber } from '../values.js';
+import { DevCluster } from '../dev/dev-cluster.js';
+import { freeBasePort } from '../dev/dev-ports.js';
+import { wholeNumber } from '../flags/values.js';
+import { counted } from '../output/plural.js';
 
 interface DemoFlags {
   readonly jobs: number;

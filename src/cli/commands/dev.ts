@@ -7,10 +7,10 @@ import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson, printNotice, table } from '../context.js';
-import type { DevNode } from '../dev-cluster.js';
-import { DevCluster } from '../dev-cluster.js';
-import { type DevSecurity, devSecurity } from '../dev-security.js';
-import { wholeNumber } from '../values.js';
+import type { DevNode } from '../dev/dev-cluster.js';
+import { DevCluster } from '../dev/dev-cluster.js';
+import { type DevSecurity, devSecurity } from '../dev/dev-security.js';
+import { wholeNumber } from '../flags/values.js';
 
 interface DevFlags {
   readonly nodes: number;

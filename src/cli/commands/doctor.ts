@@ -1,14 +1,14 @@
 import { EXIT_CODES } from '../../base/exit-codes.js';
-import { printable } from '../../base/printable.js';
+import { printable } from '../../base/text/printable.js';
 import type { GearmeshError } from '../../client/index.js';
-import { addClusterFlags, type ClusterFlags, cliError } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, cliError } from '../cluster/cluster-client.js';
+import { connectionOf } from '../cluster/connection.js';
+import type { ShownFinding } from '../cluster/examine.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
-import { connectionOf } from '../connection.js';
 import type { CliContext } from '../context.js';
 import { print, printJson } from '../context.js';
-import type { ShownFinding } from '../examine.js';
-import { counted } from '../plural.js';
+import { counted } from '../output/plural.js';
 
 /** Longer than a node waits for the reports of the other nodes. */
 const TIMEOUT_MS = 5_000;
@@ -31,7 +31,7 @@ export function doctorCommand(context: CliContext): CliCommand {
     .example('gearmesh doctor', 'Check the cluster')
     .example('gearmesh doctor --json', 'Print the findings as JSON')
     .action(async (flags: ClusterFlags) => {
-      const { examine } = await import('../examine.js');
+      const { examine } = await import('../cluster/examine.js');
       const findings = await examine({
         connection: connectionOf(context, flags),
         timeoutMs: flags.timeout ?? TIMEOUT_MS,

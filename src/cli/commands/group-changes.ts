@@ -1,16 +1,16 @@
-import { shellWord } from '../../base/command-line.js';
-import { printable } from '../../base/printable.js';
+import { shellWord } from '../../base/text/command-line.js';
+import { printable } from '../../base/text/printable.js';
 import type { GearmeshError, GroupInfo } from '../../client/index.js';
-import { groupJson } from '../../client/json-shapes.js';
+import { groupJson } from '../../model/json-shapes.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, cliError, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, cliError, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
-import { progressText } from '../condition-text.js';
 import { confirm } from '../confirm.js';
 import { type CliContext, print, printJson, printNotice } from '../context.js';
-import { stateText } from '../group-text.js';
-import { counted } from '../plural.js';
-import { positiveDuration } from '../values.js';
+import { positiveDuration } from '../flags/values.js';
+import { progressText } from '../output/condition-text.js';
+import { stateText } from '../output/group-text.js';
+import { counted } from '../output/plural.js';
 
 interface CreateFlags extends ClusterFlags {
   readonly id?: string;

@@ -1,18 +1,18 @@
-import { printable } from '../../base/printable.js';
+import { printable } from '../../base/text/printable.js';
 import { toMermaid } from '../../client/groups/group-picture.js';
 import type { Client, GearmeshError, GroupInfo, GroupState, JobInfo } from '../../client/index.js';
-import { groupJson } from '../../client/json-shapes.js';
+import { groupJson } from '../../model/json-shapes.js';
 import { GROUP_STATES } from '../../state/types.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, nextCommand, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, nextCommand, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
-import { progressText } from '../condition-text.js';
 import { type CliContext, print, printJson, printNotice, table } from '../context.js';
 import { firstOf } from '../first-of.js';
-import { formatsOf } from '../formats.js';
-import { groupText } from '../group-text.js';
-import { timeText } from '../terminal.js';
-import { someOf, wholeNumber } from '../values.js';
+import { someOf, wholeNumber } from '../flags/values.js';
+import { progressText } from '../output/condition-text.js';
+import { formatsOf } from '../output/formats.js';
+import { groupText } from '../output/group-text.js';
+import { timeText } from '../output/terminal.js';
 import {
   cancelCommand,
   closeCommand,

@@ -1,10 +1,10 @@
 import { Option } from 'commander';
 import { DEFAULT_FILE } from '../../agent/launcher/places.js';
-import { addClusterFlags } from '../cluster-client.js';
+import { addClusterFlags } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import type { CliContext } from '../context.js';
-import type { CrontabFlags } from '../import-crontab.js';
-import type { HostImportFlags } from '../import-run.js';
+import type { CrontabFlags } from '../imports/import-crontab.js';
+import type { HostImportFlags } from '../imports/import-run.js';
 
 const CONFIG = [
   '--config <FILE>',
@@ -71,7 +71,7 @@ export function crontabCommand(context: CliContext): CliCommand {
       'Import the crontab of a user',
     )
     .action(async (paths: string[], flags: CrontabFlags) => {
-      const { importCrontab } = await import('../import-crontab.js');
+      const { importCrontab } = await import('../imports/import-crontab.js');
       await importCrontab(context, paths, flags);
     });
 }
@@ -91,7 +91,7 @@ export function supervisordCommand(context: CliContext): CliCommand {
       'Show what the programs become',
     )
     .action(async (paths: string[], flags: HostImportFlags) => {
-      const { importPrograms } = await import('../import-supervisord.js');
+      const { importPrograms } = await import('../imports/import-supervisord.js');
       await importPrograms(context, paths, flags);
     });
 }

@@ -1,14 +1,14 @@
 import { version } from '../../server/version.js';
 import { readCaller } from '../access/caller.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, namespaceOf, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, namespaceOf, withClient } from '../cluster/cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson, printNotice, table } from '../context.js';
+import { address } from '../flags/values.js';
 import { requireSubmitPermission } from '../gearmand/submit-permission.js';
-import { counted } from '../plural.js';
-import { address } from '../values.js';
+import { counted } from '../output/plural.js';
 import { crontabCommand, supervisordCommand } from './import-host.js';
 
 interface ImportFlags extends ClusterFlags {

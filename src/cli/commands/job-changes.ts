@@ -1,4 +1,4 @@
-import { printable } from '../../base/printable.js';
+import { printable } from '../../base/text/printable.js';
 import { hasNewCondition } from '../../client/administration/job-filter.js';
 import type {
   BulkOptions,
@@ -10,17 +10,17 @@ import type {
 } from '../../client/index.js';
 import { BULK_STATES, type BulkAction, bulkStatesOf } from '../../state/types.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, namespaceOf, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, namespaceOf, withClient } from '../cluster/cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import { confirm } from '../confirm.js';
 import type { CliContext } from '../context.js';
 import { print, printJson, printNotice } from '../context.js';
-import { addFilterFlags, type FilterFlags, filterOf } from '../filter-flags.js';
+import { addFilterFlags, type FilterFlags, filterOf } from '../flags/filter-flags.js';
+import { duration } from '../flags/values.js';
 import { changeOneByOne, type Totals } from '../one-by-one.js';
-import { counted } from '../plural.js';
-import { showStatus } from '../terminal.js';
-import { duration } from '../values.js';
+import { counted } from '../output/plural.js';
+import { showStatus } from '../output/terminal.js';
 
 interface ChangeFlags extends ClusterFlags, FilterFlags {
   readonly dryRun?: boolean;

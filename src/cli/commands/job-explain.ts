@@ -1,15 +1,15 @@
-import { printable } from '../../base/printable.js';
+import { printable } from '../../base/text/printable.js';
 import type { GearmeshError, QueueInfo } from '../../client/index.js';
-import { heldJson, placeJson } from '../../client/json-shapes.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
-import { leaderlessStatus } from '../cluster-status.js';
+import { heldJson, placeJson } from '../../model/json-shapes.js';
+import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
+import { leaderlessStatus } from '../cluster/cluster-status.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson } from '../context.js';
-import { explainJob, type Reason } from '../explain.js';
-import { conditionReasons } from '../explain-conditions.js';
-import { formatsOf } from '../formats.js';
+import { explainJob, type Reason } from '../output/explain.js';
+import { conditionReasons } from '../output/explain-conditions.js';
+import { formatsOf } from '../output/formats.js';
 
 const NOTES = `For a queued job, the command shows the job's place in line, and the limit that holds the job back. For a job with
 conditions, it shows the jobs and groups for which the job waits, or because of which it was skipped.

@@ -1,14 +1,14 @@
-import type { Flags } from '../../base/command-line.js';
-import { printable } from '../../base/printable.js';
+import type { Flags } from '../../base/text/command-line.js';
+import { printable } from '../../base/text/printable.js';
 import type { FailureGroup } from '../../client/index.js';
-import { failuresJson } from '../../client/json-shapes.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { failuresJson } from '../../model/json-shapes.js';
+import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, fieldsText, indented, print, printJson, printNotice } from '../context.js';
-import { type Formats, formatsOf } from '../formats.js';
-import { errorLine } from '../job-text.js';
-import { counted } from '../plural.js';
-import { wholeNumber } from '../values.js';
+import { wholeNumber } from '../flags/values.js';
+import { type Formats, formatsOf } from '../output/formats.js';
+import { errorLine } from '../output/job-text.js';
+import { counted } from '../output/plural.js';
 
 interface FailuresFlags extends ClusterFlags {
   readonly function?: string;

@@ -1,13 +1,13 @@
-import { printable } from '../../base/printable.js';
-import { JSON_TYPE } from '../../client/common/payload.js';
-import { readJson } from '../../client/jobs/schema.js';
-import { signalJson } from '../../client/json-shapes.js';
+import { printable } from '../../base/text/printable.js';
 import { signalText } from '../../live/journal-text.js';
+import { readJson } from '../../model/jobs/schema.js';
+import { signalJson } from '../../model/json-shapes.js';
+import { JSON_TYPE } from '../../model/payload.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson } from '../context.js';
-import { addOptionFlags, type JobFlags, optionsOfJobFlags } from '../job-flags.js';
+import { addOptionFlags, type JobFlags, optionsOfJobFlags } from '../flags/job-flags.js';
 
 export function signalCommand(context: CliContext): CliCommand {
   const signal = command('signal', 'Send a signal to a job with durable steps.');

@@ -1,12 +1,12 @@
 import { Option } from 'commander';
 import type { Priority } from '../../client/index.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson } from '../context.js';
-import { dateTime } from '../local-time.js';
+import { dateTime } from '../flags/local-time.js';
+import { duration, ifAnyGiven, oneOf } from '../flags/values.js';
 import { keptContentType, readWholePayload } from '../read-payload.js';
-import { duration, ifAnyGiven, oneOf } from '../values.js';
 
 interface UpdateFlags extends ClusterFlags {
   readonly now?: boolean;

@@ -1,12 +1,12 @@
 import { Option } from 'commander';
-import { showMs } from '../../base/durations.js';
+import { showMs } from '../../base/time/durations.js';
 import type { Client } from '../../client/index.js';
-import { sharedLimitJson } from '../../client/json-shapes.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { sharedLimitJson } from '../../model/json-shapes.js';
+import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson, printNotice, table } from '../context.js';
-import { timeText } from '../terminal.js';
-import { countLimit, durationWithUnit, jobCost } from '../values.js';
+import { countLimit, durationWithUnit, jobCost } from '../flags/values.js';
+import { timeText } from '../output/terminal.js';
 
 interface SetFlags extends ClusterFlags {
   readonly running?: number;

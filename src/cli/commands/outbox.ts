@@ -1,15 +1,15 @@
 import { InvalidArgumentError } from 'commander';
-import { printable } from '../../base/printable.js';
+import { printable } from '../../base/text/printable.js';
 import { OUTBOX_TABLE, tableName } from '../../client/submission/outbox.js';
 import { schemaSql } from '../../outbox/schema.js';
 import type { Parameters } from '../../outbox/url.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, namespaceOf } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, namespaceOf } from '../cluster/cluster-client.js';
+import { connectionOf } from '../cluster/connection.js';
 import { type CliCommand, command } from '../command.js';
-import { connectionOf } from '../connection.js';
 import { type CliContext, fieldsText, print, printJson, printNotice, table } from '../context.js';
+import { address, positiveDuration, splitAddress } from '../flags/values.js';
 import { outboxUrl } from '../outbox-url.js';
-import { address, positiveDuration, splitAddress } from '../values.js';
 
 interface TableFlags {
   readonly table?: string;

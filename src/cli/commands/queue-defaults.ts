@@ -1,16 +1,22 @@
 import { Option } from 'commander';
-import { showMs } from '../../base/durations.js';
+import { showMs } from '../../base/time/durations.js';
 import type { DefaultsChanges, GearmeshError, QueueDefaults } from '../../client/index.js';
-import { defaultsJson } from '../../client/json-shapes.js';
+import { defaultsJson } from '../../model/json-shapes.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
-import { mayReadCluster } from '../cluster-status.js';
+import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
+import { mayReadCluster } from '../cluster/cluster-status.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson, table } from '../context.js';
+import { addRetryFlags, type RetryFlags, retryOfFlags } from '../flags/retry-flags.js';
+import { durationWithUnit, ifAnyGiven, orNone, positiveDuration } from '../flags/values.js';
 import { changeQueue } from '../new-queue.js';
-import { addRetryFlags, type RetryFlags, retryOfFlags } from '../retry-flags.js';
-import { ATTEMPTS_MAX, attemptsFor, type Backoff, retriedForMs, roughDuration } from '../retry-text.js';
-import { durationWithUnit, ifAnyGiven, orNone, positiveDuration } from '../values.js';
+import {
+  ATTEMPTS_MAX,
+  attemptsFor,
+  type Backoff,
+  retriedForMs,
+  roughDuration,
+} from '../output/retry-text.js';
 
 type Value = number | 'none';
 type Name = keyof QueueDefaults;

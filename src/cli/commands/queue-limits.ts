@@ -1,13 +1,13 @@
 import { Option } from 'commander';
 import type { KeyInfo, Limit, ListKeysOptions, QueueInfo } from '../../client/index.js';
-import { flowJson, keyJson } from '../../client/json-shapes.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { flowJson, keyJson } from '../../model/json-shapes.js';
+import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, fieldsText, print, printJson, printNotice, table } from '../context.js';
-import { HELD_BY, limitText } from '../limit-text.js';
+import { countLimit, durationWithUnit, ifAnyGiven, oneOf, rateLimit, wholeNumber } from '../flags/values.js';
 import { changeQueue } from '../new-queue.js';
-import { timeText } from '../terminal.js';
-import { countLimit, durationWithUnit, ifAnyGiven, oneOf, rateLimit, wholeNumber } from '../values.js';
+import { HELD_BY, limitText } from '../output/limit-text.js';
+import { timeText } from '../output/terminal.js';
 
 interface RateFlags extends ClusterFlags {
   readonly running?: number;

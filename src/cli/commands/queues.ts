@@ -1,15 +1,15 @@
 import type { Client, GearmeshError, JobState, QueueInfo } from '../../client/index.js';
-import { queueJson } from '../../client/json-shapes.js';
+import { queueJson } from '../../model/json-shapes.js';
 import { JOB_STATES } from '../../state/types.js';
-import { addClusterFlags, type ClusterFlags, nextCommand, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, nextCommand, withClient } from '../cluster/cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { fieldsText, print, printJson, table } from '../context.js';
+import { someOf } from '../flags/values.js';
 import { changeQueue } from '../new-queue.js';
-import { counted } from '../plural.js';
-import { timeText } from '../terminal.js';
-import { someOf } from '../values.js';
+import { counted } from '../output/plural.js';
+import { timeText } from '../output/terminal.js';
 import { defaultsCommand, defaultsText } from './queue-defaults.js';
 import { keyCommand, keysCommand, limitCommand, limitFields } from './queue-limits.js';
 

@@ -1,8 +1,8 @@
 import type { AppliedSchedules, GearmeshError } from '../../client/index.js';
-import { appliedJson } from '../../client/json-shapes.js';
+import { appliedJson } from '../../model/json-shapes.js';
 import { FILE_MIB_MAX, pathOfField } from '../../schedule-file/declaration.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson } from '../context.js';
 import { readTextOrInput } from '../read-payload.js';

@@ -1,13 +1,11 @@
-import type { GivenTime } from '../../base/date-time.js';
+import type { GivenTime } from '../../base/time/date-time.js';
 import type { Client, GearmeshError, ScheduleTime } from '../../client/index.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson, printNotice, table } from '../context.js';
-import { addJobFlags, type JobFlags, optionsOfJobFlags } from '../job-flags.js';
-import { givenTime, momentOf } from '../local-time.js';
-import { counted } from '../plural.js';
-import { keptContentType, readWholePayload } from '../read-payload.js';
+import { addJobFlags, type JobFlags, optionsOfJobFlags } from '../flags/job-flags.js';
+import { givenTime, momentOf } from '../flags/local-time.js';
 import {
   addPolicyFlags,
   addTimeFlags,
@@ -15,8 +13,10 @@ import {
   type TimingFlags,
   timingChangesOf,
   timingOf,
-} from '../timing-flags.js';
-import { ifAnyGiven, wholeNumber } from '../values.js';
+} from '../flags/timing-flags.js';
+import { ifAnyGiven, wholeNumber } from '../flags/values.js';
+import { counted } from '../output/plural.js';
+import { keptContentType, readWholePayload } from '../read-payload.js';
 
 const EXAMPLE_ID = '01JZ0000000000000000000000';
 const REQUEST_ID_HELP =

@@ -1,14 +1,14 @@
-import { showMs } from '../../base/durations.js';
-import { printable } from '../../base/printable.js';
+import { printable } from '../../base/text/printable.js';
+import { showMs } from '../../base/time/durations.js';
 import type { ScheduleInfo } from '../../client/index.js';
-import { scheduleJson } from '../../client/json-shapes.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { scheduleJson } from '../../model/json-shapes.js';
+import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { fieldsText, print, printJson, printNotice, table } from '../context.js';
 import { firstOf } from '../first-of.js';
-import { wholeNumber } from '../values.js';
+import { wholeNumber } from '../flags/values.js';
 import { applyCommand } from './schedule-apply.js';
 import { scheduleChangeCommands } from './schedule-changes.js';
 

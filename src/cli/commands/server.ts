@@ -3,7 +3,7 @@ import { hostname } from 'node:os';
 import { Option } from 'commander';
 import { type Log, SILENT_LOG } from '../../base/log.js';
 import { logMessage } from '../../base/log-events.js';
-import { systemClock } from '../../base/system-clock.js';
+import { systemClock } from '../../base/time/system-clock.js';
 import {
   ConfigError,
   flagOf,

@@ -1,7 +1,7 @@
 import type { ClusterSettings } from '../../client/index.js';
 import { findReplicated, REPLICATED, type ReplicatedOption } from '../../config/index.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';

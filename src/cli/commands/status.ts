@@ -1,15 +1,15 @@
-import { printableLines } from '../../base/printable.js';
+import { printableLines } from '../../base/text/printable.js';
 import { delay } from '../../client/connection/backoff.js';
 import type { Client } from '../../client/index.js';
-import { clusterJson, queueJson } from '../../client/json-shapes.js';
-import { addClusterFlags, type ClusterFlags, EVENTUAL_HELP, withClient } from '../cluster-client.js';
+import { clusterJson, queueJson } from '../../model/json-shapes.js';
+import { addClusterFlags, type ClusterFlags, EVENTUAL_HELP, withClient } from '../cluster/cluster-client.js';
+import { readStatus, UNCONFIRMED_NOTE } from '../cluster/read-status.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printStyled } from '../context.js';
-import { readStatus, UNCONFIRMED_NOTE } from '../read-status.js';
-import { CLEAR, isTerminal } from '../terminal.js';
-import { duration } from '../values.js';
+import { duration } from '../flags/values.js';
+import { CLEAR, isTerminal } from '../output/terminal.js';
 import { clusterText } from './cluster.js';
 import { queueTable } from './queues.js';
 

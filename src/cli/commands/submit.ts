@@ -1,18 +1,18 @@
 import type { ExitName } from '../../base/exit-codes.js';
 import type { Client, JobOptions } from '../../client/index.js';
-import { type RuleOptions, ruleProblem, rulesOf } from '../../client/jobs/rule-options.js';
+import { type RuleOptions, ruleProblem, rulesOf } from '../../model/jobs/rule-options.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, cliError, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, cliError, withClient } from '../cluster/cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printJson, printNotice } from '../context.js';
+import { addJobFlags, type JobFlags, optionsOfJobFlags } from '../flags/job-flags.js';
+import { dateTime } from '../flags/local-time.js';
+import { addRuleFlags } from '../flags/rule-flags.js';
+import { duration } from '../flags/values.js';
 import { followJob, waitLimitOf, warnWithoutWorker } from '../follow-job.js';
-import { addJobFlags, type JobFlags, optionsOfJobFlags } from '../job-flags.js';
-import { dateTime } from '../local-time.js';
 import { payloadTooLarge, readPayload, waitForInput } from '../read-payload.js';
-import { addRuleFlags } from '../rule-flags.js';
-import { duration } from '../values.js';
 
 interface SubmitFlags extends ClusterFlags, JobFlags, RuleOptions {
   readonly wait?: boolean;

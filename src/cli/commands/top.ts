@@ -1,10 +1,10 @@
 import { LIMITS } from '../../live/protocol.js';
 import { FUNCTION_SORTS } from '../../live/view-types.js';
-import { addClusterFlags } from '../cluster-client.js';
+import { addClusterFlags } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import type { CliContext } from '../context.js';
+import { address, oneOf, wholeNumber } from '../flags/values.js';
 import type { TopFlags } from '../top/run.js';
-import { address, oneOf, wholeNumber } from '../values.js';
 
 const NOTES = `Keys: s or ← → changes the sorted column, / filters by name, Esc clears the filter, p pauses the display, ↑ ↓ and the
 page keys scroll, q quits. No key changes the cluster. Without a terminal, and with --json, the command prints the board once.

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { EXIT_CODES } from '../../base/exit-codes.js';
 import { checkRestart } from '../../health/restart-check.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';

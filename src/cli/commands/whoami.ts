@@ -1,12 +1,12 @@
-import { printable } from '../../base/printable.js';
+import { printable } from '../../base/text/printable.js';
 import type { CallerInfo } from '../../client/index.js';
-import { callerJson } from '../../client/json-shapes.js';
+import { callerJson } from '../../model/json-shapes.js';
 import { ADMIN } from '../../state/access/types.js';
 import { grantTable } from '../access/grants.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, fieldsText, print, printJson } from '../context.js';
-import { timeText } from '../terminal.js';
+import { timeText } from '../output/terminal.js';
 
 const MODES: { readonly [mode in CallerInfo['mode']]: string } = {
   enforce: 'this node rejects unauthorised calls',

@@ -5,19 +5,19 @@ import { Option } from 'commander';
 import { jobFacts, jobVariables } from '../../agent/launcher/job-facts.js';
 import { EX_DATAERR, failureOf } from '../../agent/process/exit-failure.js';
 import { OutputTail } from '../../agent/process/output-tail.js';
-import { timerMs } from '../../client/common/timers.js';
+import { timerMs } from '../../client/connection/timers.js';
 import { aborted } from '../../server/process-context.js';
 import type { Job, JobContext } from '../../worker/index.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, cliError, namespaceOf } from '../cluster-client.js';
+import { addClusterFlags, type ClusterFlags, cliError, namespaceOf } from '../cluster/cluster-client.js';
+import { connectionOf } from '../cluster/connection.js';
+import { withoutIdentity } from '../cluster/credentials.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
-import { connectionOf } from '../connection.js';
 import type { CliContext } from '../context.js';
 import { printNotice } from '../context.js';
-import { withoutIdentity } from '../credentials.js';
+import { duration, wholeNumber } from '../flags/values.js';
 import { type CommandResult, killCommands, type RunningCommand, runCommand } from '../run-command.js';
-import { duration, wholeNumber } from '../values.js';
 
 interface WorkFlags extends ClusterFlags {
   readonly concurrency: number;

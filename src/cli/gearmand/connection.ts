@@ -8,7 +8,7 @@ import {
   RESPONSE_MAGIC,
 } from '../../edges/gearman/packets.js';
 import { CliError } from '../cli-error.js';
-import { splitAddress } from '../values.js';
+import { splitAddress } from '../flags/values.js';
 
 const CONNECT_MS = 5_000;
 /** Largest packet that gearmand sends. A larger length means that the peer is not a Gearman server. */

@@ -1,4 +1,4 @@
-import { printable } from '../../base/printable.js';
+import { printable } from '../../base/text/printable.js';
 import type { CallerInfo } from '../../client/index.js';
 import { matches } from '../../state/access/names.js';
 import { ADMIN } from '../../state/access/types.js';

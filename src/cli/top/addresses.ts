@@ -1,10 +1,10 @@
 import { isLoopback } from '../../client/connection/addresses.js';
 import type { GearmeshError } from '../../client/index.js';
 import { CliError } from '../cli-error.js';
-import { type ClusterFlags, withClient } from '../cluster-client.js';
-import { connectionOf } from '../connection.js';
+import { type ClusterFlags, withClient } from '../cluster/cluster-client.js';
+import { connectionOf } from '../cluster/connection.js';
+import { type Credentials, credentialsOf } from '../cluster/credentials.js';
 import type { CliContext } from '../context.js';
-import { type Credentials, credentialsOf } from '../credentials.js';
 
 export const HTTP_HINT = 'name the HTTP port of a node with --http HOST:PORT';
 

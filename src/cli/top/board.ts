@@ -1,4 +1,4 @@
-import { isoTime } from '../../base/date-time.js';
+import { isoTime } from '../../base/time/date-time.js';
 import type { Figures, FunctionSort, Views } from '../../live/view-types.js';
 
 /** The views of the dashboard that `gearmesh top` shows. */

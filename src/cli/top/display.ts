@@ -1,5 +1,5 @@
 import type { Key } from 'node:readline';
-import { printable } from '../../base/printable.js';
+import { printable } from '../../base/text/printable.js';
 import { LIMITS } from '../../live/protocol.js';
 import { FUNCTION_SORTS } from '../../live/view-types.js';
 import type { CliContext } from '../context.js';

@@ -1,8 +1,8 @@
 /** Lays the board out as lines of text. */
 
-import { commandLine } from '../../base/command-line.js';
-import { counted, labelOf, roughly, rounded, whole } from '../../base/phrases.js';
-import { printable } from '../../base/printable.js';
+import { commandLine } from '../../base/text/command-line.js';
+import { counted, labelOf, roughly, rounded, whole } from '../../base/text/phrases.js';
+import { printable } from '../../base/text/printable.js';
 import type { FunctionRow, FunctionSort, Overview, Status } from '../../live/view-types.js';
 import type { Board, Selection } from './board.js';
 import { sparkline, toWidth, wrapped } from './cells.js';

@@ -1,8 +1,8 @@
 import type { FunctionSort } from '../../live/view-types.js';
 import { CliError } from '../cli-error.js';
-import type { ClusterFlags } from '../cluster-client.js';
+import type { ClusterFlags } from '../cluster/cluster-client.js';
 import { type CliContext, print, printJson } from '../context.js';
-import { isTerminal } from '../terminal.js';
+import { isTerminal } from '../output/terminal.js';
 import { findDashboard } from './addresses.js';
 import { type Board, boardJson, type Selection } from './board.js';
 import { Display } from './display.js';

@@ -1,7 +1,7 @@
 import { emitKeypressEvents, type Key } from 'node:readline';
 import type { ReadStream, WriteStream } from 'node:tty';
 import type { CliContext } from '../context.js';
-import { hasColours } from '../terminal.js';
+import { hasColours } from '../output/terminal.js';
 import { toWidth } from './cells.js';
 import type { Line } from './frame.js';
 

@@ -6,11 +6,6 @@ import {
   type CreateTokenResponse,
   Role as WireRole,
 } from '../../../proto/gen/gearmesh/v1/access.js';
-import { CALL_OPTIONS, type Known, READ_OPTIONS, warnOfUnknown } from '../common/known-options.js';
-import type { CallOptions, Change, ReadOptions } from '../common/types.js';
-import { type Calls, unary } from '../connection/calls.js';
-import { allItems, toRead } from '../connection/reads.js';
-import { fromTimestamp, toDuration } from '../jobs/convert.js';
 import type {
   AuditRecord,
   CallerInfo,
@@ -24,7 +19,12 @@ import type {
   RotateTokenOptions,
   TokenInfo,
   Withdrawal,
-} from './access-types.js';
+} from '../../model/access-types.js';
+import { fromTimestamp, toDuration } from '../../model/jobs/convert.js';
+import { CALL_OPTIONS, type Known, READ_OPTIONS, warnOfUnknown } from '../../model/known-options.js';
+import type { CallOptions, Change, ReadOptions } from '../../model/types.js';
+import { type Calls, unary } from '../connection/calls.js';
+import { allItems, toRead } from '../connection/reads.js';
 
 const PAGE_SIZE = 1_000;
 const GRANT: Known<Grant> = { principal: true, role: true, namespace: true, function: true };

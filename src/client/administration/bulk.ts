@@ -4,12 +4,12 @@ import {
   JobAction,
   JobServiceService,
 } from '../../../proto/gen/gearmesh/v1/job.js';
-import type { GearmeshError } from '../common/errors.js';
-import { CALL_OPTIONS, CANCEL_OPTIONS, type Known, rejectUnknown } from '../common/known-options.js';
-import type { CallOptions, CancelOptions } from '../common/types.js';
+import type { GearmeshError } from '../../model/errors.js';
+import { converted, toDuration } from '../../model/jobs/convert.js';
+import { CALL_OPTIONS, CANCEL_OPTIONS, type Known, rejectUnknown } from '../../model/known-options.js';
+import type { CallOptions, CancelOptions } from '../../model/types.js';
 import { type Calls, unary } from '../connection/calls.js';
 import { olderNodeError } from '../connection/feature-level.js';
-import { converted, toDuration } from '../jobs/convert.js';
 import { JOB_FILTER, type JobFilter, toFilter } from './job-filter.js';
 
 /** `timeoutMs` applies to each step of up to 250 jobs. `signal` stops the change; changed jobs stay changed. */

@@ -1,10 +1,10 @@
 /** Converts changes of waiting jobs and of defaults. All functions throw TypeError or RangeError. */
 import type { UpdateJobRequest } from '../../../proto/gen/gearmesh/v1/job.js';
 import type { SetQueueDefaultsRequest } from '../../../proto/gen/gearmesh/v1/queue.js';
-import { type Known, rejectUnknown } from '../common/known-options.js';
-import { isStream, ownPayload } from '../common/payload.js';
-import type { DefaultsChanges, JobChanges, QueueDefaults } from '../common/types.js';
-import { toCount, toDuration, toPriority, toTimestamp } from '../jobs/convert.js';
+import { toCount, toDuration, toPriority, toTimestamp } from '../../model/jobs/convert.js';
+import { type Known, rejectUnknown } from '../../model/known-options.js';
+import { isStream, ownPayload } from '../../model/payload.js';
+import type { DefaultsChanges, JobChanges, QueueDefaults } from '../../model/types.js';
 
 const JOB_CHANGES: Known<JobChanges> = {
   priority: true,

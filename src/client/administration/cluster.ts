@@ -1,14 +1,14 @@
 import type { ClientReadableStream, MethodDefinition } from '@grpc/grpc-js';
 import { ClusterServiceService, type ReplaceNodeProgress } from '../../../proto/gen/gearmesh/v1/cluster.js';
-import { AbortedError, GearmeshError, timedOut } from '../common/errors.js';
-import { CALL_OPTIONS, READ_OPTIONS, warnOfUnknown } from '../common/known-options.js';
-import { timerMs } from '../common/timers.js';
-import type { CallOptions, ClusterInfo, ReadOptions, RecoveryInfo } from '../common/types.js';
+import { AbortedError, GearmeshError, timedOut } from '../../model/errors.js';
+import { fromCluster, fromTimestamp } from '../../model/jobs/convert.js';
+import { CALL_OPTIONS, READ_OPTIONS, warnOfUnknown } from '../../model/known-options.js';
+import type { CallOptions, ClusterInfo, ReadOptions, RecoveryInfo } from '../../model/types.js';
 import { type Calls, callOnce, serverStream, unary } from '../connection/calls.js';
 import { Delivery } from '../connection/delivery.js';
 import { toRead } from '../connection/reads.js';
 import { type CallStatus, errorOfCall, isRetryable, outcomeOfSteps } from '../connection/status.js';
-import { fromCluster, fromTimestamp } from '../jobs/convert.js';
+import { timerMs } from '../connection/timers.js';
 import { type ClusterSettings, fromSettings, toSettings } from './settings.js';
 
 /** Options of `add`, `remove`, `promote` and `replace`. */

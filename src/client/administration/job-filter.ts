@@ -1,9 +1,9 @@
 import type { JobFilter as WireFilter } from '../../../proto/gen/gearmesh/v1/job.js';
 import type { Complete } from '../../base/fields.js';
-import type { Known } from '../common/known-options.js';
-import type { JobState } from '../common/types.js';
-import { toState, toTimestamp } from '../jobs/convert.js';
-import { requiredText } from '../jobs/job-rules.js';
+import { toState, toTimestamp } from '../../model/jobs/convert.js';
+import { requiredText } from '../../model/jobs/job-rules.js';
+import type { Known } from '../../model/known-options.js';
+import type { JobState } from '../../model/types.js';
 
 /** Selects the jobs that meet all conditions. */
 export interface JobFilter {

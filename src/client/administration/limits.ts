@@ -1,12 +1,12 @@
 import { QueueServiceService } from '../../../proto/gen/gearmesh/v1/queue.js';
-import { CALL_OPTIONS, type Known, READ_OPTIONS, rejectUnknown } from '../common/known-options.js';
-import type { Limit, SharedLimitInfo } from '../common/limit-types.js';
-import type { CallOptions, Change, ReadOptions } from '../common/types.js';
+import { converted, toCount, toDuration } from '../../model/jobs/convert.js';
+import { functionName, type JobDefinition } from '../../model/jobs/definition.js';
+import { requiredText } from '../../model/jobs/job-rules.js';
+import { CALL_OPTIONS, type Known, READ_OPTIONS, rejectUnknown } from '../../model/known-options.js';
+import type { Limit, SharedLimitInfo } from '../../model/limit-types.js';
+import type { CallOptions, Change, ReadOptions } from '../../model/types.js';
 import type { Calls } from '../connection/calls.js';
 import { unaryOfLevel6 } from '../connection/feature-level.js';
-import { converted, toCount, toDuration } from '../jobs/convert.js';
-import { functionName, type JobDefinition } from '../jobs/definition.js';
-import { requiredText } from '../jobs/job-rules.js';
 import { Queues } from './queues.js';
 
 /** Changes of a shared limit. Absent fields keep their values. */

@@ -4,26 +4,7 @@ import {
   type Key as WireKey,
   type Limit as WireLimit,
 } from '../../../proto/gen/gearmesh/v1/queue.js';
-import { GearmeshError } from '../common/errors.js';
-import {
-  CALL_OPTIONS,
-  type Known,
-  READ_OPTIONS,
-  rejectUnknown,
-  warnOfUnknown,
-} from '../common/known-options.js';
-import type { FlowLimits, JobsMax, KeyChanges, KeyInfo, Limit } from '../common/limit-types.js';
-import type {
-  CallOptions,
-  Change,
-  DefaultsChanges,
-  JobState,
-  QueueInfo,
-  ReadOptions,
-} from '../common/types.js';
-import { type Calls, countingUnary, unary } from '../connection/calls.js';
-import { unaryOfLevel4, unaryOfLevel5 } from '../connection/feature-level.js';
-import { allItems, pages, toRead } from '../connection/reads.js';
+import { GearmeshError } from '../../model/errors.js';
 import {
   converted,
   fromHeld,
@@ -32,9 +13,28 @@ import {
   toCount,
   toDuration,
   toState,
-} from '../jobs/convert.js';
-import { functionName, type JobDefinition } from '../jobs/definition.js';
-import { fromLimit, fromQueue } from '../jobs/queue-convert.js';
+} from '../../model/jobs/convert.js';
+import { functionName, type JobDefinition } from '../../model/jobs/definition.js';
+import { fromLimit, fromQueue } from '../../model/jobs/queue-convert.js';
+import {
+  CALL_OPTIONS,
+  type Known,
+  READ_OPTIONS,
+  rejectUnknown,
+  warnOfUnknown,
+} from '../../model/known-options.js';
+import type { FlowLimits, JobsMax, KeyChanges, KeyInfo, Limit } from '../../model/limit-types.js';
+import type {
+  CallOptions,
+  Change,
+  DefaultsChanges,
+  JobState,
+  QueueInfo,
+  ReadOptions,
+} from '../../model/types.js';
+import { type Calls, countingUnary, unary } from '../connection/calls.js';
+import { unaryOfLevel4, unaryOfLevel5 } from '../connection/feature-level.js';
+import { allItems, pages, toRead } from '../connection/reads.js';
 import { toDefaults } from './changes.js';
 
 export interface ListQueuesOptions extends ReadOptions {

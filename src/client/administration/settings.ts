@@ -1,6 +1,6 @@
 import { Settings as WireSettings } from '../../../proto/gen/gearmesh/v1/cluster.js';
 import type { Duration } from '../../../proto/gen/google/protobuf/duration.js';
-import { fromDuration, toDuration } from '../jobs/convert.js';
+import { fromDuration, toDuration } from '../../model/jobs/convert.js';
 
 type DurationKey = {
   [K in keyof WireSettings]-?: Duration extends NonNullable<WireSettings[K]> ? K : never;

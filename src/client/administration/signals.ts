@@ -1,14 +1,14 @@
 import { randomUUID } from 'node:crypto';
 import { JobServiceService } from '../../../proto/gen/gearmesh/v1/job.js';
-import { CALL_OPTIONS, rejectUnknown } from '../common/known-options.js';
-import type { SendOrStartResult, SignalResult } from '../common/step-types.js';
-import type { CallOptions } from '../common/types.js';
+import { converted } from '../../model/jobs/convert.js';
+import { functionName, type JobDefinition } from '../../model/jobs/definition.js';
+import { requiredText } from '../../model/jobs/job-rules.js';
+import { writeJson } from '../../model/jobs/schema.js';
+import { CALL_OPTIONS, rejectUnknown } from '../../model/known-options.js';
+import type { SendOrStartResult, SignalResult } from '../../model/step-types.js';
+import type { CallOptions } from '../../model/types.js';
 import type { Calls } from '../connection/calls.js';
 import { unaryOfLevel6, unaryOfLevel7, unaryOfLevel8 } from '../connection/feature-level.js';
-import { converted } from '../jobs/convert.js';
-import { functionName, type JobDefinition } from '../jobs/definition.js';
-import { requiredText } from '../jobs/job-rules.js';
-import { writeJson } from '../jobs/schema.js';
 import type { Intake, JobInput } from '../submission/intake.js';
 
 /** The id of a job, or the function and unique key of an unfinished one. */

@@ -1,4 +1,4 @@
-import { timerMs } from '../common/timers.js';
+import { timerMs } from './timers.js';
 
 const FIRST_MS = 10;
 

@@ -1,7 +1,6 @@
 import type { ClientReadableStream, Client as GrpcClient, ServiceError } from '@grpc/grpc-js';
-import { AbortedError, type GearmeshError, timedOut } from '../common/errors.js';
-import { timerMs } from '../common/timers.js';
-import type { CallOptions } from '../common/types.js';
+import { AbortedError, type GearmeshError, timedOut } from '../../model/errors.js';
+import type { CallOptions } from '../../model/types.js';
 import { Delivery } from './delivery.js';
 import type { Cursor } from './endpoints.js';
 import { FullDisks } from './full-disks.js';
@@ -9,6 +8,7 @@ import { countLongCall, metadataFor, monitorOf } from './link.js';
 import { Renewal } from './renewal.js';
 import { errorOfCall, isRetryable } from './status.js';
 import type { Method } from './stream.js';
+import { timerMs } from './timers.js';
 
 /**
  * Whether a call may be retried after its connection was lost. `read`: the call changes nothing. `repeatable`: a

@@ -1,6 +1,6 @@
 import { type Client, Metadata, type ServiceError } from '@grpc/grpc-js';
-import { GearmeshError } from '../common/errors.js';
-import type { TlsProblem } from '../common/security-options.js';
+import { GearmeshError } from '../../model/errors.js';
+import type { TlsProblem } from '../../model/security-options.js';
 
 /** Why a connection could not be opened. */
 export interface ConnectFailure {

@@ -5,7 +5,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { getSystemErrorMap } from 'node:util';
-import type { TlsOptions } from '../common/security-options.js';
+import type { TlsOptions } from '../../model/security-options.js';
 
 export interface GivenFile {
   /** Flag or variable that names the file. */

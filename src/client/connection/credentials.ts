@@ -1,6 +1,6 @@
 import { type ChannelCredentials, type ChannelOptions, credentials, Metadata } from '@grpc/grpc-js';
-import { closedError, GearmeshError } from '../common/errors.js';
-import type { SecurityOptions, TlsOptions } from '../common/security-options.js';
+import { closedError, GearmeshError } from '../../model/errors.js';
+import type { SecurityOptions, TlsOptions } from '../../model/security-options.js';
 import { isLoopback } from './addresses.js';
 import { settledWithin } from './backoff.js';
 import { TlsSettings, type Transport } from './tls.js';

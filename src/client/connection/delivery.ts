@@ -1,4 +1,4 @@
-import { GearmeshError, type Outcome } from '../common/errors.js';
+import { GearmeshError, type Outcome } from '../../model/errors.js';
 
 /**
  * Tracks the outcome of a request over all its attempts. The request may be applied unless each of its transmissions was refused.

@@ -1,5 +1,5 @@
 import type { Client } from '@grpc/grpc-js';
-import { AbortedError, closedError, type GearmeshError, timedOut } from '../common/errors.js';
+import { AbortedError, closedError, type GearmeshError, timedOut } from '../../model/errors.js';
 import { backoffMs, delay, settledWithin } from './backoff.js';
 import { ConnectError, combineRefusals, isTlsError, isTlsMismatch } from './connect-error.js';
 import type { Credentials } from './credentials.js';

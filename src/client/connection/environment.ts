@@ -1,8 +1,8 @@
 /** Reads the connection of a client or worker from the environment variables of the command line. An empty variable is unset. */
 import { readFileSync } from 'node:fs';
-import { decodeText } from '../../base/decode-text.js';
-import type { SecurityOptions } from '../common/security-options.js';
-import type { ClientOptions } from '../common/types.js';
+import { decodeText } from '../../base/text/decode-text.js';
+import type { SecurityOptions } from '../../model/security-options.js';
+import type { ClientOptions } from '../../model/types.js';
 import { addressProblem, isLoopback } from './addresses.js';
 import { type GivenFile, tlsInFiles, tokenInFile, tokenInText } from './credential-files.js';
 

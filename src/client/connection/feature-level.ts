@@ -3,8 +3,8 @@ import { Consistency } from '../../../proto/gen/gearmesh/v1/common.js';
 import { GroupServiceService, ListGroupsRequest } from '../../../proto/gen/gearmesh/v1/group.js';
 import { JobServiceService, type JobSpec, SignalJobRequest } from '../../../proto/gen/gearmesh/v1/job.js';
 import { ListKeysRequest, QueueServiceService } from '../../../proto/gen/gearmesh/v1/queue.js';
-import { AbortedError, GearmeshError, type Outcome, timedOut } from '../common/errors.js';
-import type { CallOptions } from '../common/types.js';
+import { AbortedError, GearmeshError, type Outcome, timedOut } from '../../model/errors.js';
+import type { CallOptions } from '../../model/types.js';
 import { settledWithin } from './backoff.js';
 import { type Calls, unary } from './calls.js';
 

@@ -1,4 +1,4 @@
-import type { GearmeshError } from '../common/errors.js';
+import type { GearmeshError } from '../../model/errors.js';
 
 /** Name of the limit in errors of a node whose disk is full. */
 const DISK_LIMIT = 'disk-reserve-bytes';

@@ -1,9 +1,9 @@
 import type { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
 import type { ChannelOptions } from '@grpc/grpc-js';
-import { sentBytes, unsentBytes } from '../../base/sent-bytes.js';
-import { timerMs } from '../common/timers.js';
+import { sentBytes, unsentBytes } from '../../base/wire/sent-bytes.js';
 import { SEES_SOCKETS } from './handshakes.js';
+import { timerMs } from './timers.js';
 
 /** Number of checks within the time limit. Time is counted in checks, so that a blocked event loop does not look like a silent node. */
 const CHECKS = 16;

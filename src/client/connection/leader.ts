@@ -1,8 +1,8 @@
 import { randomInt } from 'node:crypto';
 import { ClusterServiceService } from '../../../proto/gen/gearmesh/v1/cluster.js';
 import { Consistency } from '../../../proto/gen/gearmesh/v1/common.js';
-import type { GearmeshError } from '../common/errors.js';
-import type { EndpointOrder } from '../common/types.js';
+import type { GearmeshError } from '../../model/errors.js';
+import type { EndpointOrder } from '../../model/types.js';
 import { callOnce } from './calls.js';
 import type { EndpointPool, LeaderHint, Route } from './endpoints.js';
 import { isAccessError } from './status.js';

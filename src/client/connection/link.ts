@@ -1,8 +1,7 @@
 import type { EventEmitter } from 'node:events';
 import { type ChannelOptions, Client, connectivityState, Metadata } from '@grpc/grpc-js';
 import { FitnessServiceService } from '../../../proto/gen/gearmesh/v1/fitness.js';
-import { closedError } from '../common/errors.js';
-import { timerMs } from '../common/timers.js';
+import { closedError } from '../../model/errors.js';
 import { isLoopback } from './addresses.js';
 import { ConnectError, type ConnectFailure, connectFailureOf } from './connect-error.js';
 import type { Credentials } from './credentials.js';
@@ -12,6 +11,7 @@ import { withLateCancel } from './late-cancel.js';
 import { Monitor, PATIENCE_MS, type Reports, TICK_MS } from './monitor.js';
 import { SlowName } from './slow-name.js';
 import type { Method, Stream } from './stream.js';
+import { timerMs } from './timers.js';
 import { TlsSettings } from './tls.js';
 import { WebSocketStream } from './websocket-stream.js';
 

@@ -1,7 +1,7 @@
 import type { EventEmitter } from 'node:events';
 import { status } from '@grpc/grpc-js';
 import type { WatchFitnessResponse } from '../../../proto/gen/gearmesh/v1/fitness.js';
-import { fromDuration } from '../jobs/convert.js';
+import { fromDuration } from '../../model/jobs/convert.js';
 
 /** Interval of the checks, milliseconds. Time is counted in checks, so that a blocked event loop does not look like a silent node. */
 export const TICK_MS = 100;

@@ -1,6 +1,6 @@
 /** Parts that the calls which read have in common. */
 import { Consistency, JobView } from '../../../proto/gen/gearmesh/v1/common.js';
-import type { ReadOptions } from '../common/types.js';
+import type { ReadOptions } from '../../model/types.js';
 
 /** Returns the fields that every read request has. */
 export function toRead(options: ReadOptions): { consistency: Consistency; minRevision: string } {

@@ -1,4 +1,4 @@
-import type { GearmeshError } from '../common/errors.js';
+import type { GearmeshError } from '../../model/errors.js';
 import { settledWithin } from './backoff.js';
 import type { Cursor, Opened } from './endpoints.js';
 

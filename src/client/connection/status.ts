@@ -7,7 +7,7 @@ import {
   type Outcome,
   type Reason,
   type StatusCode,
-} from '../common/errors.js';
+} from '../../model/errors.js';
 
 const DOMAIN = 'gearmesh';
 export const TRAILER = 'grpc-status-details-bin';

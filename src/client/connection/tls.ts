@@ -8,7 +8,7 @@ import {
   type SecureContext,
 } from 'node:tls';
 import { type ChannelCredentials, type ChannelOptions, credentials } from '@grpc/grpc-js';
-import type { TlsOptions } from '../common/security-options.js';
+import type { TlsOptions } from '../../model/security-options.js';
 import { hostsOf } from './addresses.js';
 
 /** Arguments for a channel of grpc-js. */

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { WebSocket } from 'ws';
-import { type Ending, IF_FIT, STATUS_HEADER, STREAM_HEADER } from '../../base/stream-protocol.js';
+import { type Ending, IF_FIT, STATUS_HEADER, STREAM_HEADER } from '../../base/wire/stream-protocol.js';
 
 export interface Handshake {
   readonly socket: Socket;

@@ -1,9 +1,9 @@
 /** Decides whether the streams of a connection may use WebSockets. */
 import type { Http2Session } from 'node:http2';
 import type { Socket } from 'node:net';
-import { OFFER } from '../../base/stream-protocol.js';
-import { TRANSPORTS, warnOfUnknown } from '../common/known-options.js';
-import type { ClientOptions } from '../common/types.js';
+import { OFFER } from '../../base/wire/stream-protocol.js';
+import { TRANSPORTS, warnOfUnknown } from '../../model/known-options.js';
+import type { ClientOptions } from '../../model/types.js';
 
 /** Channel options that apply to a WebSocket too, or have no meaning for it. */
 const HONOURED = new Set([

@@ -1,4 +1,4 @@
-import type { GroupInfo, StepInfo } from './group-types.js';
+import type { GroupInfo, StepInfo } from '../../model/groups/group-types.js';
 
 /** Colours of the steps that need a reader's attention or have ended. */
 const STYLES: Readonly<Record<string, string>> = {

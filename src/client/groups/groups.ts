@@ -1,17 +1,6 @@
 import { GroupServiceService } from '../../../proto/gen/gearmesh/v1/group.js';
-import { AbortedError, GearmeshError, timedOut } from '../common/errors.js';
-import { CALL_OPTIONS, type Known, READ_OPTIONS, rejectUnknown } from '../common/known-options.js';
-import type { CallOptions, Change, ReadOptions } from '../common/types.js';
-import { delay, settledWithin } from '../connection/backoff.js';
-import type { Calls } from '../connection/calls.js';
-import { unaryOfLevel5, unaryOfLevel6 } from '../connection/feature-level.js';
-import { pages, toRead } from '../connection/reads.js';
-import { converted, toCount } from '../jobs/convert.js';
-import { flag, milliseconds, requiredText } from '../jobs/job-rules.js';
-import type { Members } from '../submission/members.js';
-import { insertClosing, type SqlConnection } from '../submission/outbox.js';
-import type { JobIdGenerator } from '../submission/ulid.js';
-import { fromGroup, type NewGroup, toGroupState, toNewGroup } from './group-convert.js';
+import { AbortedError, GearmeshError, timedOut } from '../../model/errors.js';
+import { fromGroup, type NewGroup, toGroupState, toNewGroup } from '../../model/groups/group-convert.js';
 import type {
   CancelGroupOptions,
   CloseGroupOptions,
@@ -19,7 +8,18 @@ import type {
   GroupOptions,
   ListGroupsOptions,
   WaitOptions,
-} from './group-types.js';
+} from '../../model/groups/group-types.js';
+import { converted, toCount } from '../../model/jobs/convert.js';
+import { flag, milliseconds, requiredText } from '../../model/jobs/job-rules.js';
+import { CALL_OPTIONS, type Known, READ_OPTIONS, rejectUnknown } from '../../model/known-options.js';
+import type { CallOptions, Change, ReadOptions } from '../../model/types.js';
+import { delay, settledWithin } from '../connection/backoff.js';
+import type { Calls } from '../connection/calls.js';
+import { unaryOfLevel5, unaryOfLevel6 } from '../connection/feature-level.js';
+import { pages, toRead } from '../connection/reads.js';
+import type { Members } from '../submission/members.js';
+import { insertClosing, type SqlConnection } from '../submission/outbox.js';
+import type { JobIdGenerator } from '../submission/ulid.js';
 
 const GROUP_OPTIONS: Known<GroupOptions> = {
   ...CALL_OPTIONS,

@@ -1,19 +1,24 @@
 import { createHash } from 'node:crypto';
 import { JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
 import { ULID_BYTES, ulidFromBytes } from '../../base/ulid.js';
-import { GearmeshError } from '../common/errors.js';
-import { CALL_OPTIONS, type Known, rejectUnknown, TEMPLATE_OPTIONS } from '../common/known-options.js';
-import { isStream, type PayloadInput } from '../common/payload.js';
-import type { JobRules, On } from '../common/rule-types.js';
-import type { CallOptions, JobOptions, SubmitResult } from '../common/types.js';
+import { GearmeshError } from '../../model/errors.js';
+import { type NewGroup, toNewGroup } from '../../model/groups/group-convert.js';
+import type { GroupInfo, GroupOptions } from '../../model/groups/group-types.js';
+import { converted, ONS } from '../../model/jobs/convert.js';
+import {
+  functionName,
+  isDefinition,
+  type JobDefinition,
+  type PayloadAnd,
+} from '../../model/jobs/definition.js';
+import { eachCondition, requiredText, wireAfter } from '../../model/jobs/job-rules.js';
+import { templateOf } from '../../model/jobs/prepare.js';
+import { located, mapAll } from '../../model/jobs/schema.js';
+import { CALL_OPTIONS, type Known, rejectUnknown, TEMPLATE_OPTIONS } from '../../model/known-options.js';
+import { isStream, type PayloadInput } from '../../model/payload.js';
+import type { JobRules, On } from '../../model/rule-types.js';
+import type { CallOptions, JobOptions, SubmitResult } from '../../model/types.js';
 import type { LevelCheck } from '../connection/feature-level.js';
-import { converted, ONS } from '../jobs/convert.js';
-import { functionName, isDefinition, type JobDefinition, type PayloadAnd } from '../jobs/definition.js';
-import { eachCondition, requiredText, wireAfter } from '../jobs/job-rules.js';
-import { templateOf } from '../jobs/prepare.js';
-import { located, mapAll } from '../jobs/schema.js';
-import { type NewGroup, toNewGroup } from './group-convert.js';
-import type { GroupInfo, GroupOptions } from './group-types.js';
 import { createGroup, type Groups, type GroupsHost } from './groups.js';
 
 export interface WorkflowOptions extends Pick<GroupOptions, 'failFast' | 'retentionMs'> {

@@ -1,13 +1,13 @@
 import { createHash } from 'node:crypto';
 import type { ClientReadableStream } from '@grpc/grpc-js';
 import { PayloadPart, PayloadServiceService } from '../../../proto/gen/gearmesh/v1/payloads.js';
-import { freeBytes } from '../../base/free-bytes.js';
-import { AbortedError, GearmeshError, timedOut } from '../common/errors.js';
-import { timerMs } from '../common/timers.js';
+import { freeBytes } from '../../base/wire/free-bytes.js';
+import { AbortedError, GearmeshError, timedOut } from '../../model/errors.js';
 import { serverStream } from '../connection/calls.js';
 import type { Cursor } from '../connection/endpoints.js';
 import { Renewal } from '../connection/renewal.js';
 import { type CallStatus, errorOfCall, isRetryable } from '../connection/status.js';
+import { timerMs } from '../connection/timers.js';
 
 const PARTS = { payload: PayloadPart.PAYLOAD, result: PayloadPart.RESULT, input: PayloadPart.INPUT };
 

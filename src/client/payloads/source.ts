@@ -1,6 +1,6 @@
-import { AbortedError, GearmeshError, timedOut } from '../common/errors.js';
-import { bytesOf, type PayloadStream } from '../common/payload.js';
-import { timerMs } from '../common/timers.js';
+import { AbortedError, GearmeshError, timedOut } from '../../model/errors.js';
+import { bytesOf, type PayloadStream } from '../../model/payload.js';
+import { timerMs } from '../connection/timers.js';
 
 /** Size limit of the server for one message of an upload, bytes. */
 const CHUNK_BYTES_MAX = 128 << 10;

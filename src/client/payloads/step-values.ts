@@ -4,8 +4,8 @@ import {
   PayloadServiceService,
   type ReadStepValuesResponse,
 } from '../../../proto/gen/gearmesh/v1/payloads.js';
-import type { GearmeshError } from '../common/errors.js';
-import type { CallOptions } from '../common/types.js';
+import type { GearmeshError } from '../../model/errors.js';
+import type { CallOptions } from '../../model/types.js';
 import { type Calls, unary } from '../connection/calls.js';
 
 /** Sets `value` of the entries that have only its id. */

@@ -5,10 +5,10 @@ import {
   type UploadPayloadRequest,
   type UploadPayloadResponse,
 } from '../../../proto/gen/gearmesh/v1/payloads.js';
-import { AbortedError, GearmeshError, timedOut } from '../common/errors.js';
-import { timerMs } from '../common/timers.js';
+import { AbortedError, GearmeshError, timedOut } from '../../model/errors.js';
 import { countLongCall, metadataFor, monitorOf } from '../connection/link.js';
 import { errorOfCall, isRetryable } from '../connection/status.js';
+import { timerMs } from '../connection/timers.js';
 import { PayloadStreamError, type Source, type SourceReader } from './source.js';
 
 /**

@@ -7,8 +7,8 @@ import {
   type JobEndedError,
   JobExpiredError,
   JobFailedError,
-} from '../common/errors.js';
-import { decodeJson, decodePayload, decodeText } from '../common/payload.js';
+} from '../../model/errors.js';
+import { decodeJson, decodePayload, decodeText } from '../../model/payload.js';
 
 /** Access to results that are too large for a message. */
 export interface ResultHost {

@@ -1,4 +1,4 @@
-import type { JobErrorInfo, JobProgress, JobState, SubmitResult } from '../common/types.js';
+import type { JobErrorInfo, JobProgress, JobState, SubmitResult } from '../../model/types.js';
 
 /** Event of a followed job. `attempt` counts from 1; 0 means before the first attempt. */
 export type RunEvent =

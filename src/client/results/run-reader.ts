@@ -1,6 +1,12 @@
 import { JobState } from '../../../proto/gen/gearmesh/v1/common.js';
 import { Disposition, type JobEvent, JobEventKind } from '../../../proto/gen/gearmesh/v1/job.js';
-import { fromDisposition, fromJobError, fromState, fromTimestamp, timestampMs } from '../jobs/convert.js';
+import {
+  fromDisposition,
+  fromJobError,
+  fromState,
+  fromTimestamp,
+  timestampMs,
+} from '../../model/jobs/convert.js';
 import type { RunEvent } from './run-events.js';
 
 const NO_ERROR = { code: '', message: '', details: new Uint8Array(0), stack: '' };

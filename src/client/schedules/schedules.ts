@@ -2,7 +2,16 @@ import {
   ScheduleServiceService,
   type Schedule as WireSchedule,
 } from '../../../proto/gen/gearmesh/v1/schedule.js';
-import type { GearmeshError } from '../common/errors.js';
+import type { GearmeshError } from '../../model/errors.js';
+import { converted, fromDisposition, fromTimestamp, toCount, toTimestamp } from '../../model/jobs/convert.js';
+import {
+  isDefinition,
+  type JobDefinition,
+  type PayloadAnd,
+  type WithInput,
+} from '../../model/jobs/definition.js';
+import { rejectRules } from '../../model/jobs/job-rules.js';
+import { templateOf } from '../../model/jobs/prepare.js';
 import {
   CALL_OPTIONS,
   type Known,
@@ -12,18 +21,8 @@ import {
   TEMPLATE_OPTIONS,
   VIEWS,
   warnOfUnknown,
-} from '../common/known-options.js';
-import type { PayloadInput } from '../common/payload.js';
-import type { CallOptions, Change, ReadOptions } from '../common/types.js';
-import { type Calls, type RetrySafety, unary } from '../connection/calls.js';
-import { type LevelCheck, unaryOfLevel4, unaryOfLevel5 } from '../connection/feature-level.js';
-import { pages, toRead, toView } from '../connection/reads.js';
-import type { Method } from '../connection/stream.js';
-import { converted, fromDisposition, fromTimestamp, toCount, toTimestamp } from '../jobs/convert.js';
-import { isDefinition, type JobDefinition, type PayloadAnd, type WithInput } from '../jobs/definition.js';
-import { rejectRules } from '../jobs/job-rules.js';
-import { templateOf } from '../jobs/prepare.js';
-import type { JobIdGenerator } from '../submission/ulid.js';
+} from '../../model/known-options.js';
+import type { PayloadInput } from '../../model/payload.js';
 import {
   CALENDAR,
   fromSchedule,
@@ -34,7 +33,7 @@ import {
   toDeclared,
   toTiming,
   toUpdate,
-} from './schedule-convert.js';
+} from '../../model/schedules/schedule-convert.js';
 import type {
   AppliedSchedules,
   ApplySchedulesOptions,
@@ -49,7 +48,13 @@ import type {
   ScheduleTime,
   Timing,
   TriggerResult,
-} from './schedule-types.js';
+} from '../../model/schedules/schedule-types.js';
+import type { CallOptions, Change, ReadOptions } from '../../model/types.js';
+import { type Calls, type RetrySafety, unary } from '../connection/calls.js';
+import { type LevelCheck, unaryOfLevel4, unaryOfLevel5 } from '../connection/feature-level.js';
+import { pages, toRead, toView } from '../connection/reads.js';
+import type { Method } from '../connection/stream.js';
+import type { JobIdGenerator } from '../submission/ulid.js';
 
 export interface GetScheduleOptions extends ReadOptions {
   /** `full` also returns the payload. Default `basic`. */

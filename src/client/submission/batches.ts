@@ -1,4 +1,4 @@
-import { type GearmeshError, timedOut } from '../common/errors.js';
+import { type GearmeshError, timedOut } from '../../model/errors.js';
 import type { PendingJob } from './pending-jobs.js';
 
 /** Largest number of jobs in a frame. */

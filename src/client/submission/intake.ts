@@ -1,19 +1,19 @@
 import type { JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
-import { closedError, GearmeshError } from '../common/errors.js';
+import { closedError, GearmeshError } from '../../model/errors.js';
+import { converted, invalidValue, toSpec } from '../../model/jobs/convert.js';
+import { functionName, type InputOf, isDefinition, type JobDefinition } from '../../model/jobs/definition.js';
+import { withRules } from '../../model/jobs/job-rules.js';
+import { prepare } from '../../model/jobs/prepare.js';
+import { andThen, type Eventual, located, mapAll, readJson } from '../../model/jobs/schema.js';
 import {
   CALL_OPTIONS,
   JOB_OPTIONS,
   type Known,
   rejectUnknown,
   warnOfUnknown,
-} from '../common/known-options.js';
-import { bytesOf, type PayloadInput, type PayloadStream, streamType, toStream } from '../common/payload.js';
-import type { CallOptions, JobOptions, SubmitOptions, SubmitResult } from '../common/types.js';
-import { converted, invalidValue, toSpec } from '../jobs/convert.js';
-import { functionName, type InputOf, isDefinition, type JobDefinition } from '../jobs/definition.js';
-import { withRules } from '../jobs/job-rules.js';
-import { prepare } from '../jobs/prepare.js';
-import { andThen, type Eventual, located, mapAll, readJson } from '../jobs/schema.js';
+} from '../../model/known-options.js';
+import { bytesOf, type PayloadInput, type PayloadStream, streamType, toStream } from '../../model/payload.js';
+import type { CallOptions, JobOptions, SubmitOptions, SubmitResult } from '../../model/types.js';
 import type { JobResult } from '../results/result.js';
 import type { Members } from './members.js';
 import { type Answer, type SubmitMiddleware, throughChain } from './middleware.js';

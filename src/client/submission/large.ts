@@ -4,8 +4,9 @@ import {
   type JobSpec,
   type SubmitResult as WireResult,
 } from '../../../proto/gen/gearmesh/v1/job.js';
-import { GearmeshError } from '../common/errors.js';
-import type { SubmitResult } from '../common/types.js';
+import { GearmeshError } from '../../model/errors.js';
+import { fromSubmitResult, timestampMs } from '../../model/jobs/convert.js';
+import type { SubmitResult } from '../../model/types.js';
 import { callOnce } from '../connection/calls.js';
 import type { Delivery } from '../connection/delivery.js';
 import type { Cursor, Opened } from '../connection/endpoints.js';
@@ -13,7 +14,6 @@ import { type LevelCheck, levelOf } from '../connection/feature-level.js';
 import { FullDisks } from '../connection/full-disks.js';
 import { Renewal } from '../connection/renewal.js';
 import { errorOfStatus, isRetryable } from '../connection/status.js';
-import { fromSubmitResult, timestampMs } from '../jobs/convert.js';
 import { collect, type DownloadTarget, download } from '../payloads/download.js';
 import type { Source } from '../payloads/source.js';
 import { isUploadRetryable, type UploadOptions, upload, uploadError } from '../payloads/upload.js';

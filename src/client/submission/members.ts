@@ -1,4 +1,4 @@
-import { GearmeshError } from '../common/errors.js';
+import { GearmeshError } from '../../model/errors.js';
 import type { PendingJob } from './pending-jobs.js';
 
 /** Number of groups whose submissions are remembered. A client that only adds members never closes their groups. */

@@ -1,7 +1,7 @@
 import type { JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
-import { exposeBytes } from '../../base/free-bytes.js';
-import { GearmeshError } from '../common/errors.js';
-import { converted, copyMetadata } from '../jobs/convert.js';
+import { exposeBytes } from '../../base/wire/free-bytes.js';
+import { GearmeshError } from '../../model/errors.js';
+import { converted, copyMetadata } from '../../model/jobs/convert.js';
 
 /** A job on its way to the cluster, as middleware sees it. Middleware may change `metadata` and `traceparent` before `next`. */
 export interface Submission {

@@ -1,7 +1,7 @@
 import type { JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
-import { AbortedError, timedOut } from '../common/errors.js';
-import { timerMs } from '../common/timers.js';
+import { AbortedError, timedOut } from '../../model/errors.js';
 import { settledWithin } from '../connection/backoff.js';
+import { timerMs } from '../connection/timers.js';
 
 /** Limits of the call that submits a job. */
 export interface CallLimits {

@@ -1,9 +1,9 @@
 /** Writes a job into the table of the outbox. `src/outbox` creates and reads that table. */
 import type { JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
-import { JOB_OPTIONS, type Known } from '../common/known-options.js';
-import { decodeText, JSON_TYPE } from '../common/payload.js';
-import type { JobOptions } from '../common/types.js';
-import { converted } from '../jobs/convert.js';
+import { converted } from '../../model/jobs/convert.js';
+import { JOB_OPTIONS, type Known } from '../../model/known-options.js';
+import { decodeText, JSON_TYPE } from '../../model/payload.js';
+import type { JobOptions } from '../../model/types.js';
 import { checkLimits, checkName, ROW_BYTES_MAX } from './row-limits.js';
 
 export const OUTBOX_TABLE = 'gearmesh_outbox';

@@ -1,7 +1,7 @@
 import type { JobEvent, JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
-import { freeBytes } from '../../base/free-bytes.js';
-import type { GearmeshError } from '../common/errors.js';
-import type { SubmitResult } from '../common/types.js';
+import { freeBytes } from '../../base/wire/free-bytes.js';
+import type { GearmeshError } from '../../model/errors.js';
+import type { SubmitResult } from '../../model/types.js';
 import { Delivery } from '../connection/delivery.js';
 import type { Opened } from '../connection/endpoints.js';
 import type { Source } from '../payloads/source.js';

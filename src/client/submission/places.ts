@@ -1,5 +1,5 @@
-import { AbortedError, timedOut } from '../common/errors.js';
-import { timerMs } from '../common/timers.js';
+import { AbortedError, timedOut } from '../../model/errors.js';
+import { timerMs } from '../connection/timers.js';
 import type { CallLimits } from './order.js';
 
 /**

@@ -1,6 +1,6 @@
 import type { JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
-import type { PayloadStream } from '../common/payload.js';
-import type { Change } from '../common/types.js';
+import type { PayloadStream } from '../../model/payload.js';
+import type { Change } from '../../model/types.js';
 import type { Cursor } from '../connection/endpoints.js';
 import type { LevelCheck } from '../connection/feature-level.js';
 import type { toRead } from '../connection/reads.js';

@@ -6,9 +6,9 @@ import {
   JobServiceService,
   JobSpec,
 } from '../../../proto/gen/gearmesh/v1/job.js';
-import { AbortedError, closedError, GearmeshError, timedOut } from '../common/errors.js';
-import { timerMs } from '../common/timers.js';
-import type { Change, SubmitResult } from '../common/types.js';
+import { AbortedError, closedError, GearmeshError, timedOut } from '../../model/errors.js';
+import { timestampMs } from '../../model/jobs/convert.js';
+import type { Change, SubmitResult } from '../../model/types.js';
 import { serverStream } from '../connection/calls.js';
 import type { Opened } from '../connection/endpoints.js';
 import { levelOf } from '../connection/feature-level.js';
@@ -21,7 +21,7 @@ import {
   isRetryable,
   outcomeOfSteps,
 } from '../connection/status.js';
-import { timestampMs } from '../jobs/convert.js';
+import { timerMs } from '../connection/timers.js';
 import { bytesSource, type Source } from '../payloads/source.js';
 import { isUploadRetryable, uploadError } from '../payloads/upload.js';
 import { endError, explainJoin, JobResult } from '../results/result.js';

@@ -1,7 +1,7 @@
 import type { JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
-import { AbortedError, closedError, GearmeshError, timedOut } from '../common/errors.js';
-import type { PayloadStream } from '../common/payload.js';
-import type { CallOptions, ReadOptions, SubmitOptions, SubmitResult } from '../common/types.js';
+import { AbortedError, closedError, GearmeshError, timedOut } from '../../model/errors.js';
+import type { PayloadStream } from '../../model/payload.js';
+import type { CallOptions, ReadOptions, SubmitOptions, SubmitResult } from '../../model/types.js';
 import type { Calls } from '../connection/calls.js';
 import type { Cursor } from '../connection/endpoints.js';
 import { type LevelCheck, levelOf } from '../connection/feature-level.js';

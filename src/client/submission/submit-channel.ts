@@ -4,7 +4,7 @@ import {
   type SubmitFrame,
   type SubmitFrameResult,
 } from '../../../proto/gen/gearmesh/v1/job.js';
-import type { GearmeshError } from '../common/errors.js';
+import type { GearmeshError } from '../../model/errors.js';
 import type { Opened } from '../connection/endpoints.js';
 import { type CallStatus, endedEarlyError, errorOfCall, errorOfStatus } from '../connection/status.js';
 import type { Stream } from '../connection/stream.js';

@@ -4,7 +4,7 @@ import {
   type SubmitFrame,
   type SubmitFrameResult,
 } from '../../../proto/gen/gearmesh/v1/job.js';
-import { payloadField } from '../../base/payload-field.js';
+import { payloadField } from '../../base/wire/payload-field.js';
 import type { Method } from '../connection/stream.js';
 
 /** Parts pay off if the payloads of a frame have this size for each job after the first, and `FIRST_BYTES` more. */

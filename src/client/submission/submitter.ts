@@ -1,11 +1,11 @@
 import type { SubmitFrameResult } from '../../../proto/gen/gearmesh/v1/job.js';
-import { GearmeshError } from '../common/errors.js';
-import { timerMs } from '../common/timers.js';
+import { GearmeshError } from '../../model/errors.js';
+import { fromSubmitResult, timestampMs } from '../../model/jobs/convert.js';
 import type { Cursor, Opened } from '../connection/endpoints.js';
 import { FullDisks, isDiskFull } from '../connection/full-disks.js';
 import { Renewal } from '../connection/renewal.js';
 import { errorOfStatus, isRetryable } from '../connection/status.js';
-import { fromSubmitResult, timestampMs } from '../jobs/convert.js';
+import { timerMs } from '../connection/timers.js';
 import { type Batch, BatchQueue, expire, FRAME_BYTES_MAX, sizeOf } from './batches.js';
 import { lineOf } from './order.js';
 import type { PendingJob } from './pending-jobs.js';

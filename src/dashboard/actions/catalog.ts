@@ -1,7 +1,7 @@
 /** All actions: the request, the confirmation, and the command that does the same. */
 
-import type { Command } from '../../base/command-line.js';
-import { counted, cut, labelOf, whole } from '../../base/phrases.js';
+import type { Command } from '../../base/text/command-line.js';
+import { counted, cut, labelOf, whole } from '../../base/text/phrases.js';
 import type { GroupDetail } from '../../live/group-types.js';
 import type { Ask } from '../../live/protocol.js';
 import type {

@@ -1,7 +1,7 @@
 /** The actions for which the user enters values: their fields, and the request that the values amount to. */
 
-import { parseMs, showMs } from '../../base/durations.js';
-import { labelOf, roughly } from '../../base/phrases.js';
+import { labelOf, roughly } from '../../base/text/phrases.js';
+import { parseMs, showMs } from '../../base/time/durations.js';
 import { isJson, LIMITS } from '../../live/protocol.js';
 import {
   type DefaultName,

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { capitalized, counted, jobsAre, whole } from '../../base/phrases.js';
+import { capitalized, counted, jobsAre, whole } from '../../base/text/phrases.js';
 import type { BulkAsk, BulkProgress, Done, Failure } from '../../live/protocol.js';
 import { connection } from '../connection.js';
 import { jobHref } from '../links.js';

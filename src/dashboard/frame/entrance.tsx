@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { capitalized } from '../../base/phrases.js';
+import { capitalized } from '../../base/text/phrases.js';
 import { LIMITS } from '../../live/protocol.js';
 import { connection, type Link } from '../connection.js';
 import { ShellLine } from '../parts/copy.js';

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { capitalized } from '../../base/phrases.js';
+import { capitalized } from '../../base/text/phrases.js';
 import type { Status } from '../../live/view-types.js';
 import { ActionDialog } from '../actions/buttons.js';
 import { EditDialog } from '../actions/edit-dialog.js';

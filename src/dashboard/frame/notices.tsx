@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { capitalized } from '../../base/phrases.js';
+import { capitalized } from '../../base/text/phrases.js';
 import type { Status } from '../../live/view-types.js';
 import { connection, type Link } from '../connection.js';
 import { moment } from '../format.js';

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { labelOf } from '../../base/phrases.js';
+import { labelOf } from '../../base/text/phrases.js';
 import { LIMITS } from '../../live/protocol.js';
 import { functionHref, groupHref, jobHref } from '../links.js';
 import { Dialog } from '../parts/dialog.js';

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { capitalized, counted } from '../../base/phrases.js';
+import { capitalized, counted } from '../../base/text/phrases.js';
 import type { ClusterDetail, NodeRow, Problem } from '../../live/view-types.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { nodeActions } from '../actions/catalog.js';

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { counted, labelOf, whole } from '../../base/phrases.js';
+import { counted, labelOf, whole } from '../../base/text/phrases.js';
 import type { FailureList, FailureRow, JobDetail } from '../../live/view-types.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { type Action, failureActions } from '../actions/catalog.js';

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { capitalized, counted, labelOf } from '../../base/phrases.js';
+import { capitalized, counted, labelOf } from '../../base/text/phrases.js';
 import type { FunctionDetail, FunctionName } from '../../live/view-types.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { backoffActions, functionActions } from '../actions/catalog.js';

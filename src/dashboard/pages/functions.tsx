@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { capitalized, counted, labelOf } from '../../base/phrases.js';
+import { capitalized, counted, labelOf } from '../../base/text/phrases.js';
 import { type Figures, FUNCTION_SORTS, type FunctionRow } from '../../live/view-types.js';
 import { number } from '../format.js';
 import { functionHref, listHref } from '../links.js';

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { capitalized, counted, cut } from '../../base/phrases.js';
+import { capitalized, counted, cut } from '../../base/text/phrases.js';
 import type { GroupDetail } from '../../live/group-types.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { groupActions } from '../actions/catalog.js';

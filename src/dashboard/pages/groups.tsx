@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { counted } from '../../base/phrases.js';
+import { counted } from '../../base/text/phrases.js';
 import type { GroupRow, GroupState } from '../../live/group-types.js';
 import { duration, number } from '../format.js';
 import { groupHref } from '../links.js';

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useEffect, useLayoutEffect, useMemo, useState } from 'preact/hooks';
-import { capitalized } from '../../base/phrases.js';
+import { capitalized } from '../../base/text/phrases.js';
 import type { JobDetail } from '../../live/view-types.js';
 import { decoded, readContent } from '../content.js';
 import { bytes } from '../format.js';

@@ -1,7 +1,7 @@
 /** The stacks and logs of a job. */
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { capitalized, cut } from '../../base/phrases.js';
+import { capitalized, cut } from '../../base/text/phrases.js';
 import type { AttemptRow, JobDetail } from '../../live/view-types.js';
 import { type Part, readContent } from '../content.js';
 import { bytes } from '../format.js';

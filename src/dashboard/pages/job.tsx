@@ -1,6 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { capitalized, counted, cut, labelOf } from '../../base/phrases.js';
+import { capitalized, counted, cut, labelOf } from '../../base/text/phrases.js';
 import type { AttemptRow, ErrorText, JobDetail, JobRow } from '../../live/view-types.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { jobActions } from '../actions/catalog.js';

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { capitalized, counted, labelOf } from '../../base/phrases.js';
+import { capitalized, counted, labelOf } from '../../base/text/phrases.js';
 import type { JobList, JobRow, JobStateName } from '../../live/view-types.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { jobActions } from '../actions/catalog.js';

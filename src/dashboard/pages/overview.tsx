@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { counted } from '../../base/phrases.js';
+import { counted } from '../../base/text/phrases.js';
 import type { Overview, Range, Status } from '../../live/view-types.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { backoffActions } from '../actions/catalog.js';

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { counted, labelOf } from '../../base/phrases.js';
+import { counted, labelOf } from '../../base/text/phrases.js';
 import type { ScheduleRow } from '../../live/view-types.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { scheduleActions } from '../actions/catalog.js';

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { counted } from '../../base/phrases.js';
+import { counted } from '../../base/text/phrases.js';
 import type { WorkerRow } from '../../live/view-types.js';
 import { number } from '../format.js';
 import { jobHref } from '../links.js';

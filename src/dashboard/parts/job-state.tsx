@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { capitalized } from '../../base/phrases.js';
+import { capitalized } from '../../base/text/phrases.js';
 import type { JobStanding } from '../../live/group-types.js';
 import type { JobStateName } from '../../live/view-types.js';
 import type { IconName, Tone } from './icon.js';

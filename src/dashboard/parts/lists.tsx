@@ -2,7 +2,7 @@
 
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { capitalized, cut } from '../../base/phrases.js';
+import { capitalized, cut } from '../../base/text/phrases.js';
 import { LIMITS } from '../../live/protocol.js';
 import type { ListQuery } from '../../live/view-types.js';
 import { number } from '../format.js';

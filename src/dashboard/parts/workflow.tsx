@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { capitalized, counted } from '../../base/phrases.js';
+import { capitalized, counted } from '../../base/text/phrases.js';
 import type { GroupRow, On, StepRow } from '../../live/group-types.js';
 import { number } from '../format.js';
 import { groupHref, jobHref } from '../links.js';

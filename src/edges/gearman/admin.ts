@@ -1,5 +1,5 @@
-import { nextTurn } from '../../base/clock.js';
 import { gearmanHandle, seqOfHandle } from '../../base/gearman-handle.js';
+import { nextTurn } from '../../base/time/clock.js';
 import type { CallOptions, QueueName, QueuePage, ReadOptions } from '../../node/contract/interface.js';
 import type { Permission } from '../../node/contract/permissions.js';
 import { GearmeshError } from '../../state/errors.js';

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
-import type { Timer } from '../../base/clock.js';
-import { sentBytes } from '../../base/sent-bytes.js';
+import type { Timer } from '../../base/time/clock.js';
+import { sentBytes } from '../../base/wire/sent-bytes.js';
 import { errorOf, textRequest } from './admin.js';
 import { type Answer, Answers } from './answers.js';
 import { ConnectionAccess } from './connection-access.js';

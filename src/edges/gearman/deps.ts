@@ -1,7 +1,7 @@
 import type { Caller } from '../../access/types.js';
 import type { Budget } from '../../base/budget.js';
-import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import type { Clock } from '../../base/time/clock.js';
 import type { NodeApi } from '../../node/contract/interface.js';
 import type { Permission } from '../../node/contract/permissions.js';
 import { type GearmanLimits, NAMESPACE } from './limits.js';

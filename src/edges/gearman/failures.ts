@@ -1,5 +1,5 @@
 /** What the cluster stores about the failure of a Gearman worker. */
-import { headline, TextEnds } from '../../base/report-text.js';
+import { headline, TextEnds } from '../../base/text/report-text.js';
 import type { SessionOutcome, WorkerSession } from '../../node/contract/interface.js';
 import { type JobError, LOG_BYTES_MAX, STACK_BYTES_MAX } from '../../state/types.js';
 import type { HeldJob } from './held-job.js';

@@ -1,4 +1,4 @@
-import type { Timer } from '../../base/clock.js';
+import type { Timer } from '../../base/time/clock.js';
 import { SINCE } from '../../state/levels.js';
 import type { Answer } from './answers.js';
 import type { Deps } from './deps.js';

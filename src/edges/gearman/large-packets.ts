@@ -1,5 +1,5 @@
 import { NO_BYTES } from '../../base/bytes.js';
-import type { TextEnds } from '../../base/report-text.js';
+import type { TextEnds } from '../../base/text/report-text.js';
 import type { BlobRef } from '../../state/types.js';
 import type { LargeBody } from './decoder.js';
 import { checkFunction, type Deps } from './deps.js';

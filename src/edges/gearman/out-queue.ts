@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import type { Clock, Timer } from '../../base/clock.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 import type { BlobRef } from '../../state/types.js';
 import type { TurnWrites } from './turn-writes.js';
 

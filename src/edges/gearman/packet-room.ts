@@ -1,4 +1,4 @@
-import type { Timer } from '../../base/clock.js';
+import type { Timer } from '../../base/time/clock.js';
 import type { SharedDeps } from './deps.js';
 
 /** Packets up to this size use the reserve of the budget, so that they do not wait behind a burst of large ones. */

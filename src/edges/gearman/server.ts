@@ -1,8 +1,8 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import type { Gate } from '../../access/types.js';
 import { Budget } from '../../base/budget.js';
-import { type Clock, nextTurn } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import { type Clock, nextTurn } from '../../base/time/clock.js';
 import type { FrontPort } from '../../front/types.js';
 import type { NodeApi } from '../../node/contract/interface.js';
 import { Connection } from './connection.js';

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { NO_BYTES } from '../../base/bytes.js';
-import { type CalendarFields, parseCalendar } from '../../base/calendar.js';
 import type { Complete } from '../../base/fields.js';
+import { type CalendarFields, parseCalendar } from '../../base/time/calendar.js';
 import {
   type BlobRef,
   ENDLESS_RETRY,

@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.js';
+import type { Clock } from '../../base/time/clock.js';
 
 /**
  * Flushes the packets of all connections at the end of a turn of the event loop, with one deferred callback for all

@@ -1,4 +1,4 @@
-import type { Timer } from '../../base/clock.js';
+import type { Timer } from '../../base/time/clock.js';
 import type { BlobWriter } from '../../node/contract/interface.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { BlobRef } from '../../state/types.js';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.js';
+import type { Clock } from '../../base/time/clock.js';
 import { WAKE_GRACE_MS } from './limits.js';
 import type { GearmanWorker } from './worker.js';
 

@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { type WebSocket, WebSocketServer } from 'ws';
 import type { Caller, Gate } from '../../access/types.js';
-import type { Clock, Timer } from '../../base/clock.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 import type { FrontPort } from '../../front/types.js';
 import type { Live } from '../../live/live.js';
 import { CLOSE, LIMITS } from '../../live/protocol.js';

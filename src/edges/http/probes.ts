@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../base/clock.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 import { divertingProblem } from '../../health/readiness.js';
 import type { ClusterView, NodeApi } from '../../node/contract/interface.js';
 

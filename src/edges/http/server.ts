@@ -1,8 +1,8 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import type { Gate } from '../../access/types.js';
-import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import type { Clock } from '../../base/time/clock.js';
 import type { FrontPort } from '../../front/types.js';
 import type { NodeApi } from '../../node/contract/interface.js';
 import type { Permission } from '../../node/contract/permissions.js';

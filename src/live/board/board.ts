@@ -1,4 +1,4 @@
-import { nextTurn, type Timer } from '../../base/clock.js';
+import { nextTurn, type Timer } from '../../base/time/clock.js';
 import type { ClusterView } from '../../node/contract/interface.js';
 import { failureOf } from '../failure.js';
 import type { LiveSource } from '../source.js';

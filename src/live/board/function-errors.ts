@@ -1,4 +1,4 @@
-import { cut } from '../../base/phrases.js';
+import { cut } from '../../base/text/phrases.js';
 import type { FailedAttempt } from '../../state/inspect/failures.js';
 import type { FunctionDetail, FunctionName } from '../view-types.js';
 

@@ -1,4 +1,4 @@
-import { rounded } from '../../base/phrases.js';
+import { rounded } from '../../base/text/phrases.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Audience } from '../audience.js';
 import type { Series } from '../board/series.js';

@@ -1,4 +1,4 @@
-import { cut } from '../../base/phrases.js';
+import { cut } from '../../base/text/phrases.js';
 import { canLose, checkRestart } from '../../health/restart-check.js';
 import { conditionText } from '../../health/rules.js';
 import { TOKEN_PREFIX } from '../../state/access/names.js';

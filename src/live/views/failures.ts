@@ -1,4 +1,4 @@
-import { cut } from '../../base/phrases.js';
+import { cut } from '../../base/text/phrases.js';
 import { errorSignature } from '../../state/jobs/error-signature.js';
 import { SINCE } from '../../state/levels.js';
 import type { FailureGroup } from '../../state/types.js';

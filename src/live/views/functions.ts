@@ -1,4 +1,4 @@
-import { jobsAre, roughly, rounded } from '../../base/phrases.js';
+import { jobsAre, roughly, rounded } from '../../base/text/phrases.js';
 import { GearmeshError } from '../../state/errors.js';
 import { SINCE } from '../../state/levels.js';
 import { DEFAULT_NAMES, type KeyView, type QueueDefaults, type Settings } from '../../state/types.js';

@@ -1,4 +1,4 @@
-import { cut } from '../../base/phrases.js';
+import { cut } from '../../base/text/phrases.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { ListedGroup } from '../../state/inspect/types.js';
 import { SINCE } from '../../state/levels.js';

@@ -1,5 +1,5 @@
-import { longestUnit } from '../../base/durations.js';
-import { capitalized, counted, roughly, whole } from '../../base/phrases.js';
+import { capitalized, counted, roughly, whole } from '../../base/text/phrases.js';
+import { longestUnit } from '../../base/time/durations.js';
 import type { FlowLimit, QueueView } from '../../state/types.js';
 import type { Wording } from '../waiting.js';
 

@@ -1,6 +1,6 @@
-import { characterStart, cutBytes } from '../../base/cut-text.js';
 import type { Exhaustive } from '../../base/fields.js';
-import { cut } from '../../base/phrases.js';
+import { characterStart, cutBytes } from '../../base/text/cut-text.js';
+import { cut } from '../../base/text/phrases.js';
 import { GearmeshError } from '../../state/errors.js';
 import { SINCE } from '../../state/levels.js';
 import {

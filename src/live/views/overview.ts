@@ -1,4 +1,4 @@
-import { rounded } from '../../base/phrases.js';
+import { rounded } from '../../base/text/phrases.js';
 import { canLose } from '../../health/restart-check.js';
 import type { FunctionFigures } from '../board/function-figures.js';
 import { bySeverity, healthySentence, severityRank } from '../verdict.js';

@@ -1,5 +1,5 @@
-import { formatCalendar } from '../../base/calendar.js';
-import { timingText } from '../../base/cron-timing.js';
+import { formatCalendar } from '../../base/time/calendar.js';
+import { timingText } from '../../base/time/cron-timing.js';
 import { ulidTimeMs } from '../../base/ulid.js';
 import { SINCE } from '../../state/levels.js';
 import type { ScheduleView } from '../../state/types.js';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.js';
+import type { Clock } from '../../base/time/clock.js';
 import type { Core } from '../../state/interface.js';
 import type { BlobStore, Wal } from '../../storage/index.js';
 import type { Blobs } from '../blobs/blobs.js';

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../base/clock.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 import type { BlobRef } from '../../state/types.js';
 import type { BlobEnd, BlobSink, BlobTransfers } from './transfers.js';
 

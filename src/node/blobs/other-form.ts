@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
-import { SETTING_BOUNDS } from '../../state/setting-bounds.js';
-import { DEFAULT_SETTINGS } from '../../state/setting-types.js';
+import { SETTING_BOUNDS } from '../../state/settings/setting-bounds.js';
+import { DEFAULT_SETTINGS } from '../../state/settings/setting-types.js';
 import type { JobSpec } from '../../state/types.js';
 import type { Blobs } from './blobs.js';
 

@@ -1,6 +1,6 @@
-import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { Random } from '../../base/random.js';
+import type { Clock } from '../../base/time/clock.js';
 import type { Membership } from '../../consensus/types.js';
 import type { Transport } from '../../peer/types.js';
 import type { Core } from '../../state/interface.js';

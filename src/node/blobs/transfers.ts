@@ -1,5 +1,5 @@
-import type { Clock } from '../../base/clock.js';
 import { invariant } from '../../base/invariant.js';
+import type { Clock } from '../../base/time/clock.js';
 import type { PeerFrame, Transport } from '../../peer/types.js';
 import type { BlobRef } from '../../state/types.js';
 import { BLOB_CHUNK_BYTES } from '../../storage/index.js';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.js';
+import type { Clock } from '../../base/time/clock.js';
 import type { AccessView } from '../../state/access/access-state.js';
 import { hourOf } from '../../state/access/tokens.js';
 import { access } from '../../state/commands/access.js';

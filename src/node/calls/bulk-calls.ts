@@ -1,6 +1,6 @@
-import type { Clock } from '../../base/clock.js';
+import type { Clock } from '../../base/time/clock.js';
 import { changeJobs } from '../../state/commands/change-jobs.js';
-import type { JobFilter } from '../../state/job-filter.js';
+import type { JobFilter } from '../../state/inspect/job-filter.js';
 import { SINCE } from '../../state/levels.js';
 import { type BulkPosition, type BulkRequest, type BulkStep, DEFERRED_MAX } from '../contract/bulk.js';
 import type { CallOptions } from '../contract/interface.js';

@@ -72,9 +72,9 @@ import {
   type ResultOf,
 } from '../contract/operations/table.js';
 import { hangMsOf, type NodeOptions } from '../contract/options.js';
-import { unsupported } from '../contract/outcome-parts.js';
 import type { Preview, PreviewQuery } from '../contract/schedules.js';
 import type { PeerRequests, RequestContext } from '../replication/peer-requests.js';
+import { unsupported } from '../serving/outcome-parts.js';
 import { admitJobs } from './admit-jobs.js';
 import { logRequest } from './audit.js';
 import { backupCalls } from './backup-calls.js';

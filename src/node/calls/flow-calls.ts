@@ -1,4 +1,4 @@
-import { type Clock, nextTurn } from '../../base/clock.js';
+import { type Clock, nextTurn } from '../../base/time/clock.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
 import { SINCE } from '../../state/levels.js';

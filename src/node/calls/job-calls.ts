@@ -1,5 +1,5 @@
 import { sendUnlessRefused } from '../../base/partial-batch.js';
-import { specBytes } from '../../state/batch-spec.js';
+import { specBytes } from '../../state/encoding/batch-spec.js';
 import type { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
 import { limitReached } from '../../state/limits.js';

@@ -1,5 +1,5 @@
-import { outcomesBytes } from '../../state/batch-outcome.js';
 import { leaseExtend, progress } from '../../state/commands/leases.js';
+import { outcomesBytes } from '../../state/encoding/batch-outcome.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Core, LeaseView } from '../../state/interface.js';
 import type { Outcome } from '../../state/types.js';
@@ -12,10 +12,10 @@ import type {
   OutcomeResult,
   ReportedProgress,
 } from '../contract/interface.js';
-import { placeOutcome } from '../contract/outcome-parts.js';
 import type { Engine } from '../engine/engine.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import { propose, proposeCommand } from '../proposals/propose.js';
+import { placeOutcome } from '../serving/outcome-parts.js';
 import { deadlineOf } from '../serving/session-parts.js';
 import type { CallParts } from './job-calls.js';
 

@@ -1,6 +1,6 @@
-import type { Clock } from '../../base/clock.js';
-import { outcomesBytes } from '../../state/batch-outcome.js';
+import type { Clock } from '../../base/time/clock.js';
 import { leaseRequest, leaseStop, leaseWithdraw, leaseWithin } from '../../state/commands/leases.js';
+import { outcomesBytes } from '../../state/encoding/batch-outcome.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
 import type { FunctionSpec } from '../../state/types.js';

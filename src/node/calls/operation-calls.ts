@@ -1,5 +1,5 @@
-import { ICU_ZONE_DATA } from '../../base/zone-data.js';
-import type { BlobClaim } from '../../state/blob-refs.js';
+import { ICU_ZONE_DATA } from '../../base/time/zone-data.js';
+import type { BlobClaim } from '../../state/blobs/blob-refs.js';
 import type { Command } from '../../state/commands/declare.js';
 import { setZone } from '../../state/commands/zone.js';
 import { GearmeshError } from '../../state/errors.js';

@@ -1,7 +1,7 @@
-import type { Clock, Timer } from '../../base/clock.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 import { GearmeshError } from '../../state/errors.js';
+import { QueueCounters } from '../../state/inspect/tally.js';
 import type { Core } from '../../state/interface.js';
-import { QueueCounters } from '../../state/tally.js';
 import type { QueueReading } from '../contract/interface.js';
 import { Comparison, CountedQueues } from './queue-reading.js';
 

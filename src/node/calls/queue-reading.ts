@@ -1,5 +1,5 @@
 import { isQueueBefore } from '../../base/queue-order.js';
-import { COLUMN, COLUMNS, type QueueCounters, type QueueDetails, viewAt } from '../../state/tally.js';
+import { COLUMN, COLUMNS, type QueueCounters, type QueueDetails, viewAt } from '../../state/inspect/tally.js';
 import { type FlowView, NO_FLOW, type QueueView } from '../../state/types.js';
 import type { QueueNames, QueueReading, QueueSum } from '../contract/interface.js';
 

@@ -1,6 +1,6 @@
-import type { Clock, Timer } from '../../base/clock.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 import type { Core } from '../../state/interface.js';
-import type { Poller } from '../../state/pollers.js';
+import type { Poller } from '../../state/workers/pollers.js';
 import type { LiveData } from '../serving/live-data.js';
 
 /** Time for which a worker counts after the last call that was reported. */

@@ -1,7 +1,7 @@
-import { type Clock, nextTurn } from '../../base/clock.js';
-import { nextKnownTime } from '../../base/cron-timing.js';
-import { offsetAt, type Zone, type ZoneData } from '../../base/zone.js';
-import { coveredUntil, sampleZone } from '../../base/zone-data.js';
+import { type Clock, nextTurn } from '../../base/time/clock.js';
+import { nextKnownTime } from '../../base/time/cron-timing.js';
+import { offsetAt, type Zone, type ZoneData } from '../../base/time/zone.js';
+import { coveredUntil, sampleZone } from '../../base/time/zone-data.js';
 import type { Core } from '../../state/interface.js';
 import { newTiming } from '../../state/schedules/types.js';
 import { invalidField } from '../contract/operations/schedule-errors.js';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.js';
+import type { Clock } from '../../base/time/clock.js';
 import type { Membership } from '../../consensus/types.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { DataDirectory } from '../../storage/index.js';

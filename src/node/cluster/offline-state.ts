@@ -1,5 +1,5 @@
-import { nextTurn } from '../../base/clock.js';
 import { SILENT_LOG } from '../../base/log.js';
+import { nextTurn } from '../../base/time/clock.js';
 import type { LogEntry } from '../../consensus/types.js';
 import { createCore, NO_EFFECTS } from '../../state/index.js';
 import type { Core } from '../../state/interface.js';

@@ -1,5 +1,5 @@
 import type { LogEntry } from '../../consensus/types.js';
-import { ForeignStateError, NewerStateError, UnknownCommandError } from '../../state/codec.js';
+import { ForeignStateError, NewerStateError, UnknownCommandError } from '../../state/encoding/codec.js';
 import type { Core } from '../../state/interface.js';
 import { type OpenSpill, openBlobs, openSalvage, readOnlyDisk, StorageError } from '../../storage/index.js';
 import type { RecoverableData } from '../contract/interface.js';

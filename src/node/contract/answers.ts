@@ -1,4 +1,4 @@
-import type { ReportedOutcome } from '../../state/batch-outcome.js';
+import type { ReportedOutcome } from '../../state/encoding/batch-outcome.js';
 import { GearmeshError } from '../../state/errors.js';
 import { type Limit, limitReached, tooLarge } from '../../state/limits.js';
 import type { Refusal, Settings } from '../../state/types.js';

@@ -1,5 +1,5 @@
 /** Bulk changes. A change is a series of steps; the caller keeps its position, so any node can take the next step. */
-import type { JobFilter } from '../../state/job-filter.js';
+import type { JobFilter } from '../../state/inspect/job-filter.js';
 import type { BulkAction } from '../../state/types.js';
 import type { Permission } from './permissions.js';
 

@@ -1,4 +1,4 @@
-import type { ReportedOutcome } from '../../state/batch-outcome.js';
+import type { ReportedOutcome } from '../../state/encoding/batch-outcome.js';
 import type { GearmeshError } from '../../state/errors.js';
 import type {
   JobPage,

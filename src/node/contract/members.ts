@@ -1,4 +1,4 @@
-import { parseAddress, showAddress } from '../../base/address.js';
+import { parseAddress, showAddress } from '../../base/wire/address.js';
 import { raftIdFromDiskId } from '../../consensus/index.js';
 import type { Membership, RaftId } from '../../consensus/types.js';
 import type { PeerAddress, Transport } from '../../peer/types.js';

@@ -1,7 +1,7 @@
 import type { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
 import { limitReached } from '../../state/limits.js';
-import { COMMON_LIMITS } from '../../state/setting-types.js';
+import { COMMON_LIMITS } from '../../state/settings/setting-types.js';
 import type { FunctionSpec, JobSpec } from '../../state/types.js';
 import type { KnownCluster } from './known-cluster.js';
 import { MEMORY_LOW_SHARE, type NodeOptions } from './options.js';

@@ -1,7 +1,7 @@
-import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { Random } from '../../base/random.js';
-import type { ZoneData } from '../../base/zone.js';
+import type { Clock } from '../../base/time/clock.js';
+import type { ZoneData } from '../../base/time/zone.js';
 import type { PeerAddress, Transport } from '../../peer/types.js';
 import type { Settings } from '../../state/types.js';
 import type { Disk } from '../../storage/disk.js';

@@ -1,4 +1,4 @@
-import type { Timing } from '../../base/cron-timing.js';
+import type { Timing } from '../../base/time/cron-timing.js';
 import type { ScheduleChange, ScheduleRequest } from '../../state/schedules/types.js';
 import type { Disposition, JobSpec } from '../../state/types.js';
 

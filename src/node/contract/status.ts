@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.js';
+import type { Clock } from '../../base/time/clock.js';
 import type { Role } from '../../consensus/types.js';
 import { FIRST_LEVEL } from '../../state/levels.js';
 import { Clocks, type ClocksParts } from './clocks.js';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.js';
+import type { Clock } from '../../base/time/clock.js';
 import { createConsensus, raftIdFromDiskId } from '../../consensus/index.js';
 import type { Consensus, HardState, InitialState, Membership, SnapshotMark } from '../../consensus/types.js';
 import { createCore } from '../../state/index.js';

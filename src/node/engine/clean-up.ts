@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.js';
+import type { Clock } from '../../base/time/clock.js';
 import type { Command } from '../../state/commands/declare.js';
 import { makeRoom } from '../../state/commands/make-room.js';
 import { dropUnused } from '../../state/commands/queues.js';

@@ -1,4 +1,4 @@
-import { ICU_ZONE_DATA } from '../../base/zone-data.js';
+import { ICU_ZONE_DATA } from '../../base/time/zone-data.js';
 import { nodeDown, nodeStalled, raiseLevel } from '../../state/commands/cluster.js';
 import type { Command } from '../../state/commands/declare.js';
 import { setZone } from '../../state/commands/zone.js';

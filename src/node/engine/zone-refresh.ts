@@ -1,6 +1,6 @@
-import type { Clock } from '../../base/clock.js';
-import { supersedes, type Zone, type ZoneData } from '../../base/zone.js';
-import { coveredUntil, sampleZone } from '../../base/zone-data.js';
+import type { Clock } from '../../base/time/clock.js';
+import { supersedes, type Zone, type ZoneData } from '../../base/time/zone.js';
+import { coveredUntil, sampleZone } from '../../base/time/zone-data.js';
 import type { Core } from '../../state/interface.js';
 
 /** Time between two comparisons of all zones. */

@@ -1,4 +1,4 @@
-import type { Timer } from '../../base/clock.js';
+import type { Timer } from '../../base/time/clock.js';
 import type { Announcement, PeerAddress } from '../../peer/types.js';
 import { type MemberList, peerAddresses, readMembers } from '../contract/members.js';
 import type { NodeOptions } from '../contract/options.js';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.js';
+import type { Clock } from '../../base/time/clock.js';
 import type { Announcement } from '../../peer/types.js';
 
 /** An announcement counts for this time. Nodes repeat theirs twice a second. */

@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.js';
+import type { Clock } from '../../base/time/clock.js';
 import type { Consensus, RaftMessage } from '../../consensus/types.js';
 import type { PeerFrame, Transport } from '../../peer/types.js';
 import type { KnownCluster } from '../contract/known-cluster.js';

@@ -1,5 +1,5 @@
 import { MalformedBytesError } from '../../base/bytes.js';
-import type { Clock, Timer } from '../../base/clock.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 import type { Consensus } from '../../consensus/types.js';
 import { checkBatch, encodeEntry } from '../../state/index.js';
 import type { Core, NextDue } from '../../state/interface.js';

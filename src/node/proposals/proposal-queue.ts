@@ -1,6 +1,6 @@
-import type { Clock, Timer } from '../../base/clock.js';
 import { invariant } from '../../base/invariant.js';
 import type { Log } from '../../base/log.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { BatchBuilder, Core } from '../../state/interface.js';
 import { limitReached } from '../../state/limits.js';

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../base/clock.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 
 /**
  * Batches the work of one turn of the event loop: `work` runs once after the I/O of the turn, however often `schedule` was

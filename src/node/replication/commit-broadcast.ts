@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.js';
+import type { Clock } from '../../base/time/clock.js';
 import type { Consensus, ConsensusStatus, RaftId } from '../../consensus/types.js';
 import type { KnownCluster } from '../contract/known-cluster.js';
 import type { StatusBoard } from '../contract/status.js';

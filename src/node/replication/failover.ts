@@ -1,6 +1,6 @@
-import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
 import type { Random } from '../../base/random.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 import type { KnownCluster } from '../contract/known-cluster.js';
 import type { PeerRequests } from './peer-requests.js';
 

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../base/clock.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 import { GearmeshError } from '../../state/errors.js';
 
 /** Interval between attempts while no leader is known. Consensus itself repeats an accepted request if the leader changes. */

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import type { Clock } from '../../base/clock.js';
+import type { Clock } from '../../base/time/clock.js';
 import type { LogEntry } from '../../consensus/types.js';
 import { SINCE } from '../../state/levels.js';
 import type { DataDirectory } from '../../storage/index.js';

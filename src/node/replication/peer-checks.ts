@@ -1,5 +1,5 @@
-import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import type { Clock } from '../../base/time/clock.js';
 import type { Consensus, RaftMessage } from '../../consensus/types.js';
 import type { Transport } from '../../peer/types.js';
 import type { LogCheck, NodeStatus } from '../contract/status.js';

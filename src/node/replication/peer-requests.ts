@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../base/clock.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 import type { PeerFrame, Transport } from '../../peer/types.js';
 import { GearmeshError } from '../../state/errors.js';
 import { errorFromWire, errorToWire } from './wire-error.js';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.js';
+import type { Clock } from '../../base/time/clock.js';
 import type { Consensus, Leadership, LogEntry, Output, RaftMessage } from '../../consensus/types.js';
 import type { Wal } from '../../storage/types.js';
 import type { NodeObserver } from '../contract/options.js';

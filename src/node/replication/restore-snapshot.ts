@@ -1,5 +1,5 @@
 import { MalformedBytesError } from '../../base/bytes.js';
-import type { Clock } from '../../base/clock.js';
+import type { Clock } from '../../base/time/clock.js';
 import type { Core } from '../../state/interface.js';
 import { OWN_PAGE_PREFIX } from '../../state/stores.js';
 import { type OpenSpill, StorageError } from '../../storage/index.js';

@@ -1,6 +1,6 @@
 import { ByteReader, ByteWriter } from '../../base/bytes.js';
-import type { Clock } from '../../base/clock.js';
-import type { Poller } from '../../state/pollers.js';
+import type { Clock } from '../../base/time/clock.js';
+import type { Poller } from '../../state/workers/pollers.js';
 
 /** Cost of a chunk in addition to its bytes, so that empty chunks are limited as well. */
 const CHUNK_COST_BYTES = 64;

@@ -1,5 +1,4 @@
 import { sendUnlessRefused } from '../../base/partial-batch.js';
-import { outcomesBytes } from '../../state/batch-outcome.js';
 import type { Command } from '../../state/commands/declare.js';
 import {
   acks,
@@ -11,6 +10,7 @@ import {
 } from '../../state/commands/leases.js';
 import { appendLog } from '../../state/commands/reports.js';
 import { credit, sessionClose, sessionDetach, sessionFunctions } from '../../state/commands/sessions.js';
+import { outcomesBytes } from '../../state/encoding/batch-outcome.js';
 import type { GearmeshError } from '../../state/errors.js';
 import { SINCE } from '../../state/levels.js';
 import type { FunctionSpec, LeaseLostReason, Outcome } from '../../state/types.js';
@@ -24,12 +24,12 @@ import type {
   WorkerSession,
 } from '../contract/interface.js';
 import { nameOf } from '../contract/memory-room.js';
-import { placeOutcome, resultBlob, splitOutcomes, unsupported } from '../contract/outcome-parts.js';
 import { proposeCommand, proposeForAnswer } from '../proposals/propose.js';
 import { AckWatch } from './ack-watch.js';
 import { Acknowledgements } from './acknowledgements.js';
 import { AssignmentQueue } from './assignment-queue.js';
 import { JobPace } from './job-pace.js';
+import { placeOutcome, resultBlob, splitOutcomes, unsupported } from './outcome-parts.js';
 import {
   hasEnded,
   type SentJob,

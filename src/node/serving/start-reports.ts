@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../base/clock.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 import { startReserved } from '../../state/commands/leases.js';
 import { CommandBuffer } from '../proposals/command-buffer.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.js';
+import type { Clock } from '../../base/time/clock.js';
 import type { PeerRequests } from '../replication/peer-requests.js';
 import type { TimedDisk } from './timed-disk.js';
 import type { Vitals } from './vitals.js';

@@ -1,5 +1,5 @@
 import type { Log } from '../../base/log.js';
-import { roughly } from '../../base/phrases.js';
+import { roughly } from '../../base/text/phrases.js';
 import type { KnownCluster } from '../contract/known-cluster.js';
 import type { HealthStatus, NodeStatus, SicknessKind, StatusBoard } from '../contract/status.js';
 import { DiskComparison, type DiskComparisonParts } from './disk-comparison.js';

@@ -1,5 +1,5 @@
-import type { Clock, Timer } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import type { Clock, Timer } from '../../base/time/clock.js';
 import { lacksDescriptors, StorageError } from '../../storage/index.js';
 import type { NodeObserver } from '../contract/options.js';
 

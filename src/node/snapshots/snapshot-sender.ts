@@ -1,5 +1,5 @@
-import type { Clock } from '../../base/clock.js';
 import type { Log } from '../../base/log.js';
+import type { Clock } from '../../base/time/clock.js';
 import { messageToWire } from '../../consensus/index.js';
 import type { Consensus, RaftMessage, SnapshotMark } from '../../consensus/types.js';
 import type { PeerFrame, Transport } from '../../peer/types.js';

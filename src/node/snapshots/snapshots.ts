@@ -1,6 +1,6 @@
-import type { Clock } from '../../base/clock.js';
 import { invariant } from '../../base/invariant.js';
 import type { Log } from '../../base/log.js';
+import type { Clock } from '../../base/time/clock.js';
 import type { Consensus, RaftMessage, SnapshotMark } from '../../consensus/types.js';
 import type { PeerFrame, Transport } from '../../peer/types.js';
 import type { Core } from '../../state/interface.js';

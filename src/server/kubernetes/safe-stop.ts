@@ -2,8 +2,9 @@
  * Keeps the majority while Kubernetes replaces pods. The controller of a StatefulSet deletes the last outdated pod even if a pod
  * with a lower number is down, and ignores the disruption budget. So a node continues after SIGTERM until it is not needed.
  */
-import type { Clock } from '../../base/clock.js';
+
 import type { Log } from '../../base/log.js';
+import type { Clock } from '../../base/time/clock.js';
 import { checkRestart, type RestartCheck } from '../../health/restart-check.js';
 import type { ClusterView, NodeApi } from '../../node/index.js';
 import { DeletedError, type StatefulSet } from './stateful-set.js';

@@ -1,6 +1,6 @@
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
 import { measureMemory } from 'node:vm';
-import type { Clock } from '../../base/clock.js';
+import type { Clock } from '../../base/time/clock.js';
 import { MEMORY_CROWDED_SHARE, type MemoryGauge } from '../../node/index.js';
 import type { ServerMemory } from './server-memory.js';
 

@@ -1,6 +1,6 @@
 import type { ByteReader, ByteWriter } from '../../base/bytes.js';
-import { type Format, f64, list, text } from '../format.js';
-import { record } from '../record-format.js';
+import { type Format, f64, list, text } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
 import { type Pages, PlainPage } from '../snapshot/page.js';
 import { ListPage } from '../tables/list-pages.js';
 import { auditHash } from './audit-hash.js';

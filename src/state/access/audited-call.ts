@@ -1,5 +1,5 @@
-import { bool, type Format, list, text } from '../format.js';
-import { record } from '../record-format.js';
+import { bool, type Format, list, text } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
 import type { Actor } from './types.js';
 
 /** Outcome in the audit record of a change that is executed outside the state machine. */

@@ -1,5 +1,4 @@
-import { variants } from '../codec.js';
-import type { FieldViolation } from '../errors.js';
+import { variants } from '../encoding/codec.js';
 import {
   bool,
   converted,
@@ -11,8 +10,9 @@ import {
   type ReadOf,
   text,
   u8,
-} from '../format.js';
-import { type Fields, record } from '../record-format.js';
+} from '../encoding/format.js';
+import { type Fields, record } from '../encoding/record-format.js';
+import type { FieldViolation } from '../errors.js';
 import { grantProblems, tokenNameProblem, violationsOf } from './names.js';
 import { KEY_DIGEST_BYTES, KEY_ID_BYTES, type KeyDigest } from './token-text.js';
 import { type Grant, ROLES, type Role } from './types.js';

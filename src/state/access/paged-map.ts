@@ -1,5 +1,5 @@
 import type { ByteReader, ByteWriter } from '../../base/bytes.js';
-import type { Format } from '../format.js';
+import type { Format } from '../encoding/format.js';
 import { type Pages, PlainPage } from '../snapshot/page.js';
 import { mixText } from '../tables/hash.js';
 

@@ -1,6 +1,6 @@
 import type { ByteReader } from '../../base/bytes.js';
-import { converted, type Format, f64, list, text, u8 } from '../format.js';
-import { record } from '../record-format.js';
+import { converted, type Format, f64, list, text, u8 } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
 import type { Pages } from '../snapshot/page.js';
 import { KEY_DIGEST } from './changes.js';
 import { PagedMap } from './paged-map.js';

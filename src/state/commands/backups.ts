@@ -1,7 +1,7 @@
-import { count } from '../format.js';
+import { count } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
 import { SINCE } from '../levels.js';
 import { reopen } from '../matching/match.js';
-import { record } from '../record-format.js';
 import { declare } from './declare.js';
 import { answer } from './result.js';
 

@@ -1,12 +1,12 @@
-import { type NodeUp, UnknownCommandError } from '../codec.js';
-import { bool, converted, count, f64, list, u32 } from '../format.js';
+import { type NodeUp, UnknownCommandError } from '../encoding/codec.js';
+import { bool, converted, count, f64, list, u32 } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
 import { startWaiterGrace } from '../jobs/waiters.js';
 import { SINCE, SUPPORTED_LEVEL } from '../levels.js';
 import type { NodeState } from '../nodes.js';
-import { record } from '../record-format.js';
-import { isValidSetting, SETTING_KEYS, settingKeys } from '../settings.js';
+import { isValidSetting, SETTING_KEYS, settingKeys } from '../settings/settings.js';
 import type { State } from '../state.js';
-import { addSweep, SWEEP } from '../sweep.js';
+import { addSweep, SWEEP } from '../sweeps/sweep.js';
 import type { Settings } from '../types.js';
 import { declare } from './declare.js';
 import { answer, refuse } from './result.js';

@@ -1,6 +1,6 @@
 import { type ByteReader, ByteWriter } from '../../base/bytes.js';
-import { UnknownCommandError } from '../codec.js';
-import type { Format } from '../format.js';
+import { UnknownCommandError } from '../encoding/codec.js';
+import type { Format } from '../encoding/format.js';
 import type { BatchBuilder } from '../interface.js';
 import type { State } from '../state.js';
 

@@ -1,3 +1,5 @@
+import { text } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
 import { hasLimits } from '../flow/flow.js';
 import { changedFlow, FLOW_CHANGE, KEY_CHANGE } from '../flow/format.js';
 import { isKeyInUse, keysFull } from '../flow/job-steps.js';
@@ -14,9 +16,7 @@ import {
   RATE_PER_MS_MIN,
 } from '../flow/types.js';
 import { setFlow } from '../flow/upkeep.js';
-import { text } from '../format.js';
 import { SINCE } from '../levels.js';
-import { record } from '../record-format.js';
 import type { State } from '../state.js';
 import { declare } from './declare.js';
 import { findOrCreate, QUEUE } from './queues.js';

@@ -1,11 +1,11 @@
-import { text } from '../format.js';
+import { text } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
 import { GROUP_OPTIONS, REACH } from '../groups/format.js';
 import { cancelGroup, closeGroup, countedGroups, deleteGroup, recount } from '../groups/lifecycle.js';
 import { isWorkflow } from '../groups/roles.js';
 import { Group } from '../groups/table.js';
 import { GROUP_DEPTH_MAX, type GroupOptions, type Objection } from '../groups/types.js';
 import { SINCE } from '../levels.js';
-import { record } from '../record-format.js';
 import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
 import type { Refusal } from '../types.js';

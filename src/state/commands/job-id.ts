@@ -1,5 +1,5 @@
-import { ALIAS } from '../dedupe.js';
 import { recordOf } from '../jobs/record.js';
+import { ALIAS } from '../repeats/dedupe.js';
 import type { State } from '../state.js';
 import { type JobId, mixId } from '../tables/hash.js';
 

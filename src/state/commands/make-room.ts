@@ -1,10 +1,10 @@
-import { u32 } from '../format.js';
+import { u32 } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
 import { deleteGroup, toEvict } from '../groups/lifecycle.js';
 import { deleteEnded, endedCount } from '../jobs/ended.js';
 import { FAILED } from '../jobs/fields.js';
 import { recordOf } from '../jobs/record.js';
 import { SINCE } from '../levels.js';
-import { record } from '../record-format.js';
 import type { State } from '../state.js';
 import { FETCH_MS } from '../timers.js';
 import { declare } from './declare.js';

@@ -1,19 +1,19 @@
 /** Signals and messages, and the jobs that messages start. */
 import { createHash } from 'node:crypto';
 import { ByteReader } from '../../base/bytes.js';
-import { takeBlob } from '../blob-claims.js';
-import { BLOB_CLAIM } from '../blob-refs.js';
-import { ALIAS } from '../dedupe.js';
-import { optional, type ReadOf, text, u32 } from '../format.js';
+import { takeBlob } from '../blobs/blob-claims.js';
+import { BLOB_CLAIM } from '../blobs/blob-refs.js';
+import { optional, type ReadOf, text, u32 } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
+import { ID } from '../encoding/shared-formats.js';
 import { nextId } from '../groups/fan-out.js';
 import { settle } from '../groups/settle.js';
 import { RUNNING } from '../jobs/fields.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import { SINCE } from '../levels.js';
 import { matchAll } from '../matching/match.js';
-import { record } from '../record-format.js';
+import { ALIAS } from '../repeats/dedupe.js';
 import { idAt } from '../schedules/ids.js';
-import { ID } from '../shared-formats.js';
 import type { State } from '../state.js';
 import {
   changeEntry,

@@ -1,17 +1,16 @@
 import type { ByteReader } from '../../base/bytes.js';
 import { MalformedBytesError } from '../../base/bytes.js';
-import { blobLimit, blobRefusal, takeBlob } from '../blob-claims.js';
-import { BLOB_CLAIM, type BlobClaim } from '../blob-refs.js';
-import { bodyLength, hasContent } from '../bodies.js';
-import { OUTCOME, RETRYABLE } from '../codec.js';
-import { ALIAS } from '../dedupe.js';
+import { blobLimit, blobRefusal, takeBlob } from '../blobs/blob-claims.js';
+import { BLOB_CLAIM, type BlobClaim } from '../blobs/blob-refs.js';
+import { bodyLength, hasContent } from '../encoding/bodies.js';
+import { OUTCOME, RETRYABLE } from '../encoding/codec.js';
+import { bytes, list, readCount, text } from '../encoding/format.js';
 import { IN_PLACE_REASON } from '../failure-types.js';
 import { LIMIT_USE } from '../flow/format.js';
 import { pauseKeyOf } from '../flow/job-steps.js';
 import { CACHED_KEYS, PREFETCHED, prefetchOutcomes } from '../flow/prefetch.js';
 import { reportUse } from '../flow/shared.js';
 import type { LimitUse } from '../flow/types.js';
-import { bytes, list, readCount, text } from '../format.js';
 import {
   endBetweenAttempts,
   endCancelled,
@@ -29,6 +28,7 @@ import { removeCheckpoint } from '../jobs/reports.js';
 import { SINCE } from '../levels.js';
 import { matchLater } from '../matching/availability.js';
 import { removeIfDone } from '../matching/classes.js';
+import { ALIAS } from '../repeats/dedupe.js';
 import type { State } from '../state.js';
 import { CLEANED_UP, type JobError, type Refusal, UNSTARTED_REASON } from '../types.js';
 import { grant } from './sessions.js';

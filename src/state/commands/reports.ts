@@ -1,9 +1,9 @@
-import { bytes, count, optional, text } from '../format.js';
+import { bytes, count, optional, text } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
 import { start } from '../jobs/leases.js';
 import { type JobRecord, recordOf } from '../jobs/record.js';
 import { appendToLog, storeCheckpoint } from '../jobs/reports.js';
 import { SINCE } from '../levels.js';
-import { record } from '../record-format.js';
 import type { State } from '../state.js';
 import { declare } from './declare.js';
 import { answer, refuse } from './result.js';

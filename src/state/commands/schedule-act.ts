@@ -1,8 +1,8 @@
-import { countTimes } from '../../base/cron-timing.js';
-import { variants } from '../codec.js';
-import { count, type ReadOf } from '../format.js';
+import { countTimes } from '../../base/time/cron-timing.js';
+import { variants } from '../encoding/codec.js';
+import { count, type ReadOf } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
 import { SINCE } from '../levels.js';
-import { record } from '../record-format.js';
 import { digestOf } from '../schedules/format.js';
 import { requestedIdAt } from '../schedules/ids.js';
 import { setPaused, timesOf, touchSchedule } from '../schedules/plan.js';

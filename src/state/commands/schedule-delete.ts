@@ -1,9 +1,9 @@
-import { Dedupe } from '../dedupe.js';
-import { type ReadOf, text } from '../format.js';
-import { record } from '../record-format.js';
+import { type ReadOf, text } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
+import { ID } from '../encoding/shared-formats.js';
+import { Dedupe } from '../repeats/dedupe.js';
 import { clearTimer } from '../schedules/plan.js';
 import type { Schedule } from '../schedules/table.js';
-import { ID } from '../shared-formats.js';
 import type { State } from '../state.js';
 import { declare } from './declare.js';
 import { answer, refuse } from './result.js';

@@ -1,13 +1,13 @@
 /** The steps that all changes of an existing schedule share. */
 
-import { ALIAS } from '../dedupe.js';
-import { type ReadOf, text } from '../format.js';
-import { record } from '../record-format.js';
+import { type ReadOf, text } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
+import { ID } from '../encoding/shared-formats.js';
+import { ALIAS } from '../repeats/dedupe.js';
 import { digestOf } from '../schedules/format.js';
 import { plan } from '../schedules/plan.js';
 import type { Schedule } from '../schedules/table.js';
 import { DISPOSITIONS } from '../schedules/types.js';
-import { ID } from '../shared-formats.js';
 import type { State } from '../state.js';
 import { type JobId, mixId, mixText } from '../tables/hash.js';
 import type { CommandResult } from '../types.js';

@@ -1,11 +1,11 @@
-import { NO_CALENDAR } from '../../base/calendar.js';
-import type { Timing } from '../../base/cron-timing.js';
-import { offsetAt } from '../../base/zone.js';
-import { variants } from '../codec.js';
-import { bool, count, optional, type ReadOf, text } from '../format.js';
+import { NO_CALENDAR } from '../../base/time/calendar.js';
+import type { Timing } from '../../base/time/cron-timing.js';
+import { offsetAt } from '../../base/time/zone.js';
+import { variants } from '../encoding/codec.js';
+import { bool, count, optional, type ReadOf, text } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
 import { SINCE } from '../levels.js';
-import { record } from '../record-format.js';
-import { repetitionDigest } from '../repetition.js';
+import { repetitionDigest } from '../repeats/repetition.js';
 import { digestOf, TIMING } from '../schedules/format.js';
 import { jitterDelayMs, timesOf, touchSchedule } from '../schedules/plan.js';
 import type { Schedule } from '../schedules/table.js';

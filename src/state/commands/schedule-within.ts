@@ -1,8 +1,8 @@
-import { variants } from '../codec.js';
-import { list, text } from '../format.js';
+import { variants } from '../encoding/codec.js';
+import { list, text } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
 import { reaches } from '../groups/table.js';
 import { SINCE } from '../levels.js';
-import { record } from '../record-format.js';
 import type { State } from '../state.js';
 import type { JobId } from '../tables/hash.js';
 import { declare } from './declare.js';

@@ -1,17 +1,17 @@
-import { count, fixedBytes, list, type ReadOf, text } from '../format.js';
+import { count, fixedBytes, list, type ReadOf, text } from '../encoding/format.js';
+import { bit, flags, record } from '../encoding/record-format.js';
+import { FUNCTION_SPECS } from '../encoding/shared-formats.js';
 import { acknowledge, holderOf, recountRunning, start } from '../jobs/leases.js';
 import { recordOf } from '../jobs/record.js';
 import { SINCE } from '../levels.js';
 import { matchLater, updateAvailability } from '../matching/availability.js';
 import type { Session } from '../matching/class.js';
 import { checkFunctions, clearGrace, joinClass, leaveClass } from '../matching/classes.js';
-import { bit, flags, record } from '../record-format.js';
 import { exceeds } from '../reserves.js';
-import { close, closeDisconnected, detach, releaseUnclaimed } from '../sessions-end.js';
-import { FUNCTION_SPECS } from '../shared-formats.js';
 import type { State } from '../state.js';
-import { addSweep, SWEEP } from '../sweep.js';
+import { addSweep, SWEEP } from '../sweeps/sweep.js';
 import type { FunctionSpec } from '../types.js';
+import { close, closeDisconnected, detach, releaseUnclaimed } from '../workers/sessions-end.js';
 import { declare } from './declare.js';
 import { answer, refuse, refuseLimit } from './result.js';
 

@@ -1,12 +1,12 @@
+import { count, list, optional, type ReadOf, text, u32 } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
 import { joinShared, leaveShared, reviewShared } from '../flow/shared.js';
 import { SharedLimit } from '../flow/shared-table.js';
 import { NO_SHARED_LIMIT, type SharedSettings } from '../flow/types.js';
-import { count, list, optional, type ReadOf, text, u32 } from '../format.js';
 import type { FunctionState } from '../functions.js';
 import { REACH } from '../groups/format.js';
 import { reaches } from '../groups/table.js';
 import { SINCE } from '../levels.js';
-import { record } from '../record-format.js';
 import type { State } from '../state.js';
 import { declare } from './declare.js';
 import { answer, refuse, refuseLimit } from './result.js';

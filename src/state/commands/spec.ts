@@ -1,12 +1,12 @@
 import type { ByteReader } from '../../base/bytes.js';
 import { MalformedBytesError } from '../../base/bytes.js';
-import { writeSpec } from '../batch-spec.js';
-import { BLOB_CLAIM, type BlobClaim } from '../blob-refs.js';
-import { bodyLength } from '../bodies.js';
-import { FALLBACKS_SHIFT, SPEC_FLAG } from '../codec.js';
-import { type Format, readCount } from '../format.js';
+import { BLOB_CLAIM, type BlobClaim } from '../blobs/blob-refs.js';
+import { writeSpec } from '../encoding/batch-spec.js';
+import { bodyLength } from '../encoding/bodies.js';
+import { FALLBACKS_SHIFT, SPEC_FLAG } from '../encoding/codec.js';
+import { type Format, readCount } from '../encoding/format.js';
+import { SUBMITTED_RETRY, withFallbacks } from '../encoding/shared-formats.js';
 import { RELATIONS } from '../groups/format.js';
-import { SUBMITTED_RETRY, withFallbacks } from '../shared-formats.js';
 import type { JobId } from '../tables/hash.js';
 import { ALL_FALLBACKS, ENDLESS_RETRY, type JobSpec, type Relations, type RetryPolicy } from '../types.js';
 

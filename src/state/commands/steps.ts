@@ -1,13 +1,13 @@
-import { releaseBlob, takeBlob } from '../blob-claims.js';
-import { BLOB_CLAIM } from '../blob-refs.js';
-import { count, list, optional, type ReadOf, text, u32 } from '../format.js';
+import { releaseBlob, takeBlob } from '../blobs/blob-claims.js';
+import { BLOB_CLAIM } from '../blobs/blob-refs.js';
+import { count, list, optional, type ReadOf, text, u32 } from '../encoding/format.js';
+import { bit, flags, record, unless } from '../encoding/record-format.js';
 import { countedGroups, recount } from '../groups/lifecycle.js';
 import { Group } from '../groups/table.js';
 import { start } from '../jobs/leases.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
 import { changeContent } from '../jobs/update.js';
 import { SINCE } from '../levels.js';
-import { bit, flags, record, unless } from '../record-format.js';
 import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
 import { expireChildren, stopChildren } from '../steps/ending.js';

@@ -1,14 +1,14 @@
 import type { ByteReader } from '../../base/bytes.js';
-import { blobLimit } from '../blob-claims.js';
+import { blobLimit } from '../blobs/blob-claims.js';
+import { ulidOf } from '../encoding/ulid-words.js';
 import { isKeyInUse, keysFull } from '../flow/job-steps.js';
 import { takesGuests } from '../groups/guests.js';
 import type { Group } from '../groups/table.js';
 import { recordSubmitter } from '../jobs/waiters.js';
 import { SINCE } from '../levels.js';
-import { repeats, repetitionDigest } from '../repetition.js';
+import { repeats, repetitionDigest } from '../repeats/repetition.js';
 import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
-import { ulidOf } from '../ulid-words.js';
 import { decideJoining } from '../unique/holders.js';
 import { acceptSubmission, isLate, submitterWaits } from './accept.js';
 import { SubmittedSpec } from './spec.js';

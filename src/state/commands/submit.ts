@@ -1,7 +1,6 @@
 import type { ByteReader } from '../../base/bytes.js';
-import { blobLimit, blobRefusal } from '../blob-claims.js';
-import { SPEC_FLAG } from '../codec.js';
-import { ALIAS, Dedupe } from '../dedupe.js';
+import { blobLimit, blobRefusal } from '../blobs/blob-claims.js';
+import { SPEC_FLAG } from '../encoding/codec.js';
 import { isKeyInUse, keysFull } from '../flow/job-steps.js';
 import { CACHED_KEYS, PREFETCHED, prefetchSubmissions } from '../flow/prefetch.js';
 import { costIn } from '../flow/shared.js';
@@ -10,7 +9,8 @@ import { isYoungerThanGroup, type Pending, relationsDenial, relationsLimit } fro
 import { recordOf } from '../jobs/record.js';
 import { recordSubmitter } from '../jobs/waiters.js';
 import { SINCE } from '../levels.js';
-import { repeats, repetitionDigestOfJob } from '../repetition.js';
+import { ALIAS, Dedupe } from '../repeats/dedupe.js';
+import { repeats, repetitionDigestOfJob } from '../repeats/repetition.js';
 import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
 import { isLockedByOwner } from '../steps/suspension.js';

@@ -1,13 +1,13 @@
 import { ByteWriter } from '../../base/bytes.js';
-import { readSubmission, writeMeta } from '../bodies.js';
-import { bytes, count, oneOf, optional, text, type WrittenOf } from '../format.js';
+import { readSubmission, writeMeta } from '../encoding/bodies.js';
+import { bytes, count, oneOf, optional, text, type WrittenOf } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
 import { QUEUED } from '../jobs/fields.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
 import { type Content, changeWaiting, payloadBody } from '../jobs/update.js';
 import { SINCE } from '../levels.js';
-import { purgeEarly } from '../purge.js';
-import { record } from '../record-format.js';
 import type { State } from '../state.js';
+import { purgeEarly } from '../sweeps/purge.js';
 import type { PriorityRank } from '../types.js';
 import { declare } from './declare.js';
 import { findJob } from './job-id.js';

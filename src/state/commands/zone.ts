@@ -1,4 +1,4 @@
-import { supersedes } from '../../base/zone.js';
+import { supersedes } from '../../base/time/zone.js';
 import { SINCE } from '../levels.js';
 import { ZONE } from '../schedules/format.js';
 import { replanAll } from '../schedules/plan.js';

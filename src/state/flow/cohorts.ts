@@ -1,11 +1,11 @@
 import type { ByteReader } from '../../base/bytes.js';
 import { Counts } from '../../base/counts.js';
-import { NewerStateError } from '../codec.js';
-import { converted, text, u32 } from '../format.js';
+import { NewerStateError } from '../encoding/codec.js';
+import { converted, text, u32 } from '../encoding/format.js';
+import { record, storedIf } from '../encoding/record-format.js';
 import { TIES, type Ties } from '../groups/format.js';
 import type { Decision } from '../groups/types.js';
 import type { JobList } from '../jobs/table.js';
-import { record, storedIf } from '../record-format.js';
 import type { Pages } from '../snapshot/page.js';
 import { type Hash64, mixText } from '../tables/hash.js';
 import { hashEncoded, RowTable } from '../tables/row-table.js';

@@ -1,5 +1,5 @@
-import { type ReadOf, u32 } from '../format.js';
-import { record } from '../record-format.js';
+import { type ReadOf, u32 } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
 import type { PriorityRank } from '../types.js';
 import { changedFlow, FLOW_CHANGE } from './format.js';
 import { GATE, Gate, HOLD } from './gate.js';

@@ -1,6 +1,6 @@
 /** Formats of limits, in commands and in snapshots. */
-import { converted, count, type Format, optional, u32 } from '../format.js';
-import { bit, flags, record, unless } from '../record-format.js';
+import { converted, count, type Format, optional, u32 } from '../encoding/format.js';
+import { bit, flags, record, unless } from '../encoding/record-format.js';
 import type { FlowChange, FlowLimit, KeyChange, LimitChange, QueueFlow } from './types.js';
 
 export const LIMIT: Format<FlowLimit> = converted(

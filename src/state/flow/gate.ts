@@ -1,5 +1,5 @@
-import { converted, f64, list, u8 } from '../format.js';
-import { record } from '../record-format.js';
+import { converted, f64, list, u8 } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
 import type { Hash64 } from '../tables/hash.js';
 import type { FlowLimit } from './types.js';
 

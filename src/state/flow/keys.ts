@@ -1,6 +1,6 @@
 import type { ByteReader } from '../../base/bytes.js';
-import { f64, text, u32 } from '../format.js';
-import { bit, flags, record, unless } from '../record-format.js';
+import { f64, text, u32 } from '../encoding/format.js';
+import { bit, flags, record, unless } from '../encoding/record-format.js';
 import type { Pages } from '../snapshot/page.js';
 import { type Hash64, mixText } from '../tables/hash.js';
 import { HashIndex } from '../tables/hash-index.js';

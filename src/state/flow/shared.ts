@@ -1,6 +1,6 @@
 /** The rules of shared limits: members, costs, pauses and turns. */
 import { NO_BYTES } from '../../base/bytes.js';
-import { numberIn } from '../bodies.js';
+import { numberIn } from '../encoding/bodies.js';
 import type { FunctionState } from '../functions.js';
 import { PAYLOAD } from '../jobs/fields.js';
 import type { JobRecord } from '../jobs/record.js';

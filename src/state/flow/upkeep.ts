@@ -1,6 +1,6 @@
 import type { FunctionState } from '../functions.js';
 import type { State } from '../state.js';
-import { addSweep, SWEEP, type Sweep } from '../sweep.js';
+import { addSweep, SWEEP, type Sweep } from '../sweeps/sweep.js';
 import { dropUnusedFlow, ensureFlow, reviewFunction, reviewKey } from './review.js';
 import { reviewShared } from './shared.js';
 import { SHARED_TIMERS } from './shared-table.js';

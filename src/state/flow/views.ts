@@ -1,8 +1,8 @@
+import { ulidOf } from '../encoding/ulid-words.js';
 import type { FunctionState } from '../functions.js';
 import { QUEUED } from '../jobs/fields.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import type { State } from '../state.js';
-import { ulidOf } from '../ulid-words.js';
 import { type Flow, PRIORITIES } from './flow.js';
 import { type Gate, HOLD } from './gate.js';
 import { Key } from './keys.js';

@@ -1,15 +1,15 @@
 import type { SubmittedSpec } from '../commands/spec.js';
-import { Dedupe } from '../dedupe.js';
+import { ulidOf } from '../encoding/ulid-words.js';
 import type { FunctionState } from '../functions.js';
 import { jobId } from '../inspect/by-id.js';
 import { findRecord, recordOf } from '../jobs/record.js';
 import { SINCE } from '../levels.js';
+import { Dedupe } from '../repeats/dedupe.js';
 import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
 import type { FunctionName } from '../tables/function-order.js';
 import { mixId } from '../tables/hash.js';
 import type { Refusal, Settings } from '../types.js';
-import { ulidOf } from '../ulid-words.js';
 import { type Condition, FROM_ACCEPTANCE, type Ties } from './format.js';
 import { groupOf } from './members.js';
 import { rolesOf } from './roles.js';

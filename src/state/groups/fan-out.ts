@@ -1,15 +1,15 @@
 import { ByteWriter, NO_BYTES } from '../../base/bytes.js';
-import { readResult, readSubmission, writeMeta } from '../bodies.js';
 import { createJob } from '../commands/accept.js';
 import { SubmittedSpec } from '../commands/spec.js';
 import { countedJobs } from '../commands/submit.js';
+import { readResult, readSubmission, writeMeta } from '../encoding/bodies.js';
 import { end } from '../jobs/ended.js';
 import { FAILED, RESULT, SUCCEEDED } from '../jobs/fields.js';
 import { unqueue } from '../jobs/lifecycle.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import { ownRetry } from '../jobs/retry-policy.js';
 import { payloadBody } from '../jobs/update.js';
-import { digestWithTrace } from '../repetition.js';
+import { digestWithTrace } from '../repeats/repetition.js';
 import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
 import { mix32, mixId } from '../tables/hash.js';

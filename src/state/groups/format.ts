@@ -1,6 +1,6 @@
 /** Formats of relations, in submissions and in cohorts. */
-import { bool, count, type Format, f64, list, oneOf, optional, text, u8 } from '../format.js';
-import { bit, flags, record, unless } from '../record-format.js';
+import { bool, count, type Format, f64, list, oneOf, optional, text, u8 } from '../encoding/format.js';
+import { bit, flags, record, unless } from '../encoding/record-format.js';
 import { type After, ALL_ON, type Reach, type Relations } from './types.js';
 
 export const REACH: Format<Reach> = optional(list(text), null);

@@ -1,15 +1,15 @@
-import { readSubmission } from '../bodies.js';
 import { findJob } from '../commands/job-id.js';
+import { readSubmission } from '../encoding/bodies.js';
 import { GearmeshError } from '../errors.js';
 import { jobId } from '../inspect/by-id.js';
-import { readCost, type SeqPage, selectJobs } from '../job-filter.js';
+import { readCost, type SeqPage, selectJobs } from '../inspect/job-filter.js';
+import { jobView } from '../inspect/views.js';
 import { PAYLOAD } from '../jobs/fields.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import { payloadBody } from '../jobs/update.js';
 import type { State } from '../state.js';
 import { groupIdOf, ownedGroup } from '../steps/journal.js';
 import type { InputPage } from '../types.js';
-import { jobView } from '../views.js';
 import type { Condition, Ties } from './format.js';
 import { groupOf, groupsAwaiting, hasGivenWay } from './members.js';
 import { type Group, reaches } from './table.js';

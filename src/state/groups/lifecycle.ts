@@ -2,7 +2,7 @@ import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import type { State } from '../state.js';
 import { changeHead, hasLiveChildren, headOf } from '../steps/journal.js';
 import { wakeIfReady } from '../steps/suspension.js';
-import { addSweep, SWEEP } from '../sweep.js';
+import { addSweep, SWEEP } from '../sweeps/sweep.js';
 import { decide, endingOf, noteEnding } from './conditions.js';
 import type { Guest } from './guest-table.js';
 import type { CountName, Group } from './table.js';

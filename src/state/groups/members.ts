@@ -4,7 +4,7 @@ import { RUNNING, SUCCEEDED } from '../jobs/fields.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
 import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
-import { purges } from '../sweep.js';
+import { purges } from '../sweeps/sweep.js';
 import { currentEnding, decide, endingOf, isSuperseded } from './conditions.js';
 import type { Ties } from './format.js';
 import { recount, resumeGroup, reviewGroup } from './lifecycle.js';

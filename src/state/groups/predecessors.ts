@@ -1,7 +1,7 @@
 import type { ByteReader } from '../../base/bytes.js';
+import { f64, oneOf } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
 import type { Cohort } from '../flow/cohorts.js';
-import { f64, oneOf } from '../format.js';
-import { record } from '../record-format.js';
 import type { Pages } from '../snapshot/page.js';
 import type { Hash64 } from '../tables/hash.js';
 import { RowTable } from '../tables/row-table.js';

@@ -1,6 +1,6 @@
 import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
-import { addSweep, SWEEP } from '../sweep.js';
+import { addSweep, SWEEP } from '../sweeps/sweep.js';
 import { currentEnding, noteEnding } from './conditions.js';
 import { recount, reviewGroup } from './lifecycle.js';
 import { countConditions, linkCohort } from './members.js';

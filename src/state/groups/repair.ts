@@ -5,7 +5,7 @@ import { block } from '../jobs/queueing.js';
 import { type JobRecord, recordOf } from '../jobs/record.js';
 import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
-import { purges } from '../sweep.js';
+import { purges } from '../sweeps/sweep.js';
 import { groupOf, groupsAwaiting } from './members.js';
 
 /* A retry and the reactions to the failure compete. A reaction that has not started waits again; an undo that has started wins. */

@@ -5,9 +5,9 @@ import { CANCELLED, EXPIRED, JOBS_PER_PAGE, RUNNING } from '../jobs/fields.js';
 import { unqueue } from '../jobs/lifecycle.js';
 import { endWaiting, queueAt } from '../jobs/queueing.js';
 import { type JobRecord, recordIn, recordOf } from '../jobs/record.js';
-import { purgeEarly } from '../purge.js';
 import type { State } from '../state.js';
-import type { Sweep } from '../sweep.js';
+import { purgeEarly } from '../sweeps/purge.js';
+import type { Sweep } from '../sweeps/sweep.js';
 import { uniqueHolder } from '../unique/holders.js';
 import {
   awaitsTurn,

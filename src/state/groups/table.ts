@@ -1,10 +1,10 @@
 import type { ByteReader } from '../../base/bytes.js';
 import { Counts } from '../../base/counts.js';
 import { matches } from '../access/names.js';
+import { f64, list, text, u8 } from '../encoding/format.js';
+import { bit, flags, record, unless } from '../encoding/record-format.js';
 import type { Cohort } from '../flow/cohorts.js';
-import { f64, list, text, u8 } from '../format.js';
 import { SINCE } from '../levels.js';
-import { bit, flags, record, unless } from '../record-format.js';
 import type { Pages } from '../snapshot/page.js';
 import type { Hash64 } from '../tables/hash.js';
 import { hashEncoded, RowTable } from '../tables/row-table.js';

@@ -1,4 +1,4 @@
-import { readSubmission } from '../bodies.js';
+import { readSubmission } from '../encoding/bodies.js';
 import { FAILED } from '../jobs/fields.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
 import { payloadBody } from '../jobs/update.js';

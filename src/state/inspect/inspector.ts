@@ -1,13 +1,13 @@
 import { findTombstone } from '../commands/job-id.js';
 import { JOBS_PER_PAGE, RUNNING, SUCCEEDED } from '../jobs/fields.js';
 import { recordOf } from '../jobs/record.js';
-import type { Poller } from '../pollers.js';
 import type { State } from '../state.js';
 import { JOB_STATES, type SessionView } from '../types.js';
-import { endedView, jobView, sessionView } from '../views.js';
+import type { Poller } from '../workers/pollers.js';
 import { jobId, recordById } from './by-id.js';
 import { Scan } from './scan.js';
 import type { HeldJob, Inspector } from './types.js';
+import { endedView, jobView, sessionView } from './views.js';
 
 const inspectors = new WeakMap<State, Inspector>();
 

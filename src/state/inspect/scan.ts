@@ -1,7 +1,6 @@
 import type { Exhaustive } from '../../base/fields.js';
 import type { FunctionState } from '../functions.js';
 import type { Group } from '../groups/table.js';
-import { Matcher } from '../job-filter.js';
 import {
   CANCELLED,
   EXPIRED,
@@ -22,9 +21,10 @@ import type { JobList } from '../jobs/table.js';
 import type { State } from '../state.js';
 import { JOB_STATES, type JobError, type JobView } from '../types.js';
 import { uniqueHolder } from '../unique/holders.js';
-import { jobView } from '../views.js';
 import { recordById } from './by-id.js';
+import { Matcher } from './job-filter.js';
 import type { JobScan, JobSearch } from './types.js';
+import { jobView } from './views.js';
 
 /** Work between two yields, in units of about a microsecond. */
 const STEP = 200;

@@ -1,7 +1,7 @@
-import type { JobFilter } from '../job-filter.js';
-import type { Pollers } from '../pollers.js';
 import type { GroupState, JobState, JobView, SessionView } from '../types.js';
+import type { Pollers } from '../workers/pollers.js';
 import type { FailedAttempt } from './failures.js';
+import type { JobFilter } from './job-filter.js';
 
 export interface JobSearch {
   /** Selects the functions. `only`: no other function than this one is selected. */

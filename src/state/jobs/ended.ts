@@ -1,11 +1,11 @@
-import { releaseBlobs } from '../blob-claims.js';
+import { releaseBlobs } from '../blobs/blob-claims.js';
 import { endInKey, releaseOwner } from '../flow/job-steps.js';
 import { TOTAL } from '../functions.js';
 import { awaitedEnding, endingOf, isUnmet, noteEnding, outcomeWord } from '../groups/conditions.js';
 import { noteGuestEnding, removeGuest } from '../groups/guests.js';
 import { endMember, mustKeep } from '../groups/members.js';
 import { SINCE } from '../levels.js';
-import { repetitionDigestOfJob } from '../repetition.js';
+import { repetitionDigestOfJob } from '../repeats/repetition.js';
 import type { State } from '../state.js';
 import { endSteps, lingerForChildren, removeSteps } from '../steps/ending.js';
 import { settleUnread } from '../steps/unread.js';

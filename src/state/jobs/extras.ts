@@ -1,7 +1,7 @@
-import { BLOB_REF } from '../blob-refs.js';
-import { converted, f64, list, optional, text, u32 } from '../format.js';
-import { bit, type Fields, flags, record, unless } from '../record-format.js';
-import { STORED_RETRY } from '../shared-formats.js';
+import { BLOB_REF } from '../blobs/blob-refs.js';
+import { converted, f64, list, optional, text, u32 } from '../encoding/format.js';
+import { bit, type Fields, flags, record, unless } from '../encoding/record-format.js';
+import { STORED_RETRY } from '../encoding/shared-formats.js';
 import type { BlobRef, JobError, RetryPolicy } from '../types.js';
 import { attemptsIn, ERROR, HISTORY, type History } from './history.js';
 

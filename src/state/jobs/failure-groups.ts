@@ -1,6 +1,6 @@
+import { ulidOf } from '../encoding/ulid-words.js';
 import type { FunctionState } from '../functions.js';
 import type { FailureGroup, JobError } from '../types.js';
-import { ulidOf } from '../ulid-words.js';
 import { errorSignature } from './error-signature.js';
 
 /** Limits on the groups with a signature. They bound the memory if the masks miss a varying part of a message. */

@@ -1,6 +1,6 @@
 import { ByteReader, ByteWriter } from '../../base/bytes.js';
-import { bytes, converted, type Format, f64, list, type ReadOf, text, u32 } from '../format.js';
-import { flags, record, unless } from '../record-format.js';
+import { bytes, converted, type Format, f64, list, type ReadOf, text, u32 } from '../encoding/format.js';
+import { flags, record, unless } from '../encoding/record-format.js';
 import type { JobError } from '../types.js';
 
 /**

@@ -1,10 +1,10 @@
+import { ulidOf } from '../encoding/ulid-words.js';
 import type { Cohort } from '../flow/cohorts.js';
 import type { Key } from '../flow/keys.js';
 import type { FunctionState } from '../functions.js';
 import type { Ties } from '../groups/format.js';
 import type { State } from '../state.js';
 import type { PriorityRank } from '../types.js';
-import { ulidOf } from '../ulid-words.js';
 import { type Extras, newExtras } from './extras.js';
 import {
   F_CREATED_US,

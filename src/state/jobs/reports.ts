@@ -1,6 +1,6 @@
 import { ByteWriter, NO_BYTES } from '../../base/bytes.js';
-import { characterStart } from '../../base/cut-text.js';
-import { readResult, writeResult } from '../bodies.js';
+import { characterStart } from '../../base/text/cut-text.js';
+import { readResult, writeResult } from '../encoding/bodies.js';
 import type { State } from '../state.js';
 import { type Checkpoint, type JobError, LOG_BYTES_MAX } from '../types.js';
 import { attemptsIn, historyOf, type StoredAttempt, sharedError } from './history.js';

@@ -1,5 +1,5 @@
+import { withFallbacks } from '../encoding/shared-formats.js';
 import { SINCE } from '../levels.js';
-import { withFallbacks } from '../shared-formats.js';
 import type { State } from '../state.js';
 import { AT_MOST_ONCE, ENDLESS_RETRY, FALLBACK, type RetryPolicy } from '../types.js';
 import { FLAG_ENDLESS } from './fields.js';

@@ -1,5 +1,6 @@
 import { invariant } from '../../base/invariant.js';
-import { numberIn } from '../bodies.js';
+import { numberIn } from '../encoding/bodies.js';
+import { type TraceShare, traceShareOf } from '../repeats/trace-share.js';
 import {
   type BodyStore,
   OWN_PAGE_BYTES,
@@ -7,7 +8,6 @@ import {
   type SpillRecord,
   type SpillStore,
 } from '../stores.js';
-import { type TraceShare, traceShareOf } from '../trace-share.js';
 import { OWN_HEAD_BYTES, ownHead } from './body-pages.js';
 import { PAYLOAD } from './fields.js';
 

@@ -1,7 +1,7 @@
 import { NO_BYTES } from '../../base/bytes.js';
-import { releaseBlobs } from '../blob-claims.js';
-import { hasContent, readSubmission } from '../bodies.js';
-import { digestWithTrace, repetitionDigestOfJob } from '../repetition.js';
+import { releaseBlobs } from '../blobs/blob-claims.js';
+import { hasContent, readSubmission } from '../encoding/bodies.js';
+import { digestWithTrace, repetitionDigestOfJob } from '../repeats/repetition.js';
 import type { State } from '../state.js';
 import type { BlobRef, PriorityRank } from '../types.js';
 import { PAYLOAD, QUEUED } from './fields.js';

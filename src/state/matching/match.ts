@@ -6,7 +6,7 @@ import { assign } from '../jobs/leases.js';
 import { unqueue } from '../jobs/lifecycle.js';
 import { type JobRecord, recordOf } from '../jobs/record.js';
 import type { State } from '../state.js';
-import { addSweep, SWEEP } from '../sweep.js';
+import { addSweep, SWEEP } from '../sweeps/sweep.js';
 import type { PriorityRank } from '../types.js';
 import { assignmentBytes } from './assignment-bytes.js';
 import { announceJob, stopPoll } from './availability.js';

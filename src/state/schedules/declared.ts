@@ -1,8 +1,8 @@
 /** Compares a schedule of a set with its declaration, and changes it to match. */
-import { countTimes, type Timing } from '../../base/cron-timing.js';
-import { hasContent } from '../bodies.js';
+import { countTimes, type Timing } from '../../base/time/cron-timing.js';
 import { setTemplate, setTiming, updatedTiming } from '../commands/schedule-set.js';
 import type { SubmittedSpec } from '../commands/spec.js';
+import { hasContent } from '../encoding/bodies.js';
 import type { State } from '../state.js';
 import { FALLBACK, type RetryPolicy } from '../types.js';
 import { addMissed, hasMissed, skipUpTo } from './fire.js';

@@ -1,7 +1,7 @@
-import type { Timing } from '../../base/cron-timing.js';
-import { bool, type Format, f64, list, optional, text, u8 } from '../format.js';
-import { record } from '../record-format.js';
-import { ID_WORDS } from '../shared-formats.js';
+import type { Timing } from '../../base/time/cron-timing.js';
+import { bool, type Format, f64, list, optional, text, u8 } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
+import { ID_WORDS } from '../encoding/shared-formats.js';
 import type { JobId } from '../tables/hash.js';
 import { TIMING } from './format.js';
 

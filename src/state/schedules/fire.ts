@@ -1,6 +1,6 @@
-import { previousFiring } from '../../base/calendar.js';
-import { beforeNewest, countTimes, nextTime, type Times } from '../../base/cron-timing.js';
-import { offsetAt } from '../../base/zone.js';
+import { previousFiring } from '../../base/time/calendar.js';
+import { beforeNewest, countTimes, nextTime, type Times } from '../../base/time/cron-timing.js';
+import { offsetAt } from '../../base/time/zone.js';
 import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import type { ScheduleExtras } from './extras.js';

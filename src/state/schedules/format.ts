@@ -2,9 +2,9 @@
 
 import { crc32 } from 'node:zlib';
 import { ByteWriter } from '../../base/bytes.js';
-import { type Cron, EMPTY_CRON } from '../../base/cron.js';
-import type { Timing } from '../../base/cron-timing.js';
-import type { Zone } from '../../base/zone.js';
+import { type Cron, EMPTY_CRON } from '../../base/time/cron.js';
+import type { Timing } from '../../base/time/cron-timing.js';
+import type { Zone } from '../../base/time/zone.js';
 import {
   constant,
   converted,
@@ -16,8 +16,8 @@ import {
   repeated,
   text,
   u32,
-} from '../format.js';
-import { dependent, record } from '../record-format.js';
+} from '../encoding/format.js';
+import { dependent, record } from '../encoding/record-format.js';
 
 const CRON = record(
   Object.fromEntries(Object.keys(EMPTY_CRON).map((word) => [word, u32])) as Record<keyof Cron, typeof u32>,

@@ -1,6 +1,6 @@
 import { ULID_BYTES } from '../../base/ulid.js';
+import { ulidOf } from '../encoding/ulid-words.js';
 import { type JobId, mix32 } from '../tables/hash.js';
-import { ulidOf } from '../ulid-words.js';
 
 const bytes = Buffer.alloc(ULID_BYTES);
 

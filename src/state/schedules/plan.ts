@@ -1,7 +1,7 @@
 /** Computes the next time of a schedule, and keeps its timer. */
-import { nextFiring } from '../../base/calendar.js';
-import { nextTime, type Times, timingOfCalendar } from '../../base/cron-timing.js';
-import { firstWallAt, offsetAt } from '../../base/zone.js';
+import { nextFiring } from '../../base/time/calendar.js';
+import { nextTime, type Times, timingOfCalendar } from '../../base/time/cron-timing.js';
+import { firstWallAt, offsetAt } from '../../base/time/zone.js';
 import type { State } from '../state.js';
 import { mix32, mixId } from '../tables/hash.js';
 import { hashRecord, type Schedule } from './table.js';

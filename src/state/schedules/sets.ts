@@ -1,6 +1,6 @@
 /** Sets: schedules that one command declares together, each under a name. */
-import { bool, type Format, text } from '../format.js';
-import { record } from '../record-format.js';
+import { bool, type Format, text } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
 
 /** The place of a schedule in its set. */
 export interface Membership {

@@ -1,8 +1,8 @@
 import type { ByteReader, ByteWriter } from '../../base/bytes.js';
-import { UTC, type Zone } from '../../base/zone.js';
+import { UTC, type Zone } from '../../base/time/zone.js';
 import { PagedMap } from '../access/paged-map.js';
-import { f64 } from '../format.js';
-import { record } from '../record-format.js';
+import { f64 } from '../encoding/format.js';
+import { record } from '../encoding/record-format.js';
 import { type Pages, PlainPage } from '../snapshot/page.js';
 import { ZONE } from './format.js';
 import type { ScheduleSummary } from './types.js';

@@ -1,12 +1,12 @@
 /** Submits the jobs of schedules, with the same checks as for the submission of a client. */
 
-import { bodyLength } from '../bodies.js';
 import { acceptSubmission } from '../commands/accept.js';
 import { SubmittedSpec } from '../commands/spec.js';
 import { checkRoom, isKnownId } from '../commands/submit.js';
 import { newVerdict, type Verdict } from '../commands/verdict.js';
-import { Dedupe } from '../dedupe.js';
+import { bodyLength } from '../encoding/bodies.js';
 import { SINCE } from '../levels.js';
+import { Dedupe } from '../repeats/dedupe.js';
 import type { State } from '../state.js';
 import { type JobId, mix32, mixNumber } from '../tables/hash.js';
 import type { Schedule } from './table.js';

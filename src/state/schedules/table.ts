@@ -1,11 +1,11 @@
 import { type ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.js';
-import type { Calendar } from '../../base/calendar.js';
 import { Counts } from '../../base/counts.js';
 import { firstAtLeast } from '../../base/search.js';
-import { hasContent } from '../bodies.js';
-import { type Format, f64, list, text, u8, u32 } from '../format.js';
-import { bit, flags, record, storedIf, unless } from '../record-format.js';
-import { CALENDAR, ID_WORDS, STORED_RETRY } from '../shared-formats.js';
+import type { Calendar } from '../../base/time/calendar.js';
+import { hasContent } from '../encoding/bodies.js';
+import { type Format, f64, list, text, u8, u32 } from '../encoding/format.js';
+import { bit, flags, record, storedIf, unless } from '../encoding/record-format.js';
+import { CALENDAR, ID_WORDS, STORED_RETRY } from '../encoding/shared-formats.js';
 import { type FrozenPage, type Pages, StatePage } from '../snapshot/page.js';
 import type { BodyStore } from '../stores.js';
 import { Hash64, type JobId, mix32 } from '../tables/hash.js';

@@ -1,5 +1,5 @@
-import type { Timing } from '../../base/cron-timing.js';
-import type { Zone } from '../../base/zone.js';
+import type { Timing } from '../../base/time/cron-timing.js';
+import type { Zone } from '../../base/time/zone.js';
 import type { Disposition } from '../job-states.js';
 import { SINCE } from '../levels.js';
 

@@ -1,5 +1,5 @@
 import { NO_BYTES } from '../../base/bytes.js';
-import { readSubmission } from '../bodies.js';
+import { readSubmission } from '../encoding/bodies.js';
 import type { SchedulePage, ScheduleQuery } from '../interface.js';
 import type { State } from '../state.js';
 import type { PriorityRank, ScheduleView } from '../types.js';

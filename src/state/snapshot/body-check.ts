@@ -1,8 +1,8 @@
 import { crc32 } from 'node:zlib';
 import { ByteWriter, MalformedBytesError } from '../../base/bytes.js';
-import { keyDigest } from '../batch-spec.js';
-import { BLOB_CONTENT } from '../blob-refs.js';
-import { OUTCOME } from '../codec.js';
+import { BLOB_CONTENT } from '../blobs/blob-refs.js';
+import { keyDigest } from '../encoding/batch-spec.js';
+import { OUTCOME } from '../encoding/codec.js';
 import { JOBS_PER_PAGE, PAYLOAD, RESULT, SUCCEEDED } from '../jobs/fields.js';
 import type { JobPage } from '../jobs/page.js';
 import { type JobRecord, recordIn } from '../jobs/record.js';

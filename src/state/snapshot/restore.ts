@@ -1,6 +1,6 @@
 import { ByteReader, MalformedBytesError } from '../../base/bytes.js';
 import { RECORDS_PER_PAGE } from '../access/audit-log.js';
-import { NewerStateError } from '../codec.js';
+import { NewerStateError } from '../encoding/codec.js';
 import type { Restorer } from '../interface.js';
 import { bodyName, OWN_HEAD_BYTES, readBodies } from '../jobs/body-pages.js';
 import { JOBS_PER_PAGE } from '../jobs/fields.js';

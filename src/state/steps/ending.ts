@@ -1,13 +1,13 @@
 /** The effects of the end and the deletion of a job with steps. */
 
-import { releaseBlob } from '../blob-claims.js';
+import { releaseBlob } from '../blobs/blob-claims.js';
 import { cancelGroup, recount, reviewGroup, stopLingering } from '../groups/lifecycle.js';
 import { CANCELLED, SUCCEEDED } from '../jobs/fields.js';
 import type { JobRecord } from '../jobs/record.js';
 import { SINCE } from '../levels.js';
 import { announceJob } from '../matching/availability.js';
 import type { State } from '../state.js';
-import { addSweep, SWEEP } from '../sweep.js';
+import { addSweep, SWEEP } from '../sweeps/sweep.js';
 import {
   blobsOfSteps,
   changeEntry,

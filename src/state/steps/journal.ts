@@ -3,12 +3,23 @@
  * follows from the entries and from the wall time, which never runs backward, so every replay finds the same end.
  */
 import { ByteReader, ByteWriter, NO_BYTES } from '../../base/bytes.js';
-import { BLOB_REF } from '../blob-refs.js';
-import { constant, count, type Format, f64, list, oneOf, optional, text, u8, u32 } from '../format.js';
+import { BLOB_REF } from '../blobs/blob-refs.js';
+import {
+  constant,
+  count,
+  type Format,
+  f64,
+  list,
+  oneOf,
+  optional,
+  text,
+  u8,
+  u32,
+} from '../encoding/format.js';
+import { flags, record, unless } from '../encoding/record-format.js';
 import type { Group } from '../groups/table.js';
 import type { Extras } from '../jobs/extras.js';
 import type { JobRecord } from '../jobs/record.js';
-import { flags, record, unless } from '../record-format.js';
 import type { State } from '../state.js';
 import type { BlobRef } from '../types.js';
 import { ENTRY_KINDS, isStep, type NewEntry } from './types.js';

@@ -1,6 +1,6 @@
 /** The limits of a journal. */
-import { blobLimit, blobRefusal } from '../blob-claims.js';
-import type { BlobClaim } from '../blob-refs.js';
+import { blobLimit, blobRefusal } from '../blobs/blob-claims.js';
+import type { BlobClaim } from '../blobs/blob-refs.js';
 import { limitRefusal } from '../commands/result.js';
 import type { JobRecord } from '../jobs/record.js';
 import { SINCE } from '../levels.js';

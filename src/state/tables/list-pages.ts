@@ -1,5 +1,5 @@
 import type { ByteWriter } from '../../base/bytes.js';
-import type { Format } from '../format.js';
+import type { Format } from '../encoding/format.js';
 import { type Pages, PlainPage } from '../snapshot/page.js';
 
 /** The page `KIND/NUMBER`: the number of its rows as a u32, then the rows. */

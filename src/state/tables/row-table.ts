@@ -1,5 +1,5 @@
 import { type ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.js';
-import type { Format } from '../format.js';
+import type { Format } from '../encoding/format.js';
 import { type Pages, PlainPage } from '../snapshot/page.js';
 import type { Hash64 } from './hash.js';
 import { TimerHeap } from './timer-heap.js';

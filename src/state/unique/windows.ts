@@ -1,12 +1,12 @@
 import { hash } from 'node:crypto';
 import { type ByteReader, type ByteWriter, MalformedBytesError } from '../../base/bytes.js';
+import { ulidOf } from '../encoding/ulid-words.js';
 import { FROM_ACCEPTANCE } from '../groups/format.js';
 import { RUNNING } from '../jobs/fields.js';
 import { type Pages, PlainPage } from '../snapshot/page.js';
 import type { FunctionName } from '../tables/function-order.js';
 import { HashIndex } from '../tables/hash-index.js';
 import { TimerHeap } from '../tables/timer-heap.js';
-import { ulidOf } from '../ulid-words.js';
 
 /* The layout is part of the snapshot format. */
 const ROWS = 256;

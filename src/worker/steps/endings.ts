@@ -1,7 +1,7 @@
 /** The errors with which steps end an attempt. */
-import { cutText } from '../../base/cut-text.js';
-import { GearmeshError } from '../../client/common/errors.js';
-import { warnOnce } from '../../client/common/warnings.js';
+import { cutText } from '../../base/text/cut-text.js';
+import { GearmeshError } from '../../model/errors.js';
+import { warnOnce } from '../../model/warnings.js';
 import { Snooze } from '../errors.js';
 import type { Running } from '../running.js';
 import { asError } from '../thrown.js';

@@ -9,13 +9,13 @@
  * step is ready, because that one may win.
  */
 import { EntryKind, type JournalEntry } from '../../../proto/gen/gearmesh/v1/common.js';
-import { areRivals, isUndecided, type Lane } from './lanes.js';
+import { areRivals, isUndecided, type Racer } from './racers.js';
 
 /** A step whose end the handler has not got. */
 export interface Place {
   readonly name: string;
   readonly kind: EntryKind;
-  readonly lanes: readonly Lane[];
+  readonly racers: readonly Racer[];
   /** `loading`: it has ended, and its value is being read. `halted`: a cancellation came before its end. */
   phase: 'deferred' | 'active' | 'waiting' | 'loading' | 'ready' | 'held' | 'halted';
   /** `joined`: it was behind a failure, and the reaction has awaited it. */
@@ -79,7 +79,7 @@ export class Order<Step extends Place> {
     this.pending.set(step.name, step);
     // A new step with a rank is a failure whose record was lost.
     if (!isNew || this.#ranks.has(step.name)) return false;
-    if (mustDefer || isUndecided(step.lanes)) return true;
+    if (mustDefer || isUndecided(step.racers)) return true;
     return this.#ahead.size > 0 || (step.side === 'behind' && this.#isReacting());
   }
 
@@ -128,7 +128,7 @@ export class Order<Step extends Place> {
   released(): Step[] {
     if (!this.has('deferred') || this.has('held', 'loading')) return [];
     const isReady = this.has('ready');
-    const deferred = this.in('deferred').filter(({ lanes }) => !(isReady && isUndecided(lanes)));
+    const deferred = this.in('deferred').filter(({ racers }) => !(isReady && isUndecided(racers)));
     if (this.#firstRanked() || (this.#ahead.size > 0 && this.has('active', 'ready'))) return [];
     return this.#isReacting() ? deferred.filter(({ side }) => side !== 'behind') : deferred;
   }
@@ -146,7 +146,7 @@ export class Order<Step extends Place> {
     const calls = this.in('ready', 'waiting').filter(({ kind }) => kind === EntryKind.CALL);
     const running = [...this.in('active'), ...calls];
     const held = this.in('held')
-      .filter(({ lanes }) => running.every((other) => areRivals(lanes, other.lanes)))
+      .filter(({ racers }) => running.every((other) => areRivals(racers, other.racers)))
       .sort((a, b) => a.position - b.position);
     if (held.length > 0) {
       const replayed = held.filter(({ name }) => this.#ahead.has(name));
@@ -169,7 +169,9 @@ export class Order<Step extends Place> {
     if (step.phase !== 'held') return;
     this.#ahead.delete(step.name);
     if (this.#beside.has(step)) return;
-    this.#beside = new Set([...this.pending.values()].filter(({ lanes }) => !areRivals(lanes, step.lanes)));
+    this.#beside = new Set(
+      [...this.pending.values()].filter(({ racers }) => !areRivals(racers, step.racers)),
+    );
     for (const other of this.#beside) other.side = 'behind';
   }
 

@@ -1,7 +1,7 @@
 import { EntryKind } from '../../../proto/gen/gearmesh/v1/common.js';
-import { decodeText } from '../../client/common/payload.js';
+import { decodeText } from '../../model/payload.js';
 import { invalid } from './endings.js';
-import type { Race } from './lanes.js';
+import type { Race } from './racers.js';
 import type { Replay } from './replay.js';
 import { StepPromise, scope } from './scope.js';
 import { StepError } from './types.js';
@@ -31,7 +31,7 @@ export function runRace<T>(replay: Replay, name: string, functions: Functions): 
     const finish = async (key: string, end: { value: unknown } | { error: unknown }): Promise<void> => {
       race.winner ??= key;
       if (race.winner !== key) return;
-      if (!(await replay.close(race, outer.lanes))) return;
+      if (!(await replay.close(race, outer.racers))) return;
       if (stored === undefined) {
         const steps = [...race.lost];
         journal.decide({
@@ -46,7 +46,7 @@ export function runRace<T>(replay: Replay, name: string, functions: Functions): 
     };
     for (const [key, run] of entries)
       scope
-        .run({ ...outer, lanes: [...outer.lanes, { race, key }] }, async () => run())
+        .run({ ...outer, racers: [...outer.racers, { race, key }] }, async () => run())
         .then(
           (value) => finish(key, { value }),
           (error: unknown) => finish(key, { error }),

@@ -1,7 +1,7 @@
 import { AsyncResource } from 'node:async_hooks';
 import { EntryKind, EntryState, type JournalEntry } from '../../../proto/gen/gearmesh/v1/common.js';
 import type { Restart } from '../../../proto/gen/gearmesh/v1/worker.js';
-import { timestampMs } from '../../client/jobs/convert.js';
+import { timestampMs } from '../../model/jobs/convert.js';
 import { Suspension } from '../errors.js';
 import type { Running } from '../running.js';
 import type { Abandoned } from './abandoned.js';
@@ -17,8 +17,8 @@ import {
 } from './endings.js';
 import { Inbox } from './inbox.js';
 import { AttemptJournal } from './journal.js';
-import { hasLost, type Lane, mustStop, type Race } from './lanes.js';
 import { Order } from './order.js';
+import { hasLost, mustStop, type Race, type Racer } from './racers.js';
 import { type Scope, StepPromise, scope } from './scope.js';
 import { ASK_MS, askMs, newStep, type Step, type Turn } from './step.js';
 import { StepError } from './types.js';
@@ -42,7 +42,7 @@ export class Replay {
   hasWorked = false;
   /** The steps and races that have continued the handler with a failure. */
   readonly rejected: { readonly isAwaited: boolean; readonly turn: unknown }[] = [];
-  readonly #root: Scope = { attempt: { isUnwound: false }, lanes: [] };
+  readonly #root: Scope = { attempt: { isUnwound: false }, racers: [] };
   readonly #abandoned: Abandoned;
   readonly #order: Order<Step>;
   /** Undefined until the first `receive`. */
@@ -134,10 +134,10 @@ export class Replay {
 
   /** `act` runs again with the new entry if the step ends during the attempt. */
   step<T>(kind: EntryKind, name: string, act: Step['act'], messages?: readonly string[]): Promise<T> {
-    const [entry, { lanes }] = [this.journal.stored.get(name), this.scope];
+    const [entry, { racers }] = [this.journal.stored.get(name), this.scope];
     let step!: Step;
     const promise = new StepPromise<T>((resolve, reject) => {
-      step = newStep({ kind, name, lanes, entry, since: this.#turns, act, resolve, reject });
+      step = newStep({ kind, name, racers, entry, since: this.#turns, act, resolve, reject });
     });
     // A handler can await a step after others. An early failure must not end the process as an unhandled rejection.
     promise.catch(() => {});
@@ -147,14 +147,14 @@ export class Replay {
       this.#inbox?.awaited(name, this.#turns, this.#order.pending.has(name));
     };
     const nested = this.claim(kind, name);
-    if (nested === null && mustStop(lanes, name, entry)) {
+    if (nested === null && mustStop(racers, name, entry)) {
       this.#order.begin(step, false, null);
       this.#drop(step);
       this.#checkIdle();
       return promise;
     }
     if (messages !== undefined) this.#inbox ??= new Inbox();
-    const skipping = this.#inbox?.begin(name, messages, this.#turns, lanes.length > 0);
+    const skipping = this.#inbox?.begin(name, messages, this.#turns, racers.length > 0);
     if (skipping) this.stop({ error: skipping });
     // The enclosing action must end, because the attempt waits for it.
     if (nested !== null) step.reject(nested);
@@ -173,9 +173,9 @@ export class Replay {
   }
 
   /** Stops the losers. No step continues the handler until they have returned. Resolves with true if the race may continue it. */
-  async close(race: Race, outer: readonly Lane[]): Promise<boolean> {
+  async close(race: Race, outer: readonly Racer[]): Promise<boolean> {
     race.isClosed = true;
-    const losers = [...this.#order.pending.values()].filter(({ lanes }) => hasLost(lanes));
+    const losers = [...this.#order.pending.values()].filter(({ racers }) => hasLost(racers));
     for (const step of losers) {
       race.lost.add(step.name);
       if (step.phase === 'active' || step.phase === 'loading') step.phase = 'loading';
@@ -212,7 +212,7 @@ export class Replay {
     restart.catch(() => {});
     const nested = this.#refuseNested('restart');
     if (nested !== null) return Promise.reject(nested);
-    if (this.scope.lanes.length > 0)
+    if (this.scope.racers.length > 0)
       this.stop({ error: invalid('restart', 'it is inside a race: call it after that') });
     else if (this.#isBeforeCleanUp) this.#cleanUp();
     else if (this.ctx.aborted !== null) this.stop({ error: this.ctx.aborted });
@@ -282,7 +282,7 @@ export class Replay {
       if (flushed) await flushed;
       const turn: Turn = entry?.errorCode
         ? { error: new StepError(name, entry.errorCode, entry.errorMessage) }
-        : hasLost(step.lanes)
+        : hasLost(step.racers)
           ? null
           : await step.act(step);
       const endedAt = step.entry?.endedAt;
@@ -294,9 +294,9 @@ export class Replay {
       if (this.#isBeforeCleanUp && turn !== null && 'record' in turn) step.phase = 'halted';
     } catch (error) {
       step.phase = 'halted';
-      if (!hasLost(step.lanes)) this.stop({ error: endingOf(name, error) });
+      if (!hasLost(step.racers)) this.stop({ error: endingOf(name, error) });
     }
-    if (hasLost(step.lanes)) this.#drop(step);
+    if (hasLost(step.racers)) this.#drop(step);
     this.#checkIdle();
   }
 

@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import type { Lane } from './lanes.js';
+import type { Racer } from './racers.js';
 import type { StepError } from './types.js';
 
 /** The part of a durable handler to which the running code belongs. */
@@ -7,7 +7,7 @@ export interface Scope {
   /** The same object in the whole attempt. */
   readonly attempt: { isUnwound: boolean };
   /** One for each enclosing race. */
-  readonly lanes: readonly Lane[];
+  readonly racers: readonly Racer[];
   /** The step whose action is running. */
   readonly action?: { readonly name: string; mistake: StepError | null };
 }

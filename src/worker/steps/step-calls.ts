@@ -6,10 +6,10 @@ import {
   WorkerServiceService,
 } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { Client } from '../../client/client.js';
-import { GearmeshError } from '../../client/common/errors.js';
 import { errorOfStatus } from '../../client/connection/status.js';
 import { loadValues } from '../../client/payloads/step-values.js';
 import type { JobInput } from '../../client/submission/intake.js';
+import { GearmeshError } from '../../model/errors.js';
 import { callWithLease, type Lease, STALL_MS } from '../lease-call.js';
 import type { WorkerOptions } from '../types.js';
 import { ChildReader, ValueCache } from './stored-values.js';

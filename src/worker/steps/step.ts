@@ -1,7 +1,7 @@
 /** A step from its call until the handler gets its end. */
 import { EntryKind, type JournalEntry } from '../../../proto/gen/gearmesh/v1/common.js';
 import type { StepRecord } from '../../../proto/gen/gearmesh/v1/worker.js';
-import { timestampMs } from '../../client/jobs/convert.js';
+import { timestampMs } from '../../model/jobs/convert.js';
 import type { Place } from './order.js';
 import type { StepError } from './types.js';
 
@@ -32,13 +32,13 @@ export interface Step extends Place {
   reject(error: Error): void;
 }
 
-type Given = 'kind' | 'name' | 'lanes' | 'entry' | 'since' | 'act' | 'resolve' | 'reject';
+type Given = 'kind' | 'name' | 'racers' | 'entry' | 'since' | 'act' | 'resolve' | 'reject';
 
-export function newStep({ kind, name, lanes, entry, since, act, resolve, reject }: Pick<Step, Given>): Step {
+export function newStep({ kind, name, racers, entry, since, act, resolve, reject }: Pick<Step, Given>): Step {
   return {
     kind,
     name,
-    lanes,
+    racers,
     entry,
     since,
     act,
@@ -56,7 +56,7 @@ export function newStep({ kind, name, lanes, entry, since, act, resolve, reject 
 }
 
 /** Time until the attempt asks whether this waiting step has ended. */
-export function askMs({ kind, entry, lanes }: Step): number {
+export function askMs({ kind, entry, racers }: Step): number {
   const leftMs = entry?.dueAt && kind !== EntryKind.CALL ? timestampMs(entry.dueAt) - Date.now() : ASK_MS;
-  return Math.min(leftMs > 0 ? leftMs + 1 : OVERDUE_MS, lanes.length > 0 ? RACE_MS : ASK_MS);
+  return Math.min(leftMs > 0 ? leftMs + 1 : OVERDUE_MS, racers.length > 0 ? RACE_MS : ASK_MS);
 }

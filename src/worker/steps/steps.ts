@@ -1,14 +1,14 @@
 /** What each kind of step does. */
 import { EntryKind, EntryState } from '../../../proto/gen/gearmesh/v1/common.js';
 import type { StepRecord } from '../../../proto/gen/gearmesh/v1/worker.js';
-import { cutText } from '../../base/cut-text.js';
-import { rejectUnknown } from '../../client/common/known-options.js';
-import { decodeText } from '../../client/common/payload.js';
-import { timerMs } from '../../client/common/timers.js';
-import { toDuration } from '../../client/jobs/convert.js';
-import type { JobDefinition } from '../../client/jobs/definition.js';
-import { milliseconds } from '../../client/jobs/job-rules.js';
-import { readJson, writeJson } from '../../client/jobs/schema.js';
+import { cutText } from '../../base/text/cut-text.js';
+import { timerMs } from '../../client/connection/timers.js';
+import { toDuration } from '../../model/jobs/convert.js';
+import type { JobDefinition } from '../../model/jobs/definition.js';
+import { milliseconds } from '../../model/jobs/job-rules.js';
+import { readJson, writeJson } from '../../model/jobs/schema.js';
+import { rejectUnknown } from '../../model/known-options.js';
+import { decodeText } from '../../model/payload.js';
 import { throwIfOutcome } from '../errors.js';
 import type { Running } from '../running.js';
 import { readThrown } from '../thrown.js';

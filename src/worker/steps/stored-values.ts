@@ -1,8 +1,8 @@
 /** Each replay needs the large values and the results of all earlier steps. A worker keeps those that cannot change. */
 import { EntryKind, JobState, type JournalEntry } from '../../../proto/gen/gearmesh/v1/common.js';
 import { type Input, ListInputsResponse } from '../../../proto/gen/gearmesh/v1/worker.js';
-import { decodeText } from '../../client/common/payload.js';
-import { timestampMs } from '../../client/jobs/convert.js';
+import { timestampMs } from '../../model/jobs/convert.js';
+import { decodeText } from '../../model/payload.js';
 
 const CACHE_BYTES_MAX = 64 << 20;
 /** Estimate of the memory for a key and its entry. */

@@ -1,10 +1,10 @@
 import type { Journal, JournalEntry } from '../../../proto/gen/gearmesh/v1/common.js';
 import type { StepRecord, StepResult } from '../../../proto/gen/gearmesh/v1/worker.js';
-import type { JobRules } from '../../client/common/rule-types.js';
-import type { JobOptions } from '../../client/common/types.js';
-import type { InputOf, JobDefinition, PayloadAnd } from '../../client/jobs/definition.js';
-import type { Json } from '../../client/jobs/schema.js';
 import type { JobInput } from '../../client/submission/intake.js';
+import type { InputOf, JobDefinition, PayloadAnd } from '../../model/jobs/definition.js';
+import type { Json } from '../../model/jobs/schema.js';
+import type { JobRules } from '../../model/rule-types.js';
+import type { JobOptions } from '../../model/types.js';
 import { NonRetryableError } from '../errors.js';
 import type { Input } from '../inputs.js';
 import type { JobContext } from '../job.js';

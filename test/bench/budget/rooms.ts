@@ -23,7 +23,7 @@ const EVENT_LOOP = 'event loop of Node';
 const EXCLUDED = [
   (url: string): boolean =>
     url.startsWith('node:internal/modules/') || url.startsWith('node:internal/bootstrap/'),
-  (url: string, name: string): boolean => url.endsWith('/src/state/sweeps.js') && name === 'purge',
+  (url: string, name: string): boolean => url.endsWith('/src/state/sweeps/sweeps.js') && name === 'purge',
 ];
 
 /**

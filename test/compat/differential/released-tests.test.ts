@@ -1,8 +1,17 @@
 /** Goal: the tests of the last release's TypeScript and Go SDKs, and the examples of its manual, pass with the code of this checkout. */
 import { execFile } from 'node:child_process';
-import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, relative } from 'node:path';
+import { basename, dirname, join, relative } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import type { JsonTestResults } from 'vitest/reporters';
 import { extractReleased, releasesWithSdk } from '../../support/releases/sdk-sources.js';
@@ -20,6 +29,12 @@ const SETTINGS = {
   hookTimeout: 600_000,
   expect: { poll: { timeout: 45_000 } },
 };
+/** Folders from which files have moved, other than into a subfolder, and where they are now. */
+const MOVED = [
+  ['src/client/', 'src/model/'],
+  ['src/client/common/', 'src/client/connection/'],
+  ['src/edges/grpc/', 'src/edges/api/'],
+] as const;
 const RELEASED = ['test', 'docs', 'examples', 'sdk/go/*_test.go'];
 
 /** The tests that must fail, each as `FILE: TITLE`. */
@@ -35,6 +50,31 @@ const GO_DIFFERENCES = [
   ['lifetime_test.go', 'func TestStepsLoseNoMessageToTheLoserOfARace', 'func removed'],
   ['node_test.go', /"lost-race": +testLostRace,/, ''],
 ] as const;
+
+/** The released tests also import internal files. Each that has moved since then gets a file at its old path that exports the new one. */
+function forwardMovedFiles(cwd: string): void {
+  const below = (folder: string) =>
+    readdirSync(join(cwd, folder), { recursive: true, encoding: 'utf8' })
+      .filter((file) => file.endsWith('.ts'))
+      .map((file) => join(folder, file));
+  const present = below('src');
+  const imported = below('test').flatMap((file) =>
+    [...readFileSync(join(cwd, file), 'utf8').matchAll(/from '(?:\.\.\/)+(src\/[\w/-]+)\.js'/g)].map(
+      ([, path]) => `${path}.ts`,
+    ),
+  );
+  for (const old of new Set(imported.filter((path) => !present.includes(path)))) {
+    const folders = MOVED.flatMap(([from, to]) => (old.startsWith(from) ? to : []));
+    const moved = present.find(
+      (path) =>
+        basename(path) === basename(old) &&
+        [...folders, dirname(old)].some((folder) => path.startsWith(folder)),
+    );
+    if (moved === undefined) continue;
+    mkdirSync(join(cwd, dirname(old)), { recursive: true });
+    writeFileSync(join(cwd, old), `export * from '${join(cwd, moved)}';\n`);
+  }
+}
 
 it('the last release passes its own tests with the present code', { timeout: LIMIT_MS }, async () => {
   const cwd = mkdtempSync(join(tmpdir(), 'gearmesh-released-'));
@@ -55,6 +95,7 @@ it('the last release passes its own tests with the present code', { timeout: LIM
     });
   for (const path of ['node_modules', 'dist']) symlinkSync(join(ROOT, path), join(cwd, path), 'dir');
   extractReleased(releasesWithSdk('go').at(-1)!, RELEASED, cwd);
+  forwardMovedFiles(cwd);
   for (const [file, text, replacement] of GO_DIFFERENCES) {
     const path = join(cwd, 'sdk/go', file);
     expect(readFileSync(path, 'utf8')).toMatch(text);

@@ -2,7 +2,7 @@
 import { status } from '@grpc/grpc-js';
 import { expect } from 'vitest';
 import { LeaseLostReason, OutcomeKind } from '../../../proto/gen/gearmesh/v1/worker.js';
-import { fromDuration } from '../../../src/client/jobs/convert.js';
+import { fromDuration } from '../../../src/model/jobs/convert.js';
 import { byLane } from '../../support/lane.js';
 import { noLeader, refusal } from '../../unit/client/scripted-node.js';
 import type { Scenario } from '../scene.js';

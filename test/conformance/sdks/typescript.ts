@@ -7,7 +7,7 @@ const ADAPTER = 'test/conformance/sdks/typescript-adapter.ts';
 
 export const TYPESCRIPT: Sdk = {
   name: 'typescript',
-  sources: ['src/base', 'src/client', 'src/worker', 'proto/gen', ADAPTER],
+  sources: ['src/base', 'src/client', 'src/model', 'src/worker', 'proto/gen', ADAPTER],
   isInstalled: () => true,
   async build(root, out) {
     const outfile = join(out, 'adapter.mjs');

@@ -2,7 +2,7 @@ import type { Mutant } from '../mutant.js';
 import { shownBy } from './shown-by.js';
 
 /** Bugs that count a delay of the cluster or of the line against a worker. */
-export const DELAYED: readonly Mutant[] = shownBy('test/simulation/delays.test.ts', [
+export const DELAYED: readonly Mutant[] = shownBy('test/sim-runs/delays.test.ts', [
   ['time passes while the log stalls', 'delays - each job starts once', 'this.#elapsed.proposed();', ''],
   [
     'time passes while the leader is frozen',

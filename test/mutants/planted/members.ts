@@ -9,7 +9,7 @@ export const MEMBERS: readonly Mutant[] = [
     faults: ['resize', 'transfer'],
     edits: [{ text: 'if (clusterId === answer.clusterId) changed(answer);', replacement: '' }],
   },
-  ...shownBy('test/simulation/rules/members.test.ts', [
+  ...shownBy('test/sim-runs/rules/members.test.ts', [
     ['the scale adds any node', 'expected nodes - ', 'isNew && numberOf(name) < replicas', 'isNew'],
     ['a single learner is promoted', 'odd voters - ', '(most % 2 === 0 ? 1 : 0)', '0'],
     [

@@ -40,7 +40,7 @@ export const SICK: readonly Mutant[] = [
       },
     ],
   },
-  ...shownBy('test/simulation/sick.test.ts', [
+  ...shownBy('test/sim-runs/sick.test.ts', [
     ['a starved leader stays in office', 'a starved process', 'this.cpu.add(isStarved ? gapMs / 2 : 0);', ''],
     ['a sick node campaigns', 'starts no election', 'booted.consensus.setElectable(kind === null);', ''],
     [

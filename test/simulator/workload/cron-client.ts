@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { NO_CALENDAR } from '../../../src/base/calendar.js';
-import type { Timing } from '../../../src/base/cron-timing.js';
+import { NO_CALENDAR } from '../../../src/base/time/calendar.js';
+import type { Timing } from '../../../src/base/time/cron-timing.js';
 import type { CallOptions, NodeApi } from '../../../src/node/index.js';
 import type { ScheduleRequest } from '../../../src/state/schedules/types.js';
 import type { JobSpec, ScheduleView } from '../../../src/state/types.js';

@@ -1,4 +1,4 @@
-import { type Calendar, parseCalendar } from '../../../src/base/calendar.js';
+import { type Calendar, parseCalendar } from '../../../src/base/time/calendar.js';
 import { ulidTimeMs } from '../../../src/base/ulid.js';
 import type { ScheduleSpec } from '../../../src/state/types.js';
 import type { SeededRandom } from '../random.js';

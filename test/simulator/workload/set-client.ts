@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { parseCron } from '../../../src/base/cron-parser.js';
-import { DEFAULT_TIMING } from '../../../src/base/cron-timing.js';
+import { parseCron } from '../../../src/base/time/cron-parser.js';
+import { DEFAULT_TIMING } from '../../../src/base/time/cron-timing.js';
 import type { SetRequest } from '../../../src/node/contract/operations/schedule-sets.js';
 import { SINCE } from '../../../src/state/levels.js';
 import type { JobSpec } from '../../../src/state/types.js';

@@ -1,5 +1,5 @@
 import { SILENT_LOG } from '../../../src/base/log.js';
-import { systemClock } from '../../../src/base/system-clock.js';
+import { systemClock } from '../../../src/base/time/system-clock.js';
 import { DEFAULT_TIMINGS, type NodeOptions } from '../../../src/node/contract/options.js';
 import { type Booted, boot } from '../../../src/node/engine/boot.js';
 import { applyEntry } from '../../../src/node/replication/apply-entry.js';

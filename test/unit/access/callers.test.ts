@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { GateOptions } from '../../../src/access/gate.js';
 import type { Caller, Identity } from '../../../src/access/types.js';
-import type { Remote } from '../../../src/base/remote.js';
+import type { Remote } from '../../../src/base/wire/remote.js';
 import type { NodeApi } from '../../../src/node/contract/interface.js';
 import { newTokenText } from '../../../src/state/access/token-text.js';
 import { GearmeshError } from '../../../src/state/errors.js';

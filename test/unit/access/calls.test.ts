@@ -1,5 +1,5 @@
 import { beforeEach, expect, it } from 'vitest';
-import { parseCalendar } from '../../../src/base/calendar.js';
+import { parseCalendar } from '../../../src/base/time/calendar.js';
 import type { BulkPosition } from '../../../src/node/contract/bulk.js';
 import type { NodeApi, QueueName, QueuePage } from '../../../src/node/contract/interface.js';
 import { BULK_STATES } from '../../../src/state/types.js';

@@ -1,6 +1,6 @@
 import type { GateOptions } from '../../../src/access/gate.js';
 import type { Caller, Gate } from '../../../src/access/types.js';
-import type { Remote } from '../../../src/base/remote.js';
+import type { Remote } from '../../../src/base/wire/remote.js';
 import type {
   Assignment,
   JobWatcher,
@@ -13,7 +13,7 @@ import type {
 import type { Grant, Role } from '../../../src/state/access/types.js';
 import type { GearmeshError } from '../../../src/state/errors.js';
 import type { FunctionSpec, JobSpec, Outcome } from '../../../src/state/types.js';
-import { RuleFixture } from '../../simulation/rules/fixture.js';
+import { RuleFixture } from '../../sim-runs/rules/fixture.js';
 import type { SimNode } from '../../simulator/cluster.js';
 import { ADMIN_TOKEN, testGate } from '../../support/access.js';
 import { jobSpec } from '../node/parts.js';

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { tmpdir } from 'node:os';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { commandLine, shellWord } from '../../../src/base/command-line.js';
+import { commandLine, shellWord } from '../../../src/base/text/command-line.js';
 
 const PARTS = [...'-\'"`$\\!*~#%;&|<>(){},= a1ü😀\t\u001b\u0085\u202e\u2028', '\na', '$HOME', '$(echo)'];
 const WORDS = fc.sample(fc.string({ unit: fc.constantFrom(...PARTS), minLength: 1 }), {

@@ -1,8 +1,8 @@
 /** Goal: for one year and in all time zones, the times equal those of the library croner. */
 import { Cron } from 'croner';
 import { expect, it } from 'vitest';
-import { offsetAt, UTC, type Zone } from '../../../src/base/zone.js';
-import { ICU_ZONE_DATA, sampleZone } from '../../../src/base/zone-data.js';
+import { offsetAt, UTC, type Zone } from '../../../src/base/time/zone.js';
+import { ICU_ZONE_DATA, sampleZone } from '../../../src/base/time/zone-data.js';
 import { timesBetween, timingOf } from '../../support/timings.js';
 
 const START = Date.UTC(2025, 0);

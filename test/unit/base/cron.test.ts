@@ -1,6 +1,6 @@
 /** Goal: cron expressions select the stated times, also when the clocks change, and errors point at the wrong character. */
 import { describe, expect, it } from 'vitest';
-import { parseCron } from '../../../src/base/cron-parser.js';
+import { parseCron } from '../../../src/base/time/cron-parser.js';
 import {
   beforeNewest,
   countTimes,
@@ -8,9 +8,9 @@ import {
   type Times,
   type Timing,
   timingText,
-} from '../../../src/base/cron-timing.js';
-import { UTC } from '../../../src/base/zone.js';
-import { ICU_ZONE_DATA, sampleZone } from '../../../src/base/zone-data.js';
+} from '../../../src/base/time/cron-timing.js';
+import { UTC } from '../../../src/base/time/zone.js';
+import { ICU_ZONE_DATA, sampleZone } from '../../../src/base/time/zone-data.js';
 import { timesBetween, timingOf } from '../../support/timings.js';
 
 const HOUR = 3_600_000;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { cutBytes, cutText } from '../../../src/base/cut-text.js';
+import { cutBytes, cutText } from '../../../src/base/text/cut-text.js';
 import { SeededRandom } from '../../simulator/random.js';
 
 it('keeps both ends of a text within the limit, splits no character, and counts the cut bytes', () => {

@@ -5,7 +5,7 @@ import type { AddressInfo, Socket } from 'node:net';
 import fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
-import { exposeBytes, freeBytes, freeJoinedReads } from '../../../src/base/free-bytes.js';
+import { exposeBytes, freeBytes, freeJoinedReads } from '../../../src/base/wire/free-bytes.js';
 
 const CAN_FREE = 'transfer' in ArrayBuffer.prototype;
 const BYTES = randomBytes(300_000);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { cutText } from '../../../src/base/cut-text.js';
-import { headline, TextEnds } from '../../../src/base/report-text.js';
+import { cutText } from '../../../src/base/text/cut-text.js';
+import { headline, TextEnds } from '../../../src/base/text/report-text.js';
 
 describe('TextEnds', () => {
   it.each([1, 7, 51, 1_000])('gives the cut of the whole text for chunks of %i bytes', (size) => {

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { systemClock } from '../../../src/base/system-clock.js';
+import { systemClock } from '../../../src/base/time/system-clock.js';
 
 const DAY = 86_400_000;
 

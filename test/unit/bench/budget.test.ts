@@ -23,7 +23,7 @@ describe('the analysis of a CPU profile', () => {
         ['#write', 'file:///x/dist/src/storage/wal.js', 4, 10],
         ['toString', '', 5, 20],
         ['apply', 'file:///x/dist/src/state/core.js', 4, 30],
-        ['purge', 'file:///x/dist/src/state/sweeps.js', 7, 99],
+        ['purge', 'file:///x/dist/src/state/sweeps/sweeps.js', 7, 99],
         ['drop', 'file:///x/dist/src/state/jobs/lifecycle.js', 8, 99],
         ['onStreamRead', 'node:internal/stream_base_commons', 0, 2],
         ['push', 'file:///x/node_modules/@grpc/grpc-js/build/src/call.js', 10, 3],

@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { rmSync, truncateSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
-import { connectionOf } from '../../../src/cli/connection.js';
-import { type CredentialFlags, credentialsOf } from '../../../src/cli/credentials.js';
-import { devSecurity } from '../../../src/cli/dev-security.js';
+import { connectionOf } from '../../../src/cli/cluster/connection.js';
+import { type CredentialFlags, credentialsOf } from '../../../src/cli/cluster/credentials.js';
+import { devSecurity } from '../../../src/cli/dev/dev-security.js';
 import { TestCertificates } from '../../support/certificates.js';
 import { gearmesh, testContext } from './context.js';
 

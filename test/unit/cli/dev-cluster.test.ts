@@ -7,13 +7,13 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { buildSync } from 'esbuild';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import type { DevClusterOptions } from '../../../src/cli/dev-cluster.js';
-import { DevCluster } from '../../../src/cli/dev-cluster.js';
+import type { DevClusterOptions } from '../../../src/cli/dev/dev-cluster.js';
+import { DevCluster } from '../../../src/cli/dev/dev-cluster.js';
 import { ENGINE_FLAGS } from '../../../src/server/engine-flags.js';
 import { freeDevPort } from '../../support/ports.js';
 
 const FAKE = fileURLToPath(new URL('./fake-node.mjs', import.meta.url));
-const SOURCE = fileURLToPath(new URL('../../../src/cli/dev-cluster.ts', import.meta.url));
+const SOURCE = fileURLToPath(new URL('../../../src/cli/dev/dev-cluster.ts', import.meta.url));
 
 let directory: string;
 let lines: string[];

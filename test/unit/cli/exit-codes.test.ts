@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { launcherFlags } from '../../../src/agent/launcher/arguments.js';
 import { EXIT_CODES } from '../../../src/base/exit-codes.js';
-import { cliError, EXIT_OF_REASON } from '../../../src/cli/cluster-client.js';
+import { cliError, EXIT_OF_REASON } from '../../../src/cli/cluster/cluster-client.js';
 import { GearmeshError } from '../../../src/client/index.js';
 import { ERRORS } from '../../../src/state/errors.js';
 import { useSteadyTime } from '../../support/steady-time.js';

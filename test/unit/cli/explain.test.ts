@@ -1,6 +1,6 @@
 /** Reasons that are shown for a job in each state. */
 import { expect, test } from 'vitest';
-import { explainJob } from '../../../src/cli/explain.js';
+import { explainJob } from '../../../src/cli/output/explain.js';
 import type { JobInfo, QueueInfo } from '../../../src/client/index.js';
 
 const AT = new Date('2030-01-31T12:00:00Z');

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { dateTime, givenTime, momentOf } from '../../../src/cli/local-time.js';
+import { dateTime, givenTime, momentOf } from '../../../src/cli/flags/local-time.js';
 import { gearmesh } from './context.js';
 
 test.each([

@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { failureOf } from '../../../src/agent/process/exit-failure.js';
 import { table } from '../../../src/cli/context.js';
-import { dateTime } from '../../../src/cli/local-time.js';
+import { dateTime } from '../../../src/cli/flags/local-time.js';
+import { duration, metadataEntry, someOf, wholeNumber } from '../../../src/cli/flags/values.js';
 import { readPayload } from '../../../src/cli/read-payload.js';
-import { duration, metadataEntry, someOf, wholeNumber } from '../../../src/cli/values.js';
-import { clusterJson, contentJson, scheduleJson } from '../../../src/client/json-shapes.js';
+import { clusterJson, contentJson, scheduleJson } from '../../../src/model/json-shapes.js';
 import { testContext } from './context.js';
 
 test('the JSON of "cluster status" does not change', () => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { stepGraph } from '../../../src/cli/step-graph.js';
+import { stepGraph } from '../../../src/cli/output/step-graph.js';
 
 test.each<[string, number[][], string[]]>([
   ['independent steps', [[], []], ['●', '●']],

@@ -3,7 +3,7 @@ import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
 import type { CliContext } from '../../../src/cli/context.js';
 import { table } from '../../../src/cli/context.js';
-import { ContentPrinter, stateCell, timeText } from '../../../src/cli/terminal.js';
+import { ContentPrinter, stateCell, timeText } from '../../../src/cli/output/terminal.js';
 import { testContext } from './context.js';
 
 const NOW = Date.parse('2030-01-31T12:00:00Z');

@@ -4,8 +4,8 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Group, GroupState, ListGroupsResponse } from '../../../proto/gen/gearmesh/v1/group.js';
 import type { SubmitJobsRequest } from '../../../proto/gen/gearmesh/v1/job.js';
 import { ulidTimeMs } from '../../../src/base/ulid.js';
-import { fromGroup } from '../../../src/client/groups/group-convert.js';
 import { Client, toMermaid, type Workflow } from '../../../src/client/index.js';
+import { fromGroup } from '../../../src/model/groups/group-convert.js';
 import { accepted, created, noLeader, refusal, ScriptedNode } from './scripted-node.js';
 
 const ID = '01JGFJJZ000000000000000000';

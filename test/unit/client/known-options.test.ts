@@ -1,7 +1,7 @@
 /** Goal: an option that a call does not have is never ignored in silence, and the message names the one that was meant. */
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { JOB_OPTIONS, rejectUnknown } from '../../../src/client/common/known-options.js';
 import { Client } from '../../../src/client/index.js';
+import { JOB_OPTIONS, rejectUnknown } from '../../../src/model/known-options.js';
 import { NonRetryableError, RetryAfter, Worker } from '../../../src/worker/index.js';
 
 const endpoints = '127.0.0.1:1';

@@ -5,8 +5,8 @@ import { SILENT_LOG } from '../../../src/base/log.js';
 import { Durability } from '../../../src/consensus/durability.js';
 import { createConsensus, raftIdFromDiskId } from '../../../src/consensus/index.js';
 import { decodeProposal, encodeProposal } from '../../../src/consensus/membership.js';
-import { Outbox } from '../../../src/consensus/outbox.js';
 import type { ConsensusOptions, InitialState } from '../../../src/consensus/types.js';
+import { Withheld } from '../../../src/consensus/withheld.js';
 import { bytes, members, text } from './cluster.js';
 
 describe('Raft ids', () => {
@@ -70,32 +70,32 @@ describe('the durable index', () => {
 describe('responses that wait for the disk', () => {
   const answer = (to: string, term: number, index: number) =>
     new Message({ type: MessageType.MsgAppResp, from: '2', to, term, index });
-  const released = (outbox: Outbox, done: number, term: number) => {
+  const released = (withheld: Withheld, done: number, term: number) => {
     const out: Message[] = [];
-    outbox.release(done, term, out);
+    withheld.release(done, term, out);
     return out.map(({ to, term: of, index }) => `${index} of term ${of} to ${to}`);
   };
 
   test('rule: durable index - append responses are reduced to the one with the highest index, per leader', () => {
-    const outbox = new Outbox();
-    outbox.hold(answer('1', 4, 7), 1);
-    outbox.hold(answer('1', 4, 9), 2);
-    outbox.hold(answer('1', 4, 12), 3);
-    expect(released(outbox, 0, 4)).toEqual([]);
-    expect(released(outbox, 2, 4)).toEqual(['9 of term 4 to 1']);
-    expect(released(outbox, 3, 4)).toEqual(['12 of term 4 to 1']);
-    expect(released(outbox, 3, 4)).toEqual([]);
+    const withheld = new Withheld();
+    withheld.hold(answer('1', 4, 7), 1);
+    withheld.hold(answer('1', 4, 9), 2);
+    withheld.hold(answer('1', 4, 12), 3);
+    expect(released(withheld, 0, 4)).toEqual([]);
+    expect(released(withheld, 2, 4)).toEqual(['9 of term 4 to 1']);
+    expect(released(withheld, 3, 4)).toEqual(['12 of term 4 to 1']);
+    expect(released(withheld, 3, 4)).toEqual([]);
   });
 
   test('rule: durable index - append responses of an earlier term are dropped', () => {
-    const outbox = new Outbox();
-    outbox.hold(answer('1', 4, 30), 1);
-    outbox.hold(answer('3', 5, 12), 2);
-    expect(released(outbox, 2, 5)).toEqual(['12 of term 5 to 3']);
+    const withheld = new Withheld();
+    withheld.hold(answer('1', 4, 30), 1);
+    withheld.hold(answer('3', 5, 12), 2);
+    expect(released(withheld, 2, 5)).toEqual(['12 of term 5 to 3']);
     // The same node is leader again. Entries that were confirmed to it in term 4 may have been replaced since.
-    outbox.hold(answer('1', 5, 30), 3);
-    outbox.hold(answer('1', 6, 14), 4);
-    expect(released(outbox, 4, 6)).toEqual(['14 of term 6 to 1']);
+    withheld.hold(answer('1', 5, 30), 3);
+    withheld.hold(answer('1', 6, 14), 4);
+    expect(released(withheld, 4, 6)).toEqual(['14 of term 6 to 1']);
   });
 });
 

@@ -4,7 +4,6 @@ import { Cluster, Node } from '../../../proto/gen/gearmesh/v1/cluster.js';
 import { FindingStatus } from '../../../proto/gen/gearmesh/v1/diagnosis.js';
 import { findingsText } from '../../../src/cli/commands/doctor.js';
 import type { ClusterInfo } from '../../../src/client/index.js';
-import { fromCluster } from '../../../src/client/jobs/convert.js';
 import { checkCluster } from '../../../src/doctor/cluster-checks.js';
 import type { Finding } from '../../../src/doctor/finding.js';
 import {
@@ -16,6 +15,7 @@ import {
 } from '../../../src/doctor/machine-checks.js';
 import { checkData, checkLimits, checkPeerList } from '../../../src/doctor/member-checks.js';
 import { checkAccess, checkCertificates, checkMounts } from '../../../src/doctor/security-checks.js';
+import { fromCluster } from '../../../src/model/jobs/convert.js';
 
 type Member = ClusterInfo['nodes'][number];
 

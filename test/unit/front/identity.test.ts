@@ -2,7 +2,7 @@ import { createHash, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import type { ConnectionOptions } from 'node:tls';
 import { describe, expect, test } from 'vitest';
-import type { Remote } from '../../../src/base/remote.js';
+import type { Remote } from '../../../src/base/wire/remote.js';
 import type { CertificateSpec } from '../../../src/cli/certs/issue.js';
 import { EXPIRED, type TestCa } from '../../support/certificates.js';
 import {

@@ -2,16 +2,16 @@
 import { expect, test } from 'vitest';
 import { Cluster, Node } from '../../../proto/gen/gearmesh/v1/cluster.js';
 import { FindingStatus } from '../../../proto/gen/gearmesh/v1/diagnosis.js';
-import type { Clock } from '../../../src/base/clock.js';
+import type { Clock } from '../../../src/base/time/clock.js';
 import { clusterText } from '../../../src/cli/commands/cluster.js';
 import type { CliContext } from '../../../src/cli/context.js';
 import type { ClusterInfo } from '../../../src/client/index.js';
-import { fromCluster } from '../../../src/client/jobs/convert.js';
 import { checkCluster } from '../../../src/doctor/cluster-checks.js';
 import { Probes } from '../../../src/edges/http/probes.js';
 import { checkRestart } from '../../../src/health/restart-check.js';
 import { problemsOfNode } from '../../../src/health/rules.js';
 import { verdict } from '../../../src/live/verdict.js';
+import { fromCluster } from '../../../src/model/jobs/convert.js';
 import type { NodeApi } from '../../../src/node/contract/interface.js';
 
 type Facts = Partial<ClusterInfo['nodes'][number]> & { readonly diskLow?: boolean };

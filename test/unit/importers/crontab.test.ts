@@ -6,7 +6,7 @@ import { type CronOptions, cronEntries } from '../../../src/agent/importers/cron
 import { readCrontab } from '../../../src/agent/importers/crontab.js';
 import { Findings } from '../../../src/agent/importers/types.js';
 import { withParameters } from '../../../src/agent/launcher/parameters.js';
-import { decodeText } from '../../../src/base/decode-text.js';
+import { decodeText } from '../../../src/base/text/decode-text.js';
 import { SeededRandom } from '../../simulator/random.js';
 import { seeds } from '../../support/lane.js';
 

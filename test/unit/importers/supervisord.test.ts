@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { importSupervisord } from '../../../src/agent/importers/supervisord.js';
 import { Findings } from '../../../src/agent/importers/types.js';
-import { decodeText } from '../../../src/base/decode-text.js';
+import { decodeText } from '../../../src/base/text/decode-text.js';
 
 const PROGRAM = '[program:p]\ncommand=/bin/p\nuser=ann\n';
 

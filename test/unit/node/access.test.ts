@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseCalendar } from '../../../src/base/calendar.js';
+import { parseCalendar } from '../../../src/base/time/calendar.js';
 import { parseToken } from '../../../src/state/access/token-text.js';
 import { TOKEN_USE_RESOLUTION_MS } from '../../../src/state/access/types.js';
 import type { ScheduleSpec } from '../../../src/state/types.js';

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { MalformedBytesError } from '../../../src/base/bytes.js';
 import type { ProposalResult } from '../../../src/consensus/types.js';
 import { BatchSequencer } from '../../../src/node/proposals/batch-sequencer.js';
-import { BATCH_HEAD_BYTES } from '../../../src/state/codec.js';
+import { BATCH_HEAD_BYTES } from '../../../src/state/encoding/codec.js';
 import { encodeNodeUp } from '../../../src/state/index.js';
 import type { World } from '../../simulator/world.js';
 import { Machine, newWorld, pass } from './parts.js';

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/log.js';
-import { systemClock } from '../../../src/base/system-clock.js';
+import { systemClock } from '../../../src/base/time/system-clock.js';
 import { raftIdFromDiskId } from '../../../src/consensus/index.js';
 import { DEFAULT_TIMINGS, type NodeOptions } from '../../../src/node/contract/options.js';
 import { boot, FORMATION_NOTE } from '../../../src/node/engine/boot.js';
 import { DamagedDiskError } from '../../../src/node/replication/restore-snapshot.js';
-import { settingKeys } from '../../../src/state/settings.js';
+import { settingKeys } from '../../../src/state/settings/settings.js';
 import { openDataDirectory } from '../../../src/storage/index.js';
 import { MemoryDisk } from '../../simulator/memory-disk.js';
 import { SeededRandom } from '../../simulator/random.js';

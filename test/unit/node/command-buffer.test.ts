@@ -2,9 +2,9 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/log.js';
 import { CommandBuffer } from '../../../src/node/proposals/command-buffer.js';
 import { ProposalQueue } from '../../../src/node/proposals/proposal-queue.js';
-import { createBatchBuilder } from '../../../src/state/batch-builder.js';
 import { waiters } from '../../../src/state/commands/jobs.js';
 import { pause } from '../../../src/state/commands/queues.js';
+import { createBatchBuilder } from '../../../src/state/encoding/batch-builder.js';
 import { NO_EFFECTS } from '../../../src/state/index.js';
 import { Machine, newWorld } from './parts.js';
 

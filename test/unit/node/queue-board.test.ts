@@ -4,7 +4,7 @@ import { UlidSource } from '../../../src/base/ulid.js';
 import { QueueBoard } from '../../../src/node/calls/queue-board.js';
 import type { QueueReading } from '../../../src/node/contract/interface.js';
 import { GearmeshError } from '../../../src/state/errors.js';
-import type { QueueCounters } from '../../../src/state/tally.js';
+import type { QueueCounters } from '../../../src/state/inspect/tally.js';
 import { EPOCH_WALL_MS, type World } from '../../simulator/world.js';
 import { jobSpec, Machine, newWorld, pass } from './parts.js';
 import { SimFixture } from './sim-fixture.js';

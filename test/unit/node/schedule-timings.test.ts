@@ -1,7 +1,7 @@
 /** Goal: nodes supply time zone data, respect the feature level, and audit the changes of schedules. */
 import { expect, it } from 'vitest';
-import { NO_CALENDAR } from '../../../src/base/calendar.js';
-import type { Zone } from '../../../src/base/zone.js';
+import { NO_CALENDAR } from '../../../src/base/time/calendar.js';
+import type { Zone } from '../../../src/base/time/zone.js';
 import type { ScheduleSpec } from '../../../src/state/types.js';
 import type { SimNode } from '../../simulator/cluster.js';
 import { timingOf } from '../../support/timings.js';

@@ -1,6 +1,6 @@
 /** Goal: each due minute has exactly one job, at all nodes, whichever node leads or is down. */
 import { describe, expect, it } from 'vitest';
-import { parseCalendar } from '../../../src/base/calendar.js';
+import { parseCalendar } from '../../../src/base/time/calendar.js';
 import type { JobView, ScheduleSpec } from '../../../src/state/types.js';
 import type { SimNode } from '../../simulator/cluster.js';
 import { EPOCH_WALL_MS } from '../../simulator/world.js';

@@ -3,9 +3,9 @@ import { expect, it } from 'vitest';
 import type { JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
 import { specOf } from '../../../src/client/submission/intake.js';
 import { checkLimits } from '../../../src/client/submission/row-limits.js';
-import { Checker } from '../../../src/edges/grpc/checks/validate.js';
-import { checkJobSpec } from '../../../src/edges/grpc/checks/validate-job.js';
-import * as limits from '../../../src/edges/grpc/limits.js';
+import { Checker } from '../../../src/edges/api/checks/validate.js';
+import { checkJobSpec } from '../../../src/edges/api/checks/validate-job.js';
+import * as limits from '../../../src/edges/api/limits.js';
 import { CONDITIONS_MAX, DEFAULT_SETTINGS } from '../../../src/state/types.js';
 
 const upTo = (max: number) => fc.constantFrom(-1, 0, 0.5, 1, 2, max, max + 1);

@@ -1,7 +1,7 @@
 import { connect, type Socket } from 'node:net';
 import WebSocket from 'ws';
-import type { Clock } from '../../../src/base/clock.js';
-import { systemClock } from '../../../src/base/system-clock.js';
+import type { Clock } from '../../../src/base/time/clock.js';
+import { systemClock } from '../../../src/base/time/system-clock.js';
 import { plainPort } from '../../../src/front/plain-port.js';
 import type { PeerFront } from '../../../src/front/types.js';
 import { decodeFrame, encodeFrame, type WireFrame } from '../../../src/peer/codec.js';

@@ -1,12 +1,12 @@
 import { status } from '@grpc/grpc-js';
 import type { Argument, Option as CliOption } from 'commander';
 import { EXIT_CODES } from '../../../src/base/exit-codes.js';
-import { EXIT_OF_REASON } from '../../../src/cli/cluster-client.js';
+import { EXIT_OF_REASON } from '../../../src/cli/cluster/cluster-client.js';
 import type { CliCommand } from '../../../src/cli/command.js';
 import { program } from '../../../src/cli/program.js';
 import type { Option } from '../../../src/config/option.js';
 import { environmentNameOf, flagOf, isReplicated, OPTIONS } from '../../../src/config/options.js';
-import { GRPC_STATUS } from '../../../src/edges/grpc/errors.js';
+import { GRPC_STATUS } from '../../../src/edges/api/errors.js';
 import { createMetrics } from '../../../src/obs/index.js';
 import { ERRORS, type ErrorCode } from '../../../src/state/errors.js';
 import { testContext } from '../cli/context.js';

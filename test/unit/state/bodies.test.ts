@@ -7,7 +7,7 @@ import {
   readSubmission,
   writeResult,
   writeSubmission,
-} from '../../../src/state/bodies.js';
+} from '../../../src/state/encoding/bodies.js';
 import { CoreFixture } from './fixture.js';
 
 const COMMON_TYPES = [

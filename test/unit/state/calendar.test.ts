@@ -7,7 +7,7 @@ import {
   nextFiring,
   parseCalendar,
   previousFiring,
-} from '../../../src/base/calendar.js';
+} from '../../../src/base/time/calendar.js';
 
 /** Goal: the integer arithmetic of the calendar finds the same minutes as `Date`, forwards and backwards. */
 const MINUTE = 60_000;

@@ -1,4 +1,4 @@
-import { type CalendarFields, parseCalendar } from '../../../src/base/calendar.js';
+import { type CalendarFields, parseCalendar } from '../../../src/base/time/calendar.js';
 import { ulidFromBytes } from '../../../src/base/ulid.js';
 import type { AuditRecord } from '../../../src/state/access/types.js';
 import {

@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../../src/base/bytes.js';
-import { createBatchBuilder } from '../../../src/state/batch-builder.js';
-import { outcomesBytes } from '../../../src/state/batch-outcome.js';
-import { specBytes } from '../../../src/state/batch-spec.js';
-import { BATCH_HEAD_BYTES, UnknownCommandError, variants } from '../../../src/state/codec.js';
 import { declare } from '../../../src/state/commands/declare.js';
+import { createBatchBuilder } from '../../../src/state/encoding/batch-builder.js';
+import { outcomesBytes } from '../../../src/state/encoding/batch-outcome.js';
+import { specBytes } from '../../../src/state/encoding/batch-spec.js';
+import { BATCH_HEAD_BYTES, UnknownCommandError, variants } from '../../../src/state/encoding/codec.js';
 import {
   bool,
   bytes,
@@ -20,8 +20,15 @@ import {
   text,
   u8,
   u32,
-} from '../../../src/state/format.js';
-import { bit, dependent, flags, record, storedIf, unless } from '../../../src/state/record-format.js';
+} from '../../../src/state/encoding/format.js';
+import {
+  bit,
+  dependent,
+  flags,
+  record,
+  storedIf,
+  unless,
+} from '../../../src/state/encoding/record-format.js';
 import type { State } from '../../../src/state/state.js';
 import { ENDLESS_RETRY, type Outcome } from '../../../src/state/types.js';
 import { CoreFixture } from './fixture.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { SUPPORTED_LEVEL, UnknownCommandError } from '../../../src/state/index.js';
-import { levelOfSetting, settingKeys } from '../../../src/state/settings.js';
+import { levelOfSetting, settingKeys } from '../../../src/state/settings/settings.js';
 import { DEFAULT_SETTINGS, type Settings } from '../../../src/state/types.js';
 import { CoreFixture, fail } from './fixture.js';
 

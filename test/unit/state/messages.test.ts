@@ -2,9 +2,9 @@
 import { crc32 } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { ByteWriter, NO_BYTES } from '../../../src/base/bytes.js';
-import { writeSpec } from '../../../src/state/batch-spec.js';
 import { sendMessage, sendOrStart, signalJob } from '../../../src/state/commands/messages.js';
 import { extendJournal, restartJob } from '../../../src/state/commands/steps.js';
+import { writeSpec } from '../../../src/state/encoding/batch-spec.js';
 import { SINCE } from '../../../src/state/levels.js';
 import type { JobSpec, NewEntry, Settings } from '../../../src/state/types.js';
 import { restored, run, textOf } from './failure-fixture.js';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ByteWriter } from '../../../src/base/bytes.js';
-import { numberIn, writeMeta } from '../../../src/state/bodies.js';
+import { numberIn, writeMeta } from '../../../src/state/encoding/bodies.js';
 import { COST_TEXT } from '../../../src/state/flow/types.js';
 import { PROPERTY_SEED } from '../../support/lane.js';
 

@@ -2,8 +2,8 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { FunctionState } from '../../../src/state/functions.js';
 import type { QueueName } from '../../../src/state/index.js';
+import { COLUMNS, QueueCounters, viewAt } from '../../../src/state/inspect/tally.js';
 import { FunctionOrder } from '../../../src/state/tables/function-order.js';
-import { COLUMNS, QueueCounters, viewAt } from '../../../src/state/tally.js';
 import { COST_RATIO_MAX, costRatio } from './cost.js';
 import { CoreFixture } from './fixture.js';
 

@@ -1,7 +1,7 @@
 /** Goal: a repetition finds its job or schedule, and a declaration that differs is refused. */
 import { describe, expect, it } from 'vitest';
-import { NO_CALENDAR } from '../../../src/base/calendar.js';
-import { nextTime } from '../../../src/base/cron-timing.js';
+import { NO_CALENDAR } from '../../../src/base/time/calendar.js';
+import { nextTime } from '../../../src/base/time/cron-timing.js';
 import { ENDLESS_RETRY, type JobSpec } from '../../../src/state/index.js';
 import { timingOf } from '../../support/timings.js';
 import { blob } from './fixture.js';

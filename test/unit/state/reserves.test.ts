@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { groupCreate } from '../../../src/state/commands/groups.js';
 import type { JobSpec } from '../../../src/state/index.js';
 import { SINCE } from '../../../src/state/levels.js';
-import { COMMON_LIMITS, type CommonLimit } from '../../../src/state/setting-types.js';
+import { COMMON_LIMITS, type CommonLimit } from '../../../src/state/settings/setting-types.js';
 import { restored } from './failure-fixture.js';
 import { asFunction, type CoreFixture, SECRET } from './fixture.js';
 import { atStepLevel, related, unique } from './group-fixture.js';

@@ -1,6 +1,6 @@
 /** Goal: the state of a backup becomes a cluster that repeats no number, and starts no job until an operator allows it. */
 import { describe, expect, it } from 'vitest';
-import type { Timing } from '../../../src/base/cron-timing.js';
+import type { Timing } from '../../../src/base/time/cron-timing.js';
 import { noteBackup, noteFollow, resumeRestored } from '../../../src/state/commands/backups.js';
 import { encodeEntry, entryWall, type Restore, SUPPORTED_LEVEL } from '../../../src/state/index.js';
 import { accessContent, changeAccess, grantOf, keyOf } from './access-fixture.js';

@@ -1,6 +1,6 @@
 /** Goal: schedules, keys and limits together behave alike on a restored replica, and do not change a running snapshot. */
 import { expect, it } from 'vitest';
-import { NO_CALENDAR } from '../../../src/base/calendar.js';
+import { NO_CALENDAR } from '../../../src/base/time/calendar.js';
 import { mix32 } from '../../../src/state/tables/hash.js';
 import { timingOf } from '../../support/timings.js';
 import { CoreFixture, complete, fail, release } from './fixture.js';

@@ -1,6 +1,6 @@
 /** Goal: `scheduleApply` makes a set equal to its declaration, touches nothing else, and neither loses nor repeats a time. */
 import { expect, it } from 'vitest';
-import type { Timing } from '../../../src/base/cron-timing.js';
+import type { Timing } from '../../../src/base/time/cron-timing.js';
 import type { CommandResult, JobSpec, ScheduleView, Settings } from '../../../src/state/index.js';
 import { SINCE } from '../../../src/state/levels.js';
 import { PROBLEM } from '../../../src/state/schedules/types.js';

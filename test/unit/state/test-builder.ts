@@ -1,4 +1,3 @@
-import { createBatchBuilder } from '../../../src/state/batch-builder.js';
 import * as access from '../../../src/state/commands/access.js';
 import * as cluster from '../../../src/state/commands/cluster.js';
 import type { Command, FieldsOf } from '../../../src/state/commands/declare.js';
@@ -12,6 +11,7 @@ import { scheduleDelete } from '../../../src/state/commands/schedule-delete.js';
 import { creationOf, scheduleSet, updateOf } from '../../../src/state/commands/schedule-set.js';
 import * as sessions from '../../../src/state/commands/sessions.js';
 import { setZone } from '../../../src/state/commands/zone.js';
+import { createBatchBuilder } from '../../../src/state/encoding/batch-builder.js';
 import type { BatchBuilder } from '../../../src/state/interface.js';
 import type { ScheduleRequest } from '../../../src/state/schedules/types.js';
 import type { FlowChange, FunctionSpec, JobState, KeyChange } from '../../../src/state/types.js';

@@ -1,6 +1,6 @@
-import { NO_CALENDAR } from '../../../src/base/calendar.js';
-import type { Timing } from '../../../src/base/cron-timing.js';
-import type { Zone } from '../../../src/base/zone.js';
+import { NO_CALENDAR } from '../../../src/base/time/calendar.js';
+import type { Timing } from '../../../src/base/time/cron-timing.js';
+import type { Zone } from '../../../src/base/time/zone.js';
 import type { CommandResult, JobSpec, JobView, ScheduleView, Settings } from '../../../src/state/index.js';
 import { SINCE } from '../../../src/state/levels.js';
 import type { ScheduleChange, ScheduleRequest } from '../../../src/state/schedules/types.js';

@@ -166,7 +166,7 @@ describe('the rule that only adapters use clocks, timers and randomness', () => 
     expect(bannedCalls([file('src/node/a.ts', text)])).toHaveLength(1);
   });
   test.each([
-    ['src/base/system-clock.ts', 'Date.now();'],
+    ['src/base/time/system-clock.ts', 'Date.now();'],
     ['src/worker/a.ts', 'setTimeout(f, 1);'],
     ['src/node/a.ts', 'clock.setTimer(1, f); // not setTimeout(f, 1)'],
     ['src/node/a.ts', 'new Date(clock.wallMs());'],

@@ -22,8 +22,8 @@ import type {
 } from '../../../../proto/gen/gearmesh/v1/access.js';
 import { grantProblems, principalProblem, tokenNameProblem } from '../../../state/access/names.js';
 import { type Grant, ROLES } from '../../../state/access/types.js';
-import { readOptions } from '../checks/read-options.js';
-import { Checker, utf8Length } from '../checks/validate.js';
+import { readOptions } from '../../api/checks/read-options.js';
+import { Checker, utf8Length } from '../../api/checks/validate.js';
 import {
   PROTO_ROLES,
   toAuditRecord,
@@ -32,10 +32,10 @@ import {
   toIssued,
   toToken,
   toWithdrawal,
-} from '../convert/access-convert.js';
-import { parsePageToken, toPageToken, toRevision } from '../convert/revision.js';
-import type { Deps } from '../deps.js';
-import { ACCESS_PAGE_DEFAULT, ACCESS_PAGE_MAX, TOKEN_LIFETIME_MS_MAX } from '../limits.js';
+} from '../../api/convert/access-convert.js';
+import { parsePageToken, toPageToken, toRevision } from '../../api/convert/revision.js';
+import type { Deps } from '../../api/deps.js';
+import { ACCESS_PAGE_DEFAULT, ACCESS_PAGE_MAX, TOKEN_LIFETIME_MS_MAX } from '../../api/limits.js';
 import type { Handlers } from '../transport/add-service.js';
 import type { Call } from '../transport/call.js';
 

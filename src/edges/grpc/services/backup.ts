@@ -6,12 +6,12 @@ import type {
 import type { LogPart, StatePart } from '../../../node/contract/backup.js';
 import type { NodeApi } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
-import { Checker, invalid } from '../checks/validate.js';
-import { checkBlobRef } from '../checks/validate-payload.js';
-import { toBlob } from '../convert/convert.js';
-import { toRevision } from '../convert/revision.js';
-import { toTimestamp, toTimestampIfSet } from '../convert/time.js';
-import type { Deps } from '../deps.js';
+import { Checker, invalid } from '../../api/checks/validate.js';
+import { checkBlobRef } from '../../api/checks/validate-payload.js';
+import { toBlob } from '../../api/convert/convert.js';
+import { toRevision } from '../../api/convert/revision.js';
+import { toTimestamp, toTimestampIfSet } from '../../api/convert/time.js';
+import type { Deps } from '../../api/deps.js';
 import type { Handlers } from '../transport/add-service.js';
 import { type ResponseStream, shuttingDownError } from '../transport/call.js';
 import { waitForReader } from './payloads.js';

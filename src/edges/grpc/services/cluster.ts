@@ -19,11 +19,11 @@ import {
 } from '../../../../proto/gen/gearmesh/v1/cluster.js';
 import type { MemberChange } from '../../../node/contract/cluster.js';
 import type { ClusterMember, ClusterView } from '../../../node/contract/interface.js';
-import { readOptions } from '../checks/read-options.js';
-import { Checker } from '../checks/validate.js';
-import { toRevision } from '../convert/revision.js';
-import { toDuration, toTimestampIfSet } from '../convert/time.js';
-import type { Deps } from '../deps.js';
+import { readOptions } from '../../api/checks/read-options.js';
+import { Checker } from '../../api/checks/validate.js';
+import { toRevision } from '../../api/convert/revision.js';
+import { toDuration, toTimestampIfSet } from '../../api/convert/time.js';
+import type { Deps } from '../../api/deps.js';
 import type { Handlers } from '../transport/add-service.js';
 import type { Call, ResponseStream } from '../transport/call.js';
 import { fromSettings, toSettings } from './settings.js';

@@ -1,6 +1,6 @@
 import type { FitnessServiceService } from '../../../../proto/gen/gearmesh/v1/fitness.js';
-import type { Timer } from '../../../base/clock.js';
-import { toDuration } from '../convert/time.js';
+import type { Timer } from '../../../base/time/clock.js';
+import { toDuration } from '../../api/convert/time.js';
 import type { Handlers } from '../transport/add-service.js';
 import { shuttingDownError } from '../transport/call.js';
 

@@ -19,12 +19,12 @@ import {
   RATE_PER_MS_MAX,
   RATE_PER_MS_MIN,
 } from '../../../state/types.js';
-import { checkPageToken, nextPageToken, readOptions } from '../checks/read-options.js';
-import { Checker, invalid } from '../checks/validate.js';
-import { toKey } from '../convert/flow-convert.js';
-import { toRevision } from '../convert/revision.js';
-import type { Deps } from '../deps.js';
-import { KEYS_PAGE_DEFAULT, KEYS_PAGE_MAX } from '../limits.js';
+import { checkPageToken, nextPageToken, readOptions } from '../../api/checks/read-options.js';
+import { Checker, invalid } from '../../api/checks/validate.js';
+import { toKey } from '../../api/convert/flow-convert.js';
+import { toRevision } from '../../api/convert/revision.js';
+import type { Deps } from '../../api/deps.js';
+import { KEYS_PAGE_DEFAULT, KEYS_PAGE_MAX } from '../../api/limits.js';
 import type { Call } from '../transport/call.js';
 
 const ORDERS: { readonly [order in KeyOrder]?: TopKeysQuery['order'] } = {

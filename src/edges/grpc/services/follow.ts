@@ -9,12 +9,12 @@ import {
 import type { JobEventKindForWatchers, JobWatcher, ReadOptions } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
 import type { JobView } from '../../../state/types.js';
-import { readOptions } from '../checks/read-options.js';
-import { Checker } from '../checks/validate.js';
-import { DISPOSITIONS, hasProgress, STATES, toBlob, toJobError } from '../convert/convert.js';
-import { toRevision } from '../convert/revision.js';
-import { toTimestamp, toTimestampIfSet } from '../convert/time.js';
-import type { Deps } from '../deps.js';
+import { readOptions } from '../../api/checks/read-options.js';
+import { Checker } from '../../api/checks/validate.js';
+import { DISPOSITIONS, hasProgress, STATES, toBlob, toJobError } from '../../api/convert/convert.js';
+import { toRevision } from '../../api/convert/revision.js';
+import { toTimestamp, toTimestampIfSet } from '../../api/convert/time.js';
+import type { Deps } from '../../api/deps.js';
 import { type ResponseStream, shuttingDownError } from '../transport/call.js';
 import { submitOne } from './submit.js';
 

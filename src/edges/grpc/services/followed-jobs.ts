@@ -6,9 +6,9 @@ import {
 import { toBuffer } from '../../../../proto/gen/to-buffer.js';
 import { inDoubt } from '../../../node/contract/in-doubt.js';
 import type { SubmitResult, Watch } from '../../../node/contract/interface.js';
-import { DISPOSITIONS } from '../convert/convert.js';
-import type { Deps } from '../deps.js';
-import { toItemStatus } from '../errors.js';
+import { DISPOSITIONS } from '../../api/convert/convert.js';
+import type { Deps } from '../../api/deps.js';
+import { toItemStatus } from '../../api/errors.js';
 import type { ResponseStream } from '../transport/call.js';
 import { type EventReceiver, JobEventSender } from './follow.js';
 

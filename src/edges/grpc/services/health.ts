@@ -5,11 +5,11 @@ import {
   type HealthService,
   HealthCheckResponse_ServingStatus as Status,
 } from '../../../../proto/gen/grpc/health/v1/health.js';
-import type { Timer } from '../../../base/clock.js';
+import type { Timer } from '../../../base/time/clock.js';
 import { divertingProblem } from '../../../health/readiness.js';
 import type { ClusterView } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
-import type { Deps } from '../deps.js';
+import type { Deps } from '../../api/deps.js';
 import type { Handlers } from '../transport/add-service.js';
 import type { ResponseStream } from '../transport/call.js';
 

@@ -11,23 +11,23 @@ import {
   type RetryJobResponse,
 } from '../../../../proto/gen/gearmesh/v1/job.js';
 import type { ChangeResult } from '../../../node/contract/interface.js';
-import { checkFilter, isEmpty, ownConditions } from '../checks/job-filter.js';
-import { checkPageToken, fillPage, nextPageToken, readOptions } from '../checks/read-options.js';
-import { checkTemplate } from '../checks/schedule-template.js';
-import { Checker } from '../checks/validate.js';
-import { toJob } from '../convert/convert.js';
-import { toRevision } from '../convert/revision.js';
-import type { Deps } from '../deps.js';
-import { DURATION_MS_MAX, JOBS_PAGE_DEFAULT, JOBS_PAGE_MAX, TEXT_BYTES_MAX } from '../limits.js';
+import { changeJobs } from '../../api/calls/change-jobs.js';
+import { listFailures } from '../../api/calls/failures.js';
+import { sendMessage, sendOrStart, signalJob } from '../../api/calls/journal.js';
+import { updateJob } from '../../api/calls/update-job.js';
+import { checkFilter, isEmpty, ownConditions } from '../../api/checks/job-filter.js';
+import { checkPageToken, fillPage, nextPageToken, readOptions } from '../../api/checks/read-options.js';
+import { checkTemplate } from '../../api/checks/schedule-template.js';
+import { Checker } from '../../api/checks/validate.js';
+import { toJob } from '../../api/convert/convert.js';
+import { toRevision } from '../../api/convert/revision.js';
+import type { Deps } from '../../api/deps.js';
+import { DURATION_MS_MAX, JOBS_PAGE_DEFAULT, JOBS_PAGE_MAX, TEXT_BYTES_MAX } from '../../api/limits.js';
 import type { Handlers } from '../transport/add-service.js';
 import type { Call } from '../transport/call.js';
-import { changeJobs } from './change-jobs.js';
-import { listFailures } from './failures.js';
 import { runJob, watchJob } from './follow.js';
-import { sendMessage, sendOrStart, signalJob } from './journal.js';
 import { submitJob, submitJobs } from './submit.js';
 import { submitStream } from './submit-stream.js';
-import { updateJob } from './update-job.js';
 
 export const jobHandlers: Handlers<typeof JobServiceService> = {
   submitJob,

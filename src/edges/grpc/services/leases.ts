@@ -29,7 +29,10 @@ import type { Duration } from '../../../../proto/gen/google/protobuf/duration.js
 import type { Assignment, LeaseRequest } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
 import type { Outcome } from '../../../state/types.js';
-import { Checker } from '../checks/validate.js';
+import { listInputs } from '../../api/calls/inputs.js';
+import { releaseAll, settleAndLease } from '../../api/calls/job-steps.js';
+import { recordSteps } from '../../api/calls/journal.js';
+import { Checker } from '../../api/checks/validate.js';
 import {
   checkCheckpoint,
   checkData,
@@ -37,13 +40,13 @@ import {
   checkLog,
   checkOutcome,
   checkProgress,
-} from '../checks/validate-worker.js';
-import { toAssignment } from '../convert/convert.js';
-import { toLeaseStatus } from '../convert/lease-status.js';
-import { toRevision } from '../convert/revision.js';
-import { toTimestamp } from '../convert/time.js';
-import type { Deps } from '../deps.js';
-import { toItemStatus } from '../errors.js';
+} from '../../api/checks/validate-worker.js';
+import { toAssignment } from '../../api/convert/convert.js';
+import { toLeaseStatus } from '../../api/convert/lease-status.js';
+import { toRevision } from '../../api/convert/revision.js';
+import { toTimestamp } from '../../api/convert/time.js';
+import type { Deps } from '../../api/deps.js';
+import { toItemStatus } from '../../api/errors.js';
 import {
   DURATION_MS_MAX,
   LEASE_BYTES_DEFAULT,
@@ -55,12 +58,9 @@ import {
   LEASE_WAIT_MS_MAX,
   LEASES_MAX,
   NAME_BYTES_MAX,
-} from '../limits.js';
+} from '../../api/limits.js';
 import type { Handlers } from '../transport/add-service.js';
 import type { Call } from '../transport/call.js';
-import { listInputs } from './inputs.js';
-import { releaseAll, settleAndLease } from './job-steps.js';
-import { recordSteps } from './journal.js';
 import { work } from './work.js';
 
 export const workerHandlers: Handlers<typeof WorkerServiceService> = {

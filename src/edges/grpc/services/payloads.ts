@@ -8,21 +8,21 @@ import {
   type UploadPayloadRequest,
   type UploadPayloadResponse,
 } from '../../../../proto/gen/gearmesh/v1/payloads.js';
-import type { Timer } from '../../../base/clock.js';
+import type { Timer } from '../../../base/time/clock.js';
 import type { BlobWriter, JobReadOptions } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
 import { SINCE } from '../../../state/levels.js';
 import { limitReached } from '../../../state/limits.js';
 import type { BlobRef, JobView } from '../../../state/types.js';
-import { Checker, invalid } from '../checks/validate.js';
-import { blobTooLarge } from '../checks/validate-payload.js';
-import { toBlob } from '../convert/convert.js';
-import type { Deps } from '../deps.js';
-import { CHUNK_BYTES_MAX } from '../limits.js';
+import { findInput } from '../../api/calls/inputs.js';
+import { findJob } from '../../api/calls/job-steps.js';
+import { Checker, invalid } from '../../api/checks/validate.js';
+import { blobTooLarge } from '../../api/checks/validate-payload.js';
+import { toBlob } from '../../api/convert/convert.js';
+import type { Deps } from '../../api/deps.js';
+import { CHUNK_BYTES_MAX } from '../../api/limits.js';
 import type { Handlers } from '../transport/add-service.js';
 import type { Call, RequestStream, ResponseStream } from '../transport/call.js';
-import { findInput } from './inputs.js';
-import { findJob } from './job-steps.js';
 
 export const payloadHandlers: Handlers<typeof PayloadServiceService> = {
   uploadPayload: (deps, requests) => new Upload(deps, requests).run(),

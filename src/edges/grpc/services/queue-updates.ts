@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 import { type QueueName, QueuesUpdate } from '../../../../proto/gen/gearmesh/v1/queue.js';
 import { toBuffer } from '../../../../proto/gen/to-buffer.js';
-import { nextTurn } from '../../../base/clock.js';
 import { isQueueBefore } from '../../../base/queue-order.js';
+import { nextTurn } from '../../../base/time/clock.js';
 import type { QueueNames, QueueReading } from '../../../node/contract/interface.js';
-import { toQueue } from '../convert/convert.js';
-import type { Deps } from '../deps.js';
+import { toQueue } from '../../api/convert/convert.js';
+import type { Deps } from '../../api/deps.js';
 
 /** Number of queues that are encoded in one turn of the event loop. Encoding them takes a few milliseconds. */
 const ENCODED_PER_TURN = 500;

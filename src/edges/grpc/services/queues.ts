@@ -16,18 +16,18 @@ import type {
   SetQueueLimitsResponse,
 } from '../../../../proto/gen/gearmesh/v1/queue.js';
 import { Queue } from '../../../../proto/gen/gearmesh/v1/queue.js';
-import { nextTurn } from '../../../base/clock.js';
-import { checkStates } from '../checks/job-filter.js';
-import { namespaceOrAll, readOptions } from '../checks/read-options.js';
-import { Checker } from '../checks/validate.js';
-import { toQueue } from '../convert/convert.js';
-import { parsePageToken, toPageToken, toRevision } from '../convert/revision.js';
-import type { Deps } from '../deps.js';
-import { QUEUES_PAGE_DEFAULT, QUEUES_PAGE_MAX } from '../limits.js';
+import { nextTurn } from '../../../base/time/clock.js';
+import { setQueueDefaults } from '../../api/calls/queue-defaults.js';
+import { checkStates } from '../../api/checks/job-filter.js';
+import { namespaceOrAll, readOptions } from '../../api/checks/read-options.js';
+import { Checker } from '../../api/checks/validate.js';
+import { toQueue } from '../../api/convert/convert.js';
+import { parsePageToken, toPageToken, toRevision } from '../../api/convert/revision.js';
+import type { Deps } from '../../api/deps.js';
+import { QUEUES_PAGE_DEFAULT, QUEUES_PAGE_MAX } from '../../api/limits.js';
 import type { Handlers } from '../transport/add-service.js';
 import type { Call } from '../transport/call.js';
 import { listKeys, setKeyLimits, setQueueFlow } from './flow.js';
-import { setQueueDefaults } from './queue-defaults.js';
 import { deleteSharedLimit, setSharedLimit } from './shared-limits.js';
 import { watchQueues } from './watch-queues.js';
 

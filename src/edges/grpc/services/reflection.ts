@@ -6,7 +6,7 @@ import type {
   ServerReflectionRequest,
   ServerReflectionResponse,
 } from '../../../../proto/gen/grpc/reflection/v1/reflection.js';
-import type { Deps } from '../deps.js';
+import type { Deps } from '../../api/deps.js';
 import type { Duplex } from '../transport/call.js';
 
 type Answer = NonNullable<ServerReflectionResponse['messageResponse']>;

@@ -12,15 +12,15 @@ import type {
   UpdateScheduleResponse,
 } from '../../../../proto/gen/gearmesh/v1/schedule.js';
 import type { Timestamp } from '../../../../proto/gen/google/protobuf/timestamp.js';
-import { SPAN_MS_MAX, timingOfCalendar } from '../../../base/cron-timing.js';
+import { SPAN_MS_MAX, timingOfCalendar } from '../../../base/time/cron-timing.js';
 import type { ScheduleRequest } from '../../../node/contract/schedules.js';
-import { checkTemplate, throwIfTooLarge } from '../checks/schedule-template.js';
-import { checkTiming } from '../checks/schedule-timing.js';
-import { Checker } from '../checks/validate.js';
-import { DISPOSITIONS } from '../convert/convert.js';
-import { toRevision } from '../convert/revision.js';
-import { toTimestamp } from '../convert/time.js';
-import type { Deps } from '../deps.js';
+import { checkTemplate, throwIfTooLarge } from '../../api/checks/schedule-template.js';
+import { checkTiming } from '../../api/checks/schedule-timing.js';
+import { Checker } from '../../api/checks/validate.js';
+import { DISPOSITIONS } from '../../api/convert/convert.js';
+import { toRevision } from '../../api/convert/revision.js';
+import { toTimestamp } from '../../api/convert/time.js';
+import type { Deps } from '../../api/deps.js';
 import type { Call } from '../transport/call.js';
 
 const PREVIEW_DEFAULT = 10;

@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import { JobView, type RetryPolicy } from '../../../../proto/gen/gearmesh/v1/common.js';
 import type { JobSpec as ProtoSpec } from '../../../../proto/gen/gearmesh/v1/job.js';
-import { formatCalendar } from '../../../base/calendar.js';
+import { formatCalendar } from '../../../base/time/calendar.js';
 import type { ScheduleSpec, ScheduleView } from '../../../state/types.js';
-import { toTiming } from '../checks/schedule-timing.js';
-import { toTemplate } from '../convert/convert.js';
+import { toTiming } from '../../api/checks/schedule-timing.js';
+import { toTemplate } from '../../api/convert/convert.js';
 
 /**
  * Returns the paths of the fields in which a requested schedule differs from the existing one with the same id or unique key.

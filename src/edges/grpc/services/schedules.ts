@@ -11,33 +11,34 @@ import {
   Schedule,
   type ScheduleServiceService,
 } from '../../../../proto/gen/gearmesh/v1/schedule.js';
+import { gearmanHandle } from '../../../base/gearman-handle.js';
 import {
   type Calendar,
   type CalendarFields,
   formatCalendar,
   NO_CALENDAR,
   parseCalendar,
-} from '../../../base/calendar.js';
-import { gearmanHandle } from '../../../base/gearman-handle.js';
+} from '../../../base/time/calendar.js';
 import { inDoubt } from '../../../node/contract/in-doubt.js';
 import { GearmeshError } from '../../../state/errors.js';
 import { type Limit, limitName } from '../../../state/limits.js';
 import type { JobSpec, ScheduleView } from '../../../state/types.js';
+import { applySchedules } from '../../api/calls/schedule-sets.js';
 import {
   checkPageToken,
   fillPage,
   namespaceOrAll,
   nextPageToken,
   readOptions,
-} from '../checks/read-options.js';
-import { checkTemplate, throwIfTooLarge } from '../checks/schedule-template.js';
-import { checkTiming, toTiming } from '../checks/schedule-timing.js';
-import { Checker } from '../checks/validate.js';
-import { DISPOSITIONS, toChosenRetry, toTemplate } from '../convert/convert.js';
-import { toRevision } from '../convert/revision.js';
-import { toDurationIfSet, toTimestamp, toTimestampIfSet } from '../convert/time.js';
-import type { Deps } from '../deps.js';
-import { SCHEDULES_PAGE_DEFAULT, SCHEDULES_PAGE_MAX } from '../limits.js';
+} from '../../api/checks/read-options.js';
+import { checkTemplate, throwIfTooLarge } from '../../api/checks/schedule-template.js';
+import { checkTiming, toTiming } from '../../api/checks/schedule-timing.js';
+import { Checker } from '../../api/checks/validate.js';
+import { DISPOSITIONS, toChosenRetry, toTemplate } from '../../api/convert/convert.js';
+import { toRevision } from '../../api/convert/revision.js';
+import { toDurationIfSet, toTimestamp, toTimestampIfSet } from '../../api/convert/time.js';
+import type { Deps } from '../../api/deps.js';
+import { SCHEDULES_PAGE_DEFAULT, SCHEDULES_PAGE_MAX } from '../../api/limits.js';
 import type { Handlers } from '../transport/add-service.js';
 import type { Call } from '../transport/call.js';
 import { checkView } from './jobs.js';
@@ -49,7 +50,6 @@ import {
   updateSchedule,
 } from './schedule-actions.js';
 import { changedFields } from './schedule-changes.js';
-import { applySchedules } from './schedule-sets.js';
 
 export const scheduleHandlers: Handlers<typeof ScheduleServiceService> = {
   createSchedule,

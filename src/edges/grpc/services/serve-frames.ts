@@ -10,7 +10,7 @@ import {
   ServeFrame,
   Welcome,
 } from '../../../../proto/gen/gearmesh/v1/worker.js';
-import { payloadField } from '../../../base/payload-field.js';
+import { payloadField } from '../../../base/wire/payload-field.js';
 
 /** Maximum number of UTF-8 bytes for one UTF-16 code unit of a string. */
 const UTF8_BYTES_MAX = 3;

@@ -1,9 +1,9 @@
 import type { Settings as ProtoSettings } from '../../../../proto/gen/gearmesh/v1/cluster.js';
 import type { Duration } from '../../../../proto/gen/google/protobuf/duration.js';
-import { SETTING_BOUNDS } from '../../../state/setting-bounds.js';
+import { SETTING_BOUNDS } from '../../../state/settings/setting-bounds.js';
 import type { Settings } from '../../../state/types.js';
-import type { Checker } from '../checks/validate.js';
-import { toDuration } from '../convert/time.js';
+import type { Checker } from '../../api/checks/validate.js';
+import { toDuration } from '../../api/convert/time.js';
 
 type DurationKey = {
   [K in keyof ProtoSettings]-?: Duration extends NonNullable<ProtoSettings[K]> ? K : never;

@@ -6,9 +6,9 @@ import type {
 } from '../../../../proto/gen/gearmesh/v1/queue.js';
 import { GearmeshError } from '../../../state/errors.js';
 import { KEY_PAUSE_MS_MAX, RATE_PER_MS_MAX, RATE_PER_MS_MIN } from '../../../state/types.js';
-import { Checker, invalid } from '../checks/validate.js';
-import { toRevision } from '../convert/revision.js';
-import type { Deps } from '../deps.js';
+import { Checker, invalid } from '../../api/checks/validate.js';
+import { toRevision } from '../../api/convert/revision.js';
+import type { Deps } from '../../api/deps.js';
 import type { Call } from '../transport/call.js';
 
 /** Each start compares the turns of all functions of its limit. */

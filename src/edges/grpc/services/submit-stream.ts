@@ -7,9 +7,9 @@ import {
 import type { Status } from '../../../../proto/gen/google/rpc/status.js';
 import { toBuffer } from '../../../../proto/gen/to-buffer.js';
 import { GearmeshError } from '../../../state/errors.js';
-import { toTimestamp } from '../convert/time.js';
-import type { Deps } from '../deps.js';
-import { toItemStatus } from '../errors.js';
+import { toTimestamp } from '../../api/convert/time.js';
+import type { Deps } from '../../api/deps.js';
+import { toItemStatus } from '../../api/errors.js';
 import { type Duplex, shuttingDownError } from '../transport/call.js';
 import { FollowedJobs } from './followed-jobs.js';
 import { submitMany } from './submit.js';

@@ -10,13 +10,13 @@ import {
 import type { SubmitResult as NodeResult } from '../../../node/contract/interface.js';
 import type { GearmeshError } from '../../../state/errors.js';
 import type { JobSpec } from '../../../state/types.js';
-import { Checker } from '../checks/validate.js';
-import { checkJobSpec, specTooLarge } from '../checks/validate-job.js';
-import { DISPOSITIONS, STATES } from '../convert/convert.js';
-import { toRevision } from '../convert/revision.js';
-import { toTimestamp } from '../convert/time.js';
-import type { Deps } from '../deps.js';
-import { toItemStatus } from '../errors.js';
+import { Checker } from '../../api/checks/validate.js';
+import { checkJobSpec, specTooLarge } from '../../api/checks/validate-job.js';
+import { DISPOSITIONS, STATES } from '../../api/convert/convert.js';
+import { toRevision } from '../../api/convert/revision.js';
+import { toTimestamp } from '../../api/convert/time.js';
+import type { Deps } from '../../api/deps.js';
+import { toItemStatus } from '../../api/errors.js';
 import type { Call } from '../transport/call.js';
 
 export async function submitJob(deps: Deps, request: SubmitJobRequest, call: Call): Promise<SubmitResult> {

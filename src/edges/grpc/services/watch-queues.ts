@@ -1,9 +1,9 @@
 import type { QueuesUpdate, WatchQueuesRequest } from '../../../../proto/gen/gearmesh/v1/queue.js';
 import type { ReadOptions } from '../../../node/contract/interface.js';
-import { namespaceOrAll, readOptions } from '../checks/read-options.js';
-import { Checker } from '../checks/validate.js';
-import type { Deps } from '../deps.js';
-import { WATCHED_FUNCTIONS_MAX } from '../limits.js';
+import { namespaceOrAll, readOptions } from '../../api/checks/read-options.js';
+import { Checker } from '../../api/checks/validate.js';
+import type { Deps } from '../../api/deps.js';
+import { WATCHED_FUNCTIONS_MAX } from '../../api/limits.js';
 import { type ResponseStream, shuttingDownError } from '../transport/call.js';
 import { encodeUpdates, NOTHING_SENT, WatchedQueues, waitForTurn } from './queue-updates.js';
 

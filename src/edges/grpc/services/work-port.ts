@@ -5,7 +5,7 @@ import type {
   WorkFrame,
 } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import { LeaseLostReason } from '../../../../proto/gen/gearmesh/v1/worker.js';
-import type { Timer } from '../../../base/clock.js';
+import type { Timer } from '../../../base/time/clock.js';
 import type {
   Assignment,
   OutcomeResult as NodeOutcomeResult,
@@ -16,11 +16,11 @@ import type {
 import { GearmeshError } from '../../../state/errors.js';
 import { limitReached } from '../../../state/limits.js';
 import type { LeaseLostReason as Lost } from '../../../state/types.js';
-import { LEASE_LOST_REASONS, toAssignment } from '../convert/convert.js';
-import { toRevision } from '../convert/revision.js';
-import { toDuration } from '../convert/time.js';
-import type { Deps } from '../deps.js';
-import { toItemStatus } from '../errors.js';
+import { LEASE_LOST_REASONS, toAssignment } from '../../api/convert/convert.js';
+import { toRevision } from '../../api/convert/revision.js';
+import { toDuration } from '../../api/convert/time.js';
+import type { Deps } from '../../api/deps.js';
+import { toItemStatus } from '../../api/errors.js';
 import type { Duplex } from '../transport/call.js';
 import { ServeFrames } from './serve-frames.js';
 

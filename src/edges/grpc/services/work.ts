@@ -1,22 +1,22 @@
 import type { ServeFrame, WorkerHello, WorkFrame } from '../../../../proto/gen/gearmesh/v1/worker.js';
-import type { Timer } from '../../../base/clock.js';
+import type { Timer } from '../../../base/time/clock.js';
 import type { SessionOutcome, WorkerSession } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
 import { SINCE } from '../../../state/levels.js';
-import { SETTING_BOUNDS } from '../../../state/setting-bounds.js';
+import { SETTING_BOUNDS } from '../../../state/settings/setting-bounds.js';
 import { JOURNAL_BYTES_MAX } from '../../../state/types.js';
-import { Checker } from '../checks/validate.js';
+import { Checker } from '../../api/checks/validate.js';
 import {
   checkData,
   checkFunctions,
   checkLog,
   checkOutcome,
   checkProgress,
-} from '../checks/validate-worker.js';
-import { toDuration, toTimestamp } from '../convert/time.js';
-import type { Deps } from '../deps.js';
-import { toItemStatus } from '../errors.js';
-import { HEARTBEAT_MS_MAX, HEARTBEAT_MS_MIN } from '../limits.js';
+} from '../../api/checks/validate-worker.js';
+import { toDuration, toTimestamp } from '../../api/convert/time.js';
+import type { Deps } from '../../api/deps.js';
+import { toItemStatus } from '../../api/errors.js';
+import { HEARTBEAT_MS_MAX, HEARTBEAT_MS_MIN } from '../../api/limits.js';
 import { type Duplex, shuttingDownError } from '../transport/call.js';
 import { ServeFrames } from './serve-frames.js';
 import { WorkPort } from './work-port.js';

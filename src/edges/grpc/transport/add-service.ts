@@ -5,7 +5,7 @@ import type {
   UntypedHandleCall,
   UntypedServiceImplementation,
 } from '@grpc/grpc-js';
-import type { Deps } from '../deps.js';
+import type { Deps } from '../../api/deps.js';
 import type { MethodPermissions } from '../method-permissions.js';
 import { depsOfCallers } from './admission.js';
 import {

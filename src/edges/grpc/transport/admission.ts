@@ -10,8 +10,8 @@ import {
 import type { Authenticator, Caller, Gate } from '../../../access/types.js';
 import type { Permission } from '../../../node/contract/permissions.js';
 import { GearmeshError } from '../../../state/errors.js';
-import type { Deps } from '../deps.js';
-import { type CallStatus, reportCallError } from '../errors.js';
+import type { Deps } from '../../api/deps.js';
+import { type CallStatus, reportCallError } from '../../api/errors.js';
 import type { MethodPermissions } from '../method-permissions.js';
 import { limitRequest } from './open-requests.js';
 

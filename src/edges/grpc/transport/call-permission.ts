@@ -1,7 +1,7 @@
 /** Checks that an admitted call still has its permission. */
 
 import { inDoubt } from '../../../node/contract/in-doubt.js';
-import type { Deps } from '../deps.js';
+import type { Deps } from '../../api/deps.js';
 import type { MethodPermission } from '../method-permissions.js';
 
 /** Permissions of the streams that change the state. Their unanswered requests may be applied after the stream has ended. */

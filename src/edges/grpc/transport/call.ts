@@ -7,11 +7,11 @@ import {
   status,
 } from '@grpc/grpc-js';
 import { shareListener } from '../../../base/abort-listeners.js';
-import type { Timer } from '../../../base/clock.js';
+import type { Timer } from '../../../base/time/clock.js';
 import { inDoubt } from '../../../node/contract/in-doubt.js';
 import { GearmeshError } from '../../../state/errors.js';
-import type { Deps } from '../deps.js';
-import { type CallStatus, reportCallError } from '../errors.js';
+import type { Deps } from '../../api/deps.js';
+import { type CallStatus, reportCallError } from '../../api/errors.js';
 import type { MethodPermission } from '../method-permissions.js';
 import { streamOf } from './admission.js';
 import { checkAgain, holdPermission } from './call-permission.js';

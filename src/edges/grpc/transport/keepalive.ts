@@ -1,8 +1,8 @@
 import type { ServerHttp2Session } from 'node:http2';
 import type { Socket } from 'node:net';
 import type { WebSocket } from 'ws';
-import type { Clock, Timer } from '../../../base/clock.js';
-import type { ApiLimits } from '../limits.js';
+import type { Clock, Timer } from '../../../base/time/clock.js';
+import type { ApiLimits } from '../../api/limits.js';
 
 /**
  * Sends an HTTP/2 ping `keepaliveMs` after the previous answer, and closes the connection if the client does not answer within

@@ -1,8 +1,8 @@
 import { createServer, type Server, type Socket } from 'node:net';
-import type { Clock, Timer } from '../../../base/clock.js';
 import type { Log } from '../../../base/log.js';
+import type { Clock, Timer } from '../../../base/time/clock.js';
 import type { FrontPort } from '../../../front/types.js';
-import type { ApiLimits } from '../limits.js';
+import type { ApiLimits } from '../../api/limits.js';
 import { readOpening } from './opening.js';
 
 /** Minimum interval between log messages about dropped connections, milliseconds. */

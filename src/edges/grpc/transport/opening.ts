@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import type { Clock } from '../../../base/clock.js';
+import type { Clock } from '../../../base/time/clock.js';
 
 /** A connection that stays silent for this time gets the SETTINGS of HTTP/2, for which a probe may wait. Milliseconds. */
 const SILENT_MS = 2_000;

@@ -1,5 +1,5 @@
 import type { ServerHttp2Session } from 'node:http2';
-import type { Clock } from '../../../base/clock.js';
+import type { Clock } from '../../../base/time/clock.js';
 
 /** Shortest interval between two receipts, milliseconds. */
 export const RECEIPT_MS = 200;

@@ -1,5 +1,5 @@
 import type { ServerHttp2Session } from 'node:http2';
-import type { ApiLimits } from '../limits.js';
+import type { ApiLimits } from '../../api/limits.js';
 
 /** Initial flow-control window of a call in HTTP/2, bytes. */
 const DEFAULT_WINDOW_BYTES = 65_535;

@@ -2,11 +2,11 @@ import { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
 import { type Metadata, type StatusObject, status } from '@grpc/grpc-js';
 import type { WebSocket } from 'ws';
-import type { Clock, Timer } from '../../../base/clock.js';
-import { freeJoinedReads } from '../../../base/free-bytes.js';
-import { type Ending, type Notice, type Request, UNWRITTEN_MAX } from '../../../base/stream-protocol.js';
-import { writeMessage } from '../../../base/websocket-message.js';
-import { DETAILS_TRAILER } from '../errors.js';
+import type { Clock, Timer } from '../../../base/time/clock.js';
+import { freeJoinedReads } from '../../../base/wire/free-bytes.js';
+import { type Ending, type Notice, type Request, UNWRITTEN_MAX } from '../../../base/wire/stream-protocol.js';
+import { writeMessage } from '../../../base/wire/websocket-message.js';
+import { DETAILS_TRAILER } from '../../api/errors.js';
 import { RECEIPT_BYTES, RECEIPT_MS } from './receipts.js';
 import type { DuplexCall, StreamMethod, WritableCall } from './stream.js';
 

@@ -1,7 +1,7 @@
 import { GearmeshError } from '../../../state/errors.js';
 import type { JobSpec } from '../../../state/types.js';
-import { invalid } from '../../grpc/checks/validate.js';
-import { toRevision } from '../../grpc/convert/revision.js';
+import { invalid } from '../../api/checks/validate.js';
+import { toRevision } from '../../api/convert/revision.js';
 import type { Call } from './call.js';
 import { parseJson, readInline } from './content.js';
 import { JOB_OPTIONS, readSpec } from './job-fields.js';

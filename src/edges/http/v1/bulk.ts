@@ -1,6 +1,6 @@
 import type { ChangeJobsRequest, JobAction } from '../../../../proto/gen/gearmesh/v1/job.js';
 import { GearmeshError } from '../../../state/errors.js';
-import { changeJobs } from '../../grpc/services/change-jobs.js';
+import { changeJobs } from '../../api/calls/change-jobs.js';
 import { admitSteps, type Handler } from './call.js';
 import { FILTER_OPTIONS, readSelection } from './filter.js';
 import { json } from './responses.js';

@@ -1,6 +1,6 @@
 import type { Budget } from '../../../base/budget.js';
 import type { NodeApi } from '../../../node/contract/interface.js';
-import { LEASE_WAIT_MS_MAX } from '../../grpc/limits.js';
+import { LEASE_WAIT_MS_MAX } from '../../api/limits.js';
 import type { Exchange } from './exchange.js';
 import { usedUp } from './limits.js';
 import type { Options } from './options.js';

@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import { pipeline } from 'node:stream';
 import { createGunzip, createInflate } from 'node:zlib';
 import { GearmeshError } from '../../../state/errors.js';
-import { invalid } from '../../grpc/checks/validate.js';
+import { invalid } from '../../api/checks/validate.js';
 import { errorReply, type Reply } from './responses.js';
 
 const DECODERS = new Map([

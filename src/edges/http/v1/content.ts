@@ -2,14 +2,14 @@
 
 import { onAbort } from '../../../base/abort-listeners.js';
 import { NO_BYTES } from '../../../base/bytes.js';
-import type { Timer } from '../../../base/clock.js';
-import { TextEnds } from '../../../base/report-text.js';
+import { TextEnds } from '../../../base/text/report-text.js';
+import type { Timer } from '../../../base/time/clock.js';
 import type { BlobWriter } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
 import type { BlobRef } from '../../../state/types.js';
-import { invalid } from '../../grpc/checks/validate.js';
-import { blobTooLarge } from '../../grpc/checks/validate-payload.js';
-import { TEXT_BYTES_MAX } from '../../grpc/limits.js';
+import { invalid } from '../../api/checks/validate.js';
+import { blobTooLarge } from '../../api/checks/validate-payload.js';
+import { TEXT_BYTES_MAX } from '../../api/limits.js';
 import type { Call } from './call.js';
 import type { Exchange } from './exchange.js';
 import { usedUp } from './limits.js';

@@ -1,9 +1,9 @@
 import type { QueueDefaults } from '../../../../proto/gen/gearmesh/v1/queue.js';
 import type { Complete } from '../../../base/fields.js';
-import { fromQueue } from '../../../client/jobs/queue-convert.js';
-import { defaultsJson } from '../../../client/json-shapes.js';
-import { toQueue } from '../../grpc/convert/convert.js';
-import { setQueueDefaults } from '../../grpc/services/queue-defaults.js';
+import { fromQueue } from '../../../model/jobs/queue-convert.js';
+import { defaultsJson } from '../../../model/json-shapes.js';
+import { setQueueDefaults } from '../../api/calls/queue-defaults.js';
+import { toQueue } from '../../api/convert/convert.js';
 import { type Call, LATEST } from './call.js';
 import { readRetry } from './job-fields.js';
 import { changed, json, type Reply } from './responses.js';

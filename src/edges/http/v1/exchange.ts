@@ -1,7 +1,7 @@
 import type { EventEmitter } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Clock } from '../../../base/clock.js';
-import { sentBytes } from '../../../base/sent-bytes.js';
+import type { Clock } from '../../../base/time/clock.js';
+import { sentBytes } from '../../../base/wire/sent-bytes.js';
 import type { CallOptions } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
 import { contentCoding, decode } from './codings.js';

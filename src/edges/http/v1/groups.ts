@@ -1,10 +1,10 @@
-import { fromGroup } from '../../../client/groups/group-convert.js';
-import { groupJson } from '../../../client/json-shapes.js';
+import { fromGroup } from '../../../model/groups/group-convert.js';
+import { groupJson } from '../../../model/json-shapes.js';
 import type { ReadOptions } from '../../../node/contract/interface.js';
 import { GROUP_STATES, type GroupView } from '../../../state/types.js';
-import { checkPageToken, fillPage, nextPageToken } from '../../grpc/checks/read-options.js';
-import { DEFAULT_API_LIMITS, JOBS_PAGE_DEFAULT, JOBS_PAGE_MAX } from '../../grpc/limits.js';
-import { checkGroupName, createGroup as create, toGroup } from '../../grpc/services/groups.js';
+import { checkGroupName, createGroup as create, toGroup } from '../../api/calls/groups.js';
+import { checkPageToken, fillPage, nextPageToken } from '../../api/checks/read-options.js';
+import { DEFAULT_API_LIMITS, JOBS_PAGE_DEFAULT, JOBS_PAGE_MAX } from '../../api/limits.js';
 import { admitWait, type Call, type Handler, LATEST } from './call.js';
 import { throwWithOptionNames } from './options.js';
 import { changed, json, type Reply } from './responses.js';

@@ -1,10 +1,10 @@
 /** The jobs for which a leased job has waited. */
 import { Input } from '../../../../proto/gen/gearmesh/v1/worker.js';
-import { nextTurn } from '../../../base/clock.js';
-import { fromJobError, fromState } from '../../../client/jobs/convert.js';
-import { inputJson } from '../../../client/json-shapes.js';
-import { DEFAULT_API_LIMITS, JOBS_PAGE_MAX } from '../../grpc/limits.js';
-import { findInput, listInputs as listPage } from '../../grpc/services/inputs.js';
+import { nextTurn } from '../../../base/time/clock.js';
+import { fromJobError, fromState } from '../../../model/jobs/convert.js';
+import { inputJson } from '../../../model/json-shapes.js';
+import { findInput, listInputs as listPage } from '../../api/calls/inputs.js';
+import { DEFAULT_API_LIMITS, JOBS_PAGE_MAX } from '../../api/limits.js';
 import type { Call } from './call.js';
 import { sendContent } from './content.js';
 import { leasedJob, readToken } from './leases.js';

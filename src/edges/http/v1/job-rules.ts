@@ -1,16 +1,16 @@
 /** The options of a submission that relate its job to other jobs. */
 
 import type { JobSpec as ProtoSpec } from '../../../../proto/gen/gearmesh/v1/job.js';
-import { withRules } from '../../../client/jobs/job-rules.js';
+import { withRules } from '../../../model/jobs/job-rules.js';
 import {
   AFTER_FORMS,
   parseAfter,
   type RuleOptions,
   ruleProblem,
   rulesOf,
-} from '../../../client/jobs/rule-options.js';
+} from '../../../model/jobs/rule-options.js';
 import { SINCE } from '../../../state/levels.js';
-import { DELAY_MS_MAX, DURATION_MS_MAX, UNIQUE_KEY_BYTES_MAX } from '../../grpc/limits.js';
+import { DELAY_MS_MAX, DURATION_MS_MAX, UNIQUE_KEY_BYTES_MAX } from '../../api/limits.js';
 import type { Call } from './call.js';
 
 export const RULE_OPTIONS = [

@@ -1,6 +1,6 @@
 import { JobError } from '../../../../proto/gen/gearmesh/v1/common.js';
 import { JobOutcome, OutcomeKind } from '../../../../proto/gen/gearmesh/v1/worker.js';
-import { headline } from '../../../base/report-text.js';
+import { headline } from '../../../base/text/report-text.js';
 import { inDoubt } from '../../../node/contract/in-doubt.js';
 import type {
   Assignment,
@@ -18,12 +18,8 @@ import {
   type Outcome,
   STACK_BYTES_MAX,
 } from '../../../state/types.js';
-import {
-  checkCheckpoint,
-  checkFunctions,
-  checkLog,
-  checkOutcome,
-} from '../../grpc/checks/validate-worker.js';
+import { findJob, releaseAll, settleAndLease } from '../../api/calls/job-steps.js';
+import { checkCheckpoint, checkFunctions, checkLog, checkOutcome } from '../../api/checks/validate-worker.js';
 import {
   LEASE_BYTES_DEFAULT,
   LEASE_MS_DEFAULT,
@@ -31,8 +27,7 @@ import {
   LEASE_MS_MIN,
   NAME_BYTES_MAX,
   TEXT_BYTES_MAX,
-} from '../../grpc/limits.js';
-import { findJob, releaseAll, settleAndLease } from '../../grpc/services/job-steps.js';
+} from '../../api/limits.js';
 import { admitWait, type Call } from './call.js';
 import { readInline, readMessage, readReport, reserveBody, sendContent, withContent } from './content.js';
 import { assignmentHeaders } from './job-fields.js';

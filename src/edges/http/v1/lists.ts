@@ -1,11 +1,11 @@
-import { nextTurn } from '../../../base/clock.js';
-import { fromFailures } from '../../../client/jobs/convert.js';
-import { failuresJson } from '../../../client/json-shapes.js';
+import { nextTurn } from '../../../base/time/clock.js';
+import { fromFailures } from '../../../model/jobs/convert.js';
+import { failuresJson } from '../../../model/json-shapes.js';
 import type { ReadOptions } from '../../../node/contract/interface.js';
-import { checkFilter } from '../../grpc/checks/job-filter.js';
-import { checkPageToken, nextPageToken } from '../../grpc/checks/read-options.js';
-import { DEFAULT_API_LIMITS, JOBS_PAGE_DEFAULT, JOBS_PAGE_MAX } from '../../grpc/limits.js';
-import { toFailures } from '../../grpc/services/failures.js';
+import { toFailures } from '../../api/calls/failures.js';
+import { checkFilter } from '../../api/checks/job-filter.js';
+import { checkPageToken, nextPageToken } from '../../api/checks/read-options.js';
+import { DEFAULT_API_LIMITS, JOBS_PAGE_DEFAULT, JOBS_PAGE_MAX } from '../../api/limits.js';
 import { admitSteps, type Call, LATEST } from './call.js';
 import { readSelection } from './filter.js';
 import { readView, toJobJson } from './jobs.js';

@@ -1,10 +1,10 @@
 import type { Duration } from '../../../../proto/gen/google/protobuf/duration.js';
 import type { Timestamp } from '../../../../proto/gen/google/protobuf/timestamp.js';
-import { parseTime } from '../../../base/date-time.js';
-import { parseMs } from '../../../base/durations.js';
+import { parseTime } from '../../../base/time/date-time.js';
+import { parseMs } from '../../../base/time/durations.js';
 import { GearmeshError } from '../../../state/errors.js';
-import { Checker, invalid } from '../../grpc/checks/validate.js';
-import { toDuration, toTimestamp } from '../../grpc/convert/time.js';
+import { Checker, invalid } from '../../api/checks/validate.js';
+import { toDuration, toTimestamp } from '../../api/convert/time.js';
 
 /** Names in this API of the fields that the checks of the gRPC edge report. */
 const OPTION_OF_FIELD: ReadonlyMap<string, string> = new Map([

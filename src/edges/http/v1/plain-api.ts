@@ -1,10 +1,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { Budget } from '../../../base/budget.js';
-import type { Clock } from '../../../base/clock.js';
 import type { Log } from '../../../base/log.js';
+import type { Clock } from '../../../base/time/clock.js';
 import { GearmeshError } from '../../../state/errors.js';
-import { invalid } from '../../grpc/checks/validate.js';
+import { invalid } from '../../api/checks/validate.js';
 import type { RequestAccess } from '../request-access.js';
 import type { Call } from './call.js';
 import { codingRefusal } from './codings.js';

@@ -1,6 +1,6 @@
-import { fromQueue } from '../../../client/jobs/queue-convert.js';
-import { queueJson } from '../../../client/json-shapes.js';
-import { toQueue } from '../../grpc/convert/convert.js';
+import { fromQueue } from '../../../model/jobs/queue-convert.js';
+import { queueJson } from '../../../model/json-shapes.js';
+import { toQueue } from '../../api/convert/convert.js';
 import { type Call, LATEST } from './call.js';
 import { json, type Reply } from './responses.js';
 

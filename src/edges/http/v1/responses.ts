@@ -1,8 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { ChangeResult } from '../../../node/contract/interface.js';
 import type { ErrorCode } from '../../../state/errors.js';
-import { toRevision } from '../../grpc/convert/revision.js';
-import { publicError } from '../../grpc/errors.js';
+import { toRevision } from '../../api/convert/revision.js';
+import { publicError } from '../../api/errors.js';
 import { challenge } from '../request-access.js';
 
 export type Headers = Readonly<Record<string, string>>;

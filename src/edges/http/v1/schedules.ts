@@ -1,5 +1,5 @@
-import { appliedJson } from '../../../client/json-shapes.js';
-import { toDeclared } from '../../../client/schedules/schedule-convert.js';
+import { appliedJson } from '../../../model/json-shapes.js';
+import { toDeclared } from '../../../model/schedules/schedule-convert.js';
 import { SET_SCHEDULES_MAX } from '../../../node/contract/operations/schedule-sets.js';
 import {
   type Declaration,
@@ -9,8 +9,8 @@ import {
   readDeclaration,
 } from '../../../schedule-file/declaration.js';
 import { GearmeshError } from '../../../state/errors.js';
-import { invalid } from '../../grpc/checks/validate.js';
-import { applySchedules } from '../../grpc/services/schedule-sets.js';
+import { applySchedules } from '../../api/calls/schedule-sets.js';
+import { invalid } from '../../api/checks/validate.js';
 import type { Call } from './call.js';
 import { parseJson, readInline } from './content.js';
 import { json, type Reply } from './responses.js';

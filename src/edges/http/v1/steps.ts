@@ -1,11 +1,10 @@
 /** Durable steps and signals. */
 import { EntryKind } from '../../../../proto/gen/gearmesh/v1/common.js';
 import { StepRecord } from '../../../../proto/gen/gearmesh/v1/worker.js';
-import { fromEntry } from '../../../client/jobs/convert.js';
-import { entryJson, signalJson } from '../../../client/json-shapes.js';
+import { fromEntry } from '../../../model/jobs/convert.js';
+import { entryJson, signalJson } from '../../../model/json-shapes.js';
 import { GearmeshError } from '../../../state/errors.js';
 import { SIGNAL_BYTES_MAX, START_BYTES_MAX, STEP_VALUE_BYTES_MAX } from '../../../state/types.js';
-import { checkJobSpec } from '../../grpc/checks/validate-job.js';
 import {
   checkValue,
   recordStep,
@@ -13,7 +12,8 @@ import {
   sendOrStart,
   signalJob,
   toJournal,
-} from '../../grpc/services/journal.js';
+} from '../../api/calls/journal.js';
+import { checkJobSpec } from '../../api/checks/validate-job.js';
 import type { Call } from './call.js';
 import { readInline, sendContent } from './content.js';
 import { JOB_OPTIONS, wantedJob } from './job-fields.js';

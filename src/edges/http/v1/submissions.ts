@@ -1,10 +1,10 @@
-import { errorJson } from '../../../client/json-shapes.js';
+import { errorJson } from '../../../model/json-shapes.js';
 import { inDoubt } from '../../../node/contract/in-doubt.js';
 import type { SubmitResult } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
 import type { JobSpec } from '../../../state/types.js';
-import { toJobError } from '../../grpc/convert/convert.js';
-import { toRevision } from '../../grpc/convert/revision.js';
+import { toJobError } from '../../api/convert/convert.js';
+import { toRevision } from '../../api/convert/revision.js';
 import { admitWait, type Call } from './call.js';
 import { sendContent, withContent } from './content.js';
 import { waitForEnd } from './job-end.js';

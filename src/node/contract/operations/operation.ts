@@ -1,7 +1,7 @@
-import type { Timing } from '../../../base/cron-timing.js';
 import type { Random } from '../../../base/random.js';
+import type { Timing } from '../../../base/time/cron-timing.js';
 import type { Scope } from '../../../state/access/types.js';
-import type { BlobClaim } from '../../../state/blob-refs.js';
+import type { BlobClaim } from '../../../state/blobs/blob-refs.js';
 import type { Command } from '../../../state/commands/declare.js';
 import type { GearmeshError } from '../../../state/errors.js';
 import type { Core } from '../../../state/interface.js';

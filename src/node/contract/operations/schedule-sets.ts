@@ -1,4 +1,4 @@
-import type { Timing } from '../../../base/cron-timing.js';
+import type { Timing } from '../../../base/time/cron-timing.js';
 import { scheduleApply } from '../../../state/commands/schedule-apply.js';
 import { GearmeshError } from '../../../state/errors.js';
 import type { Core } from '../../../state/interface.js';

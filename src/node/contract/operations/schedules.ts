@@ -1,6 +1,6 @@
 /** `schedule.proto` describes the effects and errors of these operations. */
-import { formatCalendar } from '../../../base/calendar.js';
-import { type Timing, timingText } from '../../../base/cron-timing.js';
+import { formatCalendar } from '../../../base/time/calendar.js';
+import { type Timing, timingText } from '../../../base/time/cron-timing.js';
 import type { Command, FieldsOf } from '../../../state/commands/declare.js';
 import { scheduleAct } from '../../../state/commands/schedule-act.js';
 import { scheduleDelete } from '../../../state/commands/schedule-delete.js';

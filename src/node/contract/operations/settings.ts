@@ -1,5 +1,5 @@
 import { changeSettings } from '../../../state/commands/cluster.js';
-import { levelOfSetting } from '../../../state/settings.js';
+import { levelOfSetting } from '../../../state/settings/settings.js';
 import type { Settings } from '../../../state/types.js';
 import { onCluster } from './operation.js';
 

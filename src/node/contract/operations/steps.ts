@@ -1,8 +1,8 @@
 import { ByteWriter } from '../../../base/bytes.js';
-import { writeSpec } from '../../../state/batch-spec.js';
 import type { FieldsOf } from '../../../state/commands/declare.js';
 import { sendMessage, sendOrStart, signalJob } from '../../../state/commands/messages.js';
 import { endRace, extendJournal, recordStep, restartJob } from '../../../state/commands/steps.js';
+import { writeSpec } from '../../../state/encoding/batch-spec.js';
 import { GearmeshError } from '../../../state/errors.js';
 import { SINCE } from '../../../state/levels.js';
 import { limitReached } from '../../../state/limits.js';

@@ -1,5 +1,5 @@
 import { onTestFinished, vi } from 'vitest';
-import type { Timer } from '../../../../src/base/clock.js';
+import type { Timer } from '../../../../src/base/time/clock.js';
 import { TestCertificates } from '../../../support/certificates.js';
 import { type LogLine, logTo } from '../../../support/log.js';
 import { ManualClock } from '../../edges/grpc/manual-clock.js';

@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
-import { formatCalendar } from '../../../../src/base/calendar.js';
 import { gearmanHandle, seqOfHandle } from '../../../../src/base/gearman-handle.js';
 import { SILENT_LOG } from '../../../../src/base/log.js';
+import { formatCalendar } from '../../../../src/base/time/calendar.js';
 import { createGearmanServer, type GearmanServer } from '../../../../src/edges/gearman/index.js';
 import { PACKET_TYPE, packet, REQUEST_MAGIC } from '../../../../src/edges/gearman/packets.js';
 import { plainPort } from '../../../../src/front/plain-port.js';

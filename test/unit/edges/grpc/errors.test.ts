@@ -1,7 +1,7 @@
 import { status } from '@grpc/grpc-js';
 import { describe, expect, test } from 'vitest';
 import { Status } from '../../../../proto/gen/google/rpc/status.js';
-import { GRPC_STATUS, toCallStatus, toStatus } from '../../../../src/edges/grpc/errors.js';
+import { GRPC_STATUS, toCallStatus, toStatus } from '../../../../src/edges/api/errors.js';
 import { ERRORS, type ErrorCode, GearmeshError } from '../../../../src/state/errors.js';
 import { limitReached } from '../../../../src/state/limits.js';
 import { detailsOfStatus } from './harness.js';

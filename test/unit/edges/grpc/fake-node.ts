@@ -1,4 +1,4 @@
-import { parseCalendar } from '../../../../src/base/calendar.js';
+import { parseCalendar } from '../../../../src/base/time/calendar.js';
 import type {
   Assignment,
   BlobWriter,

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { WatchFitnessResponse } from '../../../../proto/gen/gearmesh/v1/fitness.js';
-import { fromDuration } from '../../../../src/client/jobs/convert.js';
+import { fromDuration } from '../../../../src/model/jobs/convert.js';
 import { Answers, detailsOf, startGrpcFixture } from './harness.js';
 import { ManualClock } from './manual-clock.js';
 

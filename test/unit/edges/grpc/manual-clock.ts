@@ -1,5 +1,5 @@
-import type { Clock, Timer } from '../../../../src/base/clock.js';
-import { systemClock } from '../../../../src/base/system-clock.js';
+import type { Clock, Timer } from '../../../../src/base/time/clock.js';
+import { systemClock } from '../../../../src/base/time/system-clock.js';
 
 /**
  * Clock whose time only advances when the test calls `advance` or `walk`. `defer` and `atEndOfTurn` use the real event loop.

@@ -5,7 +5,7 @@ import {
   parseRevision,
   toPageToken,
   toRevision,
-} from '../../../../src/edges/grpc/convert/revision.js';
+} from '../../../../src/edges/api/convert/revision.js';
 
 test('rule: numbers - a revision converts to an opaque string and back', () => {
   fc.assert(

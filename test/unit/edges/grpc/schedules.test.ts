@@ -9,8 +9,8 @@ import {
   ListSchedulesRequest,
   ScheduleServiceService,
 } from '../../../../proto/gen/gearmesh/v1/schedule.js';
-import { formatCalendar } from '../../../../src/base/calendar.js';
-import { toRevision } from '../../../../src/edges/grpc/convert/revision.js';
+import { formatCalendar } from '../../../../src/base/time/calendar.js';
+import { toRevision } from '../../../../src/edges/api/convert/revision.js';
 import { GearmeshError } from '../../../../src/state/errors.js';
 import { JOB_ID, OTHER_ID, scheduleView } from './fake-node.js';
 import { errorOf, type GrpcFixture, startGrpcFixture, unary } from './harness.js';

@@ -17,7 +17,7 @@ import {
   LeaseJobsRequest,
   WorkerServiceService,
 } from '../../../../proto/gen/gearmesh/v1/worker.js';
-import { toRevision } from '../../../../src/edges/grpc/convert/revision.js';
+import { toRevision } from '../../../../src/edges/api/convert/revision.js';
 import { GearmeshError } from '../../../../src/state/errors.js';
 import { FALLBACK } from '../../../../src/state/types.js';
 import { JOB_ID, jobView, OTHER_ID, queueView } from './fake-node.js';

@@ -10,7 +10,7 @@ import {
 } from '../../../../proto/gen/grpc/health/v1/health.js';
 import type { ServerReflectionRequest } from '../../../../proto/gen/grpc/reflection/v1/reflection.js';
 import { errorOfCall } from '../../../../src/client/connection/status.js';
-import { DEFAULT_API_LIMITS } from '../../../../src/edges/grpc/limits.js';
+import { DEFAULT_API_LIMITS } from '../../../../src/edges/api/limits.js';
 import { ROOT } from '../../../support/root.js';
 import { Answers, errorOf, type GrpcFixture, startGrpcFixture, unary } from './harness.js';
 import { ManualClock } from './manual-clock.js';

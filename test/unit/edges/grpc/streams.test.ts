@@ -11,7 +11,7 @@ import {
   WatchJobRequest,
 } from '../../../../proto/gen/gearmesh/v1/job.js';
 import { WatchQueuesRequest } from '../../../../proto/gen/gearmesh/v1/queue.js';
-import { toRevision } from '../../../../src/edges/grpc/convert/revision.js';
+import { toRevision } from '../../../../src/edges/api/convert/revision.js';
 import { CountedQueues } from '../../../../src/node/calls/queue-reading.js';
 import type { SubmitResult } from '../../../../src/node/contract/interface.js';
 import { GearmeshError } from '../../../../src/state/errors.js';

@@ -7,7 +7,7 @@ import { afterEach, expect, test } from 'vitest';
 import { JobServiceService, SubmitFrame } from '../../../../proto/gen/gearmesh/v1/job.js';
 import { PayloadServiceClient } from '../../../../proto/gen/gearmesh/v1/payloads.js';
 import { HealthService } from '../../../../proto/gen/grpc/health/v1/health.js';
-import { DEFAULT_API_LIMITS } from '../../../../src/edges/grpc/limits.js';
+import { DEFAULT_API_LIMITS } from '../../../../src/edges/api/limits.js';
 import { type Link, startLink } from '../../../support/link.js';
 import { type GrpcFixture, startGrpcFixture, unary } from './harness.js';
 import { ManualClock } from './manual-clock.js';

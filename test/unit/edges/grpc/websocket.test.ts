@@ -6,7 +6,7 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { type ClientOptions as SocketOptions, WebSocket } from 'ws';
 import { JobServiceService, SubmitFrame, SubmitFrameResult } from '../../../../proto/gen/gearmesh/v1/job.js';
 import { Status } from '../../../../proto/gen/google/rpc/status.js';
-import { IF_FIT, type Notice, STREAM_HEADER } from '../../../../src/base/stream-protocol.js';
+import { IF_FIT, type Notice, STREAM_HEADER } from '../../../../src/base/wire/stream-protocol.js';
 import { Client, type ClientOptions } from '../../../../src/client/index.js';
 import { Worker } from '../../../../src/worker/index.js';
 import { SeededRandom } from '../../../simulator/random.js';

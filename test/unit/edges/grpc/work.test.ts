@@ -6,7 +6,7 @@ import {
   ServeFrame,
   WorkFrame,
 } from '../../../../proto/gen/gearmesh/v1/worker.js';
-import { toRevision } from '../../../../src/edges/grpc/convert/revision.js';
+import { toRevision } from '../../../../src/edges/api/convert/revision.js';
 import { SERVE_FRAME_TAGS, ServeFrames } from '../../../../src/edges/grpc/services/serve-frames.js';
 import { GearmeshError } from '../../../../src/state/errors.js';
 import { assignment, JOB_ID } from './fake-node.js';

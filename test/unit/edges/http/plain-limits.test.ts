@@ -5,7 +5,7 @@ import { type AddressInfo, connect } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import type { Caller } from '../../../../src/access/types.js';
 import { SILENT_LOG } from '../../../../src/base/log.js';
-import { systemClock } from '../../../../src/base/system-clock.js';
+import { systemClock } from '../../../../src/base/time/system-clock.js';
 import { PlainApi } from '../../../../src/edges/http/v1/index.js';
 import type { PlainLimits } from '../../../../src/edges/http/v1/limits.js';
 import type { BulkRequest, BulkStep } from '../../../../src/node/contract/bulk.js';

@@ -6,7 +6,7 @@ import { connect } from 'node:tls';
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { JwtVerifier } from '../../../../src/access/types.js';
 import { SILENT_LOG } from '../../../../src/base/log.js';
-import { systemClock } from '../../../../src/base/system-clock.js';
+import { systemClock } from '../../../../src/base/time/system-clock.js';
 import { createHttpServer, type HttpLimits } from '../../../../src/edges/http/index.js';
 import { GearmeshError } from '../../../../src/state/errors.js';
 import { MemoryAccessSource, testGate } from '../../../support/access.js';

@@ -4,7 +4,7 @@ import type { Server } from 'node:http';
 import { connect } from 'node:net';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { SILENT_LOG } from '../../../../src/base/log.js';
-import { systemClock } from '../../../../src/base/system-clock.js';
+import { systemClock } from '../../../../src/base/time/system-clock.js';
 import { createHttpServer } from '../../../../src/edges/http/index.js';
 import { plainPort } from '../../../../src/front/plain-port.js';
 import { testGate } from '../../../support/access.js';

@@ -12,8 +12,8 @@ from gearmesh._annotations import annotated, resolved
 from gearmesh._codec import JSON, Codec, exactly, in_json, warn
 from gearmesh._compare import Comparison
 from gearmesh._errors import InvalidPayload, control_of, described
-from gearmesh._steps.lanes import current_lanes, has_lost
 from gearmesh._steps.order import Done, Turn
+from gearmesh._steps.racers import current_racers, has_lost
 from gearmesh._steps.replay import Replay, inside
 from gearmesh._threads import in_thread, spawn
 from gearmesh.v1.common_pb2 import ENTRY_KIND_RUN
@@ -133,7 +133,7 @@ class Action:
         return done
 
     def _raised(self, error: BaseException) -> Turn:
-        if has_lost(current_lanes.get()):
+        if has_lost(current_racers.get()):
             return None
         ctx, kind = self._replay.ctx, control_of(error)[0]
         is_last = kind == "PermanentError" or (kind in ("", "RetryLater") and ctx.attempt >= ctx.max_attempts)

@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from gearmesh._errors import StepError
-from gearmesh._steps.lanes import Lanes, are_rivals, current_lanes, is_undecided
+from gearmesh._steps.racers import Racers, are_rivals, current_racers, is_undecided
 from gearmesh.v1.common_pb2 import ENTRY_KIND_CALL, ENTRY_KIND_RUN, EntryKind, Journal
 
 #: loading: it has ended, and its value is being read. halted: the handler will not get its end.
@@ -46,7 +46,7 @@ class Step:
     task: Any
     waiters: list[Any] = field(default_factory=list)
     context: Context = field(default_factory=copy_context)
-    lanes: Lanes = field(default_factory=current_lanes.get)
+    racers: Racers = field(default_factory=current_racers.get)
     #: Set when the handler may continue.
     passed: Event = field(default_factory=Event)
     phase: Phase = "deferred"
@@ -100,7 +100,7 @@ class Order:
         # A new step with a rank is a failure whose record was lost.
         if not is_new or step.name in self._ranks:
             return False
-        if must_defer or is_undecided(step.lanes):
+        if must_defer or is_undecided(step.racers):
             return True
         return bool(self.ahead) or (step.side == "behind" and self._is_reacting())
 
@@ -138,7 +138,7 @@ class Order:
         ):
             return []
         deferred = [
-            s for s in self.having("deferred") if not (is_undecided(s.lanes) and self.having("ready"))
+            s for s in self.having("deferred") if not (is_undecided(s.racers) and self.having("ready"))
         ]
         return [step for step in deferred if step.side != "behind" or not self._is_reacting()]
 
@@ -151,7 +151,9 @@ class Order:
         first = min(self.having("ready"), key=lambda step: (step.end_ms, step.position), default=None)
         is_active = self.having("active")
         running = is_active + [s for s in self.having("ready", "waiting") if s.kind == ENTRY_KIND_CALL]
-        free = [s for s in self.having("held") if all(are_rivals(s.lanes, other.lanes) for other in running)]
+        free = [
+            s for s in self.having("held") if all(are_rivals(s.racers, other.racers) for other in running)
+        ]
         if held := sorted(free, key=lambda step: step.position):
             replayed = [step for step in held if step.name in self.ahead]
             if first is None:
@@ -167,7 +169,7 @@ class Order:
         self.ahead.discard(step.name)
         if step.phase == "held" and step not in self._beside:
             self._beside = {
-                other for other in self.pending.values() if not are_rivals(other.lanes, step.lanes)
+                other for other in self.pending.values() if not are_rivals(other.racers, step.racers)
             }
             for other in self._beside:
                 other.side, other.waiters = "behind", waiters(other.task)

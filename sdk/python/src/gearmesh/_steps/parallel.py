@@ -11,9 +11,9 @@ from typing import Any
 
 from gearmesh._context import Context
 from gearmesh._errors import GearmeshError, Interrupted, StepError, Suspension
-from gearmesh._steps.lanes import Race, has_lost, stopping_race
 from gearmesh._steps.order import Step, Turn, waiters
 from gearmesh._steps.pending import Pending
+from gearmesh._steps.racers import Race, has_lost, stopping_race
 from gearmesh._steps.replay import CLEANED_UP, Halted, Replay, Returned
 from gearmesh._steps.signals import Unread
 from gearmesh._threads import in_thread
@@ -140,7 +140,7 @@ class AsyncReplay(Replay):
         race.lost += [name for name in lost if name not in race.lost]
         for name in lost:
             self._drop(name)
-        losing = [task for task, step in self._active.items() if has_lost(step.lanes)]
+        losing = [task for task, step in self._active.items() if has_lost(step.racers)]
         for task in losing:
             # Any other step must be recorded before the cluster can withdraw it.
             if self._active[task].kind == ENTRY_KIND_RUN:
@@ -165,7 +165,7 @@ class AsyncReplay(Replay):
 
     async def _join(self, kind: EntryKind, name: str, act: Callable[[], Awaitable[Turn]]) -> Any:
         step = Step(kind, name, act, asyncio.current_task())
-        if race := stopping_race(step.lanes, name, self.journal.stored.get(name)):
+        if race := stopping_race(step.racers, name, self.journal.stored.get(name)):
             self._order.begin(step, False, None)
             self._drop(name)
             self._check_idle()
@@ -178,7 +178,7 @@ class AsyncReplay(Replay):
             except asyncio.CancelledError:
                 await self._abandon(step)
                 raise
-        if has_lost(step.lanes):
+        if has_lost(step.racers):
             raise asyncio.CancelledError
         # An enclosing action must end, because the attempt waits for it.
         if self._end is not None and not self._outer():
@@ -187,7 +187,7 @@ class AsyncReplay(Replay):
             # asyncio would log the end of each task that the handler has not awaited.
             step.task.add_done_callback(lambda task: task.cancelled() or task.exception())
         is_overtaken = (
-            self._unseen.get(name) != self._turns and step.task is not self._task and not step.lanes
+            self._unseen.get(name) != self._turns and step.task is not self._task and not step.racers
         )
         value = self._deliver(name, step.turn)
         if kind == ENTRY_KIND_RECEIVE and value is not None and is_overtaken and not waiters(step.task):
@@ -330,7 +330,7 @@ class AsyncReplay(Replay):
             if waiting and self.journal.room and self.ctx._ending is None:
                 dues = [self.journal.entries[s.name].due_at for s in waiting if s.kind != ENTRY_KIND_CALL]
                 left = min((due.ToMilliseconds() / 1000 - time.time() for due in dues), default=_ASK)
-                period = _RACE if any(step.lanes for step in waiting) else _ASK
+                period = _RACE if any(step.racers for step in waiting) else _ASK
                 self._later(min(period, left + 0.001) if left > 0 else _OVERDUE, self._ask)
         elif all(step.is_abandoned for step in self._order.pending.values()):
             return

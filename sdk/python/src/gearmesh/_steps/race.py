@@ -7,8 +7,8 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from gearmesh._errors import StepError
-from gearmesh._steps.lanes import Race, current_lanes, has_lost
 from gearmesh._steps.parallel import AsyncReplay
+from gearmesh._steps.racers import Race, current_racers, has_lost
 from gearmesh._steps.replay import AttemptEnded
 from gearmesh.v1.worker_pb2 import StepRecord
 
@@ -17,7 +17,7 @@ async def run_race(
     replay: AsyncReplay, name: str, functions: Mapping[str, Callable[[], Any]]
 ) -> tuple[str, Any]:
     """The winner is recorded only if the handler continues, so a retry by hand repeats a failed race."""
-    stored, outer = replay.journal.stored.get(name), current_lanes.get()
+    stored, outer = replay.journal.stored.get(name), current_racers.get()
     verdict = json.loads(stored.value or b"{}") if stored else {}
     verdict = verdict if isinstance(verdict, dict) else {}
     race = Race(verdict.get("winner"), verdict.get("lost") or [])
@@ -31,7 +31,7 @@ async def run_race(
     losing: list[asyncio.Task[None]] = []
 
     async def run(key: str) -> Any:
-        current_lanes.set((*outer, (race, key)))
+        current_racers.set((*outer, (race, key)))
         try:
             result = functions[key]()
             return await result if inspect.isawaitable(result) else result

@@ -12,8 +12,8 @@ from typing import Any, NoReturn
 from gearmesh._context import Context
 from gearmesh._errors import STEP, GearmeshError, Snooze, StepError, Suspension
 from gearmesh._steps.journal import Journal
-from gearmesh._steps.lanes import Lanes, current_lanes, has_lost
 from gearmesh._steps.order import Order, Turn
+from gearmesh._steps.racers import Racers, current_racers, has_lost
 from gearmesh._steps.signals import Signal, Unread
 from gearmesh._values import cut
 from gearmesh.v1.common_pb2 import (
@@ -66,9 +66,9 @@ class Replay:
         self.journal = Journal(ctx, self._order)
         #: True once an action has run, or a child was submitted.
         self.has_worked = False
-        #: Names that no further step may have, and all names so far with their lanes. A clean-up frees some.
+        #: Names that no further step may have, and all names so far with their racers. A clean-up frees some.
         self._called: set[str] = set()
-        self._seen: dict[str, Lanes] = {}
+        self._seen: dict[str, Racers] = {}
         #: The steps at which the losers of races have stopped.
         self._lost: set[str] = set()
         #: Steps whose end the handler has not got, with `_turns` at their start. None: not awaited.
@@ -140,7 +140,7 @@ class Replay:
 
     def restart(self, encode: Callable[[], Restart]) -> NoReturn:
         self._refuse_nested("restart")
-        if current_lanes.get():
+        if current_racers.get():
             self._abort(StepError("restart", "INVALID_STEP", "it is inside a race: call it after that"))
         if self.ctx._ending is not None:
             self.stop(self.ctx._ending)
@@ -311,7 +311,7 @@ class Replay:
             code, text = "STEP_CHANGED", f"it is stored as a {before}: give it a new name"
         else:
             self._called.add(name)
-            self._unseen[name], self._seen[name] = None, current_lanes.get()
+            self._unseen[name], self._seen[name] = None, current_racers.get()
             if self.ctx._ending is not None:
                 self.stop(self.ctx._ending)
             return
@@ -319,7 +319,7 @@ class Replay:
 
     def _broken(self, name: str, error: BaseException) -> None:
         """Ends the attempt after an error that does not come from an action. The handler does not see it."""
-        if has_lost(current_lanes.get()):
+        if has_lost(current_racers.get()):
             return
         is_final = isinstance(error, TypeError | ValueError)
         if isinstance(error, GearmeshError):

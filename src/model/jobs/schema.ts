@@ -1,0 +1,189 @@
+/** Writes the input or result of a definition as JSON, and checks it with a schema. */
+
+import { type FieldViolation, GearmeshError } from '../errors.js';
+import { checkRounded, LossError, stringify } from '../json.js';
+
+/** A schema of any library that implements Standard Schema 1 (standardschema.dev), such as zod, valibot or arktype. */
+export interface Schema<Input = unknown, Output = Input> {
+  readonly '~standard': {
+    readonly version: 1;
+    readonly validate: (value: unknown) => Validated | Promise<Validated>;
+    readonly types?: { readonly input: Input; readonly output: Output } | undefined;
+  };
+}
+
+interface Validated {
+  readonly value?: unknown;
+  readonly issues?: readonly Issue[] | undefined;
+}
+
+interface Issue {
+  readonly message: string;
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+}
+
+/** Type of a value after `JSON.stringify` and `JSON.parse`: a `Date` becomes a string, and a map or set an empty object. */
+export type Json<T> = unknown extends T
+  ? T
+  : // biome-ignore lint/suspicious/noConfusingVoidType: the result of a handler may be declared as void
+    T extends string | number | boolean | null | undefined | void
+    ? T
+    : T extends { toJSON(): infer Written }
+      ? Written
+      : T extends symbol | ((...args: never[]) => unknown)
+        ? undefined
+        : T extends ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>
+          ? Record<never, never>
+          : T extends readonly unknown[]
+            ? T extends Plain
+              ? T
+              : { [Index in keyof T]: Json<T[Index]> }
+            : T extends object
+              ? { [Field in keyof T]: Json<T[Field]> }
+              : never;
+
+/** Ends the recursion of `Json` for recursive array types. */
+type Plain =
+  | string
+  | number
+  | boolean
+  | null
+  | readonly Plain[]
+  | { readonly [key: string]: Plain | undefined };
+
+/** A promise only if a schema is asynchronous, so that other submissions need not wait. */
+export type Eventual<T> = T | Promise<T>;
+
+export function andThen<T, R>(value: Eventual<T>, next: (value: T) => Eventual<R>): Eventual<R> {
+  return value instanceof Promise ? value.then(next) : next(value);
+}
+
+/** Converts each item. Throws the first synchronous error, without leaving an unhandled rejection. */
+export function mapAll<T, R>(
+  items: readonly T[],
+  convert: (item: T, index: number) => Eventual<R>,
+): Eventual<R[]> {
+  let isAsync = false;
+  const all = Array.from(items, (item, index) => {
+    const one = convert(item, index);
+    if (one instanceof Promise) {
+      isAsync = true;
+      one.catch(() => {});
+    }
+    return one;
+  });
+  return isAsync ? Promise.all(all) : (all as R[]);
+}
+
+/** Runs a conversion. Puts `path` before the message of the error with which it throws or rejects. */
+export function located<T>(path: string, convert: () => Eventual<T>): Eventual<T> {
+  const fail = (error: unknown): never => {
+    if (error instanceof Error) error.message = `${path}: ${error.message}`;
+    throw error;
+  };
+  try {
+    const value = convert();
+    return value instanceof Promise ? value.catch(fail) : value;
+  } catch (error) {
+    return fail(error);
+  }
+}
+
+type Part = 'input' | 'result';
+
+/** Number of violations that a message lists. */
+const LISTED_MAX = 5;
+
+/** The input or result of a job does not fit its definition. */
+export class MismatchError extends GearmeshError {
+  constructor(fn: string, violations: readonly FieldViolation[], cause?: unknown) {
+    const listed = violations
+      .slice(0, LISTED_MAX)
+      .map(({ field, description }) => `${field}: ${description}`);
+    if (violations.length > LISTED_MAX) listed.push(`and ${violations.length - LISTED_MAX} more`);
+    super('INVALID_ARGUMENT', 'INVALID_FIELD', `${fn}: ${listed.join('; ')}`, { violations, cause });
+  }
+}
+
+/** Returns the JSON text of a value; undefined for `undefined`. Throws MismatchError. */
+export function writeJson(
+  fn: string,
+  part: Part,
+  value: unknown,
+  isStrict = false,
+  step?: string,
+): string | undefined {
+  if (value === undefined) return undefined;
+  try {
+    const text = stringify({ subject: fn, part, isStrict, step }, value);
+    if (text === undefined) throw new TypeError(`it is a ${typeof value}`);
+    return text;
+  } catch (cause) {
+    throw mismatchOf(step === undefined ? fn : 'cannot be stored', part, cause);
+  }
+}
+
+function mismatchOf(fn: string, part: Part, cause: unknown): MismatchError {
+  const { field, description } =
+    cause instanceof LossError
+      ? cause
+      : { field: part, description: `cannot be written as JSON: ${(cause as Error).message}` };
+  return new MismatchError(fn, [{ field, description }], cause);
+}
+
+/**
+ * Parses JSON text and returns the output of the schema. An empty text stands for `undefined`. Throws or rejects with
+ * MismatchError, or with the error that the schema throws. `original` is the value from which the text was written, if it is known.
+ */
+export function readJson(
+  fn: string,
+  part: Part,
+  schema: Schema | undefined,
+  text: string | undefined,
+  isStrict = false,
+  original?: unknown,
+): Eventual<unknown> {
+  let value: unknown;
+  try {
+    value = text ? JSON.parse(text) : undefined;
+  } catch (cause) {
+    throw new MismatchError(
+      fn,
+      [{ field: part, description: `is not JSON: ${(cause as Error).message}` }],
+      cause,
+    );
+  }
+  // The check follows the schema, which may drop a field that the application does not use.
+  const exact = (parsed: unknown): unknown => {
+    try {
+      if (text && original === undefined) checkRounded({ subject: fn, part, isStrict }, parsed, text);
+      return parsed;
+    } catch (cause) {
+      throw mismatchOf(fn, part, cause);
+    }
+  };
+  if (schema === undefined) return exact(value);
+  const validated = schema['~standard'].validate(value);
+  const output = ({ value: parsed, issues }: Validated): unknown => {
+    if (!issues) return exact(parsed);
+    throw new MismatchError(
+      fn,
+      issues.map((issue) => violationOf(part, issue, original)),
+    );
+  };
+  // The promise of a schema may belong to another realm, as in Jest.
+  return 'then' in validated ? Promise.resolve(validated).then(output) : output(validated);
+}
+
+function violationOf(part: Part, { message, path = [] }: Issue, original: unknown): FieldViolation {
+  let field: string = part;
+  let given = original;
+  for (const segment of path) {
+    const key = typeof segment === 'object' ? segment.key : segment;
+    field += typeof key === 'number' ? `[${key}]` : `.${String(key)}`;
+    given = (given as Record<PropertyKey, unknown> | undefined)?.[key];
+  }
+  const hint =
+    given instanceof Date ? ' (JSON turns a Date into a string, which the schema must accept)' : '';
+  return { field, description: message + hint };
+}

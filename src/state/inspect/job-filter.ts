@@ -1,0 +1,207 @@
+/** The one filter of lists and bulk changes, and the search for the jobs that it selects. */
+
+import { readSubmission } from '../encoding/bodies.js';
+import { converted, u32 } from '../encoding/format.js';
+import { endingOf } from '../groups/conditions.js';
+import type { Ties } from '../groups/format.js';
+import { errorTest } from '../jobs/error-signature.js';
+import { JOBS_PER_PAGE, PAYLOAD, RESULT, SCHEDULED } from '../jobs/fields.js';
+import { findRecord, type JobRecord, recordIn } from '../jobs/record.js';
+import type { State } from '../state.js';
+import { JOB_STATES, type JobState } from '../types.js';
+
+/** A job must meet all conditions. A condition that is absent, '', 0 or an empty list selects all jobs. */
+export interface JobFilter {
+  readonly namespace: string;
+  readonly function: string;
+  readonly states: readonly JobState[];
+  readonly uniqueKey: string;
+  readonly key?: string | undefined;
+  readonly scheduleId?: string | undefined;
+  /** A group that contains the job, directly or through nested groups. Of a deleted group, only the direct members match. */
+  readonly groupId?: string | undefined;
+  /** True if `groupId` also selects the guests that the group counts. */
+  readonly withGuests?: boolean;
+  /** Of the job's latest error. */
+  readonly errorCode?: string;
+  readonly errorSignature?: string;
+  readonly unacknowledged?: boolean;
+  /** Of the scheduled jobs, selects only those in backoff. */
+  readonly onlyBackoff?: boolean;
+  /** Selects the jobs that a group counts as failed: also expired and cancelled ones, but no skipped ones. */
+  readonly countsAsFailed?: boolean;
+  readonly metadata?: readonly (readonly [name: string, value: string])[];
+  /** Wall ms of the end of the job, or of the creation of a live one. `untilWall` is not part of the range. */
+  readonly sinceWall?: number;
+  readonly untilWall?: number;
+  /** Highest seq, and highest log index of the last change. Here 0 selects no job. */
+  readonly seqMax?: number;
+  readonly revisionMax?: number | undefined;
+  /** Selects the functions that the caller may change. */
+  readonly among?: (fn: string) => boolean;
+}
+
+export interface JobQuery extends JobFilter {
+  readonly pageSize: number;
+  /** To continue a listing, pass `next` from the previous result. 0 starts a new listing. */
+  readonly after: number;
+  /** Maximum number of records that this call examines. A record counts several times if its texts are read. */
+  readonly budget: number;
+  /** True: from the newest job to the oldest. Default: from the oldest to the newest. */
+  readonly newestFirst?: boolean;
+  /** True if the caller reads the bodies of the selected jobs. Those on disk then count towards `budget`. */
+  readonly withBodies?: boolean;
+}
+
+export interface SeqPage {
+  readonly seqs: readonly number[];
+  /** Pass this value as `after` to continue the listing. 0 if the listing is complete. */
+  readonly next: number;
+}
+
+/** Costs of reading the message of an error, and the metadata of a job, in records of `JobQuery.budget`. */
+const MESSAGE_COST = 20;
+const METADATA_COST = 10;
+/** Bytes from disk that cost as much as one record. */
+const READ_BYTES = 256;
+
+/** Cost of reading the payload and the result of a job, in records of `JobQuery.budget`. */
+export function readCost({ payloads }: State, job: JobRecord): number {
+  return (payloads.bytesOnDisk(job.body(PAYLOAD)) + payloads.bytesOnDisk(job.body(RESULT))) / READ_BYTES;
+}
+
+/** Returns one bit for each state. */
+function stateMask(states: readonly JobState[]): number {
+  return states.reduce((mask, one) => mask | (1 << JOB_STATES.indexOf(one)), 0);
+}
+
+/** States in a command. Read as a mask. */
+export const STATES = converted(u32, stateMask, (mask) => mask);
+
+/** `namespace` null: any. */
+type Conditions = Omit<JobFilter, 'namespace'> & { readonly namespace: string | null };
+
+export class Matcher {
+  readonly states: number;
+  /** Work done so far, in the unit of `JobQuery.budget`. */
+  cost = 0;
+  /** Seqs of the guests that `groupId` selects. */
+  readonly guests: ReadonlySet<number>;
+  readonly #state: State;
+  readonly #filter: Conditions;
+  readonly #hasError: ReturnType<typeof errorTest>;
+
+  constructor(state: State, filter: Conditions) {
+    this.#state = state;
+    this.#filter = filter;
+    const group = filter.withGuests ? state.groups.find(filter.namespace ?? '', filter.groupId ?? '') : null;
+    const guests = group === null ? [] : state.guests.within(group);
+    this.guests = new Set(guests.flatMap(({ seq, ending }) => (ending === 'succeeded' ? [] : seq)));
+    this.states = stateMask(filter.states.length === 0 ? JOB_STATES : filter.states);
+    this.#hasError = errorTest(filter.errorCode ?? '', filter.errorSignature ?? '');
+  }
+
+  matches(job: JobRecord): boolean {
+    this.cost++;
+    return (
+      (this.states & (1 << job.state)) !== 0 &&
+      (this.#filter.unacknowledged !== true || job.isUnacknowledged) &&
+      (this.#filter.countsAsFailed !== true || endingOf(job) === 'failed') &&
+      (this.#filter.onlyBackoff !== true || job.state !== SCHEDULED || job.isInBackoff) &&
+      this.#hasOwner(job) &&
+      this.#isInTime(job) &&
+      this.#hasTexts(job)
+    );
+  }
+
+  #hasOwner({ seq, fn, key, cohort }: JobRecord): boolean {
+    const filter = this.#filter;
+    if (fn.namespace !== (filter.namespace ?? fn.namespace) || fn.dropped) return false;
+    if (filter.function !== '' && fn.name !== filter.function) return false;
+    if (filter.key && key?.text !== filter.key) return false;
+    if (filter.scheduleId && cohort?.scheduleId !== filter.scheduleId) return false;
+    if (
+      filter.groupId &&
+      !this.guests.has(seq) &&
+      !this.#isMember(fn.namespace, cohort?.ties ?? null, filter.groupId)
+    )
+      return false;
+    return filter.among?.(fn.name) ?? true;
+  }
+
+  #isMember(namespace: string, ties: Ties | null, groupId: string): boolean {
+    if (ties === null) return false;
+    const { groups } = this.#state;
+    const group = groups.find(namespace, groupId);
+    return group === null ? ties.groupId === groupId : groups.get(ties.groupSeq)?.isWithin(group) === true;
+  }
+
+  #isInTime(job: JobRecord): boolean {
+    const { sinceWall = 0, untilWall = 0, seqMax = job.seq, revisionMax = job.revision } = this.#filter;
+    if (job.seq > seqMax || job.revision > revisionMax) return false;
+    const wall = job.finishedWall || job.createdWall;
+    return wall >= sinceWall && (untilWall === 0 || wall < untilWall);
+  }
+
+  #hasTexts(job: JobRecord): boolean {
+    const { uniqueKey, errorSignature, metadata } = this.#filter;
+    const { extras } = job;
+    if (uniqueKey !== '' && extras?.uniqueKey !== uniqueKey) return false;
+    const error = extras?.error ?? null;
+    if (errorSignature && error !== null) this.cost += MESSAGE_COST + (error.message.length >> 3);
+    if (!this.#hasError(error)) return false;
+    if (metadata === undefined || metadata.length === 0) return true;
+    const body = job.body(PAYLOAD);
+    if (body === 0) return false;
+    const pairs = readSubmission(this.#state.payloads.get(body)).metadata;
+    this.cost += METADATA_COST * (1 + pairs.length) + this.#state.payloads.bytesOnDisk(body) / READ_BYTES;
+    return metadata.every(([name, value]) => pairs.some((pair) => pair[0] === name && pair[1] === value));
+  }
+}
+
+/** Finds jobs in the order of their seqs. A page on disk is loaded only if it has a job in one of the requested states. */
+export function selectJobs(state: State, query: JobQuery): SeqPage {
+  const { jobs } = state;
+  const matcher = new Matcher(state, query);
+  const seqs: number[] = [];
+  const step = query.newestFirst ? -1 : 1;
+  const group = query.groupId ? state.groups.find(query.namespace, query.groupId) : null;
+  const guests = [...matcher.guests];
+  const seqMin = guests.reduce((a, b) => Math.min(a, b), group?.seq ?? 0);
+  const lastSeq = guests.reduce((a, b) => Math.max(a, b), group?.lastMember ?? state.lastJob);
+  const seqMax = Math.min(query.seqMax ?? state.lastJob, lastSeq);
+  let seq = query.newestFirst && query.after === 0 ? seqMax : Math.max(seqMin, query.after + step);
+  const number = Math.floor(seq / JOBS_PER_PAGE);
+  const first = query.newestFirst ? jobs.indexFrom(number + 1) - 1 : jobs.indexFrom(number);
+  for (let at = first; at >= 0 && at < jobs.pageNumbers.length; at += step) {
+    const page = jobs.peek(jobs.pageNumbers[at]!);
+    if (page === null) continue;
+    const last = page.first + JOBS_PER_PAGE - 1;
+    if (step === 1 ? page.first > seqMax : last < seqMin) break;
+    if (page.spilledTo !== null && (matcher.states & page.statesOnDisk) === 0) {
+      matcher.cost += page.count;
+      if (matcher.cost >= query.budget) return { seqs, next: step === 1 ? last : page.first };
+      continue;
+    }
+    jobs.ensureLoaded(page);
+    for (seq = Math.min(Math.max(seq, page.first), last); seq >= page.first && seq <= last; seq += step) {
+      const job = recordIn(state, page, seq);
+      if (job === null) continue;
+      if (matcher.matches(job)) {
+        seqs.push(seq);
+        if (query.withBodies) matcher.cost += readCost(state, job);
+      }
+      if (matcher.cost >= query.budget || seqs.length >= query.pageSize) return { seqs, next: seq };
+    }
+  }
+  return { seqs, next: 0 };
+}
+
+/** Returns those of `seqs` whose jobs exist and match. */
+export function matchingJobs(state: State, filter: JobFilter, seqs: readonly number[]): number[] {
+  const matcher = new Matcher(state, filter);
+  return seqs.filter((seq) => {
+    const job = findRecord(state, seq);
+    return job !== null && matcher.matches(job);
+  });
+}
