@@ -8,6 +8,7 @@ import { decodeJson, decodePayload, decodeText, type PayloadInput } from '../mod
 import type { Priority } from '../model/types.js';
 import type { RetryAfter } from './errors.js';
 import type { Inputs } from './inputs.js';
+import { ownCopy, READ_BYTES_MAX } from './own-bytes.js';
 
 /** Access to payloads that are too large for a message. */
 export interface PayloadHost {
@@ -51,6 +52,8 @@ export class Job {
   readonly #checkpoint: Assignment['checkpoint'];
   readonly #host: PayloadHost;
   #payload: Uint8Array | null;
+  /** True while `#payload` may share its buffer with other jobs. */
+  #isShared: boolean;
 
   /** Created by the worker. */
   constructor(
@@ -64,6 +67,7 @@ export class Job {
     const { payload, payloadBlob } = assignment;
     this.#host = host;
     this.#payload = payloadBlob === undefined ? payload : null;
+    this.#isShared = payloadBlob === undefined && payload.length <= READ_BYTES_MAX;
     this.payloadSize = payloadBlob?.size ?? payload.length;
     this.id = assignment.jobId;
     this.namespace = assignment.namespace;
@@ -87,11 +91,20 @@ export class Job {
    * none. Each access decodes the value again.
    */
   get checkpoint(): unknown {
-    return this.#checkpoint && decodePayload(this.#checkpoint.value, this.#checkpoint.contentType);
+    return this.#checkpoint && decodePayload(ownCopy(this.#checkpoint.value), this.#checkpoint.contentType);
   }
 
-  /** Payload of the job. Throws PAYLOAD_TOO_LARGE if it exceeds the worker's `payloadBytesMax`; use `stream()` then. */
+  /**
+   * Payload of the job. The bytes belong to the handler, which may keep, change or transfer them. Throws PAYLOAD_TOO_LARGE if the payload
+   * exceeds the worker's `payloadBytesMax`; use `stream()` then.
+   */
   get payload(): Uint8Array {
+    if (this.#isShared) this.#payload = ownCopy(this.#view);
+    this.#isShared = false;
+    return this.#view;
+  }
+
+  get #view(): Uint8Array {
     if (this.#payload === null) throw tooLargeForMemory('payload', this.payloadSize, this.#host.bytesMax);
     return this.#payload;
   }
@@ -99,7 +112,7 @@ export class Job {
   /** Streams the payload. The size is not limited. Continues at another node if the connection is lost. */
   async *stream(): AsyncGenerator<Uint8Array, void, undefined> {
     if (this.#payload === null) yield* this.#host.open();
-    else if (this.#payload.length > 0) yield this.#payload;
+    else if (this.#payload.length > 0) yield this.payload;
   }
 
   /**
@@ -117,17 +130,18 @@ export class Job {
 
   /** Returns the payload decoded as UTF-8. */
   text(): string {
-    return decodeText(this.payload);
+    return decodeText(this.#view);
   }
 
   /** Returns the payload parsed as JSON. Throws SyntaxError. */
   json<T = unknown>(): T {
-    return decodeJson<T>(this.payload);
+    return decodeJson<T>(this.#view);
   }
 
   /** Returns the payload decoded by its content type: a string, a JSON value, or the bytes. */
   value(): unknown {
-    return decodePayload(this.payload, this.contentType);
+    const value = decodePayload(this.#view, this.contentType);
+    return value === this.#payload ? this.payload : value;
   }
 }
 

@@ -10,6 +10,7 @@ import type { Stream } from '../client/connection/stream.js';
 import { GearmeshError } from '../model/errors.js';
 import { fromDuration } from '../model/jobs/convert.js';
 import { emptyFrame } from './outbox.js';
+import { separateLargePayloads } from './own-bytes.js';
 
 /**
  * Time within which a node must send its welcome, milliseconds. The time is split into two checks, and only the second one ends
@@ -77,6 +78,7 @@ export class WorkStream {
         this.#startHeartbeats(fromDuration(frame.welcome.heartbeatInterval) || HEARTBEAT_MS);
         events.welcome(frame.welcome);
       }
+      separateLargePayloads(frame.assignments);
       if (!this.#isEnded) events.frame(frame);
     });
     call.on('drain', () => {

@@ -43,3 +43,28 @@ it('payloads of all sizes stay intact for callers, middleware and handlers, also
     held.filter(([index, bytes]) => !bytesOf(Number(index)).equals(bytes)).map(([index]) => index),
   ).toEqual([]);
 });
+
+it.for(['auto', 'grpc'] as const)(
+  'a handler can transfer its bytes without emptying those of other jobs (%s)',
+  async (transport, test) => {
+    const cluster = await RealCluster.start({ nodes: 1 });
+    const client = cluster.client();
+    const sizes = [10, 5_000, 200_000, 20, 40_000, 40_000, 30, 70_000, 200_000, 40];
+    const got: number[] = [];
+    const worker = new Worker({ endpoints: cluster.endpoints, transport, concurrency: 16 }).handle(
+      'f',
+      (job) => {
+        const bytes = got.length % 2 === 0 ? job.payload : (job.value() as Uint8Array);
+        got.push(structuredClone(bytes, { transfer: [bytes.buffer as ArrayBuffer] }).length);
+      },
+    );
+    test.onTestFinished(async () => {
+      await Promise.all([worker.stop(), client.close()]);
+      await cluster.remove();
+    });
+    for (const size of sizes) await client.submit('f', new Uint8Array(size));
+    await worker.start();
+    await until(WAIT_MS, () => got.length === sizes.length);
+    expect(got).toEqual(sizes);
+  },
+);

@@ -89,8 +89,8 @@ export interface Steps<Next = unknown> {
    * at their current steps: actions are aborted and not retried, children are cancelled, and a message of such a step is unread again.
    * The race ends when those actions have returned. Needs feature level 8.
    *
-   * While the job waits for a retry, no function finishes. A stop that is sent before a race ends it at once: to stop only one turn of a
-   * chat, put the number of that turn into the name of the signal.
+   * While the job waits for a retry, no function finishes. A stop that is sent before a race wins it, although the other actions may
+   * begin. To stop only one turn of a chat, put the number of that turn into the name of the signal.
    */
   race<Functions extends Readonly<Record<string, () => unknown>>>(
     name: string,
