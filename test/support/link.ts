@@ -14,6 +14,8 @@ export interface Link {
   /** Stops forwarding on the existing connections until `release`. They stay open. */
   hold(): void;
   release(): void;
+  /** Breaks the existing connections. Bytes that wait in the proxy are lost. */
+  cut(): void;
   /** Speed of each connection towards the client and towards the server, bytes per second. Further bytes wait in the proxy. */
   readonly speed: { down: number; up: number };
   close(): void;
@@ -64,6 +66,9 @@ export async function startLink(
       pass(far, near, 'down', () => {});
     });
   });
+  const cut = (): void => {
+    for (const socket of sockets) socket.destroy();
+  };
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
   return {
@@ -81,9 +86,10 @@ export async function startLink(
     release() {
       for (const socket of sockets) socket.resume();
     },
+    cut,
     close() {
       waiters = [];
-      for (const socket of sockets) socket.destroy();
+      cut();
       server.close();
     },
   };
