@@ -15,8 +15,9 @@ const transferMs = ({ call }: PendingJob): number =>
   Math.min(TRANSFER_MS_MAX, call.timeoutMs * TIMEOUT_SHARE);
 
 /**
- * Chooses the way of *medium* payloads: those above `INLINE_BYTES` that the cluster accepts in a message. A message costs the
- * cluster much less, but only an upload shows its progress. So they are uploaded until an upload has shown a fast line.
+ * A *medium* payload is above `INLINE_BYTES`, but the cluster still accepts it in a message. A message costs the cluster much less
+ * than an upload. But it shows no progress, so on a slow connection it could time out where an upload succeeds. Medium payloads are
+ * therefore uploaded until an upload has shown that the connection is fast.
  */
 export class MediumPayloads {
   /** Limit in the answer to the latest upload, bytes. Null before the first answer. */

@@ -17,11 +17,14 @@ export interface Wave {
 }
 
 /**
- * Keeps the order of the submissions in each *line*: the jobs with the same function and key. Jobs with rules for
- * the same unique key form a further line, because the later one may replace the earlier one.
+ * The cluster must accept the jobs of a *line* in the order of their calls. A line is the jobs with the same function and key. Jobs
+ * with rules for the same unique key form a further line, because the later one may replace the earlier one.
  *
  * A lane keeps the order of its own jobs, so most jobs go straight there. A job that cannot, for example because its payload must
  * be uploaded, takes a `Turn`. So do the later jobs of its line, until no turn is left.
+ *
+ * Example: A and C have 100 bytes, and B has 2 MiB. A enters a lane, and B and C take turns. B is uploaded at once, but is submitted
+ * only after the answer to A. C enters a lane after the answer to B.
  */
 export class Order {
   /** Latest turn of each line that has one. */

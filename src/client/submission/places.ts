@@ -3,8 +3,9 @@ import { timerMs } from '../connection/timers.js';
 import type { CallLimits } from './order.js';
 
 /**
- * Keeps the order of the calls that wait for a schema or for middleware. The key of such a job is not known yet, so a call waits for
- * the earlier calls with the same function. A job with `after` may name any of them, and waits for all.
+ * A schema or middleware can take longer for one call than for the next, whose job would then be sent first. Each such call therefore
+ * takes a *place*. The key of its job is not known yet, so it waits for the earlier calls with the same function. A job with `after`
+ * may name any earlier call, and waits for all.
  */
 export class Places {
   /** For each function with a waiting call: resolves when the latest call and all calls ahead of it have left. */

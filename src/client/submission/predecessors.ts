@@ -9,8 +9,8 @@ interface Successors {
 }
 
 /**
- * Keeps a job behind the pending submissions that its `after` names. A caller knows the id of a pending submission only if it has
- * chosen that id, or from `Run.jobId`.
+ * The cluster rejects a job if its `after` names a job that does not exist yet. This class therefore keeps a job behind the pending
+ * submissions that it names. A caller knows the id of a pending submission only if it has chosen that id, or from `Run.jobId`.
  */
 export class Predecessors {
   readonly #order: Order;

@@ -38,8 +38,12 @@ const NO_TURNS: readonly Turn[] = [];
 /**
  * Submits and follows the converted jobs of one client.
  *
- * A job goes into a lane, or is sent *apart*: by a call of its own, after the upload of its payload. `Order` keeps the order
- * between both ways.
+ * Messages on a shared stream cost the least, but cannot carry large payloads. So a job either goes into a lane, which has such a
+ * stream, or is sent *apart*: by a call of its own, after the upload of its payload. `Order` keeps one way from overtaking the other.
+ *
+ *     Intake ──▶ its turn, if it needs one ──▶ lane (Submitter) ──▶ settled
+ *                   │                            │ too large, or a medium payload has met an obstacle
+ *                   └────────────────────────────┴──▶ apart (LargePayloads, Run) ──▶ settled
  */
 export class Submissions {
   readonly #level: LevelCheck;
