@@ -1,5 +1,5 @@
 // Writes the SDK for loaders that cannot use its ES modules as they are. The conditions in package.json select a format.
-import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { build } from 'esbuild';
 import { reachable } from './bundle-contents.mjs';
@@ -9,6 +9,7 @@ const ENTRIES = ['client', 'worker', 'opentelemetry', 'testing'];
 export async function writeSdkFormats(dist) {
   await writeCommonJs(dist);
   writeBundlerEntries(join(dist, 'bundlers'));
+  await writeWsForWebpack(dist);
 }
 
 /**
@@ -33,7 +34,8 @@ async function writeCommonJs(dist) {
     const original = JSON.stringify(relative(path, join(dist, relative(outdir, path))));
     const url = `require("node:url").pathToFileURL(require("node:path").join(__filename, ${original}))`;
     mkdirSync(join(path, '..'), { recursive: true });
-    writeFileSync(path, text.replaceAll('URL_OF_ES_MODULE', url));
+    // The package.json of this folder has no `imports`, which older versions of Jest would ignore.
+    writeFileSync(path, text.replaceAll('URL_OF_ES_MODULE', url).replaceAll('"#ws"', '"ws"'));
   }
 }
 
@@ -48,8 +50,25 @@ function writeBundlerEntries(folder) {
     'load-grpc.cjs',
     "const isMissing = !('require' in globalThis);",
     'if (isMissing) globalThis.require = process.getBuiltinModule;',
-    "try { require('@grpc/grpc-js'); require('ws'); } finally { if (isMissing) delete globalThis.require; }",
+    "try { require('@grpc/grpc-js'); require('#ws'); } finally { if (isMissing) delete globalThis.require; }",
   );
   for (const name of ENTRIES)
     write(`${name}.js`, "import './load-grpc.cjs';", `export * from '../src/${name}/index.js';`);
+}
+
+/**
+ * webpack warns about each optional addon that `ws` tries to load. It therefore gets a copy of `ws` without these attempts, through
+ * `imports` in package.json. The SDK needs neither addon: its masks are zero, and Node.js validates UTF-8.
+ */
+async function writeWsForWebpack(dist) {
+  const root = join(dist, '..');
+  await build({
+    absWorkingDir: root,
+    entryPoints: ['node_modules/ws/index.js'],
+    outfile: join(dist, 'bundlers/ws.cjs'),
+    bundle: true,
+    platform: 'node',
+    define: { 'process.env.WS_NO_BUFFER_UTIL': 'true', 'process.env.WS_NO_UTF_8_VALIDATE': 'true' },
+    banner: { js: `/*!\n${readFileSync(join(root, 'node_modules/ws/LICENSE'), 'utf8')}*/` },
+  });
 }

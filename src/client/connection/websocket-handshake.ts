@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { WebSocket } from 'ws';
+import { WebSocket } from '#ws';
 import { type Ending, IF_FIT, STATUS_HEADER, STREAM_HEADER } from '../../base/wire/stream-protocol.js';
 
 export interface Handshake {

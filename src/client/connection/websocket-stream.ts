@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
 import { Metadata, status } from '@grpc/grpc-js';
-import { WebSocket } from 'ws';
+import { WebSocket } from '#ws';
 import { WatchFitnessResponse } from '../../../proto/gen/gearmesh/v1/fitness.js';
 import { freeJoinedReads } from '../../base/wire/free-bytes.js';
 import { type Ending, type Notice, type Request, UNWRITTEN_MAX } from '../../base/wire/stream-protocol.js';

@@ -20,6 +20,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, relative, sep } from 'node:path';
 import { buildSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { FRESH_SEED } from '../../support/lane.js';
 import { freeDevPort } from '../../support/ports.js';
 import { ENTRY, ROOT } from '../../support/root.js';
 import { ShellLine } from '../../support/shell.js';
@@ -207,6 +208,22 @@ describe.skipIf(!HAS_REGISTRY)('the package (tested only if an npm registry is r
       const environment = { GEARMESH_ENDPOINT: endpoint, DO_NOT_TRACK: '1' };
       for (const [program, ...args] of commands)
         expect(run(program!, args, folder, environment)).toBe('1000000 NON_RETRYABLE\n');
+    });
+  });
+
+  it.runIf(FRESH_SEED !== undefined)('works in a bundle of webpack, without warnings', async () => {
+    const folder = project('module', 'module');
+    const entry = join(folder, 'bundled.js');
+    buildSync({ entryPoints: [join(ROOT, 'test/integration/install/bundled.ts')], outfile: entry });
+    const output = { path: project('bundles'), filename: 'webpack.cjs' };
+    const options = JSON.stringify({ mode: 'production', target: 'node', entry, output });
+    const script = `require(process.argv[1])(${options}, (error, stats) => console.log(error ?? stats.toString('errors-warnings')))`;
+    // The minifier of 5.114.5 produces wrong code for grpc-js.
+    const report = run(process.execPath, ['-e', script, tool('webpack', '5.114.4')], folder);
+    expect(report).toBe('webpack compiled successfully\n');
+    await withServer('npx gearmesh', folder, (endpoint) => {
+      const printed = run(process.execPath, [output.filename], output.path, { GEARMESH_ENDPOINT: endpoint });
+      expect(printed).toBe('1000000 NON_RETRYABLE\n');
     });
   });
 

@@ -371,7 +371,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'base/text/similar',
       'base/ulid',
     ],
-    packages: ['node:*', '@grpc/grpc-js', '@bufbuild/protobuf', 'ws'],
+    packages: ['node:*', '@grpc/grpc-js', '@bufbuild/protobuf', '#ws'],
   },
   'src/worker': {
     purpose: 'the SDK for workers, `gearmesh/worker`',
