@@ -65,8 +65,9 @@ export async function sdkWorkers({ report, options }: Context): Promise<void> {
       }
       const side = await plan.start(new Sides(cluster, client), plan.name);
       running.push({ plan, side, rounds: [] });
-      // The first jobs wait for the start of the worker.
-      await drain(side, 100);
+      // The first jobs wait for the start of the worker, whose children may still change.
+      await side.stage(100);
+      await untilDone(side);
     }
     for (let round = 0; round < ROUNDS; round++) {
       for (const { plan, side, rounds } of running)
@@ -86,15 +87,19 @@ export async function sdkWorkers({ report, options }: Context): Promise<void> {
   }
 }
 
-async function drain(side: Side, jobs: number): Promise<Round> {
-  await side.stage(jobs);
-  const cpuBefore = cpuOf(pidsOf(side));
-  const began = performance.now();
+async function untilDone(side: Side): Promise<void> {
   await side.release();
   while (!(await side.isDone())) {
     if (!side.worker.running) await side.worker.untilReady(() => false);
     await sleep(POLL_MS);
   }
+}
+
+async function drain(side: Side, jobs: number): Promise<Round> {
+  await side.stage(jobs);
+  const cpuBefore = cpuOf(pidsOf(side));
+  const began = performance.now();
+  await untilDone(side);
   const perSecond = (jobs * 1_000) / (performance.now() - began);
   const pids = pidsOf(side);
   const bytes = pids.reduce((sum, pid) => sum + residentBytes(pid), 0);

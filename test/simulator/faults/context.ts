@@ -242,9 +242,9 @@ export class FaultContext {
   #handleFatal(node: SimNode, error: Error): void {
     this.coverage.reached('fatalErrors');
     this.#fatalCounts.set(node, this.fatalCount(node) + 1);
-    // A running node can read a flipped bit before the fault restarts the node, for example while it takes a snapshot.
-    const isInjectedDamage =
-      this.damaged.has(node) && error instanceof StorageError && error.code === 'DAMAGED';
+    // A running node can read a flipped bit before the fault restarts the node, for example while it takes or installs a snapshot.
+    const isDamage = (one: unknown): boolean => one instanceof StorageError && one.code === 'DAMAGED';
+    const isInjectedDamage = this.damaged.has(node) && (isDamage(error) || isDamage(error.cause));
     if (isInjectedDamage || (this.#fatalAllowedUntil.get(node) ?? 0) >= this.world.now) node.fatal = null;
     else this.onUnexpectedFatal(node, error);
     this.world.after(RESTART_MS, () => {
