@@ -120,7 +120,7 @@ class Caller {
       });
       return this.jobs[number]!;
     });
-    const limit = random.chance(250) ? random.pick(['abort', 'timeout', 'cut'] as const) : 'none';
+    const limit = random.chance(300) ? random.pick(['abort', 'timeout', 'cut', 'cut'] as const) : 'none';
     const call: Call = { method, jobs, limit, limitMs: random.below(2 ** random.below(9)) };
     this.calls.push(call);
     return call;
@@ -142,18 +142,16 @@ class Caller {
   /** Cuts the connections after some more bytes. It may first hold back the answers, so that the client repeats accepted jobs. */
   async cutSoon(link: Link): Promise<void> {
     const random = this.#random;
-    const [bytes, silentMs] = [random.below(2 ** random.below(21)), random.pick([0, 10, 30])];
+    const [bytes, silentMs] = [random.below(2 ** random.below(21)), random.pick([0, 20, 50])];
     await link.carried(link.sent + bytes);
-    if (silentMs > 0) {
-      link.speed.down = 0;
-      await sleep(silentMs);
-    }
+    link.speed.down = 0;
+    if (silentMs > 0) await sleep(silentMs);
     link.cut();
-    link.speed.down = Infinity;
     const passed = this.#nextCut;
     this.#nextCut = new AbortController();
     // The client then knows of the cut, and its jobs wait for the next connection.
-    await sleep(1);
+    await sleep(10);
+    link.speed.down = Infinity;
     passed.abort();
   }
 
