@@ -14,15 +14,7 @@ import { inspectorOf } from './inspect/inspector.js';
 import { type JobFilter, matchingJobs, type SeqPage, selectJobs } from './inspect/job-filter.js';
 import { listQueues, queueView, queueViews, tally } from './inspect/queue-views.js';
 import type { QueueCounters } from './inspect/tally.js';
-import {
-  assignedJob,
-  endedView,
-  jobState,
-  jobView,
-  leaseView,
-  sessionView,
-  waitedUs,
-} from './inspect/views.js';
+import * as views from './inspect/views.js';
 import type {
   Core,
   JobPage,
@@ -206,15 +198,15 @@ class StateMachine implements Core {
   }
 
   findJob(namespace: string, id: string): JobView | null {
-    return jobView(this.#state, this.seqOf(namespace, id));
+    return views.jobView(this.#state, this.seqOf(namespace, id));
   }
 
   job(seq: number): JobView | null {
-    return jobView(this.#state, seq);
+    return views.jobView(this.#state, seq);
   }
 
   assignedJob(seq: number, withPayload = true): AssignedJob | null {
-    return assignedJob(this.#state, seq, withPayload);
+    return views.assignedJob(this.#state, seq, withPayload);
   }
 
   assignmentBytes(seq: number): number {
@@ -223,7 +215,7 @@ class StateMachine implements Core {
   }
 
   endedJob(seq: number): { readonly id: string; readonly state: JobState; readonly revision: number } | null {
-    return endedView(this.#state, seq);
+    return views.endedView(this.#state, seq);
   }
 
   seqOf(namespace: string, id: string): number {
@@ -283,21 +275,21 @@ class StateMachine implements Core {
   }
 
   stateOf(seq: number): JobState | null {
-    return jobState(this.#state, seq);
+    return views.jobState(this.#state, seq);
   }
 
   waitedUs(token: number): number {
     const seq = this.#state.tokens.get(token);
-    return seq === 0 ? 0 : waitedUs(this.#state, seq);
+    return seq === 0 ? 0 : views.waitedUs(this.#state, seq);
   }
 
   lease(token: number): LeaseView | null {
-    return leaseView(this.#state, token);
+    return views.leaseView(this.#state, token);
   }
 
   listJobs(query: JobQuery): JobPage {
     const { seqs, next } = this.selectJobs({ ...query, withGuests: true, withBodies: true });
-    return { jobs: seqs.map((seq) => jobView(this.#state, seq)!), next };
+    return { jobs: seqs.map((seq) => views.jobView(this.#state, seq)!), next };
   }
 
   selectJobs(query: JobQuery): SeqPage {
@@ -395,16 +387,16 @@ class StateMachine implements Core {
 
   session(id: number): SessionView | null {
     const session = this.#state.sessions.get(id);
-    return session === null ? null : sessionView(session);
+    return session === null ? null : views.sessionView(session);
   }
 
   sessions(namespace: string): readonly SessionView[] {
-    const views: SessionView[] = [];
+    const found: SessionView[] = [];
     this.#state.sessions.visit(0, (session) => {
-      if (session.namespace === namespace) views.push(sessionView(session));
+      if (session.namespace === namespace) found.push(views.sessionView(session));
       return true;
     });
-    return views;
+    return found;
   }
 
   heldTokens(id: number): readonly number[] {
