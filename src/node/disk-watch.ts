@@ -41,8 +41,10 @@ export function watchDisk({ options, running, isDone, successor, tidy }: DiskWat
     waitMs = low
       ? CHECK_MS
       : Math.min(CHECK_MS, Math.max(CHECK_MS_MIN, (free - diskReserveBytes) / FAST_BYTES_PER_MS));
-    // Until the stored log is applied, the room is that of the start: see `boot`.
-    if (booted.core.appliedIndex >= booted.servesFrom) booted.spill.setRoom(low ? -Infinity : Infinity);
+    // Until the stored log is applied, the room is that of the start: see `boot`. Later, the jobs that waited in memory for room could
+    // take the whole reserve before the next check, and no snapshot could free space again.
+    const room = low ? -Infinity : free - diskReserveBytes;
+    if (booted.core.appliedIndex >= booted.servesFrom) booted.spill.setRoom(room);
     const target = low && engine.acceptsBatches ? successor() : null;
     if (target !== null) engine.transferTo(target);
     if (engine.installing) return;
