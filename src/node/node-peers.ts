@@ -75,7 +75,10 @@ export class NodePeers {
     await options.transport.listen({
       hello: (theirs) => checkHello(this.#ownView(), theirs),
       announced: (theirs) => this.#announced(theirs),
-      connected: (name) => running()?.engine.peerConnected(name),
+      connected: (name) => {
+        this.joinRequests.forgetOthers(name, options.transport.hello(name)?.diskId);
+        running()?.engine.peerConnected(name);
+      },
       lost: (name) => {
         this.requests.lost(name);
         running()?.engine.peerLost(name);

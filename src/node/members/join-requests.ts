@@ -27,6 +27,11 @@ export class JoinRequests {
     for (const [key, { theirs }] of this.#received) if (theirs.diskId === diskId) this.#received.delete(key);
   }
 
+  /** A node has connected with this disk. Its earlier disks may have voted since their requests, and must not replace it. */
+  forgetOthers(name: string, diskId: string | undefined): void {
+    for (const one of this.of(name)) if (one.diskId !== diskId) this.forget(one.diskId);
+  }
+
   /** Ascending by name. */
   all(): Announcement[] {
     const sinceMs = this.#clock.monotonicMs() - RECENT_MS;
