@@ -4,9 +4,10 @@
  * (`manifest-0000000000000007`) lists every page of its snapshot with pack, offset and checksum. A page that has not
  * changed since an earlier snapshot is listed again instead of written again.
  */
-import { crc32 } from 'node:zlib';
+
 import { ByteReader, ByteWriter } from '../base/bytes.js';
 import type { Membership, SnapshotMark } from '../consensus/types.js';
+import { crc32 } from './crc32.js';
 import { newerFormat } from './errors.js';
 
 const FORMAT = 1;

@@ -7,10 +7,7 @@ import { Violation } from './examine.js';
 import { tortureByFlips } from './flips.js';
 
 // `src/storage` has no option to disable its checksums, so the test replaces the function that computes all of them.
-vi.mock('node:zlib', async (original) => ({
-  ...(await original<typeof import('node:zlib')>()),
-  crc32: () => 7,
-}));
+vi.mock('../../src/storage/crc32.js', () => ({ crc32: () => 7 }));
 
 it('the torture tests detect storage without checksum checks', async () => {
   const found = new Set<string>();
