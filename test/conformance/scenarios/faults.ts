@@ -110,6 +110,9 @@ export const FAULTS: Record<string, Scenario> = {
     const { adapter, node } = await observed(scene, cluster);
     echo(adapter);
     adapter.work();
+    // On a busy machine, the worker can leave its first stream before the welcome. A job of that session waits for `PATIENT`.
+    const probe = () => client.run('f', Buffer.from('first'), { signal: AbortSignal.timeout(10_000) }).result;
+    await scene.until('a first job', () => probe().then(Boolean, () => false));
     const { jobId } = await client.submit('f', Buffer.from('held'), { retry: { initialBackoffMs: 1 } });
     const old = await adapter.event('job', { id: jobId });
     // The result follows the acknowledgement of the first job, whose attempt therefore counts.
