@@ -14,13 +14,7 @@ async function start(onDisk: boolean): Promise<Loads> {
   const folder = dataFolder('beanstalkd');
   const binlog = join(folder.path, 'binlog');
   if (onDisk) mkdirSync(binlog);
-  const command = [
-    program('beanstalkd'),
-    '-l',
-    '127.0.0.1',
-    '-p',
-    String(port),
-  ];
+  const command = [program('beanstalkd'), '-l', '127.0.0.1', '-p', String(port)];
   if (onDisk) command.push('-b', binlog, '-f0');
   const server = new Server({
     name: 'beanstalkd',
