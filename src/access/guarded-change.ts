@@ -1,13 +1,8 @@
 import type { Scope } from '../node/contract/access.js';
 import type { CallOptions } from '../node/contract/interface.js';
-import type { ById } from '../node/contract/operations/operation.js';
-import {
-  OPERATIONS,
-  type OperationName,
-  type RequestOf,
-  type ResultOf,
-} from '../node/contract/operations/table.js';
 import type { Permission } from '../node/contract/permissions.js';
+import type { ById } from '../node/operations/operation.js';
+import { OPERATIONS, type OperationName, type RequestOf, type ResultOf } from '../node/operations/table.js';
 import { GearmeshError } from '../state/errors.js';
 import type { Guard } from './guard.js';
 import { checkNamespace, reachOf } from './guarded-groups.js';

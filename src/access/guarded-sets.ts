@@ -3,8 +3,8 @@ import {
   SET_SCHEDULES_MAX,
   type SetRequest,
   UncheckedFunctionError,
-} from '../node/contract/operations/schedule-sets.js';
-import type { ResultOf } from '../node/contract/operations/table.js';
+} from '../node/operations/schedule-sets.js';
+import type { ResultOf } from '../node/operations/table.js';
 import type { Guard } from './guard.js';
 import type { Judge } from './judge.js';
 import { firstRefusal, type Refusal } from './refusals.js';

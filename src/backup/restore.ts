@@ -4,7 +4,7 @@ import { isoTime } from '../base/time/date-time.js';
 import { systemClock } from '../base/time/system-clock.js';
 import { raftIdFromDiskId } from '../consensus/index.js';
 import { writeFirstState } from '../node/cluster/recovered-disk.js';
-import { encodeMembers } from '../node/contract/members.js';
+import { encodeMembers } from '../node/known/members.js';
 import type { Core, Restore } from '../state/interface.js';
 import { BLOB_CHUNK_BYTES, openBlobs, openDataDirectory, realDisk } from '../storage/index.js';
 import { type Archive, noBackup } from './archive.js';

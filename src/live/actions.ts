@@ -1,7 +1,7 @@
 import { jobsAre, labelOf } from '../base/text/phrases.js';
 import type { Clock } from '../base/time/clock.js';
 import type { CallOptions, NodeApi, ReadOptions } from '../node/contract/interface.js';
-import { deliverMessage } from '../node/contract/step-values.js';
+import { deliverMessage } from '../node/operations/step-values.js';
 import { GearmeshError } from '../state/errors.js';
 import { type BlobRef, DEFAULT_NAMES, type JobView, type PriorityRank } from '../state/types.js';
 import { changeMany } from './bulk-actions.js';

@@ -13,8 +13,8 @@ import { WorkerServiceService } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { HealthService } from '../../../proto/gen/grpc/health/v1/health.js';
 import { ServerReflectionService } from '../../../proto/gen/grpc/reflection/v1/reflection.js';
 import { ServerReflectionService as ServerReflectionServiceAlpha } from '../../../proto/gen/grpc/reflection/v1alpha/reflection.js';
-import { OPERATIONS, type OperationName } from '../../node/contract/operations/table.js';
 import type { Permission } from '../../node/contract/permissions.js';
+import { OPERATIONS, type OperationName } from '../../node/operations/table.js';
 
 /** What a call needs before its request is read. `open`: nothing; the caller is not even identified. */
 export type MethodPermission = Permission | 'open';

@@ -2,7 +2,7 @@ import type { Clock } from '../../base/time/clock.js';
 import type { Core } from '../../state/interface.js';
 import type { BlobStore, Wal } from '../../storage/index.js';
 import type { Blobs } from '../blobs/blobs.js';
-import type { KnownCluster } from '../contract/known-cluster.js';
+import type { KnownCluster } from '../known/known-cluster.js';
 import type { Snapshots } from '../snapshots/snapshots.js';
 
 /** Time for which a hold outlasts its last call, so that the reader can make the next one. */

@@ -2,7 +2,7 @@ import { GearmeshError } from '../../state/errors.js';
 import { isBlobRef } from '../../state/index.js';
 import type { BlobRef, Settings } from '../../state/types.js';
 import { StorageError } from '../../storage/index.js';
-import { refusalError } from '../contract/answers.js';
+import { refusalError } from '../operations/answers.js';
 
 /** Reason in the metadata of an error: the command had no valid proof that a majority stores its blob. */
 const UNCOUNTED = 'BLOB_UNCOUNTED';

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { BlobDraft } from '../../storage/index.js';
-import type { KnownCluster } from '../contract/known-cluster.js';
+import type { KnownCluster } from '../known/known-cluster.js';
 import { DISK_LOW, ENOUGH_COPIES, isBroken } from './errors.js';
 import type { BlobEnd, BlobSink } from './transfers.js';
 

@@ -6,7 +6,7 @@ import type { Transport } from '../../peer/types.js';
 import type { Core } from '../../state/interface.js';
 import type { BlobRef } from '../../state/types.js';
 import type { BlobStore } from '../../storage/index.js';
-import type { KnownCluster } from '../contract/known-cluster.js';
+import type { KnownCluster } from '../known/known-cluster.js';
 
 /** The parts of the node that blobs use. */
 export interface BlobsParts {

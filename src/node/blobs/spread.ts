@@ -1,5 +1,5 @@
-import type { KnownCluster } from '../contract/known-cluster.js';
-import { nameOf } from '../contract/members.js';
+import type { KnownCluster } from '../known/known-cluster.js';
+import { nameOf } from '../known/members.js';
 import { DISK_LOW, ENOUGH_COPIES } from './errors.js';
 import type { BlobsParts } from './parts.js';
 import { type BlobSource, type BlobTransfers, type Outgoing, WINDOW_CHUNKS } from './transfers.js';

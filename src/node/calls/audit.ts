@@ -5,7 +5,7 @@ import type { Command } from '../../state/commands/declare.js';
 import type { Core } from '../../state/interface.js';
 import { SINCE } from '../../state/levels.js';
 import type { CallOptions } from '../contract/interface.js';
-import type { AuditTarget } from '../contract/operations/operation.js';
+import type { AuditTarget } from '../operations/operation.js';
 import { type Commands, proposeCommand } from '../proposals/propose.js';
 import type { Running } from './running.js';
 

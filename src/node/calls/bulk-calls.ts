@@ -4,7 +4,7 @@ import type { JobFilter } from '../../state/inspect/job-filter.js';
 import { SINCE } from '../../state/levels.js';
 import { type BulkPosition, type BulkRequest, type BulkStep, DEFERRED_MAX } from '../contract/bulk.js';
 import type { CallOptions } from '../contract/interface.js';
-import type { AuditTarget } from '../contract/operations/operation.js';
+import type { AuditTarget } from '../operations/operation.js';
 import { proposeForAnswer } from '../proposals/propose.js';
 import { withActor } from './audit.js';
 import { needsLevel } from './needs-level.js';

@@ -31,11 +31,9 @@ import {
 } from '../../state/types.js';
 import type { ClusterRecovery } from '../cluster/cluster-recovery.js';
 import type { AccessApi } from '../contract/access.js';
-import { queueError } from '../contract/answers.js';
 import type { BackupApi } from '../contract/backup.js';
 import type { BulkRequest, BulkStep } from '../contract/bulk.js';
-import type { MemberChange } from '../contract/cluster.js';
-import type { DiskSpace } from '../contract/disk-space.js';
+import type { DiskSpace, MemberChange } from '../contract/cluster.js';
 import type { FlowApi } from '../contract/flow.js';
 import type {
   Assignment,
@@ -65,14 +63,10 @@ import type {
   Watch,
   WorkerSession,
 } from '../contract/interface.js';
-import {
-  OPERATIONS,
-  type OperationName,
-  type RequestOf,
-  type ResultOf,
-} from '../contract/operations/table.js';
 import { hangMsOf, type NodeOptions } from '../contract/options.js';
 import type { Preview, PreviewQuery } from '../contract/schedules.js';
+import { queueError } from '../operations/answers.js';
+import { OPERATIONS, type OperationName, type RequestOf, type ResultOf } from '../operations/table.js';
 import type { PeerRequests, RequestContext } from '../replication/peer-requests.js';
 import { unsupported } from '../serving/outcome-parts.js';
 import { admitJobs } from './admit-jobs.js';

@@ -1,10 +1,10 @@
 import { SINCE } from '../../state/levels.js';
 import type { ClusterMember, ClusterView, MemberCondition } from '../contract/interface.js';
-import type { Member } from '../contract/members.js';
 import type { NodeOptions } from '../contract/options.js';
-import type { NodeStatus } from '../contract/status.js';
 import type { Booted } from '../engine/boot.js';
 import type { Engine } from '../engine/engine.js';
+import type { Member } from '../known/members.js';
+import type { NodeStatus } from '../known/status.js';
 import { CAUGHT_UP_ENTRIES } from '../members/learners.js';
 
 /** The cluster as this node knows it. The status of this node is current, that of another node is its last status message. */

@@ -1,11 +1,11 @@
 import { GearmeshError } from '../../state/errors.js';
 import { SINCE } from '../../state/levels.js';
 import type { MemberChange } from '../contract/cluster.js';
-import { inDoubt } from '../contract/in-doubt.js';
 import type { CallOptions, LeadershipResult, LevelResult } from '../contract/interface.js';
 import type { NodeOptions } from '../contract/options.js';
-import type { KnownStatus } from '../contract/status.js';
+import type { KnownStatus } from '../known/status.js';
 import { changeMembers, notMember } from '../members/member-change.js';
+import { inDoubt } from '../operations/in-doubt.js';
 import type { PeerRequests } from '../replication/peer-requests.js';
 import { auditRequest } from './audit.js';
 import { needsLevel } from './needs-level.js';

@@ -4,7 +4,6 @@ import { GearmeshError } from '../../state/errors.js';
 import type { Core, LeaseView } from '../../state/interface.js';
 import type { Outcome } from '../../state/types.js';
 import { proposeWithBlobs } from '../blobs/references.js';
-import { leaseError, refusalError } from '../contract/answers.js';
 import type {
   CallOptions,
   ExtendResult,
@@ -13,6 +12,7 @@ import type {
   ReportedProgress,
 } from '../contract/interface.js';
 import type { Engine } from '../engine/engine.js';
+import { leaseError, refusalError } from '../operations/answers.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import { propose, proposeCommand } from '../proposals/propose.js';
 import { placeOutcome } from '../serving/outcome-parts.js';

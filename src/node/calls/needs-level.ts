@@ -1,5 +1,5 @@
 import { GearmeshError } from '../../state/errors.js';
-import { levelTooLow } from '../contract/answers.js';
+import { levelTooLow } from '../operations/answers.js';
 import type { Running } from './running.js';
 
 /**

@@ -4,8 +4,8 @@ import { offsetAt, type Zone, type ZoneData } from '../../base/time/zone.js';
 import { coveredUntil, sampleZone } from '../../base/time/zone-data.js';
 import type { Core } from '../../state/interface.js';
 import { newTiming } from '../../state/schedules/types.js';
-import { invalidField } from '../contract/operations/schedule-errors.js';
 import type { Preview, PreviewQuery } from '../contract/schedules.js';
+import { invalidField } from '../operations/schedule-errors.js';
 
 /** Reads the time zones that the state does not contain from the data of this node, and caches them. */
 export class OwnZones {

@@ -1,7 +1,7 @@
 import { isDiskId } from '../../consensus/index.js';
 import type { Hello } from '../../peer/types.js';
 import { SUPPORTED_LEVEL } from '../../state/levels.js';
-import type { Member } from '../contract/members.js';
+import type { Member } from '../known/members.js';
 
 /** The facts about this node against which the hello message of another node is checked. */
 export interface OwnView {

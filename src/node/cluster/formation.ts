@@ -2,7 +2,7 @@ import type { Log } from '../../base/log.js';
 import type { LogEvent } from '../../base/log-events.js';
 import type { Clock, Timer } from '../../base/time/clock.js';
 import type { Hello, PeerAddress } from '../../peer/types.js';
-import { type Formation, type Member, readFormation } from '../contract/members.js';
+import { type Formation, type Member, readFormation } from '../known/members.js';
 import { collectPromises, type FounderParts, proposeFormation, REQUEST_MS } from './founder.js';
 import { checkProposal, configuredNames, type FormationPromise, founderOf } from './promise.js';
 

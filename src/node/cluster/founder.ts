@@ -3,7 +3,7 @@ import { raftIdFromDiskId } from '../../consensus/index.js';
 import type { Hello } from '../../peer/types.js';
 import { FIRST_LEVEL, SINCE } from '../../state/levels.js';
 import type { Settings } from '../../state/types.js';
-import type { Formation, Member } from '../contract/members.js';
+import type { Formation, Member } from '../known/members.js';
 import { askSupported } from '../replication/feature-levels.js';
 import type { PeerRequests } from '../replication/peer-requests.js';
 import type { PromiseParts } from './promise.js';

@@ -1,7 +1,7 @@
 import type { PeerAddress } from '../../peer/types.js';
 import type { DataDirectory } from '../../storage/index.js';
-import { type Formation, type Member, readFormation } from '../contract/members.js';
 import { FORMATION_NOTE } from '../engine/boot.js';
+import { type Formation, type Member, readFormation } from '../known/members.js';
 
 /** A formation that this disk has promised to join. It is stored before the disk belongs to a cluster. */
 export interface FormationPromise {

@@ -1,9 +1,9 @@
 import { raftIdFromDiskId } from '../../consensus/index.js';
 import type { SnapshotMark } from '../../consensus/types.js';
 import { type DataDirectory, type Disk, openSnapshots, openWal } from '../../storage/index.js';
-import { encodeMembers, type Member } from '../contract/members.js';
 import type { NodeOptions } from '../contract/options.js';
 import { NO_MEMBERS, writeState } from '../engine/boot.js';
+import { encodeMembers, type Member } from '../known/members.js';
 import type { Salvaged } from './salvage.js';
 
 /**

@@ -3,7 +3,7 @@ import { ForeignStateError, NewerStateError, UnknownCommandError } from '../../s
 import type { Core } from '../../state/interface.js';
 import { type OpenSpill, openBlobs, openSalvage, readOnlyDisk, StorageError } from '../../storage/index.js';
 import type { RecoverableData } from '../contract/interface.js';
-import { decodeMembers, type Member } from '../contract/members.js';
+import { decodeMembers, type Member } from '../known/members.js';
 import { DamagedDiskError } from '../replication/restore-snapshot.js';
 import { type OfflineOptions, OfflineState } from './offline-state.js';
 

@@ -117,3 +117,10 @@ export interface FeatureLevelView {
   /** Members that prevent the raise, each with the reason in brackets. */
   readonly waitsFor: readonly string[];
 }
+
+/**
+ * Where disk space for new jobs is left. `here`: this node and a majority of the voters have space. `elsewhere`: the disk of this
+ * node is nearly full, but a majority of the voters has space. `nowhere`: the disks of at least half of the voters are nearly
+ * full.
+ */
+export type DiskSpace = 'here' | 'elsewhere' | 'nowhere';

@@ -31,14 +31,20 @@ import type {
   SessionView,
   Settings,
 } from '../../state/types.js';
+import type { OperationName, RequestOf, ResultOf } from '../operations/table.js';
 import type { AccessApi } from './access.js';
 import type { BackupApi } from './backup.js';
 import type { BulkRequest, BulkStep } from './bulk.js';
 import type { CallOptions, JobReadOptions, ReadOptions } from './call-options.js';
-import type { ClusterView, LeadershipResult, LevelResult, MemberChange, Recovery } from './cluster.js';
-import type { DiskSpace } from './disk-space.js';
+import type {
+  ClusterView,
+  DiskSpace,
+  LeadershipResult,
+  LevelResult,
+  MemberChange,
+  Recovery,
+} from './cluster.js';
 import type { FlowApi } from './flow.js';
-import type { OperationName, RequestOf, ResultOf } from './operations/table.js';
 import type { Preview, PreviewQuery } from './schedules.js';
 
 export type { QueueName, QueuePage } from '../../state/interface.js';

@@ -1,7 +1,7 @@
 import type { LogEntry, Output } from '../../consensus/types.js';
 import type { Blobs } from '../blobs/blobs.js';
-import type { KnownCluster } from '../contract/known-cluster.js';
-import { decodeMembers } from '../contract/members.js';
+import type { KnownCluster } from '../known/known-cluster.js';
+import { decodeMembers } from '../known/members.js';
 import { applyEntry } from '../replication/apply-entry.js';
 import type { FeatureLevels } from '../replication/feature-levels.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';

@@ -17,14 +17,14 @@ import {
   StorageError,
   type Wal,
 } from '../../storage/index.js';
+import type { NodeOptions } from '../contract/options.js';
 import {
   decodeMembers,
   encodeMembers,
   type Formation,
   type Member,
   readFormation,
-} from '../contract/members.js';
-import type { NodeOptions } from '../contract/options.js';
+} from '../known/members.js';
 import { LogHistory, readHistory } from '../replication/log-history.js';
 import { DamagedDiskError, restoreNewest, SLICE_MS } from '../replication/restore-snapshot.js';
 

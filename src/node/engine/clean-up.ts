@@ -4,8 +4,8 @@ import { makeRoom } from '../../state/commands/make-room.js';
 import { dropUnused } from '../../state/commands/queues.js';
 import type { Core } from '../../state/interface.js';
 import { SINCE } from '../../state/levels.js';
-import type { MemoryRoom } from '../contract/memory-room.js';
 import { MEMORY_CROWDED_SHARE } from '../contract/options.js';
+import type { MemoryRoom } from '../known/memory-room.js';
 
 /** Unused functions are removed above this share of `functionsMax`. */
 const FULL_SHARE = 0.8;

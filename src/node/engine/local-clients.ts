@@ -1,9 +1,9 @@
 import { failuresDelivered } from '../../state/commands/jobs.js';
 import { createBatchBuilder } from '../../state/index.js';
 import type { Blobs } from '../blobs/blobs.js';
-import type { KnownCluster } from '../contract/known-cluster.js';
-import type { MemoryRoom } from '../contract/memory-room.js';
 import { hangMsOf } from '../contract/options.js';
+import type { KnownCluster } from '../known/known-cluster.js';
+import type { MemoryRoom } from '../known/memory-room.js';
 import type { BatchRouter } from '../proposals/batch-router.js';
 import { CommandBuffer } from '../proposals/command-buffer.js';
 import { NodeRegistration } from '../proposals/node-registration.js';

@@ -1,9 +1,9 @@
 import type { Consensus } from '../../consensus/types.js';
 import type { Core } from '../../state/interface.js';
 import type { Wal } from '../../storage/types.js';
-import type { KnownCluster } from '../contract/known-cluster.js';
-import type { MemoryRoom } from '../contract/memory-room.js';
 import type { NodeOptions } from '../contract/options.js';
+import type { KnownCluster } from '../known/known-cluster.js';
+import type { MemoryRoom } from '../known/memory-room.js';
 import {
   type LogCheck,
   type NodeStatus,
@@ -11,7 +11,7 @@ import {
   readStatus,
   readWall,
   type StatusBoard,
-} from '../contract/status.js';
+} from '../known/status.js';
 import { ClockWatch } from '../replication/clock-watch.js';
 import type { CommitBroadcast } from '../replication/commit-broadcast.js';
 import { type FeatureLevels, supportedLevel } from '../replication/feature-levels.js';

@@ -1,9 +1,9 @@
 import type { Log } from '../../base/log.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { Core } from '../../state/interface.js';
-import type { KnownCluster } from '../contract/known-cluster.js';
 import type { NodeTimings } from '../contract/options.js';
-import type { NodeStatus, StatusBoard } from '../contract/status.js';
+import type { KnownCluster } from '../known/known-cluster.js';
+import type { NodeStatus, StatusBoard } from '../known/status.js';
 
 /** A node is marked as down once it has been stalled for this multiple of the stall limit, `stalledMs`. */
 const STALLED_DOWN_FACTOR = 10;

@@ -1,7 +1,7 @@
 import type { Timer } from '../../base/time/clock.js';
 import type { Announcement, PeerAddress } from '../../peer/types.js';
-import { type MemberList, peerAddresses, readMembers } from '../contract/members.js';
 import type { NodeOptions } from '../contract/options.js';
+import { type MemberList, peerAddresses, readMembers } from '../known/members.js';
 
 const ROUND_MS = 500;
 /** An answer counts for this time. Afterwards the cluster may no longer exist. */

@@ -2,9 +2,9 @@ import type { Consensus } from '../../consensus/types.js';
 import type { Core } from '../../state/interface.js';
 import { SINCE } from '../../state/levels.js';
 import type { Blobs } from '../blobs/blobs.js';
-import type { KnownCluster } from '../contract/known-cluster.js';
-import type { Formation, Member } from '../contract/members.js';
 import type { NodeOptions } from '../contract/options.js';
+import type { KnownCluster } from '../known/known-cluster.js';
+import type { Formation, Member } from '../known/members.js';
 import type { PeerRequests } from '../replication/peer-requests.js';
 
 /** Time limit for a request to a new disk. */

@@ -1,6 +1,6 @@
 import { GearmeshError } from '../../state/errors.js';
 import { SINCE } from '../../state/levels.js';
-import type { Member } from '../contract/members.js';
+import type { Member } from '../known/members.js';
 import { namesOf, promotable, type Roster } from './roster.js';
 
 /** Interval at which the leader reads the number of replicas. */

@@ -3,8 +3,8 @@ import type { MembershipChange } from '../../consensus/types.js';
 import type { Announcement } from '../../peer/types.js';
 import { GearmeshError } from '../../state/errors.js';
 import { SINCE } from '../../state/levels.js';
-import { encodeMembers, type Member } from '../contract/members.js';
-import type { StatusBoard } from '../contract/status.js';
+import { encodeMembers, type Member } from '../known/members.js';
+import type { StatusBoard } from '../known/status.js';
 import type { JoinRequests } from './join-requests.js';
 import { Learners, type LearnersParts } from './learners.js';
 

@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/time/clock.js';
 import type { Consensus, RaftMessage } from '../../consensus/types.js';
 import type { PeerFrame, Transport } from '../../peer/types.js';
-import type { KnownCluster } from '../contract/known-cluster.js';
+import type { KnownCluster } from '../known/known-cluster.js';
 import type { CommitBroadcast } from '../replication/commit-broadcast.js';
 import type { Snapshots } from '../snapshots/snapshots.js';
 import type { BatchSequencer } from './batch-sequencer.js';

@@ -3,7 +3,7 @@ import type { Clock, Timer } from '../../base/time/clock.js';
 import type { Consensus } from '../../consensus/types.js';
 import { checkBatch, encodeEntry } from '../../state/index.js';
 import type { Core, NextDue } from '../../state/interface.js';
-import type { Clocks } from '../contract/clocks.js';
+import type { Clocks } from '../known/clocks.js';
 import { ElapsedClock } from './elapsed-clock.js';
 import { EntryPace } from './entry-pace.js';
 

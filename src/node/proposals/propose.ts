@@ -2,8 +2,8 @@
 import { onAbort } from '../../base/abort-listeners.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { CommandResult } from '../../state/types.js';
-import { refusalError } from '../contract/answers.js';
-import type { Operation } from '../contract/operations/operation.js';
+import { refusalError } from '../operations/answers.js';
+import type { Operation } from '../operations/operation.js';
 import type { Proposal, ProposalQueue } from './proposal-queue.js';
 
 /** One `Command`, or several that must be in the same batch. */

@@ -1,6 +1,6 @@
 import type { Log } from '../../base/log.js';
 import type { Clock } from '../../base/time/clock.js';
-import type { Clocks } from '../contract/clocks.js';
+import type { Clocks } from '../known/clocks.js';
 
 /**
  * Time for which a leader's clock must be off before the leader hands over. If all clocks jump together, as on nodes that share a

@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/time/clock.js';
 import type { Consensus, ConsensusStatus, RaftId } from '../../consensus/types.js';
-import type { KnownCluster } from '../contract/known-cluster.js';
-import type { StatusBoard } from '../contract/status.js';
+import type { KnownCluster } from '../known/known-cluster.js';
+import type { StatusBoard } from '../known/status.js';
 
 /** Maximum delay of a commit index for followers without clients. In this time it can be sent together with the next entries. */
 const COMMIT_DELAY_MS = 5;

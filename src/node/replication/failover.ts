@@ -1,7 +1,7 @@
 import type { Log } from '../../base/log.js';
 import type { Random } from '../../base/random.js';
 import type { Clock, Timer } from '../../base/time/clock.js';
-import type { KnownCluster } from '../contract/known-cluster.js';
+import type { KnownCluster } from '../known/known-cluster.js';
 import type { PeerRequests } from './peer-requests.js';
 
 /** Timeout of a connection attempt to the leader. */

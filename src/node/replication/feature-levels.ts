@@ -4,8 +4,8 @@ import { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
 import { FIRST_LEVEL, SUPPORTED_LEVEL } from '../../state/levels.js';
 import type { FeatureLevelView } from '../contract/interface.js';
-import type { KnownCluster } from '../contract/known-cluster.js';
-import type { StatusBoard } from '../contract/status.js';
+import type { KnownCluster } from '../known/known-cluster.js';
+import type { StatusBoard } from '../known/status.js';
 import type { PeerRequests } from './peer-requests.js';
 
 /** Maximum age of a member's status on which a raise may rely, milliseconds. */

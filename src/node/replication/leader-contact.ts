@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/time/clock.js';
 import type { Core } from '../../state/interface.js';
-import type { KnownCluster } from '../contract/known-cluster.js';
+import type { KnownCluster } from '../known/known-cluster.js';
 
 /**
  * A gap between two updates that is longer than this does not count as time with a leader: this process was suspended, and may

@@ -3,7 +3,7 @@ import type { Clock } from '../../base/time/clock.js';
 import type { LogEntry } from '../../consensus/types.js';
 import { SINCE } from '../../state/levels.js';
 import type { DataDirectory } from '../../storage/index.js';
-import type { NodeStatus } from '../contract/status.js';
+import type { NodeStatus } from '../known/status.js';
 
 const NOTE = 'history';
 /** The oldest terms and disks are forgotten beyond this number. */

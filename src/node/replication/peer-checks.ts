@@ -2,7 +2,7 @@ import type { Log } from '../../base/log.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { Consensus, RaftMessage } from '../../consensus/types.js';
 import type { Transport } from '../../peer/types.js';
-import type { LogCheck, NodeStatus } from '../contract/status.js';
+import type { LogCheck, NodeStatus } from '../known/status.js';
 import type { LogHistory } from './log-history.js';
 
 /** Frames that wait for the check of a new connection. Later ones are dropped, and Raft sends them again. */

@@ -1,4 +1,4 @@
-import type { NodeStatus } from '../contract/status.js';
+import type { NodeStatus } from '../known/status.js';
 
 /** The state is hashed at each log index that is a multiple of this, and once whenever the log stops growing. */
 const HASH_INTERVAL = 16_384;

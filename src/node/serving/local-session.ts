@@ -15,7 +15,6 @@ import type { GearmeshError } from '../../state/errors.js';
 import { SINCE } from '../../state/levels.js';
 import type { FunctionSpec, LeaseLostReason, Outcome } from '../../state/types.js';
 import { proposeWithBlobs } from '../blobs/references.js';
-import { leaseError, levelTooLow } from '../contract/answers.js';
 import type {
   Assignment,
   OutcomeResult,
@@ -23,7 +22,8 @@ import type {
   SessionPort,
   WorkerSession,
 } from '../contract/interface.js';
-import { nameOf } from '../contract/memory-room.js';
+import { nameOf } from '../known/memory-room.js';
+import { leaseError, levelTooLow } from '../operations/answers.js';
 import { proposeCommand, proposeForAnswer } from '../proposals/propose.js';
 import { AckWatch } from './ack-watch.js';
 import { Acknowledgements } from './acknowledgements.js';

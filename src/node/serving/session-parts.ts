@@ -4,8 +4,8 @@ import type { Core } from '../../state/interface.js';
 import type { Outcome } from '../../state/types.js';
 import type { BlobReferences } from '../blobs/references.js';
 import type { SessionPort } from '../contract/interface.js';
-import type { MemoryRoom } from '../contract/memory-room.js';
 import type { JobFunction, NodeObserver } from '../contract/options.js';
+import type { MemoryRoom } from '../known/memory-room.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import type { LiveData } from './live-data.js';
 

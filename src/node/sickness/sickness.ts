@@ -1,7 +1,7 @@
 import type { Log } from '../../base/log.js';
 import { roughly } from '../../base/text/phrases.js';
-import type { KnownCluster } from '../contract/known-cluster.js';
-import type { HealthStatus, NodeStatus, SicknessKind, StatusBoard } from '../contract/status.js';
+import type { KnownCluster } from '../known/known-cluster.js';
+import type { HealthStatus, NodeStatus, SicknessKind, StatusBoard } from '../known/status.js';
 import { DiskComparison, type DiskComparisonParts } from './disk-comparison.js';
 import { LASTING_MS, Vitals, type VitalsParts } from './vitals.js';
 

@@ -1,5 +1,5 @@
-import type { KnownCluster } from '../contract/known-cluster.js';
-import type { SnapshotStage, StatusBoard } from '../contract/status.js';
+import type { KnownCluster } from '../known/known-cluster.js';
+import type { SnapshotStage, StatusBoard } from '../known/status.js';
 
 /**
  * Staggers the snapshots of the nodes, in the order of their names. The first node may begin when its log has grown by 100 % of

@@ -1,4 +1,3 @@
-import type { RequestOf } from '../../../src/node/contract/operations/table.js';
 import type {
   Assignment,
   JobWatcher,
@@ -7,6 +6,7 @@ import type {
   Watch,
   WorkerSession,
 } from '../../../src/node/index.js';
+import type { RequestOf } from '../../../src/node/operations/table.js';
 import { GearmeshError } from '../../../src/state/errors.js';
 import type {
   AccessChange,

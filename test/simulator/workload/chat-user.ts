@@ -1,7 +1,7 @@
 import { NO_BYTES } from '../../../src/base/bytes.js';
 import type { CallOptions } from '../../../src/node/contract/interface.js';
-import { deliverMessage } from '../../../src/node/contract/step-values.js';
 import type { Assignment, NodeApi } from '../../../src/node/index.js';
+import { deliverMessage } from '../../../src/node/operations/step-values.js';
 import { SINCE } from '../../../src/state/levels.js';
 import {
   CLEANED_UP,

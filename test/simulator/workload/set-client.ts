@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { parseCron } from '../../../src/base/time/cron-parser.js';
 import { DEFAULT_TIMING } from '../../../src/base/time/cron-timing.js';
-import type { SetRequest } from '../../../src/node/contract/operations/schedule-sets.js';
+import type { SetRequest } from '../../../src/node/operations/schedule-sets.js';
 import { SINCE } from '../../../src/state/levels.js';
 import type { JobSpec } from '../../../src/state/types.js';
 import type { SetVersion } from '../../checker/journal/sets.js';

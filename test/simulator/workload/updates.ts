@@ -1,4 +1,4 @@
-import type { JobUpdate } from '../../../src/node/contract/operations/jobs.js';
+import type { JobUpdate } from '../../../src/node/operations/jobs.js';
 import type { PriorityRank } from '../../../src/state/types.js';
 import type { SimNode } from '../cluster.js';
 import type { SeededRandom } from '../random.js';

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/log.js';
-import { Clocks } from '../../../src/node/contract/clocks.js';
+import { Clocks } from '../../../src/node/known/clocks.js';
 import { ClockWatch } from '../../../src/node/replication/clock-watch.js';
 import type { SimClock, World } from '../../simulator/world.js';
 import { newWorld, pass } from './parts.js';

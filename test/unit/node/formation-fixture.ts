@@ -1,7 +1,7 @@
 import type { LogEvent } from '../../../src/base/log-events.js';
 import { ClusterFormation } from '../../../src/node/cluster/formation.js';
 import type { FormationPromise } from '../../../src/node/cluster/promise.js';
-import type { Formation } from '../../../src/node/contract/members.js';
+import type { Formation } from '../../../src/node/known/members.js';
 import type { PeerRequests } from '../../../src/node/replication/peer-requests.js';
 import type { Hello } from '../../../src/peer/types.js';
 import type { SimClock, World } from '../../simulator/world.js';

@@ -3,7 +3,7 @@ import { SILENT_LOG } from '../../../src/base/log.js';
 import { checkHello } from '../../../src/node/cluster/check-hello.js';
 import { ClusterFormation } from '../../../src/node/cluster/formation.js';
 import type { FormationPromise } from '../../../src/node/cluster/promise.js';
-import type { Formation } from '../../../src/node/contract/members.js';
+import type { Formation } from '../../../src/node/known/members.js';
 import type { Hello, PeerAddress } from '../../../src/peer/types.js';
 import { SUPPORTED_LEVEL } from '../../../src/state/levels.js';
 import type { World } from '../../simulator/world.js';

@@ -1,4 +1,4 @@
-import type { NodeStatus } from '../../../src/node/contract/status.js';
+import type { NodeStatus } from '../../../src/node/known/status.js';
 import { createCore, encodeEntry, encodeNodeUp, NO_EFFECTS } from '../../../src/state/index.js';
 import type { Core } from '../../../src/state/interface.js';
 import type { Effects, JobView } from '../../../src/state/types.js';

@@ -1,8 +1,8 @@
 /** Goal: nodes supply the time zones of a set, respect the feature level, and audit only the applications that change it. */
 import { expect, it } from 'vitest';
 import type { NodeApi } from '../../../src/node/contract/interface.js';
-import type { SetRequest } from '../../../src/node/contract/operations/schedule-sets.js';
-import { schedulesCreatedBy } from '../../../src/node/contract/operations/schedules.js';
+import type { SetRequest } from '../../../src/node/operations/schedule-sets.js';
+import { schedulesCreatedBy } from '../../../src/node/operations/schedules.js';
 import { timingOf } from '../../support/timings.js';
 import { jobSpec } from './parts.js';
 import { SimFixture } from './sim-fixture.js';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { SnapshotStage } from '../../../src/node/contract/status.js';
+import type { SnapshotStage } from '../../../src/node/known/status.js';
 import { SnapshotTurns } from '../../../src/node/snapshots/snapshot-turns.js';
 import { status } from './parts.js';
 

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/log.js';
 import { DEFAULT_TIMINGS } from '../../../src/node/contract/options.js';
-import { StatusBoard } from '../../../src/node/contract/status.js';
 import { Supervisor } from '../../../src/node/engine/supervisor.js';
+import { StatusBoard } from '../../../src/node/known/status.js';
 import type { World } from '../../simulator/world.js';
 import { newWorld, pass, status } from './parts.js';
 

@@ -23,9 +23,9 @@ import type {
 } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import { NO_BYTES } from '../../../base/bytes.js';
 import { cutText } from '../../../base/text/cut-text.js';
-import { inDoubt } from '../../../node/contract/in-doubt.js';
 import type { CallOptions, NodeApi } from '../../../node/contract/interface.js';
-import { deliverMessage, inlineOrBlob } from '../../../node/contract/step-values.js';
+import { inDoubt } from '../../../node/operations/in-doubt.js';
+import { deliverMessage, inlineOrBlob } from '../../../node/operations/step-values.js';
 import type { GearmeshError } from '../../../state/errors.js';
 import { SINCE } from '../../../state/levels.js';
 import { limitName } from '../../../state/limits.js';

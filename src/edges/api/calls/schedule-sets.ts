@@ -8,7 +8,7 @@ import {
   type DeclaredSchedule,
   inSchedule,
   SET_SCHEDULES_MAX,
-} from '../../../node/contract/operations/schedule-sets.js';
+} from '../../../node/operations/schedule-sets.js';
 import { GearmeshError } from '../../../state/errors.js';
 import { checkTemplate, throwIfTooLarge } from '../checks/schedule-template.js';
 import { checkTiming } from '../checks/schedule-timing.js';

@@ -10,7 +10,7 @@ import {
 } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import { characterStart, cutBytes, cutText } from '../../../base/text/cut-text.js';
 import type { NodeApi, SessionOutcome } from '../../../node/contract/interface.js';
-import type { RequestOf } from '../../../node/contract/operations/table.js';
+import type { RequestOf } from '../../../node/operations/table.js';
 import { GearmeshError } from '../../../state/errors.js';
 import { SINCE } from '../../../state/levels.js';
 import { limitReached } from '../../../state/limits.js';

@@ -9,7 +9,7 @@ import {
   type WhoAmIResponse,
 } from '../../../../proto/gen/gearmesh/v1/access.js';
 import type { AccessMode, CallerView } from '../../../access/types.js';
-import type { ResultOf } from '../../../node/contract/operations/table.js';
+import type { ResultOf } from '../../../node/operations/table.js';
 import type { AuditRecord, Grant, Role, TokenView } from '../../../state/access/types.js';
 import { toRevision } from './revision.js';
 import { toTimestamp, toTimestampIfSet } from './time.js';

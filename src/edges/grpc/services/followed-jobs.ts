@@ -4,8 +4,8 @@ import {
   SubmitFrameResult,
 } from '../../../../proto/gen/gearmesh/v1/job.js';
 import { toBuffer } from '../../../../proto/gen/to-buffer.js';
-import { inDoubt } from '../../../node/contract/in-doubt.js';
 import type { SubmitResult, Watch } from '../../../node/contract/interface.js';
+import { inDoubt } from '../../../node/operations/in-doubt.js';
 import { DISPOSITIONS } from '../../api/convert/convert.js';
 import type { Deps } from '../../api/deps.js';
 import { toItemStatus } from '../../api/errors.js';

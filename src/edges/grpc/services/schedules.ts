@@ -19,7 +19,7 @@ import {
   NO_CALENDAR,
   parseCalendar,
 } from '../../../base/time/calendar.js';
-import { inDoubt } from '../../../node/contract/in-doubt.js';
+import { inDoubt } from '../../../node/operations/in-doubt.js';
 import { GearmeshError } from '../../../state/errors.js';
 import { type Limit, limitName } from '../../../state/limits.js';
 import type { JobSpec, ScheduleView } from '../../../state/types.js';

@@ -1,6 +1,6 @@
 /** Checks that an admitted call still has its permission. */
 
-import { inDoubt } from '../../../node/contract/in-doubt.js';
+import { inDoubt } from '../../../node/operations/in-doubt.js';
 import type { Deps } from '../../api/deps.js';
 import type { MethodPermission } from '../method-permissions.js';
 

@@ -8,7 +8,7 @@ import {
 } from '@grpc/grpc-js';
 import { shareListener } from '../../../base/abort-listeners.js';
 import type { Timer } from '../../../base/time/clock.js';
-import { inDoubt } from '../../../node/contract/in-doubt.js';
+import { inDoubt } from '../../../node/operations/in-doubt.js';
 import { GearmeshError } from '../../../state/errors.js';
 import type { Deps } from '../../api/deps.js';
 import { type CallStatus, reportCallError } from '../../api/errors.js';

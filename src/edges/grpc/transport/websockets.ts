@@ -8,7 +8,7 @@ import { WorkerServiceService } from '../../../../proto/gen/gearmesh/v1/worker.j
 import type { Clock } from '../../../base/time/clock.js';
 import { systemClock } from '../../../base/time/system-clock.js';
 import { IF_FIT, STATUS_HEADER, STREAM_HEADER } from '../../../base/wire/stream-protocol.js';
-import { inDoubt } from '../../../node/contract/in-doubt.js';
+import { inDoubt } from '../../../node/operations/in-doubt.js';
 import type { ApiMetrics } from '../../api/deps.js';
 import { libraryError, toCallStatus } from '../../api/errors.js';
 import type { ApiLimits } from '../../api/limits.js';

@@ -1,7 +1,6 @@
 import { JobError } from '../../../../proto/gen/gearmesh/v1/common.js';
 import { JobOutcome, OutcomeKind } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import { headline } from '../../../base/text/report-text.js';
-import { inDoubt } from '../../../node/contract/in-doubt.js';
 import type {
   Assignment,
   CallOptions,
@@ -9,6 +8,7 @@ import type {
   LeaseStatus,
   ReadOptions,
 } from '../../../node/contract/interface.js';
+import { inDoubt } from '../../../node/operations/in-doubt.js';
 import { GearmeshError } from '../../../state/errors.js';
 import {
   CHECKPOINT_BYTES_MAX,

@@ -1,6 +1,6 @@
 import { appliedJson } from '../../../model/json-shapes.js';
 import { toDeclared } from '../../../model/schedules/schedule-convert.js';
-import { SET_SCHEDULES_MAX } from '../../../node/contract/operations/schedule-sets.js';
+import { SET_SCHEDULES_MAX } from '../../../node/operations/schedule-sets.js';
 import {
   type Declaration,
   FILE_MIB_MAX,

@@ -1,6 +1,6 @@
 import { errorJson } from '../../../model/json-shapes.js';
-import { inDoubt } from '../../../node/contract/in-doubt.js';
 import type { SubmitResult } from '../../../node/contract/interface.js';
+import { inDoubt } from '../../../node/operations/in-doubt.js';
 import { GearmeshError } from '../../../state/errors.js';
 import type { JobSpec } from '../../../state/types.js';
 import { toJobError } from '../../api/convert/convert.js';

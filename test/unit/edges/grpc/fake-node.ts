@@ -15,7 +15,7 @@ import type {
   SubmitResult,
   WorkerSession,
 } from '../../../../src/node/contract/interface.js';
-import type { OperationName, RequestOf, ResultOf } from '../../../../src/node/contract/operations/table.js';
+import type { OperationName, RequestOf, ResultOf } from '../../../../src/node/operations/table.js';
 import { GearmeshError } from '../../../../src/state/errors.js';
 import type { QueuePage, QueueQuery } from '../../../../src/state/interface.js';
 import {

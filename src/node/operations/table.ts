@@ -1,4 +1,4 @@
-import type { ChangeResult } from '../call-options.js';
+import type { ChangeResult } from '../contract/call-options.js';
 import { ACCESS_OPERATIONS } from './access.js';
 import { BACKUP_OPERATIONS } from './backups.js';
 import { GROUP_OPERATIONS } from './groups.js';

@@ -1,14 +1,14 @@
-import type { FieldsOf } from '../../../state/commands/declare.js';
+import type { FieldsOf } from '../../state/commands/declare.js';
 import {
   groupCancel,
   groupClose,
   groupCreate,
   groupDelete,
   groupWindDown,
-} from '../../../state/commands/groups.js';
-import { GearmeshError } from '../../../state/errors.js';
-import type { GroupView } from '../../../state/types.js';
-import { joinError } from '../group-errors.js';
+} from '../../state/commands/groups.js';
+import { GearmeshError } from '../../state/errors.js';
+import type { GroupView } from '../../state/types.js';
+import { joinError } from './group-errors.js';
 import type { Operation, Plan, Row } from './operation.js';
 
 type OnGroup = FieldsOf<typeof groupClose>;

@@ -3,8 +3,8 @@ import type { Core } from '../../state/interface.js';
 import { limitReached } from '../../state/limits.js';
 import { COMMON_LIMITS } from '../../state/settings/setting-types.js';
 import type { FunctionSpec, JobSpec } from '../../state/types.js';
+import { MEMORY_LOW_SHARE, type NodeOptions } from '../contract/options.js';
 import type { KnownCluster } from './known-cluster.js';
-import { MEMORY_LOW_SHARE, type NodeOptions } from './options.js';
 import type { StatusBoard } from './status.js';
 
 /** Heap of a function with a job or a worker. No other part of the state is so much larger than the request that creates it. */

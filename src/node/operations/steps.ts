@@ -1,11 +1,11 @@
-import { ByteWriter } from '../../../base/bytes.js';
-import type { FieldsOf } from '../../../state/commands/declare.js';
-import { sendMessage, sendOrStart, signalJob } from '../../../state/commands/messages.js';
-import { endRace, extendJournal, recordStep, restartJob } from '../../../state/commands/steps.js';
-import { writeSpec } from '../../../state/encoding/batch-spec.js';
-import { GearmeshError } from '../../../state/errors.js';
-import { SINCE } from '../../../state/levels.js';
-import { limitReached } from '../../../state/limits.js';
+import { ByteWriter } from '../../base/bytes.js';
+import type { FieldsOf } from '../../state/commands/declare.js';
+import { sendMessage, sendOrStart, signalJob } from '../../state/commands/messages.js';
+import { endRace, extendJournal, recordStep, restartJob } from '../../state/commands/steps.js';
+import { writeSpec } from '../../state/encoding/batch-spec.js';
+import { GearmeshError } from '../../state/errors.js';
+import { SINCE } from '../../state/levels.js';
+import { limitReached } from '../../state/limits.js';
 import {
   type BlobRef,
   type CommandResult,
@@ -14,7 +14,7 @@ import {
   JOURNAL_BYTES_MAX,
   type JobSpec,
   type JournalRoom,
-} from '../../../state/types.js';
+} from '../../state/types.js';
 import type { Operation, Subject } from './operation.js';
 
 /** Returns a `Plan.explain` whose messages begin with `subject`. `texts` has them by limit or by code. */

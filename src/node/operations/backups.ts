@@ -1,5 +1,5 @@
-import { noteBackup, noteFollow, resumeRestored } from '../../../state/commands/backups.js';
-import type { FieldsOf } from '../../../state/commands/declare.js';
+import { noteBackup, noteFollow, resumeRestored } from '../../state/commands/backups.js';
+import type { FieldsOf } from '../../state/commands/declare.js';
 import { onCluster } from './operation.js';
 
 export const BACKUP_OPERATIONS = {

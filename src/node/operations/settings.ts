@@ -1,6 +1,6 @@
-import { changeSettings } from '../../../state/commands/cluster.js';
-import { levelOfSetting } from '../../../state/settings/settings.js';
-import type { Settings } from '../../../state/types.js';
+import { changeSettings } from '../../state/commands/cluster.js';
+import { levelOfSetting } from '../../state/settings/settings.js';
+import type { Settings } from '../../state/types.js';
 import { onCluster } from './operation.js';
 
 export const SETTING_OPERATIONS = {

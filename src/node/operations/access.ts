@@ -1,13 +1,13 @@
-import type { Random } from '../../../base/random.js';
-import { type AdminChange, changeProblems } from '../../../state/access/changes.js';
-import { TOKEN_PREFIX } from '../../../state/access/names.js';
-import { type KeyDigest, newTokenText, parseToken } from '../../../state/access/token-text.js';
-import { tokenView } from '../../../state/access/tokens.js';
-import type { Grant } from '../../../state/access/types.js';
-import { access } from '../../../state/commands/access.js';
-import { GearmeshError } from '../../../state/errors.js';
-import type { Refusal } from '../../../state/types.js';
-import type { IssuedToken, Withdrawal } from '../access.js';
+import type { Random } from '../../base/random.js';
+import { type AdminChange, changeProblems } from '../../state/access/changes.js';
+import { TOKEN_PREFIX } from '../../state/access/names.js';
+import { type KeyDigest, newTokenText, parseToken } from '../../state/access/token-text.js';
+import { tokenView } from '../../state/access/tokens.js';
+import type { Grant } from '../../state/access/types.js';
+import { access } from '../../state/commands/access.js';
+import { GearmeshError } from '../../state/errors.js';
+import type { Refusal } from '../../state/types.js';
+import type { IssuedToken, Withdrawal } from '../contract/access.js';
 import { type AuditTarget, type Operation, onCluster, type Plan } from './operation.js';
 import { schedulesCreatedBy } from './schedules.js';
 

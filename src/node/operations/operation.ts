@@ -1,12 +1,12 @@
-import type { Random } from '../../../base/random.js';
-import type { Timing } from '../../../base/time/cron-timing.js';
-import type { Scope } from '../../../state/access/types.js';
-import type { BlobClaim } from '../../../state/blobs/blob-refs.js';
-import type { Command } from '../../../state/commands/declare.js';
-import type { GearmeshError } from '../../../state/errors.js';
-import type { Core } from '../../../state/interface.js';
-import type { BlobRef, CommandResult, JobSpec } from '../../../state/types.js';
-import type { Permission } from '../permissions.js';
+import type { Random } from '../../base/random.js';
+import type { Timing } from '../../base/time/cron-timing.js';
+import type { Scope } from '../../state/access/types.js';
+import type { BlobClaim } from '../../state/blobs/blob-refs.js';
+import type { Command } from '../../state/commands/declare.js';
+import type { GearmeshError } from '../../state/errors.js';
+import type { Core } from '../../state/interface.js';
+import type { BlobRef, CommandResult, JobSpec } from '../../state/types.js';
+import type { Permission } from '../contract/permissions.js';
 
 /** Names a job or a schedule. */
 export interface ById {

@@ -1,6 +1,6 @@
-import type { Scope } from '../../../state/access/types.js';
-import type { FieldsOf } from '../../../state/commands/declare.js';
-import { keyFlow, queueFlow } from '../../../state/commands/flow.js';
+import type { Scope } from '../../state/access/types.js';
+import type { FieldsOf } from '../../state/commands/declare.js';
+import { keyFlow, queueFlow } from '../../state/commands/flow.js';
 import {
   pause,
   purge,
@@ -8,10 +8,10 @@ import {
   queueDefaults,
   queueDrop,
   queueLimits,
-} from '../../../state/commands/queues.js';
-import type { LimitChange } from '../../../state/flow/types.js';
-import { DEFAULT_NAMES } from '../../../state/types.js';
-import { queueError } from '../answers.js';
+} from '../../state/commands/queues.js';
+import type { LimitChange } from '../../state/flow/types.js';
+import { DEFAULT_NAMES } from '../../state/types.js';
+import { queueError } from './answers.js';
 import type { AuditTarget, Operation, Row } from './operation.js';
 
 /** The audit record and the errors of an operation on a queue name its function. */

@@ -1,9 +1,9 @@
-import type { Command, FieldsOf } from '../../../state/commands/declare.js';
-import { acknowledgeJob, cancel, deleteJob, retry } from '../../../state/commands/jobs.js';
-import { appendLog, saveCheckpoint } from '../../../state/commands/reports.js';
-import { HAS_STEPS, OTHER_REVISION, RESERVED_AHEAD, updateJob } from '../../../state/commands/update-job.js';
-import { GearmeshError } from '../../../state/errors.js';
-import type { CommandResult } from '../../../state/types.js';
+import type { Command, FieldsOf } from '../../state/commands/declare.js';
+import { acknowledgeJob, cancel, deleteJob, retry } from '../../state/commands/jobs.js';
+import { appendLog, saveCheckpoint } from '../../state/commands/reports.js';
+import { HAS_STEPS, OTHER_REVISION, RESERVED_AHEAD, updateJob } from '../../state/commands/update-job.js';
+import { GearmeshError } from '../../state/errors.js';
+import type { CommandResult } from '../../state/types.js';
 import type { ById, Operation, Plan } from './operation.js';
 
 type Rules = Pick<Operation<ById, unknown>, 'permission' | 'repeatable'>;

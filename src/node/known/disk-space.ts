@@ -1,12 +1,6 @@
+import type { DiskSpace } from '../contract/cluster.js';
 import type { KnownCluster } from './known-cluster.js';
 import type { StatusBoard } from './status.js';
-
-/**
- * Where disk space for new jobs is left. `here`: this node and a majority of the voters have space. `elsewhere`: the disk of this
- * node is nearly full, but a majority of the voters has space. `nowhere`: the disks of at least half of the voters are nearly
- * full.
- */
-export type DiskSpace = 'here' | 'elsewhere' | 'nowhere';
 
 /**
  * Returns where disk space for new jobs is left. Every node writes every log entry, whichever node received the job. A node whose

@@ -1,10 +1,10 @@
-import type { Timing } from '../../../base/time/cron-timing.js';
-import { scheduleApply } from '../../../state/commands/schedule-apply.js';
-import { GearmeshError } from '../../../state/errors.js';
-import type { Core } from '../../../state/interface.js';
-import type { SetReport } from '../../../state/schedules/sets.js';
-import { PROBLEM } from '../../../state/schedules/types.js';
-import type { CommandResult, JobSpec, ScheduleView } from '../../../state/types.js';
+import type { Timing } from '../../base/time/cron-timing.js';
+import { scheduleApply } from '../../state/commands/schedule-apply.js';
+import { GearmeshError } from '../../state/errors.js';
+import type { Core } from '../../state/interface.js';
+import type { SetReport } from '../../state/schedules/sets.js';
+import { PROBLEM } from '../../state/schedules/types.js';
+import type { CommandResult, JobSpec, ScheduleView } from '../../state/types.js';
 import type { Operation } from './operation.js';
 import { scheduleError } from './schedule-errors.js';
 

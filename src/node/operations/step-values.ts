@@ -5,8 +5,8 @@ import { GearmeshError } from '../../state/errors.js';
 import { SINCE } from '../../state/levels.js';
 import { limitName } from '../../state/limits.js';
 import { type BlobRef, type JobSpec, SIGNAL_BYTES_MAX } from '../../state/types.js';
-import type { CallOptions, NodeApi } from './interface.js';
-import type { RequestOf } from './operations/table.js';
+import type { CallOptions, NodeApi } from '../contract/interface.js';
+import type { RequestOf } from './table.js';
 
 const CHUNK_BYTES = 128 * 1024;
 

@@ -1,6 +1,6 @@
-import type { FieldsOf } from '../../../state/commands/declare.js';
-import { sharedLimitDelete, sharedLimitSet } from '../../../state/commands/shared-limits.js';
-import { GearmeshError } from '../../../state/errors.js';
+import type { FieldsOf } from '../../state/commands/declare.js';
+import { sharedLimitDelete, sharedLimitSet } from '../../state/commands/shared-limits.js';
+import { GearmeshError } from '../../state/errors.js';
 import type { Operation } from './operation.js';
 
 type Named = FieldsOf<typeof sharedLimitDelete>;

@@ -1,6 +1,6 @@
-import { GearmeshError } from '../../../state/errors.js';
-import { BACKFILL_TIMES_MAX, BACKFILLS_MAX, PROBLEM } from '../../../state/schedules/types.js';
-import type { CommandResult } from '../../../state/types.js';
+import { GearmeshError } from '../../state/errors.js';
+import { BACKFILL_TIMES_MAX, BACKFILLS_MAX, PROBLEM } from '../../state/schedules/types.js';
+import type { CommandResult } from '../../state/types.js';
 
 export function invalidField(field: string, description: string): GearmeshError {
   return new GearmeshError('INVALID_FIELD', {
