@@ -125,7 +125,7 @@ const CROWDED = { env: { GEARMESH_NODE_SICK_MS: '0' } };
 /** Number of files with real processes that run at once. Each keeps about half a core busy. */
 const OVERLAPPING = availableParallelism() + 2;
 
-/** Each test file is in exactly one project, and each project in a lane: test/unit/tidy/lanes.test.ts. */
+/** Each test file is in exactly one project, and each project in a tier: test/unit/tidy/tiers.test.ts. */
 export default defineConfig({
   test: {
     // Most tests spend a part of their time waiting, so one more file runs than there are cores.

@@ -147,7 +147,7 @@ func (a *Assignment) Progress(done, total int64, message string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if a.live {
-		w.outbox.progress[a.wire.LeaseToken] = progress
+		w.sendQueue.progress[a.wire.LeaseToken] = progress
 		wake(w.sendable)
 	}
 }
@@ -161,7 +161,7 @@ func (a *Assignment) SendData(ctx context.Context, chunk []byte) error {
 	if uint64(len(chunk)) > w.session.inlineBytes {
 		return newError(ErrPayloadTooLarge, "the data chunk has %d bytes; the limit is %d", len(chunk), w.session.inlineBytes)
 	}
-	for o := &w.outbox; a.live && o.dataBytes > o.dataBytesMax; {
+	for o := &w.sendQueue; a.live && o.dataBytes > o.dataBytesMax; {
 		if ctx.Err() != nil {
 			return endedError(ctx, nil)
 		}
@@ -183,8 +183,8 @@ func (a *Assignment) SendData(ctx context.Context, chunk []byte) error {
 	}
 	data := &pb.LeaseData{LeaseToken: a.wire.LeaseToken, First: a.chunks, Chunks: [][]byte{bytes.Clone(chunk)}}
 	a.chunks++
-	w.outbox.data = append(w.outbox.data, data)
-	w.outbox.dataBytes += dataSize(data)
+	w.sendQueue.data = append(w.sendQueue.data, data)
+	w.sendQueue.dataBytes += dataSize(data)
 	wake(w.sendable)
 	return nil
 }

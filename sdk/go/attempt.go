@@ -11,11 +11,11 @@ import (
 
 // accept takes an assignment. It stops and returns the previous attempt of the job, if that is still here. It needs the mutex.
 func (w *Worker) accept(m *pb.Assignment) (earlier *Assignment) {
-	w.outbox.acks = append(w.outbox.acks, m.LeaseToken)
+	w.sendQueue.acks = append(w.sendQueue.acks, m.LeaseToken)
 	if w.running[m.LeaseToken] != nil || w.unanswered[m.LeaseToken] != nil {
 		return nil
 	}
-	w.outbox.assigned++
+	w.sendQueue.assigned++
 	a := newAssignment(w, m)
 	h := w.handlers[m.Function]
 	switch {
@@ -30,7 +30,7 @@ func (w *Worker) accept(m *pb.Assignment) (earlier *Assignment) {
 		earlier = w.latest[m.JobId]
 		w.lose(earlier)
 		w.running[m.LeaseToken], w.latest[m.JobId] = a, a
-		w.outbox.unstarted = append(w.outbox.unstarted, a)
+		w.sendQueue.unstarted = append(w.sendQueue.unstarted, a)
 	}
 	return earlier
 }
@@ -46,8 +46,8 @@ func (w *Worker) free(a *Assignment) {
 // launch starts the oldest jobs that wait for their acknowledgement.
 func (w *Worker) launch(count int) {
 	w.mu.Lock()
-	jobs := w.outbox.unstarted[:count]
-	w.outbox.unstarted = append([]*Assignment(nil), w.outbox.unstarted[count:]...)
+	jobs := w.sendQueue.unstarted[:count]
+	w.sendQueue.unstarted = append([]*Assignment(nil), w.sendQueue.unstarted[count:]...)
 	started := jobs[:0]
 	for _, a := range jobs {
 		if a.started = a.live; a.started {
@@ -236,7 +236,7 @@ func (w *Worker) lose(a *Assignment) bool {
 		return false
 	}
 	w.end(a, ErrLeaseLost)
-	w.outbox.forget(a.wire.LeaseToken)
+	w.sendQueue.forget(a.wire.LeaseToken)
 	return true
 }
 

@@ -44,7 +44,7 @@ type jobLog struct {
 	tail []byte
 	// end counts all logged bytes, and sent those before the latest transmission on this stream.
 	end, sent int
-	// queued is true while the log is in the outbox, and paused during logInterval.
+	// queued is true while the log is in the send queue, and paused during logInterval.
 	queued, paused bool
 }
 
@@ -76,7 +76,7 @@ func (l *jobLog) unsent() int { return min(l.end-l.sent, logBytesKept) }
 func (w *Worker) flushLog(log *jobLog) {
 	if log != nil && !log.queued && log.unsent() > 0 {
 		log.queued = true
-		w.outbox.logs = append(w.outbox.logs, log)
+		w.sendQueue.logs = append(w.sendQueue.logs, log)
 		wake(w.sendable)
 	}
 }

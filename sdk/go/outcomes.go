@@ -41,7 +41,7 @@ func (w *Worker) report(a *Assignment, message *pb.JobOutcome) {
 	message.Cost = a.cost
 	w.unanswered[message.LeaseToken] = &outcome{job: a, message: message}
 	w.flushLog(a.log)
-	w.outbox.outcomes = append(w.outbox.outcomes, message)
+	w.sendQueue.outcomes = append(w.sendQueue.outcomes, message)
 	wake(w.sendable)
 }
 
@@ -124,7 +124,7 @@ func (w *Worker) uploadAgain(o *outcome, next *pb.JobOutcome) {
 // resend needs the mutex.
 func (w *Worker) resend(o *outcome, message *pb.JobOutcome) {
 	o.message = message
-	w.outbox.outcomes = append(w.outbox.outcomes, message)
+	w.sendQueue.outcomes = append(w.sendQueue.outcomes, message)
 	wake(w.sendable)
 }
 

@@ -178,7 +178,7 @@ func (w *Worker) awaitNextCredential(s *stream) {
 func (w *Worker) hello() *pb.WorkFrame {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.outbox.restart()
+	w.sendQueue.restart()
 	hello := &pb.WorkerHello{
 		Namespace:  w.client.pool.namespace,
 		WorkerName: w.config.Name,
@@ -190,7 +190,7 @@ func (w *Worker) hello() *pb.WorkFrame {
 	for token, a := range w.running {
 		if a.live {
 			held = append(held, token)
-			w.outbox.acks = append(w.outbox.acks, token)
+			w.sendQueue.acks = append(w.sendQueue.acks, token)
 			w.resendLog(a)
 		}
 	}
@@ -198,7 +198,7 @@ func (w *Worker) hello() *pb.WorkFrame {
 		held = append(held, token)
 		w.resendLog(o.job)
 		if !o.uploading {
-			w.outbox.outcomes = append(w.outbox.outcomes, o.message)
+			w.sendQueue.outcomes = append(w.sendQueue.outcomes, o.message)
 		}
 	}
 	if welcome := w.session.welcome; welcome != nil {
@@ -207,7 +207,7 @@ func (w *Worker) hello() *pb.WorkFrame {
 		w.session.functionsChanged = false
 	}
 	// Nodes do not confirm a change of the functions, so each stream repeats it.
-	w.outbox.functions = w.session.functionsChanged
+	w.sendQueue.functions = w.session.functionsChanged
 	frame := w.nextFrame()
 	frame.Hello = hello
 	return frame
@@ -285,7 +285,7 @@ func (w *Worker) loseAll(why string, sessionEnded bool) {
 		w.session.welcome = nil
 		w.session.stopGrace()
 		clear(w.unanswered)
-		w.outbox.logs = nil
+		w.sendQueue.logs = nil
 	}
 	w.mu.Unlock()
 	wake(w.changed)
@@ -356,7 +356,7 @@ func (w *Worker) write(s *stream, heartbeat time.Duration) {
 	for due := false; ; {
 		w.mu.Lock()
 		var frame *pb.WorkFrame
-		acknowledged := len(w.outbox.unstarted)
+		acknowledged := len(w.sendQueue.unstarted)
 		if due || acknowledged > 0 || w.hasNews() {
 			frame = w.nextFrame()
 		}

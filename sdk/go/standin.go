@@ -45,8 +45,8 @@ func (c *Client) answer(method string, request, response proto.Message) *Error {
 // attemptAlone runs one attempt without a stream. Its context ends with ctx.
 func (w *Worker) attemptAlone(ctx context.Context, assignment *pb.Assignment) (frames []*pb.WorkFrame) {
 	w.phase, w.values = phaseRunning, ctx
-	// Nothing empties the outbox before the end, and nothing can be uploaded.
-	w.outbox.dataBytesMax, w.session.inlineBytes = math.MaxInt, math.MaxUint64
+	// Nothing empties the send queue before the end, and nothing can be uploaded.
+	w.sendQueue.dataBytesMax, w.session.inlineBytes = math.MaxInt, math.MaxUint64
 	assignment.JobId = cmp.Or(assignment.JobId, w.client.ids.next())
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -101,9 +101,9 @@ type Worker struct {
 	running    map[uint64]*Assignment
 	unanswered map[uint64]*outcome
 	// latest has the newest attempt in running of each job id.
-	latest  map[string]*Assignment
-	outbox  outbox
-	session session
+	latest    map[string]*Assignment
+	sendQueue sendQueue
+	session   session
 }
 
 // NewWorker returns a worker that uses the connection and the namespace of the client.
@@ -126,7 +126,7 @@ func NewWorker(client *Client, config WorkerConfig) *Worker {
 		running:    map[uint64]*Assignment{},
 		latest:     map[string]*Assignment{},
 		unanswered: map[uint64]*outcome{},
-		outbox:     outbox{progress: map[uint64]*pb.Progress{}, dataBytesMax: 256 << 10},
+		sendQueue:  sendQueue{progress: map[uint64]*pb.Progress{}, dataBytesMax: 256 << 10},
 		session:    session{inlineBytes: inlineBytesMax},
 	}
 }
@@ -161,7 +161,7 @@ func (w *Worker) handle(name string, options []HandleOption, run HandlerFunc) {
 
 // functionsChanged needs the mutex.
 func (w *Worker) functionsChanged() {
-	w.session.functionsChanged, w.outbox.functions = true, true
+	w.session.functionsChanged, w.sendQueue.functions = true, true
 	wake(w.sendable)
 }
 
@@ -281,7 +281,7 @@ func (w *Worker) stop() {
 	w.await(open, farewellTimeout, func() bool { return len(w.unanswered) == 0 || !w.session.attached })
 
 	w.mu.Lock()
-	w.phase, w.outbox.goodbye = phaseLeaving, true
+	w.phase, w.sendQueue.goodbye = phaseLeaving, true
 	w.mu.Unlock()
 	wake(w.sendable)
 	w.await(open, farewellTimeout, func() bool { return !w.session.attached })

@@ -165,7 +165,7 @@ export class Client {
     const members = new Members();
     this.#submissions = new Submissions({
       calls: this.#calls,
-      lanes: Array.from({ length: connections }, (_, lane) => new Cursor(this.#pool, lane, route, lane)),
+      tracks: Array.from({ length: connections }, (_, track) => new Cursor(this.#pool, track, route, track)),
       level: this.#level,
       ids: this.#ids,
       large: this.#large,

@@ -1,14 +1,14 @@
-import type { Outbox } from './outbox.js';
+import type { SendQueue } from './send-queue.js';
 
 /** Number of jobs that a worker has requested on its current stream. */
 export class Credit {
-  readonly #outbox: Outbox;
+  readonly #sendQueue: SendQueue;
   #total = 0;
   /** Running and requested jobs above a lowered concurrency. Credit cannot be withdrawn, so later credit is withheld. */
   #excess = 0;
 
-  constructor(outbox: Outbox) {
-    this.#outbox = outbox;
+  constructor(sendQueue: SendQueue) {
+    this.#sendQueue = sendQueue;
   }
 
   get isExcessive(): boolean {
@@ -27,6 +27,6 @@ export class Credit {
     this.#excess = Math.max(0, -granted);
     if (granted <= 0) return;
     this.#total += granted;
-    this.#outbox.credit(this.#total);
+    this.#sendQueue.credit(this.#total);
   }
 }

@@ -93,7 +93,7 @@ export function hostOf(
   options: WorkerOptions,
   pool: EndpointPool,
   route: ReturnType<typeof routeOf>,
-  output: Pick<RunningHost, 'outbox' | 'produced'>,
+  output: Pick<RunningHost, 'sendQueue' | 'produced'>,
 ): RunningHost {
   return {
     ...output,

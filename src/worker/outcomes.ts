@@ -2,8 +2,8 @@ import { type JobOutcome, OutcomeKind, type OutcomeResult } from '../../proto/ge
 import { errorOfStatus, isRetryable } from '../client/connection/status.js';
 import { INLINE_LIMIT } from '../client/submission/large.js';
 import type { GearmeshError } from '../model/errors.js';
-import type { Outbox } from './outbox.js';
 import { bareOutcome, type Running } from './running.js';
+import type { SendQueue } from './send-queue.js';
 import { readThrown } from './thrown.js';
 import type { JobReport } from './types.js';
 
@@ -26,7 +26,7 @@ export interface OutcomesHost {
   settled(report: JobReport): void;
   /** Outcomes were rejected with a temporary error or because of the credential. They must be sent again, on another stream. */
   reconnect(error: GearmeshError): void;
-  /** The upload of a rejected result has ended. Its outcome is settled, or the outbox has its failure. */
+  /** The upload of a rejected result has ended. Its outcome is settled, or the send queue has its failure. */
   uploadEnded(): void;
 }
 
@@ -35,12 +35,12 @@ export interface OutcomesHost {
  * job and lease token, so a repetition after a lost answer is safe.
  */
 export class Outcomes {
-  readonly #outbox: Outbox;
+  readonly #sendQueue: SendQueue;
   readonly #host: OutcomesHost;
   readonly #unanswered = new Map<number, Unanswered>();
 
-  constructor(outbox: Outbox, host: OutcomesHost) {
-    this.#outbox = outbox;
+  constructor(sendQueue: SendQueue, host: OutcomesHost) {
+    this.#sendQueue = sendQueue;
     this.#host = host;
   }
 
@@ -53,19 +53,19 @@ export class Outcomes {
     return this.#unanswered.keys();
   }
 
-  /** Puts an outcome into the outbox, and keeps it until the cluster has answered. */
+  /** Puts an outcome into the send queue, and keeps it until the cluster has answered. */
   add(running: Running, outcome: JobOutcome, type: JobReport['type'], error?: Error): void {
     this.#unanswered.set(outcome.leaseToken, { outcome, running, type, error, replaced: false });
     running.jobLog?.flush();
-    this.#outbox.outcome(outcome);
+    this.#sendQueue.outcome(outcome);
   }
 
-  /** Puts all unanswered outcomes into the outbox again, with their logs. */
+  /** Puts all unanswered outcomes into the send queue again, with their logs. */
   resendAll(): void {
     for (const { outcome, running, isUploading } of this.#unanswered.values()) {
       if (isUploading) continue;
       running.jobLog?.resend();
-      this.#outbox.outcome(outcome);
+      this.#sendQueue.outcome(outcome);
     }
   }
 
@@ -121,7 +121,7 @@ export class Outcomes {
     const error = isSnooze ? Object.assign(new Error(message), { code, stack: '' }) : refusal;
     const { running } = entry;
     this.#unanswered.set(leaseToken, { outcome, running, type: 'failed', error, replaced: true });
-    this.#outbox.outcome(outcome);
+    this.#sendQueue.outcome(outcome);
   }
 
   #settled({ running, outcome }: Unanswered, type: JobReport['type'], error: Error | undefined): void {

@@ -23,8 +23,8 @@ import { Job, type JobContext, type LaterOptions } from './job.js';
 import { JobLog } from './job-log.js';
 import type { LargeResult, LargeTransfers } from './large.js';
 import type { Lease } from './lease-call.js';
-import type { Outbox } from './outbox.js';
 import { wholeProgress } from './progress.js';
+import type { SendQueue } from './send-queue.js';
 import { TEXT_BYTES_MAX } from './stack.js';
 import type { StepCalls } from './steps/step-calls.js';
 import type { StepStore } from './steps/types.js';
@@ -40,7 +40,7 @@ const encoder = new TextEncoder();
 
 /** Parts of the worker that a running job uses. */
 export interface RunningHost {
-  readonly outbox: Outbox;
+  readonly sendQueue: SendQueue;
   /** Size limit of a data chunk, and of a result in a frame, bytes. The cluster may have changed it since. */
   payloadBytesMax: number;
   /** Size limit of an uploaded result, bytes. The cluster may have changed it since. */
@@ -52,7 +52,7 @@ export interface RunningHost {
   readonly strictValues: boolean;
   /** Endpoint for checkpoints and inputs. */
   readonly cursor: Cursor;
-  /** Called when the outbox has new content. */
+  /** Called when the send queue has new content. */
   produced(): void;
 }
 
@@ -132,7 +132,7 @@ export class Running implements JobContext {
     if (!this.live) return;
     const [done, total] = wholeProgress(numerator, denominator);
     const text = typeof message === 'string' ? message : describe(message ?? '');
-    this.#host.outbox.progress(this.leaseToken, done, total, truncate(text, TEXT_BYTES_MAX));
+    this.#host.sendQueue.progress(this.leaseToken, done, total, truncate(text, TEXT_BYTES_MAX));
     this.#host.produced();
   }
 
@@ -140,16 +140,16 @@ export class Running implements JobContext {
     const bytes = typeof chunk === 'string' ? encoder.encode(chunk) : bytesOf(chunk);
     if (bytes === null)
       return refused(new UnsendableError('INVALID_DATA', 'a chunk of data must be a string or a Uint8Array'));
-    const { outbox, payloadBytesMax } = this.#host;
+    const { sendQueue, payloadBytesMax } = this.#host;
     if (bytes.length > payloadBytesMax) {
       const message = `the data chunk has ${bytes.length} bytes; the limit is ${payloadBytesMax}`;
       return refused(new GearmeshError('INVALID_ARGUMENT', 'PAYLOAD_TOO_LARGE', message));
     }
     if (!this.live) return Promise.resolve();
     // A dropped chunk keeps its number, so that clients notice the gap.
-    outbox.data(this.leaseToken, this.#chunks++, typeof chunk === 'string' ? bytes : Buffer.from(bytes));
+    sendQueue.data(this.leaseToken, this.#chunks++, typeof chunk === 'string' ? bytes : Buffer.from(bytes));
     this.#host.produced();
-    return outbox.untilRoom(this.innerSignal());
+    return sendQueue.untilRoom(this.innerSignal());
   }
 
   /** A getter, so that the function can be passed on as a logger. */
@@ -157,7 +157,7 @@ export class Running implements JobContext {
     return (...values) => {
       if (!this.live) return;
       this.jobLog ??= new JobLog(this.leaseToken, (log) => {
-        this.#host.outbox.log(log);
+        this.#host.sendQueue.log(log);
         this.#host.produced();
       });
       this.jobLog.add(values);

@@ -9,8 +9,8 @@ import { type CallStatus, errorOfCall } from '../client/connection/status.js';
 import type { Stream } from '../client/connection/stream.js';
 import { GearmeshError } from '../model/errors.js';
 import { fromDuration } from '../model/jobs/convert.js';
-import { emptyFrame } from './outbox.js';
 import { separateLargePayloads } from './own-bytes.js';
+import { emptyFrame } from './send-queue.js';
 
 /**
  * Time within which a node must send its welcome, milliseconds. The time is split into two checks, and only the second one ends

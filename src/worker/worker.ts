@@ -24,12 +24,12 @@ import { JobAbortedError, NOT_STARTED } from './errors.js';
 import { Functions, refusalOf } from './functions.js';
 import type { HandlerMiddleware } from './middleware.js';
 import { hostOf, type Identity, identityOf, poolOf, WORKER_OPTIONS, wholeConcurrency } from './options.js';
-import { emptyFrame, Outbox } from './outbox.js';
 import { Outcomes } from './outcomes.js';
 import { Reporter } from './reporter.js';
 import { LEASE_LOST_MESSAGES, reportOf } from './reports.js';
 import { Running, type RunningHost } from './running.js';
 import { RunningJobs } from './running-jobs.js';
+import { emptyFrame, SendQueue } from './send-queue.js';
 import { onStopSignals } from './signals.js';
 import { StartQueue } from './start-queue.js';
 import type { DurableHandler, DurableOptions } from './steps/types.js';
@@ -78,12 +78,12 @@ export class Worker extends EventEmitter<WorkerEvents> {
   readonly #functions = new Functions();
   readonly #pool: EndpointPool;
   readonly #connection: Connection;
-  readonly #outbox = new Outbox();
+  readonly #sendQueue = new SendQueue();
   readonly #outcomes: Outcomes;
   readonly #running = new RunningJobs();
   readonly #starts = new StartQueue<Start>((start) => void this.#runGearmeshJob(start));
   readonly #host: RunningHost;
-  readonly #credit = new Credit(this.#outbox);
+  readonly #credit = new Credit(this.#sendQueue);
   #phase: 'new' | 'running' | 'stopping' | 'stopped' = 'new';
   #scheduled = false;
   /** True if the functions were changed since the hello (the first message of a stream) that opened the session. */
@@ -111,10 +111,10 @@ export class Worker extends EventEmitter<WorkerEvents> {
     this.#pool = poolOf(options);
     const route = routeOf(this.#pool, options.order);
     this.#host = hostOf(options, this.#pool, route, {
-      outbox: this.#outbox,
+      sendQueue: this.#sendQueue,
       produced: () => this.#schedule(),
     });
-    this.#outcomes = new Outcomes(this.#outbox, {
+    this.#outcomes = new Outcomes(this.#sendQueue, {
       settled: (report) => this.#reporter.job(report),
       reconnect: (error) => this.#connection.leave(error),
       uploadEnded: () => {
@@ -292,7 +292,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
       const isDetached = (): boolean => this.#connection.stream === null;
       await this.#waiter.until(() => this.#outcomes.unanswered === 0 || isDetached(), GOODBYE_MS);
       this.#connection.finish();
-      this.#outbox.goodbye(STOPS);
+      this.#sendQueue.goodbye(STOPS);
       this.#flush();
       await this.#waiter.until(isDetached, GOODBYE_MS);
     }
@@ -309,12 +309,12 @@ export class Worker extends EventEmitter<WorkerEvents> {
   #hello(session: Session | null): WorkFrame {
     const frame = emptyFrame();
     const held: number[] = [];
-    this.#outbox.restart();
+    this.#sendQueue.restart();
     for (const running of this.#running.values()) {
       if (!running.live) continue;
       held.push(running.leaseToken);
       running.jobLog?.resend();
-      if (session !== null) this.#outbox.ack(running.leaseToken);
+      if (session !== null) this.#sendQueue.ack(running.leaseToken);
     }
     for (const token of this.#outcomes.tokens()) held.push(token);
     const resume =
@@ -322,17 +322,17 @@ export class Worker extends EventEmitter<WorkerEvents> {
     frame.hello = { ...this.#identity, functions: this.#functionList(), resume };
     // Nodes do not confirm a change of the functions, so it may have been lost. It is therefore sent again with every resume.
     if (session === null) this.#changed = false;
-    else if (this.#changed) this.#outbox.functions(this.#functionList());
+    else if (this.#changed) this.#sendQueue.functions(this.#functionList());
     // Only running handlers reduce the credit. Unanswered outcomes do not.
     this.#credit.restart(this.#phase === 'running' ? this.#concurrency - this.#running.size : 0);
     this.#outcomes.resendAll();
     this.#functions.sent();
-    return this.#outbox.take(frame);
+    return this.#sendQueue.take(frame);
   }
 
   #functionsChanged(): void {
     this.#changed = true;
-    this.#outbox.functions(this.#functionList());
+    this.#sendQueue.functions(this.#functionList());
     this.#schedule();
   }
 
@@ -367,12 +367,12 @@ export class Worker extends EventEmitter<WorkerEvents> {
     for (const cancel of frame.cancels) this.#cancelled(cancel);
     // The acknowledgements must be sent before the handlers run.
     if (frame.assignments.length > 0) this.#flush();
-    else if (!this.#outbox.empty) this.#schedule();
+    else if (!this.#sendQueue.empty) this.#schedule();
     this.#waiter.check();
   }
 
   #assigned(assignment: Assignment): void {
-    this.#outbox.ack(assignment.leaseToken);
+    this.#sendQueue.ack(assignment.leaseToken);
     if (this.#running.has(assignment.leaseToken)) return;
     const deadlineMs = assignment.deadline === undefined ? undefined : timestampMs(assignment.deadline);
     const running = new Running(this.#host, assignment, deadlineMs, this.#connection.serverNow());
@@ -422,7 +422,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
     running.finish();
     this.#running.remove(running);
     if (settled) this.#reporter.job(reportOf(running, 'succeeded'));
-    if (outcome === null) this.#outbox.forget(running.leaseToken);
+    if (outcome === null) this.#sendQueue.forget(running.leaseToken);
     else if (thrown?.type === 'failed') this.#outcomes.add(running, outcome, 'failed', thrown.error);
     else this.#outcomes.add(running, outcome, thrown?.type ?? 'succeeded');
     if (this.#phase === 'running') this.#credit.add(1);
@@ -443,7 +443,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
 
   #lose(running: Running, why: string): void {
     running.lose(why);
-    this.#outbox.forget(running.leaseToken);
+    this.#sendQueue.forget(running.leaseToken);
     if (running.begun) this.#reporter.job(reportOf(running, 'lost', new JobAbortedError('lease-lost', why)));
   }
 
@@ -485,8 +485,8 @@ export class Worker extends EventEmitter<WorkerEvents> {
   #flush(): void {
     const { stream } = this.#connection;
     if (stream === null) return; // `#hello` sends the pending messages on the next stream
-    while (!this.#outbox.empty && !stream.blocked) {
-      const frame = this.#outbox.take();
+    while (!this.#sendQueue.empty && !stream.blocked) {
+      const frame = this.#sendQueue.take();
       if (frame.functionsChanged !== undefined) this.#functions.sent();
       stream.send(frame);
     }

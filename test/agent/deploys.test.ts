@@ -5,10 +5,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Splitter } from '../../src/agent/process/gearman/pieces.js';
 import { packetTypeName } from '../../src/edges/gearman/packets.js';
-import { byLane } from '../support/lane.js';
 import { freePorts } from '../support/ports.js';
 import { until } from '../support/real-cluster.js';
 import { ROOT } from '../support/root.js';
+import { byTier } from '../support/tier.js';
 import { Fixture } from './fixture.js';
 import {
   eventually,
@@ -33,7 +33,7 @@ $worker->register_function(shout => sub {
 });
 $worker->work while 1;`;
 
-/** Only the long lane waits for the default timeouts of a stop. In the others, the endless job releases itself at the signal. */
+/** Only the long tier waits for the default timeouts of a stop. In the others, the endless job releases itself at the signal. */
 const SDK_WORKER = `import { once } from 'node:events';
 import { appendFileSync, writeSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -43,7 +43,7 @@ worker.handle('sdk', async (job) => {
   appendFileSync('begun', job.text() + '\\n');
   appendFileSync('busy-' + process.pid, '\\n');
   if (job.text() === 'endless') {
-    await ${byLane("once(process, 'SIGTERM')", 'new Promise(() => {})')};
+    await ${byTier("once(process, 'SIGTERM')", 'new Promise(() => {})')};
     throw new ReleaseJob();
   }
   return sleep(200, job.text());
@@ -133,7 +133,7 @@ describe.skipIf(lacks('php', 'perl'))('workers as programs (tested only as root,
         if (problems !== '') isLoading = false;
         if ((await host.status()).programs.every((one) => one.wanted_copies === 8)) reloadsAtEight++;
         await second;
-        return !isLoading || reloadsAtEight >= byLane(4, 60);
+        return !isLoading || reloadsAtEight >= byTier(4, 60);
       }).finally(() => {
         isLoading = false;
       });
@@ -198,7 +198,7 @@ describe.skipIf(lacks('php', 'perl'))('workers as programs (tested only as root,
     const releases = [
       ['<?php syntax error', 'exit code 255'],
       [gated(port, 'guarded', 'usleep(1200000); die("no database");'), 'exit code 0: no database'],
-      ...byLane([], [['<?php sleep(1000);', 'no node has accepted it']]),
+      ...byTier([], [['<?php sleep(1000);', 'no node has accepted it']]),
     ];
     for (const [code, problem] of releases) {
       host.write('worker.php', code!);
@@ -275,7 +275,7 @@ describe.skipIf(lacks('php', 'perl'))('workers as programs (tested only as root,
     );
     load.catch(() => {});
     try {
-      for (let round = 0; round < byLane(3, 30); round++) {
+      for (let round = 0; round < byTier(3, 30); round++) {
         for (const pid of await host.copies('sdk', 2)) await host.lines(`busy-${pid}`);
         expect(await host.reload()).toBe('');
       }

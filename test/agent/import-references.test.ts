@@ -11,9 +11,9 @@ import { pairsOf, wordsOf } from '../../src/agent/importers/supervisord-values.j
 import { Findings, Rejection } from '../../src/agent/importers/types.js';
 import { SeededRandom } from '../simulator/random.js';
 import { CliProcess } from '../support/cli.js';
-import { byLane, seeds } from '../support/lane.js';
 import { REQUIRED } from '../support/required.js';
 import { ROOT } from '../support/root.js';
+import { byTier, seeds } from '../support/tier.js';
 import { Fixture } from './fixture.js';
 import { Host, lacks } from './host.js';
 
@@ -60,7 +60,7 @@ describe.skipIf(lacks() || isMissing)(
     const ZONES = [
       'Europe/Berlin',
       'America/Santiago',
-      ...byLane([], ['America/New_York', 'Australia/Sydney', 'UTC']),
+      ...byTier([], ['America/New_York', 'Australia/Sydney', 'UTC']),
     ];
 
     async function timesOf(scheduleId: string, after: number, until: number): Promise<number[]> {

@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import axe from 'axe-core';
 import type { Browser, CDPSession, Locator, Page } from 'playwright-core';
 import { SILENCE_MS } from '../../src/live/protocol.js';
-import { byLane } from '../support/lane.js';
 import { type RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 import { ROOT } from '../support/root.js';
+import { byTier } from '../support/tier.js';
 
 /** Height of the window, px. */
 const HEIGHT = 800;
@@ -17,11 +17,11 @@ export interface Look {
 }
 
 export const DESKTOP: Look = { theme: 'light', width: 1280 };
-/** Each width and each theme; in the long lane, each combination. Ends with `DESKTOP`, the look of all other tests. */
+/** Each width and each theme; in the long tier, each combination. Ends with `DESKTOP`, the look of all other tests. */
 export const LOOKS: readonly Look[] = [
   { theme: 'dark', width: 1920 },
   { theme: 'dark', width: 375 },
-  ...byLane<Look[]>(
+  ...byTier<Look[]>(
     [],
     [
       { theme: 'light', width: 375 },

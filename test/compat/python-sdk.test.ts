@@ -3,16 +3,16 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { schemaSql } from '../../src/outbox/schema.js';
-import { byLane } from '../support/lane.js';
 import { NO_POSTGRES, Postgres } from '../support/postgres.js';
 import { HAS_PYTHONS, KEEP_BYTECODE, PYTHONS } from '../support/python.js';
 import { REQUIRED } from '../support/required.js';
 import { ROOT } from '../support/root.js';
 import { ShellLine } from '../support/shell.js';
+import { byTier } from '../support/tier.js';
 
 const SDK = join(ROOT, 'sdk/python');
 const PACKAGES: Record<string, (keyof typeof PYTHONS)[]> = {
-  'test_django.py': byLane(['newest'], ['oldest', 'newest']),
+  'test_django.py': byTier(['newest'], ['oldest', 'newest']),
   'test_manual.py': ['newest'],
   'test_outbox.py': ['newest'],
   'test_values.py': ['oldest', 'newest'],

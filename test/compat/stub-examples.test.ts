@@ -8,7 +8,6 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, it, type TestContext } from 'vitest';
 import { gearmesh } from '../support/cli.js';
-import { byLane } from '../support/lane.js';
 import { stubsPython } from '../support/python.js';
 import { type RealCluster, type RealNode, until, WAIT_MS } from '../support/real-cluster.js';
 import { REQUIRED } from '../support/required.js';
@@ -16,6 +15,7 @@ import { ROOT } from '../support/root.js';
 import { ShellLine } from '../support/shell.js';
 import { codeBlocks } from '../support/shell-examples.js';
 import { GRPC_NET, prepareSplitCluster, type SplitCluster, startService } from '../support/split-cluster.js';
+import { byTier } from '../support/tier.js';
 
 const page = (path: string): string => readFileSync(join(ROOT, 'docs', path), 'utf8');
 const LARGE = 'ab'.repeat(2_500_000);
@@ -79,7 +79,7 @@ const FAULTS = {
   'cut off': (node: RealNode, split: SplitCluster) => split.cutOff(node),
 };
 
-const WAYS = byLane(
+const WAYS = byTier(
   [{ security: 'TLS', way: 'a list' }],
   ['TLS', 'plain text'].flatMap((security) => ['a list', 'one address'].map((way) => ({ security, way }))),
 );
@@ -111,7 +111,7 @@ async function launchWithTls(cluster: RealCluster): Promise<Record<string, strin
   return { GEARMESH_TLS_CA: ca, GEARMESH_TOKEN: token };
 }
 
-describe.for(byLane<Language[]>(['python'], ['python', 'java', 'ruby', 'rust']))(
+describe.for(byTier<Language[]>(['python'], ['python', 'java', 'ruby', 'rust']))(
   'the example in %s',
   (language) => {
     const example = EXAMPLES[language];
@@ -223,7 +223,7 @@ describe.for(byLane<Language[]>(['python'], ['python', 'java', 'ruby', 'rust']))
         context.onTestFinished(() => split.cluster.remove());
         const credentials =
           security === 'TLS' ? await launchWithTls(split.cluster) : await split.cluster.launch();
-        const faults = Object.entries(FAULTS).filter(([name]) => byLane(name === 'frozen', true));
+        const faults = Object.entries(FAULTS).filter(([name]) => byTier(name === 'frozen', true));
         for (const fault of faults)
           await passFault(split, fault, { way, credentials: credentials ?? {} }, context);
       },

@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { byLane } from '../support/lane.js';
 import { ROOT } from '../support/root.js';
+import { byTier } from '../support/tier.js';
 import { Builds, planted, TESTED } from './builds.js';
 import { RealNodes } from './real-nodes.js';
 import { SCENARIOS } from './scenarios/index.js';
@@ -12,8 +12,8 @@ import { SDKS } from './sdks/index.js';
 import { TYPESCRIPT } from './sdks/typescript.js';
 import { Breach, Trial } from './trial.js';
 
-/** The bugs of the short lane fail assertions. Many others fail only at the end of a wait. */
-const WAIT_MS = byLane(90_000, 30_000);
+/** The bugs of the short tier fail assertions. Many others fail only at the end of a wait. */
+const WAIT_MS = byTier(90_000, 30_000);
 const RULES = Object.keys(SCENARIOS).sort();
 
 const builds = new Builds();
@@ -53,7 +53,7 @@ it('only a failed check of the rule is a breach', async ({ onTestFinished }) => 
 
 describe.concurrent('planted bug:', () => {
   for (const sdk of TESTED) {
-    for (const rule of byLane(sdk.bugsInCi, Object.keys(sdk.bugs))) {
+    for (const rule of byTier(sdk.bugsInCi, Object.keys(sdk.bugs))) {
       it(`${sdk.name} ${rule}`, async ({ annotate }) => {
         const stage = { name: sdk.name, program: await builds.withBug(sdk, rule), real, waitMs: WAIT_MS };
         const failure = await play(SCENARIOS[rule]!, stage).then(

@@ -2,16 +2,16 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { cp, mkdir, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { mutated } from '../mutants/mutant.js';
-import { FRESH_SEED } from '../support/lane.js';
 import { REQUIRED } from '../support/required.js';
 import { ROOT } from '../support/root.js';
+import { FRESH_SEED } from '../support/tier.js';
 import type { Program, Sdk } from './sdk.js';
 import { SDKS } from './sdks/index.js';
 
-const OF_LANE = SDKS.filter((sdk) => !sdk.long || FRESH_SEED !== undefined);
-/** The SDKs of this lane whose tools are installed, and the others. */
-export const TESTED = OF_LANE.filter((sdk) => REQUIRED || sdk.isInstalled());
-export const MISSING = OF_LANE.filter((sdk) => !TESTED.includes(sdk));
+const OF_TIER = SDKS.filter((sdk) => !sdk.long || FRESH_SEED !== undefined);
+/** The SDKs of this tier whose tools are installed, and the others. */
+export const TESTED = OF_TIER.filter((sdk) => REQUIRED || sdk.isInstalled());
+export const MISSING = OF_TIER.filter((sdk) => !TESTED.includes(sdk));
 
 /** Folders that are not copied: hidden ones, and compiled Python, which could hide an edit. */
 const NOT_COPIED = /^\.|^__pycache__$/;

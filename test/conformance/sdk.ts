@@ -21,8 +21,8 @@ export interface Sdk {
   readonly skips?: { readonly fork?: string; readonly functions?: string };
   /** Edits that break a rule, by the name of the rule. */
   readonly bugs: Readonly<Record<string, readonly Edit[]>>;
-  /** Rules whose bugs are planted in every run. The long lane plants all. */
+  /** Rules whose bugs are planted in every run. The long tier plants all. */
   readonly bugsInCi: readonly string[];
-  /** True: the SDK is tested only in the long lane. */
+  /** True: the SDK is tested only in the long tier. */
   readonly long?: boolean;
 }

@@ -7,8 +7,8 @@ import { expect, it, onTestFinished } from 'vitest';
 import { type Client, defineJob } from '../../src/client/index.js';
 import { type DurableHandler, Worker } from '../../src/worker/index.js';
 import { SeededRandom } from '../simulator/random.js';
-import { seeds } from '../support/lane.js';
 import { RealCluster, WAIT_MS } from '../support/real-cluster.js';
+import { seeds } from '../support/tier.js';
 
 const USERS = ['ada', 'bob', 'eve'];
 const TURNS = 15;

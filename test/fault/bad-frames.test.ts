@@ -2,10 +2,10 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { KINDS, type Kind, type Port, sendInvalidInput } from '../support/bad-frames.js';
 import { INSPECTABLE, memoryAfterCollection } from '../support/inspector.js';
 import { startWorker } from '../support/jobs.js';
-import { byLane } from '../support/lane.js';
 import { Load } from '../support/load.js';
 import { parseMetrics } from '../support/prometheus.js';
 import { RealCluster, until } from '../support/real-cluster.js';
+import { byTier } from '../support/tier.js';
 
 /**
  * Goal: invalid input uses no lasting resources and does not affect accepted jobs (docs/using/guarantees.md, promise 8). The gRPC,
@@ -14,7 +14,7 @@ import { RealCluster, until } from '../support/real-cluster.js';
  * closes its flow-control window. Some connections stay open until the node closes them. Meanwhile, a normal client submits jobs
  * through the same node without errors. Afterwards the memory use returns to its earlier level.
  */
-const CONNECTIONS_PER_PORT = byLane(3_000, 10_000);
+const CONNECTIONS_PER_PORT = byTier(3_000, 10_000);
 /** Number of connections before memory is first measured, so that one-time allocations do not count as a leak. */
 const WARM_UP = 1_500;
 const CONCURRENT_CONNECTIONS = 150;
@@ -81,7 +81,7 @@ async function sendAllInvalidInput(
 ): Promise<Map<string, Ends>> {
   let begun = from;
   const ends = new Map<string, Ends>();
-  const lane = async (): Promise<void> => {
+  const loop = async (): Promise<void> => {
     while (begun < to) {
       const turn = begun++;
       const port = PORTS[turn % PORTS.length]!;
@@ -95,7 +95,7 @@ async function sendAllInvalidInput(
       if (by === 'server') seen.byNode++;
     }
   };
-  await Promise.all(Array.from({ length: CONCURRENT_CONNECTIONS }, lane));
+  await Promise.all(Array.from({ length: CONCURRENT_CONNECTIONS }, loop));
   return ends;
 }
 
@@ -106,13 +106,13 @@ async function sendAllInvalidInput(
 async function keepOpen(addresses: Record<Port, string>): Promise<number> {
   let begun = 0;
   let left = 0;
-  const lane = async (): Promise<void> => {
+  const loop = async (): Promise<void> => {
     while (begun < PATIENT_CONNECTIONS) {
       const [port, kind] = PATIENT_KINDS[begun++ % PATIENT_KINDS.length]!;
       if ((await sendInvalidInput(addresses[port], port, kind, true)) === 'client') left++;
     }
   };
-  await Promise.all(Array.from({ length: PATIENT_CONNECTIONS / PATIENT_ROUNDS }, lane));
+  await Promise.all(Array.from({ length: PATIENT_CONNECTIONS / PATIENT_ROUNDS }, loop));
   return left;
 }
 

@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { Worker } from '../../src/worker/index.js';
 import { expectAllDone, submitMany } from '../support/jobs.js';
-import { byLane } from '../support/lane.js';
 import { parseMetrics } from '../support/prometheus.js';
 import { RealCluster, type RealNode, until } from '../support/real-cluster.js';
+import { byTier } from '../support/tier.js';
 
 /**
  * Goal: a queue that does not fit in memory is as safe as any other (docs/using/guarantees.md, promise 1). Nodes return
@@ -11,7 +11,7 @@ import { RealCluster, type RealNode, until } from '../support/real-cluster.js';
  */
 const MIB = 2 ** 20;
 const LIST_PAGE = 1_000;
-const JOBS = byLane(30_000, 100_000);
+const JOBS = byTier(30_000, 100_000);
 const READY_MS = 60_000;
 const WORK_MS = 120_000;
 /**

@@ -1,6 +1,6 @@
 /**
  * Goal: whatever a careless program creates, a node rejects it before it runs out of memory. The full node serves other namespaces
- * and workers, and starts again. The long lane tries each kind, with the least memory and with the default of the chart.
+ * and workers, and starts again. The long tier tries each kind, with the least memory and with the default of the chart.
  */
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -9,10 +9,10 @@ import { Client, type GearmeshError } from '../../src/client/index.js';
 import { planMemory } from '../../src/server/memory/memory-plan.js';
 import { Worker } from '../../src/worker/index.js';
 import { RawGearman } from '../support/gearman.js';
-import { byLane } from '../support/lane.js';
 import { PlainHttp } from '../support/plain-http.js';
 import { parseMetrics } from '../support/prometheus.js';
 import { RealCluster, type RealNode, until, WAIT_MS } from '../support/real-cluster.js';
+import { byTier } from '../support/tier.js';
 
 const MIB = 2 ** 20;
 const namespace = 'careless';
@@ -168,7 +168,7 @@ const LOADS: Record<string, Load> = {
   },
 };
 
-it.runIf(process.platform === 'linux').each(byLane(['a burst of Gearman jobs'], Object.keys(LOADS)))(
+it.runIf(process.platform === 'linux').each(byTier(['a burst of Gearman jobs'], Object.keys(LOADS)))(
   'a node accepts %s within its memory limit',
   async (name) => {
     const { limitMiB, flags, oldSpaceMiB, rounds, round } = LOADS[name]!;
@@ -187,10 +187,10 @@ it.runIf(process.platform === 'linux').each(byLane(['a burst of Gearman jobs'], 
   },
 );
 
-describe.runIf(process.platform === 'linux').each(byLane([384], [384, 2_048]))(
+describe.runIf(process.platform === 'linux').each(byTier([384], [384, 2_048]))(
   'a node with %i MiB',
   (limitMiB) => {
-    it.each(byLane(['functions'], Object.keys(KINDS)))(
+    it.each(byTier(['functions'], Object.keys(KINDS)))(
       'rejects too many %s, and starts again',
       async (kind) => {
         const cluster = await limitedTo(limitMiB);

@@ -2,8 +2,8 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { argsOf, RawGearman } from '../support/gearman.js';
 import { Mutations } from '../support/gearman-fuzz.js';
 import { INSPECTABLE, type Memory, memoryAfterCollection } from '../support/inspector.js';
-import { byLane, FRESH_SEED, ONLY_SEED } from '../support/lane.js';
 import { RealCluster, type RealNode, until, WAIT_MS } from '../support/real-cluster.js';
+import { byTier, FRESH_SEED, ONLY_SEED } from '../support/tier.js';
 
 /**
  * Goal: the Gearman port behaves as documented (docs/using/gearman.md) when nodes fail. A stopping node lets its workers finish
@@ -14,7 +14,7 @@ const MIB = 2 ** 20;
 /** Allowed growth of live and resident memory. The process's allocator keeps some memory after a peak. */
 const LIVE_SLACK = 16 * MIB;
 const RESIDENT_SLACK = 128 * MIB;
-const PACKETS = byLane(50_000, 100_000);
+const PACKETS = byTier(50_000, 100_000);
 /** A small number, because an invalid header ends the connection, and the packets after it are not read. */
 const PACKETS_PER_CONNECTION = 5;
 const CONCURRENT_CONNECTIONS = 50;
@@ -128,10 +128,10 @@ describe('the Gearman port', () => {
     };
     const round = async (packets: number): Promise<void> => {
       let left = packets / PACKETS_PER_CONNECTION;
-      const lane = async (): Promise<void> => {
+      const loop = async (): Promise<void> => {
         while (left-- > 0) await connection(nodes[left % nodes.length]!);
       };
-      await Promise.all(Array.from({ length: CONCURRENT_CONNECTIONS }, lane));
+      await Promise.all(Array.from({ length: CONCURRENT_CONNECTIONS }, loop));
       await emptied(cluster);
     };
     const openFiles = nodes.map((node) => node.openFiles());

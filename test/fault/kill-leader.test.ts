@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { expectAllDone, startWorker } from '../support/jobs.js';
-import { byLane } from '../support/lane.js';
 import { expectExplainedFailures, Load } from '../support/load.js';
 import { RealCluster } from '../support/real-cluster.js';
+import { byTier } from '../support/tier.js';
 
 /**
  * Goal: killing the leader loses no accepted job (docs/using/guarantees.md, promises 1 and 3). Jobs are submitted through all three
@@ -10,7 +10,7 @@ import { RealCluster } from '../support/real-cluster.js';
  * completed, every node knows it, no job exists whose submission was reported as not applied, and the replicas have the same
  * state.
  */
-const KILLS_PER_NODE = byLane(1, 4);
+const KILLS_PER_NODE = byTier(1, 4);
 /** Without a pause, the load slows the start of a node, and its backlog grows with that time. */
 const PAUSE_MS = 50;
 

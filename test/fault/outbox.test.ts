@@ -2,16 +2,16 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { schemaSql } from '../../src/outbox/schema.js';
 import { Worker } from '../../src/worker/index.js';
-import { byLane } from '../support/lane.js';
 import { NO_POSTGRES, Postgres } from '../support/postgres.js';
 import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 import { startRelay } from '../support/relay.js';
+import { byTier } from '../support/tier.js';
 
 /**
  * Goal: each committed row becomes exactly one job, and no other row does, whatever fails. Each transaction also writes its numbers
  * into a second table, which tells the outcome of a commit that a crash has interrupted.
  */
-const ROUNDS = byLane(2, 10);
+const ROUNDS = byTier(2, 10);
 const ROWS = 10;
 /** Committed rows of one writer whose jobs have not started. Ordered jobs run more slowly than rows can be written. */
 const BACKLOG_MAX = 200;

@@ -1,14 +1,14 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { expectAllDone, startWorker } from '../support/jobs.js';
-import { byLane } from '../support/lane.js';
 import { expectExplainedFailures, Load } from '../support/load.js';
 import { RealCluster } from '../support/real-cluster.js';
+import { byTier } from '../support/tier.js';
 
 /**
  * Goal: a single node also keeps every acknowledged submission on disk (docs/using/guarantees.md, promise 1). It is its own
  * majority, and still has all acknowledged jobs after SIGKILL.
  */
-const KILLS = byLane(3, 15);
+const KILLS = byTier(3, 15);
 
 describe('a cluster of one node', () => {
   let cluster: RealCluster;

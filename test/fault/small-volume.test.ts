@@ -12,10 +12,10 @@ import type { Client, GearmeshError } from '../../src/client/index.js';
 import { planMemory } from '../../src/server/memory/memory-plan.js';
 import { Worker } from '../../src/worker/index.js';
 import { SeededRandom } from '../simulator/random.js';
-import { seeds } from '../support/lane.js';
 import { RealCluster, type RealNode, until, WAIT_MS } from '../support/real-cluster.js';
 import { releases, unpackProgram } from '../support/releases/recorded.js';
 import { ENTRY } from '../support/root.js';
+import { seeds } from '../support/tier.js';
 
 const MIB = 2 ** 20;
 const MEMORY_BYTES = 384 * MIB;

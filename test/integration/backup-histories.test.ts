@@ -22,7 +22,7 @@ import { prune } from '../../src/backup/prune.js';
 import { without } from '../../src/backup/windows.js';
 import { BackupDrill } from '../support/backup-drill.js';
 import { backup, backupJson, filesIn } from '../support/backups.js';
-import { byLane, seeds } from '../support/lane.js';
+import { byTier, seeds } from '../support/tier.js';
 
 const open = (path: string) => Archive.open({ store: new FolderStore(path), key: null });
 
@@ -74,7 +74,7 @@ it.each(seeds(1, 4))(
       'prune',
     ] as const;
     const rounds = fc.shuffledSubarray([...round], { minLength: round.length });
-    const plan = fc.sample(rounds, { seed, numRuns: byLane(1, 2) }).flat();
+    const plan = fc.sample(rounds, { seed, numRuns: byTier(1, 2) }).flat();
     const numbers = fc.sample(fc.noBias(fc.nat()), { seed, numRuns: plan.length });
     await drill.follow(() => drill.submit());
     await drill.copyDisk();

@@ -5,16 +5,16 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { Client } from '../../src/client/index.js';
 import { Worker } from '../../src/worker/index.js';
 import { httpRequest } from '../support/http-request.js';
-import { byLane } from '../support/lane.js';
 import { LivePage } from '../support/live-page.js';
 import { PlainHttp } from '../support/plain-http.js';
 import { isInstalled, type RunningProxy, startProxy, startUpstream } from '../support/proxies.js';
 import { REQUIRED } from '../support/required.js';
 import type { SecureCluster } from '../support/secure-cluster.js';
+import { byTier } from '../support/tier.js';
 
 const MB = 1_000_000;
-/** In the long lane, calls and streams are silent for longer than the default timeouts of both proxies. */
-const SILENCE_MS = byLane(100, 70_000);
+/** In the long tier, calls and streams are silent for longer than the default timeouts of both proxies. */
+const SILENCE_MS = byTier(100, 70_000);
 
 let secure: SecureCluster;
 beforeAll(async () => {

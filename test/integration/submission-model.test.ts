@@ -16,9 +16,9 @@ import {
 } from '../../src/client/index.js';
 import { JobIdGenerator } from '../../src/client/submission/ulid.js';
 import { SeededRandom } from '../simulator/random.js';
-import { seeds } from '../support/lane.js';
 import { type Link, startLink } from '../support/link.js';
 import { RealCluster, WAIT_MS } from '../support/real-cluster.js';
+import { seeds } from '../support/tier.js';
 
 const CALLS = 40;
 /** An upload gives up after ten retries. */

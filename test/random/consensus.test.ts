@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { createConsensus, messageFromWire, messageToWire } from '../../src/consensus/index.js';
-import { seeds } from '../support/lane.js';
+import { seeds } from '../support/tier.js';
 import { type FuzzReport, fuzz } from '../unit/consensus/fuzz.js';
 
 const codec = { toWire: messageToWire, fromWire: messageFromWire };

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { FlowLimit, PriorityRank } from '../../src/state/index.js';
 import { flowViolations } from '../simulator/flow-invariants.js';
-import { seeds } from '../support/lane.js';
+import { seeds } from '../support/tier.js';
 import { type CoreFixture, complete, fail, type RecordedEffects, release } from '../unit/state/fixture.js';
 import { assigned, idOf, setKey, submitMany, withFlow } from '../unit/state/flow-fixture.js';
 import { seeded } from '../unit/storage/support.js';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { ONLY_SEED, seeds } from '../support/lane.js';
+import { ONLY_SEED, seeds } from '../support/tier.js';
 import { RelationHistory } from './relation-history.js';
 
 const seen = new Set<string>();

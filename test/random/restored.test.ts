@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { resumeRestored } from '../../src/state/commands/backups.js';
 import type { Core } from '../../src/state/index.js';
 import { flowViolations } from '../simulator/flow-invariants.js';
-import { seeds } from '../support/lane.js';
+import { seeds } from '../support/tier.js';
 import { accessContent } from '../unit/state/access-fixture.js';
 import { asFunction, type CoreFixture } from '../unit/state/fixture.js';
 import { seeded } from '../unit/storage/support.js';

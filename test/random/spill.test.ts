@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { type Core, createCore, encodeEntry, encodeNodeUp, type JobSpec } from '../../src/state/index.js';
-import { byLane } from '../support/lane.js';
+import { byTier } from '../support/tier.js';
 import {
   CoreFixture,
   complete,
@@ -199,7 +199,7 @@ describe('a replica with most jobs on disk', () => {
     [3, 200_000],
     [2, 0],
     [4, 50_000],
-  ].slice(0, byLane(2, 4)) as [number, number][]) {
+  ].slice(0, byTier(2, 4)) as [number, number][]) {
     it(`is equal to one with all jobs in memory (${seed})`, () => {
       const pair = new Pair(seed, memoryBytes);
       pair.submit(300);

@@ -3,11 +3,11 @@ import { describe, expect, it } from 'vitest';
 import { JOBS_PER_PAGE, M_FIELDS } from '../../src/state/jobs/fields.js';
 import { NO_MORE } from '../../src/state/jobs/page.js';
 import { SINCE, SUPPORTED_LEVEL } from '../../src/state/levels.js';
-import { byLane, PROPERTY_SEED } from '../support/lane.js';
+import { byTier, PROPERTY_SEED } from '../support/tier.js';
 import { History, step } from './history.js';
 
 /** Number of histories. */
-const RUNS = byLane(15, 40);
+const RUNS = byTier(15, 40);
 
 describe('random histories', () => {
   it('have the same effects on a replica that is restored repeatedly, and keep all guarantees', () => {

@@ -7,7 +7,7 @@ import { type Handler, NonRetryableError, StepError, type Steps } from '../../sr
 import { withSteps } from '../../src/worker/steps/steps.js';
 import type { StepStore } from '../../src/worker/steps/types.js';
 import { SeededRandom } from '../simulator/random.js';
-import { seeds } from '../support/lane.js';
+import { seeds } from '../support/tier.js';
 
 /** `act` is a step with an effect that shows the text. A program returns the branches that it has taken. */
 type Program = (step: Steps, act: (name: string, text: string) => Promise<string>) => Promise<string>;

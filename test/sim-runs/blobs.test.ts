@@ -3,7 +3,7 @@ import { UNREFERENCED_MS } from '../../src/node/blobs/keeper.js';
 import type { BlobRef } from '../../src/state/index.js';
 import type { SimNode } from '../simulator/cluster.js';
 import { SeededRandom } from '../simulator/random.js';
-import { seeds } from '../support/lane.js';
+import { seeds } from '../support/tier.js';
 import { BlobFixture, content, sha256 } from '../unit/node/blob-fixture.js';
 import { jobSpec } from '../unit/node/parts.js';
 

@@ -3,7 +3,7 @@ import type { SimCluster } from '../simulator/cluster.js';
 import { planOf, type SimPlan } from '../simulator/plan.js';
 import type { SimViolation } from '../simulator/report.js';
 import { type RunOptions, runPlan } from '../simulator/run.js';
-import { byLane, seeds } from '../support/lane.js';
+import { byTier, seeds } from '../support/tier.js';
 
 /**
  * No guarantee is violated under any fault. Whole clusters of the production code run in one process under virtual time,
@@ -74,7 +74,7 @@ describe('a cluster under faults', () => {
   });
 
   it('fails the comparison of replicas during the run if one replica applies entries differently', async () => {
-    for (let seed = 1; seed <= byLane(1, 2); seed++) {
+    for (let seed = 1; seed <= byTier(1, 2); seed++) {
       const found = await violationsIn(shortPlan(seed, { faults: ['power-loss'] }), {
         beforeFaults: readAClock,
       });

@@ -3,7 +3,7 @@ import { DEFAULT_TIMINGS } from '../../src/node/index.js';
 import { DELAYS, DelayRun } from '../simulator/delay-run.js';
 import { disk, sicken } from '../simulator/faults/sick.js';
 import { jobSpec } from '../simulator/job-spec.js';
-import { seeds } from '../support/lane.js';
+import { seeds } from '../support/tier.js';
 import { RuleFixture } from './rules/fixture.js';
 
 describe.each(Object.keys(DELAYS) as (keyof typeof DELAYS)[])('%s', (name) => {

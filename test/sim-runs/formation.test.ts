@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { SimCluster, type SimNode } from '../simulator/cluster.js';
 import { World } from '../simulator/world.js';
-import { seeds } from '../support/lane.js';
+import { seeds } from '../support/tier.js';
 
 /**
  * One node loses power, and with it its unsynced data, while the cluster forms. In most runs its disk is wiped too. The nodes

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import type { SimNode } from '../simulator/cluster.js';
-import { byLane } from '../support/lane.js';
+import { byTier } from '../support/tier.js';
 import { content } from '../unit/node/blob-fixture.js';
 import { MembersFixture } from './members-fixture.js';
 
 /** Approximate number of moments, spread evenly over a change, at which a node is killed. */
-const POINTS = byLane(12, 100);
+const POINTS = byTier(12, 100);
 const BLOB = content(20_000);
 
 interface Scenario {

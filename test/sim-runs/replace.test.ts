@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { SimCluster, type SimNode } from '../simulator/cluster.js';
 import { World } from '../simulator/world.js';
-import { byLane } from '../support/lane.js';
+import { byTier } from '../support/tier.js';
 
 /**
  * `gearmesh cluster replace` can be repeated at any leader and continues from where it stopped. To test this, the leader or the
@@ -172,7 +172,7 @@ describe('the replacement of a node', () => {
   it.each(['leader', 'wiped'] as const)(
     'can be completed after a death of the %s node at any moment',
     async (victim) => {
-      for (const seed of byLane([11], [11, 12, 13])) {
+      for (const seed of byTier([11], [11, 12, 13])) {
         const count = await events(seed);
         const step = Math.max(1, Math.floor(count / POINTS));
         for (let at = 0; at < count; at += step) await killedAt(seed, at, victim, at % 2 === 0);

@@ -4,7 +4,7 @@
  * second start finds the same state as the first.
  */
 import { expect, it } from 'vitest';
-import { byLane } from '../support/lane.js';
+import { byTier } from '../support/tier.js';
 import { noFigures, tortureByCrashes } from './crashes.js';
 import { LIMIT_MS, report, seeds } from './seeds.js';
 
@@ -12,7 +12,7 @@ it(
   'acknowledged data survives a power failure or a killed process at any operation, and nothing else appears',
   async () => {
     const figures = noFigures();
-    for (const seed of seeds(byLane(1, 5), 0.7)) await tortureByCrashes({ seed, figures });
+    for (const seed of seeds(byTier(1, 5), 0.7)) await tortureByCrashes({ seed, figures });
     report('crashes', {
       workloads: figures.workloads,
       'disk operations': figures.operations,

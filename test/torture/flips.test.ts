@@ -2,7 +2,7 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { expect, it } from 'vitest';
 import { openDataDirectory, realDisk } from '../../src/storage/index.js';
-import { ONLY_SEED } from '../support/lane.js';
+import { ONLY_SEED } from '../support/tier.js';
 import { inTemporaryDirectory, seeded } from '../unit/storage/support.js';
 import { OWNER } from './examine.js';
 import { type FlipFigures, tortureByFlips } from './flips.js';

@@ -23,7 +23,7 @@ from gearmesh._settings import is_loopback, resolve
 from gearmesh._status import connection_lost, error_of_call
 from gearmesh._transport import Tries
 from gearmesh._values import cut, ulids
-from gearmesh._worker.outbox import JobLog
+from gearmesh._worker.send_queue import JobLog
 from gearmesh.testing import arun_handler, record, run_handler
 
 

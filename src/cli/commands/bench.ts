@@ -78,7 +78,7 @@ async function measure(
   const payload = randomBytes(flags.bytes);
   const latencies = new Float64Array(flags.jobs);
   let next = 0;
-  const lane = async (): Promise<void> => {
+  const loop = async (): Promise<void> => {
     while (next < flags.jobs) {
       const index = next++;
       if (signal.aborted) throw new CliError('INTERRUPTED', 'stopped');
@@ -96,9 +96,9 @@ async function measure(
     }
   };
   const begin = performance.now();
-  const lanes = Array.from({ length: Math.min(flags.inFlight, flags.jobs) }, lane);
+  const loops = Array.from({ length: Math.min(flags.inFlight, flags.jobs) }, loop);
   // Wait for all: after a failure, the other running submissions may still be accepted.
-  const failed = (await Promise.allSettled(lanes)).find((one) => one.status === 'rejected');
+  const failed = (await Promise.allSettled(loops)).find((one) => one.status === 'rejected');
   if (failed !== undefined) throw failed.reason;
   const seconds = (performance.now() - begin) / 1_000;
   latencies.sort();
@@ -121,7 +121,7 @@ async function cleanUp(
 ): Promise<void> {
   let next = 0;
   let left = 0;
-  const lane = async (): Promise<void> => {
+  const loop = async (): Promise<void> => {
     while (next < ids.length) {
       const id = ids[next++]!;
       await client.cancel(id, { reason: 'end of the measurement' }).catch((error: GearmeshError) => {
@@ -129,7 +129,7 @@ async function cleanUp(
       });
     }
   };
-  await Promise.all(Array.from({ length: Math.min(inFlight, ids.length) }, lane));
+  await Promise.all(Array.from({ length: Math.min(inFlight, ids.length) }, loop));
   if (left > 0) printNotice(context, `${counted(left, 'job')} could not be cancelled`);
 }
 

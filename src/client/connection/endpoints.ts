@@ -7,7 +7,7 @@ import { hasOldCertificates, Link, type PoolOptions, type Probe } from './link.j
 import { Search } from './search.js';
 
 /**
- * Links to all endpoints. A lane is a group of calls with its own connection to each endpoint, so that uploads, for
+ * Links to all endpoints. A track is a group of calls with its own connection to each endpoint, so that uploads, for
  * example, do not delay submissions.
  */
 export class EndpointPool {
@@ -31,19 +31,19 @@ export class EndpointPool {
     return this.#closed;
   }
 
-  link(endpoint: number, lane: number): Link {
-    const key = `${lane}/${endpoint}`;
+  link(endpoint: number, track: number): Link {
+    const key = `${track}/${endpoint}`;
     let link = this.#links.get(key);
     if (link === undefined) {
       link = new Link(this.addresses[endpoint]!, this.#options, (patienceMs) =>
-        this.#replace(endpoint, lane, patienceMs),
+        this.#replace(endpoint, track, patienceMs),
       );
       this.#links.set(key, link);
     }
     return link;
   }
 
-  /** Calls `listener` whenever any lane leaves an endpoint for one with a fit node. */
+  /** Calls `listener` whenever any track leaves an endpoint for one with a fit node. */
   onMove(listener: (from: number, to: number) => void): void {
     this.#moveListeners.push(listener);
   }
@@ -74,11 +74,11 @@ export class EndpointPool {
     for (const search of this.#searches.values()) search.close();
   }
 
-  #replace(from: number, lane: number, patienceMs: number): boolean {
+  #replace(from: number, track: number, patienceMs: number): boolean {
     if (this.#closed || !this.#options.seeksFitNode) return false;
-    if (!this.#searches.has(lane))
-      this.#searches.set(lane, new Search(this.addresses.length, (at) => this.link(at, lane).probe()));
-    const found = this.#searches.get(lane)!.poll(from);
+    if (!this.#searches.has(track))
+      this.#searches.set(track, new Search(this.addresses.length, (at) => this.link(at, track).probe()));
+    const found = this.#searches.get(track)!.poll(from);
     if (found === null) return false;
     found.candidate.adopt(patienceMs);
     for (const listener of this.#moveListeners) listener(from, found.endpoint);
@@ -116,10 +116,10 @@ export interface LeaderHint {
   failed(endpoint: number): void;
 }
 
-/** Current endpoint of a lane: the leader's, or the last one that worked. After a failure it moves to the next endpoint. */
+/** Current endpoint of a track: the leader's, or the last one that worked. After a failure it moves to the next endpoint. */
 export class Cursor {
   readonly #pool: EndpointPool;
-  readonly #lane: number;
+  readonly #track: number;
   readonly #leader: LeaderHint | undefined;
   /** Index of the current endpoint in the pool. */
   #at: number;
@@ -129,10 +129,10 @@ export class Cursor {
   #failedAt = 0;
   #lastError: GearmeshError | undefined;
 
-  /** @param shift offset of the first endpoint, so that the lanes of a client start at different endpoints */
-  constructor(pool: EndpointPool, lane: number, route: Route, shift = 0) {
+  /** @param shift offset of the first endpoint, so that the tracks of a client start at different endpoints */
+  constructor(pool: EndpointPool, track: number, route: Route, shift = 0) {
     this.#pool = pool;
-    this.#lane = lane;
+    this.#track = track;
     this.#leader = route.leader;
     this.#at = (route.first + shift) % pool.addresses.length;
     pool.onMove((from, to) => {
@@ -159,7 +159,7 @@ export class Cursor {
     return this.#lastError;
   }
 
-  /** True if the lane prefers the endpoint of the leader. */
+  /** True if the track prefers the endpoint of the leader. */
   get followsLeader(): boolean {
     return this.#leader !== undefined;
   }
@@ -215,7 +215,7 @@ export class Cursor {
       }
       const endpoint = this.#at;
       try {
-        const link = this.#pool.link(endpoint, this.#lane);
+        const link = this.#pool.link(endpoint, this.#track);
         const client =
           link.connected ?? (await settledWithin(link.open(), until - performance.now(), signal));
         if (client !== null) {

@@ -190,7 +190,7 @@ export class Link {
   #silentMs = 0;
   #closed = false;
 
-  /** @param replace advances the search for a fit node, and returns true once the lane has a connection to one */
+  /** @param replace advances the search for a fit node, and returns true once the track has a connection to one */
   constructor(address: string, options: PoolOptions, replace: (patienceMs: number) => boolean = () => false) {
     this.#replace = replace;
     this.address = address;

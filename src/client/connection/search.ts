@@ -20,7 +20,7 @@ interface Candidate {
   close(): void;
 }
 
-/** Looks for a fit node on new connections, for one lane. It opens connections only while a caller polls it. */
+/** Looks for a fit node on new connections, for one track. It opens connections only while a caller polls it. */
 export class Search<C extends Candidate> {
   readonly #endpoints: number;
   readonly #connect: (endpoint: number) => C;

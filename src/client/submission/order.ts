@@ -10,7 +10,7 @@ export interface CallLimits {
   readonly signal: AbortSignal | undefined;
 }
 
-/** Jobs that entered the lanes between two calls of `Order.lanesSettled`. */
+/** Jobs that entered the tracks between two calls of `Order.tracksSettled`. */
 export interface Wave {
   unsettled: number;
   onSettled: (() => void) | null;
@@ -20,11 +20,11 @@ export interface Wave {
  * The cluster must accept the jobs of a *line* in the order of their calls. A line is the jobs with the same function and key. Jobs
  * with rules for the same unique key form a further line, because the later one may replace the earlier one.
  *
- * A lane keeps the order of its own jobs, so most jobs go straight there. A job that cannot, for example because its payload must
+ * A track keeps the order of its own jobs, so most jobs go straight there. A job that cannot, for example because its payload must
  * be uploaded, takes a `Turn`. So do the later jobs of its line, until no turn is left.
  *
- * Example: A and C have 100 bytes, and B has 2 MiB. A enters a lane, and B and C take turns. B is uploaded at once, but is submitted
- * only after the answer to A. C enters a lane after the answer to B.
+ * Example: A and C have 100 bytes, and B has 2 MiB. A enters a track, and B and C take turns. B is uploaded at once, but is submitted
+ * only after the answer to A. C enters a track after the answer to B.
  */
 export class Order {
   /** Latest turn of each line that has one. */
@@ -52,14 +52,14 @@ export class Order {
     return turn;
   }
 
-  /** Counts a job that enters a lane. */
-  enterLane(): Wave {
+  /** Counts a job that enters a track. */
+  enterTrack(): Wave {
     this.#wave.unsettled++;
     return this.#wave;
   }
 
-  /** Resolves when the jobs that are now in the lanes have been settled. To follow each line instead would cost every job. */
-  lanesSettled(): Promise<unknown> {
+  /** Resolves when the jobs that are now in the tracks have been settled. To follow each line instead would cost every job. */
+  tracksSettled(): Promise<unknown> {
     const wave = this.#wave;
     if (wave.unsettled > 0) {
       this.#wave = { unsettled: 0, onSettled: null };
@@ -76,7 +76,7 @@ export class Order {
     do {
       const last = new Turn(this, [...this.#last.values()], () => {});
       await new Promise<void>((resolve) => last.whenDue(resolve));
-      await this.lanesSettled();
+      await this.tracksSettled();
     } while (this.#last.size > 0);
   }
 
@@ -145,7 +145,7 @@ export class Turn {
     if (this.#ahead > 0) check();
   }
 
-  /** A *leading* job is in a lane, and can leave it for an upload only together with the jobs that have followed it. */
+  /** A *leading* job is in a track, and can leave it for an upload only together with the jobs that have followed it. */
   setLeading(isLeading: boolean): void {
     this.#isLeading = isLeading;
     for (const next of this.#next) next.#tryToFollow();
@@ -167,12 +167,12 @@ export class Turn {
   }
 
   /**
-   * Resolves when all earlier jobs of the line have been settled, so that the job may be sent outside the lanes. Rejects with
+   * Resolves when all earlier jobs of the line have been settled, so that the job may be sent outside the tracks. Rejects with
    * GearmeshError if the signal is aborted, or after `timeoutMs` without progress.
    */
   async untilClear({ timeoutMs, signal }: CallLimits): Promise<void> {
     this.#clear ??= new Promise<void>((resolve) => this.whenDue(resolve)).then(() =>
-      this.order.lanesSettled(),
+      this.order.tracksSettled(),
     );
     const until = performance.now() + timeoutMs;
     for (;;) {

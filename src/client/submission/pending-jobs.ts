@@ -17,7 +17,7 @@ const CONDITION_BYTES = 36;
 /** Id of the accepted job, or the reason why the submission failed. */
 type End = string | GearmeshError;
 
-/** A submission that has not been answered. It may wait for its turn and in a lane, is sent once or more, and is settled once. */
+/** A submission that has not been answered. It may wait for its turn and in a track, is sent once or more, and is settled once. */
 export abstract class PendingJob extends Delivery {
   spec: JobSpec;
   /** Estimated size in a frame, bytes. */
@@ -35,7 +35,7 @@ export abstract class PendingJob extends Delivery {
   settled = false;
   /** Passes when the job is settled. Null if no later job waits for that. */
   turn: Turn | null = null;
-  /** Null unless the job is in a lane. */
+  /** Null unless the job is in a track. */
   wave: Wave | null = null;
   #onSettled: ((end: End) => void) | null = null;
 
@@ -114,12 +114,12 @@ export abstract class PendingJob extends Delivery {
     if (this.settled) return false;
     this.settled = true;
     this.#onSettled?.(end);
-    this.leaveLane();
+    this.leaveTrack();
     this.turn?.pass();
     return true;
   }
 
-  leaveLane(): void {
+  leaveTrack(): void {
     const { wave } = this;
     this.wave = null;
     if (wave !== null && --wave.unsettled === 0) wave.onSettled?.();
@@ -131,7 +131,7 @@ export abstract class PendingJob extends Delivery {
 
 /** The run of a foreground job. */
 export interface Follower {
-  /** The stream of the lane has accepted the job, and will deliver its events until `unfollow` is called. */
+  /** The stream of the track has accepted the job, and will deliver its events until `unfollow` is called. */
   attached(unfollow: () => void): void;
   event(event: JobEvent): void;
   /** The stream delivers no further events. Without an error, its node can still be used. */

@@ -14,13 +14,13 @@ interface Successors {
  */
 export class Predecessors {
   readonly #order: Order;
-  readonly #hasOneLane: boolean;
+  readonly #hasOneTrack: boolean;
   readonly #pending = new Map<string, PendingJob>();
   readonly #successors = new Map<PendingJob, Successors>();
 
-  constructor(order: Order, lanes: number) {
+  constructor(order: Order, tracks: number) {
     this.#order = order;
-    this.#hasOneLane = lanes === 1;
+    this.#hasOneTrack = tracks === 1;
   }
 
   /** Registers an unsettled submission whose id the caller knows. */
@@ -45,8 +45,8 @@ export class Predecessors {
     return conditions.flatMap((after) => {
       const job = this.#pending.get(after.jobId);
       if (job === undefined) return [];
-      // A single lane keeps the order of its jobs, so the successor need not wait for an answer.
-      if (this.#hasOneLane && !job.ownId) return job.turn ?? [];
+      // A single track keeps the order of its jobs, so the successor need not wait for an answer.
+      if (this.#hasOneTrack && !job.ownId) return job.turn ?? [];
       const successors = this.#successors.get(job) ?? {
         turn: new Turn(this.#order, [], () => {}),
         conditions: [],

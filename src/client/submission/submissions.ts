@@ -30,7 +30,7 @@ interface SubmissionsHost extends Pick<RunHost, 'level' | 'ids' | 'large' | 'nam
   readonly calls: Calls;
   readonly members: Members;
   /** One cursor for each connection that carries submissions. */
-  readonly lanes: readonly Cursor[];
+  readonly tracks: readonly Cursor[];
 }
 
 const NO_TURNS: readonly Turn[] = [];
@@ -38,10 +38,10 @@ const NO_TURNS: readonly Turn[] = [];
 /**
  * Submits and follows the converted jobs of one client.
  *
- * Messages on a shared stream cost the least, but cannot carry large payloads. So a job either goes into a lane, which has such a
+ * Messages on a shared stream cost the least, but cannot carry large payloads. So a job either goes into a track, which has such a
  * stream, or is sent *apart*: by a call of its own, after the upload of its payload. `Order` keeps one way from overtaking the other.
  *
- *     Intake ──▶ its turn, if it needs one ──▶ lane (Submitter) ──▶ settled
+ *     Intake ──▶ its turn, if it needs one ──▶ track (Submitter) ──▶ settled
  *                   │                            │ too large, or a medium payload has met an obstacle
  *                   └────────────────────────────┴──▶ apart (LargePayloads, Run) ──▶ settled
  */
@@ -50,24 +50,24 @@ export class Submissions {
   readonly #ids: JobIdGenerator;
   readonly #large: LargePayloads;
   readonly #timeoutMs: number;
-  readonly #lanes: Submitter[];
+  readonly #tracks: Submitter[];
   readonly #order = new Order();
   readonly #predecessors: Predecessors;
   readonly #members: Members;
   readonly #runHost: RunHost;
   readonly #runs = new Set<Run<unknown>>();
-  /** Lane for the submissions of the current turn of the event loop. Null before the first submission of the turn. */
-  #currentLane: Submitter | null = null;
+  /** Track for the submissions of the current turn of the event loop. Null before the first submission of the turn. */
+  #currentTrack: Submitter | null = null;
   #closed = false;
 
-  constructor({ calls, lanes, level, ids, large, namespace, members, cancel }: SubmissionsHost) {
+  constructor({ calls, tracks, level, ids, large, namespace, members, cancel }: SubmissionsHost) {
     this.#members = members;
-    this.#predecessors = new Predecessors(this.#order, lanes.length);
+    this.#predecessors = new Predecessors(this.#order, tracks.length);
     this.#level = level;
     this.#ids = ids;
     this.#large = large;
     this.#timeoutMs = calls.timeoutMs;
-    const laneHost: SubmitterHost = {
+    const trackHost: SubmitterHost = {
       ids,
       namespace,
       answered: (payloadBytesMax) => large.confirmInlineLimit(payloadBytesMax),
@@ -77,12 +77,12 @@ export class Submissions {
         else if (!large.learnInlineLimit(error)) return false;
         job.turn ??= this.#order.take([job.spec]);
         job.turn.setLeading(false);
-        job.leaveLane();
+        job.leaveTrack();
         this.#sendApart(job, bytesSource(job.spec.payload));
         return true;
       },
     };
-    this.#lanes = lanes.map((cursor) => new Submitter(cursor, laneHost));
+    this.#tracks = tracks.map((cursor) => new Submitter(cursor, trackHost));
     this.#runHost = {
       cursor: calls.cursor,
       ids,
@@ -155,7 +155,7 @@ export class Submissions {
     this.#closed = true;
     for (const run of [...this.#runs]) run.close();
     await this.#order.drained();
-    for (const lane of this.#lanes) lane.close();
+    for (const track of this.#tracks) track.close();
   }
 
   #limits({ timeoutMs, signal }: CallOptions): CallLimits {
@@ -185,7 +185,7 @@ export class Submissions {
       job.spec.payload.length <= this.#large.safeBytesMax &&
       this.#order.isFree(job.spec)
     ) {
-      this.#enterLane(job);
+      this.#enterTrack(job);
       return;
     }
     job.turn = this.#order.take([job.spec], ahead);
@@ -221,7 +221,7 @@ export class Submissions {
         return;
       }
       if (isLarge()) medium.add(job);
-      this.#enterLane(job);
+      this.#enterTrack(job);
       if (job.isMedium) turn.setLeading(true);
       // If the job may yet need an upload, later jobs wait for its answer, except those with medium payloads.
       if (payload.length > this.#large.safeBytesMax) return;
@@ -235,16 +235,16 @@ export class Submissions {
     medium.whenMeasured(job, () => {
       if (!medium.fitsAlone(job)) return send();
       this.#whenDue(turn, [job], send);
-      // A predecessor may be in another lane.
+      // A predecessor may be in another track.
       if (job.spec.after.length === 0) turn.follow(() => isLarge() && medium.fits(job));
     });
   }
 
   #submitAtomic(jobs: PendingJob[]): void {
     const send = (): void => {
-      const lane = this.#lane(jobs.some((job) => levelOf(job.spec) > 1));
-      for (const job of jobs) this.#admit(lane, job, jobs);
-      lane.addAtomic(jobs);
+      const track = this.#track(jobs.some((job) => levelOf(job.spec) > 1));
+      for (const job of jobs) this.#admit(track, job, jobs);
+      track.addAtomic(jobs);
     };
     // The jobs are recorded afterwards, because they must not wait for each other.
     const ahead = jobs.flatMap((job) => this.#turnsAhead(job));
@@ -292,33 +292,33 @@ export class Submissions {
     }
   }
 
-  #enterLane(job: PendingJob): void {
+  #enterTrack(job: PendingJob): void {
     if (job.settled) return;
-    const lane = this.#lane(levelOf(job.spec) > 1);
-    this.#admit(lane, job, null);
-    lane.add(job);
+    const track = this.#track(levelOf(job.spec) > 1);
+    this.#admit(track, job, null);
+    track.add(job);
   }
 
-  /** Counts a job of a lane. Delays the lane until it is known that the cluster supports the job; if not, its list fails. */
-  #admit(lane: Submitter, job: PendingJob, list: readonly PendingJob[] | null): void {
-    job.wave = this.#order.enterLane();
+  /** Counts a job of a track. Delays the track until it is known that the cluster supports the job; if not, its list fails. */
+  #admit(track: Submitter, job: PendingJob, list: readonly PendingJob[] | null): void {
+    job.wave = this.#order.enterTrack();
     if (!this.#level.isNeededFor(job.spec)) return;
     const probe = this.#level.probe(job.spec.function, job.until - performance.now(), levelOf(job.spec));
-    void lane.hold(probe, list ?? [job]);
+    void track.hold(probe, list ?? [job]);
   }
 
   /**
-   * Returns the lane for a submission. Jobs with a key or rules use the first lane, so that they keep their order. All others of one
-   * turn of the event loop use the same lane, so that they share frames. Each turn picks the lane with the fewest unanswered jobs.
+   * Returns the track for a submission. Jobs with a key or rules use the first track, so that they keep their order. All others of one
+   * turn of the event loop use the same track, so that they share frames. Each turn picks the track with the fewest unanswered jobs.
    */
-  #lane(keepsOrder: boolean): Submitter {
-    if (keepsOrder || this.#lanes.length === 1) return this.#lanes[0]!;
-    if (this.#currentLane !== null) return this.#currentLane;
-    let best = this.#lanes[0]!;
-    for (const lane of this.#lanes) if (lane.load < best.load) best = lane;
-    this.#currentLane = best;
+  #track(keepsOrder: boolean): Submitter {
+    if (keepsOrder || this.#tracks.length === 1) return this.#tracks[0]!;
+    if (this.#currentTrack !== null) return this.#currentTrack;
+    let best = this.#tracks[0]!;
+    for (const track of this.#tracks) if (track.load < best.load) best = track;
+    this.#currentTrack = best;
     setImmediate(() => {
-      this.#currentLane = null;
+      this.#currentTrack = null;
     });
     return best;
   }

@@ -23,7 +23,7 @@ async function offsetOf(node: RealNode): Promise<number | null> {
 /** The wall clock of one node jumps forward or backward, and is corrected later. The node's monotonic clock stays correct. */
 export const CLOCK: Fault = {
   kind: 'clock',
-  lane: 'beside',
+  sequence: 'beside',
   unavailableReason: (machine) => machine.clocks,
   inject: async (stage, random) => {
     if (stage.isResizing) return null;

@@ -83,7 +83,7 @@ function withdrawing(kind: FaultKind, withdraw: Withdraw): Fault {
   };
   return {
     kind,
-    lane: 'security',
+    sequence: 'security',
     unavailableReason: alwaysAvailable,
     inject: async (stage) => ({
       description: HOLDERS.map((holder) => stage.security!.tokenOf(holder).name).join(', '),
@@ -98,7 +98,7 @@ function withdrawing(kind: FaultKind, withdraw: Withdraw): Fault {
 /** A running node gets a new certificate and a new key. */
 const RENEW: Fault = {
   kind: 'renew-cert',
-  lane: 'security',
+  sequence: 'security',
   unavailableReason: alwaysAvailable,
   inject: async (stage, random) => {
     const { secure } = stage.security!;

@@ -27,7 +27,7 @@ function freeBytes(folder: string): number {
 /** A file takes all or nearly all free space of the node's file system. */
 const FULL_DISK: Fault = {
   kind: 'full-disk',
-  lane: 'nodes',
+  sequence: 'nodes',
   unavailableReason: (machine) => machine.volumes,
   inject: async (stage, random) => {
     const node = await someNode(stage, random);
@@ -53,7 +53,7 @@ const FULL_DISK: Fault = {
 /** A bit in the log or the newest snapshot is flipped while the node is down. */
 const BIT_FLIP: Fault = {
   kind: 'bit-flip',
-  lane: 'nodes',
+  sequence: 'nodes',
   unavailableReason: alwaysAvailable,
   inject: async (stage, random) => {
     const node = await someNode(stage, random);
@@ -126,7 +126,7 @@ async function wipeAndReplace(stage: Stage, node: RealNode): Promise<boolean> {
 /** The node returns with an empty disk and is replaced under load. */
 const WIPE: Fault = {
   kind: 'wipe',
-  lane: 'nodes',
+  sequence: 'nodes',
   unavailableReason: alwaysAvailable,
   inject: async (stage, random) => {
     const node = await someNode(stage, random);

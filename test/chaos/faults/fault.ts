@@ -17,11 +17,11 @@ export interface Injected {
 export interface Fault {
   readonly kind: FaultKind;
   /**
-   * A lane is a sequence of faults, of which at most one is active. Faults of the lane `nodes` stop nodes, cut connections or
-   * damage a disk. Because they do not overlap, a majority of the disks is always intact. Faults of the lane `beside` are milder,
-   * and run at the same time as those of the lane `nodes`. So do the faults of the lane `security`, which change credentials.
+   * At most one fault of a sequence is active. Faults of the sequence `nodes` stop nodes, cut connections or
+   * damage a disk. Because they do not overlap, a majority of the disks is always intact. Faults of the sequence `beside` are milder,
+   * and run at the same time as those of the sequence `nodes`. So do the faults of the sequence `security`, which change credentials.
    */
-  readonly lane: 'nodes' | 'beside' | 'security';
+  readonly sequence: 'nodes' | 'beside' | 'security';
   /** Reason why the fault is not possible on this machine; '' if it is possible. */
   unavailableReason(machine: Machine): string;
   /** Injects the fault. Returns null if it cannot be applied at the moment. */

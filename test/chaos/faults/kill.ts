@@ -12,7 +12,7 @@ function killing(
 ): Fault {
   return {
     kind,
-    lane: 'nodes',
+    sequence: 'nodes',
     unavailableReason: alwaysAvailable,
     inject: async (stage, random) => {
       const nodes = await choose(stage, random);

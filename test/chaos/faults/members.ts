@@ -71,7 +71,7 @@ async function addAgain(stage: Stage, nodes: readonly RealNode[]): Promise<boole
 /** The cluster shrinks by one or two nodes, running or dead, and grows again. */
 export const RESIZE: Fault = {
   kind: 'resize',
-  lane: 'nodes',
+  sequence: 'nodes',
   unavailableReason: alwaysAvailable,
   inject: async (stage, random) => {
     const all = stage.cluster.nodes;

@@ -20,14 +20,14 @@ interface NetworkFault {
 
 function networkFault(
   kind: FaultKind,
-  lane: Fault['lane'],
+  sequence: Fault['sequence'],
   lasts: readonly [number, number],
   choose: (stage: Stage, random: SeededRandom) => Promise<NetworkFault | null>,
 ): Fault {
   const isDelay = kind === 'delay';
   return {
     kind,
-    lane,
+    sequence,
     unavailableReason: alwaysAvailable,
     inject: async (stage, random) => {
       const chosen = await choose(stage, random);

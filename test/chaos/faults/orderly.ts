@@ -7,7 +7,7 @@ const CALL_MS = 3_000;
 /** Restarts one node after the other with SIGTERM, as an upgrade does. Each restart waits until the previous node is ready. */
 export const RESTART: Fault = {
   kind: 'restart',
-  lane: 'nodes',
+  sequence: 'nodes',
   unavailableReason: alwaysAvailable,
   inject: async (stage, random) => {
     const nodes = shuffled(stage.cluster.nodes, random);
@@ -34,7 +34,7 @@ export const RESTART: Fault = {
 /** Leadership is transferred to another node. */
 export const TRANSFER: Fault = {
   kind: 'transfer',
-  lane: 'beside',
+  sequence: 'beside',
   unavailableReason: alwaysAvailable,
   inject: async (stage, random) => {
     const leader = await stage.leader();

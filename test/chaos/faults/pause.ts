@@ -8,7 +8,7 @@ const STOPPED_MS = [300, 9_000] as const;
 /** Creates a fault that stops the process of a node. `begin` returns a function that ends the fault and reports its effect. */
 const pausing = (kind: FaultKind, begin: (node: RealNode) => () => boolean): Fault => ({
   kind,
-  lane: 'nodes',
+  sequence: 'nodes',
   unavailableReason: alwaysAvailable,
   inject: async (stage, random) => {
     const node = await someNode(stage, random);

@@ -27,9 +27,9 @@ const FAULTS: readonly Fault[] = [
   RESIZE,
   ...CREDENTIAL_FAULTS,
 ];
-/** Time between two faults of a lane, so that some faults hit a healthy cluster. */
+/** Time between two faults of a sequence, so that some faults hit a healthy cluster. */
 const REST_MS = [200, 2_500] as const;
-/** The same for the lane `security`. It is longer, because a withdrawn token ends the sessions of all SDK workers. */
+/** The same for the sequence `security`. It is longer, because a withdrawn token ends the sessions of all SDK workers. */
 const SECURITY_REST_MS = [4_000, 12_000] as const;
 
 /** Throws a `UsageError` if `--faults` names a kind that this machine cannot inject. */
@@ -49,9 +49,9 @@ export interface Count {
 }
 
 /**
- * Injects faults in three parallel lanes, in each lane one after the other. A lane goes through all its kinds in a random order,
+ * Injects faults in three parallel sequences, in each sequence one after the other. A sequence goes through all its kinds in a random order,
  * then again in a new order. The seed determines the order and the durations. The exact times also depend on the machine.
- * The lane `security` keeps the order of `ALL_FAULTS`, so that even a short run has a revocation.
+ * The sequence `security` keeps the order of `ALL_FAULTS`, so that even a short run has a revocation.
  */
 export class FaultSchedule {
   readonly counts = new Map<FaultKind, Count>();
@@ -90,7 +90,7 @@ export class FaultSchedule {
   /** Injects faults for `ms` milliseconds or until `end` is called. Resolves once all faults have healed. */
   async run(ms: number): Promise<void> {
     const timer = setTimeout(() => this.end(), ms);
-    await Promise.all([this.#lane('nodes'), this.#lane('beside'), this.#lane('security')]);
+    await Promise.all([this.#sequence('nodes'), this.#sequence('beside'), this.#sequence('security')]);
     clearTimeout(timer);
   }
 
@@ -98,12 +98,12 @@ export class FaultSchedule {
     this.#stopSignal.end();
   }
 
-  async #lane(lane: Fault['lane']): Promise<void> {
+  async #sequence(sequence: Fault['sequence']): Promise<void> {
     const random = this.#random.fork();
-    const faults = this.#usable.filter((fault) => fault.lane === lane);
-    const [restMinMs, restMaxMs] = lane === 'security' ? SECURITY_REST_MS : REST_MS;
+    const faults = this.#usable.filter((fault) => fault.sequence === sequence);
+    const [restMinMs, restMaxMs] = sequence === 'security' ? SECURITY_REST_MS : REST_MS;
     while (faults.length > 0 && !this.#isEnded) {
-      for (const fault of lane === 'security' ? faults : shuffled(faults, random)) {
+      for (const fault of sequence === 'security' ? faults : shuffled(faults, random)) {
         await this.#stopSignal.sleep(random.between(restMinMs, restMaxMs));
         if (this.#isEnded) return;
         await this.#inject(fault, random.fork());
@@ -125,7 +125,7 @@ export class FaultSchedule {
     await this.#stopSignal.sleep(injected.lastsMs);
     const effective = await injected.heal();
     if (effective) count.effective++;
-    if (fault.lane === 'nodes' || fault.kind === 'loss' || fault.kind === 'slow-disk')
+    if (fault.sequence === 'nodes' || fault.kind === 'loss' || fault.kind === 'slow-disk')
       this.#recordInterruption(since);
     this.#stage.log(`${fault.kind}: healed${effective ? '' : ' (no effect observed)'}`);
   }

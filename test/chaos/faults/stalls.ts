@@ -17,21 +17,21 @@ function someCalls(random: SeededRandom): Stall {
     : { folder: random.pick(['wal', 'snapshots'] as const) };
 }
 
-/** Creates a fault that blocks threads of one node in their disk calls. In the lane `nodes`, the node counts as down. */
+/** Creates a fault that blocks threads of one node in their disk calls. In the sequence `nodes`, the node counts as down. */
 function stalling(
   kind: FaultKind,
-  lane: Fault['lane'],
+  sequence: Fault['sequence'],
   choose: (random: SeededRandom) => Stall & { readonly flapMs?: number },
 ): Fault {
   return {
     kind,
-    lane,
+    sequence,
     unavailableReason: (machine) => machine.stalls,
     inject: async (stage, random) => {
       const node = await someNode(stage, random);
       if (stage.stalled.has(node)) return null;
       stage.stalled.add(node);
-      if (lane === 'nodes') stage.markDown(node);
+      if (sequence === 'nodes') stage.markDown(node);
       const stall = choose(random);
       const before = stalledCalls(node.directory);
       const begin = (): void => stallDisk(node.directory, stall);
@@ -45,7 +45,7 @@ function stalling(
           end();
           const isEffective = stalledCalls(node.directory) > before;
           stage.stalled.delete(node);
-          if (lane === 'nodes') await stage.ensureReady(node).then(() => stage.markUp(node));
+          if (sequence === 'nodes') await stage.ensureReady(node).then(() => stage.markUp(node));
           return isEffective;
         },
       };

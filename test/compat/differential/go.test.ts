@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe } from 'vitest';
 import { GO_ENVIRONMENT, go, hasGo } from '../../support/go.js';
-import { PROPERTY_SEED } from '../../support/lane.js';
 import { RealCluster } from '../../support/real-cluster.js';
 import { releasesWithSdk, unpackSdk } from '../../support/releases/sdk-sources.js';
 import { REQUIRED } from '../../support/required.js';
 import { ROOT } from '../../support/root.js';
+import { PROPERTY_SEED } from '../../support/tier.js';
 import { compareReleases, type Observed, PRESENT } from './compare.js';
 
 const SOURCE = join(ROOT, 'test/compat/differential/program.go');

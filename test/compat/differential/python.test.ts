@@ -8,12 +8,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { seeds } from '../../support/lane.js';
 import { HAS_PYTHONS, KEEP_BYTECODE, PYTHONS } from '../../support/python.js';
 import { RealCluster } from '../../support/real-cluster.js';
 import { releasesWithSdk, unpackSdk } from '../../support/releases/sdk-sources.js';
 import { REQUIRED } from '../../support/required.js';
 import { ROOT } from '../../support/root.js';
+import { seeds } from '../../support/tier.js';
 import { exceptionsOf } from './exceptions.js';
 
 /** By worker, kind and seed: what has arrived. Null: rejected or failed. */

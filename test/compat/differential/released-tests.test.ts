@@ -35,6 +35,8 @@ const MOVED = [
   ['src/client/common/', 'src/client/connection/'],
   ['src/edges/grpc/', 'src/edges/api/'],
 ] as const;
+/** Internal files with new names, and what their old paths export. */
+const RENAMED = { 'src/worker/outbox.ts': "export { SendQueue as Outbox } from './send-queue.js';\n" };
 const RELEASED = ['test', 'docs', 'examples', 'sdk/go/*_test.go'];
 
 /** The tests that must fail, each as `FILE: TITLE`. */
@@ -57,6 +59,7 @@ function forwardMovedFiles(cwd: string): void {
     readdirSync(join(cwd, folder), { recursive: true, encoding: 'utf8' })
       .filter((file) => file.endsWith('.ts'))
       .map((file) => join(folder, file));
+  for (const [old, text] of Object.entries(RENAMED)) writeFileSync(join(cwd, old), text);
   const present = below('src');
   const imported = below('test').flatMap((file) =>
     [...readFileSync(join(cwd, file), 'utf8').matchAll(/from '(?:\.\.\/)+(src\/[\w/-]+)\.js'/g)].map(

@@ -9,12 +9,12 @@ import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../simulator/random.js';
 import { GO_ENVIRONMENT, go, hasGo } from '../../support/go.js';
-import { seeds } from '../../support/lane.js';
 import { HAS_PYTHONS, KEEP_BYTECODE, PYTHONS } from '../../support/python.js';
 import { RealCluster } from '../../support/real-cluster.js';
 import { releasesWithSdk, unpackSdk } from '../../support/releases/sdk-sources.js';
 import { REQUIRED } from '../../support/required.js';
 import { ROOT } from '../../support/root.js';
+import { seeds } from '../../support/tier.js';
 import { PRESENT } from './compare.js';
 
 const FOLDER = join(ROOT, 'test/compat/differential/steps');

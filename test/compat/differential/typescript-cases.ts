@@ -1,7 +1,7 @@
 /** Values and handlers of the kinds that applications have. */
 import fc from 'fast-check';
 import type * as workers from '../../../src/worker/index.js';
-import { byLane, PROPERTY_SEED } from '../../support/lane.js';
+import { byTier, PROPERTY_SEED } from '../../support/tier.js';
 
 class Order {
   constructor(readonly id: number) {}
@@ -31,7 +31,7 @@ const SAMPLES = fc.sample(
     json: fc.jsonValue({ maxDepth: 2 }),
     nesting: fc.array(fc.boolean(), { minLength: 1, maxLength: 3 }),
   }),
-  { seed: PROPERTY_SEED, numRuns: byLane(2, 20) },
+  { seed: PROPERTY_SEED, numRuns: byTier(2, 20) },
 );
 
 const KINDS: Record<string, (sample: (typeof SAMPLES)[number]) => unknown[]> = {

@@ -6,7 +6,6 @@ import { spawn, spawnSync } from 'node:child_process';
 import { basename, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, type TestContext } from 'vitest';
 import { SeededRandom } from '../../simulator/random.js';
-import { byLane, seeds } from '../../support/lane.js';
 import { isListening } from '../../support/listening.js';
 import { installApplication, PHP, PHP_MISSING } from '../../support/php.js';
 import { freePorts } from '../../support/ports.js';
@@ -14,6 +13,7 @@ import { RealCluster, until, WAIT_MS } from '../../support/real-cluster.js';
 import { unpackProgram } from '../../support/releases/recorded.js';
 import { unpackSdk } from '../../support/releases/sdk-sources.js';
 import { REQUIRED } from '../../support/required.js';
+import { byTier, seeds } from '../../support/tier.js';
 import { Application } from './application.js';
 import { type Kind, type LaravelPlan, laravelPlan, messengerPlan, type Plan } from './generate.js';
 
@@ -201,7 +201,7 @@ describe.skipIf(!REQUIRED && (PHP_MISSING !== null || !HAS_REDIS))('compared wit
     test.expect(gearmesh, plan.code).toEqual(judge);
   });
 
-  it.runIf(byLane(false, true))('finds the lost job and the partial batch of release 0.5.0', async (test) => {
+  it.runIf(byTier(false, true))('finds the lost job and the partial batch of release 0.5.0', async (test) => {
     unpackSdk('0.5.0', 'php', join(present.directory, 'package'));
     await installApplication(
       join(present.directory, 'old'),

@@ -6,7 +6,6 @@ import type { SecurityOptions } from '../../../src/client/index.js';
 import { longestGap } from '../../chaos/summary.js';
 import { gearmesh } from '../../support/cli.js';
 import { expectAllDone, startWorker } from '../../support/jobs.js';
-import { byLane } from '../../support/lane.js';
 import { Load } from '../../support/load.js';
 import { parseMetrics } from '../../support/prometheus.js';
 import { refusal } from '../../support/raw.js';
@@ -14,9 +13,10 @@ import { RealCluster, type RealNode, until } from '../../support/real-cluster.js
 import { releases, unpackProgram } from '../../support/releases/recorded.js';
 import { ENTRY } from '../../support/root.js';
 import { SecureCluster } from '../../support/secure-cluster.js';
+import { byTier } from '../../support/tier.js';
 
 /** The first release has no TLS, so its way is the longest. upgrade.test.ts restarts the last release under load too. */
-const VERSIONS = byLane(releases().slice(0, 1), releases());
+const VERSIONS = byTier(releases().slice(0, 1), releases());
 const FUNCTION = 'reverse';
 /** Number of jobs that the cluster must accept after each step. */
 const JOBS_BETWEEN = 50;

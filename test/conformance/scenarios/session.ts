@@ -3,7 +3,7 @@ import { status } from '@grpc/grpc-js';
 import { expect } from 'vitest';
 import { LeaseLostReason, OutcomeKind } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { fromDuration } from '../../../src/model/jobs/convert.js';
-import { byLane } from '../../support/lane.js';
+import { byTier } from '../../support/tier.js';
 import { noLeader, refusal } from '../../unit/client/scripted-node.js';
 import type { Scenario } from '../scene.js';
 import { Working } from './working.js';
@@ -40,8 +40,8 @@ export const SESSION: Record<string, Scenario> = {
     w.nodes.onHello = noLeader;
     const from = performance.now();
     w.stream.fail(noLeader());
-    // The planted bug needs more time, because the long lane starts with so many programs that a round trip is slow.
-    for (let second = 0; second < byLane(3, 30); second++) {
+    // The planted bug needs more time, because the long tier starts with so many programs that a round trip is slow.
+    for (let second = 0; second < byTier(3, 30); second++) {
       await scene.observe(1_000);
       await scene.rule(() => expect(w.nodes.burst(from, 5), 'streams without a pause').toBeLessThan(20));
     }

@@ -3,11 +3,11 @@ import type { Edit } from '../sdk.js';
 const edit = (file: string, text: string, replacement: string): Edit => [`sdk/go/${file}`, text, replacement];
 
 export const GO_BUGS: Record<string, Edit[]> = {
-  credit: [edit('outbox.go', 'w.config.Concurrency-len(w.running)', 'w.config.Concurrency')],
-  acknowledgement: [edit('attempt.go', 'w.outbox.acks = append(w.outbox.acks, m.LeaseToken)', '')],
+  credit: [edit('sendqueue.go', 'w.config.Concurrency-len(w.running)', 'w.config.Concurrency')],
+  acknowledgement: [edit('attempt.go', 'w.sendQueue.acks = append(w.sendQueue.acks, m.LeaseToken)', '')],
   heartbeat: [edit('session.go', 'due = true', 'due = false')],
   silence: [edit('session.go', 'silenceMax = 3 * heartbeat', 'silenceMax = time.Hour')],
-  outcome: [edit('session.go', 'w.outbox.outcomes = append(w.outbox.outcomes, o.message)', '')],
+  outcome: [edit('session.go', 'w.sendQueue.outcomes = append(w.sendQueue.outcomes, o.message)', '')],
   'held-leases': [
     edit('session.go', 'held = append(held, token) w.resendLog(o.job)', '_ = token; w.resendLog(o.job)'),
   ],
@@ -48,7 +48,7 @@ export const GO_BUGS: Record<string, Edit[]> = {
   'job-fields': [edit('assignment.go', 'timeOf(m.NominalAt)', 'timeOf(m.CreatedAt)')],
   logs: [edit('joblog.go', 'a.log.sent = 0', '')],
   checkpoint: [edit('assignment.go', 'a.checkpoints.Add(1)', '1')],
-  functions: [edit('session.go', 'w.outbox.functions = w.session.functionsChanged', '')],
+  functions: [edit('session.go', 'w.sendQueue.functions = w.session.functionsChanged', '')],
   future: [
     edit(
       'session.go',

@@ -20,8 +20,8 @@ export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
   credit: [session('sum(lease.has_slot for lease in self.running.values())', '0')],
   acknowledgement: [
     connection(
-      'had_data = bool(outbox.data)',
-      'had_data = session.start(outbox.acks) or outbox.acks.clear()',
+      'had_data = bool(send_queue.data)',
+      'had_data = session.start(send_queue.acks) or send_queue.acks.clear()',
     ),
   ],
   heartbeat: [
@@ -101,9 +101,9 @@ export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
   'unfit-node': [monitor('if report.fit:', 'if True:')],
   'no-fit-node': [monitor('self.is_fit = report.fit', 'self.is_fit = True')],
   'one-address': [monitor('_BALANCED_TRIES = 6', '_BALANCED_TRIES = 0')],
-  'stalled-call': [transport('if link.tick()', 'if lane == "work" and link.tick()')],
+  'stalled-call': [transport('if link.tick()', 'if track == "work" and link.tick()')],
   'paused-node': [
     transport('if link.tick()', 'if False'),
-    transport('if lane in ("calls", "waits"):', 'if False:'),
+    transport('if track in ("calls", "waits"):', 'if False:'),
   ],
 };

@@ -78,7 +78,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   ],
   logs: [inWorker('worker', 'running.jobLog?.resend();')],
   checkpoint: [inWorker('checkpoints', '++this.#number', '1')],
-  functions: [inWorker('worker', 'else if (this.#changed) this.#outbox.functions(this.#functionList());')],
+  functions: [inWorker('worker', 'else if (this.#changed) this.#sendQueue.functions(this.#functionList());')],
   future: [
     inWorker(
       'worker',

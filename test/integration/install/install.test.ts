@@ -20,11 +20,11 @@ import { tmpdir } from 'node:os';
 import { dirname, join, relative, sep } from 'node:path';
 import { buildSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { FRESH_SEED } from '../../support/lane.js';
 import { freeDevPort } from '../../support/ports.js';
 import { ENTRY, ROOT } from '../../support/root.js';
 import { ShellLine } from '../../support/shell.js';
 import { withoutCode } from '../../support/shell-examples.js';
+import { FRESH_SEED } from '../../support/tier.js';
 import { describeSaas } from './saas.js';
 import { followTutorial } from './tutorial.js';
 

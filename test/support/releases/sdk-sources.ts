@@ -32,7 +32,7 @@ export function unpackSdk(version: string, language: Language, directory: string
 
 /**
  * Writes files of a release, such as its tests and its manual, below `directory`. `paths` are pathspecs of git, and none selects all
- * files. Needs the history of the repository, so only the long lane and the recorder use it.
+ * files. Needs the history of the repository, so only the long tier and the recorder use it.
  */
 export function extractReleased(version: string, paths: readonly string[], directory: string): void {
   const commit = readFileSync(join(RELEASES, version, SDK_SOURCES, 'commit'), 'utf8').trim();

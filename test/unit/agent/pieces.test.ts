@@ -8,7 +8,7 @@ import {
 } from '../../../src/agent/process/gearman/pieces.js';
 import { HEADER_BYTES, type PacketType, response } from '../../../src/edges/gearman/packets.js';
 import { Mutations } from '../../support/gearman-fuzz.js';
-import { seeds } from '../../support/lane.js';
+import { seeds } from '../../support/tier.js';
 
 function split(stream: Buffer, random: Mutations): Piece[] {
   const splitter = new Splitter();

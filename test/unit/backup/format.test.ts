@@ -11,7 +11,7 @@ import {
   rangeOfLog,
 } from '../../../src/backup/names.js';
 import { parseKey, seal, unseal } from '../../../src/backup/seal.js';
-import { seeds } from '../../support/lane.js';
+import { seeds } from '../../support/tier.js';
 
 const KEY = Buffer.alloc(32, 7);
 

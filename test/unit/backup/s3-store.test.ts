@@ -7,7 +7,7 @@ import { Archive } from '../../../src/backup/archive.js';
 import { readListing, redirectOf } from '../../../src/backup/s3-answers.js';
 import { bucketUrl, S3Store } from '../../../src/backup/s3-store.js';
 import type { StoreLimits } from '../../../src/backup/store.js';
-import { seeds } from '../../support/lane.js';
+import { seeds } from '../../support/tier.js';
 
 const KEYS = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' };
 const escaped = (text: string): string =>

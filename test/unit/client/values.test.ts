@@ -9,7 +9,7 @@ import { readJson, writeJson } from '../../../src/model/jobs/schema.js';
 import { decodePayload, decodeText, encodePayload, ownPayload } from '../../../src/model/payload.js';
 import { RecordingClient, runHandler, runSteps } from '../../../src/testing/index.js';
 import { encodeCheckpoint } from '../../../src/worker/checkpoints.js';
-import { seeds } from '../../support/lane.js';
+import { seeds } from '../../support/tier.js';
 
 class Money {
   readonly #cents = 5;

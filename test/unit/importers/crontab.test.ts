@@ -8,7 +8,7 @@ import { Findings } from '../../../src/agent/importers/types.js';
 import { withParameters } from '../../../src/agent/launcher/parameters.js';
 import { decodeText } from '../../../src/base/text/decode-text.js';
 import { SeededRandom } from '../../simulator/random.js';
-import { seeds } from '../../support/lane.js';
+import { seeds } from '../../support/tier.js';
 
 const OPTIONS: CronOptions = {
   ...{ set: 'cron/h/t', timeZone: 'Europe/Berlin', overlap: 'skip' },

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { ByteWriter } from '../../../src/base/bytes.js';
 import { numberIn, writeMeta } from '../../../src/state/encoding/bodies.js';
 import { COST_TEXT } from '../../../src/state/flow/types.js';
-import { PROPERTY_SEED } from '../../support/lane.js';
+import { PROPERTY_SEED } from '../../support/tier.js';
 
 it('reads exactly the costs that the edges accept', () => {
   const name = fc.constantFrom('cost', 'cos', 'costs', 'most', '');

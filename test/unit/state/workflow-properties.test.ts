@@ -1,7 +1,7 @@
 /** Goal: random workflows have the properties that their authors rely on. No test here computes which conditions are met. */
 
 import { expect, it } from 'vitest';
-import { seeds } from '../../support/lane.js';
+import { seeds } from '../../support/tier.js';
 import { groupState, onGroup } from './group-fixture.js';
 import { type Form, type PlannedStep, randomSteps, WorkflowRun } from './workflow-run.js';
 

@@ -2,31 +2,31 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { OutcomeKind, WorkFrame } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { JobLog } from '../../../src/worker/job-log.js';
-import { Outbox } from '../../../src/worker/outbox.js';
 import { bareOutcome } from '../../../src/worker/running.js';
+import { SendQueue } from '../../../src/worker/send-queue.js';
 
-let outbox: Outbox;
-const logOf = (token: number): JobLog => new JobLog(token, (log) => outbox.log(log));
+let sendQueue: SendQueue;
+const logOf = (token: number): JobLog => new JobLog(token, (log) => sendQueue.log(log));
 
 beforeEach(() => {
   vi.useFakeTimers();
-  outbox = new Outbox();
+  sendQueue = new SendQueue();
 });
 afterEach(() => void vi.useRealTimers());
 
 test('the first line is sent at once, later lines once a second, and all of them again after a resume', () => {
   const log = logOf(1);
   log.add(['%d ü', 1]);
-  expect(outbox.take().logs).toEqual([{ leaseToken: 1, text: '1 ü\n', offset: 0 }]);
+  expect(sendQueue.take().logs).toEqual([{ leaseToken: 1, text: '1 ü\n', offset: 0 }]);
   log.add([{ a: 2 }]);
   log.add([]);
   vi.advanceTimersByTime(999);
-  expect(outbox.empty).toBe(true);
+  expect(sendQueue.empty).toBe(true);
   vi.advanceTimersByTime(1);
-  expect(outbox.take().logs).toEqual([{ leaseToken: 1, text: '{ a: 2 }\n\n', offset: 5 }]);
+  expect(sendQueue.take().logs).toEqual([{ leaseToken: 1, text: '{ a: 2 }\n\n', offset: 5 }]);
   log.close();
   log.resend();
-  expect(outbox.take().logs).toEqual([{ leaseToken: 1, text: '1 ü\n{ a: 2 }\n\n', offset: 0 }]);
+  expect(sendQueue.take().logs).toEqual([{ leaseToken: 1, text: '1 ü\n{ a: 2 }\n\n', offset: 0 }]);
   expect(vi.getTimerCount()).toBe(0);
 });
 
@@ -53,11 +53,11 @@ test('many logs and stacks are spread over frames, each log before its outcome',
   const error = { code: 'E', message: '', details: new Uint8Array(0), stack: 'x'.repeat(16_384) };
   for (let token = 1; token <= 300; token++) {
     logOf(token).add(['x'.repeat(20_000)]);
-    outbox.outcome({ ...bareOutcome(token, 'j', OutcomeKind.FAIL, 0), error });
+    sendQueue.outcome({ ...bareOutcome(token, 'j', OutcomeKind.FAIL, 0), error });
   }
   const logged = new Set<number>();
-  while (!outbox.empty) {
-    const frame = outbox.take();
+  while (!sendQueue.empty) {
+    const frame = sendQueue.take();
     expect(WorkFrame.encode(frame).finish().length).toBeLessThan(1_200_000);
     for (const { leaseToken } of frame.logs) logged.add(leaseToken);
     for (const { leaseToken } of frame.outcomes) expect(logged.delete(leaseToken)).toBe(true);

@@ -23,9 +23,9 @@ from gearmesh._threads import Stop, spawn
 from gearmesh._values import to_seconds, ulids
 
 M = TypeVar("M", bound=Message)
-#: Each lane has its own connection, because a connection carries at most 1,000 calls at a time.
+#: Each track has its own connection, because a connection carries at most 1,000 calls at a time.
 #: Transfers continue in "slow" after a lost connection, because the answers to pings may wait behind data.
-Lane = Literal["calls", "waits", "work", "slow"]
+Track = Literal["calls", "waits", "work", "slow"]
 
 #: Seconds after which an unanswered call is repeated at the next node. It doubles with each timeout.
 _TRY_SECONDS = 5.0
@@ -95,8 +95,8 @@ class Transport:
         self._skew = 0.0
         #: Reentrant, because the garbage collector can end an abandoned stream in any thread.
         self._lock = threading.RLock()
-        self._links: dict[tuple[int, Lane], Link] = {}
-        self._searches: dict[Lane, Search] = {}
+        self._links: dict[tuple[int, Track], Link] = {}
+        self._searches: dict[Track, Search] = {}
         self._is_ticking = False
         #: Channels with earlier certificates. Their calls continue until the next renewal.
         self._retired: list[Link] = []
@@ -128,13 +128,13 @@ class Transport:
         for link in outdated:
             link.channel.close()
 
-    def link(self, index: int, lane: Lane) -> Link:
+    def link(self, index: int, track: Track) -> Link:
         with self._lock:
             if self.is_closed:
                 raise GearmeshError("the app was closed", "CLOSED")
-            if (index, lane) not in self._links:
-                self._links[index, lane] = self._connect(lane, index)
-            return self._links[index, lane]
+            if (index, track) not in self._links:
+                self._links[index, track] = self._connect(track, index)
+            return self._links[index, track]
 
     @contextlib.contextmanager
     def calling(self, link: Link, size: int = 0) -> Iterator[grpc.Channel]:
@@ -174,10 +174,10 @@ class Transport:
                 if self.is_closed:
                     return
                 unused: list[Link] = []
-                for (_, lane), link in list(self._links.items()):
+                for (_, track), link in list(self._links.items()):
                     # A busy node queues TLS handshakes, and a search would add more of them.
                     if link.tick() and (link.has_answered or self.settings.tls is None):
-                        unused += self._replace(link, lane)
+                        unused += self._replace(link, track)
                 searches = self._searches.values()
                 unused += [link for search in searches for link in search.expired()]
                 is_searching = any(search.candidates for search in searches)
@@ -186,31 +186,31 @@ class Transport:
             for link in unused:
                 link.channel.close()
 
-    def _replace(self, link: Link, lane: Lane) -> list[Link]:
+    def _replace(self, link: Link, track: Track) -> list[Link]:
         """Advances the search for a fit node. Returns the links to close."""
-        if lane not in self._searches:
-            self._searches[lane] = Search(
-                len(self.settings.endpoints), functools.partial(self._connect, lane)
+        if track not in self._searches:
+            self._searches[track] = Search(
+                len(self.settings.endpoints), functools.partial(self._connect, track)
             )
-        found = self._searches[lane].poll(link.index)
+        found = self._searches[track].poll(link.index)
         if found is None:
             return []
-        del self._links[link.index, lane]
-        kept = self._links.setdefault((found.index, lane), found)
+        del self._links[link.index, track]
+        kept = self._links.setdefault((found.index, track), found)
         kept.follow(link)
         link.successor = self.current = found.index
         return [link] if kept is found else [link, found]
 
-    def _connect(self, lane: Lane, index: int) -> Link:
-        channel = self._open(self.settings.endpoints[index], lane)
+    def _connect(self, track: Track, index: int) -> Link:
+        channel = self._open(self.settings.endpoints[index], track)
         return Link(index, channel, lambda: metadata_of(self.credentials))
 
-    def _open(self, endpoint: str, lane: Lane) -> grpc.Channel:
+    def _open(self, endpoint: str, track: Track) -> grpc.Channel:
         _prepare_grpc()
         # http_proxy and https_proxy are meant for web traffic.
         uses_proxy = bool(os.environ.get("grpc_proxy")) and not is_loopback(endpoint)  # noqa: SIM112
         options: list[tuple[str, Any]] = [*_OPTIONS, ("grpc.enable_http_proxy", int(uses_proxy))]
-        if lane in ("calls", "waits"):
+        if track in ("calls", "waits"):
             options += _PINGS
         tls, pem = self.settings.tls, self.credentials
         if tls is None:
@@ -240,10 +240,10 @@ class Transport:
         response: type[M],
         tries: "Tries",
         timeout: float | None,
-        lane: Lane = "waits",
+        track: Track = "waits",
     ) -> Iterator[M]:
         """Yields the responses of one call at one node. The caller decides how to continue after an error."""
-        link = tries.link(lane)
+        link = tries.link(track)
         with self.calling(link, request.ByteSize()) as channel:
             invoke: Any = channel.unary_stream(f"/gearmesh.v1.{method}")
             call = invoke(request.SerializeToString(), timeout=timeout, metadata=tries.metadata)
@@ -278,7 +278,7 @@ class Tries:
         self.in_doubt = False
         #: True if `Transport.call` leaves the next try to its caller.
         self.is_single = False
-        self.transfer_lane: Lane = "waits"
+        self.transfer_track: Track = "waits"
         self._transport = transport
         self._changes = changes
         self._timeout = transport.settings.timeout if timeout is None else timeout
@@ -299,13 +299,13 @@ class Tries:
     def metadata(self) -> tuple[tuple[str, str], ...]:
         return metadata_of(self._credentials)
 
-    def link(self, lane: Lane) -> Link:
+    def link(self, track: Track) -> Link:
         if self._link is None:
             # An upload before the first try may have left a node.
             self._index = self._transport.current
         self._credentials = self._transport.credentials
         try:
-            self._link = self._transport.link(self._index, lane)
+            self._link = self._transport.link(self._index, track)
         except GearmeshError as closed:
             closed.in_doubt = self.in_doubt
             raise
@@ -344,7 +344,7 @@ class Tries:
         self._failures += 1
         successor = self._link.successor if self._link else None
         if error.reason == "CONNECTION_LOST" and successor is None:
-            self.transfer_lane = "slow"
+            self.transfer_track = "slow"
         self._index = transport.current = (self._index + 1) % count if successor is None else successor
         pause = backoff(self._failures, count)
         if time.monotonic() + pause >= self._until:

@@ -17,7 +17,7 @@ from gearmesh._status import connection_lost, is_temporary
 from gearmesh._threads import Stop, spawn
 from gearmesh._transport import Transport, backoff, metadata_of
 from gearmesh._values import to_seconds
-from gearmesh._worker.outbox import Lease
+from gearmesh._worker.send_queue import Lease
 from gearmesh._worker.session import Session
 from gearmesh.v1.worker_pb2 import ServeFrame, WorkFrame
 
@@ -73,7 +73,7 @@ class Connection:
 
     def say_goodbye(self) -> None:
         """Needs the lock of the session. The node then ends the stream."""
-        self._is_last_stream = self._session.outbox.says_goodbye = True
+        self._is_last_stream = self._session.send_queue.says_goodbye = True
         self._session.sendable.notify()
 
     def close(self) -> None:
@@ -208,7 +208,7 @@ class Connection:
             stream.successor = named[0] if named else stream.successor
             reason = frame.redirect.reason or frame.drain.reason
             self._leave(stream, GearmeshError(f"the node asks to reconnect: {reason}", "SHUTTING_DOWN"))
-        if session.outbox:
+        if session.send_queue:
             session.sendable.notify()
 
     def _await_credentials(self, stream: _Stream) -> None:
@@ -229,7 +229,7 @@ class Connection:
 
     def _frames(self, stream: _Stream, hello: WorkFrame) -> Iterator[bytes]:
         """gRPC asks for a frame when it has written the previous one. Messages collect in the meantime."""
-        session, outbox, ended = self._session, self._session.outbox, stream.stop.event
+        session, send_queue, ended = self._session, self._session.send_queue, stream.stop.event
         yield hello.SerializeToString()
         acked: list[Lease] = []
         while True:
@@ -240,13 +240,13 @@ class Connection:
                 if acked:
                     session.start(acked)
                 session.sendable.wait_for(
-                    lambda: (stream.is_welcomed and outbox) or stream.leaving or ended.is_set(),
+                    lambda: (stream.is_welcomed and send_queue) or stream.leaving or ended.is_set(),
                     min(self._heartbeat_seconds, stream.silence_max / 3) / 2,
                 )
-                if ended.is_set() or (stream.leaving and not outbox):
+                if ended.is_set() or (stream.leaving and not send_queue):
                     break
-                had_data = bool(outbox.data)
-                acked = outbox.take(frame) if stream.is_welcomed else []
+                had_data = bool(send_queue.data)
+                acked = send_queue.take(frame) if stream.is_welcomed else []
                 if had_data:
                     session.changed.notify_all()
             yield frame.SerializeToString()

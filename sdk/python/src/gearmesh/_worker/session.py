@@ -13,8 +13,8 @@ from gearmesh._threads import Stop, spawn
 from gearmesh._transport import Transport, Tries
 from gearmesh._values import to_seconds
 from gearmesh._worker import outcomes
-from gearmesh._worker.outbox import JobLog, Lease, Outbox
 from gearmesh._worker.runner import Executor
+from gearmesh._worker.send_queue import JobLog, Lease, SendQueue
 from gearmesh.v1 import payloads_pb2, worker_pb2
 from gearmesh.v1.common_pb2 import Progress
 from gearmesh.v1.worker_pb2 import (
@@ -53,9 +53,9 @@ class Session:
         self.lock = threading.Lock()
         #: Wakes the sender of frames.
         self.sendable = threading.Condition(self.lock)
-        #: Wakes those that wait for room in the outbox, or for the steps of a stop.
+        #: Wakes those that wait for room in the send queue, or for the steps of a stop.
         self.changed = threading.Condition(self.lock)
-        self.outbox = Outbox()
+        self.send_queue = SendQueue()
         #: Jobs that occupy a slot. A handler keeps its slot after the loss of its lease.
         self.running: dict[int, Lease] = {}
         self.unanswered: dict[int, Lease] = {}
@@ -83,21 +83,21 @@ class Session:
         else:
             frame.hello.ClearField("functions")
             frame.hello.functions.extend(self._functions.values())
-        outbox = self.outbox
-        outbox.acks = live
-        outbox.outcomes.clear()
-        outbox.outcomes.extend(lease.outcome for lease in self.unanswered.values() if lease.outcome)
+        send_queue = self.send_queue
+        send_queue.acks = live
+        send_queue.outcomes.clear()
+        send_queue.outcomes.extend(lease.outcome for lease in self.unanswered.values() if lease.outcome)
         for lease in held:
             if lease.log is not None:
                 lease.log.sent = 0
-                outbox.logs[lease.token] = lease.log
-        outbox.sent_credit = 0
-        outbox.credit = (
+                send_queue.logs[lease.token] = lease.log
+        send_queue.sent_credit = 0
+        send_queue.credit = (
             0 if self.is_stopping else self._slots - sum(lease.has_slot for lease in self.running.values())
         )
         is_repeated = self._has_changed_functions and self.welcome is not None
-        outbox.functions = list(self._functions.values()) if is_repeated else None
-        outbox.take(frame)
+        send_queue.functions = list(self._functions.values()) if is_repeated else None
+        send_queue.take(frame)
         return frame
 
     def check_level(self, welcome: Welcome) -> None:
@@ -110,7 +110,7 @@ class Session:
         self._inline_bytes = welcome.limits.payload_bytes_max or INLINE_BYTES
         self._transport.observe(welcome.server_time)
         # Jobs whose acknowledgement was lost with the previous stream start after the next frame.
-        self.outbox.acks += [lease for lease in self.running.values() if not lease.is_started]
+        self.send_queue.acks += [lease for lease in self.running.values() if not lease.is_started]
 
     def receive(self, frame: ServeFrame) -> GearmeshError | None:
         """Returns an error if outcomes must be sent again on another stream."""
@@ -177,7 +177,7 @@ class Session:
         self.lose_all(why)
         for token, lease in self.unanswered.items():
             self._settle(lease, None)
-            self.outbox.forget(token)
+            self.send_queue.forget(token)
         self.unanswered.clear()
         self.welcome = None
         self.changed.notify_all()
@@ -186,7 +186,7 @@ class Session:
         if not self.is_stopping:
             self._functions = {function.name: function for function in functions}
             self._has_changed_functions = True
-            self.outbox.functions = list(self._functions.values())
+            self.send_queue.functions = list(self._functions.values())
             self.sendable.notify()
 
     def withdraw_added(self, refusal: GearmeshError) -> bool:
@@ -205,7 +205,7 @@ class Session:
     def stop_accepting(self) -> None:
         self.offer([])
         self.is_stopping = True
-        self.outbox.credit = self.outbox.sent_credit
+        self.send_queue.credit = self.send_queue.sent_credit
 
     def interrupt_all(self) -> None:
         """Asks the handlers to stop. The job of one that then fails is released."""
@@ -222,7 +222,7 @@ class Session:
     def progress(self, token: int, done: int, total: int, message: str) -> None:
         with self.lock:
             if self._live(token):
-                self.outbox.progress[token] = Progress(numerator=done, denominator=total, message=message)
+                self.send_queue.progress[token] = Progress(numerator=done, denominator=total, message=message)
                 self.sendable.notify()
 
     def log(self, token: int, text: bytes) -> None:
@@ -238,9 +238,9 @@ class Session:
             message = f"the chunk has {len(chunk)} bytes; the limit is {self._inline_bytes}"
             raise InvalidPayload(message, "PAYLOAD_TOO_LARGE")
         with self.lock:
-            self.changed.wait_for(lambda: self.outbox.data_bytes < _DATA_BYTES or not self._live(token))
+            self.changed.wait_for(lambda: self.send_queue.data_bytes < _DATA_BYTES or not self._live(token))
             if lease := self._live(token):
-                self.outbox.add_data(token, lease.chunks, chunk)
+                self.send_queue.add_data(token, lease.chunks, chunk)
                 lease.chunks += 1
                 self.sendable.notify()
 
@@ -258,7 +258,7 @@ class Session:
 
     def _assigned(self, job: Assignment) -> None:
         lease = Lease(job)
-        self.outbox.acks.append(lease)
+        self.send_queue.acks.append(lease)
         if lease.token in self.running or lease.token in self.unanswered:
             lease.is_live = False
             return
@@ -285,7 +285,7 @@ class Session:
         if self.is_stopping:
             self.changed.notify_all()
         elif lease.has_slot:
-            self.outbox.credit += 1
+            self.send_queue.credit += 1
         self.sendable.notify()
 
     def _settle(self, lease: Lease, outcome: JobOutcome | None) -> None:
@@ -301,11 +301,11 @@ class Session:
         self.unanswered[lease.token] = lease
         if lease.log is not None:
             self._queue_log(lease)
-        self.outbox.outcomes.append(outcome)
+        self.send_queue.outcomes.append(outcome)
 
     def _queue_log(self, lease: Lease) -> None:
         if lease.log is not None and lease.log.sent < lease.log.end:
-            self.outbox.logs[lease.token] = lease.log
+            self.send_queue.logs[lease.token] = lease.log
             self.sendable.notify()
 
     def _interrupt(self, lease: Lease, interruption: Interrupted) -> None:
@@ -323,7 +323,7 @@ class Session:
                 "job %s of %s is no longer on this worker: %s", lease.job.job_id, lease.job.function, why
             )
             lease.is_live = False
-            self.outbox.forget(lease.token)
+            self.send_queue.forget(lease.token)
             self._abandon(lease, Interrupted("lease-lost", why))
 
     def _abandon(self, lease: Lease, interruption: Interrupted) -> None:

@@ -79,7 +79,7 @@ class Lease:
         self.repairs = 0
 
 
-class Outbox:
+class SendQueue:
     def __init__(self) -> None:
         self.acks: list[Lease] = []
         self.progress: dict[int, Progress] = {}

@@ -1,5 +1,5 @@
 /**
- * How much a test does in each lane (CONTRIBUTING.md, "Tests"). `TEST_LONG=N` selects the long lane, with N as the first of its
+ * How much a test does in each tier (CONTRIBUTING.md, "Tests"). `TEST_LONG=N` selects the long tier, with N as the first of its
  * additional seeds. `TEST_SEED=N` repeats one seed.
  */
 
@@ -10,7 +10,7 @@ function numberIn(variable: string): number | undefined {
   return Number(text);
 }
 
-/** First additional seed of the long lane; undefined in the other lanes. */
+/** First additional seed of the long tier; undefined in the other tiers. */
 export const FRESH_SEED = numberIn('TEST_LONG');
 
 /** The only seed to run; undefined: all. */
@@ -19,12 +19,12 @@ export const ONLY_SEED = numberIn('TEST_SEED');
 /** Seed for fast-check. */
 export const PROPERTY_SEED = ONLY_SEED ?? FRESH_SEED ?? 1;
 
-/** Returns `long` in the long lane, otherwise `usual`. Both must reach the limit or state that the test is about. */
-export function byLane<T>(usual: T, long: T): T {
+/** Returns `long` in the long tier, otherwise `usual`. Both must reach the limit or state that the test is about. */
+export function byTier<T>(usual: T, long: T): T {
   return FRESH_SEED === undefined ? usual : long;
 }
 
-/** Returns the seeds 1 to `count`, and in the long lane `more` fresh ones after them. */
+/** Returns the seeds 1 to `count`, and in the long tier `more` fresh ones after them. */
 export function seeds(count: number, more: number): number[] {
   if (ONLY_SEED !== undefined) return [ONLY_SEED];
   const range = (first: number, length: number): number[] => Array.from({ length }, (_, i) => first + i);

@@ -9,8 +9,8 @@ import (
 // overheadBytes is the estimated size of a part of a frame without its content.
 const overheadBytes = 64
 
-// outbox collects what a worker has to send. The mutex of the worker guards it.
-type outbox struct {
+// sendQueue collects what a worker has to send. The mutex of the worker guards it.
+type sendQueue struct {
 	acks []uint64
 	// unstarted lists the jobs that wait for their acknowledgement to be written, oldest first.
 	unstarted []*Assignment
@@ -27,12 +27,12 @@ type outbox struct {
 }
 
 // restart removes what the hello of a new stream creates again.
-func (o *outbox) restart() {
+func (o *sendQueue) restart() {
 	o.acks, o.outcomes, o.assigned, o.granted = nil, nil, 0, 0
 }
 
 // forget removes the messages of a job whose lease is lost.
-func (o *outbox) forget(token uint64) {
+func (o *sendQueue) forget(token uint64) {
 	delete(o.progress, token)
 	o.logs = slices.DeleteFunc(o.logs, func(log *jobLog) bool { return log.token == token })
 	o.data = slices.DeleteFunc(o.data, func(data *pb.LeaseData) bool {
@@ -45,7 +45,7 @@ func (o *outbox) forget(token uint64) {
 
 func dataSize(data *pb.LeaseData) int { return len(data.Chunks[0]) + overheadBytes }
 
-func (o *outbox) removed(data *pb.LeaseData) {
+func (o *sendQueue) removed(data *pb.LeaseData) {
 	if o.dataBytes -= dataSize(data); o.room != nil && o.dataBytes <= o.dataBytesMax {
 		close(o.room)
 		o.room = nil
@@ -57,20 +57,20 @@ func (w *Worker) credit() uint64 {
 	if w.phase != phaseRunning {
 		return 0
 	}
-	return uint64(max(0, int64(w.outbox.assigned)+int64(w.config.Concurrency-len(w.running))))
+	return uint64(max(0, int64(w.sendQueue.assigned)+int64(w.config.Concurrency-len(w.running))))
 }
 
 // hasNews needs the mutex.
 func (w *Worker) hasNews() bool {
-	o := &w.outbox
+	o := &w.sendQueue
 	return len(o.acks)+len(o.progress)+len(o.data)+len(o.logs)+len(o.outcomes) > 0 || o.functions || o.goodbye || w.credit() > o.granted
 }
 
-// nextFrame removes all acknowledgements from the outbox, and as much else as fits into a frame. It needs the mutex.
+// nextFrame removes all acknowledgements from the send queue, and as much else as fits into a frame. It needs the mutex.
 //
 // An outcome follows the data and the log of its job, and the credit for a slot follows the outcome that has freed it.
 func (w *Worker) nextFrame() *pb.WorkFrame {
-	o := &w.outbox
+	o := &w.sendQueue
 	frame := &pb.WorkFrame{Acks: o.acks}
 	o.acks = nil
 	if o.functions {

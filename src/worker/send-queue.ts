@@ -32,7 +32,7 @@ function textBytes({ error, suspension }: JobOutcome): number {
 }
 
 /** Collects the messages of one turn of the event loop, and packs them into one frame or a few. */
-export class Outbox {
+export class SendQueue {
   #acks: number[] = [];
   readonly #progress = new Map<number, WorkFrame['progress'][number]>();
   #data: LeaseData[] = [];
@@ -141,7 +141,7 @@ export class Outbox {
     );
   }
 
-  /** Returns the next frame, adding to `frame` if given. Call it until the outbox is empty. */
+  /** Returns the next frame, adding to `frame` if given. Call it until the send queue is empty. */
   take(frame: WorkFrame = emptyFrame()): WorkFrame {
     frame.acks = this.#acks;
     this.#acks = [];
