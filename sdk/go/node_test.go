@@ -343,23 +343,15 @@ func testSchedules(t *testing.T, p place) {
 		changes, err := p.client.ApplySchedules(t.Context(), set)
 		return fmt.Sprint(changes, err)
 	}
-	// The client repeats a call at a slow node, and the repetition finds nothing to change.
-	change := func(first, repeated string, schedules ...gearmesh.Schedule) {
-		for range 2 {
-			equal(t, apply(gearmesh.ScheduleSet{Schedules: schedules, DryRun: true}), first)
-		}
-		if got := apply(gearmesh.ScheduleSet{Schedules: schedules}); got != repeated {
-			equal(t, got, first)
-		}
-		equal(t, apply(gearmesh.ScheduleSet{Schedules: schedules, DryRun: true}), repeated)
-	}
 	often := gearmesh.Schedule{Name: "often", Every: time.Second, Job: count.Submission(5), SkipOverlap: true}
 	nightly := gearmesh.Schedule{Name: "nightly", Cron: "30 2 * * *", TimeZone: "Europe/Berlin", CatchUp: -1, Job: send.Submission(ada)}
-	change("&{[often nightly] [] [] []} <nil>", "&{[] [] [] [often nightly]} <nil>", often, nightly)
+	equal(t, apply(gearmesh.ScheduleSet{Schedules: []gearmesh.Schedule{often, nightly}}), "&{[often nightly] [] [] []} <nil>")
 	job := <-jobs
 	equal(t, []any{job.Input, job.ScheduleID == "", job.NominalAt.IsZero()}, []any{5, false, false})
 	nightly.Paused = true
-	change("&{[] [nightly] [often] []} <nil>", "&{[] [] [] [nightly]} <nil>", nightly)
+	for _, dryRun := range []bool{true, false} {
+		equal(t, apply(gearmesh.ScheduleSet{Schedules: []gearmesh.Schedule{nightly}, DryRun: dryRun}), "&{[] [nightly] [often] []} <nil>")
+	}
 	contains(t, apply(gearmesh.ScheduleSet{}), "INVALID_FIELD")
 	nightly.Job = send.Submission(mail{})
 	contains(t, apply(gearmesh.ScheduleSet{Schedules: []gearmesh.Schedule{nightly}}), `schedule "nightly": input: to`)

@@ -47,7 +47,7 @@ interface Step {
  * `setReport`. In a refusal, `value` is a `PROBLEM` or 0, `epoch` the position of the declaration, and `seq` the other schedule
  * of a conflict. Only an application that changes a schedule is audited.
  *
- * A repeated request has no effect and reports all schedules as unchanged. Otherwise a delayed copy could undo a later request.
+ * A repeated request has no effect, because a delayed copy could undo a later request. It reports the changes of its first copy.
  */
 export const scheduleApply = declare({
   number: 62,
@@ -57,23 +57,32 @@ export const scheduleApply = declare({
   apply(state, request) {
     const { auditedCall } = state;
     state.auditedCall = null;
-    const result = applySet(state, request);
-    const changes = result.setReport === undefined || request.dryRun ? '' : changesText(result.setReport);
-    if (auditedCall !== null && changes !== '')
-      state.auditedCall = { ...auditedCall, target: auditedCall.target + changes };
+    const repetition = answerToRepetition(state, request);
+    const result = repetition ?? applySet(state, request);
+    const report = repetition !== null || request.dryRun ? undefined : result.setReport;
+    const changes = report === undefined ? '' : changesText(report);
+    if (changes !== '') {
+      state.schedules.reports.add(request.requestId, report!);
+      if (auditedCall !== null) state.auditedCall = { ...auditedCall, target: auditedCall.target + changes };
+    }
     answer(state, result);
   },
 });
 
+/** Returns null for a new request. */
+function answerToRepetition(state: State, request: Application): Result | null {
+  const { requestId, schedules } = request;
+  const tomb = state.dedupe.findId(requestId.a, requestId.b, requestId.c, requestId.d);
+  if (tomb === null) return null;
+  if (tomb.state !== ALIAS || tomb.digest !== digestOfRequest(request)) return { refusal: 'ID_REUSED' };
+  const noChange = { created: [], changed: [], removed: [], unchanged: schedules.map(({ name }) => name) };
+  return {
+    setReport: { ...(state.schedules.reports.get(requestId) ?? noChange), ids: idsOf(state, request) },
+  };
+}
+
 function applySet(state: State, request: Application): Result {
   const { namespace, set, requestId, dryRun, schedules } = request;
-  const digest = digestOfRequest(request);
-  const tomb = state.dedupe.findId(requestId.a, requestId.b, requestId.c, requestId.d);
-  if (tomb !== null) {
-    if (tomb.state !== ALIAS || tomb.digest !== digest) return { refusal: 'ID_REUSED' };
-    const unchanged = schedules.map(({ name }) => name);
-    return { setReport: { created: [], changed: [], removed: [], unchanged, ids: idsOf(state, request) } };
-  }
   const members = state.schedules.ofSet(namespace, set);
   const steps = schedules.map((declared) => stepOf(state, namespace, members, declared));
   const names = new Set(schedules.map(({ name }) => name));
@@ -95,7 +104,7 @@ function applySet(state: State, request: Application): Result {
     unchanged: named('unchanged'),
   };
   if (!dryRun) {
-    rememberId(state, requestId, 0, digest);
+    rememberId(state, requestId, 0, digestOfRequest(request));
     for (const schedule of removed) removeSchedule(state, schedule);
     for (const { kind, schedule, declared } of steps) {
       if (kind === 'created') createMember(state, request, declared);

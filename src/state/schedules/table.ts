@@ -13,7 +13,7 @@ import { ListPage, ListPages } from '../tables/list-pages.js';
 import type { RetryPolicy } from '../types.js';
 import { SCHEDULE_EXTRAS, ScheduleExtras } from './extras.js';
 import { idText } from './ids.js';
-import { MEMBERSHIP, type Membership } from './sets.js';
+import { MEMBERSHIP, type Membership, RecentReports } from './sets.js';
 import { SharedByAll } from './shared.js';
 
 export const SCHEDULES_PER_PAGE = 256;
@@ -202,6 +202,7 @@ class PayloadPage extends StatePage {
 export class ScheduleTable {
   readonly byNamespace = new Counts();
   readonly shared: SharedByAll;
+  readonly reports = new RecentReports();
   readonly #pages: Pages;
   readonly #payloads: BodyStore;
   readonly #bySeq = new Map<number, Schedule>();

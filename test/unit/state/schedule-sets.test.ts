@@ -221,6 +221,19 @@ it('a delayed copy of a request does not undo a later request', () => {
   expect(f.all()).toEqual(before);
 });
 
+it('a repeated request reports the changes of its first copy, until 64 others have changed a set', () => {
+  const f = new SetFixture();
+  f.declare({ a: {}, b: {}, c: {} });
+  const [wanted, requestId] = [{ a: {}, b: { paused: true }, d: {} }, f.id()];
+  const first = f.declare(wanted, { requestId }).setReport!;
+  expect(first).toMatchObject({ created: ['d'], changed: ['b'], removed: ['c'], unchanged: ['a'] });
+  for (let i = 0; i < 100; i++) f.declare(wanted);
+  for (let i = 0; i < 63; i++) f.declare({ [`s${i}`]: {} }, { set: 'other' });
+  expect(f.declare(wanted, { requestId }).setReport).toEqual(first);
+  f.declare({}, { set: 'other' });
+  expect(f.declare(wanted, { requestId }).setReport!.unchanged).toEqual(['a', 'b', 'd']);
+});
+
 it('takes over a schedule by its unique key, unless another set has it, and can swap unique keys', () => {
   const f = new SetFixture();
   const [u, v] = [{ job: { uniqueKey: 'u' } }, { job: { uniqueKey: 'v' } }];

@@ -294,8 +294,8 @@ export interface ApplySchedulesRequest {
   /** Must be true if `schedules` is empty, which deletes all schedules of the set. */
   allowEmpty: boolean;
   /**
-   * A new ULID chosen by the caller. A repeated call with the same id has no further effect, and reports all schedules as
-   * unchanged. Empty: the node chooses an id.
+   * A new ULID chosen by the caller. A repeated call with the same id has no further effect, and reports the changes of
+   * the first call, unless the node has restarted or applied 64 other changes of sets since then. Empty: the node chooses an id.
    */
   requestId: string;
 }
