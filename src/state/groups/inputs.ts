@@ -1,12 +1,10 @@
 import { findJob } from '../commands/job-id.js';
-import { readSubmission } from '../encoding/bodies.js';
 import { GearmeshError } from '../errors.js';
 import { jobId } from '../inspect/by-id.js';
 import { readCost, type SeqPage, selectJobs } from '../inspect/job-filter.js';
 import { jobView } from '../inspect/views.js';
 import { PAYLOAD } from '../jobs/fields.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
-import { payloadBody } from '../jobs/update.js';
 import type { State } from '../state.js';
 import { groupIdOf, ownedGroup } from '../steps/journal.js';
 import type { InputPage } from '../types.js';
@@ -86,23 +84,16 @@ function members(
 /** The sorted inputs of groups that have been read, valid while `version` is that of the group. Not replicated. */
 const sorted = new WeakMap<Group, { readonly version: number; readonly seqs: readonly number[] }>();
 
-/** The metadata `index` of a job, or a larger number if it has none. */
-function indexOf(state: State, seq: number): number {
-  const job = recordOf(state, seq);
-  const noted = state.payloads.notedIndex(job.body(PAYLOAD));
-  if (noted !== null) return noted;
-  const { metadata } = readSubmission(payloadBody(state, job));
-  const index = Number(metadata.find(([name]) => name === 'index')?.[1]);
-  return Number.isSafeInteger(index) ? index : Number.MAX_SAFE_INTEGER;
-}
-
-/** Members and guests by their age. A step sorts its jobs by `indexOf`, because a repeated start can create them in any order. */
+/** Members and guests by their age. A step sorts its jobs by their `index`, because a repeated start can create them in any order. */
 function sortedPage(state: State, group: Group, after: number): SeqPage {
   const version = group.lastMember + group.counts.coalesced;
   if (sorted.get(group)?.version !== version) {
     const guests = state.guests.within(group).map(({ seq }) => seq);
     const seqs = [...new Set([...members(state, group, 0, Infinity, Infinity).seqs, ...guests])]
-      .map((seq) => ({ seq, index: group.isStep ? indexOf(state, seq) : 0 }))
+      .map((seq) => ({
+        seq,
+        index: group.isStep ? state.payloads.index(recordOf(state, seq).body(PAYLOAD)) : 0,
+      }))
       .sort((a, b) => a.index - b.index || a.seq - b.seq)
       .map(({ seq }) => seq);
     sorted.set(group, { version, seqs });

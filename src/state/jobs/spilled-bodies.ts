@@ -1,5 +1,6 @@
+import { NO_BYTES } from '../../base/bytes.js';
 import { invariant } from '../../base/invariant.js';
-import { numberIn } from '../encoding/bodies.js';
+import { readSubmission } from '../encoding/bodies.js';
 import { type TraceShare, traceShareOf } from '../repeats/trace-share.js';
 import {
   type BodyStore,
@@ -17,17 +18,26 @@ const TIDIED_SLOTS = 4_096;
 const TIDIED_BYTES = 1024 * 1024;
 /** A smaller body counts with this size, because it needs a read of its own. */
 const READ_BYTES = 4_096;
-/** Positions of the notes of a slot: the name of a large body, the `TraceShare` of a payload, and its `index` plus 1. */
+/** Positions of the notes of a slot: the name of a large body, the `TraceShare` of a payload, and the `index` of a large one plus 1. */
 const [NAME, TRACE_BYTES, TRACE_CRC, INDEX, NOTES] = [0, 1, 2, 3, 4];
-const INDEX_NAME = Buffer.from('index');
+
+/** The metadata `index` of a payload, or the largest integer if it has none. */
+function indexIn(payload: Uint8Array): number {
+  const index = Number(readSubmission(payload).metadata.find(([name]) => name === 'index')?.[1]);
+  return Number.isSafeInteger(index) ? index : Number.MAX_SAFE_INTEGER;
+}
 
 /** A large body is stored in the form of its snapshot page. */
+function isLarge(length: number): boolean {
+  return length > OWN_PAGE_BYTES;
+}
+
 function headBytes(length: number): number {
-  return length > OWN_PAGE_BYTES ? OWN_HEAD_BYTES : 0;
+  return isLarge(length) ? OWN_HEAD_BYTES : 0;
 }
 
 function kindOf(length: number): SpillKind {
-  return length > OWN_PAGE_BYTES ? 'page' : 'body';
+  return isLarge(length) ? 'page' : 'body';
 }
 
 /**
@@ -90,10 +100,10 @@ export class SpilledBodies implements BodyStore {
     return bytes ? { bytes, crc: this.#notes[-handle * NOTES + TRACE_CRC]! } : null;
   }
 
-  /** The metadata `index` of a payload on disk; null if only a read can show it. */
-  notedIndex(handle: number): number | null {
+  /** As `indexIn`. A large payload on disk is read only if its index is missing, or does not fit into a note. */
+  index(handle: number): number {
     const note = handle < 0 ? this.#notes[-handle * NOTES + INDEX] : 0;
-    return note ? note - 1 : null;
+    return note ? note - 1 : indexIn(handle === 0 ? NO_BYTES : this.get(handle));
   }
 
   release(handle: number): void {
@@ -167,7 +177,7 @@ export class SpilledBodies implements BodyStore {
 
   #write(handle: number, name: number): number {
     const bytes = this.#memory.get(handle);
-    const head = headBytes(bytes.length) === 0 ? undefined : ownHead(name, bytes.length);
+    const head = isLarge(bytes.length) ? ownHead(name, bytes.length) : undefined;
     return this.#addSlot(this.#store!.put(bytes, kindOf(bytes.length), head), bytes, name);
   }
 
@@ -176,17 +186,18 @@ export class SpilledBodies implements BodyStore {
     if (slot === this.#places.length) this.#resize(2 * slot, slot);
     if (slot === this.#firstFree) this.#firstFree = this.#lengths[slot]!;
     const trace = name % 2 === PAYLOAD ? traceShareOf(bytes) : null;
-    const index = name % 2 === PAYLOAD ? numberIn(bytes, INDEX_NAME, 9) : null;
+    const index = name % 2 === PAYLOAD && isLarge(bytes.length) ? indexIn(bytes) : -1;
+    const indexNote = index >= 0 && index < 0xffff_ffff ? index + 1 : 0;
     this.#places[slot] = place;
     this.#lengths[slot] = bytes.length;
     this.#count++;
-    if ((headBytes(bytes.length) > 0 || trace) && slot * NOTES >= this.#notes.length) {
+    if ((isLarge(bytes.length) || trace) && slot * NOTES >= this.#notes.length) {
       const notes = new Uint32Array(this.#places.length * NOTES);
       notes.set(this.#notes);
       this.#notes = notes;
     }
     if (slot * NOTES < this.#notes.length)
-      this.#notes.set([name, trace?.bytes ?? 0, trace?.crc ?? 0, (index ?? -1) + 1], slot * NOTES);
+      this.#notes.set([name, trace?.bytes ?? 0, trace?.crc ?? 0, indexNote], slot * NOTES);
     return slot;
   }
 

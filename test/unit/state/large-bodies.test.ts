@@ -143,6 +143,25 @@ describe('payloads on disk', () => {
     expect(read()).toBeLessThan(5.5 * MiB);
   });
 
+  it('keep the order of any whole numbers as `index`', async () => {
+    const { f } = await filled(0, 0);
+    take(f, 99);
+    createGroup(f, 'w', { keep: true, fingerprint: 'steps' });
+    createGroup(f, 'map', { parentId: 'w' });
+    const jobs = ['none', '1800000000000', '4294967295', '4294967294', '1e3', '0', '-1'].map((index) =>
+      f.submit(
+        related({ groupId: 'map' }, { payload: Buffer.alloc(16 * KiB), metadata: [['index', index]] }),
+      ),
+    );
+    for (const seq of jobs) settle(f, seq);
+    onGroup(f, 'close', 'map');
+    const token = f.token(member(f, 'w', on(f, 'map')));
+    while (f.core.spillPages());
+    expect(f.payloads.bytes).toBe(0);
+    const page = f.core.listInputs({ token, condition: 0, after: 0 }).jobs;
+    expect(page.map(({ seq }) => seq)).toEqual(jobs.reverse());
+  });
+
   it('get there in slices, also from the newest page', () => {
     const f = new CoreFixture({}, { store: new MapSpill(), memoryBytes: MiB });
     for (let i = 0; i < 160; i++)
