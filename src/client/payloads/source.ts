@@ -176,6 +176,8 @@ class StreamReader implements SourceReader {
       }
       const bytes = typeof value === 'string' ? encoder.encode(value) : bytesOf(value);
       if (bytes === null) throw new TypeError('a payload stream must yield bytes or text');
+      // A transferred buffer looks empty, and would shorten the payload. A copy of it throws.
+      if (bytes.length === 0) NO_BYTES.set(bytes);
       this.#last = bytes;
     }
   }

@@ -286,6 +286,15 @@ describe('a payload stream', () => {
     await upload.cancelled;
     expect(submitted).toEqual([]);
   });
+
+  test('fails if the buffer of a chunk has been transferred, as a whole payload does', async () => {
+    const gone = new Uint8Array(10);
+    structuredClone(gone, { transfer: [gone.buffer] });
+    await expect(client.submit('f', Readable.from(['a', gone, 'b']))).rejects.toThrow(
+      /stream failed.*detached/,
+    );
+    await expect(async () => client.submit('f', gone)).rejects.toThrow(/detached/);
+  });
 });
 
 describe('a payload stream that becomes silent', () => {
