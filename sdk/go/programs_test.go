@@ -62,7 +62,7 @@ func programOf(random *rand.Rand, act func(ctx context.Context, name, text strin
 // Goroutines can give two runs different winners. Each run must agree with its own effects.
 func TestStepsOfRandomProgramsKeepTheirBranches(t *testing.T) {
 	first, _ := strconv.Atoi(os.Getenv("TEST_LONG"))
-	for seed := first; seed < first+60+min(first, 1)*500; seed++ {
+	for seed := first; seed < first+60+min(first, 1)*2_000; seed++ {
 		var effects sync.Map
 		act := func(ctx context.Context, name, text string) error {
 			err := do(ctx, name, func(context.Context) error {

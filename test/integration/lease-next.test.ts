@@ -1,3 +1,4 @@
+import { status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import * as wire from '../../proto/gen/gearmesh/v1/worker.js';
 import type { Client } from '../../src/client/index.js';
@@ -29,7 +30,7 @@ const http = (node: RealNode) => new PlainHttp(`http://${node.http}`);
 const pollOf = (fn: string, requestId: string, seconds = 0) =>
   wire.LeaseJobsRequest.create({ workerName: 'w', functions: [fn], requestId, wait: { seconds } });
 const take = async (node: RealNode, fn: string, once: string, seconds = 0): Promise<Held | undefined> =>
-  (await rawCall(node.grpc, service.leaseJobs, pollOf(fn, once, seconds), 10 * WAIT_MS))[0]!.assignments[0];
+  (await rawCall(node.grpc, service.leaseJobs, pollOf(fn, once, seconds), WAIT_MS))[0]!.assignments[0];
 
 /** Each sends an outcome with a request for the next job. Rejects with a text that has the reason. */
 const EDGES = {
@@ -144,10 +145,14 @@ it('a waiting call returns when the cluster has given up its node, instead of mi
   const waiting = take(node!, 'frozen', 'frozen', 300);
   const credits = async () => (await http(other!).call('GET queues/frozen')).json.credits;
   await until(WAIT_MS, async () => (await credits()) === 1);
+  const leader = await cluster.leader();
+  const from = leader.log().length;
   node!.signal('SIGSTOP');
-  await until(WAIT_MS, async () => (await credits()) === 0);
+  // The credit ends earlier, but comes back if the node continues before this event.
+  await until(WAIT_MS, () => new RegExp(`member\\.down.*\\b${node!.name}\\b`).test(leader.log().slice(from)));
   node!.signal('SIGCONT');
-  expect(await waiting.catch(() => undefined)).toBeUndefined();
+  // The node may also find itself sick, and reject the call.
+  expect([undefined, status.UNAVAILABLE]).toContain(await waiting.catch(({ code }) => code));
   await cluster.ready();
 });
 

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { Worker } from '../../src/worker/index.js';
 import { gearmesh } from '../support/cli.js';
+import { PlainHttp } from '../support/plain-http.js';
 import { RealCluster } from '../support/real-cluster.js';
 
 /**
@@ -40,4 +41,17 @@ it('a running worker uploads a result that exceeds a lowered limits.payload-byte
   const run = client.run('report');
   expect(await (await run.result).text()).toBe(result);
   expect(await client.get(run.jobId)).toMatchObject({ state: 'succeeded', attempt: 1 });
+});
+
+it('a list of jobs over HTTP names the job whose payload exceeds that limit', async () => {
+  const client = cluster.client();
+  onTestFinished(() => client.close());
+  await client.cluster.changeSettings({ payloadBytesMax: 1_000 });
+  const http = new PlainHttp(`http://${cluster.nodes[0]!.http}`);
+  const { json } = await http.call(
+    'POST bulk/submit/long',
+    JSON.stringify([{}, { payload: 'x'.repeat(1_001) }]),
+  );
+  expect(json.message).toBe('[1].payload: is longer than 1000 bytes: submit this job alone');
+  expect((await http.call('GET jobs?function=long')).json.jobs).toEqual([]);
 });

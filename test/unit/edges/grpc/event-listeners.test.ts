@@ -11,7 +11,7 @@ beforeEach(async () => {
 });
 afterEach(() => fixture.stop());
 
-test('many submit streams cause no warnings and remove all their event listeners', async () => {
+test('many submit streams cause no warnings and leave no event listeners on a shared signal', async () => {
   const warnings: string[] = [];
   const warned = (warning: Error): unknown => warnings.push(warning.message);
   process.on('warning', warned);
@@ -33,7 +33,8 @@ test('many submit streams cause no warnings and remove all their event listeners
   expect(warnings).toEqual([]);
   const removedListeners = new Set(removed.mock.calls.map(([, listener]) => listener));
   expect(added.mock.calls.length).toBeGreaterThanOrEqual(STREAMS);
-  // Each stream keeps one listener on its own signal, which ends with it.
-  expect(added.mock.calls.filter(([, listener]) => !removedListeners.has(listener))).toHaveLength(STREAMS);
+  // A listener may stay only on the signal of its own call, which ends with it. A signal that calls share would collect them.
+  const signals = added.mock.contexts.filter((_, i) => !removedListeners.has(added.mock.calls[i]![1]));
+  expect(new Set(signals).size).toBe(signals.length);
   vi.restoreAllMocks();
 });
