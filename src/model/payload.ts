@@ -1,5 +1,5 @@
 import { isAnyArrayBuffer, isDataView, isUint8Array } from 'node:util/types';
-import { FREED_BYTES_MIN } from '../base/wire/free-bytes.js';
+import { FREED_BYTES_MIN, ownCopy } from '../base/wire/free-bytes.js';
 import { LossError, type Origin, reportLoss, stringify } from './json.js';
 
 /** Payload or result of a job. Bytes and strings are sent as they are, other values as JSON. */
@@ -86,12 +86,7 @@ export function ownPayload(
   origin: Origin,
 ): EncodedPayload {
   const encoded = encode(value, contentType, origin);
-  if (bytesOf(value) === null) return encoded;
-  const { length } = encoded.bytes;
-  // A part of the pool of `Buffer` could not be freed.
-  const bytes = length < FREED_BYTES_MIN ? Buffer.allocUnsafe(length) : Buffer.allocUnsafeSlow(length);
-  bytes.set(encoded.bytes);
-  return { ...encoded, bytes };
+  return bytesOf(value) === null ? encoded : { ...encoded, bytes: ownCopy(encoded.bytes, FREED_BYTES_MIN) };
 }
 
 /** Returns a view of the bytes of a value; null if the value is not binary. JSON would turn a buffer or `DataView` into `{}`. */

@@ -1,5 +1,5 @@
-import { lengthOf } from '../base/bytes.js';
 import type { Timer } from '../base/time/clock.js';
+import { lengthOf } from '../base/wire/parts.js';
 import { type ChannelEnd, type ChannelSocket, CLOSE } from './channel-socket.js';
 import { encodeParts, type WireFrame } from './codec.js';
 import type { PeerContext } from './context.js';

@@ -209,6 +209,10 @@ class StateMachine implements Core {
     return views.assignedJob(this.#state, seq, withPayload);
   }
 
+  idOf(seq: number): string {
+    return (findRecord(this.#state, seq) ?? this.endedJob(seq))?.id ?? '';
+  }
+
   assignmentBytes(seq: number): number {
     const job = findRecord(this.#state, seq);
     return job === null ? 0 : assignmentBytes(this.#state, job);

@@ -237,6 +237,8 @@ export interface Core {
   job(seq: number): JobView | null;
   /** The fields of `job` that a worker receives. Cheaper than `job`. `withPayload` false leaves out all that is stored with it. */
   assignedJob(seq: number, withPayload?: boolean): AssignedJob | null;
+  /** Id of a job, also of one that `endedJob` returns; '' for others. */
+  idOf(seq: number): string;
   /** Upper limit for the bytes that the job takes in an answer to a worker; 0 if its record is gone. */
   assignmentBytes(seq: number): number;
   /**

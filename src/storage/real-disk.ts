@@ -1,7 +1,7 @@
 import { constants, fdatasync, readSync, writev } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { lengthOf } from '../base/bytes.js';
+import { lengthOf } from '../base/wire/parts.js';
 import type { Disk, DiskFile } from './disk.js';
 import { systemCode } from './errors.js';
 import { lockPath } from './real-lock.js';

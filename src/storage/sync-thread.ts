@@ -1,5 +1,5 @@
 import { Worker } from 'node:worker_threads';
-import { lengthOf } from '../base/bytes.js';
+import { lengthOf } from '../base/wire/parts.js';
 
 /** Largest write. For a larger one, the copy costs more than the thread saves. */
 const BYTES_MAX = 2 * 1024 * 1024;

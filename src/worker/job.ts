@@ -1,5 +1,6 @@
 import type { Assignment } from '../../proto/gen/gearmesh/v1/worker.js';
 import type { Exhaustive } from '../base/fields.js';
+import { ownCopy } from '../base/wire/free-bytes.js';
 import { collect } from '../client/payloads/download.js';
 import { tooLargeForMemory } from '../client/submission/large.js';
 import { fromPriority, fromTimestamp } from '../model/jobs/convert.js';
@@ -8,7 +9,7 @@ import { decodeJson, decodePayload, decodeText, type PayloadInput } from '../mod
 import type { Priority } from '../model/types.js';
 import type { RetryAfter } from './errors.js';
 import type { Inputs } from './inputs.js';
-import { ownCopy, READ_BYTES_MAX } from './own-bytes.js';
+import { READ_BYTES_MAX } from './own-bytes.js';
 
 /** Access to payloads that are too large for a message. */
 export interface PayloadHost {
@@ -91,7 +92,9 @@ export class Job {
    * none. Each access decodes the value again.
    */
   get checkpoint(): unknown {
-    return this.#checkpoint && decodePayload(ownCopy(this.#checkpoint.value), this.#checkpoint.contentType);
+    if (this.#checkpoint === undefined) return undefined;
+    const value = decodePayload(this.#checkpoint.value, this.#checkpoint.contentType);
+    return value === this.#checkpoint.value ? ownCopy(this.#checkpoint.value) : value;
   }
 
   /**

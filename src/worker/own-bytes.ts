@@ -3,15 +3,10 @@
  * payloads. A handler therefore gets bytes that it shares with no other job.
  */
 import type { Assignment } from '../../proto/gen/gearmesh/v1/worker.js';
+import { ownCopy } from '../base/wire/free-bytes.js';
 
 /** A larger frame is joined from several reads of its socket, so it has a buffer of its own. */
 export const READ_BYTES_MAX = 64 << 10;
-
-export function ownCopy(bytes: Uint8Array): Uint8Array {
-  const copy = Buffer.allocUnsafeSlow(bytes.length);
-  copy.set(bytes);
-  return copy;
-}
 
 /** Afterwards, no payload above `READ_BYTES_MAX` shares its buffer. Smaller ones are copied only if a handler asks for their bytes. */
 export function separateLargePayloads(assignments: readonly Assignment[]): void {

@@ -11,6 +11,17 @@ const HEAD_BYTES_MAX = 32;
 
 const exposed = new WeakSet<ArrayBufferLike>();
 
+/**
+ * Returns a copy whose buffer can be freed or transferred. Below `pooledBelow` bytes, it may be a part of the pool of `Buffer` instead,
+ * which is faster. Throws if the bytes have been transferred; `Buffer.from` would return an empty copy.
+ */
+export function ownCopy(bytes: Uint8Array, pooledBelow = 0): Uint8Array {
+  const { length } = bytes;
+  const copy = length < pooledBelow ? Buffer.allocUnsafe(length) : Buffer.allocUnsafeSlow(length);
+  copy.set(bytes);
+  return copy;
+}
+
 /** Prevents `freeBytes`, because a user's code can hold the bytes. */
 export function exposeBytes(bytes: Uint8Array): void {
   if (bytes.length >= FREED_BYTES_MIN) exposed.add(bytes.buffer);

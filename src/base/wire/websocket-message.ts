@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { lengthOf } from './parts.js';
 
 /** Size up to which a copy of a message costs less than a write of its parts. */
 const JOINED_BYTES_MAX = 4_000;
@@ -16,8 +17,7 @@ export function writeMessage(
   isMasked: boolean,
   onWritten?: () => void,
 ): void {
-  let length = 0;
-  for (const part of parts) length += part.length;
+  const length = lengthOf(parts);
   const lengthBytes = length < 126 ? 0 : length <= 0xffff ? 2 : 8;
   let at = 2 + lengthBytes + (isMasked ? 4 : 0);
   const isJoined = length <= JOINED_BYTES_MAX;

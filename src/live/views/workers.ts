@@ -67,7 +67,7 @@ export function* workers(
       .sort((a, b) => Number(isSlow(session, b)) - Number(isSlow(session, a)))
       .slice(0, JOBS_SHOWN)
       .map((job) => ({
-        id: core.assignedJob(job.seq)!.id,
+        id: core.idOf(job.seq),
         function: job.function,
         startedAt: job.startedWall,
         slow: isSlow(session, job),

@@ -180,7 +180,7 @@ const message: Operation<WithBlob<FieldsOf<typeof sendMessage>>, Delivered> = {
     feature: 'a message',
     needsDiskSpace: true,
     explain: notDelivered('message', request),
-    result: ({ seq, limit: step }, core) => ({ jobId: core.assignedJob(seq, false)!.id, step }),
+    result: ({ seq, limit: step }, core) => ({ jobId: core.idOf(seq), step }),
   }),
 };
 
@@ -201,7 +201,7 @@ const messageOrStart: Operation<
       needsDiskSpace: true,
       explain: notDelivered('message', request),
       result: ({ seq, limit: step, epoch }, core) => ({
-        jobId: (core.assignedJob(seq, false) ?? core.endedJob(seq))?.id ?? '',
+        jobId: core.idOf(seq),
         step,
         hasStarted: epoch === 1,
       }),

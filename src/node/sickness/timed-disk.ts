@@ -1,4 +1,4 @@
-import { lengthOf } from '../../base/bytes.js';
+import { lengthOf } from '../../base/wire/parts.js';
 import type { Disk, DiskFile } from '../../storage/disk.js';
 
 /** An operation gets the time that its bytes need at this speed before its age counts: 10 MB/s. */

@@ -3,7 +3,7 @@ import { ByteWriter } from '../../base/bytes.js';
 import { BLOB_CONTENT } from '../blobs/blob-refs.js';
 import type { SubmittedSpec } from '../commands/spec.js';
 import { keyDigest, namesCrc } from '../encoding/batch-spec.js';
-import { hasTraceparent, readSubmission, writeMeta } from '../encoding/bodies.js';
+import { readSubmission, writeMeta } from '../encoding/bodies.js';
 import { SUBMITTED_RETRY } from '../encoding/shared-formats.js';
 import { CHOSEN_RELATIONS } from '../groups/format.js';
 import { OPTIONS_DIGEST_MAX, PAYLOAD } from '../jobs/fields.js';
@@ -12,7 +12,7 @@ import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import type { FunctionName } from '../tables/function-order.js';
 import { FOLLOWED_RETENTION_MS_MIN } from '../types.js';
-import { withoutTrace } from './trace-share.js';
+import { traceShareOf, withoutTrace } from './trace-share.js';
 
 /*
  * Decides whether a submission with a known id is a repetition. The digest from `batch-spec.ts` is the checksum of the stored
@@ -26,7 +26,11 @@ type Content = Pick<SubmittedSpec, 'body' | 'uniqueKey' | 'key' | 'priority'> & 
 
 const scratch = new ByteWriter(1024);
 
-function crcBeforeBody(fn: FunctionName, { uniqueKey = '', payloadBlob = null }: Partial<Content>): number {
+/** CRC-32 of what precedes the body in the digest of a submission. */
+export function crcBeforeBody(
+  fn: FunctionName,
+  { uniqueKey = '', payloadBlob = null }: Partial<Content>,
+): number {
   scratch.reset();
   if (uniqueKey !== '') scratch.string(uniqueKey);
   if (payloadBlob !== null) BLOB_CONTENT.write(scratch, payloadBlob);
@@ -49,7 +53,10 @@ export function digestWithTrace(fn: FunctionName, content: Content, traceparent:
 }
 
 export function untracedDigest(fn: FunctionName, spec: SubmittedSpec): number {
-  return hasTraceparent(spec.body) ? digestWithTrace(fn, spec, '') : spec.digest;
+  const share = traceShareOf(spec.body);
+  return share === null
+    ? spec.digest
+    : withoutTrace(spec.digest, crcBeforeBody(fn, spec), spec.body.length, share);
 }
 
 function untracedDigestOfJob({ payloads }: State, job: JobRecord): number {

@@ -6,6 +6,7 @@ import { OUTCOME } from '../encoding/codec.js';
 import { JOBS_PER_PAGE, PAYLOAD, RESULT, SUCCEEDED } from '../jobs/fields.js';
 import type { JobPage } from '../jobs/page.js';
 import { type JobRecord, recordIn } from '../jobs/record.js';
+import { crcBeforeBody } from '../repeats/repetition.js';
 import type { State } from '../state.js';
 
 /** No body is stored for a submission or result that is completely empty. Its digest is computed over these bytes. */
@@ -19,7 +20,6 @@ const scratch = new ByteWriter(256);
  */
 export class BodyCheck {
   readonly #state: State;
-  readonly #names = new Map<number, number>();
 
   constructor(state: State) {
     this.#state = state;
@@ -37,14 +37,7 @@ export class BodyCheck {
   /** Returns what is wrong with the owner or the bodies of a job, or null. */
   job(job: JobRecord): string | null {
     if (!job.hasOwner) return 'refers to a missing function, key or cohort';
-    const names = this.#names;
-    const { fn } = job;
-    let name = names.get(fn.id);
-    if (name === undefined) {
-      name = crc32(`${fn.namespace}\u0000${fn.name}`);
-      names.set(fn.id, name);
-    }
-    if (submissionDigest(name, job) !== job.digest) {
+    if (submissionDigest(job) !== job.digest) {
       return 'has another payload than was submitted';
     }
     const hasResult = job.state === SUCCEEDED && job.ties?.isTemplate !== true;
@@ -55,12 +48,10 @@ export class BodyCheck {
   }
 }
 
-function submissionDigest(name: number, job: JobRecord): number {
-  const { extras } = job;
+function submissionDigest(job: JobRecord): number {
+  const before = crcBeforeBody(job.fn, job.extras ?? {});
   scratch.reset();
-  if (extras !== null && extras.uniqueKey !== '') scratch.string(extras.uniqueKey);
-  if (extras !== null && extras.payloadBlob !== null) BLOB_CONTENT.write(scratch, extras.payloadBlob);
-  return (bodyDigest(name, job, PAYLOAD) ^ job.priority ^ keyDigest(job.key?.text ?? '')) >>> 0;
+  return (bodyDigest(before, job, PAYLOAD) ^ job.priority ^ keyDigest(job.key?.text ?? '')) >>> 0;
 }
 
 function resultDigest(job: JobRecord): number {
