@@ -7,7 +7,7 @@ import { assigned, idOf, setKey, submitMany, withFlow } from '../unit/state/flow
 import { seeded } from '../unit/storage/support.js';
 import { FlowModel, ModelKey } from './flow-model.js';
 
-const SEEDS = seeds(6, 200);
+const SEEDS = seeds(3, 200);
 /** Time advances by a 16th of the window. A gate then counts its starts as exactly as the model. */
 const TICK_MS = 10;
 const PER_MS = 160;

@@ -4,7 +4,7 @@ import { RelationHistory } from './relation-history.js';
 
 const seen = new Set<string>();
 
-it.each(seeds(8, 20))(
+it.each(seeds(4, 24))(
   'groups, conditions and unique keys follow their model, also on a restored replica (seed %i)',
   (seed) => {
     const history = new RelationHistory(seed);

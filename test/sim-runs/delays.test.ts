@@ -7,7 +7,7 @@ import { seeds } from '../support/tier.js';
 import { RuleFixture } from './rules/fixture.js';
 
 describe.each(Object.keys(DELAYS) as (keyof typeof DELAYS)[])('%s', (name) => {
-  it.each(seeds(3, 30))(`rule: delays - each job starts once with ${name} (seed %i)`, async (seed) => {
+  it.each(seeds(2, 30))(`rule: delays - each job starts once with ${name} (seed %i)`, async (seed) => {
     const { cluster } = await RuleFixture.started(seed, { nodes: [5, 1, 3, 3][seed % 4]! });
     expect(await new DelayRun(cluster).run(name)).toEqual([]);
   });

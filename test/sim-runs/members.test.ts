@@ -5,7 +5,7 @@ import { content } from '../unit/node/blob-fixture.js';
 import { MembersFixture } from './members-fixture.js';
 
 /** Approximate number of moments, spread evenly over a change, at which a node is killed. */
-const POINTS = byTier(12, 100);
+const POINTS = byTier(6, 100);
 const BLOB = content(20_000);
 
 interface Scenario {

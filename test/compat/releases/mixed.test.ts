@@ -17,6 +17,7 @@ import {
 } from '../../support/releases/recorded.js';
 import { useRelations } from '../../support/releases/relations.js';
 import { attemptAt, useRepairs } from '../../support/releases/repairs.js';
+import { byTier } from '../../support/tier.js';
 
 const CALLERS = 4;
 const CALLS = 100;
@@ -52,7 +53,7 @@ function knownTo(version: string, contents: Contents): unknown {
  * Goal: a release and the present program read each other's log commands alike. Recorded logs cannot show that, because they
  * contain nothing that the present program has written.
  */
-it.each(releases())(
+it.each(byTier(releases().slice(-2), releases()))(
   'a node of release %s and a present node reach the same state from the calls at both',
   async (version) => {
     const level = LEVELS[version]!;

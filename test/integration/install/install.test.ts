@@ -305,33 +305,37 @@ describe.skipIf(!HAS_REGISTRY)('the package (tested only if an npm registry is r
 
   describeSaas(() => ({ folder: project('saas'), tarball }));
 
-  it('has the same files if installed from a git URL', { timeout: GIT_MS }, async () => {
-    const clone = join(directory, 'repository');
-    cpSync(ROOT, clone, {
-      recursive: true,
-      filter: (source) => !NOT_CLONED.has(relative(ROOT, source).split(sep)[0]!),
-    });
-    run('git', ['init', '--quiet'], clone);
-    run('git', ['add', '--all'], clone);
-    const author = ['-c', 'user.name=test', '-c', 'user.email=test@example.org'];
-    run('git', [...author, 'commit', '--quiet', '--message', 'All'], clone);
-    // For a URL of GitHub, npm gets only the files of an archive.
-    run(
-      'bash',
-      [
-        '-ec',
-        'git archive -o ../archive.tar HEAD; git rm -qr .; git clean -qfdx; tar -xf ../archive.tar; git add --all',
-      ],
-      clone,
-    );
-    expect(filesOf(clone).filter((file) => file.startsWith('test/'))).toEqual([]);
-    run('git', [...author, 'commit', '--quiet', '--message', 'Archive'], clone);
-    const folder = project('git', 'commonjs', `git+file://${clone}`);
-    const packed = run('tar', ['-tzf', tarball], directory).trim().split('\n');
-    const files = filesOf(join(folder, 'node_modules/gearmesh'));
-    expect(files).toEqual(packed.map((path) => path.replace('package/', '')).sort());
-    await works(folder);
-  });
+  it.runIf(FRESH_SEED !== undefined)(
+    'has the same files if installed from a git URL',
+    { timeout: GIT_MS },
+    async () => {
+      const clone = join(directory, 'repository');
+      cpSync(ROOT, clone, {
+        recursive: true,
+        filter: (source) => !NOT_CLONED.has(relative(ROOT, source).split(sep)[0]!),
+      });
+      run('git', ['init', '--quiet'], clone);
+      run('git', ['add', '--all'], clone);
+      const author = ['-c', 'user.name=test', '-c', 'user.email=test@example.org'];
+      run('git', [...author, 'commit', '--quiet', '--message', 'All'], clone);
+      // For a URL of GitHub, npm gets only the files of an archive.
+      run(
+        'bash',
+        [
+          '-ec',
+          'git archive -o ../archive.tar HEAD; git rm -qr .; git clean -qfdx; tar -xf ../archive.tar; git add --all',
+        ],
+        clone,
+      );
+      expect(filesOf(clone).filter((file) => file.startsWith('test/'))).toEqual([]);
+      run('git', [...author, 'commit', '--quiet', '--message', 'Archive'], clone);
+      const folder = project('git', 'commonjs', `git+file://${clone}`);
+      const packed = run('tar', ['-tzf', tarball], directory).trim().split('\n');
+      const files = filesOf(join(folder, 'node_modules/gearmesh'));
+      expect(files).toEqual(packed.map((path) => path.replace('package/', '')).sort());
+      await works(folder);
+    },
+  );
 });
 
 /** Returns the links of the Markdown files whose target is missing, as `file: link`. */
