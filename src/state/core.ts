@@ -65,7 +65,7 @@ import {
   type SessionView,
   type Settings,
 } from './types.js';
-import { uniqueHolder } from './unique/holders.js';
+import { seqOfUnique } from './unique/holders.js';
 
 export interface CoreOptions {
   readonly payloads: BodyStore;
@@ -270,12 +270,7 @@ class StateMachine implements Core {
   }
 
   seqOfUnique(namespace: string, uniqueKey: string, among?: (fn: string) => boolean): number {
-    for (const fn of this.#state.functions.all()) {
-      if (fn.namespace !== namespace || fn.live === 0) continue;
-      const seq = uniqueHolder(this.#state, fn, uniqueKey);
-      if (seq !== 0 && among?.(fn.name) !== false) return seq;
-    }
-    return 0;
+    return seqOfUnique(this.#state, namespace, uniqueKey, among);
   }
 
   stateOf(seq: number): JobState | null {

@@ -136,18 +136,19 @@ class RecordingContext extends Running {
 
   constructor(assignment: Assignment, { inputs, strictValues = false }: RunHandlerOptions) {
     const data: Uint8Array[] = [];
-    const outbox = {
+    const sendQueue = {
       data: (_token: number, _number: number, chunk: Uint8Array) => data.push(chunk),
       untilRoom: async () => {},
     };
     // Without limits, nothing is uploaded or downloaded. The methods that use the other parts of the host are overridden.
     const limits = { payloadBytesMax: Infinity, blobBytesMax: Infinity, fetchBytesMax: Infinity };
-    super(
-      { ...limits, outbox, strictValues, produced: () => {} } as unknown as RunningHost,
-      assignment,
-      undefined,
-      0,
-    );
+    const host: { [Part in keyof RunningHost]?: unknown } = {
+      ...limits,
+      sendQueue,
+      strictValues,
+      produced: () => {},
+    };
+    super(host as RunningHost, assignment, undefined, 0);
     this.recorded = { progress: [], logs: [], data, checkpoint: this.job.checkpoint };
     this.#inputs = inputs ?? {};
   }

@@ -1,4 +1,3 @@
-import { status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import * as wire from '../../proto/gen/gearmesh/v1/worker.js';
 import type { Client } from '../../src/client/index.js';
@@ -152,7 +151,7 @@ it('a waiting call returns when the cluster has given up its node, instead of mi
   await until(WAIT_MS, () => new RegExp(`member\\.down.*\\b${node!.name}\\b`).test(leader.log().slice(from)));
   node!.signal('SIGCONT');
   // The node may also find itself sick, and reject the call.
-  expect([undefined, status.UNAVAILABLE]).toContain(await waiting.catch(({ code }) => code));
+  expect([undefined, 'UNAVAILABLE']).toContain(await waiting.catch(({ code }) => code));
   await cluster.ready();
 });
 

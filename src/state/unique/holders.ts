@@ -183,3 +183,18 @@ export function followerOf(state: State, job: JobRecord): JobRecord | null {
 export function supersededBy({ id }: JobRecord): string {
   return `job ${id} has the same unique key and is newer`;
 }
+
+/** See `Core.seqOfUnique`. */
+export function seqOfUnique(
+  state: State,
+  namespace: string,
+  uniqueKey: string,
+  among?: (fn: string) => boolean,
+): number {
+  for (const fn of state.functions.all()) {
+    if (fn.namespace !== namespace || fn.live === 0) continue;
+    const seq = uniqueHolder(state, fn, uniqueKey);
+    if (seq !== 0 && among?.(fn.name) !== false) return seq;
+  }
+  return 0;
+}

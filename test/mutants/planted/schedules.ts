@@ -50,6 +50,6 @@ export const SCHEDULES: readonly Mutant[] = [
     ...SETS,
     name: 'late copy applies an old set',
     rule: 'a repeated application of a set has no effect',
-    edits: [{ text: 'rememberId(state, requestId, 0, digest);', replacement: '' }],
+    edits: [{ text: 'rememberId(state, requestId, 0, digestOfRequest(request));', replacement: '' }],
   },
 ];

@@ -424,6 +424,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'base/text/cut-text',
       'base/text/printable',
       'base/ulid',
+      'base/wire/free-bytes',
       'client',
       'model',
     ],
