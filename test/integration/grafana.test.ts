@@ -123,10 +123,10 @@ describe.skipIf(missing !== '')(`Grafana${missing && ` (skipped: ${missing})`}`,
   }
 
   /** Returns the first screen and the alerts at the end of the history. */
-  function screen(history: History) {
+  async function screen(history: History) {
     const end = history.reduce((sum, [seconds]) => sum + seconds, -SCRAPE_SECONDS);
     const queries = ['ALERTS{alertstate="firing"}', ...[table, ...tiles].map(queryOf)];
-    const [alerts, rows, ...values] = ask(
+    const [alerts, rows, ...values] = await ask(
       history,
       queries.map((query) => [expand(query), end]),
     );
@@ -212,9 +212,11 @@ describe.skipIf(missing !== '')(`Grafana${missing && ` (skipped: ${missing})`}`,
       [BEFORE, before],
       [LASTS, await scrape(cluster.nodes)],
     ];
-    const ofMail = (...questions: Question[]): (number | undefined)[] =>
-      ask(history, questions).map((answer) => answer.find(({ labels }) => labels.function === 'mail')?.value);
-    const [stale, waiting, oldest, peak, waited, ran] = ofMail(
+    const ofMail = async (...questions: Question[]) =>
+      (await ask(history, questions)).map(
+        (answer) => answer.find(({ labels }) => labels.function === 'mail')?.value,
+      );
+    const [stale, waiting, oldest, peak, waited, ran] = await ofMail(
       ['max by (function) (gearmesh_queue_waiting_jobs)', LASTS],
       [expand(graph('Waiting jobs')), LASTS],
       [expand(graph('Oldest waiting job')), LASTS],
@@ -284,13 +286,13 @@ describe.skipIf(missing !== '')(`Grafana${missing && ` (skipped: ${missing})`}`,
       [BEFORE, before],
       [1_200, await scrape(cluster.nodes)],
     ];
-    expect(screen(history)).toMatchObject({
+    expect(await screen(history)).toMatchObject({
       tiles: { ...HEALTHY, ...failed, 'Firing alerts': '1 red' },
       alerts: ['GearmeshJobsFailed broken'],
     });
     const tile = queryOf(tiles.find(({ title }) => title === 'Failed jobs in range')!);
     const jobs = `sum(${graph('Failed jobs')}) * 600`;
-    const answers = ask(history, [
+    const answers = await ask(history, [
       [expand(jobs, WEEK, 600), 600],
       [expand(jobs, WEEK, 600), 1_200],
       // promtool loads at most 10,000 samples for a query, which is too few for a week.

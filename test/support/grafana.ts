@@ -57,7 +57,7 @@ export function expand(query: string, range = 3_600, step = SCRAPE_SECONDS): str
 }
 
 /** Returns the answers in the order of the questions. The rules of the product are loaded. */
-export function ask(history: History, questions: readonly Question[]): Answer[] {
+export async function ask(history: History, questions: readonly Question[]): Promise<Answer[]> {
   const names = new Set(history.flatMap(([, scraped]) => [...scraped.keys()]));
   const valuesOf = (series: string, [seconds, scraped]: History[number]): string => {
     const value = scraped.get(series);
@@ -66,7 +66,7 @@ export function ask(history: History, questions: readonly Question[]): Answer[] 
     return `${value.toFixed(6)}+${value > 0 && AGES.test(series) ? SCRAPE_SECONDS : 0}x${more}`;
   };
   // promtool prints a result only if it differs from the expected one, so no samples are expected.
-  const output = testRules({
+  const output = await testRules({
     interval: `${SCRAPE_SECONDS}s`,
     input_series: [...names].map((series) => ({
       series,

@@ -1,4 +1,4 @@
-import { spawnSync } from 'node:child_process';
+import { execFile, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,14 +12,20 @@ export function whyNoPromtool(): string | null {
   return probe.error === undefined ? null : 'promtool is not installed (Debian: apt-get install prometheus)';
 }
 
-/** Runs promtool with these arguments. Returns its output if it found a fault, otherwise ''. */
-export function promtool(...args: string[]): string {
-  const done = spawnSync('promtool', args, { encoding: 'utf8' });
-  return done.status === 0 ? '' : `${done.stdout}${done.stderr}${done.error ?? ''}`;
+/**
+ * Runs promtool with these arguments. Returns its output if it found a fault, otherwise ''. It must not block, because the process
+ * of a test may carry the connections between nodes.
+ */
+export function promtool(...args: string[]): Promise<string> {
+  return new Promise((resolve) => {
+    execFile('promtool', args, (error, stdout, stderr) =>
+      resolve(error === null ? '' : `${stdout}${stderr}` || error.message),
+    );
+  });
 }
 
 /** Tests the alert rules of the product. `test` is one test group of promtool. Returns the faults, '' for none. */
-export function testRules(test: Readonly<Record<string, unknown>>): string {
+export async function testRules(test: Readonly<Record<string, unknown>>): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), 'gearmesh-rules-'));
   try {
     const file = join(folder, 'test.yml');
@@ -29,7 +35,7 @@ export function testRules(test: Readonly<Record<string, unknown>>): string {
       tests: [test],
     };
     writeFileSync(file, stringify(document, { lineWidth: 0 }));
-    return promtool('test', 'rules', file);
+    return await promtool('test', 'rules', file);
   } finally {
     rmSync(folder, { recursive: true });
   }

@@ -88,7 +88,7 @@ interface Case {
 }
 
 /** Runs a case with promtool. Returns the differences from the expected alerts; '' if there are none. */
-function faultsOf({ alert, clusters, more = [], seconds, at, fired, ended }: Case): string {
+function faultsOf({ alert, clusters, more = [], seconds, at, fired, ended }: Case): Promise<string> {
   const tests = [
     { alertname: alert, eval_time: time(at, seconds), exp_alerts: fired.map((one) => expected(alert, one)) },
   ];
@@ -101,7 +101,7 @@ function faultsOf({ alert, clusters, more = [], seconds, at, fired, ended }: Cas
 }
 
 /** Returns '' if no alert fired in the first 45 minutes. Otherwise returns the report of promtool, which names the alerts. */
-function anyFired(clusters: readonly ScrapedCluster[], more: readonly object[] = []): string {
+function anyFired(clusters: readonly ScrapedCluster[], more: readonly object[] = []): Promise<string> {
   return testRules({
     interval: time(1),
     input_series: [...clusters.flatMap(scraped), ...more],
@@ -539,23 +539,23 @@ it.runIf(REQUIRED)('promtool is available where Debian packages can be installed
 });
 
 describe.skipIf(missing !== null)(`the alerts${missing === null ? '' : ` (skipped: ${missing})`}`, () => {
-  it('are valid rules for Prometheus', () => {
-    expect(promtool('check', 'rules', RULES_PATH)).toBe('');
+  it('are valid rules for Prometheus', async () => {
+    expect(await promtool('check', 'rules', RULES_PATH)).toBe('');
   });
 
-  it.each(CASES.map((one) => [one.alert, one.what, one] as const))('%s: %s', (_alert, _what, one) => {
-    expect(faultsOf(one)).toBe('');
+  it.each(CASES.map((one) => [one.alert, one.what, one] as const))('%s: %s', async (_alert, _what, one) => {
+    expect(await faultsOf(one)).toBe('');
   });
 
   it('all have a test case', () => {
     expect([...new Set(CASES.map((one) => one.alert))].sort()).toEqual(alerts.map((one) => one.alert).sort());
   });
 
-  it('do not fire in a healthy cluster', () => {
-    expect(anyFired([{ job: 'gearmesh', nodes: HEALTHY_NODES }, OTHER])).toBe('');
+  it('do not fire in a healthy cluster', async () => {
+    expect(await anyFired([{ job: 'gearmesh', nodes: HEALTHY_NODES }, OTHER])).toBe('');
   });
 
-  it('do not fire while the nodes restart one by one and their counters are reset', () => {
+  it('do not fire while the nodes restart one by one and their counters are reset', async () => {
     const nodes = rollingRestart();
     const isBefore = (node: string, scrape: number): boolean => scrape < nodes[node]!.indexOf('down');
     const isBack = (node: string, scrape: number): boolean =>
@@ -566,10 +566,10 @@ describe.skipIf(missing !== null)(`the alerts${missing === null ? '' : ` (skippe
       'gearmesh_schedule_firings_total{outcome="skipped"}': (node, at) =>
         isBefore(node, at) || isBack(node, at) ? 7 : 5,
     };
-    expect(anyFired([{ job: 'gearmesh', nodes, values }])).toBe('');
+    expect(await anyFired([{ job: 'gearmesh', nodes, values }])).toBe('');
   });
 
-  it('do not fire for skipped schedules when a node replays the log after an outage', () => {
+  it('do not fire for skipped schedules when a node replays the log after an outage', async () => {
     const outage = except(HEALTHY, BEGIN, life(['down', 4], ['starting', 2]));
     const back = outage.lastIndexOf('starting') + 1;
     const clusters = [
@@ -583,66 +583,70 @@ describe.skipIf(missing !== null)(`the alerts${missing === null ? '' : ` (skippe
       },
     ];
     for (const at of [back + 1, back + 10 * MINUTE]) {
-      expect(faultsOf({ alert: 'GearmeshSchedulesSkipped', what: '', clusters, at, fired: [] })).toBe('');
+      expect(await faultsOf({ alert: 'GearmeshSchedulesSkipped', what: '', clusters, at, fired: [] })).toBe(
+        '',
+      );
     }
   });
 
-  it('do not fire for short-lived certificates that are renewed in time and replace a long-lived one', () => {
+  it('do not fire for short-lived certificates that are renewed in time and replace a long-lived one', async () => {
     // Each certificate is valid for 9 minutes and is replaced after 6.
     const expiry = (_: string, at: number): number =>
       at < 6 * MINUTE ? 90 * DAY_SECONDS : (at - (at % (6 * MINUTE)) + 9 * MINUTE) * SCRAPE_SECONDS;
-    expect(anyFired(clustersWith({ [NODE_EXPIRY]: expiry }))).toBe('');
+    expect(await anyFired(clustersWith({ [NODE_EXPIRY]: expiry }))).toBe('');
   });
 
-  it('do not fire for old jobs without workers if limits hold back all of them', () => {
+  it('do not fire for old jobs without workers if limits hold back all of them', async () => {
     const clusters = clustersWith({
       [`gearmesh_queue_oldest_age_seconds${queue}`]: lasting(600, 0),
       [`gearmesh_queue_workers${queue}`]: lasting(0, 2),
     });
     const labels = 'job="gearmesh",instance="n1",namespace="default",function="resize"';
-    const firedWith = (held: number): string =>
+    const firedWith = (held: number) =>
       anyFired(clusters, [
         { series: `gearmesh_queue_waiting_jobs{${labels},priority="normal"}`, values: '5x400' },
         { series: `gearmesh_queue_held_jobs{${labels},reason="key-paused"}`, values: `${held}x400` },
       ]);
-    expect(firedWith(5)).toBe('');
-    expect(firedWith(4)).toContain('GearmeshJobsWithoutWorkers');
+    expect(await firedWith(5)).toBe('');
+    expect(await firedWith(4)).toContain('GearmeshJobsWithoutWorkers');
   });
 
   it.each([
     ['a job is running', 'gearmesh_queue_running_jobs', '1x400', '0x400'],
     ['jobs start between the scrapes', 'gearmesh_jobs_started_total', '0+1x400', '7x400'],
-  ])('do not fire for old jobs without connected workers if %s', (_what, metric, busy, idle) => {
+  ])('do not fire for old jobs without connected workers if %s', async (_what, metric, busy, idle) => {
     const clusters = clustersWith({
       [`gearmesh_queue_oldest_age_seconds${queue}`]: lasting(600, 0),
       [`gearmesh_queue_workers${queue}`]: lasting(0, 2),
     });
     const series = `${metric}{job="gearmesh",instance="n1",namespace="default",function="resize"}`;
-    expect(anyFired(clusters, [{ series, values: busy }])).toBe('');
-    expect(anyFired(clusters, [{ series, values: idle }])).toContain('GearmeshJobsWithoutWorkers');
+    expect(await anyFired(clusters, [{ series, values: busy }])).toBe('');
+    expect(await anyFired(clusters, [{ series, values: idle }])).toContain('GearmeshJobsWithoutWorkers');
   });
 
-  it('do not fire for failed jobs that are acknowledged soon', () => {
+  it('do not fire for failed jobs that are acknowledged soon', async () => {
     const briefly = (_: string, at: number): number => (at % (4 * MINUTE) === 0 ? 0 : 3);
-    expect(anyFired(clustersWith({ [`gearmesh_queue_unacknowledged_jobs${queue}`]: briefly }))).toBe('');
+    expect(await anyFired(clustersWith({ [`gearmesh_queue_unacknowledged_jobs${queue}`]: briefly }))).toBe(
+      '',
+    );
   });
 
-  it('report a node that is down only once', () => {
-    const fired = anyFired(clustersWith(undefined, { ...HEALTHY_NODES, n2: during('down') }));
+  it('report a node that is down only once', async () => {
+    const fired = await anyFired(clustersWith(undefined, { ...HEALTHY_NODES, n2: during('down') }));
     expect(fired).toContain('GearmeshRedundancyLost');
     expect(fired).not.toContain('GearmeshNoLossTolerated');
   });
 
-  it('do not fire when the leader changes', () => {
+  it('do not fire when the leader changes', async () => {
     const election = except(HEALTHY, BEGIN, life(['leaderless', 2]));
-    expect(anyFired([{ job: 'gearmesh', nodes: all(election) }])).toBe('');
+    expect(await anyFired([{ job: 'gearmesh', nodes: all(election) }])).toBe('');
   });
 
-  it('do not fire if a node has series of two versions, as after an upgrade in Kubernetes', () => {
+  it('do not fire if a node has series of two versions, as after an upgrade in Kubernetes', async () => {
     const old = {
       series: 'gearmesh_info{job="gearmesh",instance="n1",node="n1",version="0"}',
       values: '1x400',
     };
-    expect(anyFired([{ job: 'gearmesh', nodes: HEALTHY_NODES }], [old])).toBe('');
+    expect(await anyFired([{ job: 'gearmesh', nodes: HEALTHY_NODES }], [old])).toBe('');
   });
 });
