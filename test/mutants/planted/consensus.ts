@@ -61,7 +61,7 @@ export const CONSENSUS: readonly Mutant[] = [
   {
     name: 'vote for a candidate with an older log',
     rule: 'a node votes only for candidates whose log is at least as recent as its own',
-    faults: ['laggard', 'crash'],
+    faults: ['laggard'],
     edits: [
       {
         text: 'return term > this.lastTerm() || (term === this.lastTerm() && lasti >= this.lastIndex());',

@@ -5,17 +5,11 @@ import { Partition } from './partition.js';
 
 /**
  * Shortest and longest time for which a follower receives nothing from its leader, in virtual milliseconds. The
- * follower lacks entries afterwards.
+ * follower lacks entries afterwards. After a longer time it would be sick, and could not be elected.
  */
-const LAG_MS = [200, 1_200] as const;
+const LAG_MS = [100, 500] as const;
 /** Time for which the leader is isolated while its followers elect another one, in virtual milliseconds. */
 const SUCCESSION_MS = 3_000;
-/**
- * Lengths of the pauses of a process on an overloaded machine, in virtual milliseconds. Between two pauses the
- * process runs for `RUN_MS`.
- */
-const PAUSE_MS = [60, 160] as const;
-const RUN_MS = 5;
 /** Shortest and longest downtime of a node that dies unnoticed, in virtual milliseconds. */
 const DOWN_MS = [6_000, 16_000] as const;
 
@@ -66,8 +60,8 @@ export function leaderFaults(context: FaultContext): Fault[] {
   };
 
   /**
-   * Cuts off the leader when some followers have all acknowledged entries and some lag behind. The up-to-date
-   * followers are slowed down, so that in most cases a lagging follower starts an election first.
+   * Cuts off the leader when some followers have all acknowledged entries and some lag behind. A node avoids
+   * an election that it cannot win, so this fault starts one at a lagging follower.
    */
   const electWithLaggard = (): boolean => {
     const { leader } = cluster;
@@ -87,22 +81,12 @@ export function leaderFaults(context: FaultContext): Fault[] {
       );
       const partition = new Partition(cluster);
       partition.set([rest], false);
-      const endMs = world.now + SUCCESSION_MS;
-      for (const node of upToDate) slowDown(node, endMs);
-      if (isLagging) context.countEffectWithin('laggard', SUCCESSION_MS, () => rest.some(isLeader));
+      const candidate = lagging[0]?.paused ? undefined : lagging[0]?.node?.booted?.consensus;
+      candidate?.campaign();
+      if (isLagging && candidate?.status().role === 'candidate') coverage.effective('laggard');
       context.runAfter(SUCCESSION_MS, () => partition.heal());
     });
     return true;
-  };
-
-  /** Simulates an overloaded machine: the process runs only for short moments, and its timers are late. */
-  const slowDown = (node: SimNode, endMs: number): void => {
-    if (context.isEnded || world.now >= endMs || !node.started || node.paused) return;
-    node.pause();
-    context.runAfter(random.between(...PAUSE_MS), () => {
-      node.resume();
-      world.after(RUN_MS, () => slowDown(node, endMs));
-    });
   };
 
   /**
