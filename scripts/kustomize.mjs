@@ -1,14 +1,15 @@
 // Finds programs that can render k8s/: kubectl or kustomize of this machine, and releases built from the Go module proxy.
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { delimiter, join } from 'node:path';
 
 /** Major releases of kustomize that are in use. kubectl 1.22 to 1.26 contain v4, and newer versions contain v5. */
 const WANTED = [
   { major: 4, module: 'sigs.k8s.io/kustomize/kustomize/v4', version: 'v4.5.7' },
   { major: 5, module: 'sigs.k8s.io/kustomize/kustomize/v5', version: 'v5.5.0' },
 ];
-const BUILD_MS = 300_000;
+/** Only ends a build that hangs. On a busy machine, a build takes many minutes. */
+const BUILD_MS = 1_500_000;
 
 function output(program, args, options = {}) {
   const done = spawnSync(program, args, { encoding: 'utf8', maxBuffer: 64 << 20, ...options });
@@ -18,14 +19,18 @@ function output(program, args, options = {}) {
 
 function onPath() {
   const found = [];
-  const kubectl = output('kubectl', ['version', '--client', '--output', 'json']);
-  if (kubectl.ok) {
+  // A later kubectl in PATH may contain another major release of kustomize, which then needs no build.
+  for (const folder of new Set((process.env.PATH ?? '').split(delimiter))) {
+    const program = join(folder, 'kubectl');
+    const kubectl = output(program, ['version', '--client', '--output', 'json']);
+    if (!kubectl.ok) continue;
     const { clientVersion, kustomizeVersion: version = 'unknown' } = JSON.parse(kubectl.text);
+    if (found.some((other) => other.version.split('.')[0] === version.split('.')[0])) continue;
     const name = `kubectl ${clientVersion.gitVersion} (kustomize ${version})`;
     // kubectl before 1.21 cannot render the overlays: it supports neither `components` nor a base that is listed under
     // `resources`.
     const baseOnly = Number.parseInt(clientVersion.minor, 10) < 21;
-    found.push({ name, version, baseOnly, command: ['kubectl', 'kustomize'] });
+    found.push({ name, version, baseOnly, command: [program, 'kustomize'] });
   }
   const kustomize = output('kustomize', ['version']);
   if (kustomize.ok) {
