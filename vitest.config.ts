@@ -54,8 +54,8 @@ const INSTALL = ['test/integration/install/*.test.ts'];
 const LONG = [
   'test/compat/{gearman-large,go-outbox}.test.ts',
   'test/compat/differential/released-tests.test.ts',
-  'test/fault/{backup-follow,checkpoints,deep-queue,groups,outbox,steps}.test.ts',
-  'test/integration/grafana.test.ts',
+  'test/fault/{backup-follow,catch-up,checkpoints,damage,deep-queue,groups,membership,outbox,steps}.test.ts',
+  'test/integration/{backup-histories,grafana}.test.ts',
   'test/kubernetes/{backup,from-chart,from-release}.test.ts',
   'test/compat/differential/python-own-tests.test.ts',
 ];
