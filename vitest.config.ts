@@ -53,11 +53,11 @@ const INSTALL = ['test/integration/install/*.test.ts'];
 /** Tests of real clusters that only `.ci/run long` runs, because they take minutes. Other files test the same features. */
 const LONG = [
   'test/compat/{gearman-large,go-outbox}.test.ts',
-  'test/compat/differential/released-tests.test.ts',
+  'test/compat/differential/{python-own-tests,released-tests}.test.ts',
+  'test/compat/php/faults.test.ts',
   'test/fault/{backup-follow,catch-up,checkpoints,damage,deep-queue,groups,membership,outbox,steps}.test.ts',
   'test/integration/{backup-histories,grafana}.test.ts',
   'test/kubernetes/{backup,from-chart,from-release}.test.ts',
-  'test/compat/differential/python-own-tests.test.ts',
 ];
 
 const below = (...folders: string[]): string[] => folders.map((folder) => `test/${folder}/**/*.test.ts`);
