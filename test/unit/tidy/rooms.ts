@@ -94,7 +94,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     packages: ['node:zlib'],
   },
   'src/node/known': {
-    purpose: 'what this node knows of its cluster: members, their status, clocks, disk space and memory',
+    purpose: 'the local view of the cluster: members, their status, clocks, disk space and memory',
     imports: ['base', 'state', 'consensus', 'type peer', 'node/contract'],
     packages: [],
   },
