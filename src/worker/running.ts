@@ -1,5 +1,6 @@
 import { type Assignment, type JobOutcome, OutcomeKind } from '../../proto/gen/gearmesh/v1/worker.js';
 import { cutText } from '../base/text/cut-text.js';
+import { isTransferred } from '../base/wire/free-bytes.js';
 import type { Cursor } from '../client/connection/endpoints.js';
 import { bytesSource, toBytesOrSource } from '../client/payloads/source.js';
 import { GearmeshError } from '../model/errors.js';
@@ -140,6 +141,10 @@ export class Running implements JobContext {
     const bytes = typeof chunk === 'string' ? encoder.encode(chunk) : bytesOf(chunk);
     if (bytes === null)
       return refused(new UnsendableError('INVALID_DATA', 'a chunk of data must be a string or a Uint8Array'));
+    if (isTransferred(bytes))
+      return refused(
+        new UnsendableError('INVALID_DATA', 'the buffer of a chunk of data has been transferred'),
+      );
     const { sendQueue, payloadBytesMax } = this.#host;
     if (bytes.length > payloadBytesMax) {
       const message = `the data chunk has ${bytes.length} bytes; the limit is ${payloadBytesMax}`;

@@ -22,6 +22,16 @@ export function ownCopy(bytes: Uint8Array, pooledBelow = 0): Uint8Array {
   return copy;
 }
 
+/** Bytes whose buffer has been transferred look empty. Node.js 20 has no `ArrayBuffer.detached` to distinguish them. */
+export function isTransferred(bytes: Uint8Array): boolean {
+  try {
+    if (bytes.length === 0) ownCopy(bytes);
+    return false;
+  } catch {
+    return true;
+  }
+}
+
 /** Prevents `freeBytes`, because a user's code can hold the bytes. */
 export function exposeBytes(bytes: Uint8Array): void {
   if (bytes.length >= FREED_BYTES_MIN) exposed.add(bytes.buffer);

@@ -1,3 +1,4 @@
+import { isTransferred } from '../../base/wire/free-bytes.js';
 import { AbortedError, GearmeshError, timedOut } from '../../model/errors.js';
 import { bytesOf, type PayloadStream } from '../../model/payload.js';
 import { timerMs } from '../connection/timers.js';
@@ -176,8 +177,7 @@ class StreamReader implements SourceReader {
       }
       const bytes = typeof value === 'string' ? encoder.encode(value) : bytesOf(value);
       if (bytes === null) throw new TypeError('a payload stream must yield bytes or text');
-      // A transferred buffer looks empty, and would shorten the payload. A copy of it throws.
-      if (bytes.length === 0) NO_BYTES.set(bytes);
+      if (isTransferred(bytes)) throw new TypeError('the buffer of a chunk has been transferred');
       this.#last = bytes;
     }
   }

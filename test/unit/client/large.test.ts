@@ -291,7 +291,7 @@ describe('a payload stream', () => {
     const gone = new Uint8Array(10);
     structuredClone(gone, { transfer: [gone.buffer] });
     await expect(client.submit('f', Readable.from(['a', gone, 'b']))).rejects.toThrow(
-      /stream failed.*detached/,
+      /stream failed.*transferred/,
     );
     await expect(async () => client.submit('f', gone)).rejects.toThrow(/detached/);
   });

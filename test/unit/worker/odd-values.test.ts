@@ -189,6 +189,17 @@ test.each<[string, Handler, RegExp]>([
     /resultContentType/,
   ],
   ['a chunk of data', (_job, ctx) => ctx.data({ length: 1 } as never) as Promise<never>, /chunk of data/],
+  [
+    'a chunk of data whose buffer it has transferred',
+    async (_job, ctx) => {
+      // An empty chunk is valid.
+      await ctx.data(new Uint8Array(0)).catch(() => expect.unreachable());
+      const gone = new Uint8Array(10);
+      structuredClone(gone, { transfer: [gone.buffer] });
+      await ctx.data(gone);
+    },
+    /has been transferred/,
+  ],
 ])(
   'a handler fails only its own job if it passes an object to its context as %s',
   async (_, handler, message) => {
