@@ -29,7 +29,7 @@ beforeAll(async () => {
   const db = await postgres.connect();
   await db.query(schemaSql('gearmesh_outbox'));
   await db.end();
-}, 120_000);
+});
 afterAll(() => postgres?.remove());
 
 it.runIf(HAS_PYTHONS || REQUIRED).each(RUNS)(

@@ -19,4 +19,4 @@ it('one node grows to three and shrinks to one, with its job', async () => {
   await exercise.runUpTo();
   expect(await roles()).toEqual(['leader']);
   expect(await client.queues.get('mail')).toMatchObject({ waiting: { normal: 1 } });
-}, 120_000);
+});

@@ -11,7 +11,7 @@ import { type RealCluster, type RealNode, until, WAIT_MS } from '../support/real
 import { SecureCluster } from '../support/secure-cluster.js';
 
 /** The steps of docs/operating/membership.md, with TLS, while clients submit jobs and a worker runs them. */
-describe('a cluster whose members change under load', { timeout: 120_000 }, () => {
+describe('a cluster whose members change under load', () => {
   const large = randomBytes(700_000);
   const secureFlags = new Map<string, readonly string[]>();
   let secure: SecureCluster;

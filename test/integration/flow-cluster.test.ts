@@ -131,4 +131,4 @@ it('no window contains more than N starts while ten leaders fail', async () => {
   const spans = starts.slice(rate.starts).map((start, i) => start - starts[i]!);
   expect(Math.min(...spans)).toBeGreaterThanOrEqual(rate.perMs - CLOCKS_DIFFER_MS);
   await cluster.agreedHash();
-}, 180_000);
+});

@@ -181,7 +181,7 @@ describe('a failure', () => {
     }
     await client.expect('WORK_FAIL');
     await expect
-      .poll(() => jobsOf(fn), { timeout: 30_000 })
+      .poll(() => jobsOf(fn))
       .toMatchObject([
         { state: 'failed', attempt: 1, unacknowledged: true },
         { state: 'failed', attempt: 1, unacknowledged: false },
@@ -214,7 +214,7 @@ describe('a failure', () => {
     await (await at(1)).submit('SUBMIT_JOB_BG', fn, '', 'x');
     await (await at(2)).send('CAN_DO', fn).work();
     await expect
-      .poll(() => sdk.queues.get(fn), { timeout: 30_000 })
+      .poll(() => sdk.queues.get(fn))
       .toMatchObject({ running: 0, kept: { failed: 0 }, totals: { failed: 1, leasesLost: 1 } });
   });
 });

@@ -56,7 +56,7 @@ beforeAll(async () => {
   await page.view({ view: 'cluster' }, ({ nodes }) => nodes.every((one) => one.certificateExpiresAt > 0));
   await page.view({ view: 'history', range: '5m' }, ({ series }) => series.accepted.includes(0));
   for (let i = 0; i < 12; i++) failedJob = (await client.submit('mail', `letter ${i}`)).jobId;
-}, 60_000);
+});
 
 afterAll(async () => {
   await worker?.stop();
@@ -322,9 +322,7 @@ describe('the WebSocket of the dashboard', () => {
   });
 
   it('continues without a leader, and reports an action that it cannot confirm', async () => {
-    await expect
-      .poll(() => outcome({ do: 'transfer', to: 'n1' }), { timeout: 20_000 })
-      .toBe('n1 is the leader.');
+    await expect.poll(() => outcome({ do: 'transfer', to: 'n1' })).toBe('n1 is the leader.');
     for (const name of ['n2', 'n3']) node(name).signal('SIGSTOP');
     const asked = outcome({ do: 'retry', namespace, job: failedJob });
     await page.view(

@@ -234,9 +234,8 @@ describe.skipIf(!HAS_REGISTRY)('the package (tested only if an npm registry is r
     expect(run(process.execPath, [jest, '--forceExit'], folder)).toContain('1 passed');
   });
 
-  it('works as the tutorial shows', { timeout: 200_000 }, () =>
-    followTutorial(readFileSync(join(ROOT, 'docs/using/tutorial.md'), 'utf8'), project('tutorial'), tarball),
-  );
+  it('works as the tutorial shows', () =>
+    followTutorial(readFileSync(join(ROOT, 'docs/using/tutorial.md'), 'utf8'), project('tutorial'), tarball));
 
   it('runs with npx in an empty folder', async () => {
     const folder = project('empty');

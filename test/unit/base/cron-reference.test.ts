@@ -69,4 +69,4 @@ it('one year in all time zones has the times of croner', () => {
       }
     }
   }
-}, 120_000);
+});

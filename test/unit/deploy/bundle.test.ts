@@ -70,7 +70,7 @@ describe('the bundle', () => {
     const made = node(join(ROOT, 'scripts/bundle.mjs'), '--out', out);
     expect(made.stderr).toBe('');
     expect(made.status).toBe(0);
-  }, 60_000);
+  });
 
   it('runs and has the right version', () => {
     const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { version: string };

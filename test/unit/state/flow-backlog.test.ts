@@ -27,7 +27,7 @@ it("a tenant's million jobs do not delay another tenant's first", () => {
   expect(take(f, 9)).toEqual([1, 2, 3, 4]);
   f.submit({ key: 'small' });
   expect(settle(f, 1)).toEqual([1_000_001]);
-}, 120_000);
+});
 
 describe('with so many keys that their data is prefetched', () => {
   const KEYS = CACHED_KEYS + 100;
@@ -112,5 +112,5 @@ describe('jobs with keys on disk', () => {
     // The first page ends with job 255.
     const rest = [...run(55, 12), ...run(101, 16), ...run(151, 16), ...run(201, 16), ...run(251, 5), 301];
     for (const replica of [f.replica(), f]) expect(take(replica, rest.length)).toEqual(rest);
-  }, 60_000);
+  });
 });

@@ -60,7 +60,7 @@ test('a client can send a large part of an upload before the server reads it', a
   const far = await link();
   upload(far.address, 1_024);
   await far.carried(DEFAULT_API_LIMITS.uploadWindowBytes);
-}, 20_000);
+});
 
 test('the total size of the large windows of all clients is limited', async () => {
   const uploadWindowBytes = 512 << 10;
@@ -77,7 +77,7 @@ test('the total size of the large windows of all clients is limited', async () =
   // Gives the clients time to send more than allowed.
   for (let i = 0; i < 50; i++) await unary(fixture.health, HealthService.check, { service: '' });
   expect(sent()).toBeLessThan(limit + all.length * TOLERANCE_BYTES);
-}, 20_000);
+});
 
 test('a SubmitStream has a large window while it carries large payloads, and leaves half of them to uploads', async () => {
   const clock = new ManualClock();
