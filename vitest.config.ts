@@ -116,11 +116,17 @@ const PROCESSES = {
   hookTimeout: 600_000,
 };
 
+/**
+ * By default, a new node writes 192 MiB of zeros for its log, which takes a third of the CPU time of its start. The projects `smoke`,
+ * `install`, `timed` and `long` keep that default.
+ */
+const SMALL_LOG = { GEARMESH_SEGMENT_BYTES: '8MiB' };
+
 /** Settings of nodes in tests that are not about failover. A busy machine then causes no election, and idle nodes cost less. */
-const CALM = { env: { GEARMESH_ELECTION_TIMEOUT_MS: '1500', GEARMESH_HEARTBEAT_MS: '200' } };
+const CALM = { GEARMESH_ELECTION_TIMEOUT_MS: '1500', GEARMESH_HEARTBEAT_MS: '200' };
 
 /** For clusters with the default timeouts that share the cores with other tests, and so starve each other. */
-const CROWDED = { env: { GEARMESH_NODE_SICK_MS: '0' } };
+const CROWDED = { GEARMESH_NODE_SICK_MS: '0' };
 
 /** Number of files with real processes that run at once. Each keeps about half a core busy. */
 const OVERLAPPING = availableParallelism() + 2;
@@ -135,19 +141,28 @@ export default defineConfig({
     projects: [
       project('unit', 1, [...below('unit'), ...RULES], IN_PROCESS),
       project('unit-isolated', 1, ISOLATED, { ...IN_PROCESS, isolate: true }),
-      project('smoke', 1, SMOKE, { ...PROCESSES, ...CROWDED }),
+      project('smoke', 1, SMOKE, { ...PROCESSES, env: CROWDED }),
       project('unit-slow', 3, SLOW_UNIT, { ...IN_PROCESS, testTimeout: 300_000, maxWorkers: OVERLAPPING }),
       project('random', 2, below('random'), COMPUTING),
       project('simulation', 2, below('sim-runs'), COMPUTING),
       project('torture', 2, below('torture'), COMPUTING),
-      project('fault', 3, below('fault'), { ...PROCESSES, ...CROWDED, maxWorkers: OVERLAPPING }),
+      project('fault', 3, below('fault'), {
+        ...PROCESSES,
+        env: { ...CROWDED, ...SMALL_LOG },
+        maxWorkers: OVERLAPPING,
+      }),
       ...['integration', 'browser', 'examples', 'compat', 'agent'].map((name) =>
-        project(name, 3, below(name), { ...PROCESSES, ...CALM, maxWorkers: OVERLAPPING }),
+        project(name, 3, below(name), {
+          ...PROCESSES,
+          env: { ...CALM, ...SMALL_LOG },
+          maxWorkers: OVERLAPPING,
+        }),
       ),
       project('install', 3, INSTALL, { ...PROCESSES, maxWorkers: OVERLAPPING }),
       // The scenarios of one file mostly wait, so many run at once. Some wait for the cluster of another one.
       project('conformance', 6, below('conformance'), {
         ...PROCESSES,
+        env: SMALL_LOG,
         maxConcurrency: 8 * availableParallelism(),
         testTimeout: 900_000,
       }),

@@ -2,10 +2,12 @@
  * Goal: whatever a careless program creates, a node rejects it before it runs out of memory. The full node serves other namespaces
  * and workers, and starts again. The long tier tries each kind, with the least memory and with the default of the chart.
  */
+
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Client, type GearmeshError } from '../../src/client/index.js';
+import { OPTIONS } from '../../src/config/options.js';
 import { planMemory } from '../../src/server/memory/memory-plan.js';
 import { Worker } from '../../src/worker/index.js';
 import { RawGearman } from '../support/gearman.js';
@@ -89,7 +91,8 @@ async function limitedTo(limitMiB: number, flags: string[] = [], oldSpaceMiB?: n
       `--max-old-space-size=${oldSpaceMiB ?? plan.oldSpaceMiB}`,
       `--max-semi-space-size=${plan.semiSpaceMiB}`,
     ],
-    environment: plan.allocator,
+    // The limit must hold with log segments of the default size.
+    environment: { ...plan.allocator, GEARMESH_SEGMENT_BYTES: `${OPTIONS['segment-bytes'].default}` },
   });
   onTestFinished(() => cluster.remove());
   return cluster;
