@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, onTestFinished } from 'vitest';
+import { expect, onTestFailed, onTestFinished } from 'vitest';
 import { freeDevPort } from '../../support/ports.js';
 import { ShellLine } from '../../support/shell.js';
 import { outputPattern } from '../../support/shell-examples.js';
@@ -18,7 +18,11 @@ const SERVICES: Readonly<Record<string, RegExp>> = {
 export async function followTutorial(page: string, cwd: string, tarball: string): Promise<void> {
   const port = await freeDevPort(1);
   const environment = { GEARMESH_ENDPOINT: `127.0.0.1:${port}`, npm_config_prefer_offline: 'true' };
+  // Without these lines, a timeout would not show whether a command hung or all were slow.
+  const history: string[] = [];
+  onTestFailed(() => console.error(history.join('\n')));
   const start = (line: string): ShellLine => {
+    history.push(`${new Date().toISOString()} ${line}`);
     const shell = new ShellLine(`unset FORCE_COLOR\n${line}`, { cwd, environment });
     onTestFinished(async () => void (await shell.stop()));
     return shell;
