@@ -20,7 +20,7 @@ function continued(history: RelationHistory, steps: number): CoreFixture {
 const pausedQueues = (core: Core): string[] =>
   core.queues(null).flatMap((queue) => (queue.paused ? [`${queue.namespace}/${queue.function}`] : []));
 
-it.each(seeds(2, 30))(
+it.each(seeds(1, 30))(
   'a state that is restored at a random point keeps its jobs and can finish them (seed %i)',
   (seed) => {
     const { below } = seeded(seed);

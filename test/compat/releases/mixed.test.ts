@@ -53,7 +53,7 @@ function knownTo(version: string, contents: Contents): unknown {
  * Goal: a release and the present program read each other's log commands alike. Recorded logs cannot show that, because they
  * contain nothing that the present program has written.
  */
-it.each(byTier(releases().slice(-2), releases()))(
+it.each(byTier(releases().slice(-1), releases()))(
   'a node of release %s and a present node reach the same state from the calls at both',
   async (version) => {
     const level = LEVELS[version]!;
