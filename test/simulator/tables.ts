@@ -1,6 +1,6 @@
 import type { Core } from '../../src/state/interface.js';
 import { SINCE } from '../../src/state/levels.js';
-import type { JobView } from '../../src/state/types.js';
+import type { JobView, QueueView } from '../../src/state/types.js';
 import { flowViolations } from './flow-invariants.js';
 import { failureViolations } from './repair-invariants.js';
 
@@ -58,6 +58,8 @@ export function checkTables(name: string, core: Core, report: Report): void {
 /** Checks that no count grows above its limit. A count above a limit that was lowered may stay, but must not grow. */
 export class Limits {
   #before = new Map<string, { readonly count: number; readonly limit: number }>();
+  /** Total of the retried and revived jobs of each queue at the last check. */
+  readonly #retried = new Map<string, number>();
   #index = 0;
 
   /** Call it each time the node has applied entries. */
@@ -67,11 +69,10 @@ export class Limits {
     const before = this.#before;
     const now = new Map<string, { count: number; limit: number }>();
     const isReliable = core.appliedIndex <= this.#index + ENTRIES_AT_ONCE;
-    const checkLimit = (what: string, count: number, limit: number): void => {
+    const checkLimit = (what: string, count: number, limit: number, exempt = 0): void => {
       now.set(what, { count, limit });
       const last = before.get(what);
-      if (count <= limit || !isReliable || last === undefined || last.limit !== limit || count <= last.count)
-        return;
+      if (!isReliable || last?.limit !== limit || count - exempt <= Math.max(limit, last.count)) return;
       report(
         'limits',
         `${count} ${what} at index ${core.appliedIndex} of ${name}: the limit is ${limit}, the last count was ${last.count}`,
@@ -88,11 +89,27 @@ export class Limits {
       if (queue.flow?.stopAfterFailure === true) continue;
       const waiting = queue.waiting[0] + queue.waiting[1] + queue.waiting[2];
       const live = waiting + queue.scheduled + queue.running;
-      checkLimit(`live jobs of ${queue.namespace}/${queue.function}`, live, settings.jobsPerFunctionMax);
+      const what = `live jobs of ${queue.namespace}/${queue.function}`;
+      const retried = queue.totals.retried - (this.#retried.get(what) ?? 0);
+      this.#retried.set(what, queue.totals.retried);
+      // A retry revives the skipped successors of its job, even above the limit.
+      const revived = retried > 0 ? Math.min(retried, changedSuccessors(core, queue, this.#index)) : 0;
+      checkLimit(what, live, settings.jobsPerFunctionMax, revived);
     }
     this.#before = now;
     this.#index = core.appliedIndex;
   }
+}
+
+/** Returns the number of live jobs with conditions in the queue that have changed after this log index. */
+function changedSuccessors(core: Core, queue: QueueView, index: number): number {
+  return liveJobs(core).filter(
+    (job) =>
+      job.namespace === queue.namespace &&
+      job.function === queue.function &&
+      job.after !== undefined &&
+      job.revision > index,
+  ).length;
 }
 
 function liveJobs(core: Core): JobView[] {

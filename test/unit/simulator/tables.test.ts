@@ -108,6 +108,25 @@ describe('limits', () => {
     expect(violationsAfter([[4, 5, 1], [5, 5, 2], [6, 5, 3]])).toEqual(['limits']); // biome-ignore format: a row per check
   });
 
+  it.each([
+    ['a revived job', 1, { after: [], revision: 2 }, []],
+    ['a new job with conditions', 0, { after: [], revision: 2 }, ['limits']],
+    ['a retried job without conditions', 1, { revision: 2 }, ['limits']],
+  ])('of a full queue are checked after %s', (_, retried, added, expected) => {
+    const limits = new Limits();
+    const rules: string[] = [];
+    const blocked = { ...RUNNING, after: [], revision: 1 };
+    for (const [i, jobs] of [[blocked], [blocked, { ...RUNNING, ...added }]].entries()) {
+      const core = coreOf(jobs, {
+        appliedIndex: i + 1,
+        settings: { ...DEFAULT_SETTINGS, jobsPerFunctionMax: 1 },
+        queues: () => [{ ...coreOf(jobs).queues(null)[0], totals: { retried: 7 + i * retried } }],
+      });
+      limits.check('n1', core, (rule) => rules.push(rule));
+    }
+    expect(rules).toEqual(expected);
+  });
+
   it('that were lowered allow the existing jobs, but no increase in their number', () => {
     expect(violationsAfter([[9, 10, 1], [9, 5, 2], [8, 5, 3], [5, 5, 4]])).toEqual([]); // biome-ignore format: a row per check
     expect(violationsAfter([[9, 10, 1], [9, 5, 2], [8, 5, 3], [9, 5, 4]])).toEqual(['limits']); // biome-ignore format: a row per check
