@@ -50,6 +50,8 @@ def connect() -> grpc.Channel:
         ("grpc.http2.max_pings_without_data", 0),
         ("grpc.max_reconnect_backoff_ms", 2_000),
         ("grpc.enable_http_proxy", 0),
+        # A stream that the library repeats can hang for ever, so only `call` repeats calls.
+        ("grpc.enable_retries", 0),
     ]
     target = f"dns:///{ENDPOINTS[0]}"
     if len(ENDPOINTS) > 1:

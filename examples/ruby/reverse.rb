@@ -13,7 +13,9 @@ module Cluster
   TEMPORARY = [GRPC::Unavailable, GRPC::Aborted, GRPC::DeadlineExceeded, GRPC::Unknown, GRPC::Internal, GRPC::Cancelled].freeze
   OPTIONS = {
     'grpc.keepalive_time_ms' => 10_000, 'grpc.keepalive_timeout_ms' => 5000, 'grpc.http2.ping_timeout_ms' => 5000,
-    'grpc.http2.max_pings_without_data' => 0, 'grpc.max_reconnect_backoff_ms' => 2000, 'grpc.enable_http_proxy' => 0
+    'grpc.http2.max_pings_without_data' => 0, 'grpc.max_reconnect_backoff_ms' => 2000, 'grpc.enable_http_proxy' => 0,
+    # A stream that the library repeats can hang for ever, so only this program repeats calls.
+    'grpc.enable_retries' => 0
   }.freeze
   CA = ENV.fetch('GEARMESH_TLS_CA', nil)
   METADATA = CA && ENV['GEARMESH_TOKEN'] ? { 'authorization' => "Bearer #{ENV['GEARMESH_TOKEN']}" } : {}

@@ -3,9 +3,13 @@
  * and with the certificates of docs/operating/deployment.md. `.ci/run long stubs` runs the whole table.
  */
 import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { appendFileSync, cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http2';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, it, type TestContext } from 'vitest';
 import { gearmesh } from '../support/cli.js';
 import { stubsPython } from '../support/python.js';
@@ -109,6 +113,28 @@ async function launchWithTls(cluster: RealCluster): Promise<Record<string, strin
   cluster.useCredentials({ tls: { ca: readFileSync(ca, 'utf8') }, token });
   await cluster.launch();
   return { GEARMESH_TLS_CA: ca, GEARMESH_TOKEN: token };
+}
+
+/** Starts a server that accepts a job, refuses its watch with GOAWAY, and stops. Returns its address. */
+async function startRefusingServer(): Promise<string> {
+  const server = createServer().on('stream', (stream, { ':path': path }) => {
+    const type = { 'content-type': 'application/grpc' };
+    stream.on('error', () => {}).resume();
+    stream.on('end', () => {
+      if (path!.endsWith('/WatchJob')) {
+        stream.session!.goaway(0, stream.id! - 2);
+        server.close();
+      } else if (path!.endsWith('/SubmitJob')) {
+        stream.respond(type, { waitForTrailers: true });
+        // The five bytes are an empty message.
+        stream
+          .on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': status.OK }))
+          .end(Buffer.alloc(5));
+      } else stream.respond({ ...type, 'grpc-status': status.UNIMPLEMENTED }, { endStream: true });
+    });
+  });
+  await once(server.listen(0, '127.0.0.1').unref(), 'listening');
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
 describe.for(byTier<Language[]>(['python'], ['python', 'java', 'ruby', 'rust']))(
@@ -215,6 +241,13 @@ describe.for(byTier<Language[]>(['python'], ['python', 'java', 'ruby', 'rust']))
       heal();
       await cluster.ready();
     }
+
+    it.skipIf(isMissing)('repeats a watch whose node stops before the first event', async (context) => {
+      const environment = { ...common, GEARMESH_ENDPOINT: await startRefusingServer() };
+      const submitter = new ShellLine(submit, { cwd, environment });
+      context.onTestFinished(async () => void (await submitter.stop('SIGKILL')));
+      await submitter.printed(/trying again/);
+    });
 
     it.skipIf(isMissing).concurrent.for(WAYS)(
       'passes the faults of a node with $security and $way',
