@@ -47,7 +47,7 @@ const TIMED = [
   'test/compat/releases/{rollout,upgrade}.test.ts',
 ];
 
-/** The longest file with real processes. Projects start in the order of their names, so it does not run alone at the end. */
+/** The tests of the package. Unlike other tests of real processes, `.ci/run` runs them with the installed Node.js. */
 const INSTALL = ['test/integration/install/*.test.ts'];
 
 /** Tests of real clusters that only `.ci/run long` runs, because they take minutes. Other files test the same features. */
