@@ -39,8 +39,8 @@ const NO_METHOD = 'The server does not implement the method';
 
 /** Message of grpc-js for a request that exceeds the size limit of a proxy. A node never sends this status. */
 const PROXY_LIMIT = 'Received HTTP status code 413';
-/** Message of grpc-js for a stream that a proxy ended after the response had begun. */
-const PROXY_RESET = /^Received RST_STREAM with code 2\b/;
+/** Messages of grpc-js for a stream that a proxy ended after the response had begun. The second one occurs during a write. */
+const PROXY_RESET = /^Received RST_STREAM with code 2\b|^Write error: .*\bNGHTTP2_INTERNAL_ERROR$/;
 /** Message of grpc-js for a stream that was reset with ENHANCE_YOUR_CALM, possibly after the request was processed. */
 const OVERLOAD_RESET = 'Bandwidth exhausted';
 

@@ -183,7 +183,9 @@ test.each([
   ['NGHTTP2_INTERNAL_ERROR', 'UNKNOWN'],
 ])('a call that ends with %s while its request is written has the outcome %s', (code, outcome) => {
   const details = `Write error: Stream closed with error code ${code}`;
-  expect(errorOfCall({ code: status.UNAVAILABLE, details, metadata: new Metadata() }).outcome).toBe(outcome);
+  const error = errorOfCall({ code: status.UNAVAILABLE, details, metadata: new Metadata() });
+  expect(error.outcome).toBe(outcome);
+  expect(error.message.includes('if a proxy is in between')).toBe(code === 'NGHTTP2_INTERNAL_ERROR');
 });
 
 test('every status without the ErrorInfo of a node has an unknown outcome', () => {
