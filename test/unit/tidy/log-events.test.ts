@@ -7,6 +7,7 @@ const EVENTS = Object.keys(LOG_EVENTS);
 /** Names that look like events but are not: options of gRPC channels, and a file of cgroups. */
 const OTHERS = [
   'enable_http_proxy',
+  'enable_retries',
   'keepalive_time_ms',
   'keepalive_timeout_ms',
   'default_authority',
