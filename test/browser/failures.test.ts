@@ -7,6 +7,7 @@ import type { Handler } from '../../src/worker/index.js';
 import { Snooze, Worker } from '../../src/worker/index.js';
 import { freePorts } from '../support/ports.js';
 import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
+import { withStack } from '../support/with-stack.js';
 import { NO_CHROMIUM } from './chromium.js';
 import { PATIENT, useStage } from './stage.js';
 
@@ -22,7 +23,7 @@ describe.skipIf(NO_CHROMIUM)('a night without the mail server', () => {
     const { to } = job.json<{ to: { address: string } }>();
     const body = to.address;
     context.log(`sending to ${body}`);
-    await fetch(`http://127.0.0.1:${port}/send`, { method: 'POST', body });
+    await fetch(`http://127.0.0.1:${port}/send`, { method: 'POST', body }).catch(withStack);
   };
 
   const link = (name: string | RegExp, within = 'main'): Promise<void> =>

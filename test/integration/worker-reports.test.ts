@@ -5,6 +5,7 @@ import { type Handler, type JobContext, Snooze, Worker, type WorkerOptions } fro
 import { Gate } from '../support/gate.js';
 import { freePorts } from '../support/ports.js';
 import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
+import { withStack } from '../support/with-stack.js';
 
 /** Goal: the stack, log, checkpoint and snooze of a handler reach its job. */
 let cluster: RealCluster;
@@ -44,7 +45,7 @@ function printedLines(): string[] {
 it('a failed fetch shows host, port and the line of the handler, in the same text each time', async () => {
   const [port] = await freePorts(1);
   await work('mail', async function sendMail(job) {
-    await fetch(`http://127.0.0.1:${port}/${job.id}`);
+    await fetch(`http://127.0.0.1:${port}/${job.id}`).catch(withStack);
   });
   const { error } = await ended('mail');
   expect(error).toMatchObject({ code: 'TypeError', message: 'fetch failed' });
