@@ -218,6 +218,13 @@ class SpillFiles implements OpenSpill {
     }
   }
 
+  retry(): void {
+    if (this.#retry === null) return;
+    this.#retry.cancel();
+    this.#retry = null;
+    this.#startWork();
+  }
+
   async whenDeleted(): Promise<void> {
     while (this.#deletable.length > 0 && this.#work !== null) await this.#progress();
   }
@@ -396,10 +403,7 @@ class SpillFiles implements OpenSpill {
       .catch((error: unknown) => {
         const { clock, log } = this.#options;
         log.warn('spill.write_failed', {}, (error as Error).message);
-        this.#retry = clock.setTimer(RETRY_MS, () => {
-          this.#retry = null;
-          this.#startWork();
-        });
+        this.#retry = clock.setTimer(RETRY_MS, () => this.retry());
       })
       .finally(() => {
         this.#work = null;

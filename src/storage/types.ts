@@ -182,6 +182,8 @@ export interface OpenSpill extends SpillStore {
   onRead: (() => void) | null;
   /** The store accepts nothing more once its files have grown by `bytes`, which may be negative. Default: no limit. */
   setRoom(bytes: number): void;
+  /** Repeats a failed write now instead of after its delay, because space may have become free. */
+  retry(): void;
   /**
    * Lets the store select files to be emptied. Before the first call it selects none, because moved data needs room. `roomBytes` is
    * for a nearly full disk: the store then selects the files that are less than half used, as far as their data fits into that room.

@@ -237,11 +237,12 @@ export class Engine {
         this.#openSequencer(entry.term);
       },
       applied: (index) => this.#applied(index),
-      // A start reads the log faster than the jobs in it move to disk.
-      pause: () =>
-        core.appliedIndex < parts.servesFrom && (core.needsSpilling || !parts.spill.accepts)
-          ? parts.spill.whenAccepting()
-          : null,
+      pause: () => {
+        if (core.appliedIndex >= parts.servesFrom) return null;
+        // A start reads the log faster than the jobs in it move to disk. A snapshot can take all their space until it ends.
+        if (cluster.isDiskLow && this.snapshots.taking !== null) return this.snapshots.taking;
+        return core.needsSpilling || !parts.spill.accepts ? parts.spill.whenAccepting() : null;
+      },
       reads: (confirmed) => reads.confirmed(confirmed),
       standing: (standing) => this.#standingChanged(standing),
       install: (output) => applier.install(output),

@@ -28,7 +28,10 @@ export interface SnapshotsParts {
   readonly consensus: Consensus;
   readonly wal: Wal;
   readonly store: SnapshotStore;
-  readonly spill: Pick<OpenSpill, 'pageOf' | 'whenAccepting' | 'liveBytes' | 'unsharedBytes' | 'review'>;
+  readonly spill: Pick<
+    OpenSpill,
+    'pageOf' | 'whenAccepting' | 'liveBytes' | 'unsharedBytes' | 'review' | 'retry'
+  >;
   readonly transport: Transport;
   readonly clock: Clock;
   readonly log: Log;
@@ -103,6 +106,10 @@ export class Snapshots {
     return (this.#parts.clock.monotonicMs() - this.#takenMs) / 1000;
   }
 
+  get taking(): Promise<void> | null {
+    return this.#taking;
+  }
+
   get busy(): boolean {
     return this.#taking !== null || this.#sender.busy;
   }
@@ -167,6 +174,7 @@ export class Snapshots {
       .finally(() => {
         this.#taking = null;
         this.#parts.turns.end();
+        this.#parts.spill.retry();
       });
     return this.#taking;
   }

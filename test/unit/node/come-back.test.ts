@@ -107,6 +107,31 @@ describe('a restart', () => {
     expect(peak).toBeGreaterThan(0);
     expect(peak).toBeLessThan(24 * MiB);
   });
+
+  it('does so too while a snapshot that does not fit fills the disk', async () => {
+    const cluster = await formed({ snapshotLogBytes: 256 * MiB, diskReserveBytes: 64 * MiB }, rejectLinks);
+    const node = cluster.nodes[0]!;
+    await backlog(cluster, 128 * MiB, [250_000]);
+    node.disk.sizeBytes = node.disk.bytes + 2 * MiB;
+    let spilled = 0;
+    const wait = (ms: number) => new Promise<void>((resolve) => node.clock!.setTimer(ms, resolve));
+    node.stalls.add(({ kind, path, bytes }) => {
+      if (kind === 'remove' && path.includes('/snapshots/')) return wait(100);
+      if (kind !== 'write' || !path.includes('/spill/')) return null;
+      spilled += bytes;
+      // The snapshot begins after a second, when half of the jobs are spilled.
+      return spilled > 50 * MiB ? wait(Math.ceil(bytes / 10_000)) : null;
+    });
+    let peak = 0;
+    cluster.onApplied = () => {
+      peak = Math.max(peak, node.node?.booted?.core.counts().payloadBytes ?? 0);
+    };
+    node.kill();
+    node.boot();
+    await waitFor(cluster, () => whyNotAtRest(cluster));
+    expect(node.disk.refusedWritesOf('/spill/')).toBeGreaterThan(0);
+    expect(peak).toBeLessThan(24 * MiB);
+  });
 });
 
 describe('large payloads are on the disk once', () => {
