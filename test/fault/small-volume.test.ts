@@ -62,6 +62,12 @@ function planOf(seed: number) {
 }
 type Plan = ReturnType<typeof planOf>;
 
+/** True if the last snapshot of the node did not fit. Guarantee 13 states what is not promised then. */
+function lacksRoom(node: RealNode): boolean {
+  const log = node.log();
+  return log.lastIndexOf('snapshot.disk_full') > log.lastIndexOf('snapshot.taken');
+}
+
 class Run {
   readonly #plan: Plan;
   readonly #cluster: RealCluster;
@@ -252,7 +258,8 @@ class Run {
   async #restart(nodes: readonly RealNode[], signal: NodeJS.Signals): Promise<void> {
     for (const node of nodes) this.#down.add(node);
     await Promise.all(nodes.map((node) => node.end(signal)));
-    const logged = nodes.map((node) => node.log().length);
+    // Each further try of a snapshot that does not fit fills the volume for a moment.
+    const logged = nodes.map((node) => (lacksRoom(node) ? Infinity : node.log().length));
     for (const node of nodes) node.start();
     this.#down.clear();
     await this.#allServe();
@@ -267,7 +274,11 @@ class Run {
     for (const name of readdirSync(node.directory)) rmSync(join(node.directory, name), { recursive: true });
     node.start();
     this.#down.clear();
+    let tries = 0;
     await this.#until(`${node.name} is replaced`, async () => {
+      // The new member needs a new snapshot. If that does not fit, the manual asks to delete more jobs.
+      if (tries++ > 0 && lacksRoom(await this.#cluster.leader()))
+        for (const fn of ['first', 'second']) await this.#client.queues.purge(fn);
       await this.#client.cluster.replace(node.name, { timeoutMs: 20_000 });
       return true;
     });
