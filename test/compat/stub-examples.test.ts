@@ -142,6 +142,7 @@ describe.for(byTier<Language[]>(['python'], ['python', 'java', 'ruby', 'rust']))
   (language) => {
     const example = EXAMPLES[language];
     const isMissing = !REQUIRED && spawnSync(example.probe, { shell: true }).status !== 0;
+    const skipped = isMissing ? ` (skipped: the tools of ${language} are missing)` : '';
     const block = codeBlocks(page('using/grpc.md'), 'sh').find((one) =>
       one.startsWith(`cd examples/${language}\n`),
     )!;
@@ -242,7 +243,7 @@ describe.for(byTier<Language[]>(['python'], ['python', 'java', 'ruby', 'rust']))
       await cluster.ready();
     }
 
-    it.skipIf(isMissing)('repeats a watch whose node stops before the first event', async (context) => {
+    it.skipIf(isMissing)(`repeats a watch whose node stops before the first event${skipped}`, async (context) => {
       const environment = { ...common, GEARMESH_ENDPOINT: await startRefusingServer() };
       const submitter = new ShellLine(submit, { cwd, environment });
       context.onTestFinished(async () => void (await submitter.stop('SIGKILL')));
@@ -250,7 +251,7 @@ describe.for(byTier<Language[]>(['python'], ['python', 'java', 'ruby', 'rust']))
     });
 
     it.skipIf(isMissing).concurrent.for(WAYS)(
-      'passes the faults of a node with $security and $way',
+      `passes the faults of a node with $security and $way${skipped}`,
       async ({ security, way }, context) => {
         const split = await prepareSplitCluster();
         context.onTestFinished(() => split.cluster.remove());
