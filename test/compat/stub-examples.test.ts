@@ -243,12 +243,15 @@ describe.for(byTier<Language[]>(['python'], ['python', 'java', 'ruby', 'rust']))
       await cluster.ready();
     }
 
-    it.skipIf(isMissing)(`repeats a watch whose node stops before the first event${skipped}`, async (context) => {
-      const environment = { ...common, GEARMESH_ENDPOINT: await startRefusingServer() };
-      const submitter = new ShellLine(submit, { cwd, environment });
-      context.onTestFinished(async () => void (await submitter.stop('SIGKILL')));
-      await submitter.printed(/trying again/);
-    });
+    it.skipIf(isMissing)(
+      `repeats a watch whose node stops before the first event${skipped}`,
+      async (context) => {
+        const environment = { ...common, GEARMESH_ENDPOINT: await startRefusingServer() };
+        const submitter = new ShellLine(submit, { cwd, environment });
+        context.onTestFinished(async () => void (await submitter.stop('SIGKILL')));
+        await submitter.printed(/trying again/);
+      },
+    );
 
     it.skipIf(isMissing).concurrent.for(WAYS)(
       `passes the faults of a node with $security and $way${skipped}`,
