@@ -167,7 +167,11 @@ class SegmentedWal implements Wal {
       this.#mark = { index: mark.index, term: mark.term };
       this.#hardState = hardState;
       this.#lastIndex = mark.index;
-      await this.#roll();
+      await this.#roll().catch((error: unknown) => {
+        // The snapshot may have taken the space of the next segment. A reset in the active one frees all older ones.
+        const isFull = error instanceof StorageError && error.code === 'FULL';
+        if (!isFull || !this.#acceptsEmptyBatch()) throw error;
+      });
       released = this.#segments.splice(0, this.#segments.length - 1);
       this.#index.clear();
       await this.#write([], 0, 0, 0, true);
@@ -334,12 +338,16 @@ class SegmentedWal implements Wal {
    */
   async #seal(): Promise<void> {
     const hasUnwritten = this.#pending.length > 0 || this.#hasUnwrittenState;
-    if (this.#hasFailedWrite || this.#damaged || this.#sealed || hasUnwritten || this.#segments.length === 0)
-      return;
-    const { capacity, end } = this.#active();
-    if (end === BLOCK || end + BATCH_HEADER > capacity) return;
+    if (this.#hasFailedWrite || this.#sealed || hasUnwritten || !this.#acceptsEmptyBatch()) return;
     await this.#write([], 0, 0, 0, false);
     this.#sealed = true;
+  }
+
+  /** True if an empty write batch fits after the newest one, and the next start would read it there. */
+  #acceptsEmptyBatch(): boolean {
+    if (this.#damaged || this.#segments.length === 0) return false;
+    const { capacity, end } = this.#active();
+    return end > BLOCK && end + BATCH_HEADER <= capacity;
   }
 
   #active(): Segment {

@@ -1,11 +1,12 @@
 /** Runs a workload on a disk on which one chosen call fails, or all calls from that call on. */
 
 import { StorageError } from '../../src/storage/index.js';
+import type { Wal } from '../../src/storage/types.js';
 import { MemoryDisk } from '../simulator/memory-disk.js';
 import { type Counted, type FailureMode, type Fault, FaultyDisk } from '../support/faulty-disk.js';
 import { seeded } from '../unit/storage/support.js';
 import { settingOf } from './crashes.js';
-import { type Setting, Violation } from './examine.js';
+import { openAll, type Setting, Violation } from './examine.js';
 import type { Expected } from './models.js';
 import { type Step, Workload } from './workload.js';
 
@@ -51,6 +52,16 @@ function checkMessage(error: unknown, fault: Fault): 'FULL' | 'FAILED' {
     throw new Violation(`unclear message: ${error.message}`);
   }
   return error.code;
+}
+
+async function acceptsWrite(wal: Wal): Promise<boolean> {
+  try {
+    wal.append({ term: 1_000, vote: 0, commit: 0 }, []);
+    await wal.sync();
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 class Faulted {
@@ -108,21 +119,12 @@ class Faulted {
 
   /** Checks that the log accepts nothing after a failed write or sync, because it is unknown which data is on the disk. */
   async #checkLogRefuses(): Promise<void> {
-    const { wal } = this.workload.opened;
-    const again = (async () => {
-      wal.append({ term: 1_000, vote: 0, commit: 0 }, []);
-      await wal.sync();
-    })();
-    const refused = await again.then(
-      () => false,
-      () => true,
-    );
-    if (!refused) throw new Violation('the log accepted data after a failed append');
+    if (await acceptsWrite(this.workload.opened.wal))
+      throw new Violation('the log accepted data after a failed append');
   }
 
   /** Checks that the next start finds all acknowledged data and the node can continue. */
   async check(): Promise<void> {
-    const { expected } = this.workload;
     const afterwards: [string, (disk: MemoryDisk) => void][] = [
       ['the process is restarted', (disk) => disk.stop()],
       ['power fails and all unsynced data is lost', (disk) => disk.crashKeeping(NOTHING_KEPT)],
@@ -134,7 +136,7 @@ class Faulted {
     for (const [what, simulate] of afterwards) {
       const disk = this.memory.copy();
       simulate(disk);
-      await this.#startOnFullDisk(disk, expected);
+      const expected = await this.#startOnFullDisk(disk, this.workload.expected);
       const workload = new Workload(
         () => {
           disk.stop();
@@ -155,16 +157,24 @@ class Faulted {
     }
   }
 
-  /** Starts again on a disk that is still full. If the disk already has a log, the start must succeed without free space. */
-  async #startOnFullDisk(disk: MemoryDisk, expected: Expected): Promise<void> {
-    if (this.#fault?.how !== 'full') return;
+  /**
+   * Starts again on a disk that is still full. If the disk already has a log, it must open without free space. The start may then
+   * fail only if the log has no room for any write. Returns what the next start may find, because this one can reset the log.
+   */
+  async #startOnFullDisk(disk: MemoryDisk, expected: Expected): Promise<Expected> {
+    if (this.#fault?.how !== 'full') return expected;
+    const before = disk.copy();
     const hadLog = expected.log[0]!.hardState !== null;
     const workload = new Workload(() => disk.mount(), seeded(3), settingOf(this.#seed + 13), expected);
-    await workload.start().catch((error) => {
-      if (hadLog || checkMessage(error, this.#fault!) !== 'FULL') throw error;
+    await workload.start().catch(async (error) => {
+      if (checkMessage(error, this.#fault!) !== 'FULL') throw error;
+      if (!hadLog) return;
+      const { wal } = await openAll(before.mount(), settingOf(this.#seed + 13));
+      if (await acceptsWrite(wal)) throw error;
     });
     disk.stop();
     disk.fullAfter(Number.POSITIVE_INFINITY);
+    return workload.expected;
   }
 }
 

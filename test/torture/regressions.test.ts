@@ -7,6 +7,7 @@ import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { describe, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../src/base/log.js';
 import { openDataDirectory, openSnapshots, realDisk } from '../../src/storage/index.js';
+import { segmentName } from '../../src/storage/wal-format.js';
 import type { DiskOperation } from '../simulator/memory-disk.js';
 import { MemoryDisk } from '../simulator/memory-disk.js';
 import { entries, inTemporaryDirectory, openLog, seeded, state } from '../unit/storage/support.js';
@@ -216,4 +217,46 @@ it('two torn writes of one entry at the start of a segment lose no vote that was
     disk.crashKeeping({ names: [], files });
   }
   expect((await open()).recovery).toMatchObject({ hardState: state(2), damage: null });
+});
+
+describe('a log on a disk without space for its next segment', () => {
+  const OPTIONS = { segmentBytes: 8 * 4096 };
+
+  /** Writes ten entries, of which the second segment has three. */
+  async function filled() {
+    const disk = new MemoryDisk();
+    const { wal } = await openLog(disk, OPTIONS);
+    for (let index = 1; index <= 10; index++) {
+      wal.append(state(1), entries(index, index));
+      await wal.sync();
+    }
+    await wal.setSpace('none');
+    disk.fullAfter(0);
+    return { disk, wal };
+  }
+
+  it.for([2, 9, 50])('is reset to a snapshot at %i, and continues in the freed space', async (index) => {
+    const { disk, wal } = await filled();
+    const mark = { index, term: 2 };
+    await wal.reset(mark, state(2));
+    const later = entries(index + 1, index + 6, 2);
+    for (const entry of later) {
+      wal.append(null, [entry]);
+      await wal.sync();
+    }
+    expect(wal.read(index + 1, index + 6, Infinity)).toEqual(later);
+    disk.crashKeeping(NOTHING_KEPT);
+    const { recovery } = await openLog(disk, OPTIONS);
+    expect(recovery).toMatchObject({ mark, hardState: state(2), entries: later, damage: null });
+  });
+
+  it('rejects a reset behind damage, where no start would find it', async () => {
+    const { disk, wal } = await filled();
+    await wal.close();
+    const file = await disk.mount().open(`/wal/${segmentName(1)}`, { create: false });
+    await file.write([Buffer.alloc(4096)], 2 * 4096);
+    const damaged = await openLog(disk, OPTIONS);
+    expect(damaged.recovery.damage).not.toBeNull();
+    await expect(damaged.wal.reset({ index: 50, term: 2 }, state(2))).rejects.toMatchObject({ code: 'FULL' });
+  });
 });
