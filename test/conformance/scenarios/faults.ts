@@ -115,6 +115,8 @@ export const FAULTS: Record<string, Scenario> = {
     await scene.until('a first job', () => probe().then(Boolean, () => false));
     const { jobId } = await client.submit('f', Buffer.from('held'), { retry: { initialBackoffMs: 1 } });
     const old = await adapter.event('job', { id: jobId });
+    // A worker that changes its node just before the pause gets the grace period of that moment, which must end within the test.
+    await client.cluster.changeSettings({ sessionGraceMs: scene.waitMs / 4 });
     // The result follows the acknowledgement of the first job, whose attempt therefore counts.
     await client.run('f', Buffer.from(BULKY), { signal: AbortSignal.timeout(scene.waitMs) }).result;
     adapter.signal('SIGSTOP');
