@@ -215,8 +215,11 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP', () => {
       const { child, ended } = app.start(...work);
       await app.noted('a');
       const leaseEnd = async () => (await app.jobs())[0]!.leaseEndsAt!;
-      const first = await leaseEnd();
-      await until(WAIT_MS, async () => (await leaseEnd()).getTime() !== first.getTime());
+      const { id, namespace, leaseToken, leaseEndsAt: first } = (await app.jobs())[0]!;
+      // An extension by the heartbeat keeps the end within its second, so it shows only after the end was moved.
+      const path = `/v1/jobs/${id}/extend?namespace=${namespace}&lease=${leaseToken}&for=10m`;
+      expect((await fetch(`http://${cluster.nodes[0]!.http}${path}`, { method: 'POST' })).status).toBe(204);
+      await until(WAIT_MS, async () => Math.round(minutesUntil(await leaseEnd()) / 10) !== 1);
       const ends = [first, await leaseEnd()];
       child.kill('SIGKILL');
       await ended;
