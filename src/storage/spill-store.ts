@@ -241,7 +241,11 @@ class SpillFiles implements OpenSpill {
   async #close(): Promise<void> {
     this.#retry?.cancel();
     await this.#work;
-    for (const { file } of [...this.#files.values(), ...this.#deletable]) await file?.close();
+    try {
+      for (const { file } of [...this.#files.values(), ...this.#deletable]) await file?.close();
+    } catch (error) {
+      throw diskError('closing the spill files', error);
+    }
   }
 
   #fileOf(handle: number): SpillFile {
