@@ -42,6 +42,10 @@ export function systemCode(cause: unknown): string {
   return cause instanceof Error && 'code' in cause ? String(cause.code) : '';
 }
 
+export function lacksSpace(error: unknown): boolean {
+  return error instanceof StorageError && error.code === 'FULL';
+}
+
 /** True if a file could not be opened because the process or the system has no free file descriptor. */
 export function lacksDescriptors(error: unknown): boolean {
   return ['EMFILE', 'ENFILE'].includes(systemCode(error instanceof StorageError ? error.cause : error));

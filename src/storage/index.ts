@@ -5,7 +5,7 @@ export { createBodyStore } from './body-store.js';
 export type { DataDirectory } from './data-directory.js';
 export { openDataDirectory } from './data-directory.js';
 export type { Disk, DiskFile } from './disk.js';
-export { lacksDescriptors, StorageError } from './errors.js';
+export { lacksDescriptors, lacksSpace, StorageError } from './errors.js';
 export { readOnlyDisk } from './read-only-disk.js';
 export { realDisk } from './real-disk.js';
 export { openSalvage } from './salvage.js';

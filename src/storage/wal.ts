@@ -3,7 +3,7 @@ import type { Log } from '../base/log.js';
 import type { Random } from '../base/random.js';
 import type { HardState, LogEntry } from '../consensus/types.js';
 import { type Disk, SYNC_BYTES } from './disk.js';
-import { diskError, StorageError } from './errors.js';
+import { diskError, lacksSpace, StorageError } from './errors.js';
 import type { LogSpace, Wal, WalRecovery } from './types.js';
 import {
   BATCH_HEADER,
@@ -169,8 +169,7 @@ class SegmentedWal implements Wal {
       this.#lastIndex = mark.index;
       await this.#roll().catch((error: unknown) => {
         // The snapshot may have taken the space of the next segment. A reset in the active one frees all older ones.
-        const isFull = error instanceof StorageError && error.code === 'FULL';
-        if (!isFull || !this.#acceptsEmptyBatch()) throw error;
+        if (!lacksSpace(error) || !this.#acceptsEmptyBatch()) throw error;
       });
       released = this.#segments.splice(0, this.#segments.length - 1);
       this.#index.clear();

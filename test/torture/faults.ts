@@ -1,6 +1,6 @@
 /** Runs a workload on a disk on which one chosen call fails, or all calls from that call on. */
 
-import { StorageError } from '../../src/storage/index.js';
+import { lacksSpace, StorageError } from '../../src/storage/index.js';
 import type { Wal } from '../../src/storage/types.js';
 import { MemoryDisk } from '../simulator/memory-disk.js';
 import { type Counted, type FailureMode, type Fault, FaultyDisk } from '../support/faulty-disk.js';
@@ -54,13 +54,14 @@ function checkMessage(error: unknown, fault: Fault): 'FULL' | 'FAILED' {
   return error.code;
 }
 
-async function acceptsWrite(wal: Wal): Promise<boolean> {
+/** Returns the error with which the log rejects its smallest write, or null. */
+async function errorOfWrite(wal: Wal): Promise<unknown> {
   try {
     wal.append({ term: 1_000, vote: 0, commit: 0 }, []);
     await wal.sync();
-    return true;
-  } catch {
-    return false;
+    return null;
+  } catch (error) {
+    return error;
   }
 }
 
@@ -119,7 +120,7 @@ class Faulted {
 
   /** Checks that the log accepts nothing after a failed write or sync, because it is unknown which data is on the disk. */
   async #checkLogRefuses(): Promise<void> {
-    if (await acceptsWrite(this.workload.opened.wal))
+    if ((await errorOfWrite(this.workload.opened.wal)) === null)
       throw new Violation('the log accepted data after a failed append');
   }
 
@@ -170,7 +171,7 @@ class Faulted {
       if (checkMessage(error, this.#fault!) !== 'FULL') throw error;
       if (!hadLog) return;
       const { wal } = await openAll(before.mount(), settingOf(this.#seed + 13));
-      if (await acceptsWrite(wal)) throw error;
+      if (!lacksSpace(await errorOfWrite(wal))) throw error;
     });
     disk.stop();
     disk.fullAfter(Number.POSITIVE_INFINITY);

@@ -1,7 +1,7 @@
 import type { PeerFrame } from '../../peer/types.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { BlobCount, BlobRef } from '../../state/types.js';
-import type { BlobDraft, StoredBlob } from '../../storage/index.js';
+import { type BlobDraft, lacksSpace, type StoredBlob } from '../../storage/index.js';
 import type { BlobWriter, CallOptions } from '../contract/interface.js';
 import { BlobClaims } from './claims.js';
 import {
@@ -13,7 +13,6 @@ import {
   ENOUGH_COPIES,
   isBroken,
   isDamaged,
-  isFull,
   isMismatch,
   limitError,
   MISMATCH,
@@ -457,7 +456,7 @@ export class Blobs {
 
   #diskError(error: unknown): GearmeshError {
     const { fatal, diskReserveBytes } = this.#parts;
-    if (isFull(error)) return diskFullError(diskReserveBytes);
+    if (lacksSpace(error)) return diskFullError(diskReserveBytes);
     if (isBroken(error) && !this.#stopped) fatal(error);
     return new GearmeshError('SHUTTING_DOWN', { message: (error as Error).message });
   }

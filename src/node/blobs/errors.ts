@@ -64,10 +64,6 @@ export function noMajority(): GearmeshError {
   });
 }
 
-export function isFull(error: unknown): boolean {
-  return error instanceof StorageError && error.code === 'FULL';
-}
-
 /**
  * True if a write or sync failed, for a reason other than a full disk. The operation must not be retried, because the content of
  * the disk is no longer reliable.

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import { GearmeshError } from '../../state/errors.js';
 import type { BlobCount, BlobRef } from '../../state/types.js';
-import { BLOB_CHUNK_BYTES, type BlobDraft } from '../../storage/index.js';
+import { BLOB_CHUNK_BYTES, type BlobDraft, lacksSpace } from '../../storage/index.js';
 import type { BlobWriter } from '../contract/interface.js';
-import { diskFullError, isBroken, isFull, limitError, noMajority } from './errors.js';
+import { diskFullError, isBroken, limitError, noMajority } from './errors.js';
 import { type BlobsParts, Notifier } from './parts.js';
 import { Spread } from './spread.js';
 import { type BlobEnd, type BlobSource, type BlobTransfers, WINDOW_CHUNKS } from './transfers.js';
@@ -248,7 +248,7 @@ export class Upload implements BlobWriter {
 
   #failed(error: unknown): void {
     const { diskReserveBytes, fatal } = this.#host.parts;
-    if (isFull(error)) {
+    if (lacksSpace(error)) {
       this.fail(diskFullError(diskReserveBytes));
       return;
     }

@@ -1,6 +1,6 @@
 import type { Log } from '../../base/log.js';
 import type { Clock, Timer } from '../../base/time/clock.js';
-import { lacksDescriptors, StorageError } from '../../storage/index.js';
+import { lacksDescriptors, lacksSpace } from '../../storage/index.js';
 import type { NodeObserver } from '../contract/options.js';
 
 /** Delay before the next snapshot after the first failure. It doubles with each further failure, up to `DELAY_MAX_MS`. */
@@ -41,7 +41,7 @@ export class FullDisk {
    * Starts the delay if `error` has one of these causes, and logs it with `fields`. Returns false for any other error.
    */
   handle(error: unknown, fields: { readonly index: number; readonly from?: string }): boolean {
-    const isFull = error instanceof StorageError && error.code === 'FULL';
+    const isFull = lacksSpace(error);
     if (!isFull && !lacksDescriptors(error)) return false;
     this.failure = isFull ? fields : null;
     const reason = (error as Error).message;
