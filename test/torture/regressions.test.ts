@@ -250,6 +250,29 @@ describe('a log on a disk without space for its next segment', () => {
     expect(recovery).toMatchObject({ mark, hardState: state(2), entries: later, damage: null });
   });
 
+  it('has all its entries or the reset, if power fails at any point of a reset', async () => {
+    const mark = { index: 9, term: 2 };
+    const before = { hardState: state(1), entries: entries(1, 10), damage: null };
+    const after = { mark, hardState: state(2), entries: [], damage: null };
+    const outcomes = new Set<object>();
+    for (let point = 1, isDone = false; !isDone; point++) {
+      const { disk, wal } = await filled();
+      let left = point;
+      disk.before = () => void (--left === 0 && disk.stop());
+      await wal.reset(mark, state(2)).catch(() => {});
+      isDone = left > 0;
+      for (let seed = 1; seed <= 8; seed++) {
+        const copy = disk.copy();
+        copy.crash({ random: seeded(seed), tear: true });
+        const { recovery } = await openLog(copy, OPTIONS);
+        const expected = isDone || recovery.mark.index === mark.index ? after : before;
+        expect(recovery, `point ${point}, seed ${seed}`).toMatchObject(expected);
+        if (!isDone) outcomes.add(expected);
+      }
+    }
+    expect(outcomes.size).toBe(2);
+  });
+
   it('rejects a reset behind damage, where no start would find it', async () => {
     const { disk, wal } = await filled();
     await wal.close();
