@@ -32,6 +32,7 @@ export class EndpointPool {
   }
 
   link(endpoint: number, track: number): Link {
+    if (this.#closed) throw closedError('NOT_APPLIED');
     const key = `${track}/${endpoint}`;
     let link = this.#links.get(key);
     if (link === undefined) {

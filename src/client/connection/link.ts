@@ -3,6 +3,7 @@ import { type ChannelOptions, Client, connectivityState, Metadata } from '@grpc/
 import { FitnessServiceService } from '../../../proto/gen/gearmesh/v1/fitness.js';
 import { closedError } from '../../model/errors.js';
 import { isLoopback } from './addresses.js';
+import { closeChannel, isClosed, isReady, tryToConnect, whenReady } from './channel.js';
 import { ConnectError, type ConnectFailure, connectFailureOf } from './connect-error.js';
 import type { Credentials } from './credentials.js';
 import { Handshakes } from './handshakes.js';
@@ -96,18 +97,13 @@ const usages = new WeakMap<Client, Usage>();
  * waited, for example between an upload and its submission. grpc-js would throw a plain Error.
  */
 export function metadataFor(client: Client): Metadata {
-  if (client.getChannel().getConnectivityState(false) === connectivityState.SHUTDOWN)
-    throw new ConnectError('the connection was closed before the call', false);
+  if (isClosed(client)) throw new ConnectError('the connection was closed before the call', false);
   return usages.get(client)?.credentials.metadata() ?? new Metadata();
 }
 
 /** Undefined for a connection that belongs to no link. */
 export function monitorOf(client: Client): Monitor | undefined {
   return usages.get(client)?.monitor;
-}
-
-function isReady(client: Client): boolean {
-  return client.getChannel().getConnectivityState(false) === connectivityState.READY;
 }
 
 /** Null if the channel is not ready, because a call would make it connect. */
@@ -142,7 +138,7 @@ export interface Probe {
 function closeClient(client: Client): void {
   clearTimeout(usages.get(client)!.unusedTimer);
   monitorOf(client)!.stop();
-  client.close();
+  closeChannel(client);
 }
 
 /** True if the certificates have changed since the connection was opened. */
@@ -262,7 +258,7 @@ export class Link {
     // Behind a single name, a search needs the other addresses.
     const client = this.#make(this.#options.credentials, this.#options.endpoints.length > 1);
     const monitor = monitorOf(client)!;
-    client.waitForReady(Infinity, () => monitor.open());
+    whenReady(client, () => monitor.open());
     return {
       get isFit() {
         return monitor.isFit;
@@ -281,7 +277,7 @@ export class Link {
 
   close(): void {
     this.#closed = true;
-    this.#connecting?.close();
+    if (this.#connecting !== null) closeChannel(this.#connecting);
     for (const client of this.#clients.splice(0)) closeClient(client);
   }
 
@@ -356,7 +352,7 @@ export class Link {
   async #offersTls(): Promise<boolean> {
     const client = this.#make(TlsSettings.of({}));
     const failure = await this.#connect(client);
-    client.close();
+    closeChannel(client);
     return failure === null || (failure.tls !== undefined && failure.tls !== 'not-offered');
   }
 
@@ -412,7 +408,7 @@ export class Link {
     let wasLookingUp = false;
     let failure: ConnectFailure = { kind: 'silent', why: `no answer within ${connectTimeoutMs} ms` };
     for (;;) {
-      const state = channel.getConnectivityState(true);
+      const state = tryToConnect(client);
       if (state === connectivityState.READY) return null;
       if (state === connectivityState.SHUTDOWN) break;
       if (state === connectivityState.TRANSIENT_FAILURE) {
@@ -441,7 +437,7 @@ export class Link {
       until = Math.min(handshakeUntil, Date.now() + timerMs(connectTimeoutMs));
     }
     // The next attempt needs a new channel, because a failed one waits for its own backoff.
-    client.close();
+    closeChannel(client);
     return failure;
   }
 }
