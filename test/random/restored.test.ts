@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { resumeRestored } from '../../src/state/commands/backups.js';
 import type { Core } from '../../src/state/index.js';
 import { flowViolations } from '../simulator/flow-invariants.js';
-import { seeds } from '../support/tier.js';
+import { byTier, seeds } from '../support/tier.js';
 import { accessContent } from '../unit/state/access-fixture.js';
 import { asFunction, type CoreFixture } from '../unit/state/fixture.js';
 import { seeded } from '../unit/storage/support.js';
@@ -20,7 +20,7 @@ function continued(history: RelationHistory, steps: number): CoreFixture {
 const pausedQueues = (core: Core): string[] =>
   core.queues(null).flatMap((queue) => (queue.paused ? [`${queue.namespace}/${queue.function}`] : []));
 
-it.each(seeds(1, 30))(
+it.each(seeds(byTier(1, 2), 30))(
   'a state that is restored at a random point keeps its jobs and can finish them (seed %i)',
   (seed) => {
     const { below } = seeded(seed);

@@ -195,11 +195,11 @@ class Pair {
 
 describe('a replica with most jobs on disk', () => {
   for (const [seed, memoryBytes] of [
-    [1, 0],
     [3, 200_000],
+    [1, 0],
     [2, 0],
     [4, 50_000],
-  ].slice(0, byTier(2, 4)) as [number, number][]) {
+  ].slice(0, byTier(1, 4)) as [number, number][]) {
     it(`is equal to one with all jobs in memory (${seed})`, () => {
       const pair = new Pair(seed, memoryBytes);
       pair.submit(300);

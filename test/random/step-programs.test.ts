@@ -7,7 +7,7 @@ import { type Handler, NonRetryableError, StepError, type Steps } from '../../sr
 import { withSteps } from '../../src/worker/steps/steps.js';
 import type { StepStore } from '../../src/worker/steps/types.js';
 import { SeededRandom } from '../simulator/random.js';
-import { seeds } from '../support/tier.js';
+import { byTier, seeds } from '../support/tier.js';
 
 /** `act` is a step with an effect that shows the text. A program returns the branches that it has taken. */
 type Program = (step: Steps, act: (name: string, text: string) => Promise<string>) => Promise<string>;
@@ -107,7 +107,7 @@ async function run(program: Program, dies: () => boolean) {
   }
 }
 
-it.each(seeds(150, 3_000))('program %i has the same effects with crashes', async (seed) => {
+it.each(seeds(byTier(50, 150), 3_000))('program %i has the same effects with crashes', async (seed) => {
   const random = new SeededRandom(seed);
   const program = programOf(random, 's', 3);
   const calm = await run(program, () => false);
@@ -117,13 +117,16 @@ it.each(seeds(150, 3_000))('program %i has the same effects with crashes', async
 });
 
 // A crash can cost an action its lead, so two runs can have different winners.
-it.each(seeds(100, 3_000))('program %i keeps the winners of step.race through crashes', async (seed) => {
-  const random = new SeededRandom(seed);
-  const program = programOf(random, 's', 3, true);
-  for (const permille of [0, 50, 300]) {
-    const { effects, conflicts, end } = await run(program, () => random.chance(permille));
-    expect(conflicts).toEqual([]);
-    expect([effects.get('s') ?? end]).toEqual([end]);
-    expect(end).not.toMatch(/INVALID_STEP|STEP_CHANGED/);
-  }
-});
+it.each(seeds(byTier(50, 100), 3_000))(
+  'program %i keeps the winners of step.race through crashes',
+  async (seed) => {
+    const random = new SeededRandom(seed);
+    const program = programOf(random, 's', 3, true);
+    for (const permille of [0, 50, 300]) {
+      const { effects, conflicts, end } = await run(program, () => random.chance(permille));
+      expect(conflicts).toEqual([]);
+      expect([effects.get('s') ?? end]).toEqual([end]);
+      expect(end).not.toMatch(/INVALID_STEP|STEP_CHANGED/);
+    }
+  },
+);
