@@ -38,8 +38,14 @@ const open = (seed: number, entry: string, test: TestContext) =>
 
 /** Replaces each worker that ends, as a supervisor does. */
 async function drain(app: Application, ...work: string[]): Promise<void> {
-  for (let starts = 0; starts < 100; starts++) if ((await app.start(...work).ended).code === DRAINED) return;
-  throw new Error('the workers keep ending');
+  let deaths = 0;
+  while (deaths < 100) {
+    const { code } = await app.start(...work).ended;
+    if (code === DRAINED) return;
+    // While a job waits for a lock, the speed of the machine decides how many workers reach `--max-jobs` and exit with 0.
+    if (code !== 0) deaths++;
+  }
+  throw new Error('the workers keep dying');
 }
 
 /** Groups the journal by job, because the drivers may order the retries of different jobs differently. */
