@@ -146,7 +146,7 @@ export function laravelPlan(seed: number, kind: Kind, breaksBatch: boolean, lock
     : [];
   return {
     code: items.join('\n'),
-    work: ['queue:work', '--queue=high,low', '--sleep=0.2', `--tries=${random.between(1, 3)}`, ...flags],
+    work: ['queue:work', '--queue=high,low', '--sleep=0.2', `--tries=${random.pick([1, 2, 3])}`, ...flags],
     connection: {
       queue: 'low',
       retry_after: kind === 'blocked' ? 1 : lockS + 3,
