@@ -30,7 +30,7 @@ export const payloadHandlers: Handlers<typeof PayloadServiceService> = {
   readStepValues,
 };
 
-/** One upload. Only its latest message is in memory. */
+/** One upload. Its messages are stored one at a time. */
 class Upload {
   readonly #deps: Deps;
   readonly #requests: RequestStream<UploadPayloadRequest>;

@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events';
+import { Readable } from 'node:stream';
 import {
   type Metadata,
   type ServerReadableStream,
@@ -249,6 +250,14 @@ export function serveStream<Q, A>(
   };
 }
 
+/**
+ * A paused call of grpc-js reads 16 further messages of any size, which no limit on memory counts. This lowers the number to one.
+ * grpc-js creates the stream, and has no option for it.
+ */
+function limitReadAhead(call: AnyCall): void {
+  if (call instanceof Readable) Reflect.get(call, '_readableState').highWaterMark = 1;
+}
+
 /** Bidirectional stream. */
 export class Duplex<Q, A> extends ResponseStream<A> {
   readonly #call: DuplexCall<Q | MalformedMessage>;
@@ -256,6 +265,7 @@ export class Duplex<Q, A> extends ResponseStream<A> {
   constructor(deps: Deps, method: string, encode: Encode<A>, call: DuplexCall<Q | MalformedMessage>) {
     super(deps, method, encode, call);
     this.#call = call;
+    limitReadAhead(call);
     // Each unanswered message can add a listener to the signal. 0 disables the warning about many listeners.
     setMaxListeners(0, this.signal);
     shareListener(this.signal);
@@ -313,6 +323,7 @@ export class RequestStream<Q> extends Call {
   constructor(deps: Deps, method: string, grpc: ServerReadableStream<Q | MalformedMessage, Buffer>) {
     super(deps, method, grpc);
     this.#grpc = grpc;
+    limitReadAhead(grpc);
   }
 
   /**

@@ -5,9 +5,9 @@ import { connect } from 'node:http2';
 import { credentials } from '@grpc/grpc-js';
 import { afterEach, expect, test } from 'vitest';
 import { JobServiceService, SubmitFrame } from '../../../../proto/gen/gearmesh/v1/job.js';
-import { PayloadServiceClient } from '../../../../proto/gen/gearmesh/v1/payloads.js';
+import { PayloadServiceClient, PayloadServiceService } from '../../../../proto/gen/gearmesh/v1/payloads.js';
 import { HealthService } from '../../../../proto/gen/grpc/health/v1/health.js';
-import { DEFAULT_API_LIMITS } from '../../../../src/edges/api/limits.js';
+import { CHUNK_BYTES_MAX, DEFAULT_API_LIMITS } from '../../../../src/edges/api/limits.js';
 import { type Link, startLink } from '../../../support/link.js';
 import { type GrpcFixture, startGrpcFixture, unary } from './harness.js';
 import { ManualClock } from './manual-clock.js';
@@ -53,6 +53,12 @@ function upload(address: string, bytes: number): void {
   write();
 }
 
+function framed(body: Buffer): Buffer {
+  const message = Buffer.concat([Buffer.alloc(5), body]);
+  message.writeUInt32BE(body.length, 1);
+  return message;
+}
+
 test('a client can send a large part of an upload before the server reads it', async () => {
   fixture = await startGrpcFixture();
   // The blob is never created, so the server stops reading after the first messages.
@@ -79,20 +85,44 @@ test('the total size of the large windows of all clients is limited', async () =
   expect(sent()).toBeLessThan(limit + all.length * TOLERANCE_BYTES);
 });
 
+const chunk = Buffer.alloc(CHUNK_BYTES_MAX);
+const { uploadPayload } = PayloadServiceService;
+const { submitStream } = JobServiceService;
+
+test.each([
+  [uploadPayload.path, uploadPayload.requestSerialize({ size: 0, data: chunk })],
+  [
+    submitStream.path,
+    submitStream.requestSerialize(SubmitFrame.fromPartial({ jobs: [{ function: 'f', payload: chunk }] })),
+  ],
+])('while %s waits, the node holds one further message and the window', async (path, body) => {
+  fixture = await startGrpcFixture({ limits: { submitFramesInFlightMax: 1 } });
+  fixture.node.createBlob = fixture.node.submit = () => new Promise<never>(() => {});
+  const far = await link();
+  const session = connect(`http://${far.address}`);
+  ends.push(() => session.destroy());
+  const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc' });
+  for (let i = 0; i < 32; i++) stream.write(framed(body));
+  const { uploadWindowBytes } = DEFAULT_API_LIMITS;
+  await far.carried(uploadWindowBytes);
+  // Gives the client time to send more than allowed.
+  for (let i = 0; i < 50; i++) await unary(fixture.health, HealthService.check, { service: '' });
+  // The HTTP/2 stream of Node.js has a buffer too, which is smaller than a message.
+  expect(far.sent).toBeLessThan(uploadWindowBytes + 3 * body.length);
+});
+
 test('a SubmitStream has a large window while it carries large payloads, and leaves half of them to uploads', async () => {
   const clock = new ManualClock();
   const { uploadWindowBytes } = DEFAULT_API_LIMITS;
   fixture = await startGrpcFixture({ clock, limits: { uploadWindowsBytesMax: 2 * uploadWindowBytes } });
-  const { path, requestSerialize } = JobServiceService.submitStream;
+  const { path, requestSerialize } = submitStream;
   const open = () => {
     const session = connect(`http://${fixture.server.address}`);
     ends.push(() => session.destroy());
     const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc' });
     return async (bytes: number) => {
       const jobs = [{ function: 'f', payload: Buffer.alloc(bytes) }];
-      const message = Buffer.concat([Buffer.alloc(5), requestSerialize(SubmitFrame.fromPartial({ jobs }))]);
-      message.writeUInt32BE(message.length - 5, 1);
-      stream.write(message);
+      stream.write(framed(requestSerialize(SubmitFrame.fromPartial({ jobs }))));
       await once(stream, 'data');
       return session.remoteSettings.initialWindowSize;
     };
