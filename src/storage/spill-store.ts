@@ -2,6 +2,7 @@ import { NO_BYTES } from '../base/bytes.js';
 import { invariant } from '../base/invariant.js';
 import type { Log } from '../base/log.js';
 import type { Clock, Timer } from '../base/time/clock.js';
+import { lengthOf } from '../base/wire/parts.js';
 import type { SpillKind, SpillRecord } from '../state/stores.js';
 import { crc32 } from './crc32.js';
 import { type Disk, FILE_BYTES, fileLimit } from './disk.js';
@@ -13,7 +14,10 @@ import type { OpenSpill, PackedPage, SharedPage } from './types.js';
 const WRITE_BYTES = 1024 * 1024;
 /** Maximum number of unwritten bytes. Above it the disk is too slow, and the store accepts nothing more. */
 const UNWRITTEN_MAX = 16 * 1024 * 1024;
-/** Bytes between two syncs. Left to itself, the kernel writes hundreds of megabytes at once, and the syncs of the log wait behind them. */
+/**
+ * A write that passes a multiple of this offset is synced. Left to itself, the kernel writes hundreds of megabytes at once, and the
+ * syncs of the log wait behind them.
+ */
 const SYNC_BYTES = 4 * 1024 * 1024;
 /** Delay before the retry of a failed write, in milliseconds. */
 const RETRY_MS = 1_000;
@@ -412,18 +416,22 @@ class SpillFiles implements OpenSpill {
       .finally(() => {
         this.#work = null;
         // New data may have arrived just before the task ended.
-        if (this.#nextChunk() !== null || this.#deletable.length > 0) this.#startWork();
+        if (this.#nextChunks().length > 0 || this.#deletable.length > 0) this.#startWork();
         this.#wake();
       });
   }
 
-  /** Returns the oldest chunk that is ready to be written. */
-  #nextChunk(): Chunk | null {
+  /**
+   * Returns the chunks for the next write: the oldest one that is ready, and the ready ones after it in its file. A write takes at
+   * least one turn of the event loop, in which a busy node fills many chunks.
+   */
+  #nextChunks(): Chunk[] {
     const canGrow = (chunk: Chunk): boolean =>
       chunk.to === this.#current.get(chunk.to.kind) &&
       chunk === this.#lastChunkOf(chunk.to) &&
       chunk.used < chunk.bytes.length;
-    return this.#chunks.find((chunk) => !canGrow(chunk)) ?? null;
+    const ready = this.#chunks.filter((chunk) => !canGrow(chunk));
+    return ready.filter(({ to }) => to === ready[0]!.to);
   }
 
   async #runWork(): Promise<void> {
@@ -435,14 +443,16 @@ class SpillFiles implements OpenSpill {
         this.#wake();
         continue;
       }
-      const chunk = this.#nextChunk();
-      if (chunk === null) return;
-      if (this.#files.has(chunk.to.number)) await this.#store(chunk);
-      this.#chunks.splice(this.#chunks.indexOf(chunk), 1);
-      this.#unwritten -= chunk.used;
+      const chunks = this.#nextChunks();
+      if (chunks.length === 0) return;
+      if (this.#files.has(chunks[0]!.to.number)) await this.#store(chunks);
+      for (const chunk of chunks) {
+        this.#chunks.splice(this.#chunks.indexOf(chunk), 1);
+        this.#unwritten -= chunk.used;
+        if (chunk.bytes.length === this.#writeBytes && this.#spare.length < SPARE_MAX)
+          this.#spare.push(chunk.bytes);
+      }
       this.#wake();
-      if (chunk.bytes.length === this.#writeBytes && this.#spare.length < SPARE_MAX)
-        this.#spare.push(chunk.bytes);
     }
   }
 
@@ -451,13 +461,16 @@ class SpillFiles implements OpenSpill {
     this.#isCreated = true;
   }
 
-  async #store({ to, offset, bytes, used }: Chunk): Promise<void> {
+  async #store(chunks: readonly Chunk[]): Promise<void> {
+    const { to, offset } = chunks[0]!;
+    const parts = chunks.map(({ bytes, used }) => bytes.subarray(0, used));
+    const length = lengthOf(parts);
     try {
       await this.#createDirectory();
       to.file ??= await this.#disk.open(to.path, { create: true });
-      await to.file.write([bytes.subarray(0, used)], offset);
-      to.written = offset + used;
-      if ((offset % SYNC_BYTES) + used >= SYNC_BYTES) await to.file.sync();
+      await to.file.write(parts, offset);
+      to.written = offset + length;
+      if ((offset % SYNC_BYTES) + length >= SYNC_BYTES) await to.file.sync();
     } catch (error) {
       to.failure = diskError(`writing ${to.path}`, error);
       throw to.failure;

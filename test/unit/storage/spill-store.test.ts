@@ -62,6 +62,17 @@ describe('spilled bytes', () => {
     expect(operations.filter((kind) => kind === 'sync')).toHaveLength(2);
   });
 
+  it('that arrive during a write need one further write for each file', async () => {
+    const { disk, spill } = await fixture();
+    const operations: string[] = [];
+    disk.before = async ({ kind }) => void operations.push(kind);
+    const records = Array.from({ length: 8 }, (_, i) => filled(1024 * 1024 + i, i));
+    const handles = records.map((bytes, i) => spill.put(bytes, i % 2 === 0 ? 'body' : 'page'));
+    await settled();
+    expect(operations.filter((kind) => kind === 'write')).toHaveLength(3);
+    expect(records.every((bytes, i) => bytes.equals(spill.get(handles[i]!, bytes.length)))).toBe(true);
+  });
+
   it('of any size can be read until they are released, even before they are written to disk', async () => {
     await inTemporaryDirectory(async (path) => {
       const clock = new ManualClock();
