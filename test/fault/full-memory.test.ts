@@ -109,6 +109,16 @@ interface Load {
 const backlog = (bytes: number, jobs: number) => (client: Client) =>
   Promise.all(times(jobs, () => client.submit('f', Buffer.alloc(bytes))));
 
+const fromClients =
+  (count: number, load: (client: Client) => Promise<unknown>): Load['round'] =>
+  (_, node) =>
+    Promise.all(
+      times(count, () => {
+        const client = new Client({ endpoints: node.grpc, timeoutMs: WAIT_MS });
+        return load(client).finally(() => client.close());
+      }),
+    );
+
 /** Loads that a node must accept in full. */
 const LOADS: Record<string, Load> = {
   'a burst of Gearman jobs': {
@@ -136,14 +146,9 @@ const LOADS: Record<string, Load> = {
   'parallel uploads': {
     limitMiB: 384,
     rounds: 2,
-    round: (_, node) =>
-      Promise.all(
-        times(60, async () => {
-          const client = new Client({ endpoints: node.grpc, timeoutMs: WAIT_MS });
-          await client.submit('f', Buffer.alloc(6 * MIB)).finally(() => client.close());
-        }),
-      ),
+    round: fromClients(60, backlog(6 * MIB, 1)),
   },
+  'parallel streams': { limitMiB: 512, rounds: 3, round: fromClients(12, backlog(100_000, 150)) },
   'a backlog with too much memory for jobs': {
     limitMiB: 512,
     flags: ['--jobs-memory-bytes=384MiB'],

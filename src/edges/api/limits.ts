@@ -12,7 +12,7 @@ export interface ApiLimits {
   readonly jobsPerCallMax: number;
   /** Maximum number of unanswered frames of one SubmitStream. At the limit, the stream is not read. */
   readonly submitFramesInFlightMax: number;
-  /** Maximum total payload size of the unanswered frames of one SubmitStream, bytes. */
+  /** Payload size of the unanswered frames of all SubmitStreams together at which those with much data are not read, bytes. */
   readonly submitBytesInFlightMax: number;
   /**
    * Maximum number of jobs that wait in the node to be sent over one Work stream. Further credit of the worker is passed to the

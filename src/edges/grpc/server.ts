@@ -178,7 +178,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
 }
 
 function addServices(host: ServiceHost, health: Health, diagnose: GrpcServerOptions['diagnose']): void {
-  addService(host, JobServiceService, jobHandlers);
+  addService(host, JobServiceService, jobHandlers());
   addService(host, GroupServiceService, groupHandlers);
   addService(host, WorkerServiceService, workerHandlers);
   addService(host, PayloadServiceService, payloadHandlers);

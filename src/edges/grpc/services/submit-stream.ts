@@ -10,7 +10,7 @@ import { GearmeshError } from '../../../state/errors.js';
 import { toTimestamp } from '../../api/convert/time.js';
 import type { Deps } from '../../api/deps.js';
 import { toItemStatus } from '../../api/errors.js';
-import { type Duplex, shuttingDownError } from '../transport/call.js';
+import { type Duplex, type DuplexHandler, shuttingDownError } from '../transport/call.js';
 import { FollowedJobs } from './followed-jobs.js';
 import { submitMany } from './submit.js';
 
@@ -18,6 +18,15 @@ import { submitMany } from './submit.js';
 const UNWRITTEN_ANSWERS_MAX = 16;
 /** Size above which the SDKs upload a payload once its message has failed, bytes. */
 const MEDIUM_BYTES = 256 << 10;
+
+/** Unanswered payloads that a stream may have whatever the other streams have, bytes. Small jobs then never wait for a bulk load. */
+const OWN_BYTES = 128 << 10;
+
+/** The unanswered frames of all streams of a server. */
+interface InFlight {
+  /** Total size of their payloads. */
+  bytes: number;
+}
 
 /** Frame whose answer was not sent yet. */
 interface Pending extends Pick<SubmitFrame, 'frameId' | 'keepOrder' | 'follow'> {
@@ -28,21 +37,23 @@ interface Pending extends Pick<SubmitFrame, 'frameId' | 'keepOrder' | 'follow'> 
 }
 
 /**
- * Serves SubmitStream. Each frame is submitted with one call to the node as soon as it arrives. Answers are sent in the order of
- * the frames.
+ * Returns the handler of SubmitStream for one server. Each frame is submitted with one call to the node as soon as it arrives.
+ * Answers are sent in the order of the frames.
  *
  *     reading ──(too many frames or bytes pending, or the client reads slowly)──▶ paused ──(below the limits)──▶ reading
  *        └──(half close, or the node shuts down)──▶ ending ──(all frames answered)──▶ ended
  *
  * After a half close, the stream also waits for the end of the jobs that it follows.
  */
-export function submitStream(deps: Deps, duplex: Duplex<SubmitFrame, SubmitFrameResult>): void {
-  new SubmitSession(deps, duplex).start();
+export function submitStreams(): DuplexHandler<SubmitFrame, SubmitFrameResult> {
+  const inFlight: InFlight = { bytes: 0 };
+  return (deps, duplex) => new SubmitSession(deps, duplex, inFlight).start();
 }
 
 class SubmitSession {
   readonly #deps: Deps;
   readonly #duplex: Duplex<SubmitFrame, SubmitFrameResult>;
+  readonly #inFlight: InFlight;
   /** Frames in the order of their arrival. The answers to those before the index `#head` have been sent. */
   #pending: Pending[] = [];
   #head = 0;
@@ -54,9 +65,10 @@ class SubmitSession {
   #isInterrupted = false;
   readonly #followed: FollowedJobs;
 
-  constructor(deps: Deps, duplex: Duplex<SubmitFrame, SubmitFrameResult>) {
+  constructor(deps: Deps, duplex: Duplex<SubmitFrame, SubmitFrameResult>, inFlight: InFlight) {
     this.#deps = deps;
     this.#duplex = duplex;
+    this.#inFlight = inFlight;
     duplex.mayBeApplied = () => this.#head < this.#pending.length;
     this.#followed = new FollowedJobs(deps, duplex, () => this.#endWhenDone());
   }
@@ -78,6 +90,7 @@ class SubmitSession {
     const pending: Pending = { frameId, keepOrder, follow, bytes, answer: null };
     this.#pending.push(pending);
     this.#pendingBytes += bytes;
+    this.#inFlight.bytes += bytes;
     for (const number of frame.unfollow) this.#followed.delete(number);
     if (this.#isEnding) this.#fail(pending, shuttingDownError());
     else if (keepOrder && frame.jobs.length === 0) this.#settle(pending, []);
@@ -121,6 +134,7 @@ class SubmitSession {
       if (next.answer === null) break;
       this.#head++;
       this.#pendingBytes -= next.bytes;
+      this.#inFlight.bytes -= next.bytes;
       this.#unwrittenAnswers++;
       this.#duplex.sendBytes(next.answer, this.#written);
       this.#followed.release(next.follow);
@@ -138,12 +152,13 @@ class SubmitSession {
     this.#updateFlow();
   };
 
+  /** A stream pauses only while it has answers to send, so its own answers resume it. */
   #updateFlow(): void {
     const { submitFramesInFlightMax, submitBytesInFlightMax } = this.#deps.limits;
     const isFull =
       this.#unwrittenAnswers >= UNWRITTEN_ANSWERS_MAX ||
       this.#pending.length - this.#head >= submitFramesInFlightMax ||
-      this.#pendingBytes >= submitBytesInFlightMax;
+      (this.#inFlight.bytes >= submitBytesInFlightMax && this.#pendingBytes >= OWN_BYTES);
     if (isFull === this.#isPaused) return;
     this.#isPaused = isFull;
     if (isFull) this.#duplex.pause();

@@ -11,18 +11,24 @@ import {
   WatchJobRequest,
 } from '../../../../proto/gen/gearmesh/v1/job.js';
 import { WatchQueuesRequest } from '../../../../proto/gen/gearmesh/v1/queue.js';
+import { HealthService } from '../../../../proto/gen/grpc/health/v1/health.js';
 import { toRevision } from '../../../../src/edges/api/convert/revision.js';
 import { CountedQueues } from '../../../../src/node/calls/queue-reading.js';
 import type { SubmitResult } from '../../../../src/node/contract/interface.js';
 import { GearmeshError } from '../../../../src/state/errors.js';
 import type { JobSpec as CoreSpec } from '../../../../src/state/types.js';
 import { JOB_ID, jobView, OTHER_ID, queueView } from './fake-node.js';
-import { Answers, detailsOf, detailsOfStatus, type GrpcFixture, startGrpcFixture } from './harness.js';
+import { Answers, detailsOf, detailsOfStatus, type GrpcFixture, startGrpcFixture, unary } from './harness.js';
 
 let fixture: GrpcFixture;
 beforeEach(async () => {
   fixture = await startGrpcFixture({
-    limits: { submitFramesInFlightMax: 4, followBytesMax: 200_000, pageBytes: 2_000 },
+    limits: {
+      submitFramesInFlightMax: 4,
+      submitBytesInFlightMax: 500_000,
+      followBytesMax: 200_000,
+      pageBytes: 2_000,
+    },
   });
 });
 afterEach(() => fixture.stop());
@@ -80,6 +86,37 @@ describe('SubmitStream', () => {
     stream.end();
     expect(await answers.end).toBeNull();
     expect(answers.all.map(({ frameId }) => frameId)).toEqual(Array.from({ length: 30 }, (_, i) => i + 1));
+  });
+
+  test('streams share the limit on unanswered bytes, except those with small jobs', async () => {
+    const held = holdSubmissions();
+    /** Sends three frames on a new stream, of which the node must read `read`. */
+    const send = async (bytes: number, read: number) => {
+      const [stream, expected] = [fixture.job.submitStream(), held.length + read];
+      const answers = new Answers(stream);
+      const jobs = [{ function: 'f', payload: Buffer.alloc(bytes) }];
+      for (const frameId of [1, 2, 3]) stream.write(SubmitFrame.create({ frameId, jobs }));
+      await fixture.node.until(() => held.length >= expected);
+      // Gives the node time to read more than allowed.
+      for (let i = 0; i < 30; i++) await unary(fixture.health, HealthService.check, { service: '' });
+      expect(held).toHaveLength(expected);
+      return { stream, answers };
+    };
+    const first = await send(200_000, 3);
+    const second = await send(200_000, 1);
+    await send(1_000, 3);
+    // The second stream continues although the first one still fills the limit.
+    for (const at of [3, 7, 8]) {
+      await fixture.node.until(() => held.length > at);
+      held[at]!();
+    }
+    await second.answers.count(3);
+    // A cancelled stream also returns its bytes.
+    first.stream.cancel();
+    await unary(fixture.health, HealthService.check, { service: '' });
+    for (const answer of held) answer();
+    await send(200_000, 3);
+    for (const answer of held) answer();
   });
 
   test('continues after the error of a frame', async () => {
