@@ -7,10 +7,11 @@ import type { SpillKind, SpillRecord } from '../state/stores.js';
 import { crc32 } from './crc32.js';
 import { type Disk, FILE_BYTES, fileLimit } from './disk.js';
 import { diskError, StorageError } from './errors.js';
+import { type Chunk, SpillChunks } from './spill-chunks.js';
 import { FILE_FACTOR, type SpillFile, SpillReader } from './spill-file.js';
 import type { OpenSpill, PackedPage, SharedPage } from './types.js';
 
-/** Default number of bytes that are collected for one write. */
+/** Default number of bytes that are collected before a write. */
 const WRITE_BYTES = 1024 * 1024;
 /** Maximum number of unwritten bytes. Above it the disk is too slow, and the store accepts nothing more. */
 const UNWRITTEN_MAX = 16 * 1024 * 1024;
@@ -27,27 +28,17 @@ const RETRY_MS = 1_000;
  */
 const WASTE_FACTOR = 2;
 const WASTE_FILES = 4;
-/** Maximum number of write buffers that are kept for reuse. */
-const SPARE_MAX = 4;
 const PREFIX = 'spill-';
 const CRC_BYTES = 4;
 
 const prefixBytes = (kind: SpillKind): number => (kind === 'page' ? 0 : CRC_BYTES);
-
-/** Bytes that are not written to their file yet. Reads of this range are served from here. */
-interface Chunk {
-  readonly to: SpillFile;
-  readonly offset: number;
-  readonly bytes: Buffer;
-  used: number;
-}
 
 export interface SpillFileOptions {
   readonly clock: Clock;
   readonly log: Log;
   /** See `fileLimit`. Default: 64 MiB. */
   readonly fileBytes?: number;
-  /** Number of bytes that are collected for one write. Default: 1 MiB. */
+  /** Number of bytes that are collected before a write. Default: 1 MiB. */
   readonly writeBytes?: number;
 }
 
@@ -64,20 +55,16 @@ class SpillFiles implements OpenSpill {
   readonly #directory: string;
   readonly #options: SpillFileOptions;
   readonly #fileBytes: number;
-  readonly #writeBytes: number;
   readonly #files = new Map<number, SpillFile>();
   /** The files that are being filled. */
   readonly #current = new Map<SpillKind, SpillFile>();
   /** Files that are links to packs, by the paths of these packs; null: the link has failed. */
   readonly #adopted = new Map<string, SpillFile | null>();
-  /** Unwritten chunks, oldest first. */
-  readonly #chunks: Chunk[] = [];
+  readonly #chunks: SpillChunks;
   #unwritten = 0;
   #length = 0;
   liveBytes = 0;
   unsharedBytes = 0;
-  /** Buffers for reuse. */
-  readonly #spare: Buffer[] = [];
   /** Files to be deleted. */
   readonly #deletable: SpillFile[] = [];
   #work: Promise<void> | null = null;
@@ -101,7 +88,7 @@ class SpillFiles implements OpenSpill {
     this.#directory = directory;
     this.#options = options;
     this.#fileBytes = options.fileBytes ?? FILE_BYTES;
-    this.#writeBytes = options.writeBytes ?? WRITE_BYTES;
+    this.#chunks = new SpillChunks(options.writeBytes ?? WRITE_BYTES);
   }
 
   get accepts(): boolean {
@@ -165,7 +152,7 @@ class SpillFiles implements OpenSpill {
     const offset = handle % FILE_FACTOR;
     const prefix = prefixBytes(file.kind);
     const need = prefix + length;
-    const bytes = this.#unwrittenBytes(file, offset, need) ?? this.#reader.read(file, handle, need);
+    const bytes = this.#chunks.read(file, offset, need) ?? this.#reader.read(file, handle, need);
     const content = bytes.subarray(prefix);
     if ((crc32(content) | 0) !== (prefix === 0 ? file.crcs.get(offset) : bytes.readInt32LE(0))) {
       // Not reported as `DAMAGED`: the next start checks whether the snapshot has the same bytes.
@@ -327,7 +314,7 @@ class SpillFiles implements OpenSpill {
   async #link(file: SpillFile, path: string): Promise<number> {
     // A later write could tear the last sector.
     this.#endWrites(file);
-    while (this.#work !== null && this.#chunks.some(({ to }) => to === file)) await this.#progress();
+    while (this.#work !== null && this.#chunks.lastOf(file) !== undefined) await this.#progress();
     if (file.written < file.length) throw new StorageError('FAILED', `${file.path} cannot be written`);
     await file.file!.sync().catch((error: Error) => {
       file.failure = error;
@@ -347,32 +334,11 @@ class SpillFiles implements OpenSpill {
   }
 
   #chunkFor(file: SpillFile, need: number): Chunk {
-    const last = this.#lastChunkOf(file);
+    const last = this.#chunks.lastOf(file);
     if (last !== undefined && last.used + need <= last.bytes.length) return last;
-    const bytes =
-      need > this.#writeBytes
-        ? Buffer.allocUnsafeSlow(need)
-        : (this.#spare.pop() ?? Buffer.allocUnsafeSlow(this.#writeBytes));
-    const chunk = { to: file, offset: file.length, bytes, used: 0 };
-    this.#chunks.push(chunk);
+    const chunk = this.#chunks.add(file, need);
     if (last !== undefined) this.#startWork();
     return chunk;
-  }
-
-  #lastChunkOf(file: SpillFile): Chunk | undefined {
-    const chunks = this.#chunks;
-    let at = chunks.length - 1;
-    while (at >= 0 && chunks[at]!.to !== file) at--;
-    return at < 0 ? undefined : chunks[at];
-  }
-
-  /** Returns the requested bytes if they are not written yet, otherwise null. */
-  #unwrittenBytes(file: SpillFile, offset: number, need: number): Buffer | null {
-    for (const chunk of this.#chunks) {
-      const at = offset - chunk.offset;
-      if (chunk.to === file && at >= 0 && at < chunk.used) return chunk.bytes.subarray(at, at + need);
-    }
-    return null;
   }
 
   /**
@@ -416,22 +382,9 @@ class SpillFiles implements OpenSpill {
       .finally(() => {
         this.#work = null;
         // New data may have arrived just before the task ended.
-        if (this.#nextChunks().length > 0 || this.#deletable.length > 0) this.#startWork();
+        if (this.#chunks.next(this.#current).length > 0 || this.#deletable.length > 0) this.#startWork();
         this.#wake();
       });
-  }
-
-  /**
-   * Returns the chunks for the next write: the oldest one that is ready, and the ready ones after it in its file. A write takes at
-   * least one turn of the event loop, in which a busy node fills many chunks.
-   */
-  #nextChunks(): Chunk[] {
-    const canGrow = (chunk: Chunk): boolean =>
-      chunk.to === this.#current.get(chunk.to.kind) &&
-      chunk === this.#lastChunkOf(chunk.to) &&
-      chunk.used < chunk.bytes.length;
-    const ready = this.#chunks.filter((chunk) => !canGrow(chunk));
-    return ready.filter(({ to }) => to === ready[0]!.to);
   }
 
   async #runWork(): Promise<void> {
@@ -443,14 +396,12 @@ class SpillFiles implements OpenSpill {
         this.#wake();
         continue;
       }
-      const chunks = this.#nextChunks();
+      const chunks = this.#chunks.next(this.#current);
       if (chunks.length === 0) return;
       if (this.#files.has(chunks[0]!.to.number)) await this.#store(chunks);
       for (const chunk of chunks) {
-        this.#chunks.splice(this.#chunks.indexOf(chunk), 1);
+        this.#chunks.remove(chunk);
         this.#unwritten -= chunk.used;
-        if (chunk.bytes.length === this.#writeBytes && this.#spare.length < SPARE_MAX)
-          this.#spare.push(chunk.bytes);
       }
       this.#wake();
     }
