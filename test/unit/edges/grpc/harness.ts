@@ -14,7 +14,7 @@ import { ScheduleServiceClient } from '../../../../proto/gen/gearmesh/v1/schedul
 import { WorkerServiceClient } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import { BadRequest, ErrorInfo, RetryInfo } from '../../../../proto/gen/google/rpc/error_details.js';
 import { Status } from '../../../../proto/gen/google/rpc/status.js';
-import { HealthClient } from '../../../../proto/gen/grpc/health/v1/health.js';
+import { HealthClient, HealthService } from '../../../../proto/gen/grpc/health/v1/health.js';
 import { ServerReflectionClient } from '../../../../proto/gen/grpc/reflection/v1/reflection.js';
 import { SILENT_LOG } from '../../../../src/base/log.js';
 import { createGrpcServer, type GrpcServerOptions } from '../../../../src/edges/grpc/index.js';
@@ -86,6 +86,18 @@ interface UnaryMethod<Q, A> {
   readonly path: string;
   readonly requestSerialize: (request: Q) => Buffer;
   readonly responseDeserialize: (bytes: Buffer) => A;
+}
+
+/** Adds the prefix of an uncompressed gRPC message. */
+export function framed(body: Buffer): Buffer {
+  const message = Buffer.concat([Buffer.alloc(5), body]);
+  message.writeUInt32BE(body.length, 1);
+  return message;
+}
+
+/** Makes calls without an effect, one after another, so that other calls can progress meanwhile. */
+export async function roundTrips({ health }: GrpcFixture, count: number): Promise<void> {
+  for (let i = 0; i < count; i++) await unary(health, HealthService.check, { service: '' });
 }
 
 /** Makes a unary call. Rejects with the ServiceError. */

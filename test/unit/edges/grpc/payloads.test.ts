@@ -10,11 +10,18 @@ import {
   type UploadPayloadResponse,
 } from '../../../../proto/gen/gearmesh/v1/payloads.js';
 import { CompleteJobRequest, WorkerServiceService } from '../../../../proto/gen/gearmesh/v1/worker.js';
-import { HealthService } from '../../../../proto/gen/grpc/health/v1/health.js';
 import { GearmeshError } from '../../../../src/state/errors.js';
 import type { JobView as View } from '../../../../src/state/types.js';
 import { JOB_ID, jobView } from './fake-node.js';
-import { Answers, detailsOf, errorOf, type GrpcFixture, startGrpcFixture, unary } from './harness.js';
+import {
+  Answers,
+  detailsOf,
+  errorOf,
+  type GrpcFixture,
+  roundTrips,
+  startGrpcFixture,
+  unary,
+} from './harness.js';
 import { ManualClock } from './manual-clock.js';
 
 /**
@@ -125,7 +132,7 @@ describe('an upload', () => {
     fixture.node.blobs.writeAnswer = () => held;
     const answer = upload(Buffer.alloc(2 * CHUNK_BYTES + 1), 0);
     // Gives the remaining messages time to arrive. They are not processed until the first message is stored.
-    for (let i = 0; i < 50; i++) await unary(fixture.health, HealthService.check, { service: '' });
+    await roundTrips(fixture, 50);
     release();
     expect(await errorOf(answer)).toMatchObject({ reason: 'PAYLOAD_TOO_LARGE' });
     expect(fixture.node.blobs.stored.size).toBe(0);

@@ -4,7 +4,7 @@ import { type ClientHttp2Session, connect } from 'node:http2';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { PayloadServiceService } from '../../../../proto/gen/gearmesh/v1/payloads.js';
 import { WorkerServiceService, WorkFrame } from '../../../../proto/gen/gearmesh/v1/worker.js';
-import { type GrpcFixture, startGrpcFixture } from './harness.js';
+import { framed, type GrpcFixture, startGrpcFixture } from './harness.js';
 import { ManualClock } from './manual-clock.js';
 
 const PART_BYTES = 1_000;
@@ -31,8 +31,7 @@ async function trickle(path: string, ...messages: Buffer[]) {
   const stream = client.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc' });
   stream.on('error', () => {}).resume();
   for (const message of messages) {
-    const bytes = Buffer.concat([Buffer.alloc(5), message]);
-    bytes.writeUInt32BE(message.length, 1);
+    const bytes = framed(message);
     for (let at = 0; at < bytes.length; at += PART_BYTES) {
       await new Promise((resolve) => stream.write(bytes.subarray(at, at + PART_BYTES), resolve));
       await new Promise((resolve) => client.ping(resolve));

@@ -11,14 +11,20 @@ import {
   WatchJobRequest,
 } from '../../../../proto/gen/gearmesh/v1/job.js';
 import { WatchQueuesRequest } from '../../../../proto/gen/gearmesh/v1/queue.js';
-import { HealthService } from '../../../../proto/gen/grpc/health/v1/health.js';
 import { toRevision } from '../../../../src/edges/api/convert/revision.js';
 import { CountedQueues } from '../../../../src/node/calls/queue-reading.js';
 import type { SubmitResult } from '../../../../src/node/contract/interface.js';
 import { GearmeshError } from '../../../../src/state/errors.js';
 import type { JobSpec as CoreSpec } from '../../../../src/state/types.js';
 import { JOB_ID, jobView, OTHER_ID, queueView } from './fake-node.js';
-import { Answers, detailsOf, detailsOfStatus, type GrpcFixture, startGrpcFixture, unary } from './harness.js';
+import {
+  Answers,
+  detailsOf,
+  detailsOfStatus,
+  type GrpcFixture,
+  roundTrips,
+  startGrpcFixture,
+} from './harness.js';
 
 let fixture: GrpcFixture;
 beforeEach(async () => {
@@ -98,7 +104,7 @@ describe('SubmitStream', () => {
       for (const frameId of [1, 2, 3]) stream.write(SubmitFrame.create({ frameId, jobs }));
       await fixture.node.until(() => held.length >= expected);
       // Gives the node time to read more than allowed.
-      for (let i = 0; i < 30; i++) await unary(fixture.health, HealthService.check, { service: '' });
+      await roundTrips(fixture, 30);
       expect(held).toHaveLength(expected);
       return { stream, answers };
     };
@@ -113,7 +119,7 @@ describe('SubmitStream', () => {
     await second.answers.count(3);
     // A cancelled stream also returns its bytes.
     first.stream.cancel();
-    await unary(fixture.health, HealthService.check, { service: '' });
+    await roundTrips(fixture, 1);
     for (const answer of held) answer();
     await send(200_000, 3);
     for (const answer of held) answer();

@@ -6,10 +6,9 @@ import { credentials } from '@grpc/grpc-js';
 import { afterEach, expect, test } from 'vitest';
 import { JobServiceService, SubmitFrame } from '../../../../proto/gen/gearmesh/v1/job.js';
 import { PayloadServiceClient, PayloadServiceService } from '../../../../proto/gen/gearmesh/v1/payloads.js';
-import { HealthService } from '../../../../proto/gen/grpc/health/v1/health.js';
 import { CHUNK_BYTES_MAX, DEFAULT_API_LIMITS } from '../../../../src/edges/api/limits.js';
 import { type Link, startLink } from '../../../support/link.js';
-import { type GrpcFixture, startGrpcFixture, unary } from './harness.js';
+import { framed, type GrpcFixture, roundTrips, startGrpcFixture } from './harness.js';
 import { ManualClock } from './manual-clock.js';
 
 /** Initial flow-control window of a call in HTTP/2, bytes. */
@@ -53,12 +52,6 @@ function upload(address: string, bytes: number): void {
   write();
 }
 
-function framed(body: Buffer): Buffer {
-  const message = Buffer.concat([Buffer.alloc(5), body]);
-  message.writeUInt32BE(body.length, 1);
-  return message;
-}
-
 test('a client can send a large part of an upload before the server reads it', async () => {
   fixture = await startGrpcFixture();
   // The blob is never created, so the server stops reading after the first messages.
@@ -81,7 +74,7 @@ test('the total size of the large windows of all clients is limited', async () =
   const limit = 2 * uploadWindowBytes + 2 * DEFAULT_WINDOW_BYTES;
   while (sent() < limit) await Promise.race(all.map((one) => one.carried(one.sent + 1)));
   // Gives the clients time to send more than allowed.
-  for (let i = 0; i < 50; i++) await unary(fixture.health, HealthService.check, { service: '' });
+  await roundTrips(fixture, 50);
   expect(sent()).toBeLessThan(limit + all.length * TOLERANCE_BYTES);
 });
 
@@ -106,7 +99,7 @@ test.each([
   const { uploadWindowBytes } = DEFAULT_API_LIMITS;
   await far.carried(uploadWindowBytes);
   // Gives the client time to send more than allowed.
-  for (let i = 0; i < 50; i++) await unary(fixture.health, HealthService.check, { service: '' });
+  await roundTrips(fixture, 50);
   // The HTTP/2 stream of Node.js has a buffer too, which is smaller than a message.
   expect(far.sent).toBeLessThan(uploadWindowBytes + 3 * body.length);
 });
