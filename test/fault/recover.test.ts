@@ -53,6 +53,7 @@ describe('gearmesh cluster recover', () => {
     await Promise.all(cluster.nodes.map((node) => node.end('SIGKILL')));
     for (const node of cluster.nodes) flipBit(node.directory);
     for (const node of cluster.nodes) node.start();
+    for (const node of cluster.nodes) await node.logged(['formation.data_set_aside']);
     const [n1, n2] = cluster.nodes as [RealNode, RealNode];
     await n1.logged(['gearmesh cluster recover n1 would bring back', 'later log entries would be lost']);
 
@@ -86,6 +87,8 @@ describe('gearmesh cluster recover', () => {
     const text = await run('cluster', 'recover', 'n1', '--endpoint', n1.grpc, '--yes');
     expect(text).toMatch(new RegExp(`^the cluster continues on n1 with ${JOBS} jobs as of `));
     for (const node of gone) node.start();
+    // `cluster replace` waits only 3 s for a node, and a process can need longer to start.
+    for (const node of gone) await node.logged(['waiting to be added']);
     await replaceAndWork(cluster, n1, ids);
   });
 });
