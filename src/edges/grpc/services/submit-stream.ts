@@ -19,7 +19,7 @@ const UNWRITTEN_ANSWERS_MAX = 16;
 /** Size above which the SDKs upload a payload once its message has failed, bytes. */
 const MEDIUM_BYTES = 256 << 10;
 
-/** Unanswered payloads that a stream may have whatever the other streams have, bytes. Small jobs then never wait for a bulk load. */
+/** Unanswered payloads that a stream may have whatever the other streams have, bytes. A stream below this never pauses for another. */
 const OWN_BYTES = 128 << 10;
 
 /** The unanswered frames of all streams of a server. */
