@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import signal
 import subprocess
 import sys
 import time
@@ -86,3 +87,13 @@ def until(condition):
         assert time.monotonic() < deadline, "the condition was never met"
         time.sleep(0.02)
     return value
+
+
+@pytest.fixture
+def no_deadlock():
+    """Fails a test that hangs, so that the report names it. Repeats, because the unwinding can hang too."""
+    before = signal.signal(signal.SIGALRM, lambda *_: pytest.fail("the test hangs"))
+    signal.setitimer(signal.ITIMER_REAL, WAIT, 1)
+    yield
+    signal.setitimer(signal.ITIMER_REAL, 0)
+    signal.signal(signal.SIGALRM, before)

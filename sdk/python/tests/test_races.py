@@ -40,6 +40,32 @@ def test_a_replay_keeps_the_winner_and_the_work_of_a_loser():
     assert (report.error, report.steps[-3:]) == (None, ["read-2", "race", "after stop [0, 1]"])
 
 
+@pytest.mark.usefixtures("no_deadlock")
+def test_a_replay_ends_a_race_inside_a_loser():
+    effects = []
+
+    async def handler(step: Steps):
+        async def slow():
+            try:
+                await step.asleep("slow", 9 * DAY)
+            finally:
+                await step.arun("finally", lambda: effects.append(1))
+
+        async def nested():
+            winners.append((await step.arace("inner", slow=slow, quick=lambda: step.asleep("quick", DAY)))[0])
+            await step.asleep("rest", 9 * DAY)
+
+        winners = []
+        winners.append(
+            (await step.arace("outer", nested=nested, stop=lambda: step.asleep("stop", 2 * DAY)))[0]
+        )
+        await step.asleep("after", DAY)
+        return winners
+
+    report = run(handler)
+    assert (report.error, report.result, effects) == (None, ["quick", "stop"], [])
+
+
 def test_a_failed_action_is_not_repeated_after_the_end_of_its_rival():
     tries = []
 

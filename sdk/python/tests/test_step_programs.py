@@ -84,6 +84,7 @@ async def program(step, act, name, depth, has_races):
     return await act(name, str(text))
 
 
+@pytest.mark.usefixtures("no_deadlock")
 @pytest.mark.parametrize("has_races", [False, True])
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_program_keeps_its_branches(seed, has_races, monkeypatch):

@@ -169,7 +169,9 @@ class AsyncReplay(Replay):
             self._order.begin(step, False, None)
             self._drop(name)
             self._check_idle()
-            await race.ended.wait()
+            # A closed race waits for its losers, so they must not wait for a race around it.
+            if not has_lost(step.racers):
+                await race.ended.wait()
             raise asyncio.CancelledError
         if self._end is None:
             self._begin(step)
