@@ -142,6 +142,8 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP', () => {
       const three = await RealCluster.start();
       test.onTestFinished(() => three.remove());
       const app = await open(framework, test, three);
+      // The file cache of Laravel can lose the first `queue:restart`: a worker that finds the new file still empty deletes it.
+      if (framework === LARAVEL) await app.eval(`cache()->forever('illuminate:queue:restart', 1)`);
       await app.eval(dispatch(`'held', [${BLOCK}]`));
       const killed = app.start(...work);
       await app.noted('held');
