@@ -1,4 +1,5 @@
 import { crc32 } from 'node:zlib';
+import { InvariantError } from '../../src/base/invariant.js';
 import type { Consensus, HardState, Output, RaftId } from '../../src/consensus/types.js';
 import type { Core } from '../../src/state/interface.js';
 import type { SimCluster, SimNode } from './cluster.js';
@@ -152,6 +153,7 @@ export class InvariantChecker {
     );
     watch.elapsedUs = 0;
     watch.wall = 0;
+    this.#watchApply(node.name, node.node!.booted!.core);
     const take = consensus.take.bind(consensus);
     const persisted = consensus.persisted.bind(consensus);
     const state = durable;
@@ -163,6 +165,20 @@ export class InvariantChecker {
     consensus.persisted = (write) => {
       this.#persisted(state, write);
       persisted(write);
+    };
+  }
+
+  /** A stopping node ignores errors, so an invariant that breaks in it would not end its process. */
+  #watchApply(name: string, core: Core): void {
+    const apply = core.apply.bind(core);
+    core.apply = (index, entry, effects) => {
+      try {
+        apply(index, entry, effects);
+      } catch (error) {
+        if (error instanceof InvariantError)
+          this.report('apply', `${error.message} at index ${index} of ${name}`);
+        throw error;
+      }
     };
   }
 

@@ -278,8 +278,8 @@ export class Engine {
     this.reads.close();
     this.blobs.stop();
     this.archive.stop();
-    await this.snapshots.stop();
-    await this.#replica.stop();
+    // The replica stops at once, because the closed queue of proposals can take no further answer.
+    await Promise.all([this.snapshots.stop(), this.#replica.stop()]);
   }
 
   /** Proposes NodeDown for this incarnation. Must be the last proposal of this node. */

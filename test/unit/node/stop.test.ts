@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { SessionPort, WorkerSession } from '../../../src/node/index.js';
 import type { GearmeshError } from '../../../src/state/errors.js';
 import { DEFAULT_SETTINGS, type JobSpec } from '../../../src/state/types.js';
@@ -85,6 +85,32 @@ describe('nodes that are stopped', () => {
     worker.session.ack(worker.tokens);
     return worker;
   }
+
+  it('apply no further entry while they wait for the end of a snapshot', async () => {
+    const cluster = new SimCluster(new World(1), { nodes: 1, drainMs: 0 });
+    const { world } = cluster;
+    const node = cluster.nodes[0]!;
+    void node.start();
+    expect(await world.run(30_000, () => cluster.allReady())).toBe(true);
+    await world.run(world.now + 1_000, () => false);
+    const apply = vi.spyOn(node.node!.booted!.core, 'apply');
+    const job = spec(node);
+    const endSlowness = node.syncTime.slow([300, 300]);
+    const submitted = node.node!.submit('default', [job], { allOrNothing: false }).catch((error) => error);
+    void node.node!.engine!.snapshots.take();
+    await world.run(world.now + 100, () => false);
+
+    await result(cluster, node.stop());
+    expect(await submitted).toMatchObject({ outcome: 'UNKNOWN' });
+    expect(apply.mock.results).toEqual([]);
+
+    // The entry is in the log, so the next start applies it.
+    endSlowness();
+    void node.start();
+    expect(await world.run(world.now + 30_000, () => cluster.allReady())).toBe(true);
+    const found = node.node!.getJob('default', job.id, { consistency: 'linearizable', minRevision: 0 });
+    expect(await result(cluster, found)).toMatchObject({ state: 'queued' });
+  });
 
   it('end soon, even if the whole cluster is stopped at about the same time', async () => {
     const slow: string[] = [];
