@@ -3,10 +3,7 @@ import type { SimCluster, SimNode } from './cluster.js';
 import type { InvariantChecker } from './invariant-checker.js';
 
 const CHECK_MS = 100;
-/**
- * A node counts as healthy once no fault has affected it for this time, in virtual milliseconds. If a leader declared the node
- * down because of an earlier fault, that declaration has been applied by then.
- */
+/** A node counts as healthy once no fault has affected it for this time, in virtual milliseconds. */
 const HEALTHY_MS = DEFAULT_TIMINGS.nodeDownMs + 6_000;
 /** Syncs of a disk without a fault take less than this, in milliseconds. */
 const SLOW_SYNC_MS = 50;
@@ -17,6 +14,11 @@ export class HealthyNodes {
   readonly #invariants: InvariantChecker;
   /** Maps the name of each node to the virtual time at which a fault last affected it. */
   readonly #troubledMs = new Map<string, number>();
+  /**
+   * Maps the name of a node to the virtual time at which a leader last declared it down. Without a majority, any time can pass
+   * until the node applies that declaration.
+   */
+  readonly #declaredMs = new Map<string, number>();
   #nextMs = 0;
 
   constructor(cluster: SimCluster, invariants: InvariantChecker) {
@@ -25,6 +27,8 @@ export class HealthyNodes {
     const { onLog } = cluster;
     cluster.onLog = (node, event, fields) => {
       onLog(node, event, fields);
+      if (event === 'member.down' || event === 'member.lagging')
+        this.#declaredMs.set((fields as { peer: string }).peer, cluster.world.now);
       if (event === 'member.marked_down') this.#checkDeclaration(node);
     };
   }
@@ -50,8 +54,9 @@ export class HealthyNodes {
   }
 
   #checkDeclaration(node: SimNode): void {
-    const { now } = this.#cluster.world;
-    const healthyMs = now - (this.#troubledMs.get(node.name) ?? 0);
+    const declaredMs = this.#declaredMs.get(node.name) ?? this.#cluster.world.now;
+    this.#declaredMs.delete(node.name);
+    const healthyMs = declaredMs - (this.#troubledMs.get(node.name) ?? 0);
     if (healthyMs < HEALTHY_MS) return;
     this.#invariants.report(
       'node-well',

@@ -31,7 +31,8 @@ function fixture() {
     }
   };
   const declareDown = (): void => cluster.onLog(node as unknown as SimNode, 'member.marked_down', {});
-  return { node, state, faults, rules, pass, declareDown };
+  const decide = (): void => cluster.onLog({ name: 'n2' }, 'member.down', { peer: 'n1' });
+  return { node, state, faults, rules, pass, decide, declareDown };
 }
 
 describe('a healthy node', () => {
@@ -40,6 +41,26 @@ describe('a healthy node', () => {
     pass(10_000);
     declareDown();
     expect(rules).toEqual(['node-well']);
+  });
+
+  it('is judged at the last decision of a leader, however late that is applied', () => {
+    const { node, rules, pass, decide, declareDown } = fixture();
+    const recoverAfterDecision = (): void => {
+      node.paused = true;
+      pass(3_000);
+      decide();
+      node.paused = false;
+      pass(15_000);
+    };
+    recoverAfterDecision();
+    declareDown();
+    expect(rules).toEqual([]);
+    declareDown();
+    expect(rules).toEqual(['node-well']);
+    recoverAfterDecision();
+    decide();
+    declareDown();
+    expect(rules).toEqual(['node-well', 'node-well']);
   });
 
   it('may be declared down shortly after a fault of the node, the network or the disk', () => {
