@@ -9,6 +9,8 @@ export interface Link {
   readonly address: string;
   /** Bytes received from all clients. */
   readonly sent: number;
+  /** True once the first client has sent a byte, even if the link has not opened yet. */
+  readonly isReached: boolean;
   /** Resolves once the clients have sent this number of bytes. */
   carried(bytes: number): Promise<void>;
   /** Stops forwarding on the existing connections until `release`. They stay open. */
@@ -30,6 +32,7 @@ export async function startLink(
   opened: Promise<void> = Promise.resolve(),
 ): Promise<Link> {
   const sockets = new Set<Socket>();
+  let first: Socket | undefined;
   let sent = 0;
   let waiters: (() => void)[] = [];
   const speed = { down: Infinity, up: Infinity };
@@ -55,6 +58,7 @@ export async function startLink(
     sockets.add(from);
   };
   const server = createServer({ noDelay: true }, (near) => {
+    first ??= near;
     near.on('error', () => {});
     void opened.then(() => {
       const [host, port] = (typeof target === 'string' ? target : target()).split(':') as [string, string];
@@ -76,6 +80,9 @@ export async function startLink(
     speed,
     get sent() {
       return sent;
+    },
+    get isReached() {
+      return first !== undefined && first.bytesRead > 0;
     },
     async carried(bytes) {
       while (sent < bytes) await new Promise<void>((resolve) => waiters.push(resolve));

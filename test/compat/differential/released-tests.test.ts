@@ -38,6 +38,8 @@ const MOVED = [
 /** Internal files with new names, and what their old paths export. */
 const RENAMED = { 'src/worker/outbox.ts': "export { SendQueue as Outbox } from './send-queue.js';\n" };
 const RELEASED = ['test', 'docs', 'examples', 'sdk/go/*_test.go'];
+/** Taken from this checkout. The released test has the same assertions, but hangs unless a connection opens within 20 ms. */
+const MENDED = ['test/unit/client/slow-connection.test.ts', 'test/support/link.ts'];
 
 /** The tests that must fail, each as `FILE: TITLE`. */
 const DIFFERENCES = [
@@ -98,6 +100,7 @@ it('the last release passes its own tests with the present code', { timeout: LIM
     });
   for (const path of ['node_modules', 'dist']) symlinkSync(join(ROOT, path), join(cwd, path), 'dir');
   extractReleased(releasesWithSdk('go').at(-1)!, RELEASED, cwd);
+  for (const path of MENDED) cpSync(join(ROOT, path), join(cwd, path));
   forwardMovedFiles(cwd);
   for (const [file, text, replacement] of GO_DIFFERENCES) {
     const path = join(cwd, 'sdk/go', file);

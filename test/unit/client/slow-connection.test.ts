@@ -37,7 +37,7 @@ test('a worker can stop while it is connecting', async () => {
   const worker = new Worker({ endpoints: slow.address }).handle('f', () => undefined);
   const started = worker.start();
   started.catch(() => {});
-  await new Promise((later) => setTimeout(later, 20));
+  await expect.poll(() => slow.isReached).toBe(true);
   const stopped = worker.stop();
   opened.open();
   await stopped;
@@ -50,7 +50,7 @@ test('a call can be aborted while it is connecting', async () => {
   const client = new Client({ endpoints: slow.address });
   const stop = new AbortController();
   const call = client.cancel('job', { signal: stop.signal });
-  await new Promise((later) => setTimeout(later, 20));
+  await expect.poll(() => slow.isReached).toBe(true);
   stop.abort();
   await expect(call).rejects.toMatchObject({ reason: 'ABORTED', outcome: 'NOT_APPLIED' });
   await untilConnected();
@@ -62,6 +62,8 @@ test('a call can time out while it is connecting', async () => {
   const client = new Client({ endpoints: slow.address, connectTimeoutMs: 3_600_000 });
   const call = client.cancel('job', { timeoutMs: 50 });
   await expect(call).rejects.toMatchObject({ reason: 'TIMED_OUT', outcome: 'NOT_APPLIED' });
+  // On a busy machine, the time can end before the client has begun to connect.
+  client.cluster.get().catch(() => {});
   await untilConnected();
   expect(node.calls).not.toContain('cancelJob');
   await client.close();
