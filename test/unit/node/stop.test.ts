@@ -13,8 +13,8 @@ const SOON_MS = 6_000;
 
 /** Goal: an orderly stop waits for pending calls and running jobs, and for nothing else. In virtual time. */
 describe('nodes that are stopped', () => {
-  async function formed(seed: number): Promise<SimCluster> {
-    const cluster = new SimCluster(new World(seed), { nodes: 3, drainMs: DRAIN_MS });
+  async function formed(seed: number, options = { nodes: 3, drainMs: DRAIN_MS }): Promise<SimCluster> {
+    const cluster = new SimCluster(new World(seed), options);
     for (const node of cluster.nodes) void node.start();
     expect(await cluster.world.run(30_000, () => cluster.allReady())).toBe(true);
     return cluster;
@@ -87,11 +87,9 @@ describe('nodes that are stopped', () => {
   }
 
   it('apply no further entry while they wait for the end of a snapshot', async () => {
-    const cluster = new SimCluster(new World(1), { nodes: 1, drainMs: 0 });
+    const cluster = await formed(1, { nodes: 1, drainMs: 0 });
     const { world } = cluster;
     const node = cluster.nodes[0]!;
-    void node.start();
-    expect(await world.run(30_000, () => cluster.allReady())).toBe(true);
     await world.run(world.now + 1_000, () => false);
     const apply = vi.spyOn(node.node!.booted!.core, 'apply');
     const job = spec(node);
