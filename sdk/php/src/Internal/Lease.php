@@ -116,7 +116,7 @@ final class Lease
             $this->end('done', []);
         } elseif ($this->close('done', [], '')) {
             $next = ($this->next)();
-            $finish = fn (\Closure $answer): mixed => $next === null ? $answer() : $next->finish($answer, fn () => $this->call('done', [], ''));
+            $finish = fn (\Closure $answer): mixed => $next === null ? $answer() : $next->finish($answer);
             $then = fn (\Closure $answer) => $guard(fn () => $this->confirm(fn (): mixed => $finish($answer), null));
             $query = ['lease' => $this->token] + ($next?->options() ?? []);
             $this->connection->post("jobs/$this->id/done", $query, Connection::OUTCOME_TIMEOUT, $then);

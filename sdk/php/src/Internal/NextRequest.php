@@ -14,12 +14,13 @@ use Gearmesh\GearmeshException;
  */
 final class NextRequest
 {
+    /** Below this feature level, the job of a withdrawn request would go to the end of its queue. */
+    public const FEATURE_LEVEL = 8;
     /** Well below the time after which the heartbeat withdraws the request. */
     private const CLAIM_SECONDS = 0.5;
 
-    /** Null until the outcome is confirmed, and if the node does not know the option `next`. */
+    /** Null until the outcome is confirmed. */
     public ?Response $answer = null;
-    public bool $isUnknown = false;
     private readonly float $claimUntil;
     private bool $isClaimed = false;
 
@@ -44,17 +45,12 @@ final class NextRequest
      * Waits for the answer to the outcome.
      *
      * @param \Closure(): mixed $answer
-     * @param \Closure(): mixed $alone sends the outcome without this request
      */
-    public function finish(\Closure $answer, \Closure $alone): void
+    public function finish(\Closure $answer): void
     {
         try {
             $response = $answer();
             $this->answer = $response instanceof Response ? $response : null;
-        } catch (GearmeshException $error) {
-            // Nodes of release 0.5.0 reject the whole call.
-            $this->isUnknown = $error->reason === 'INVALID_FIELD';
-            $this->isUnknown ? $alone() : throw $error;
         } finally {
             // A repetition may have leased a job after the heartbeat has withdrawn the request.
             $this->announce();

@@ -34,7 +34,6 @@ final class Queues
     private ?array $lastSuccess = null;
     /** @var array<int, NextRequest> by process id */
     private array $next = [];
-    private bool $nodesKnowNext = true;
 
     /** @param int $retryAfter seconds after its start at which the job of a dead worker runs again */
     public function __construct(private readonly Client $client, private readonly int $retryAfter = 0)
@@ -129,9 +128,10 @@ final class Queues
             $this->retried += $retryMs !== null && $retryMs <= 0 ? [rawurldecode($response->header('Gearmesh-Function')) => true] : [];
         };
         $shortUntil = Connection::now() + self::SHORT_CYCLE - $pause;
-        $next = function () use ($connection, $heartbeat, $slot, $query, $shortUntil): ?NextRequest {
+        $level = (int) $response->header('Gearmesh-Feature-Level');
+        $next = function () use ($connection, $heartbeat, $slot, $query, $shortUntil, $level): ?NextRequest {
             $this->lastSuccess = [$slot, $now = Connection::now()];
-            if ($now >= $shortUntil || !$this->nodesKnowNext || isset($this->next[(int) getmypid()])) {
+            if ($now >= $shortUntil || $level < NextRequest::FEATURE_LEVEL || isset($this->next[(int) getmypid()])) {
                 return null;
             }
             $query['once'] = $this->requestIds[$slot][0] ??= Client::newId();
@@ -200,7 +200,6 @@ final class Queues
             $next->withdraw();
         }
         Connection::confirm();
-        $this->nodesKnowNext = !$next->isUnknown;
         return $isClaimed ? $next->answer : null;
     }
 

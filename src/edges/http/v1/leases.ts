@@ -107,6 +107,7 @@ async function sendJob(
     return await sendContent(call, { bytes: payload, blob: payloadBlob }, contentType, {
       ...assignmentHeaders(assignment),
       ...leaseHeaders(call, assignment.token),
+      'Gearmesh-Feature-Level': String(api.featureLevel()),
     });
   } catch (error) {
     giveBack([assignment], 'the answer was sent in part');
