@@ -66,7 +66,7 @@ describe.skipIf(NO_KUBERNETES)('the backups of the chart', () => {
 
   it('are not restored again if gearmesh-0 loses its disk while the others run', async () => {
     await cluster.run(
-      'kubectl -n $ns delete pvc data-gearmesh-0 --wait=false && kubectl -n $ns delete pod gearmesh-0',
+      'kubectl -n $ns delete pvc data-gearmesh-0 --wait=false && kubectl -n $ns delete pod gearmesh-0 --wait=false',
     );
     await until(() => cluster.node(0)?.log.includes('nothing is restored'));
     const replace = 'node /opt/gearmesh/gearmesh.mjs cluster replace gearmesh-0';

@@ -75,7 +75,8 @@ class KubernetesCluster {
   readonly api = new ControlPlane(this.folder);
   kubelet!: Kubelet;
   load!: Load;
-  readonly #shells = new Set<ShellLine>();
+  /** The running shells, with their command lines. */
+  readonly #shells = new Map<ShellLine, string>();
   readonly #clients: Client[] = [];
 
   /** The tags `v1` to `v4` have the current program, a version has that release, and the program of `broken` exits at once. */
@@ -99,7 +100,7 @@ class KubernetesCluster {
   }
 
   async remove(): Promise<void> {
-    await Promise.all([...this.#shells].map((shell) => shell.stop()));
+    await Promise.all([...this.#shells.keys()].map((shell) => shell.stop()));
     await Promise.all([this.load?.stop(), ...this.#clients.map((client) => client.close())]);
     this.kubelet?.stop();
     await this.api.stop();
@@ -120,7 +121,7 @@ class KubernetesCluster {
   async attempt(line: string): Promise<ShellResult> {
     const environment = { KUBECONFIG: this.api.kubeconfig, HOME: this.folder, no_proxy: '*', NO_PROXY: '*' };
     const shell = new ShellLine(FUNCTIONS + line, { cwd: this.folder, environment });
-    this.#shells.add(shell);
+    this.#shells.set(shell, line);
     const result = await shell.ended.finally(() => this.#shells.delete(shell));
     // Helm logs each link of the chart that it follows. The manual omits these lines.
     return { ...result, stderr: result.stderr.replace(/^.*found symbolic link in path.*\n/gm, '') };
@@ -231,9 +232,10 @@ class KubernetesCluster {
       .join(' ');
   }
 
-  /** Returns the state and the last log lines of all pods, for the report of a failed test. */
+  /** Returns the unfinished commands, and the state and the last log lines of all pods, for the report of a failed test. */
   describe(): string {
     const pods = [...this.kubelet.pods].map(([name, { log }]) => `${name}:\n${log.slice(-4_000)}`);
-    return [this.tags(), ...pods].join('\n');
+    const commands = [...this.#shells.values()].map((line) => `still running: ${line}`);
+    return [...commands, this.tags(), ...pods].join('\n');
   }
 }
