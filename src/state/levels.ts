@@ -8,7 +8,7 @@
 export const FIRST_LEVEL = 1;
 
 /** Highest feature level that this version supports. It is open until the next release. */
-export const SUPPORTED_LEVEL = 8;
+export const SUPPORTED_LEVEL = 9;
 
 const BEHAVIOURS = {
   /** The command `dropUnused`. */
@@ -129,6 +129,7 @@ const BEHAVIOURS = {
    */
   protectedChildren: 7,
 
+  // Level 8 is that of release 0.6.0.
   /** The command `sendOrStart`, the entry `start` and the field `passesOn` in journals, and tombstones for the ids of its messages. */
   sendOrStart: 8,
   /** A restart keeps each signal that has ended no wait. The end of a job logs what is unread, and that takes no room from steps. */

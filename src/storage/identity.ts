@@ -12,6 +12,7 @@ const FORMATS = [
   { format: 4, firstLevel: 6 },
   { format: 5, firstLevel: 7 },
   { format: 6, firstLevel: 8 },
+  { format: 7, firstLevel: 9 },
 ];
 /** First format with the fields `setAside` and `unfinished`. Later formats have the same fields. */
 export const SET_ASIDE_FORMAT = 2;

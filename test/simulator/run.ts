@@ -117,6 +117,7 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
       SINCE.repetitionComparesOptions,
       SINCE.scopeChecks,
       SINCE.namespaceReserves,
+      SINCE.races,
     ].filter(
       // A level that came after a recorded run must not change its choice.
       (level) =>

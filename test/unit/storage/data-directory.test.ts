@@ -72,7 +72,7 @@ describe('the data directory', () => {
   it('rule: newer data - a directory in a newer format is rejected and not modified', async () => {
     const disk = new MemoryDisk();
     await (await open(disk)).close();
-    await rewriteIdentity(disk, (line) => line.replace('"formatVersion":1', '"formatVersion":7'));
+    await rewriteIdentity(disk, (line) => line.replace('"formatVersion":1', '"formatVersion":8'));
     const before = contents(disk);
     await expect(open(disk)).rejects.toMatchObject({
       code: 'FORMAT',
@@ -125,6 +125,7 @@ describe('the data directory', () => {
     [4, 6],
     [5, 7],
     [6, 8],
+    [7, 9],
   ])(
     'gets format %i for feature level %i, also while the format of a lower level is written',
     async (format, level) => {
