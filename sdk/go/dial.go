@@ -23,6 +23,10 @@ import (
 // thus detected well within the 10 s for which the cluster keeps a session.
 var pingInterval = 2 * time.Second
 
+// handshakeMax limits the wait for a node that has accepted the TCP connection. A busy node queues handshakes. If each attempt
+// began again at the end of that queue, hardly any would succeed.
+const handshakeMax = 20 * time.Second
+
 // conn is an HTTP/2 connection to a node.
 type conn struct {
 	*http.ClientConn
@@ -112,9 +116,11 @@ func isTLSMismatch(err error) bool {
 }
 
 func (s *settings) connect(ctx context.Context, n *node, limit time.Duration, open func(context.Context) (net.Conn, error)) (*conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, limit+handshakeMax)
 	defer cancel()
-	socket, err := open(ctx)
+	opening, opened := context.WithTimeout(ctx, limit)
+	socket, err := open(opening)
+	opened()
 	if err != nil {
 		return nil, err
 	}

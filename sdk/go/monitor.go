@@ -16,6 +16,8 @@ const (
 	tick = 100 * time.Millisecond
 	// lateMax is the time by which a connection or a report may be late before the search for another node begins.
 	lateMax = 400 * time.Millisecond
+	// idleLateMax is added to lateMax while only idle workers wait. It is shortened at random, by up to half.
+	idleLateMax = 3 * time.Second
 	// unfitLate is the lateness that the report of an unfit node stands for. The rest of lateMax covers a usual election.
 	unfitLate = 200 * time.Millisecond
 	// arrivalCredit is the lateness that a tick with arrived bytes makes up for. The answers to pings alone are too rare to hide a
@@ -34,38 +36,53 @@ const (
 	settledAfter = 5 * time.Second
 )
 
+// fitness is the result of a request for reports.
+type fitness int
+
+const (
+	fitnessPending fitness = iota
+	fitnessFit
+	fitnessUnfit
+	// fitnessNotOffered: the node or a proxy has rejected the request for a reason that says nothing about fitness.
+	fitnessNotOffered
+	fitnessEnded
+)
+
 // monitor reads the reports of WatchFitness on one connection while calls wait there. Quick calls and idle connections need none.
 type monitor struct {
 	pool *pool
 	conn *conn
 
-	mu sync.Mutex
-	// calls maps each open call to a function that reports whether it waits for the node. Nil: it always does.
-	calls map[*stream]func() bool
+	mu    sync.Mutex
+	calls map[*stream]*route
 	// token is that of the latest call. Only a proxy may need it.
 	token       string
 	reports     *stream
 	ticking     bool
 	unsupported bool
+	// rejected is true if the latest reports have ended with a permanent error.
+	rejected bool
 	// fit and unfit are both false before the first report.
 	fit, unfit bool
 	// received is the counter of the connection at the last check.
 	received int64
 	// patience doubles with each move in a row, because the cause of late reports can be the line of the client.
 	patience time.Duration
+	// idleLate is added to patience while only idle workers wait.
+	idleLate time.Duration
 	// late is the time since the next report of a fit node was due, and opensIn the time until reports are requested.
 	late, opensIn, idle time.Duration
 }
 
 func newMonitor(p *pool, c *conn) *monitor {
-	return &monitor{pool: p, conn: c, calls: map[*stream]func() bool{}, patience: lateMax, opensIn: linger}
+	return &monitor{pool: p, conn: c, calls: map[*stream]*route{}, patience: lateMax, idleLate: jittered(idleLateMax), opensIn: linger}
 }
 
 // add observes a call until it ends.
-func (m *monitor) add(s *stream, waits func() bool) {
+func (m *monitor) add(s *stream, r *route) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.calls[s] = waits
+	m.calls[s] = r
 	context.AfterFunc(s.ctx, func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
@@ -117,6 +134,7 @@ func (m *monitor) read(reports *stream) {
 		case m.reports != reports:
 		case err != nil:
 			m.reports, m.fit, m.opensIn, m.unsupported = nil, false, reopenPause, err.code == codeUnimplemented
+			m.rejected = !err.temporary()
 		case report.Fit:
 			m.fit, m.late = true, -report.Interval.AsDuration()
 		default:
@@ -129,13 +147,23 @@ func (m *monitor) read(reports *stream) {
 	}
 }
 
-func (m *monitor) isFit() bool {
+func (m *monitor) fitness() fitness {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.fit
+	switch {
+	case m.reports == nil && m.rejected:
+		return fitnessNotOffered
+	case m.reports == nil:
+		return fitnessEnded
+	case m.fit:
+		return fitnessFit
+	case m.unfit:
+		return fitnessUnfit
+	}
+	return fitnessPending
 }
 
-// isStillFit is isFit, but false if the next report is overdue.
+// isStillFit is true if the node is fit, and its next report is not overdue.
 func (m *monitor) isStillFit() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -152,9 +180,10 @@ func (m *monitor) check() bool {
 	m.mu.Lock()
 	calls := slices.Collect(maps.Values(m.calls))
 	m.mu.Unlock()
-	if !slices.ContainsFunc(calls, func(waits func() bool) bool { return waits == nil || waits() }) {
+	if calls = slices.DeleteFunc(calls, func(r *route) bool { return r.waits != nil && !r.waits() }); len(calls) == 0 {
 		return m.rest()
 	}
+	urgent := slices.ContainsFunc(calls, func(r *route) bool { return r.idles == nil || !r.idles() })
 	m.mu.Lock()
 	// On a slow line, a report waits behind the data that is arriving.
 	received := m.conn.received.Load()
@@ -165,9 +194,10 @@ func (m *monitor) check() bool {
 	if time.Since(m.conn.openedAt) > m.patience+settledAfter {
 		m.patience = lateMax
 	}
-	due, overdue, token, patience := m.opensIn <= 0, m.reports != nil && m.late >= m.patience, m.token, m.patience
+	due, overdue := m.opensIn <= 0, m.reports != nil && m.late >= m.patience && (urgent || m.late >= m.patience+m.idleLate)
+	g := goal{from: m.conn.node, urgent: urgent, token: m.token, patience: 2 * m.patience}
 	m.mu.Unlock()
-	if overdue && m.pool.replace(m.conn.node, token, 2*patience) {
+	if overdue && m.pool.replace(g) {
 		m.abandon()
 	} else if due {
 		m.open()

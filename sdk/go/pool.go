@@ -2,6 +2,7 @@ package gearmesh
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"math/rand/v2"
 	"net/http"
@@ -57,10 +58,12 @@ func newPool(parent context.Context, s *settings) *pool {
 	for _, address := range s.addresses {
 		p.nodes = append(p.nodes, &node{address: address, turn: rand.IntN(1 << 16)})
 	}
+	// Each client has its own order, so that the clients of a lost node spread over all others.
+	rand.Shuffle(len(p.nodes), func(i, j int) { p.nodes[i], p.nodes[j] = p.nodes[j], p.nodes[i] })
 	for i, n := range p.nodes {
 		n.next = p.nodes[(i+1)%len(p.nodes)]
 	}
-	p.current = p.nodes[rand.IntN(len(p.nodes))]
+	p.current = p.nodes[0]
 	return p
 }
 
@@ -108,7 +111,7 @@ func (p *pool) add(n *node, token string, d *dialing) {
 func (p *pool) connect(ctx context.Context, n *node) (*conn, *Error) {
 	p.mu.Lock()
 	n.turn++
-	// The limit is short for a fast failover, and grows if all nodes are slow.
+	// The limit for a TCP connection is short for a fast failover, and grows if all nodes are slow.
 	turn, limit := n.turn, time.Duration(min(10, 1<<min(4, p.slowDials/len(p.nodes))))*time.Second
 	p.mu.Unlock()
 	c, err := p.dial(ctx, n, turn, limit)
@@ -154,17 +157,16 @@ func (p *pool) leave(n *node) {
 	}
 }
 
-// prefer makes later calls use one of these addresses. Addresses that are no endpoints are ignored, because they may be
-// unreachable from here.
-func (p *pool) prefer(addresses []string, instead *node) {
+// connected returns the connection for the next call, or nil if that call has to open one.
+func (p *pool) connected() *conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for n := instead.next; n != instead; n = n.next {
-		if slices.Contains(addresses, n.address) {
-			p.current = n
-			return
+	for _, c := range p.current.conns {
+		if c.Err() == nil && c.Available() > 0 {
+			return c
 		}
 	}
+	return nil
 }
 
 // hasNextCredential reports whether a new stream would have another token or certificate than s.
@@ -174,6 +176,13 @@ func (p *pool) hasNextCredential(ctx context.Context, s *stream) bool {
 		return err == nil && token != s.token
 	}
 	if s.conn.certificate == "" {
+		return false
+	}
+	isPresent := func(one tls.Certificate) bool {
+		return len(one.Certificate) > 0 && string(one.Certificate[0]) == s.conn.certificate
+	}
+	// Only a handshake shows the choice of a function, but each one costs the node time.
+	if config := p.tls(); config.GetClientCertificate == nil && slices.ContainsFunc(config.Certificates, isPresent) {
 		return false
 	}
 	probe, err := p.connect(p.open, s.conn.node)
@@ -202,10 +211,13 @@ type route struct {
 	pool *pool
 	// waits reports whether the call waits for its node. Nil: always.
 	waits func() bool
+	// idles reports whether a delay of seconds would do no harm. Nil: never.
+	idles func() bool
 	// node and stream belong to the latest attempt. stream is nil if the attempt could not connect.
 	node   *node
 	stream *stream
 	// The other fields describe the attempts since the last progress.
+	failedAt time.Time
 	last     *Error
 	failures int
 	refusals int
@@ -239,7 +251,7 @@ func (r *route) open(ctx context.Context, method string, request proto.Message) 
 		r.stream, err = c.open(ctx, p.tls != nil, method, token, request)
 	}
 	if err == nil {
-		c.monitor.add(r.stream, r.waits)
+		c.monitor.add(r.stream, r)
 	}
 	return r.stream, err
 }
@@ -283,11 +295,14 @@ func (r *route) retry(ctx context.Context, err *Error) bool {
 
 // moveOn leaves the node of the latest attempt.
 func (r *route) moveOn(err *Error) {
-	r.last = err
+	if r.last = err; r.failures == 0 {
+		r.failedAt = time.Now()
+	}
 	r.failures++
 	r.pool.leave(r.node)
-	// Behind a load balancer, or a name with several addresses, only a new connection leads to another node.
-	if r.stream != nil && time.Since(r.stream.conn.openedAt) > time.Second {
+	// Behind a load balancer, or a name with several addresses, only a new connection leads to another node. The longer all
+	// attempts fail, the rarer these connections become.
+	if r.stream != nil && time.Since(r.stream.conn.openedAt) > min(max(time.Second, time.Since(r.failedAt)/2), pauseMax) {
 		r.pool.retire(r.stream.conn)
 	}
 }

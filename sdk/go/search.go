@@ -3,6 +3,7 @@ package gearmesh
 import (
 	"cmp"
 	"context"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -11,118 +12,258 @@ import (
 const (
 	// stagger is the interval between two new connections of a round. A frozen node therefore does not block the search.
 	stagger = 80 * time.Millisecond
+	// A connection without an answer may wait at a busy node, where more of them only lengthen the queue. After urgentTries such
+	// connections with TLS, an urgent search therefore waits for up to urgentGap. Any other search waits for up to calmGap after
+	// the first one. Both times double with each further one.
+	urgentTries = 3
+	urgentGap   = time.Second
+	calmGap     = 3 * time.Second
 	// balancedTries is the number of connections per round to a single address. A balancer may pass several to the same node.
 	balancedTries = 6
-	// laterTries is the same after a round without a move, which suggests that no node is fit.
+	// laterTries is the same after a round without a move, which suggests that no node is fit. It also limits the open connections
+	// of a search that is not urgent.
 	laterTries = 2
-	roundTime  = 2 * time.Second
+	// roundTime is the duration of a round, and the time for which a connection stays open after its first answer.
+	roundTime = 2 * time.Second
 	// The pause after a round without a move doubles from pauseMin to pauseMax. It is short again after calmTime without a round.
 	pauseMin = 500 * time.Millisecond
 	pauseMax = 30 * time.Second
 	calmTime = 5 * time.Second
+	// hedgeAfter is the time without an answer after which a connection to any node replaces an attempt to connect.
+	hedgeAfter = time.Second
 )
+
+// demand is the condition under which a new connection is good enough.
+type demand int
+
+const (
+	// steadilyFit needs a node that was fit at an earlier poll too, so the caller's own node had time to report a recovery of the
+	// whole cluster.
+	steadilyFit demand = iota
+	// notUnfit needs a node that is fit, or offers no reports.
+	notUnfit
+	connected
+)
+
+// goal describes the connection that a caller of the search needs.
+type goal struct {
+	from *node
+	// mayStay permits another connection to from, which is then tried first. A single address always permits it.
+	mayStay bool
+	// proposed lists the addresses to try first. Those that are no endpoints are ignored, because they may be unreachable from here.
+	proposed []string
+	demand   demand
+	// urgent is true if jobs or calls wait for the connection.
+	urgent bool
+	token  string
+	// patience is that of the monitor of the new connection.
+	patience time.Duration
+}
 
 // search looks for a fit node on new connections. It opens connections only while a caller polls it with pool.replace.
 type search struct {
 	mu sync.Mutex
-	// round closes the connections of the candidates when it ends.
-	round      context.Context
-	end        context.CancelFunc
+	// candidates outlast their round while they wait for an answer, so that they keep their place in the queue of a busy node.
 	candidates []*candidate
-	// nextAt is the earliest time of the next connection, and pausedUntil that of the next round.
-	nextAt, pausedUntil time.Time
-	pause               time.Duration
+	// tried has the node of each connection of the round.
+	tried []*node
+	// found is the latest result.
+	found *conn
+	// openedAt is the time of the latest connection, and pausedUntil the earliest time of the next round.
+	openedAt, roundEnds, pausedUntil time.Time
+	pause                            time.Duration
+	// spread shortens the gap after the latest connection. It is between 0.5 and 1.
+	spread float64
 }
 
 type candidate struct {
+	node *node
+	end  context.CancelFunc
 	// conn is nil until it is connected.
 	conn *conn
-	// keep exempts the connection from the end of the round. It returns false if that is too late.
+	// keep exempts the connection from end. It returns false if that is too late.
 	keep     func() bool
 	fitSince time.Time
 }
 
-// replace advances the search, and returns true if later calls get a new connection to a fit node. That node was fit at an earlier
-// poll too, so the caller's own node had time to report a recovery of the whole cluster.
-func (p *pool) replace(from *node, token string, patience time.Duration) bool {
+func (c *candidate) isPending() bool {
+	return c.conn == nil || c.conn.monitor.fitness() == fitnessPending
+}
+
+func (p *pool) permits(g goal, n *node) bool { return n != g.from || g.mayStay || len(p.nodes) == 1 }
+
+func (g goal) isMetBy(c *conn) bool {
+	fitness := c.monitor.fitness()
+	return g.demand == connected || fitness == fitnessFit || fitness == fitnessNotOffered && g.demand == notUnfit
+}
+
+// replace advances the search, and returns true if later calls get a new connection that meets the goal.
+func (p *pool) replace(g goal) bool {
 	s, now := &p.search, time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.round == nil || s.round.Err() != nil {
-		if now.Before(s.pausedUntil) {
-			return false
-		}
-		if s.pause = min(pauseMax, 2*s.pause); now.Sub(s.pausedUntil) > calmTime {
-			s.pause = pauseMin
-		}
-		s.round, s.end = context.WithTimeout(p.open, roundTime)
-		s.candidates, s.pausedUntil = nil, now.Add(roundTime+jittered(s.pause))
-	}
 	for _, c := range s.candidates {
-		if c.conn == nil || !c.conn.monitor.isFit() || c.conn.node == from && len(p.nodes) > 1 {
+		if c.conn == nil || !g.isMetBy(c.conn) || !p.permits(g, c.node) {
 			c.fitSince = time.Time{}
 			continue
 		}
-		if c.fitSince = cmp.Or(c.fitSince, now); now.Sub(c.fitSince) < tick/2 || !c.keep() {
+		if c.fitSince = cmp.Or(c.fitSince, now); g.demand == steadilyFit && now.Sub(c.fitSince) < tick/2 || !c.keep() {
 			return false
 		}
-		s.end()
-		s.pausedUntil = time.Time{}
-		p.adopt(from, c.conn, token, patience)
+		for _, ended := range s.candidates {
+			ended.end()
+		}
+		s.found, s.candidates, s.roundEnds, s.pausedUntil = c.conn, nil, time.Time{}, time.Time{}
+		p.adopt(c.conn, g)
 		return true
 	}
-	tries := balancedTries
-	if s.pause > pauseMin {
-		tries = laterTries
-	}
-	if count := len(s.candidates); count < cmp.Or(len(p.nodes)-1, tries) && !now.Before(s.nextAt) {
-		s.candidates, s.nextAt = append(s.candidates, new(candidate)), now.Add(stagger)
-		go p.probe(s.round, p.nodes[(slices.Index(p.nodes, from)+1+count)%len(p.nodes)], token, s.candidates[count])
+	if n := p.nextTry(g, now); n != nil {
+		ctx, end := context.WithCancel(p.open)
+		c := &candidate{node: n, end: end}
+		s.candidates, s.tried = append(s.candidates, c), append(s.tried, n)
+		s.openedAt, s.spread = now, 1-rand.Float64()/2
+		go p.probe(ctx, c, g.token)
 	}
 	return false
 }
 
-func (p *pool) probe(round context.Context, n *node, token string, into *candidate) {
-	c, err := p.connect(round, n)
+// nextTry returns the node for a further connection, or nil if none is due. It needs the mutex of the search.
+func (p *pool) nextTry(g goal, now time.Time) *node {
+	s := &p.search
+	pending := 0
+	for _, c := range s.candidates {
+		if c.isPending() {
+			pending++
+		}
+	}
+	gap := stagger
+	if !g.urgent && pending > 0 {
+		gap = time.Duration(s.spread*float64(calmGap)) << (pending - 1)
+	} else if p.tls != nil && pending >= urgentTries {
+		gap = time.Duration(s.spread*float64(urgentGap)) << (pending - urgentTries)
+	}
+	if now.Sub(s.openedAt) < gap || !g.urgent && len(s.candidates)-pending >= laterTries {
+		return nil
+	}
+	if now.After(s.roundEnds) {
+		if now.Before(s.pausedUntil) {
+			return nil
+		}
+		if s.pause = min(pauseMax, 2*s.pause); now.Sub(s.pausedUntil) > calmTime {
+			s.pause = pauseMin
+		}
+		s.tried, s.roundEnds, s.pausedUntil = nil, now.Add(roundTime), now.Add(roundTime+jittered(s.pause))
+	}
+	if len(p.nodes) == 1 {
+		if len(s.tried) >= balancedTries || len(s.tried) >= laterTries && s.pause > pauseMin {
+			return nil
+		}
+		return g.from
+	}
+	// The choice is random, so that the workers of one node spread over all others.
+	var next *node
+	for _, i := range rand.Perm(len(p.nodes)) {
+		n := p.nodes[i]
+		isOpen := slices.ContainsFunc(s.candidates, func(c *candidate) bool { return c.node == n })
+		if !isOpen && !slices.Contains(s.tried, n) && p.permits(g, n) {
+			if n == g.from || slices.Contains(g.proposed, n.address) {
+				return n
+			}
+			next = n
+		}
+	}
+	return next
+}
+
+// probe connects a candidate, and removes it at its end.
+func (p *pool) probe(ctx context.Context, into *candidate, token string) {
+	s := &p.search
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		into.end()
+		s.candidates = slices.DeleteFunc(s.candidates, func(c *candidate) bool { return c == into })
+	}()
+	c, err := p.connect(ctx, into.node)
 	if err != nil {
 		return
 	}
 	c.monitor.token = token
-	c.monitor.open()
-	p.search.mu.Lock()
-	defer p.search.mu.Unlock()
-	into.conn, into.keep = c, context.AfterFunc(round, func() { c.Close() })
+	reports := c.monitor.open()
+	s.mu.Lock()
+	into.conn, into.keep = c, context.AfterFunc(ctx, func() { c.Close() })
+	s.mu.Unlock()
+	if reports == nil {
+		return
+	}
+	select {
+	case <-reports.answered:
+	case <-time.After(handshakeMax):
+		return
+	case <-ctx.Done():
+		return
+	}
+	for left := roundTime; left > 0 && c.monitor.fitness() != fitnessEnded && sleep(ctx, tick); {
+		left -= tick
+	}
 }
 
 // adopt makes a connection the one for later calls.
-func (p *pool) adopt(from *node, c *conn, token string, patience time.Duration) {
+func (p *pool) adopt(c *conn, g goal) {
 	c.monitor.mu.Lock()
-	c.monitor.patience = patience
+	c.monitor.patience = max(lateMax, g.patience)
 	c.monitor.mu.Unlock()
-	c.monitor.wake(token, 0)
+	c.monitor.wake(g.token, 0)
 	p.mu.Lock()
 	earlier := c.node.conns
-	c.node.conns = []*conn{c}
-	if p.current == from {
-		p.current = c.node
-	}
+	c.node.conns, p.current = []*conn{c}, c.node
 	p.mu.Unlock()
 	for _, other := range earlier {
 		p.retire(other)
 	}
 }
 
-// connectOrReplace is connect, but fails early if the node is silent and another one is fit.
-func (p *pool) connectOrReplace(n *node, token string) (*conn, *Error) {
-	if p.tls != nil {
-		// A busy node queues TLS handshakes, and a search would add more of them.
-		return p.connect(p.open, n)
+// connectNext waits until later calls get another connection than that of s, and returns false if s ends first. It also ends, with
+// true, if every endpoint has refused a connection and mayLeave returns true.
+func (p *pool) connectNext(s *stream, g goal, mayLeave func() bool) bool {
+	g.from, g.token, g.demand = s.conn.node, s.token, notUnfit
+	search := &p.search
+	search.mu.Lock()
+	search.roundEnds, search.pausedUntil = time.Time{}, time.Time{}
+	search.mu.Unlock()
+	// The first polls are frequent, because a stopping node waits for its workers.
+	for delay := time.Millisecond; ; delay = min(tick, 2*delay) {
+		// The workers of one client share the result.
+		search.mu.Lock()
+		found := search.found
+		search.mu.Unlock()
+		if found != nil && found != s.conn && p.permits(g, found.node) && g.isMetBy(found) && p.connected() == found || p.replace(g) {
+			return true
+		}
+		search.mu.Lock()
+		isRefused := len(search.candidates) == 0 && len(search.tried) >= len(p.nodes)-1
+		search.mu.Unlock()
+		if isRefused && mayLeave() {
+			return true
+		}
+		if !sleep(s.ctx, delay) {
+			return false
+		}
 	}
+}
+
+// connectOrReplace is connect, but fails early if the node is silent and the search has found another connection.
+func (p *pool) connectOrReplace(n *node, token string) (*conn, *Error) {
 	ctx, cancel := context.WithCancel(p.open)
 	defer cancel()
 	go func() {
+		// A busy node queues TLS handshakes, and an urgent search would add many more of them.
+		g := goal{from: n, token: token, urgent: p.tls == nil}
 		for silence := tick; sleep(ctx, tick); silence += tick {
-			if silence >= lateMax && p.replace(n, token, lateMax) {
+			if silence >= hedgeAfter {
+				g.demand = connected
+			}
+			if (silence >= hedgeAfter || silence >= lateMax && g.urgent) && p.replace(g) {
 				cancel()
 			}
 		}

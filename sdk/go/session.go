@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"gearmesh.invalid/sdk/go/internal/pb"
@@ -23,6 +24,8 @@ const (
 	reportInterval = 5 * time.Second
 	// graceMin leaves time for one attempt to resume, for example after the process was suspended.
 	graceMin = 2 * time.Second
+	// idleAfter is the time without jobs after which a worker is idle. Before, its next job is likely to wait at its node.
+	idleAfter = 5 * time.Second
 	// gatherMax limits the time for which a frame waits for handlers to begin.
 	gatherMax = 20 * time.Millisecond
 )
@@ -44,6 +47,8 @@ type session struct {
 	stalled time.Duration
 	// missedWelcomes counts the streams that have timed out since the last welcome. Only serve uses it, without the mutex.
 	missedWelcomes int
+	// workedAt is the time of the latest assignment or answer to an outcome.
+	workedAt time.Time
 	// skew is the time of the cluster minus the local time.
 	skew time.Duration
 	// inlineBytes limits a result in a frame. The node checks an upload, because that limit can change.
@@ -52,7 +57,7 @@ type session struct {
 
 // stayConnected opens one stream after the other, until the worker leaves or cannot continue.
 func (w *Worker) stayConnected(ctx context.Context) *Error {
-	r := &route{pool: w.client.pool}
+	r := &route{pool: w.client.pool, idles: w.isIdle}
 	everAttached, refusals, reportedAt := false, 0, time.Now()
 	for {
 		var attachedAt time.Time
@@ -125,7 +130,8 @@ func (w *Worker) serve(s *stream) (attachedAt time.Time, err *Error) {
 	first := w.hello()
 	needsSteps := first.Hello.Resume == nil && slices.ContainsFunc(first.Hello.Functions, (*pb.WorkerFunction).GetSteps)
 	s.send(first)
-	renewing := false
+	renewing, moving := false, false
+	var drains atomic.Bool
 	for {
 		frame := new(pb.ServeFrame)
 		if err := s.next(frame); err != nil {
@@ -150,18 +156,48 @@ func (w *Worker) serve(s *stream) (attachedAt time.Time, err *Error) {
 			quiet.reset(silenceMax)
 			helpers.Go(func() { w.write(s, heartbeat) })
 		}
+		drains.CompareAndSwap(false, frame.Drain != nil)
 		switch redirect := frame.Redirect; {
 		case redirect != nil && len(redirect.Endpoints) == 0 && frame.Drain == nil:
 			if !renewing {
 				renewing = true
 				go w.awaitNextCredential(s)
 			}
+		case moving:
 		// With one endpoint, a draining node is still the best one until it ends the stream.
 		case redirect != nil || frame.Drain != nil && len(w.client.pool.nodes) > 1:
-			w.client.pool.prefer(redirect.GetEndpoints(), s.conn.node)
-			return attachedAt, connectionLost("the node asks to reconnect: %s", cmp.Or(redirect.GetReason(), frame.Drain.GetReason()))
+			moving = true
+			why := connectionLost("the node asks to reconnect: %s", cmp.Or(redirect.GetReason(), frame.Drain.GetReason()))
+			// A draining node assigns no more jobs, so a worker without jobs would only delay its stop.
+			go w.move(s, goal{proposed: redirect.GetEndpoints()}, why, func() bool { return drains.Load() && w.hasNoJobs() })
 		}
 	}
+}
+
+// move ends a healthy stream once there is a connection for the next one, so that a slow handshake does not use up the grace period.
+func (w *Worker) move(s *stream, g goal, why *Error, mayLeave func() bool) {
+	if !w.client.pool.connectNext(s, g, mayLeave) {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	// A worker that is leaving needs the stream for its goodbye.
+	if w.phase != phaseLeaving {
+		s.abort(why)
+	}
+}
+
+func (w *Worker) hasNoJobs() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.running)+len(w.unanswered) == 0
+}
+
+func (w *Worker) isIdle() bool {
+	w.mu.Lock()
+	workedAt := w.session.workedAt
+	w.mu.Unlock()
+	return time.Since(workedAt) > idleAfter && w.hasNoJobs()
 }
 
 // awaitNextCredential keeps the stream meanwhile, so a slow issuer does not use up the grace period of the session.
@@ -171,7 +207,11 @@ func (w *Worker) awaitNextCredential(s *stream) {
 			return
 		}
 	}
-	s.abort(errNextCredential)
+	if w.client.pool.connected() != nil {
+		s.abort(errNextCredential)
+	} else {
+		w.move(s, goal{mayStay: true}, errNextCredential, func() bool { return false })
+	}
 }
 
 // hello returns the first frame of a stream.
@@ -328,6 +368,9 @@ func (w *Worker) receive(frame *pb.ServeFrame) *Error {
 	err := w.answered(frame.OutcomeResults)
 	var overlaps []*Assignment
 	w.mu.Lock()
+	if len(frame.Assignments)+len(frame.OutcomeResults) > 0 {
+		w.session.workedAt = time.Now()
+	}
 	for _, assignment := range frame.Assignments {
 		if earlier := w.accept(assignment); earlier != nil && earlier.started {
 			overlaps = append(overlaps, earlier)

@@ -89,10 +89,10 @@ export const GO_BUGS: Record<string, Edit[]> = {
   'killed-nodes': [edit('pool.go', 'p.current = n.next', '')],
   'unfit-node': [edit('monitor.go', 'max(m.late, unfitLate)', '-time.Hour')],
   'no-fit-node': [edit('monitor.go', 'm.late = false,', 'm.late = true,')],
-  'one-address': [edit('search.go', '-1, tries)', '-1, 0*tries)')],
-  'stalled-call': [edit('pool.go', 'c.monitor.add(r.stream, r.waits)', '')],
+  'one-address': [edit('search.go', 'return g.from', 'return nil')],
+  'stalled-call': [edit('pool.go', 'c.monitor.add(r.stream, r)', '')],
   'paused-node': [
-    edit('pool.go', 'c.monitor.add(r.stream, r.waits)', ''),
+    edit('pool.go', 'c.monitor.add(r.stream, r)', ''),
     edit('dial.go', 'var pingInterval = 2 * time.Second', 'var pingInterval = time.Hour'),
     edit('session.go', 'silenceMax = 3 * heartbeat', 'silenceMax = time.Hour'),
   ],
