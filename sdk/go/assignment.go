@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,7 +18,8 @@ import (
 const checkpointBytesMax = 64 << 10
 
 // Assignment is an attempt of a job, whatever the type of its input. After the attempt has ended or has lost its lease, progress
-// and logs are ignored, and the other methods return [ErrLeaseLost].
+// and logs are ignored, and the other methods return [ErrLeaseLost]. With any context, they also return that error instead of
+// waiting, while the worker has been disconnected for longer than the cluster keeps a session.
 type Assignment struct {
 	ID        string
 	Namespace string
@@ -56,6 +58,8 @@ type Assignment struct {
 	hasStepped atomic.Bool
 	// refusedStep is the error of a step in a plain handler. It fails the job even if the handler ignores it.
 	refusedStep atomic.Pointer[error]
+	// recording counts the steps on their way to the cluster. They precede the outcome, even if the handler no longer waits for them.
+	recording sync.WaitGroup
 
 	// The mutex of the worker guards the following fields.
 
@@ -121,8 +125,30 @@ func (a *Assignment) whileLeased(parent context.Context) (context.Context, func(
 	return ctx, func() { stop(); cancel(nil) }
 }
 
+// untilCutOff returns a context that also ends with the grace period of a disconnected worker. The job may run elsewhere then, and
+// a handler that still waited would keep its locks for good.
+func (a *Assignment) untilCutOff(parent context.Context) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(parent)
+	a.worker.mu.Lock()
+	trusted := a.worker.session.trusted
+	a.worker.mu.Unlock()
+	if trusted.Err() != nil {
+		cancel(ErrLeaseLost)
+	}
+	stop := context.AfterFunc(trusted, func() { cancel(ErrLeaseLost) })
+	return ctx, func() {
+		// The error of the call may make the handler give up.
+		if stop(); trusted.Err() != nil {
+			a.watched.observed.Store(true)
+		}
+		cancel(nil)
+	}
+}
+
 // call repeats a call after each timeout, until the context ends. A stall of the cluster thus does not fail the attempt.
 func (a *Assignment) call(leased context.Context, method string, request, response proto.Message, need string) *Error {
+	leased, cancel := a.untilCutOff(leased)
+	defer cancel()
 	for inDoubt := false; ; {
 		err := a.worker.client.call(leased, method, request, response, need)
 		if err == nil {
@@ -162,21 +188,24 @@ func (a *Assignment) SendData(ctx context.Context, chunk []byte) error {
 		return newError(ErrPayloadTooLarge, "the data chunk has %d bytes; the limit is %d", len(chunk), w.session.inlineBytes)
 	}
 	for o := &w.sendQueue; a.live && o.dataBytes > o.dataBytesMax; {
-		if ctx.Err() != nil {
-			return endedError(ctx, nil)
-		}
 		if o.room == nil {
 			o.room = make(chan struct{})
 		}
 		room := o.room
 		w.mu.Unlock()
 		leased, cancel := a.whileLeased(ctx)
+		waiting, stop := a.untilCutOff(leased)
+		var err *Error
 		select {
 		case <-room:
-		case <-leased.Done():
+		case <-waiting.Done():
+			err = endedError(waiting, nil)
 		}
+		stop()
 		cancel()
-		w.mu.Lock()
+		if w.mu.Lock(); err != nil && a.live {
+			return err
+		}
 	}
 	if !a.live {
 		return leaseEnded()
@@ -293,6 +322,8 @@ func (p *Predecessor) content(ctx context.Context) (Payload, error) {
 	content := Payload{p.wire.Result, p.wire.ResultContentType}
 	if p.wire.ResultBlob != nil {
 		request := &pb.DownloadPayloadRequest{JobId: p.wire.JobId, Part: pb.PayloadPart_PAYLOAD_PART_INPUT, LeaseToken: p.of.wire.LeaseToken}
+		ctx, cancel := p.of.untilCutOff(ctx)
+		defer cancel()
 		var err *Error
 		if content.Data, err = p.of.worker.client.transfers.download(ctx, request, p.wire.ResultBlob); err != nil {
 			return content, p.of.leaseError(err)

@@ -98,6 +98,7 @@ func (w *Worker) execute(a *Assignment) {
 			// A method of the error has panicked, or the handler has called runtime.Goexit.
 			message = w.failed(ctx, a, panicFailure(recover()))
 		}
+		a.recording.Wait()
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if a.live {
@@ -250,9 +251,9 @@ func (w *Worker) loseLease(token uint64, why string) {
 	}
 }
 
-// leaseError returns the error of a call that needs the lease, and stops the handler if the lease is lost.
+// leaseError returns the error of a call that needs the lease, and stops the handler if the node has rejected the lease.
 func (a *Assignment) leaseError(err *Error) error {
-	if err != nil && errors.Is(err, ErrLeaseLost) {
+	if err != nil && err.Reason == ErrLeaseLost {
 		a.worker.loseLease(a.wire.LeaseToken, err.Message)
 	}
 	return plain(err)

@@ -146,6 +146,8 @@ func (s *step) submitChildren(ctx context.Context, jobs []*Submission) error {
 	}
 	ctx, cancel := s.job.whileLeased(context.WithoutCancel(ctx))
 	defer cancel()
+	ctx, stop := s.job.untilCutOff(ctx)
+	defer stop()
 	for {
 		if err := s.fill(ctx, jobs); !isStall(ctx, err) || !sleep(ctx, tick) {
 			return err

@@ -35,8 +35,28 @@ type queuedStep struct {
 	done   chan *Error
 }
 
-// recordStep tries until the context ends.
+// recordStep returns when the worker is cut off, but the record is still sent: a paused cluster keeps the lease, and the next
+// attempt must not repeat finished work.
 func (a *Assignment) recordStep(leased context.Context, record *pb.StepRecord) (*pb.StepResult, error) {
+	waiting, cancel := a.untilCutOff(context.Background())
+	defer cancel()
+	var result *pb.StepResult
+	done := make(chan error, 1)
+	a.recording.Go(func() {
+		var err error
+		result, err = a.sendStep(leased, record)
+		done <- err
+	})
+	select {
+	case err := <-done:
+		return result, err
+	case <-waiting.Done():
+		return nil, endedError(waiting, nil).withOutcome(true)
+	}
+}
+
+// sendStep tries until the context ends.
+func (a *Assignment) sendStep(leased context.Context, record *pb.StepRecord) (*pb.StepResult, error) {
 	record.LeaseToken, record.Round = a.wire.LeaseToken, new(a.wire.Journal.GetReplay().GetRound())
 	for j := &a.worker.journal; leased.Err() == nil; {
 		queued := &queuedStep{record: record, done: make(chan *Error, 1)}
@@ -81,7 +101,12 @@ func (a *Assignment) loadValues(leased context.Context, entries ...*pb.JournalEn
 			missing[key] = entry
 		}
 	}
-	for len(missing) > 0 {
+	if len(missing) == 0 {
+		return nil
+	}
+	leased, cancel := a.untilCutOff(leased)
+	defer cancel()
+	for {
 		if err := a.worker.client.loadValues(leased, a.wire.JobId, entries); err == nil {
 			break
 		} else if !isStall(leased, err) {

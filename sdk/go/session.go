@@ -43,6 +43,9 @@ type session struct {
 	functionsChanged bool
 	// grace runs while the session has no stream.
 	grace *time.Timer
+	// trusted ends with the grace period. The next welcome replaces it.
+	trusted context.Context
+	cutOff  context.CancelFunc
 	// stalled is the time by which grace must be extended.
 	stalled time.Duration
 	// missedWelcomes counts the streams that have timed out since the last welcome. Only serve uses it, without the mutex.
@@ -259,6 +262,9 @@ func (w *Worker) attach(welcome *pb.Welcome, endpoint string) {
 	resumed := s.welcome != nil
 	s.welcome, s.attached = welcome, true
 	s.stopGrace()
+	if s.trusted.Err() != nil {
+		s.trusted, s.cutOff = context.WithCancel(context.Background())
+	}
 	if welcome.ServerTime != nil {
 		s.skew = time.Until(welcome.ServerTime.AsTime())
 	}
@@ -340,6 +346,7 @@ func (w *Worker) doubtAll() (interrupted []*Assignment) {
 			interrupted = append(interrupted, a)
 		}
 	}
+	w.session.cutOff()
 	return interrupted
 }
 

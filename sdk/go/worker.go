@@ -115,6 +115,7 @@ func NewWorker(client *Client, config WorkerConfig) *Worker {
 	config.Concurrency = cmp.Or(config.Concurrency, runtime.GOMAXPROCS(0))
 	config.StopTimeout = cmp.Or(config.StopTimeout, 30*time.Second)
 	config.Middleware = slices.Clone(config.Middleware)
+	trusted, cutOff := context.WithCancel(context.Background())
 	return &Worker{
 		client:     client,
 		config:     config,
@@ -127,7 +128,7 @@ func NewWorker(client *Client, config WorkerConfig) *Worker {
 		latest:     map[string]*Assignment{},
 		unanswered: map[uint64]*outcome{},
 		sendQueue:  sendQueue{progress: map[uint64]*pb.Progress{}, dataBytesMax: 256 << 10},
-		session:    session{inlineBytes: inlineBytesMax},
+		session:    session{inlineBytes: inlineBytesMax, trusted: trusted, cutOff: cutOff},
 	}
 }
 
