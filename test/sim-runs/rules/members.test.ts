@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { SUPPORTED_LEVEL } from '../../../src/state/levels.js';
 import type { SimNode } from '../../simulator/cluster.js';
 import { content } from '../../unit/node/blob-fixture.js';
 import { MembersFixture } from '../members-fixture.js';
@@ -25,6 +26,22 @@ describe('additions', () => {
     await f.pass(5_000);
     expect(f.members()).toBe('n-0 n-1 n-2 n-3?');
     expect(second.node!.clusterId).toBe('');
+  });
+
+  it('a node below the level of the cluster is refused with the reason, and is added after its update', async () => {
+    const f = await MembersFixture.started(1, { isScaled: true });
+    const node = f.cluster.enter();
+    node.featureLevelMax = 6;
+    node.boot();
+    const reason = `n-3 supports feature level 6, the cluster uses level ${SUPPORTED_LEVEL}: update it first`;
+    expect(await f.settled(f.request('add', [node]))).toBe(reason);
+    f.cluster.replicas = 4;
+    await f.until(() => f.hasLogged(f.leader, `cluster.members_blocked ${reason}`));
+    expect(f.members()).toBe('n-0 n-1 n-2');
+    node.kill();
+    node.featureLevelMax = 0;
+    node.boot();
+    await f.expectMembers('n-0 n-1 n-2 n-3?');
   });
 
   it('rule: odd voters - a learner waits for a second one, and both get their votes together', async () => {

@@ -61,6 +61,7 @@ export class Resizer {
   start(): void {
     void this.#run();
     void this.#correctPeers();
+    void this.#updatePrograms();
   }
 
   /** Describes the change in progress; null if there is none. */
@@ -244,6 +245,22 @@ export class Resizer {
         if (others.length === 0 || others.some(isKnown) || node.node?.phase === 'ready') continue;
         world.note(`operator corrects the peers of ${node.name}`);
         node.peers = others.map(({ address }) => address);
+        node.kill();
+        node.boot();
+      }
+    }
+  }
+
+  /** The feature level can rise while a machine is no member. The leader then refuses to add it until it is updated. */
+  async #updatePrograms(): Promise<void> {
+    const cluster = this.#cluster;
+    for (;;) {
+      await cluster.world.sleep(CALL_MS[1]);
+      const level = cluster.leader?.node?.booted?.core.level ?? 0;
+      for (const node of cluster.running) {
+        if (node.featureLevelMax === 0 || node.featureLevelMax >= level || this.#isListed(node)) continue;
+        cluster.world.note(`operator updates ${node.name}`);
+        node.featureLevelMax = 0;
         node.kill();
         node.boot();
       }
