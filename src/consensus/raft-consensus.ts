@@ -104,7 +104,6 @@ class RaftConsensus implements Consensus {
     const { raft } = this.#library;
     if (m.to !== raft.id || m.from === raft.id) return;
     if (isResponseMsg(m.type) && !raft.prs.progress.has(m.from)) return;
-    if (m.type === MessageType.MsgReadIndex && !this.#acceptReadRequest(m)) return;
     // The commit index in a heartbeat is at most what this node has acknowledged.
     if (m.type === MessageType.MsgHeartbeat && m.term >= raft.term && m.commit > raft.raftLog.lastIndex())
       throw new LostEntriesError(idOf(m.from), m.commit);
@@ -117,7 +116,9 @@ class RaftConsensus implements Consensus {
       this.#options.log.warn('raft.unknown_entry', { from: m.from, index: m.index });
       return;
     }
-    this.#library.step(m);
+    if (m.type !== MessageType.MsgReadIndex) this.#library.step(m);
+    // A node that is not the leader drops a read request, and the sender repeats it.
+    else if (this.#library.isLeader) this.#library.requestRead(m);
     this.#collectReads();
   }
 
@@ -336,21 +337,6 @@ class RaftConsensus implements Consensus {
     return raft.leadTransferee !== '' || !raft.prs.progress.has(raft.id) ? 'dropped' : null;
   }
 
-  /**
-   * Returns false if the ReadIndex request must not be passed to the library. A node that is not the leader drops the request,
-   * and the sender repeats it. At a leader that has not yet committed an entry in its term, the request must wait. This method
-   * then puts it into the library's queue, and keeps one request per sender there. The library itself would queue every
-   * repetition and, in a cluster with one voter, respond at once with an index that may be too old.
-   */
-  #acceptReadRequest(m: Message): boolean {
-    const { raft } = this.#library;
-    if (!this.#library.isLeader) return false;
-    if (raft.committedEntryInCurrentTerm()) return true;
-    raft.pendingReadIndexMessages = raft.pendingReadIndexMessages.filter((other) => other.from !== m.from);
-    raft.pendingReadIndexMessages.push(m);
-    return false;
-  }
-
   #sendReadRequest(): void {
     if (!this.#reads.pending) return;
     const { raft, isLeader } = this.#library;
@@ -360,7 +346,8 @@ class RaftConsensus implements Consensus {
     if (nextRequest === null) return;
     const m = new Message({ type: MessageType.MsgReadIndex });
     m.entries = [new Entry({ data: nextRequest })];
-    raft.Step(m);
+    if (isLeader) this.#library.requestRead(m);
+    else raft.Step(m);
     this.#collectReads();
   }
 

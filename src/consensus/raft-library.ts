@@ -1,12 +1,12 @@
 /**
- * Adapter for the Raft library `@coaty/consensus.raft`, a port of etcd's. The adapter patches the library in two places: it
- * overrides methods of each `Raft` instance, and it replaces the exported functions that measure entries.
+ * Adapter for the Raft library `@coaty/consensus.raft`, a port of etcd's. The adapter overrides methods of each `Raft`
+ * instance and one of `Inflights`, and replaces the exported functions that measure entries.
  */
 import { Changer } from '@coaty/consensus.raft/ported/confchange/confchange.js';
 import type { Logger } from '@coaty/consensus.raft/ported/logger.js';
 import { noLimit, Raft, RaftConfig, StateType } from '@coaty/consensus.raft/ported/raft.js';
-import type { Entry } from '@coaty/consensus.raft/ported/raftpb/raft.pb.js';
-import { Message, MessageType } from '@coaty/consensus.raft/ported/raftpb/raft.pb.js';
+import { Entry, Message, MessageType } from '@coaty/consensus.raft/ported/raftpb/raft.pb.js';
+import { Inflights } from '@coaty/consensus.raft/ported/tracker/inflights.js';
 import { ProgressStateType } from '@coaty/consensus.raft/ported/tracker/state.js';
 import util from '@coaty/consensus.raft/ported/util.js';
 import { InvariantError, invariant } from '../base/invariant.js';
@@ -38,6 +38,10 @@ function limitSize<T extends Sized>(entries: T[], maxSize: number): T[] {
 Object.assign(util, { payloadSize, limitSize });
 invariant((util.limitSize as unknown) === limitSize, 'the library uses the replaced size functions');
 
+// With each response to a heartbeat, the library frees a place in a full window. A follower with a hanging disk would then receive
+// entries without a limit. `#probeFullWindow` detects lost messages instead.
+Inflights.prototype.freeFirstOne = () => {};
+
 /**
  * Value of `context` that marks an AppendEntries message as carrying only the commit index. It is used only for followers whose
  * log is known to match the leader's. Such a message needs no response: the response would carry no information, and under load
@@ -67,17 +71,16 @@ export interface RaftHooks {
  * - It appends proposed entries as an array, because the number of arguments of a call is limited.
  * - It sends entries and the commit index only in `flush`, once per turn.
  * - As a learner, it sends its commit index with a rejected vote, and forgets a silent leader.
+ * - It confirms reads with heartbeat contexts of its own.
+ * - It never exceeds the window of a peer, and ends the probing of a peer that has the whole log.
  * - It draws the election timeout from the injected random source.
  */
 export class RaftLibrary {
   readonly raft: Raft;
   readonly #hooks: RaftHooks;
   readonly #log: MemoryLog;
-  /**
-   * Peers that must get entries from disk even if the limit of unacknowledged messages is reached, because the
-   * unacknowledged messages may be lost.
-   */
-  readonly #forced = new Set<string>();
+  /** Number of read requests that this process has received as a leader. No other process leads in the same terms. */
+  #readCount = 0;
   #flushing = false;
   isElectable = true;
   /** Last commit index sent to each peer. */
@@ -121,17 +124,19 @@ export class RaftLibrary {
       log.snapshotWanted = false;
       this.#sentCommit.clear();
       this.isCommitUnsent = false;
-      this.#forced.clear();
     };
     const maybeSendAppend = raft.maybeSendAppend.bind(raft);
     raft.maybeSendAppend = (to, sendIfEmpty) => {
       log.snapshotFor = to;
+      if (sendIfEmpty && !this.#flushing && this.#probeFullWindow(to)) return true;
       if (this.#flushing || !this.#needsDisk(to)) return maybeSendAppend(to, sendIfEmpty);
       // Only `flush` reads the disk. It reads in pieces, and a read error there stops the node, as a write error does.
-      if (sendIfEmpty) this.#forced.add(to);
       hooks.broadcast();
       return false;
     };
+    const respond = raft.responseToReadIndexReq.bind(raft);
+    raft.responseToReadIndexReq = ({ from, entries }, index) =>
+      respond(new Message({ from, entries: entries.slice(-1) }), index);
     raft.appendEntry = (...entries) => {
       this.append(entries.map((entry) => new LogRecord(0, 0, entry.type === 0 ? 'command' : 'membership')));
       return true;
@@ -221,10 +226,7 @@ export class RaftLibrary {
   #flushTo(id: string, isPrompt: boolean): void {
     const { raft } = this;
     const { state, inflights } = raft.prs.progress.get(id)!;
-    let archiveMessagesLeft = Math.max(
-      ARCHIVE_MESSAGES_MAX - (inflights?.count() ?? 0),
-      this.#forced.delete(id) ? 1 : 0,
-    );
+    let archiveMessagesLeft = ARCHIVE_MESSAGES_MAX - (inflights?.count() ?? 0);
     let sent = false;
     while ((!this.#needsDisk(id) || archiveMessagesLeft-- > 0) && raft.maybeSendAppend(id, false))
       sent = true;
@@ -241,6 +243,48 @@ export class RaftLibrary {
     this.#commitOnly = false;
   }
 
+  /**
+   * If the window of the peer is full, sends it a message without entries and returns true. The response frees the window, or shows
+   * that messages were lost.
+   */
+  #probeFullWindow(to: string): boolean {
+    const { raft } = this;
+    const progress = raft.prs.progress.get(to)!;
+    const { state, inflights, next } = progress;
+    if (state !== ProgressStateType.StateReplicate) return false;
+    if (!inflights!.full() && !(this.#needsDisk(to) && inflights!.count() >= ARCHIVE_MESSAGES_MAX))
+      return false;
+    if (next < this.#log.firstIndex) {
+      // The term of the last sent entry is no longer known, and the peer needs a snapshot anyway.
+      progress.BecomeProbe();
+      return false;
+    }
+    const [index, commit] = [next - 1, raft.raftLog.committed];
+    const [logTerm] = raft.raftLog.term(index);
+    raft.send(new Message({ type: MessageType.MsgApp, to, index, logTerm, commit }));
+    return true;
+  }
+
+  /**
+   * At the leader: begins to confirm a ReadIndex request.
+   *
+   * Rule: unique read contexts. The library sends the first entry of a request as the context of heartbeats, and their responses
+   * also confirm all earlier requests. If a context were used twice, a late response would confirm reads that began after it was
+   * sent. Followers up to release 0.6.0 repeat their ids, so the leader puts its own context before the id.
+   */
+  requestRead(request: Message): void {
+    const { raft } = this;
+    request.entries = [new Entry({ data: String(++this.#readCount) }), ...request.entries];
+    if (raft.committedEntryInCurrentTerm()) {
+      raft.Step(request);
+      return;
+    }
+    // The request waits for the first commit of this term. The library would queue each repetition and, as the only voter, respond
+    // at once with an index that may be too old.
+    raft.pendingReadIndexMessages = raft.pendingReadIndexMessages.filter(({ from }) => from !== request.from);
+    raft.pendingReadIndexMessages.push(request);
+  }
+
   /** True if the next entry for this peer is only on disk. */
   #needsDisk(id: string): boolean {
     const next = this.raft.prs.progress.get(id)?.next ?? 0;
@@ -253,6 +297,7 @@ export class RaftLibrary {
     const before = raft.msgs.length;
     raft.Step(message);
     if (isRejectedVote(message)) this.#takeCommit(message);
+    if (message.type === MessageType.MsgHeartbeatResp) this.#endProbing(message);
     if (message.type === MessageType.MsgVote) this.#hurryIfAhead(message);
     if (message.type === MessageType.MsgPreVote && !raft.msgs.slice(before).some(({ reject }) => !reject))
       this.#shortenTimeout();
@@ -261,6 +306,14 @@ export class RaftLibrary {
     raft.msgs = raft.msgs.filter(
       (sent, i) => i < before || sent.type !== MessageType.MsgAppResp || sent.reject,
     );
+  }
+
+  /** The library probes a peer that was unreachable until it acknowledges a new entry, which an idle leader does not have. */
+  #endProbing({ from, term }: Message): void {
+    const { raft } = this;
+    const progress = raft.prs.progress.get(from);
+    if (!this.isLeader || term !== raft.term || progress?.state !== ProgressStateType.StateProbe) return;
+    if (progress.match === raft.raftLog.lastIndex()) progress.BecomeReplicate();
   }
 
   /**

@@ -1,5 +1,6 @@
 interface PendingRequest {
-  readonly id: string;
+  /** Beginning of the id of each of its messages. */
+  readonly prefix: string;
   readonly contexts: readonly string[];
   /** Leader to which the request was last sent, its term, and the ticks since then. */
   leader: string;
@@ -15,7 +16,10 @@ export interface ReadResponse {
 /**
  * Linearizable reads with ReadIndex (Raft dissertation, section 6.4). At most one request to the leader is outstanding.
  * Reads that arrive meanwhile wait for the next request, because a response is valid only for reads that began before its
- * request was sent. A request is repeated if the message or the leader was lost.
+ * request was sent. A request is repeated if the message or the leader was lost, and the response to any of its messages counts.
+ *
+ * Rule: unique read contexts. Each message has its own id, because a leader up to release 0.6.0 uses the id as the context of its
+ * heartbeats: see `RaftLibrary.requestRead`.
  */
 export class ReadRequests {
   readonly #nonce: string;
@@ -24,6 +28,7 @@ export class ReadRequests {
   #request: PendingRequest | null = null;
   #responses: ReadResponse[] = [];
   #requestCount = 0;
+  #messageCount = 0;
 
   /** `nonce` identifies this start of the node, so that a late response to a request from before a restart is ignored. */
   constructor(nonce: string, retryTicks: number) {
@@ -48,26 +53,30 @@ export class ReadRequests {
     if (request === null) {
       if (this.#waiting.length === 0) return null;
       this.#request = {
-        id: `${this.#nonce}:${++this.#requestCount}`,
+        prefix: `${this.#nonce}:${++this.#requestCount}:`,
         contexts: this.#waiting,
         leader,
         term,
         ticks: 0,
       };
       this.#waiting = [];
-      return this.#request.id;
+      return this.#nextId(this.#request);
     }
     const same = request.leader === leader && request.term === term;
     if (same && (isInHeartbeats || request.ticks < this.#retryTicks)) return null;
     request.leader = leader;
     request.term = term;
     request.ticks = 0;
-    return request.id;
+    return this.#nextId(request);
+  }
+
+  #nextId({ prefix }: PendingRequest): string {
+    return `${prefix}${++this.#messageCount}`;
   }
 
   resolve(id: string, index: number): void {
     const request = this.#request;
-    if (request === null || request.id !== id) return;
+    if (request === null || !id.startsWith(request.prefix)) return;
     this.#request = null;
     for (const context of request.contexts) this.#responses.push({ context, index });
   }

@@ -105,6 +105,15 @@ describe('removals', () => {
     expect(f.members()).toBe('n1 n2 n3');
   });
 
+  it('an idle cluster removes a voter after the leader has lost and regained its connections', async () => {
+    const f = await MembersFixture.started(5);
+    const { leader, follower } = f;
+    await f.pass(3_000);
+    for (const { name } of f.others(leader)) f.cluster.network.disconnect(leader.name, name);
+    await f.pass(500);
+    await f.change('remove', [follower]);
+  });
+
   it('rule: removal in two entries - a member that has lost its vote is still listed', async () => {
     const f = await MembersFixture.started(7, { nodes: 2 });
     const { leader, follower } = f;

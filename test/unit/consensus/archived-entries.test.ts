@@ -37,6 +37,20 @@ describe('entries read from disk for a lagging follower', () => {
     expect(lagging.snapshots).toEqual([]);
   });
 
+  test('are not read for each heartbeat while the disk of the follower hangs', () => {
+    const { cluster, lagging } = fixture();
+    while (cluster.readBack === 0 || lagging.appliedIndex < 10) {
+      if (cluster.network.length === 0) cluster.leader.consensus.tick();
+      else cluster.deliver(0);
+      for (const node of cluster.all) cluster.drain(node);
+    }
+    lagging.syncs = false;
+    cluster.settle();
+    const { readBack } = cluster;
+    cluster.tick(20);
+    expect(cluster.readBack).toBe(readBack);
+  });
+
   test('are read for only a few messages at a time', () => {
     const { cluster, leader, lagging } = fixture();
     let pieces = 0;

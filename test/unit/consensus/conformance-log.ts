@@ -314,6 +314,49 @@ export function logConformance(factory: Factory, codec: Codec): void {
     expect(cluster.node(2).appliedIndex).toBe(leader.consensus.status().lastIndex);
   });
 
+  /** Fills the window of node 2, whose disk hangs. With `isLost`, the messages do not arrive. */
+  const fullWindow = (isLost: boolean): { cluster: Cluster; leader: Node; follower: Node } => {
+    const cluster = three({ maxInflight: 4, maxMessageBytes: 100 });
+    const [leader, follower] = [cluster.elect(1), cluster.node(2)];
+    follower.syncs = false;
+    if (isLost) cluster.cut.add('1>2');
+    cluster.propose(leader, ...Array.from({ length: 40 }, () => 'x'.repeat(100)));
+    cluster.heal();
+    return { cluster, leader, follower };
+  };
+
+  test('responses to heartbeats do not widen the window of a follower whose disk hangs', () => {
+    const { cluster, leader, follower } = fullWindow(false);
+    const { lastIndex } = follower.consensus.status();
+    cluster.tick(20);
+    expect(follower.consensus.status().lastIndex).toBe(lastIndex);
+    follower.syncs = true;
+    cluster.settle();
+    expect(follower.appliedIndex).toBe(leader.appliedIndex);
+  });
+
+  test.each([false, true])(
+    'a follower catches up after a full window was lost; compacted: %s',
+    (isCompacted) => {
+      const { cluster, leader, follower } = fullWindow(true);
+      follower.syncs = true;
+      const { applied: index, term, membership } = leader.consensus.status();
+      if (isCompacted) leader.consensus.compact({ index, term, membership }, index + 1);
+      cluster.tick(2);
+      expect([follower.appliedIndex, follower.snapshots.length]).toEqual([index, Number(isCompacted)]);
+    },
+  );
+
+  test('an idle leader ends the probing of a follower that has the whole log', () => {
+    const cluster = three();
+    const { consensus } = cluster.elect(1);
+    const stateOf = (): string => consensus.status().progress.find(({ id }) => id === 2)!.state;
+    consensus.reportUnreachable(2);
+    expect(stateOf()).toBe('probe');
+    cluster.tick();
+    expect(stateOf()).toBe('replicate');
+  });
+
   test("committed entries are returned in order, once, and only when they are on this node's disk", () => {
     const cluster = new Cluster({ factory, codec, voters: [1] });
     const node = cluster.node(1);

@@ -88,6 +88,45 @@ export function readConformance(factory: Factory, codec: Codec): void {
     expect(old.reads).toEqual([{ context: 'stale', index: cluster.node(2).consensus.status().commit }]);
   });
 
+  test('rule: unique read contexts - a late repetition with the same id confirms no read at a deposed leader', () => {
+    const cluster = three();
+    const old = cluster.elect(1);
+    const follower = cluster.node(2);
+    follower.consensus.readIndex('early');
+    cluster.drain(follower);
+    // Releases up to 0.6.0 repeat a request unchanged.
+    const late = [...cluster.network];
+    cluster.filter = (message) => {
+      if (message.from === 2 && message.term > 0) late.push({ from: 2, to: 1, wire: codec.toWire(message) });
+      return message.from !== 2 || message.term === 0;
+    };
+    cluster.settle();
+    expect([follower.reads.length, late.length]).toEqual([1, 2]);
+    cluster.filter = () => true;
+    cluster.isolate(1);
+    cluster.propose(cluster.elect(3), 'a');
+    old.consensus.readIndex('stale');
+    cluster.settle();
+    for (const { wire } of late) old.consensus.step(codec.fromWire(wire));
+    cluster.settle();
+    expect([old.leads, old.reads]).toEqual([true, []]);
+  });
+
+  test('rule: unique read contexts - each repetition has its own id, and the response to the first message still counts', () => {
+    const cluster = three();
+    cluster.elect(1);
+    const follower = cluster.node(2);
+    const requests: unknown[][] = [];
+    cluster.filter = (message) => message.term > 0 || requests.push(codec.toWire(message) as unknown[]) < 0;
+    follower.consensus.readIndex('r');
+    cluster.settle();
+    cluster.tick(4);
+    expect(new Set(requests.map((wire) => wire[9])).size).toBe(3);
+    cluster.node(1).consensus.step(codec.fromWire(requests[0]));
+    cluster.settle();
+    expect(follower.reads.map((read) => read.context)).toEqual(['r']);
+  });
+
   test('a request that was lost with its leader is sent to the next leader', () => {
     const cluster = three();
     cluster.elect(1);
