@@ -19,6 +19,11 @@ import { watch } from './rules/watches.js';
 
 /** Longest search for an order of the events of one job, in steps. A job with a dozen concurrent calls takes a few thousand. */
 const MAX_STEPS = 50_000;
+/**
+ * A history may have this number of undecided jobs, plus this share of its jobs. With more, the search no longer checks what the
+ * workload does.
+ */
+const UNDECIDED_MAX = { count: 3, share: 0.001 };
 
 /** Rules that check one job at a time. */
 const JOB_RULES: readonly ((history: JobHistory, histories: JobHistories) => Violation[])[] = [
@@ -89,6 +94,12 @@ export function examine(recorded: History, maxSteps: number = MAX_STEPS): CheckR
       else found.push(...verdict);
     }
     violations.push(...found);
+  }
+  const { size } = histories.jobs;
+  const most = Math.floor(UNDECIDED_MAX.count + size * UNDECIDED_MAX.share);
+  if (undecided.length > most) {
+    const text = `the search for an order of events reached its limit for ${undecided.length} of ${size} jobs, such as ${undecided[0]}; at most ${most} may stay undecided`;
+    violations.push({ rule: 'undecided', text, events: [] });
   }
   return { violations, undecided };
 }

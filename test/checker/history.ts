@@ -292,7 +292,8 @@ export const RULES = [
 export type Rule = (typeof RULES)[number];
 
 export interface Violation {
-  readonly rule: Rule;
+  /** `undecided`: too many jobs could not be checked completely. */
+  readonly rule: Rule | 'undecided';
   /** One sentence with the job, the observation, its place and time, and the guarantee. */
   readonly text: string;
   /** The smallest set of events that shows the violation. */

@@ -187,6 +187,17 @@ describe('the search limit', () => {
     rejected(made, ...unknown, ...reads, late, read('a', [910, 915], seen('a', 'queued')));
   });
 
+  it('is a violation if too many jobs reach it', () => {
+    const rulesWith = (jobs: number): string[] => {
+      const events = Array.from({ length: jobs }, (_, i) => `j${i}`).flatMap((job) => [
+        submit(job, [0, 10]),
+        ...Array.from({ length: 12 }, (_, i) => read(job, [20 + i, 60 + i], seen(job, 'queued'))),
+      ]);
+      return examine({ events, guarantees: GUARANTEES }, 50).violations.map(({ rule }) => rule);
+    };
+    expect([rulesWith(3), rulesWith(4)]).toEqual([[], ['undecided']]);
+  });
+
   it('leaves a job undecided when it is reached, and causes no violation', () => {
     const many = Array.from({ length: 12 }, (_, i) => read('a', [20 + i, 60 + i], seen('a', 'queued')));
     const found = examine({ events: [made, ...many], guarantees: GUARANTEES }, 50);
