@@ -63,6 +63,8 @@ export const STATES = [
   'failuresAcknowledged',
   'jobsWithStacks',
   'jobsWithLogs',
+  /** Jobs that the checker could not check completely. */
+  'jobsUndecided',
 ] as const;
 export type State = (typeof STATES)[number];
 

@@ -43,6 +43,8 @@ export class SimNetwork {
   readonly lossy = new Set<string>();
   /** Additional delay of the frames from and to a node. */
   readonly distantMs = new Map<string, number>();
+  /** Held directions as `from>to`, each with the deliveries that wait, oldest first. */
+  readonly #held = new Map<string, (() => void)[]>();
   #connections = 0;
   /** Called when the receiver of a frame throws an error. The error would end a real process. */
   onUncaught: (name: string, error: Error) => void = (_, error) => {
@@ -104,6 +106,27 @@ export class SimNetwork {
       if (count > 1) this.#cut.set(pair, count - 1);
       else this.#cut.delete(pair);
     };
+  }
+
+  /**
+   * Holds the frames from `from` to `to` back, as TCP does during a short outage. The returned function delivers them in order.
+   * Call it within `TIMEOUT_MS`, and before the direction is held again.
+   */
+  hold(from: string, to: string): () => void {
+    const pair = `${from}>${to}`;
+    const deliveries: (() => void)[] = [];
+    this.#held.set(pair, deliveries);
+    return () => {
+      if (this.#held.get(pair) === deliveries) this.#held.delete(pair);
+      for (const deliver of deliveries.splice(0)) deliver();
+    };
+  }
+
+  /** Calls `deliver` now, or when the direction is no longer held. */
+  pass(from: string, to: string, deliver: () => void): void {
+    const deliveries = this.#held.size > 0 ? this.#held.get(`${from}>${to}`) : undefined;
+    if (deliveries === undefined) deliver();
+    else deliveries.push(deliver);
   }
 
   /** Unblocks all directions. */
@@ -240,7 +263,7 @@ export class SimTransport implements Transport {
     const remote = link.peer;
     const isIntact = (): boolean =>
       remote.alive && remote.#links.get(this.name)?.connection === link.connection;
-    world.after(arrivalMs - world.now, () => {
+    const deliver = (): void => {
       if (!isIntact()) {
         this.#network.lost += 1;
         return;
@@ -250,7 +273,8 @@ export class SimTransport implements Transport {
         if (isIntact()) remote.#arrived(this, channel, frame.type, bytes);
         else this.#network.lost += 1;
       });
-    });
+    };
+    world.after(arrivalMs - world.now, () => this.#network.pass(this.name, to, deliver));
     return true;
   }
 

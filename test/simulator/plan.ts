@@ -83,7 +83,17 @@ const RESIZE = 'resize';
 /** A node hangs or crawls: see `CONDITIONS`. The plan draws it after the loads. */
 const SICK = 'sick';
 
-export const FAULT_KINDS = [...CLUSTER_FAULTS, OLD_DISK, RESIZE, SICK, ...ACCESS_FAULTS] as const;
+/** Frames reach a leader only after its successor has accepted a job. The plan draws it last. */
+const LATE_FRAMES = 'late-frames';
+
+export const FAULT_KINDS = [
+  ...CLUSTER_FAULTS,
+  OLD_DISK,
+  RESIZE,
+  SICK,
+  LATE_FRAMES,
+  ...ACCESS_FAULTS,
+] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
 /** Additions to the basic load. They need feature level 4, from `repair` on level 5. With any of them, most jobs have keys. */
@@ -158,6 +168,7 @@ export function planOf(seed: number): SimPlan {
   if (loads.length > 0 && random.chance(700)) loads.push('ahead');
   if (loads.length > 0) loads.push(seed % 2 === 0 ? 'shared' : 'steps');
   if (random.chance(share)) faults.push(SICK);
+  if (random.chance(share)) faults.push(LATE_FRAMES);
   return {
     seed,
     nodes,

@@ -2,7 +2,7 @@ import { DEFAULT_TIMINGS } from '../../src/node/index.js';
 import { FIRST_LEVEL, SINCE } from '../../src/state/levels.js';
 import { DEFAULT_SETTINGS, type Settings } from '../../src/state/types.js';
 import { checkAccess } from '../checker/access/check.js';
-import { check, type Guarantees, Recorder } from '../checker/index.js';
+import { examine, type Guarantees, Recorder } from '../checker/index.js';
 import { SimCluster, type SimClusterOptions } from './cluster.js';
 import { checkComeBack } from './come-back.js';
 import { Coverage } from './coverage.js';
@@ -141,7 +141,7 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
   const access = accessFaults.length > 0 ? await workload.enableAccess() : null;
   workload.start();
   beforeFaults?.(cluster);
-  const faults = new FaultScheduler(faultContext, plan);
+  const faults = new FaultScheduler(faultContext, plan, workload.firstClient);
   faults.start();
   const resizer = plan.faults.includes('resize') ? new Resizer(faultContext, invariants) : null;
   resizer?.start();
@@ -189,7 +189,9 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
   const observed = workload.violations.map(
     (text): SimViolation => ({ foundIn: 'history', rule: 'seen', text }),
   );
-  const checked = [...check(history), ...(accessHistory ? checkAccess(accessHistory) : [])].map(
+  const examined = examine(history);
+  coverage.reached('jobsUndecided', examined.undecided.length);
+  const checked = [...examined.violations, ...(accessHistory ? checkAccess(accessHistory) : [])].map(
     ({ rule, text }): SimViolation => ({ foundIn: 'history', rule, text }),
   );
   for (const text of cluster.diverged) invariants.report('replicas-differ', text);

@@ -1,4 +1,11 @@
-import type { Mutant } from '../mutant.js';
+import type { Edit, Mutant } from '../mutant.js';
+
+const CONFORMANCE = 'test/unit/consensus/raft-consensus.test.ts';
+const CONTEXT_OF_THE_FOLLOWER: Edit = {
+  text: 'request.entries = [new Entry({ data: String(++this.#readCount) }), ...request.entries];',
+  replacement: '',
+};
+const REPEATED_ID: Edit = { text: '++this.#messageCount', replacement: '0' };
 
 /** Bugs in elections and in the commit of log entries. */
 export const CONSENSUS: readonly Mutant[] = [
@@ -112,5 +119,23 @@ export const CONSENSUS: readonly Mutant[] = [
         replacement: '        checkQuorum: true,\n        readOnlyOption: 1,\n',
       },
     ],
+  },
+  {
+    name: 'read confirmed by a late heartbeat',
+    rule: 'a response to a heartbeat confirms only reads that began before the heartbeat was sent',
+    faults: ['late-frames'],
+    edits: [CONTEXT_OF_THE_FOLLOWER, REPEATED_ID],
+  },
+  {
+    name: 'read context of the follower',
+    rule: 'the contexts of heartbeats are unique, whatever ids the followers send',
+    edits: [CONTEXT_OF_THE_FOLLOWER],
+    test: { file: CONFORMANCE, title: 'a late repetition with the same id' },
+  },
+  {
+    name: 'repeated read id',
+    rule: 'a follower never sends the id of a read request twice',
+    edits: [REPEATED_ID],
+    test: { file: CONFORMANCE, title: 'each repetition has its own id' },
   },
 ];

@@ -2,6 +2,7 @@ import type { SimPlan } from '../plan.js';
 import { clockFaults } from './clock.js';
 import type { Fault, FaultContext } from './context.js';
 import { diskFaults } from './disk.js';
+import { type DirectedClient, lateFramesFault } from './late-frames.js';
 import { leaderFaults } from './leader.js';
 import { membershipFaults } from './membership.js';
 import { networkFaults } from './network.js';
@@ -34,7 +35,7 @@ export class FaultScheduler {
   readonly #total: number;
   readonly #intervalMs: readonly [number, number];
 
-  constructor(context: FaultContext, plan: SimPlan) {
+  constructor(context: FaultContext, plan: SimPlan, client: DirectedClient | undefined) {
     this.#context = context;
     const { random } = context;
     const all = [
@@ -48,6 +49,7 @@ export class FaultScheduler {
       ...upgradeFaults(context, plan.loads.length > 0),
       oldDiskFault(context),
       sickFault(context),
+      lateFramesFault(context, client),
     ];
     // Each run prefers different kinds of faults.
     this.#enabled = all

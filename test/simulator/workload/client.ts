@@ -50,6 +50,17 @@ export class SimClient {
     }
   }
 
+  /** Submits a new job at this node, beside the client's own calls. Resolves to its id; to null unless it was accepted. */
+  async submitAt(target: SimNode): Promise<string | null> {
+    const { value } = await this.#submitter.submitOnce(target, [this.#specs.next()], SEPARATELY);
+    return value?.[0]?.error === null ? value[0].jobId : null;
+  }
+
+  /** Begins a linearizable read at this node, beside the client's own calls. */
+  readAt(target: SimNode, job: string): void {
+    this.#context.runInBackground(this.#name, read(this.#context, this.#name, target, job));
+  }
+
   async #act(target: SimNode): Promise<void> {
     const context = this.#context;
     const random = this.#random;

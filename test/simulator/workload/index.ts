@@ -102,6 +102,11 @@ export class Workload {
     this.#related = { worker, client: new RelationClient(context, relationScribe, worker) };
   }
 
+  /** Undefined in a run without clients. */
+  get firstClient(): SimClient | undefined {
+    return this.#clients[0];
+  }
+
   /** See `checkRelations`. */
   get lastEdits(): ReadonlyMap<string, string> {
     return this.#related?.client.lastEdits ?? new Map();
