@@ -27,6 +27,7 @@ export interface NodePeersParts {
     leadChange(change: MemberChange, context: RequestContext): Promise<unknown>;
     answerDashboard(body: unknown): unknown;
     answerDiagnosis(): unknown;
+    readonly answerStop: ((from: string, topic: 'stop-turn' | 'stop-state', body: unknown) => unknown) | null;
   };
   readonly recovery: Pick<ClusterRecovery, 'clusterId' | 'answer'>;
   /** Null while no engine runs, for example before the node belongs to a cluster. */
@@ -193,6 +194,10 @@ export class NodePeers {
         return node.answerDashboard(body);
       case 'diagnosis':
         return node.answerDiagnosis();
+      case 'stop-turn':
+      case 'stop-state':
+        if (node.answerStop === null) throw new Error(`unknown topic ${topic}`);
+        return node.answerStop(from, topic, body);
       case 'supports':
         return supportedLevel(options.featureLevelMax);
       case 'checks-callers':

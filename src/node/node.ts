@@ -43,6 +43,8 @@ export class GearmeshNode extends NodeCalls {
   answerDashboard: (body: unknown) => unknown = () => null;
   /** Returns the report of this node for `gearmesh doctor`, when another node requests it. */
   answerDiagnosis: () => unknown = () => null;
+  /** Answers the requests by which stops take turns. While it is null, the node rejects their topics. */
+  answerStop: ((from: string, topic: 'stop-turn' | 'stop-state', body: unknown) => unknown) | null = null;
   protected readonly recovery: ClusterRecovery;
   /** Resolves once the node serves for the first time. */
   readonly ready: Promise<void>;

@@ -11,6 +11,7 @@ import { heapFlags } from './engine-flags.js';
 import { disableFastApiCalls } from './fast-calls.js';
 import { safeToStop } from './kubernetes/safe-stop.js';
 import { StatefulSet } from './kubernetes/stateful-set.js';
+import { StopTurns } from './kubernetes/stop-turns.js';
 import { ProcessMemory } from './memory/memory-gauge.js';
 import type { ServerMemory } from './memory/server-memory.js';
 import { aborted, type ProcessContext } from './process-context.js';
@@ -93,8 +94,9 @@ export async function runServer(memory: ServerMemory, context: ProcessContext): 
         `${ignored.join(', ')}; change the cluster with "gearmesh cluster settings set"`,
       );
     });
+    const turns = new StopTurns(server.node, deps.random);
     const signalled = aborted(context.signal).then(
-      () => statefulSet && safeToStop(server.node, statefulSet, deps),
+      () => statefulSet && safeToStop(server.node, statefulSet, turns, deps),
     );
     // With --join the process stays, because Kubernetes would start it again, and it would then ask to join.
     const removed = config.values.join ? [] : [server.removed];

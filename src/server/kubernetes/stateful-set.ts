@@ -15,6 +15,13 @@ const TIMEOUT_MS = 5_000;
 /** The StatefulSet or the service account of the pod was deleted. */
 export class DeletedError extends Error {}
 
+interface Scale {
+  /** Wanted number of pods. */
+  readonly replicas: number;
+  /** Number of pods that exist, including those that are pending or terminating. */
+  readonly pods: number;
+}
+
 interface Surroundings {
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly clock: Clock;
@@ -36,12 +43,16 @@ export class StatefulSet {
     this.#surroundings = surroundings;
   }
 
-  /** Returns the wanted number of pods. Rejects if it cannot be read, and logs that unless the previous read failed alike. */
   async replicas(): Promise<number> {
+    return (await this.scale()).replicas;
+  }
+
+  /** Rejects if the scale cannot be read, and logs that unless the previous read failed alike. */
+  async scale(): Promise<Scale> {
     try {
-      const replicas = await this.#read();
+      const scale = await this.#read();
       this.#failure = '';
-      return replicas;
+      return scale;
     } catch (error) {
       const { message } = error as Error;
       if (message !== this.#failure) {
@@ -52,7 +63,7 @@ export class StatefulSet {
     }
   }
 
-  async #read(): Promise<number> {
+  async #read(): Promise<Scale> {
     const { environment, clock, accountFolder = ACCOUNT_FOLDER } = this.#surroundings;
     const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port } = environment;
     if (!host || !port) {
@@ -81,7 +92,7 @@ export class StatefulSet {
       // An error after this point also ends the response.
       request.on('error', () => {});
       const body = await text(response);
-      if (response.statusCode === 200) return replicasIn(body);
+      if (response.statusCode === 200) return scaleIn(body);
       throw failureOf(response.statusCode!, hasExpired(token, clock));
     } finally {
       timer.cancel();
@@ -89,12 +100,13 @@ export class StatefulSet {
   }
 }
 
-function replicasIn(body: string): number {
-  const scale = JSON.parse(body) as { kind?: unknown; spec?: { replicas?: unknown } } | null;
+function scaleIn(body: string): Scale {
+  type Part = { replicas?: unknown };
+  const scale = JSON.parse(body) as { kind?: unknown; spec?: Part; status?: Part } | null;
   // Kubernetes omits the field if it is 0.
   const replicas = scale?.spec?.replicas ?? 0;
   if (scale?.kind === 'Scale' && Number.isSafeInteger(replicas) && Number(replicas) >= 0)
-    return Number(replicas);
+    return { replicas: Number(replicas), pods: Number(scale.status?.replicas ?? replicas) };
   throw new Error('the answer of the API server is not a Scale with a number of replicas');
 }
 

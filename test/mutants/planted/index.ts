@@ -17,6 +17,7 @@ import { SCHEDULES } from './schedules.js';
 import { SHARED_LIMITS } from './shared-limits.js';
 import { SICK } from './sick.js';
 import { DURABLE_STEPS } from './steps.js';
+import { STOP_TURNS } from './stop-turns.js';
 import { STORAGE } from './storage.js';
 
 export const MUTANTS: readonly Mutant[] = [
@@ -35,6 +36,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...RELATED,
   ...BACKUPS,
   ...MEMBERS,
+  ...STOP_TURNS,
   ...AHEAD,
   ...AT_MOST_ONCE,
   ...SICK,

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { systemRandom } from '../../../../src/base/random.js';
 import type { ClusterMember, ClusterView, NodeApi } from '../../../../src/node/index.js';
 import { rolloutObstacle, safeToStop } from '../../../../src/server/kubernetes/safe-stop.js';
 import { DeletedError } from '../../../../src/server/kubernetes/stateful-set.js';
@@ -21,15 +22,32 @@ function viewOf(letters: string, leader = 'g-0'): ClusterView {
 
 function stop(ordinal: number, letters: string, replicas: number | Error, phase: NodeApi['phase'] = 'ready') {
   const clock = new ManualClock();
-  const state = { view: viewOf(letters), replicas, lines: [] as string[] };
+  const state = {
+    view: viewOf(letters),
+    replicas,
+    lines: [] as string[],
+    missingPods: 0,
+    areAllSignalled: false,
+  };
   const stopped = safeToStop(
     { name: `g-${ordinal}`, phase, cluster: async () => state.view },
     {
       prefix: 'g',
-      replicas: async () =>
-        state.replicas instanceof Error ? Promise.reject(state.replicas) : state.replicas,
+      scale: async () =>
+        state.replicas instanceof Error
+          ? Promise.reject(state.replicas)
+          : { replicas: state.replicas, pods: state.replicas - state.missingPods },
     },
-    { clock, log: logTo(({ message }) => state.lines.push(message)) },
+    {
+      signalled: () => {},
+      request: async () => ({ ok: true, reason: '' }),
+      areAllSignalled: async () => state.areAllSignalled,
+    },
+    {
+      clock,
+      random: { ...systemRandom, below: () => 0 },
+      log: logTo(({ message }) => state.lines.push(message)),
+    },
   );
   const waitsAfter = (seconds: number) => clock.walk(seconds * 1_000, 1_000).then(() => isPending(stopped));
   return { state, waitsAfter };
@@ -68,6 +86,21 @@ describe('a node after SIGTERM', () => {
     state.view = viewOf('sss');
     expect(await waitsAfter(1)).toBe(false);
   });
+
+  it.each([
+    [1, true, false],
+    [0, true, true],
+    [1, false, true],
+  ])(
+    'after a minute with %i missing pods, and signals for all nodes: %s, waits: %s',
+    async (missingPods, areAllSignalled, waits) => {
+      const { state, waitsAfter } = stop(2, 'xss', 3);
+      await waitsAfter(100);
+      Object.assign(state, { missingPods, areAllSignalled });
+      expect(await waitsAfter(55)).toBe(true);
+      expect(await waitsAfter(10)).toBe(waits);
+    },
+  );
 
   it('waits through an election, but not for a lost majority', async () => {
     const { state, waitsAfter } = stop(2, 'xss', 3);

@@ -53,6 +53,11 @@ it('reads the scale with the present token', async () => {
   expect(requests[1]).toBe('/apis/apps/v1/namespaces/jobs/statefulsets/g/scale Bearer renewed');
 });
 
+it('reads how many pods exist', async () => {
+  const { set } = await setUp(answer(200, '{"kind":"Scale","spec":{"replicas":3},"status":{"replicas":2}}'));
+  expect(await set.scale()).toEqual({ replicas: 3, pods: 2 });
+});
+
 it.each([
   [404, '', 'does not exist', true],
   [401, '', 'no longer exists', true],
