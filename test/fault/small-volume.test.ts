@@ -43,17 +43,12 @@ function planOf(seed: number) {
   const actions = STAGES.map(() =>
     random.pick<Action>(['nothing', 'stop', 'kill', nodes > 1 ? 'replace' : 'stop']),
   );
-  // The last release does not free dead bytes, so it is upgraded at the latest after the drain.
   if (random.chance(350)) actions[random.below(STAGES.length)] = 'upgrade';
-  const payloads = random.pick(['large', 'large', 'mixed', 'medium', 'small', 'blobs'] as const);
-  // In the last release, an upload that fits on no majority times out, so the upgrade comes before the disks are full.
-  if (payloads === 'blobs' && nodes > 1 && actions.includes('upgrade'))
-    actions.unshift(...actions.splice(actions.indexOf('upgrade'), 1));
   return {
     seed,
     nodes,
     actions,
-    payloads,
+    payloads: random.pick(['large', 'large', 'mixed', 'medium', 'small', 'blobs'] as const),
     drain: random.pick(['work', 'purge'] as const),
     /** The jobs that stay are spread over all files. 0: none stays. */
     stayEvery: random.pick([0, 10, 50]),

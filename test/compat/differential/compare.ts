@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { sampled } from '../../support/releases/recorded.js';
 import { type Language, releasesWithSdk } from '../../support/releases/sdk-sources.js';
 import { exceptionsOf } from './exceptions.js';
 
@@ -40,12 +41,15 @@ export function compareReleases(
     return found;
   }
 
-  it.each(releasesWithSdk(language))('whatever release %s accepted arrives equal', async (release) => {
-    const found = await differences(release, PRESENT);
-    expect(Object.keys(found).sort(), JSON.stringify(found, null, 2)).toEqual(
-      exceptionsOf(language, release),
-    );
-  });
+  it.each(sampled(releasesWithSdk(language)))(
+    'whatever release %s accepted arrives equal',
+    async (release) => {
+      const found = await differences(release, PRESENT);
+      expect(Object.keys(found).sort(), JSON.stringify(found, null, 2)).toEqual(
+        exceptionsOf(language, release),
+      );
+    },
+  );
 
   it('would have failed with release 0.4.0 as the present SDK', async () => {
     const found = Object.keys(await differences('0.3.0', '0.4.0'));

@@ -1,5 +1,5 @@
 /** Goal: the Python tests of the last release, and the examples of its manual, pass with the present SDK and node. */
-import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
@@ -26,9 +26,6 @@ it.runIf((HAS_PYTHONS && !NO_POSTGRES) || REQUIRED)(
     const folder = mkdtempSync(join(tmpdir(), 'gearmesh-python-'));
     onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
     extractReleased(releasesWithSdk('python').at(-1)!, ['sdk/python/tests', 'docs/using'], folder);
-    // The file imports a private module, which has a new name.
-    const offline = join(folder, 'sdk/python/tests/test_offline.py');
-    writeFileSync(offline, readFileSync(offline, 'utf8').replace('_worker.outbox', '_worker.send_queue'));
     for (const path of ['dist', 'package.json', 'sdk/python/src', 'sdk/python/pyproject.toml'])
       symlinkSync(join(ROOT, path), join(folder, path));
     const postgres = await Postgres.start();

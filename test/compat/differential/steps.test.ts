@@ -11,6 +11,7 @@ import { SeededRandom } from '../../simulator/random.js';
 import { GO_ENVIRONMENT, go, hasGo } from '../../support/go.js';
 import { HAS_PYTHONS, KEEP_BYTECODE, PYTHONS } from '../../support/python.js';
 import { RealCluster } from '../../support/real-cluster.js';
+import { sampled } from '../../support/releases/recorded.js';
 import { releasesWithSdk, unpackSdk } from '../../support/releases/sdk-sources.js';
 import { REQUIRED } from '../../support/required.js';
 import { ROOT } from '../../support/root.js';
@@ -19,7 +20,7 @@ import { PRESENT } from './compare.js';
 
 const FOLDER = join(ROOT, 'test/compat/differential/steps');
 /** The releases with durable steps. */
-const RELEASED = releasesWithSdk('go').slice(releasesWithSdk('go').indexOf('0.4.0'));
+const WITH_STEPS = releasesWithSdk('go').slice(releasesWithSdk('go').indexOf('0.4.0'));
 /** The present TypeScript SDK with the option `unwind`. */
 const UNWINDING = 'unwinding';
 
@@ -151,27 +152,29 @@ for (const language of ['typescript', 'python', 'go'] as const)
     const commands: Record<string, Command> = {};
     const alone: Record<string, Effects> = {};
     const isTypeScript = language === 'typescript';
+    // Two tests of TypeScript are about release 0.5.0.
+    const released = sampled(WITH_STEPS, isTypeScript ? '0.5.0' : '0.4.0');
     /** What a release has done right. */
     const right = (release: string, effects: Effects) =>
       isTypeScript && release === '0.5.0' ? without(effects, /^outside|^unhandled/) : effects;
 
     beforeAll(async () => {
-      for (const version of [...RELEASED, PRESENT, ...(isTypeScript ? [UNWINDING] : [])]) {
+      for (const version of [...released, PRESENT, ...(isTypeScript ? [UNWINDING] : [])]) {
         const folder = join(cluster.directory, `${language}-${version}`);
-        const sdk = RELEASED.includes(version) ? unpackSdk(version, language, folder) : undefined;
+        const sdk = released.includes(version) ? unpackSdk(version, language, folder) : undefined;
         commands[version] = await COMMANDS[language](sdk, version);
         alone[version] = (await observe(`${language}-${version}`, [commands[version]])).effects;
       }
     });
 
-    it.each(RELEASED)('have the effects that they had with release %s', (release) => {
+    it.each(released)('have the effects that they had with release %s', (release) => {
       const kinds = Object.values(alone[release]!).flat().join();
       for (const kind of ['succeeded', 'inside', 'outside catch', 'outside finally'])
         expect(kinds).toContain(kind);
       expect(right(release, alone[PRESENT]!)).toEqual(right(release, alone[release]!));
     });
 
-    it.each(RELEASED)('move between workers of release %s and present ones', async (release) => {
+    it.each(released)('move between workers of release %s and present ones', async (release) => {
       const { effects, shared } = await observe(`${language}-${release}-mixed`, [
         commands[release]!,
         commands[PRESENT]!,
@@ -193,11 +196,11 @@ for (const language of ['typescript', 'python', 'go'] as const)
     });
 
     it('have the effects of release 0.5.0 with the option unwind, except for the end of the process', () => {
-      const [unwinding, released] = [alone[UNWINDING]!, alone['0.5.0']!];
-      expect(right('0.5.0', unwinding)).toEqual(right('0.5.0', released));
+      const [unwinding, before] = [alone[UNWINDING]!, alone['0.5.0']!];
+      expect(right('0.5.0', unwinding)).toEqual(right('0.5.0', before));
       expect(unwinding.process).toEqual(['runs']);
       for (const [seed, program] of PROGRAMS)
         if (!/"(all|late)"/.test(JSON.stringify(program)))
-          expect(unwinding[seed], `${seed}`).toEqual(released[seed]);
+          expect(unwinding[seed], `${seed}`).toEqual(before[seed]);
     });
   });

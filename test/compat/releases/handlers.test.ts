@@ -7,8 +7,15 @@ import { SINCE } from '../../../src/state/levels.js';
 import { hasGo } from '../../support/go.js';
 import { HAS_PYTHONS } from '../../support/python.js';
 import { DAY_MS } from '../../support/releases/features.js';
-import { CHATS, LANGUAGES, TIME, withWorker } from '../../support/releases/handlers.js';
-import { DATA, LEVELS, openRecorded, RELEASES, releasesWith } from '../../support/releases/recorded.js';
+import { CHATS, DESK, LANGUAGES, TIME, withWorker } from '../../support/releases/handlers.js';
+import {
+  DATA,
+  LEVELS,
+  openRecorded,
+  RELEASES,
+  releasesWith,
+  sampled,
+} from '../../support/releases/recorded.js';
 import { REQUIRED } from '../../support/required.js';
 import { ROOT } from '../../support/root.js';
 
@@ -41,7 +48,19 @@ async function continueChats(client: Client): Promise<void> {
   );
 }
 
-describe.each(releasesWith('handlers'))('the waiting handlers of release %s', (version) => {
+/** The first job keeps the winner of its first race, and passes its unread message on to a second job. */
+async function continueDesk(client: Client): Promise<void> {
+  const repeated = await client.sendOrStart({ ...DESK, payload: 'next' }, 'asked', 'read', { id: 'read' });
+  expect(repeated).toMatchObject({ duplicate: true, started: false });
+  await client.signal(repeated.jobId, 'stop');
+  await client.watch(repeated.jobId).result;
+  const results = [];
+  for await (const { id } of client.list({ function: 'desk', order: 'oldest-first' }))
+    results.push(await (await client.watch(id).result).json());
+  expect(results).toEqual([['question', 'read', 'stop'], ['unread']]);
+}
+
+describe.each(sampled(releasesWith('handlers')))('the waiting handlers of release %s', (version) => {
   for (const language of LANGUAGES)
     it.runIf(INSTALLED[language] || REQUIRED)(`continue in worker.${language}`, async () => {
       const folder = join(RELEASES, version, 'handlers');
@@ -57,11 +76,13 @@ describe.each(releasesWith('handlers'))('the waiting handlers of release %s', (v
       await client.signal({ function: 'order', uniqueKey: 'approval' }, 'approval', 'late');
       await client.limits.set('packers', { pauseMs: 0 });
       const hasChats = LEVELS[version]! >= SINCE.longSteps;
+      const hasDesk = LEVELS[version]! >= SINCE.races;
       const results: Record<string, unknown> = {};
       await withWorker(folder, language, ROOT, cluster.endpoints[0]!, async () => {
         for await (const { id, uniqueKey } of client.list({ function: 'order' }))
           results[uniqueKey] = await (await client.watch(id).result).json();
         if (hasChats) await continueChats(client);
+        if (hasDesk) await continueDesk(client);
       });
       expect(results).toEqual({
         approval: resultWith('late'),
@@ -74,6 +95,7 @@ describe.each(releasesWith('handlers'))('the waiting handlers of release %s', (v
         price: 12,
         pack: 9,
         ...(hasChats && { chat: CHATS.length }),
+        ...(hasDesk && { desk: 2, search: 1 }),
       });
     });
 });

@@ -22,7 +22,11 @@ const VALUES = [
     serviceAccountTokens: { enabled: true, issuer: 'https://issuer.example' },
     networkPolicy: { clients: [{ namespaceSelector: { matchLabels: { team: 'shop' } } }] },
     monitoring: { enabled: true, labels: { release: 'prometheus' }, tokenSecretName: 'own-metrics' },
-    grafanaDashboard: { enabled: true, labels: { grafana_dashboard: 'jobs' } },
+    grafanaDashboard: {
+      enabled: true,
+      labels: { grafana_dashboard: 'jobs' },
+      annotations: { grafana_folder: 'Jobs' },
+    },
     requireReadyPods: false,
     minReadySeconds: 33,
     preStopSeconds: 8,

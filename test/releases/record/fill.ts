@@ -18,6 +18,7 @@ import {
 } from '../../support/releases/features.js';
 import { useJournals } from '../../support/releases/journals.js';
 import { useLongSteps } from '../../support/releases/long-steps.js';
+import { useRaces } from '../../support/releases/races.js';
 import { administrator, callerOf } from '../../support/releases/recorded.js';
 import { useRelations } from '../../support/releases/relations.js';
 import { useRepairs } from '../../support/releases/repairs.js';
@@ -74,6 +75,7 @@ export async function fill(cluster: RealCluster): Promise<Filled> {
   await useRelations(admin);
   await useJournals(admin);
   await useLongSteps(admin);
+  await useRaces(admin);
   const backfilling = await useTimings(admin);
   const secrets = await useAccess(admin);
   const used = await callerOf(cluster, Object.keys(secrets)[0]!);

@@ -1,8 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { defineJob } from '../../../src/client/index.js';
-import { until, WAIT_MS } from '../../support/real-cluster.js';
-import { CHATS, LANGUAGES, TIME, WAITS, withWorker } from '../../support/releases/handlers.js';
+import { CHATS, DESK, LANGUAGES, TIME, WAITS, waitsIn, withWorker } from '../../support/releases/handlers.js';
 import { DATA, prepareAdministered, SMALL_FILES } from '../../support/releases/recorded.js';
 import { packNodes } from './directories.js';
 import { CHECKOUT } from './program.js';
@@ -14,26 +13,25 @@ export async function recordHandlers(program: string, folder: string): Promise<v
   try {
     for (const language of LANGUAGES) {
       const client = cluster.client({ namespace: language });
-      const waitsIn = (jobId: string, name: string): Promise<void> =>
-        until(WAIT_MS, async () => {
-          const { state, journal = [] } = await client.get(jobId);
-          return (
-            state === 'scheduled' && journal.some((step) => step.name === name && step.state === 'waiting')
-          );
-        });
       await withWorker(folder, language, CHECKOUT, cluster.endpoints[0]!, async () => {
         await client.limits.set('packers', { functions: ['pack'], running: 1, pauseMs: 365 * 86_400_000 });
         for (const name of WAITS) {
           const { jobId } = await client.submit(defineJob<string>('order'), name, { uniqueKey: name });
           if (name !== 'approval') await client.signal(jobId, 'approval', 'early');
-          await waitsIn(jobId, name);
+          await waitsIn(client, jobId, name);
         }
         for (const uniqueKey of CHATS) {
           const { jobId } = await client.submit(defineJob<string[]>('chat'), [], { uniqueKey });
           await client.send(jobId, 'said', 'read', { id: 'first' });
-          await waitsIn(jobId, 'go');
+          await waitsIn(client, jobId, 'go');
           for (const text of ['unread', 'long'.repeat(100_000)]) await client.send(jobId, 'said', text);
         }
+        const { jobId } = await client.submit(DESK.function, 'first', { uniqueKey: DESK.uniqueKey });
+        const ask = (id: string) => client.sendOrStart({ ...DESK, payload: 'next' }, 'asked', id, { id });
+        await waitsIn(client, jobId, 'search');
+        await ask('read');
+        await waitsIn(client, jobId, 'stop');
+        await ask('unread');
       }).finally(() => client.close());
     }
     await cluster.nodes[0]!.end('SIGKILL');

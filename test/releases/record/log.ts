@@ -16,7 +16,7 @@ import { FUNCTIONS, RandomWork } from './random-work.js';
 import { issueJwt, rareWork } from './rare-work.js';
 import { RandomWorker } from './workers.js';
 
-const ROUNDS = 94;
+const ROUNDS = 104;
 /** The cluster begins at feature level 1, and reaches the next level after this many rounds. */
 const ROUNDS_PER_LEVEL = 10;
 const CALLS_PER_ROUND = 30;

@@ -25,11 +25,17 @@ export function randomSteps(
       const message = await step.receive('next', 'said', { timeoutMs: 1 + random.below(500) });
       if (!message.timedOut) await step.restart('again');
     }
+    if (cluster.level >= SINCE.races)
+      await step.race('race', {
+        child: () => step.call('racing', child, 'r'),
+        message: () => step.receive('interruption', 'said', { timeoutMs: 1 + random.below(1_000) }),
+        rest: () => step.sleep('patience', 1 + random.below(500)),
+      });
     await step.map('children', child, ['a', 'b'], isLong ? { timeoutMs: 1 + random.below(2_000) } : {});
   };
 }
 
-/** Makes a random call of feature level 6, or sends a message of level 7. */
+/** Makes a random call of feature level 6, or sends a message of level 7 or 8. */
 export function randomCallOfLevel6(
   random: SeededRandom,
   client: Client,
@@ -45,6 +51,10 @@ export function randomCallOfLevel6(
     start,
     () => client.signal({ function: DURABLE, uniqueKey }, 'go', random.below(2)),
     () => client.send({ function: DURABLE, uniqueKey }, 'said', 'x', { id: `m${random.below(20)}` }),
+    () =>
+      client.sendOrStart({ function: DURABLE, uniqueKey, payload: 'x' }, 'said', 'x', {
+        id: `m${random.below(20)}`,
+      }),
     () => client.cancelMany({ function: DURABLE, states: ['scheduled'] }),
     () =>
       client.retryMany({

@@ -13,6 +13,7 @@ import { survivesEviction, useCorrections } from '../../support/releases/correct
 import { useAccess, useKeys, useTimings } from '../../support/releases/features.js';
 import { useJournals } from '../../support/releases/journals.js';
 import { useLongSteps } from '../../support/releases/long-steps.js';
+import { useRaces } from '../../support/releases/races.js';
 import { administrator, callerOf } from '../../support/releases/recorded.js';
 import { useRelations } from '../../support/releases/relations.js';
 import { useRepairs } from '../../support/releases/repairs.js';
@@ -82,6 +83,7 @@ export async function rareWork(
     useRelations,
     useJournals,
     useLongSteps,
+    useRaces,
     useCorrections,
     survivesEviction,
   ]) {

@@ -2,8 +2,10 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
+import { type Client, defineJob } from '../../../src/client/index.js';
 import { go } from '../go.js';
 import { KEEP_BYTECODE, PYTHONS } from '../python.js';
+import { until, WAIT_MS } from '../real-cluster.js';
 import { ROOT } from '../root.js';
 import { ShellLine } from '../shell.js';
 
@@ -13,8 +15,18 @@ export const LANGUAGES = ['ts', 'py', 'go'] as const;
 export const WAITS = ['approval', 'rest', 'parcels'] as const;
 /** Unique keys of the jobs of `chat`, from level 7 on. Each has restarted, and waits with a large value and two unread messages. */
 export const CHATS = ['continues', 'is cancelled'] as const;
+/** The job of `desk`, from level 8 on. It has decided one race, waits in a second one, and has a message for its next job. */
+export const DESK = { function: defineJob<string, string[]>('desk'), uniqueKey: 'ada' } as const;
 /** File with the time of the recording, ISO 8601. */
 export const TIME = 'time';
+
+/** Resolves when a durable job holds no worker, and waits in the step `name`. */
+export function waitsIn(client: Client, jobId: string, name: string): Promise<void> {
+  return until(WAIT_MS, async () => {
+    const { state, journal = [] } = await client.get(jobId);
+    return state === 'scheduled' && journal.some((step) => step.name === name && step.state === 'waiting');
+  });
+}
 
 /** Runs `use` beside a worker with the SDK in the checkout `sources`. Rejects with the output of the worker if either fails. */
 export async function withWorker(

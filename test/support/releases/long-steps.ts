@@ -1,7 +1,7 @@
 /** Calls that use the messages, large values, restarts and guests of level 7. The resulting state does not change within the next hour. */
 import { Worker } from '../../../src/worker/index.js';
-import { until } from '../real-cluster.js';
-import { type Administrator, CALL_MS, DAY_MS } from './features.js';
+import { type Administrator, DAY_MS } from './features.js';
+import { waitsIn } from './handlers.js';
 
 /** Above the part of a journal that is stored with its job. */
 const LARGE = 'v'.repeat(300_000);
@@ -28,19 +28,14 @@ async function useMessages({ client, endpoint, namespace }: Administrator): Prom
     ]);
   });
   await worker.start();
-  const waitsIn = (jobId: string, name: string): Promise<void> =>
-    until(CALL_MS, async () => {
-      const { state, journal = [] } = await client.get(jobId);
-      return state === 'scheduled' && journal.some((step) => step.name === name && step.state === 'waiting');
-    });
   for (const uniqueKey of ['waits', 'cleans up']) {
     const { jobId } = await client.submit('chat', 'new', { uniqueKey, key: 'tenant' });
     await client.send(jobId, 'said', 'read', { id: 'before the restart' });
-    await waitsIn(jobId, 'slow');
+    await waitsIn(client, jobId, 'slow');
     for (const value of ['unread', LARGE]) await client.send(jobId, 'said', value);
     if (uniqueKey === 'waits') continue;
     await client.cancel(jobId);
-    await waitsIn(jobId, 'farewell');
+    await waitsIn(client, jobId, 'farewell');
   }
   await worker.stop();
 }

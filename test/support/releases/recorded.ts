@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { RealCluster, type RealClusterOptions } from '../real-cluster.js';
 import { ROOT } from '../root.js';
+import { byTier } from '../tier.js';
 import { ADMIN, type Contents } from './contents.js';
 import type { Administrator } from './features.js';
 import { unpackTree } from './packed-tree.js';
@@ -16,6 +17,7 @@ export const LEVELS: Readonly<Record<string, number>> = {
   '0.3.0': 5,
   '0.4.0': 6,
   '0.5.0': 7,
+  '0.6.0': 8,
 };
 /** File with the packed program of a release. */
 export const PROGRAM = 'program';
@@ -69,6 +71,17 @@ export function releases(): string[] {
 /** Returns the versions whose recording has this file or folder. */
 export function releasesWith(part: string): string[] {
   return releases().filter((version) => existsSync(join(RELEASES, version, part)));
+}
+
+/**
+ * Returns the `versions` that a costly test uses in this tier. The usual tier omits those between `upTo` and the last one, so that a
+ * new release adds no time to it.
+ */
+export function sampled(versions: readonly string[], upTo = '0.4.0'): readonly string[] {
+  return byTier(
+    versions.filter((version) => version <= upTo || version === versions.at(-1)),
+    versions,
+  );
 }
 
 /** Returns the names of the recordings of data directories of a release. */

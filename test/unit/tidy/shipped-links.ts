@@ -107,4 +107,5 @@ export const SHIPPED_LINKS: Readonly<Record<string, readonly string[]>> = {
     'docs/using/steps.md',
   ],
   '0.5.0': ['docs/operating/troubleshooting.md#memory-is-full'],
+  '0.6.0': ['docs/using/php.md'],
 };

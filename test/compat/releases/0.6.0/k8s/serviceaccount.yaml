@@ -1,0 +1,8 @@
+# The StatefulSet mounts the token explicitly, so that containers that an overlay adds do not get it.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: gearmesh
+  labels:
+    app.kubernetes.io/name: gearmesh
+automountServiceAccountToken: false
