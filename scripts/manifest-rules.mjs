@@ -34,14 +34,20 @@ function flagsOf(args, environment, options, flagOf, fault) {
   return flags;
 }
 
-function environmentOf(container, imageEnvironment, namespace) {
-  const fields = { 'metadata.namespace': namespace };
+function environmentOf(container, imageEnvironment, namespace, ip) {
+  const fields = { 'metadata.namespace': namespace, 'status.podIP': ip };
   const own = (container.env ?? []).map((one) => [
     one.name,
     one.value ?? fields[one.valueFrom?.fieldRef?.fieldPath],
   ]);
   return { ...imageEnvironment, ...Object.fromEntries(own) };
 }
+
+/** Addresses of pods, each with the host on which its node must listen. */
+const FAMILIES = [
+  ['10.0.0.1', '0.0.0.0'],
+  ['fd00::1', '::'],
+];
 
 class Rules {
   faults = [];
@@ -82,8 +88,8 @@ class Rules {
     this.alerts();
     this.security(pod, container);
     this.probes(container, ports);
-    this.settings(set, pod, container, ports);
-    return this.faults;
+    for (const family of FAMILIES) this.settings(set, pod, container, ports, family);
+    return [...new Set(this.faults)];
   }
 
   statefulSet(set, pod, container, ports) {
@@ -212,8 +218,11 @@ class Rules {
 
   alerts() {
     for (const { spec } of this.kind('PrometheusRule')) {
+      const groups = JSON.parse(JSON.stringify(spec.groups), (key, value) =>
+        key.endsWith('namespace') ? undefined : value,
+      );
       // Renderers may change the order of the keys.
-      if (!isDeepStrictEqual(spec.groups, this.facts.rules.groups)) {
+      if (!isDeepStrictEqual(groups, this.facts.rules.groups)) {
         this.fault('PrometheusRule: its rules differ from deploy/prometheus-rules.yml');
       }
     }
@@ -247,11 +256,11 @@ class Rules {
     }
   }
 
-  /** Loads the settings of each pod and checks them. */
-  settings(set, pod, container, ports) {
+  /** Loads the settings of each pod and checks them. A pod with the address `ip` must listen on `wildcard`. */
+  settings(set, pod, container, ports, [ip, wildcard]) {
     const { config, image } = this.facts;
     const { namespace = NAMESPACE } = set.metadata;
-    const environment = environmentOf(container, image.env, namespace);
+    const environment = environmentOf(container, image.env, namespace, ip);
     const flags = flagsOf(container.args ?? [], environment, config.OPTIONS, config.flagOf, this.fault);
     const suffix = `.${set.spec.serviceName}.${namespace}.svc`;
     const names = Array.from({ length: set.spec.replicas }, (_, i) => `${set.metadata.name}-${i}`);
@@ -283,7 +292,7 @@ class Rules {
           wrong(`other pods cannot reach the advertised ${which} address ${address.host}`);
         if (address.port !== ports.get(which)) wrong(`the advertised port for ${which} is ${address.port}`);
         const listen = values[`listen-${which}`];
-        if (listen.host !== '0.0.0.0' || listen.port !== ports.get(which)) {
+        if (listen.host !== wildcard || listen.port !== ports.get(which)) {
           wrong(`the listen address for ${which} is ${listen.host}:${listen.port}`);
         }
       }

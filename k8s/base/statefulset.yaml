@@ -104,6 +104,11 @@ spec:
             # For commands in "kubectl exec": the root is read-only, and an emptyDir would block "kubectl drain".
             - name: TMPDIR
               value: /data
+            # If the pod has an IPv6 address, the node listens on [::] instead of 0.0.0.0.
+            - name: GEARMESH_POD_IP
+              valueFrom:
+                fieldRef:
+                  fieldPath: status.podIP
           ports:
             - name: grpc
               containerPort: 7730

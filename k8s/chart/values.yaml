@@ -8,6 +8,8 @@ image:
   pullPolicy: IfNotPresent
   # Names of Secrets with credentials for the registry.
   pullSecrets: []
+  # Lets global.imageRegistry, which a parent chart can set, replace the registry in the repository.
+  useGlobalRegistry: false
 
 # Number of nodes, 1 to 7. The members of the cluster follow this number. Use an odd number: with an even one, one node does not vote.
 replicas: 3
@@ -68,6 +70,8 @@ monitoring:
   labels: {}
   # Secret with an API token in the key "token". Not used without TLS.
   tokenSecretName: gearmesh-metrics
+  # Also gives the two alerts about jobs the Kubernetes namespace as their label "namespace", by which an AlertmanagerConfig routes.
+  routeJobAlerts: false
 
 # A ConfigMap with the dashboard, for the sidecar of Grafana.
 grafanaDashboard:
@@ -155,6 +159,8 @@ podLabels: {}
 podAnnotations: {}
 # The Service "gearmesh".
 service:
+  # ClusterIP, NodePort or LoadBalancer. The last two need sources in networkPolicy.clients or gearman.clients. Empty: ClusterIP.
+  type: ""
   # Includes the port 7732, for the HTTP API, autoscalers and the dashboard.
   http: true
   annotations: {}

@@ -1,8 +1,8 @@
 import { showAddress } from '../base/wire/address.js';
 import type { OptionKey, Values } from './options.js';
 
-const CLIENT_LISTENERS = ['listen-grpc', 'listen-http', 'listen-gearman'] as const;
-type Listener = (typeof CLIENT_LISTENERS)[number] | 'listen-peer';
+export const LISTENERS = ['listen-grpc', 'listen-http', 'listen-gearman', 'listen-peer'] as const;
+type Listener = (typeof LISTENERS)[number];
 
 const CREDENTIALS = ['admin-token-file', 'tls-client-ca', 'oidc-issuer', 'gearman-principal'] as const;
 
@@ -41,7 +41,7 @@ export function checkExposure(values: Values, problems: string[]): void {
     problems.push('tls-peer-ca: set tls-cert or tls-peer-cert too');
   }
   if (values.insecure) return;
-  for (const key of [...CLIENT_LISTENERS, 'listen-peer'] as const) {
+  for (const key of LISTENERS) {
     const missing = isExposed(values, key) ? missingFor(values, key) : [];
     if (missing.length === 0) continue;
     problems.push(

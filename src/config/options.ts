@@ -1,3 +1,4 @@
+import { isIP } from 'node:net';
 import { SETTING_BOUNDS } from '../state/settings/setting-bounds.js';
 import { DEFAULT_SETTINGS, type Settings } from '../state/types.js';
 import { DASHBOARD_OPTIONS } from './dashboard-options.js';
@@ -64,6 +65,13 @@ export const OPTIONS = {
     },
     '127.0.0.1:4730',
   ),
+  'pod-ip': text('', {
+    section: 'Addresses',
+    placeholder: 'IP',
+    expected: 'an IPv4 or IPv6 address without brackets, or an empty value',
+    valid: (value) => value === '' || isIP(value) !== 0,
+    help: 'IP address of the pod, which the manifests for Kubernetes set. If it is an IPv6 address, the host 0.0.0.0 in a listen address stands for [::], which accepts IPv6 and IPv4.',
+  }),
   'advertise-grpc': optionalAddress({
     section: 'Addresses',
     help: 'Address at which clients and workers on other machines reach this node. If empty, the address in --listen-grpc is used; a wildcard host such as 0.0.0.0 in that address is replaced by the host of --advertise-peer.',

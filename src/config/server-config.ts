@@ -1,6 +1,7 @@
+import { isIPv6 } from 'node:net';
 import { type Address, parseAddress, showAddress } from '../base/wire/address.js';
 import type { Settings } from '../state/types.js';
-import { checkExposure } from './exposure.js';
+import { checkExposure, LISTENERS } from './exposure.js';
 import type { SourceKind, Sources } from './load.js';
 import { ConfigError, loadValues } from './load.js';
 import type { PeerEntry } from './option.js';
@@ -29,7 +30,8 @@ export interface ServerConfig {
 
 /** Loads and validates the configuration. `hostname`: host name of this machine. Throws `ConfigError` with all problems. */
 export function loadServerConfig(sources: Sources, hostname: string): ServerConfig {
-  const { values, origins, warnings } = loadValues(OPTIONS, sources);
+  const { values: loaded, origins, warnings } = loadValues(OPTIONS, sources);
+  const values = inFamilyOfPod(loaded);
   const problems: string[] = [];
 
   const id = nodeId(values, origins.id !== 'default', hostname, problems);
@@ -54,6 +56,13 @@ export function loadServerConfig(sources: Sources, hostname: string): ServerConf
   );
   const givenSettings = Object.fromEntries(given);
   return { id, values, origins, peers, advertise, settings, givenSettings, warnings };
+}
+
+/** The manifests cannot simply name [::]: a kernel without IPv6 rejects it, and it would open further addresses of a dual-stack pod. */
+function inFamilyOfPod(values: Values): Values {
+  if (!isIPv6(values['pod-ip'])) return values;
+  const wildcards = LISTENERS.filter((key) => values[key]?.host === '0.0.0.0');
+  return { ...values, ...Object.fromEntries(wildcards.map((key) => [key, { ...values[key], host: '::' }])) };
 }
 
 function nodeId(values: Values, given: boolean, hostname: string, problems: string[]): string {

@@ -1,6 +1,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { WebSocketServer } from 'ws';
+import { showAddress } from '../base/wire/address.js';
 import { readAnnouncement } from './announcement.js';
 import { ChannelSocket, CLOSE } from './channel-socket.js';
 import { encodeFrame, type WireFrame } from './codec.js';
@@ -301,5 +302,5 @@ export class Acceptor {
 }
 
 function remoteOf(socket: Socket): string {
-  return `${socket.remoteAddress ?? 'unknown'}:${socket.remotePort ?? 0}`;
+  return showAddress({ host: socket.remoteAddress ?? 'unknown', port: socket.remotePort ?? 0 });
 }

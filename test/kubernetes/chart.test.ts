@@ -6,17 +6,22 @@ import { join, relative } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { NO_HELM } from '../support/kubernetes/control-plane.js';
+import { testRules, whyNoPromtool } from '../support/promtool.js';
+import { REQUIRED } from '../support/required.js';
 import { ROOT } from '../support/root.js';
+import { life, SCRAPE_SECONDS, scraped } from '../support/scraped-cluster.js';
 import { faults, type Tree } from '../unit/deploy/manifests.js';
 
 const NAMESPACE = 'some-namespace';
 /** Fields that the API server adds or drops. The chart renders them as they are stored. */
 const API_DEFAULTS = ['apiVersion=v1', 'kind=PersistentVolumeClaim', 'volumeMode=Filesystem', 'value='];
+/** Only the chart can name its namespace in an alert. */
+const OWN_NAMESPACE = /\{\{ if eq \$labels\.job .*?\{\{ end \}\}/;
 const textOf = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
 
-function helm(values: object, chart = 'k8s/chart', command = ['template']) {
+function helm(values: object, chart = 'k8s/chart', command = ['template'], namespace = NAMESPACE) {
   const input = JSON.stringify({ image: { repository: 'gearmesh', tag: 'v1' }, ...values });
-  const args = [...command, 'gearmesh', chart, '-n', NAMESPACE, '-f', '-'];
+  const args = [...command, 'gearmesh', chart, '-n', namespace, '-f', '-'];
   // The empty configuration keeps Helm away from any cluster of this machine.
   return spawnSync('helm', args, {
     cwd: ROOT,
@@ -39,7 +44,9 @@ function comparable(objects: readonly Tree[]): Record<string, unknown> {
     (key === 'annotations' && 'checksum/pod' in (value as object));
   const entries = objects.map((one) => [`${one.kind}/${one.metadata!.name}`, one]);
   return JSON.parse(
-    JSON.stringify(Object.fromEntries(entries), (key, value) => (isOwn(key, value) ? undefined : value)),
+    JSON.stringify(Object.fromEntries(entries), (key, value) =>
+      isOwn(key, value) ? undefined : value,
+    ).replace(OWN_NAMESPACE, ''),
   );
 }
 
@@ -68,6 +75,7 @@ describe.skipIf(NO_HELM)('the chart', () => {
   it.each<[string, object]>([
     ['', {}],
     ['plain-text monitoring', { tls: { source: 'none' }, monitoring }],
+    ['monitoring monitoring-tls route-job-alerts', { monitoring: { ...monitoring, routeJobAlerts: true } }],
     ['accept-plain-text', { tls: { acceptPlainText: true } }],
     [
       'cert-manager service-account-tokens monitoring monitoring-tls',
@@ -237,6 +245,98 @@ describe.skipIf(NO_HELM)('the chart', () => {
     });
   });
 
+  it('names its namespace in each object, unless that is the default of `helm template`', () => {
+    const values = {
+      replicas: 1,
+      tls: { source: 'cert-manager' },
+      backup: { to: 's3://b', schedule: '@daily', follow: true },
+      grafanaDashboard: { enabled: true },
+      monitoring,
+    };
+    const found = (namespace: string) =>
+      new Set(objectsOf(helm(values, undefined, undefined, namespace)).map((one) => one.metadata!.namespace));
+    expect([found('123'), found('default')]).toEqual([new Set(['123']), new Set([undefined])]);
+  });
+
+  describe.runIf(whyNoPromtool() === null || REQUIRED)(
+    'gives alerts the label by which the operator routes them',
+    () => {
+      /** Returns the differences between the labels of the firing alerts and `expected`. */
+      function faultsOf(values: object, input_series: object[], expected: string[]): Promise<string> {
+        const { spec } = objectsOf(helm(values)).find((one) => `${one.kind}` === 'PrometheusRule')!;
+        const unrouted = spec!.groups![0]!.rules!.filter(
+          ({ alert, labels }) => alert && !labels!.namespace && !labels!.exported_namespace,
+        );
+        expect(unrouted).toEqual([]);
+        const file = join(folder, 'rules.json');
+        writeFileSync(file, JSON.stringify(spec));
+        const query = {
+          expr: 'group by (alertname, namespace, exported_namespace) (ALERTS{alertstate="firing"})',
+          eval_time: `${25 * SCRAPE_SECONDS}s`,
+          exp_samples: expected.map((labels) => ({ labels: `{${labels}}`, value: 1 })),
+        };
+        return testRules({ interval: `${SCRAPE_SECONDS}s`, input_series, promql_expr_test: [query] }, file);
+      }
+
+      it.each([
+        [false, 'default'],
+        [true, 'other'],
+      ])('for another cluster, with routeJobAlerts %s', async (routeJobAlerts, namespace) => {
+        const values = {
+          'gearmesh_disk_low{}': () => 1,
+          'gearmesh_queue_unacknowledged_jobs{namespace="default",function="resize"}': () => 1,
+        };
+        const series = scraped({ job: 'gearmesh/other', nodes: { n1: life(['ready', 30]) }, values });
+        const expected = [
+          'alertname="GearmeshDiskLow",namespace="other"',
+          `alertname="GearmeshJobsFailed",namespace="${namespace}",exported_namespace="default"`,
+        ];
+        expect(await faultsOf({ monitoring: { ...monitoring, routeJobAlerts } }, series, expected)).toBe('');
+      });
+
+      it('without any target', async () => {
+        const expected = `alertname="GearmeshMetricsMissing",namespace="${NAMESPACE}"`;
+        expect(await faultsOf({ monitoring }, [], [expected])).toBe('');
+      });
+    },
+  );
+
+  it.each([
+    [true, 'mirror.example/hub/', 'ghcr.io/acme/gearmesh', 'mirror.example/hub/acme/gearmesh'],
+    [true, 'mirror.example', 'registry:5000/gearmesh', 'mirror.example/gearmesh'],
+    [true, 'mirror.example', 'acme/gearmesh', 'mirror.example/acme/gearmesh'],
+    [true, '', 'ghcr.io/acme/gearmesh', 'ghcr.io/acme/gearmesh'],
+    [undefined, 'mirror.example', 'acme/gearmesh', 'acme/gearmesh'],
+  ])(
+    'with useGlobalRegistry %s and the registry "%s", pulls %s from %s',
+    (useGlobalRegistry, imageRegistry, repository, wanted) => {
+      const { stdout, stderr } = helm({
+        global: { imageRegistry },
+        image: { repository, tag: 'v1', useGlobalRegistry },
+        replicas: 1,
+        backup: { to: 's3://new', follow: true },
+        restore: { from: 's3://old' },
+      });
+      expect(stdout.match(/(?<= image: ).*/g), stderr).toEqual(Array(4).fill(`"${wanted}:v1"`));
+    },
+  );
+
+  it('opens an external Service to the sources of its clients, and warns if it needs no credentials', () => {
+    const source = { ipBlock: { cidr: '192.0.2.0/24' } };
+    const values = { service: { type: 'LoadBalancer' }, networkPolicy: { clients: [source] } };
+    const objects = comparable(objectsOf(helm(values)));
+    expect(objects).toMatchObject({
+      'Service/gearmesh': { spec: { type: 'LoadBalancer' } },
+      'NetworkPolicy/gearmesh': { spec: { ingress: [{}, { from: [{}, source] }, { from: [{}, source] }] } },
+    });
+    expect(objects['Service/gearmesh-peers']).not.toHaveProperty('spec.type');
+    const warns = (tls: object): boolean =>
+      /WARNING.*LoadBalancer/.test(
+        helm({ ...values, tls }, undefined, ['install', '--dry-run=client']).stdout,
+      );
+    expect([{}, { source: 'none' }, { acceptPlainText: true }].map(warns)).toEqual([false, true, true]);
+  });
+
   it('changes single times of the probes, and leaves out the HTTP port', () => {
     const probes = {
       startupProbe: { failureThreshold: 900 },
@@ -268,6 +368,8 @@ describe.skipIf(NO_HELM)('the chart', () => {
 
   it.each<[string, object]>([
     ['readinessProbe', { readinessProbe: { period: 5 } }],
+    ['service.type', { service: { type: 'ExternalName' } }],
+    ['networkPolicy.clients', { service: { type: 'NodePort' } }],
     ['image.repository', { image: {} }],
     ['replicas', { replicas: 0 }],
     ['replicas', { replicas: 8 }],

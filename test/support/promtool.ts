@@ -24,13 +24,16 @@ export function promtool(...args: string[]): Promise<string> {
   });
 }
 
-/** Tests the alert rules of the product. `test` is one test group of promtool. Returns the faults, '' for none. */
-export async function testRules(test: Readonly<Record<string, unknown>>): Promise<string> {
+/** Tests the alert rules in the file `rules`. `test` is one test group of promtool. Returns the faults, '' for none. */
+export async function testRules(
+  test: Readonly<Record<string, unknown>>,
+  rules = join(ROOT, RULES_PATH),
+): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), 'gearmesh-rules-'));
   try {
     const file = join(folder, 'test.yml');
     const document = {
-      rule_files: [join(ROOT, RULES_PATH)],
+      rule_files: [rules],
       evaluation_interval: test.interval,
       tests: [test],
     };

@@ -1,10 +1,4 @@
-# Alerting and recording rules. k8s/components/monitoring has the same rules: "npm run docs" copies them after a change.
-#
-# Each cluster needs its own scrape job. The name of the job must be "gearmesh", or "gearmesh/NAME" if one Prometheus
-# monitors several clusters.
-#
-# Severity "critical": react at once, also at night. "warning": look at it the same day.
-# runbook_url is a path in this repository.
+# Generated from deploy/prometheus-rules.yml by scripts/docs-alerts.mjs. Edit deploy/prometheus-rules.yml instead.
 groups:
   - name: gearmesh
     rules:
@@ -57,6 +51,7 @@ groups:
         for: 1m
         labels:
           severity: critical
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
         annotations:
           summary: Cluster {{ $labels.job }} accepts no jobs.
           description: >-
@@ -68,6 +63,7 @@ groups:
         for: 5m
         labels:
           severity: critical
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
         annotations:
           summary: Node {{ $labels.node }} of {{ $labels.job }} accepts no work.
           description: >-
@@ -84,6 +80,7 @@ groups:
         for: 10m
         labels:
           severity: warning
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
         annotations:
           summary: Cluster {{ $labels.job }} tolerates the loss of no voter.
           description: >-
@@ -100,6 +97,7 @@ groups:
         for: 2m
         labels:
           severity: warning
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
         annotations:
           summary: Node {{ $labels.node }} of {{ $labels.job }} is sick because of its {{ $labels.cause }}.
           description: >-
@@ -115,6 +113,7 @@ groups:
           > 30
         labels:
           severity: critical
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
         annotations:
           summary: The disk of {{ $labels.node }} in {{ $labels.job }} hangs.
           description: >-
@@ -127,6 +126,7 @@ groups:
         for: 1m
         labels:
           severity: critical
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
         annotations:
           summary: The memory of {{ $labels.instance }} in {{ $labels.job }} is almost full.
           description: >-
@@ -138,6 +138,7 @@ groups:
         for: 1m
         labels:
           severity: critical
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
         annotations:
           summary: The disk of {{ $labels.instance }} in {{ $labels.job }} is almost full.
           description: >-
@@ -149,6 +150,7 @@ groups:
         expr: max by (job, instance) (increase(gearmesh_snapshots_failed_total[10m])) > 0
         labels:
           severity: critical
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
         annotations:
           summary: Node {{ $labels.instance }} of {{ $labels.job }} has no room for a snapshot.
           description: >-
@@ -165,6 +167,7 @@ groups:
           min by (job) (gearmesh_state_hash_agreement) == 0
         labels:
           severity: critical
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
         annotations:
           summary: The nodes of {{ $labels.job }} had different states.
           description: >-
@@ -176,6 +179,7 @@ groups:
         expr: max by (job) (gearmesh_peer_log_conflict) == 1
         labels:
           severity: critical
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
         annotations:
           summary: Nodes of {{ $labels.job }} have committed different logs.
           description: >-
@@ -212,6 +216,7 @@ groups:
         for: 5m
         labels:
           severity: warning
+          exported_namespace: "{{ $labels.namespace }}"
         annotations:
           summary: Jobs of {{ $labels.function }} in {{ $labels.job }} wait, and no worker offers this function.
           description: >-
@@ -227,6 +232,7 @@ groups:
         for: 5m
         labels:
           severity: warning
+          exported_namespace: "{{ $labels.namespace }}"
         annotations:
           summary: Jobs of {{ $labels.function }} in {{ $labels.job }} have failed and need attention.
           description: >-
@@ -243,6 +249,7 @@ groups:
         for: 5m
         labels:
           severity: warning
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
         annotations:
           summary: The clock of {{ $labels.peer }} in {{ $labels.job }} is wrong.
           description: >-
@@ -255,6 +262,7 @@ groups:
           job:gearmesh_schedules_skipped:max - max_over_time(job:gearmesh_schedules_skipped:max[1h] offset 10m) > 0
         labels:
           severity: warning
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
         annotations:
           summary: Schedules of {{ $labels.job }} did not submit their jobs.
           description: >-
@@ -274,6 +282,7 @@ groups:
         for: 5m
         labels:
           severity: warning
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
         annotations:
           summary: Cluster {{ $labels.job }} is near the limit {{ $labels.limit }}.
           description: >-
@@ -286,6 +295,7 @@ groups:
         for: 15m
         labels:
           severity: warning
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
         annotations:
           summary: Payloads or results are missing on node {{ $labels.instance }} of {{ $labels.job }}.
           description: >-
@@ -297,6 +307,7 @@ groups:
         for: 10m
         labels:
           severity: warning
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
         annotations:
           summary: Node {{ $labels.instance }} of {{ $labels.job }} cannot keep up with its load.
           description: >-
@@ -313,6 +324,7 @@ groups:
         for: 5m
         labels:
           severity: warning
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
         annotations:
           summary: A certificate of {{ $labels.instance }} in {{ $labels.job }} expires soon or has expired.
           description: >-
@@ -327,6 +339,7 @@ groups:
         for: 5m
         labels:
           severity: warning
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
         annotations:
           summary: The API token {{ $labels.token }} of {{ $labels.job }} expires soon or has expired.
           description: >-
@@ -339,6 +352,7 @@ groups:
         for: 1d
         labels:
           severity: warning
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
         annotations:
           summary: Cluster {{ $labels.job }} has executed calls without enforcing access control for a day.
           description: >-
@@ -351,6 +365,7 @@ groups:
         for: 5m
         labels:
           severity: warning
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
         annotations:
           summary: Cluster {{ $labels.job }} has had no backup for more than a day.
           description: >-
@@ -367,6 +382,7 @@ groups:
         for: 26h
         labels:
           severity: warning
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
         annotations:
           summary: Cluster {{ $labels.job }} should have backups, but none is recorded.
           description: >-
@@ -385,6 +401,7 @@ groups:
         for: 10m
         labels:
           severity: warning
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
         annotations:
           summary: The log of cluster {{ $labels.job }} is not being backed up.
           description: >-
@@ -413,6 +430,7 @@ groups:
         for: 10m
         labels:
           severity: warning
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
         annotations:
           summary: Prometheus lacks metrics of {{ $labels.job }}.
           description: >-

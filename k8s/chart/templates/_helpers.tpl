@@ -8,6 +8,10 @@ release 0.3.0 lacks, and the schema does not require them.
 {{- $values := (first .).Values -}}
 {{- $own := index (append . dict) 2 | default dict -}}
 name: {{ index . 1 }}
+{{- /* "default" is also the namespace of a "helm template" without -n, whose output must stay valid for "kubectl apply -n". */}}
+{{- with without (list (first .).Release.Namespace) "default" }}
+namespace: {{ first . | quote }}
+{{- end }}
 labels: {{ merge dict ($own.labels | default dict) (dict "app.kubernetes.io/name" "gearmesh") ($values.commonLabels | default dict) | toJson }}
 {{- with merge dict ($own.annotations | default dict) ($values.commonAnnotations | default dict) }}
 annotations: {{ toJson . }}
@@ -62,6 +66,11 @@ env:
 {{ if ne .Values.tls.source "none" }}true{{ end }}
 {{- end }}
 
+{{/* Not empty if the Service "gearmesh" has an address outside of Kubernetes. */}}
+{{- define "gearmesh.isExternal" -}}
+{{ if has (.Values.service).type (list "NodePort" "LoadBalancer") }}true{{ end }}
+{{- end }}
+
 {{/* The fields that all pods share. */}}
 {{- define "gearmesh.pod" -}}
 {{- $context := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") -}}
@@ -87,6 +96,10 @@ imagePullSecrets:
 {{/* The fields that all containers share. */}}
 {{- define "gearmesh.container" -}}
 {{- $repository := required "image.repository: expected the name of an image built from deploy/Dockerfile" .Values.image.repository -}}
+{{- with and .Values.image.useGlobalRegistry (.Values.global).imageRegistry }}
+  {{- /* The first part of a name is a registry if it has a dot or a port, or is localhost. */}}
+  {{- $repository = printf "%s/%s" (trimSuffix "/" .) (regexReplaceAll "^([^/]*[.:][^/]*|localhost)/" $repository "") }}
+{{- end -}}
 image: {{ printf "%s:%s" $repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{- $context := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) }}

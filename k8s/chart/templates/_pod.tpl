@@ -144,6 +144,7 @@ livenessProbe:
 - { name: GEARMESH_JOIN, value: "true" }
 - { name: GEARMESH_SCALE_WITH, value: gearmesh }
 - { name: TMPDIR, value: /data }
+- { name: GEARMESH_POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
 {{- if $accounts.enabled }}
 - { name: GEARMESH_OIDC_ISSUER, value: {{ quote $accounts.issuer }} }
 - { name: GEARMESH_OIDC_AUDIENCE, value: gearmesh.$(POD_NAMESPACE) }

@@ -28,6 +28,10 @@
   {{- fail "gearman.principal: expected a name, because clients in plain text have no certificate" }}
 {{- end }}
 
+{{- if and (include "gearmesh.isExternal" .) .Values.networkPolicy.enabled (not (or .Values.networkPolicy.clients $gearman.clients)) }}
+  {{- fail (printf "networkPolicy.clients: expected the sources that may use the %s, e.g. [{ ipBlock: { cidr: 10.0.0.0/8 } }]" .Values.service.type) }}
+{{- end }}
+
 {{- $stopSeconds := add .Values.preStopSeconds 35 }}
 {{- if lt (int (.Values.terminationGracePeriodSeconds | default $stopSeconds)) $stopSeconds }}
   {{- fail (printf "terminationGracePeriodSeconds: expected at least %d, which is preStopSeconds and 35 s for the stop" $stopSeconds) }}

@@ -33,7 +33,17 @@ kind: PrometheusRule
 metadata:
   {{- include "gearmesh.metadata" (list . "gearmesh" .Values.monitoring) | nindent 2 }}
 spec:
-  {{- .Files.Get "files/prometheus-rules.yml" | nindent 2 }}
+  {{- $rules := .Files.Get "files/prometheus-rules.yml" | fromYaml }}
+  {{- $namespace := `{{ reReplaceAll "^gearmesh/?" "" $labels.job }}` }}
+  {{- range (first $rules.groups).rules }}
+    {{- if and (.labels).exported_namespace $.Values.monitoring.routeJobAlerts }}
+      {{- $_ := set .labels "namespace" $namespace }}
+    {{- else if eq (toString .alert) "GearmeshMetricsMissing" }}
+      {{- /* Without any target, the job names no cluster. */}}
+      {{- $_ := set .labels "namespace" (printf `%s{{ if eq $labels.job "gearmesh" }}%s{{ end }}` $namespace $.Release.Namespace) }}
+    {{- end }}
+  {{- end }}
+  {{- toYaml $rules | nindent 2 }}
 {{- if .Values.backup.to }}
 ---
 apiVersion: monitoring.coreos.com/v1

@@ -26,6 +26,9 @@ spec:
           port: grpc
     - from:
         - namespaceSelector: {}
+        {{- if include "gearmesh.isExternal" . }}
+        {{- include "gearmesh.items" .Values.networkPolicy.clients | nindent 8 }}
+        {{- end }}
       ports:
         - protocol: TCP
           port: http

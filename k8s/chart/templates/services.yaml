@@ -5,6 +5,9 @@ kind: Service
 metadata:
   {{- include "gearmesh.metadata" (list . "gearmesh" .Values.service) | nindent 2 }}
 spec:
+  {{- with (.Values.service).type }}
+  type: {{ . }}
+  {{- end }}
   selector:
     app.kubernetes.io/name: gearmesh
   ports:

@@ -58,6 +58,7 @@ spec:
           for: 1m
           labels:
             severity: critical
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
           annotations:
             summary: Cluster {{ $labels.job }} accepts no jobs.
             description: >-
@@ -69,6 +70,7 @@ spec:
           for: 5m
           labels:
             severity: critical
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
           annotations:
             summary: Node {{ $labels.node }} of {{ $labels.job }} accepts no work.
             description: >-
@@ -85,6 +87,7 @@ spec:
           for: 10m
           labels:
             severity: warning
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
           annotations:
             summary: Cluster {{ $labels.job }} tolerates the loss of no voter.
             description: >-
@@ -101,6 +104,7 @@ spec:
           for: 2m
           labels:
             severity: warning
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
           annotations:
             summary: Node {{ $labels.node }} of {{ $labels.job }} is sick because of its {{ $labels.cause }}.
             description: >-
@@ -116,6 +120,7 @@ spec:
             > 30
           labels:
             severity: critical
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
           annotations:
             summary: The disk of {{ $labels.node }} in {{ $labels.job }} hangs.
             description: >-
@@ -128,6 +133,7 @@ spec:
           for: 1m
           labels:
             severity: critical
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
           annotations:
             summary: The memory of {{ $labels.instance }} in {{ $labels.job }} is almost full.
             description: >-
@@ -139,6 +145,7 @@ spec:
           for: 1m
           labels:
             severity: critical
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
           annotations:
             summary: The disk of {{ $labels.instance }} in {{ $labels.job }} is almost full.
             description: >-
@@ -150,6 +157,7 @@ spec:
           expr: max by (job, instance) (increase(gearmesh_snapshots_failed_total[10m])) > 0
           labels:
             severity: critical
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
           annotations:
             summary: Node {{ $labels.instance }} of {{ $labels.job }} has no room for a snapshot.
             description: >-
@@ -166,6 +174,7 @@ spec:
             min by (job) (gearmesh_state_hash_agreement) == 0
           labels:
             severity: critical
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
           annotations:
             summary: The nodes of {{ $labels.job }} had different states.
             description: >-
@@ -177,6 +186,7 @@ spec:
           expr: max by (job) (gearmesh_peer_log_conflict) == 1
           labels:
             severity: critical
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
           annotations:
             summary: Nodes of {{ $labels.job }} have committed different logs.
             description: >-
@@ -213,6 +223,7 @@ spec:
           for: 5m
           labels:
             severity: warning
+            exported_namespace: "{{ $labels.namespace }}"
           annotations:
             summary: Jobs of {{ $labels.function }} in {{ $labels.job }} wait, and no worker offers this function.
             description: >-
@@ -228,6 +239,7 @@ spec:
           for: 5m
           labels:
             severity: warning
+            exported_namespace: "{{ $labels.namespace }}"
           annotations:
             summary: Jobs of {{ $labels.function }} in {{ $labels.job }} have failed and need attention.
             description: >-
@@ -244,6 +256,7 @@ spec:
           for: 5m
           labels:
             severity: warning
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
           annotations:
             summary: The clock of {{ $labels.peer }} in {{ $labels.job }} is wrong.
             description: >-
@@ -256,6 +269,7 @@ spec:
             job:gearmesh_schedules_skipped:max - max_over_time(job:gearmesh_schedules_skipped:max[1h] offset 10m) > 0
           labels:
             severity: warning
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
           annotations:
             summary: Schedules of {{ $labels.job }} did not submit their jobs.
             description: >-
@@ -275,6 +289,7 @@ spec:
           for: 5m
           labels:
             severity: warning
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
           annotations:
             summary: Cluster {{ $labels.job }} is near the limit {{ $labels.limit }}.
             description: >-
@@ -287,6 +302,7 @@ spec:
           for: 15m
           labels:
             severity: warning
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
           annotations:
             summary: Payloads or results are missing on node {{ $labels.instance }} of {{ $labels.job }}.
             description: >-
@@ -298,6 +314,7 @@ spec:
           for: 10m
           labels:
             severity: warning
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
           annotations:
             summary: Node {{ $labels.instance }} of {{ $labels.job }} cannot keep up with its load.
             description: >-
@@ -314,6 +331,7 @@ spec:
           for: 5m
           labels:
             severity: warning
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
           annotations:
             summary: A certificate of {{ $labels.instance }} in {{ $labels.job }} expires soon or has expired.
             description: >-
@@ -328,6 +346,7 @@ spec:
           for: 5m
           labels:
             severity: warning
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
           annotations:
             summary: The API token {{ $labels.token }} of {{ $labels.job }} expires soon or has expired.
             description: >-
@@ -340,6 +359,7 @@ spec:
           for: 1d
           labels:
             severity: warning
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
           annotations:
             summary: Cluster {{ $labels.job }} has executed calls without enforcing access control for a day.
             description: >-
@@ -352,6 +372,7 @@ spec:
           for: 5m
           labels:
             severity: warning
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
           annotations:
             summary: Cluster {{ $labels.job }} has had no backup for more than a day.
             description: >-
@@ -368,6 +389,7 @@ spec:
           for: 26h
           labels:
             severity: warning
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
           annotations:
             summary: Cluster {{ $labels.job }} should have backups, but none is recorded.
             description: >-
@@ -386,6 +408,7 @@ spec:
           for: 10m
           labels:
             severity: warning
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
           annotations:
             summary: The log of cluster {{ $labels.job }} is not being backed up.
             description: >-
@@ -414,6 +437,7 @@ spec:
           for: 10m
           labels:
             severity: warning
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
           annotations:
             summary: Prometheus lacks metrics of {{ $labels.job }}.
             description: >-

@@ -1,4 +1,5 @@
 import type { Random } from '../../base/random.js';
+import { showAddress } from '../../base/wire/address.js';
 import { raftIdFromDiskId } from '../../consensus/index.js';
 import type { Hello } from '../../peer/types.js';
 import { FIRST_LEVEL, SINCE } from '../../state/levels.js';
@@ -40,7 +41,7 @@ export async function proposeFormation(
   const members = [memberOf(name, memory.diskId, parts.ownPeerAddress)];
   for (const peer of peers) {
     const hello = hellos.get(peer.name);
-    if (hello !== undefined) members.push(memberOf(peer.name, hello.diskId, `${peer.host}:${peer.port}`));
+    if (hello !== undefined) members.push(memberOf(peer.name, hello.diskId, showAddress(peer)));
   }
   members.sort((a, b) => (a.name < b.name ? -1 : 1));
   if (

@@ -94,7 +94,11 @@ export class Sandbox {
       Object.assign(environment, await this.#data('secrets', secretRef.name));
     }
     for (const { name, value = '', valueFrom } of container.env ?? []) {
-      const fields: Record<string, string> = { 'metadata.namespace': namespace, 'metadata.name': HOSTNAME };
+      const fields: Record<string, string> = {
+        'metadata.namespace': namespace,
+        'metadata.name': HOSTNAME,
+        'status.podIP': this.#address,
+      };
       environment[name] = valueFrom ? fields[valueFrom.fieldRef.fieldPath]! : expanded(value, environment);
     }
     return environment;

@@ -172,11 +172,23 @@ describe('values of settings', () => {
     ['peers', 'n1=127.0.0.1:1,n2=127.0.0.1:1'],
     ['peers', '127.0.0.1:1'],
     ['peers-template', 'gearmesh:7731'],
+    ['pod-ip', '[fd00::1]'],
   ])('%s rejects %s', (key, given) => {
     expect(problems(() => load({ [key]: given }))[0]).toContain(`${key} = ${JSON.stringify(given)}`);
   });
   test('IPv6 addresses are accepted in brackets', () => {
     expect(load({ 'listen-grpc': '[::1]:7730' }).advertise.grpc).toEqual({ host: '::1', port: 7730 });
+  });
+  test.each([
+    ['', '0.0.0.0'],
+    ['10.0.0.1', '0.0.0.0'],
+    ['fd00::1', '::'],
+  ])('with the pod-ip "%s", only the host 0.0.0.0 becomes %s', (ip, host) => {
+    const { values } = load({ 'pod-ip': ip, 'listen-gearman': '0.0.0.0:4730', insecure: 'true' });
+    expect([values['listen-gearman'], values['listen-grpc'].host]).toEqual([
+      { host, port: 4730 },
+      '127.0.0.1',
+    ]);
   });
   test('every default is valid in the form in which it is shown', () => {
     for (const [key, option] of Object.entries(OPTIONS)) {

@@ -34,6 +34,12 @@ describe('the rules for k8s/', () => {
       'take the majority',
     ],
     [
+      'nodes that listen only on IPv4',
+      'StatefulSet',
+      (s) => replaceArgument(s, '--cluster-name=gearmesh', '--pod-ip='),
+      'the listen address for http is 0.0.0.0',
+    ],
+    [
       'a mount of an undeclared volume',
       'StatefulSet',
       set(`${C}.volumeMounts.0.name`, 'x'),
