@@ -136,13 +136,7 @@ func (a *Assignment) untilCutOff(parent context.Context) (context.Context, func(
 		cancel(ErrLeaseLost)
 	}
 	stop := context.AfterFunc(trusted, func() { cancel(ErrLeaseLost) })
-	return ctx, func() {
-		// The error of the call may make the handler give up.
-		if stop(); trusted.Err() != nil {
-			a.watched.observed.Store(true)
-		}
-		cancel(nil)
-	}
+	return ctx, func() { stop(); cancel(nil) }
 }
 
 // call repeats a call after each timeout, until the context ends. A stall of the cluster thus does not fail the attempt.
@@ -204,6 +198,8 @@ func (a *Assignment) SendData(ctx context.Context, chunk []byte) error {
 		stop()
 		cancel()
 		if w.mu.Lock(); err != nil && a.live {
+			// The error may make the handler give up.
+			a.watched.observed.Store(true)
 			return err
 		}
 	}

@@ -253,8 +253,12 @@ func (w *Worker) loseLease(token uint64, why string) {
 
 // leaseError returns the error of a call that needs the lease, and stops the handler if the node has rejected the lease.
 func (a *Assignment) leaseError(err *Error) error {
-	if err != nil && err.Reason == ErrLeaseLost {
-		a.worker.loseLease(a.wire.LeaseToken, err.Message)
+	if err != nil && errors.Is(err, ErrLeaseLost) {
+		// The error may make the handler give up.
+		a.watched.observed.Store(true)
+		if err.Reason == ErrLeaseLost {
+			a.worker.loseLease(a.wire.LeaseToken, err.Message)
+		}
 	}
 	return plain(err)
 }
