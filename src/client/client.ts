@@ -140,6 +140,7 @@ export class Client {
     const timeoutMs = positive('timeoutMs', options.timeoutMs ?? TIMEOUT_MS);
     this.#pool = new EndpointPool({
       endpoints,
+      isShuffled: options.order !== 'listed',
       seeksFitNode: true,
       allowsWebSockets: allowsWebSockets(options),
       credentials: new Credentials(options, endpoints),

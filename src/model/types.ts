@@ -92,7 +92,7 @@ export interface SubmitOptions extends JobOptions, CallOptions {}
 
 /**
  * Choice of the endpoint. `listed`: starts with the first endpoint and, after a failure, continues with the next one. `random`:
- * the same, but starts with a random endpoint, so that clients are spread over the nodes. `leader`: the endpoint of the leader,
+ * the same, but in a random order, so that clients are spread over the nodes. `leader`: the endpoint of the leader,
  * also after an election. This saves a hop between nodes, but concentrates the load on one node.
  */
 export type EndpointOrder = 'listed' | 'random' | 'leader';

@@ -1,14 +1,20 @@
-import type { ServeFrame, Welcome, WorkFrame } from '../../proto/gen/gearmesh/v1/worker.js';
-import { delay } from '../client/connection/backoff.js';
+import {
+  type ServeFrame,
+  type Welcome,
+  WorkerServiceService,
+  type WorkFrame,
+} from '../../proto/gen/gearmesh/v1/worker.js';
+import { backoffMs, delay } from '../client/connection/backoff.js';
 import { TlsMismatchError } from '../client/connection/connect-error.js';
 import type { Cursor, EndpointPool, Opened } from '../client/connection/endpoints.js';
-import { TICK_MS } from '../client/connection/monitor.js';
+import { TICK_MS, type Waiting } from '../client/connection/monitor.js';
 import { Renewal } from '../client/connection/renewal.js';
 import { isAccessError, isRetryable } from '../client/connection/status.js';
 import { GearmeshError } from '../model/errors.js';
 import { fromDuration, timestampMs } from '../model/jobs/convert.js';
 import { awaitNextCredential } from './expiry.js';
 import { refusesFunctions } from './functions.js';
+import { connectFirst, type Move, type NextStream, WORK_TRACK } from './move.js';
 import { WorkStream } from './stream.js';
 import type { Session } from './types.js';
 
@@ -25,8 +31,12 @@ const LEADER_CHECK_MS = 2_000;
 const REPORT_MS = 5_000;
 /** Longest pause after every endpoint has refused the worker, milliseconds. It is shortened at random, by up to half. */
 const REFUSED_PAUSE_MS = 5_000;
+/** Time without jobs after which a worker is idle, milliseconds. Before, its next job is likely to wait at its node. */
+const IDLE_MS = 5_000;
 
 export interface ConnectionEvents {
+  /** True while a job runs or an outcome has no answer. */
+  hasJobs(): boolean;
   /** Returns the first frame of a stream. `session`: the session to resume; null opens a new one. */
   hello(session: Session | null): WorkFrame;
   /** The session was opened or resumed. */
@@ -56,7 +66,7 @@ const FINAL = new Set(['INVALID_ARGUMENT', 'UNIMPLEMENTED']);
  * Connection of a worker: one stream to one node. After a loss, it resumes the session at the next endpoint: first
  * without a delay, then with a backoff of up to 1 s.
  *
- *   connecting --welcome--> attached --lost, redirected, drained--> connecting
+ *   connecting --welcome--> attached --lost, or moved once the next stream is open--> connecting
  */
 export class Connection {
   readonly #pool: EndpointPool;
@@ -67,6 +77,12 @@ export class Connection {
   /** True if the session comes from an earlier process, and no node has confirmed it yet. */
   #isInherited = false;
   #stream: WorkStream | null = null;
+  /** Stream that a move has opened. */
+  #next: NextStream | null = null;
+  /** Time of the latest assignment or answer to an outcome, by `performance.now()`. */
+  #workedAt = -Infinity;
+  readonly #isWaiting: Waiting = () =>
+    this.#events.hasJobs() || performance.now() < this.#workedAt + IDLE_MS || 'idle';
   #welcomed = false;
   #finishing = false;
   #isPinned = false;
@@ -116,12 +132,16 @@ export class Connection {
     // Temporary errors, such as a missing leader, are reported only if they last.
     let reportAt = performance.now() + REPORT_MS;
     while (!this.#stop.signal.aborted) {
+      const next = this.#next;
+      this.#next = null;
       let opened: Opened;
       try {
         // The first results of the credential functions may take longer than `REPORT_MS`.
         const { credentials } = this.#pool;
         if (credentials.isRenewable && credentials.version === 0) await credentials.refresh();
-        opened = await renewal.open(performance.now() + REPORT_MS, tries, this.#stop.signal);
+        opened =
+          next?.opened ?? (await renewal.open(performance.now() + REPORT_MS, tries, this.#stop.signal));
+        renewal.adopt(opened);
       } catch (error) {
         if (this.#finishing) return;
         await this.#openFailed(error as GearmeshError, wasAttached);
@@ -130,7 +150,9 @@ export class Connection {
       }
       if (this.#finishing) return;
       const began = performance.now();
-      const { error, welcomed, isNextChosen } = await this.#attach(opened);
+      const call =
+        next?.call ?? opened.link.duplex(opened.client, WorkerServiceService.work, this.#isWaiting);
+      const { error, welcomed, isNextChosen } = await this.#attach({ opened, call }, tries);
       if (this.#stop.signal.aborted || this.#finishing) return;
       tries = welcomed && performance.now() - began >= STABLE_MS ? 0 : tries + 1;
       if (welcomed) renewal.accepted();
@@ -187,6 +209,7 @@ export class Connection {
     this.#pool.credentials.close();
     this.#cancelGrace();
     this.#stream?.leave(null);
+    this.#next?.call.cancel();
   }
 
   async #openFailed(error: GearmeshError, wasAttached: boolean): Promise<void> {
@@ -213,49 +236,94 @@ export class Connection {
   }
 
   /** Runs one stream to its end. `isNextChosen` is true if the next endpoint has already been selected. */
-  #attach(opened: Opened): Promise<{ error: GearmeshError; welcomed: boolean; isNextChosen: boolean }> {
-    const endpoint = this.#pool.addresses[opened.endpoint]!;
+  #attach(
+    { opened, call }: NextStream,
+    tries: number,
+  ): Promise<{ error: GearmeshError; welcomed: boolean; isNextChosen: boolean }> {
+    const pool = this.#pool;
+    const from = opened.endpoint;
+    const endpoint = pool.addresses[from]!;
     const resuming = this.#session;
     return new Promise((resolve) => {
-      let isNextChosen = false;
+      let [isNextChosen, isRedirected, isDraining] = [false, false, false];
       let leaderCheck: NodeJS.Timeout | undefined;
       let expiry: AbortController | undefined;
+      /** Null unless the next stream is being prepared. */
+      let moving: AbortController | null = null;
+      const move = async (
+        why: GearmeshError,
+        goal: Pick<Move, 'proposed' | 'trustsProposal'>,
+      ): Promise<void> => {
+        moving?.abort();
+        moving = new AbortController();
+        const { signal } = moving;
+        if (isRedirected) await pool.updateCredentials();
+        await delay(backoffMs(tries, pool.addresses.length), signal);
+        await connectFirst(pool, {
+          ...goal,
+          from,
+          signal,
+          isWaiting: this.#isWaiting,
+          // A draining node assigns no more jobs, so a worker without jobs would only delay its stop.
+          mayLeave: () => isDraining && !this.#events.hasJobs(),
+          leave: (next) => {
+            if (this.#finishing) return next?.call.cancel();
+            this.#next = next;
+            isNextChosen = next !== null;
+            if (next !== null) this.#cursor.prefer(next.opened.endpoint);
+            stream.leave(why);
+          },
+        });
+      };
+      const lost = (why: string): GearmeshError => new GearmeshError('UNAVAILABLE', 'CONNECTION_LOST', why);
       const renew = async (): Promise<void> => {
         expiry?.abort();
         expiry = new AbortController();
         const report = (error: GearmeshError): void => this.#events.failed(error, false);
-        if (!(await awaitNextCredential(this.#pool, opened, report, expiry.signal)) || this.#finishing)
-          return;
-        isNextChosen = true;
-        stream.leave(
-          new GearmeshError('UNAVAILABLE', 'CONNECTION_LOST', 'reconnecting with the next credential'),
-        );
+        if ((await awaitNextCredential(pool, opened, report, expiry.signal)) && !isRedirected)
+          await move(lost('reconnecting with the next credential'), {
+            proposed: [from],
+            trustsProposal: true,
+          });
       };
-      const stream = new WorkStream(opened, this.#events.hello(resuming), this.#missedWelcomes, {
+      const stream = new WorkStream(call, this.#events.hello(resuming), this.#missedWelcomes, {
         welcome: (welcome) => {
           this.#welcomed = true;
-          this.#welcome(welcome, opened.endpoint);
+          this.#welcome(welcome, from);
           if (this.#cursor.followsLeader) {
             leaderCheck = setInterval(() => {
-              if (this.#isPinned || !this.#cursor.isAwayFromLeader) return;
-              isNextChosen = true;
-              this.leave(new GearmeshError('UNAVAILABLE', 'CONNECTION_LOST', 'reconnecting to the leader'));
+              const leader = this.#isPinned || moving !== null ? -1 : this.#cursor.distantLeader;
+              if (leader >= 0 && pool.connected(leader, WORK_TRACK) !== null)
+                void move(lost('reconnecting to the leader'), { proposed: [leader], trustsProposal: true });
             }, LEADER_CHECK_MS);
           }
           this.#events.attached(welcome, resuming !== null, endpoint);
         },
         frame: (frame) => {
+          const { redirect, drain } = frame;
+          if (frame.assignments.length + frame.outcomeResults.length > 0) this.#workedAt = performance.now();
           this.#events.frame(frame);
-          if (frame.redirect?.endpoints.length === 0 && frame.drain === undefined) void renew();
-          else if (frame.redirect !== undefined || frame.drain !== undefined) {
-            void this.#pool.updateCredentials();
-            isNextChosen = this.#move(frame, opened.endpoint);
-          }
+          isDraining ||= drain !== undefined;
+          if (redirect?.endpoints.length === 0 && drain === undefined) return void renew();
+          // With one endpoint, a draining node is still the best one until it ends the stream.
+          const mustMove = redirect !== undefined || (drain !== undefined && pool.addresses.length > 1);
+          if (!mustMove || isRedirected || this.#stream !== stream) return;
+          isRedirected = true;
+          // Addresses that are no endpoints may be unreachable from here.
+          const proposed = pool.addresses.flatMap((address, at) =>
+            at !== from && redirect?.endpoints.includes(address) ? [at] : [],
+          );
+          const why = `the node asks to reconnect: ${redirect?.reason ?? drain?.reason}`;
+          void move(new GearmeshError('UNAVAILABLE', 'SHUTTING_DOWN', why), {
+            proposed,
+            trustsProposal: false,
+          });
         },
         drain: () => this.#events.drain(),
         ended: (reported) => {
           clearInterval(leaderCheck);
           expiry?.abort();
+          moving?.abort();
           const welcomed = this.#welcomed;
           this.#stream = null;
           this.#welcomed = false;
@@ -284,28 +352,6 @@ export class Connection {
       this.#serverMs = timestampMs(welcome.serverTime);
       this.#serverAt = performance.now();
     }
-  }
-
-  /**
-   * Handles a request of the node to connect elsewhere. Proposed addresses are used only if they are among the
-   * configured endpoints, because others may be unreachable from here. Returns true if the next endpoint has been
-   * selected.
-   */
-  #move(frame: ServeFrame, endpoint: number): boolean {
-    if (this.#pool.addresses.length === 1 && frame.redirect === undefined) return false; // stay until the node ends the stream
-    const named = frame.redirect?.endpoints ?? [];
-    const at = this.#pool.addresses.findIndex((address, i) => i !== endpoint && named.includes(address));
-    if (at >= 0) {
-      // Marks the current endpoint as failed. Otherwise, if its node is the leader, the cursor would return to it.
-      this.#cursor.failed(endpoint);
-      this.#cursor.prefer(at);
-    }
-    const reason = frame.redirect?.reason ?? frame.drain?.reason ?? '';
-    // Deferred, because the answers to this frame must still be sent on this stream.
-    setImmediate(() => {
-      this.leave(new GearmeshError('UNAVAILABLE', 'SHUTTING_DOWN', `the node asks to reconnect: ${reason}`));
-    });
-    return at >= 0;
   }
 
   /** Time in which the hello waits at a fit node does not count: the log is stalled then, and so is the grace period in the cluster. */

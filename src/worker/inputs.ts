@@ -19,6 +19,8 @@ export interface InputsHost {
   known?(): Promise<WireInput[] | undefined>;
   /** Size limit for results in memory, bytes. */
   readonly bytesMax: number;
+  /** See `CutOff.forHandler`. */
+  wait<T>(call: Promise<T>): Promise<T>;
   download(jobId: string): AsyncGenerator<Uint8Array, void, undefined>;
 }
 
@@ -91,13 +93,8 @@ export class Inputs<Result = unknown> implements AsyncIterable<Input> {
     };
     const read = (pageToken: string) => {
       const request = { leaseToken: lease.leaseToken, pageToken, step: this.#host.step };
-      return callWithLease(
-        lease,
-        WorkerServiceService.listInputs,
-        request,
-        'read',
-        'the inputs cannot be read',
-      );
+      const { listInputs } = WorkerServiceService;
+      return this.#host.wait(callWithLease(lease, listInputs, request, 'read', 'the inputs cannot be read'));
     };
     const known = await this.#host.known?.();
     for await (const page of known ? [{ inputs: known }] : pages(read)) {

@@ -204,11 +204,11 @@ export interface JobContext {
   log(...values: unknown[]): void;
   /**
    * Stores up to 64 KiB that later attempts read as `job.checkpoint`. Resolves when this value or that of a later call is on disk
-   * on a majority of the nodes. While nodes fail, the call tries others for as long as the lease lasts.
+   * on a majority of the nodes. While nodes fail, the call tries others.
    *
-   * Rejects with a GearmeshError whose `reason` is LEASE_LOST if the attempt has ended, PAYLOAD_TOO_LARGE above the limit, or
-   * WRONG_STATE below feature level 5. Rejects with TypeError if the value cannot be encoded. A rejection that is not awaited is
-   * ignored.
+   * Rejects with a GearmeshError whose `reason` is LEASE_LOST if the attempt has ended or the worker is disconnected beyond its
+   * grace period, PAYLOAD_TOO_LARGE above the limit, or WRONG_STATE below feature level 5. Rejects with TypeError if the value cannot
+   * be encoded. A rejection that is not awaited is ignored. A cancellation or a stop of the worker does not end the call.
    *
    * @example
    * for (let page = Number(job.checkpoint ?? 0); page < pages; page++) {
@@ -220,10 +220,9 @@ export interface JobContext {
   /**
    * Returns the jobs that `after` of this job names, with their results; for a group with `keep`, its members. `step` selects the
    * jobs of one step of a workflow; outside workflows, those of one function. A definition selects the jobs of its function,
-   * and types their results. Throws TypeError for a step that is not in `after`. While nodes fail, reads try others for as long as
-   * the lease lasts.
+   * and types their results. Throws TypeError for a step that is not in `after`. While nodes fail, reads try others.
    *
-   * Reads reject with a GearmeshError whose `reason` is LEASE_LOST if the attempt has ended, WRONG_STATE for a group without
+   * Reads reject with a GearmeshError whose `reason` is LEASE_LOST as for `checkpoint`, WRONG_STATE for a group without
    * `keep`, or NOT_FOUND if a predecessor was deleted.
    *
    * @example

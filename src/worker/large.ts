@@ -19,7 +19,7 @@ export interface LargeResult {
   readonly contentType: string;
 }
 
-interface Leased {
+export interface Leased {
   readonly jobId: string;
   readonly leaseToken: number;
 }

@@ -67,6 +67,7 @@ export function poolOf(options: WorkerOptions): EndpointPool {
   const endpoints = endpointList(options.endpoints);
   return new EndpointPool({
     endpoints,
+    isShuffled: options.order !== 'listed',
     seeksFitNode: true,
     allowsWebSockets: allowsWebSockets(options),
     credentials: new Credentials(options, endpoints),

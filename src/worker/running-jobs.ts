@@ -13,6 +13,11 @@ export class RunningJobs extends Map<number, Running> {
     return earlier;
   }
 
+  /** See `Running.setCutOff`. */
+  setCutOff(isCutOff: boolean): void {
+    for (const running of this.values()) running.setCutOff(isCutOff);
+  }
+
   remove(running: Running): void {
     this.delete(running.leaseToken);
     if (this.#latest.get(running.job.id) === running) this.#latest.delete(running.job.id);

@@ -18,11 +18,12 @@ import {
 } from '../model/payload.js';
 import { warnOnce } from '../model/warnings.js';
 import { Checkpoints, encodeCheckpoint } from './checkpoints.js';
+import { CUT_OFF, CutOff } from './cut-off.js';
 import { checkedDelay, JobAbortedError, NOT_STARTED, RetryAfter, throwIfOutcome } from './errors.js';
 import { checkStep, Inputs, type InputsHost } from './inputs.js';
 import { Job, type JobContext, type LaterOptions } from './job.js';
 import { JobLog } from './job-log.js';
-import type { LargeResult, LargeTransfers } from './large.js';
+import type { LargeResult, LargeTransfers, Leased } from './large.js';
 import type { Lease } from './lease-call.js';
 import { wholeProgress } from './progress.js';
 import type { SendQueue } from './send-queue.js';
@@ -80,7 +81,9 @@ export class Running implements JobContext {
   /** Null until the handler logs. */
   jobLog: JobLog | null = null;
   /** Null until the handler stores a checkpoint. */
-  checkpoints: Checkpoints | null = null;
+  #checkpoints: Checkpoints | null = null;
+  /** Null until the handler waits for the cluster, or the worker is cut off. */
+  #cutOff: CutOff | null = null;
   readonly #host: RunningHost;
   readonly #journal: Assignment['journal'];
   /** Created on first access to `signal`: controllers are expensive, and most handlers do not need one. */
@@ -101,7 +104,7 @@ export class Running implements JobContext {
     this.#journal = assignment.journal;
     this.job = new Job(assignment, {
       bytesMax: host.fetchBytesMax,
-      open: () => host.large.download(assignment, 'payload', this.#inactiveSignal()),
+      open: () => this.#download(assignment, 'payload'),
     });
     this.leaseToken = assignment.leaseToken;
     this.attempt = assignment.attempt;
@@ -170,9 +173,10 @@ export class Running implements JobContext {
   }
 
   checkpoint(value: PayloadInput): Promise<void> {
-    this.checkpoints ??= new Checkpoints(this.#lease());
+    this.#checkpoints ??= new Checkpoints(this.#lease());
     try {
-      return this.checkpoints.save(encodeCheckpoint(value, this.job.function, this.strictValues));
+      const checkpoint = encodeCheckpoint(value, this.job.function, this.strictValues);
+      return this.#waits().forHandler(this.#checkpoints.save(checkpoint));
     } catch (error) {
       return refused(error as Error);
     }
@@ -187,16 +191,17 @@ export class Running implements JobContext {
   stepStore(): StepStore {
     const { steps } = this.#host;
     const lease = this.#lease();
+    const waits = this.#waits();
     const journal = this.#journal ?? { entries: [] };
     const reader = steps.childReader(lease, journal.entries);
     return {
       journal,
-      load: (entries) => steps.load(lease, this.job, entries),
-      record: (step) => steps.record(lease, Object.assign(step, { leaseToken: this.leaseToken })),
-      fill: (groupId, jobs) => steps.fill(lease, groupId, jobs),
+      load: (entries) => waits.race(steps.load(lease, this.job, entries)),
+      record: (step) => waits.race(steps.record(lease, Object.assign(step, { leaseToken: this.leaseToken }))),
+      fill: (groupId, jobs) => waits.race(steps.fill(lease, groupId, jobs)),
       children: (step) =>
         new Inputs(
-          { ...this.#inputsHost(), step: step.name, known: () => reader.of(step) },
+          { ...this.#inputsHost(), step: step.name, known: () => waits.race(reader.of(step)) },
           undefined,
           this.strictValues,
         ),
@@ -204,10 +209,42 @@ export class Running implements JobContext {
   }
 
   #inputsHost(): InputsHost {
-    const { large, fetchBytesMax: bytesMax } = this.#host;
-    const lease = this.#lease();
-    const download = (jobId: string) => large.download({ ...lease, jobId }, 'input', lease.ended);
-    return { lease, bytesMax, download };
+    return {
+      lease: this.#lease(),
+      bytesMax: this.#host.fetchBytesMax,
+      wait: (call) => this.#waits().forHandler(call),
+      download: (jobId) => this.#download({ jobId, leaseToken: this.leaseToken }, 'input'),
+    };
+  }
+
+  #download(of: Leased, part: 'payload' | 'input'): AsyncGenerator<Uint8Array, void, undefined> {
+    return this.#waits().download(this.#inactiveSignal(), (signal) =>
+      this.#host.large.download(of, part, signal),
+    );
+  }
+
+  #waits(): CutOff {
+    this.#cutOff ??= new CutOff(() => (this.hasUsedSignal = true));
+    return this.#cutOff;
+  }
+
+  /** Reports whether the worker is disconnected beyond the grace period. A paused cluster may still have kept the lease. */
+  setCutOff(isCutOff: boolean): void {
+    if (isCutOff) {
+      this.abort('lease-lost', CUT_OFF);
+      this.#waits().begin();
+    } else this.#cutOff?.end();
+  }
+
+  /** False if `settled` has nothing to wait for. */
+  get hasCalls(): boolean {
+    return this.#cutOff !== null;
+  }
+
+  /** Resolves when each checkpoint and step so far is stored or rejected. */
+  async settled(): Promise<void> {
+    await this.#checkpoints?.settled();
+    await this.#cutOff?.settled();
   }
 
   later(options: LaterOptions): RetryAfter {
@@ -243,7 +280,7 @@ export class Running implements JobContext {
   /** Asks the cluster for the size of the largest result that it accepts now. Rejects with GearmeshError. */
   async presentResultLimit(): Promise<number> {
     const host = this.#host;
-    host.blobBytesMax = await host.large.resultLimit(this.#inactiveSignal());
+    host.blobBytesMax = await this.#waits().race(host.large.resultLimit(this.#inactiveSignal()));
     return Math.max(host.blobBytesMax, host.payloadBytesMax);
   }
 

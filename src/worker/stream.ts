@@ -1,10 +1,4 @@
-import {
-  type ServeFrame,
-  type Welcome,
-  WorkerServiceService,
-  type WorkFrame,
-} from '../../proto/gen/gearmesh/v1/worker.js';
-import type { Opened } from '../client/connection/endpoints.js';
+import type { ServeFrame, Welcome, WorkFrame } from '../../proto/gen/gearmesh/v1/worker.js';
 import { type CallStatus, errorOfCall } from '../client/connection/status.js';
 import type { Stream } from '../client/connection/stream.js';
 import { GearmeshError } from '../model/errors.js';
@@ -61,9 +55,8 @@ export class WorkStream {
   #wasSilent = false;
 
   /** @param missedWelcomes number of streams that have timed out since the last welcome */
-  constructor({ link, client }: Opened, hello: WorkFrame, missedWelcomes: number, events: StreamEvents) {
+  constructor(call: Stream<WorkFrame>, hello: WorkFrame, missedWelcomes: number, events: StreamEvents) {
     this.#events = events;
-    const call = link.duplex(client, WorkerServiceService.work);
     this.#liveBytes = call.liveBytes();
     this.#call = call;
     this.#timer = setInterval(

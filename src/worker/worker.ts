@@ -23,6 +23,7 @@ import { Credit } from './credit.js';
 import { JobAbortedError, NOT_STARTED } from './errors.js';
 import { Functions, refusalOf } from './functions.js';
 import type { HandlerMiddleware } from './middleware.js';
+import { WORK_TRACK } from './move.js';
 import { hostOf, type Identity, identityOf, poolOf, WORKER_OPTIONS, wholeConcurrency } from './options.js';
 import { Outcomes } from './outcomes.js';
 import { Reporter } from './reporter.js';
@@ -50,7 +51,6 @@ const STOP_TIMEOUT_MS = 30_000;
 const ABORT_MS = 5_000;
 /** Time limit for the last messages of a stopping worker, milliseconds. */
 const GOODBYE_MS = 2_000;
-const DISCONNECTED = 'the worker was disconnected for longer than the cluster keeps a session';
 const STOPS = 'the worker stops';
 
 interface Start {
@@ -122,7 +122,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
         this.#waiter.check();
       },
     });
-    this.#connection = new Connection(this.#pool, new Cursor(this.#pool, 0, route), {
+    this.#connection = new Connection(this.#pool, new Cursor(this.#pool, WORK_TRACK, route), {
       hello: (session) => this.#hello(session),
       attached: (welcome, resumed, endpoint) => this.#attached(welcome, resumed, endpoint),
       frame: (frame) => this.#frame(frame),
@@ -130,9 +130,8 @@ export class Worker extends EventEmitter<WorkerEvents> {
       detached: (error, endpoint) => this.#reportSession({ type: 'disconnected', node: '', endpoint, error }),
       sessionLost: () => this.#loseAll('the cluster has closed the session'),
       functionsRefused: (error) => this.#functionsRefused(error),
-      graceEnded: () => {
-        for (const running of this.#running.values()) running.abort('lease-lost', DISCONNECTED);
-      },
+      graceEnded: () => this.#running.setCutOff(true),
+      hasJobs: () => this.#running.size > 0 || this.#outcomes.unanswered > 0,
       failed: (error, final) => this.#connectionFailed(error, final),
     });
     if (options.resume === undefined) return;
@@ -352,6 +351,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
   #attached(welcome: Welcome, resumed: boolean, endpoint: string): void {
     if (!welcome.limits?.journalBytesMax && this.#functions.list().some(({ steps }) => steps))
       this.#connectionFailed(olderNodeError('durable steps need feature level 6'), true);
+    this.#running.setCutOff(false);
     this.#host.payloadBytesMax = welcome.limits?.payloadBytesMax || INLINE_BYTES;
     this.#host.blobBytesMax = welcome.limits?.blobBytesMax || Infinity;
     this.#reportSession({ type: resumed ? 'resumed' : 'opened', node: welcome.node, endpoint });
@@ -414,8 +414,8 @@ export class Worker extends EventEmitter<WorkerEvents> {
       }
     } catch (error) {
       thrown = readThrown(error);
-      // The next attempt also needs a checkpoint that the handler has not awaited.
-      if (running.checkpoints !== null) await running.checkpoints.settled();
+      // The next attempt also needs the checkpoints and steps for which the handler has not waited.
+      if (running.hasCalls) await running.settled();
       if (running.isInterrupted) this.#releaseJob(running);
       if (running.live) outcome = running.outcomeOf(thrown);
     }

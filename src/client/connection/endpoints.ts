@@ -1,10 +1,12 @@
+import { randomInt } from 'node:crypto';
 import type { Client } from '@grpc/grpc-js';
 import { AbortedError, closedError, type GearmeshError, timedOut } from '../../model/errors.js';
 import { backoffMs, delay, settledWithin } from './backoff.js';
 import { ConnectError, combineRefusals, isTlsError, isTlsMismatch } from './connect-error.js';
 import type { Credentials } from './credentials.js';
 import { hasOldCertificates, Link, type PoolOptions, type Probe } from './link.js';
-import { Search } from './search.js';
+import { PATIENCE_MS } from './monitor.js';
+import { type Goal, Search } from './search.js';
 
 /**
  * Links to all endpoints. A track is a group of calls with its own connection to each endpoint, so that uploads, for
@@ -23,7 +25,8 @@ export class EndpointPool {
   constructor(options: PoolOptions) {
     this.#options = options;
     this.credentials = options.credentials;
-    this.addresses = options.endpoints;
+    // The clients of a lost node continue with their next endpoint, which must not be the same one for all.
+    this.addresses = options.isShuffled ? shuffled(options.endpoints) : options.endpoints;
     this.refusedMs = options.refusedMs ?? Number.POSITIVE_INFINITY;
   }
 
@@ -36,12 +39,21 @@ export class EndpointPool {
     const key = `${track}/${endpoint}`;
     let link = this.#links.get(key);
     if (link === undefined) {
-      link = new Link(this.addresses[endpoint]!, this.#options, (patienceMs) =>
-        this.#replace(endpoint, track, patienceMs),
+      link = new Link(
+        this.addresses[endpoint]!,
+        this.#options,
+        (goal, patienceMs) => this.replace(endpoint, track, goal, patienceMs) >= 0,
       );
       this.#links.set(key, link);
     }
     return link;
+  }
+
+  /** Returns an open connection with room for a call, or null. */
+  connected(endpoint: number, track: number): Opened | null {
+    const link = this.link(endpoint, track);
+    const client = link.connected;
+    return client && { client, endpoint, link, credentialsVersion: this.credentials.version };
   }
 
   /** Calls `listener` whenever any track leaves an endpoint for one with a fit node. */
@@ -75,16 +87,33 @@ export class EndpointPool {
     for (const search of this.#searches.values()) search.close();
   }
 
-  #replace(from: number, track: number, patienceMs: number): boolean {
-    if (this.#closed || !this.#options.seeksFitNode) return false;
-    if (!this.#searches.has(track))
-      this.#searches.set(track, new Search(this.addresses.length, (at) => this.link(at, track).probe()));
-    const found = this.#searches.get(track)!.poll(from);
-    if (found === null) return false;
+  search(track: number): Search<Probe> {
+    let search = this.#searches.get(track);
+    search ??= new Search({
+      endpoints: this.addresses.length,
+      isListed: !this.#options.isShuffled,
+      isEncrypted: this.credentials.isEncrypted,
+      connect: (at) => this.link(at, track).probe(),
+    });
+    this.#searches.set(track, search);
+    return search;
+  }
+
+  /** Advances the search of a track. Returns the endpoint whose link now has a connection that meets the goal, or -1. */
+  replace(from: number, track: number, goal: Goal, patienceMs = PATIENCE_MS): number {
+    if (this.#closed || !this.#options.seeksFitNode) return -1;
+    const found = this.search(track).poll(from, goal);
+    if (found === null) return -1;
     found.candidate.adopt(patienceMs);
     for (const listener of this.#moveListeners) listener(from, found.endpoint);
-    return true;
+    return found.endpoint;
   }
+}
+
+function shuffled(addresses: readonly string[]): string[] {
+  const result: string[] = [];
+  for (const address of addresses) result.splice(randomInt(result.length + 1), 0, address);
+  return result;
 }
 
 export interface Opened {
@@ -137,7 +166,7 @@ export class Cursor {
     this.#leader = route.leader;
     this.#at = (route.first + shift) % pool.addresses.length;
     pool.onMove((from, to) => {
-      this.#leader?.failed(from);
+      if (from !== to) this.#leader?.failed(from);
       if (this.#at === from) this.prefer(to);
     });
   }
@@ -165,11 +194,11 @@ export class Cursor {
     return this.#leader !== undefined;
   }
 
-  /** True if the leader is known and is not the current endpoint. */
-  get isAwayFromLeader(): boolean {
-    if (this.#leader === undefined || this.#failures > 0) return false;
+  /** Endpoint of the leader, if it is known and is not the current one. Otherwise -1. */
+  get distantLeader(): number {
+    if (this.#leader === undefined || this.#failures > 0) return -1;
     const { endpoint } = this.#leader;
-    return endpoint >= 0 && endpoint !== this.#at;
+    return endpoint === this.#at ? -1 : endpoint;
   }
 
   /** Selects `endpoint` as the current endpoint, and resets the backoff. */

@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import type { ChannelOptions } from '@grpc/grpc-js';
 import { sentBytes, unsentBytes } from '../../base/wire/sent-bytes.js';
 import { SEES_SOCKETS } from './handshakes.js';
+import { keepPinging, sessionOf } from './http2-session.js';
 import { timerMs } from './timers.js';
 
 /** Number of checks within the time limit. Time is counted in checks, so that a blocked event loop does not look like a silent node. */
@@ -68,6 +69,11 @@ export class Keepalive {
   addSocket(socket: Socket, tcp: Socket): void {
     this.#sockets.set(socket, { tcp, fullAt: null, drained: 0 });
     socket.once('close', () => this.#sockets.delete(socket));
+    // grpc-js creates the session in this turn of the event loop.
+    setImmediate(() => {
+      const session = sessionOf(socket);
+      if (session !== undefined) keepPinging(session);
+    });
   }
 
   addCall(call: EventEmitter): void {

@@ -1,4 +1,3 @@
-import { randomInt } from 'node:crypto';
 import { ClusterServiceService } from '../../../proto/gen/gearmesh/v1/cluster.js';
 import { Consistency } from '../../../proto/gen/gearmesh/v1/common.js';
 import type { GearmeshError } from '../../model/errors.js';
@@ -9,9 +8,8 @@ import { isAccessError } from './status.js';
 
 /** Returns the order in which a client or worker uses its endpoints. */
 export function routeOf(pool: EndpointPool, order: EndpointOrder = 'random'): Route {
-  const first = order === 'listed' ? 0 : randomInt(pool.addresses.length);
   const followsLeader = order === 'leader' && pool.addresses.length > 1;
-  return { first, leader: followsLeader ? new LeaderLocator(pool) : undefined };
+  return { first: 0, leader: followsLeader ? new LeaderLocator(pool) : undefined };
 }
 
 /** Shortest interval between lookups once the leader has been found, milliseconds. */

@@ -9,7 +9,8 @@ import type { Credentials } from './credentials.js';
 import { Handshakes } from './handshakes.js';
 import { Keepalive } from './keepalive.js';
 import { withLateCancel } from './late-cancel.js';
-import { Monitor, PATIENCE_MS, type Reports, TICK_MS } from './monitor.js';
+import { type Fitness, Monitor, PATIENCE_MS, type Reports, TICK_MS, type Waiting } from './monitor.js';
+import { type Goal, HANDSHAKE_MS } from './search.js';
 import { SlowName } from './slow-name.js';
 import type { Method, Stream } from './stream.js';
 import { timerMs } from './timers.js';
@@ -17,8 +18,10 @@ import { TlsSettings } from './tls.js';
 import { WebSocketStream } from './websocket-stream.js';
 
 export interface PoolOptions {
-  /** `host:port` of the endpoints, in the order in which they are tried. */
+  /** `host:port` of the endpoints. */
   readonly endpoints: readonly string[];
+  /** True: each pool tries the endpoints in a random order of its own. Otherwise it keeps the given order. */
+  readonly isShuffled?: boolean;
   readonly credentials: Credentials;
   /** Channel options that override those of the SDK. */
   readonly channelOptions: ChannelOptions;
@@ -40,11 +43,8 @@ export interface PoolOptions {
  */
 const LONG_CALLS_MAX = 900;
 
-/**
- * Time for which a TLS handshake or a tunnel through a proxy continues after `connectTimeoutMs`, milliseconds. A busy node or proxy
- * queues them. If each attempt began at the end of that queue, hardly any would succeed.
- */
-const HANDSHAKE_MS = 10_000;
+/** Time without an answer to a TLS handshake at a single address, after which a calm search begins, milliseconds. */
+const HEDGE_MS = 1_000;
 /** Time for which a look-up of a name continues after `connectTimeoutMs`, milliseconds. The resolver of the system gives up earlier. */
 const LOOK_UP_MS = 120_000;
 /** Time without an answer after which attempts in plain text continue too, because the node or the line may be slow, milliseconds. */
@@ -117,7 +117,7 @@ function grpcStream<Q, R>(
   client: Client,
   method: Method<Q, R>,
   metadata: Metadata,
-  isWaiting?: () => boolean,
+  isWaiting?: Waiting,
 ): Stream<Q> {
   const { monitor, keepalive } = usages.get(client)!;
   const { path, requestSerialize, responseDeserialize } = method;
@@ -129,11 +129,14 @@ function grpcStream<Q, R>(
 
 /** A connection of a search. */
 export interface Probe {
-  readonly isFit: boolean;
+  readonly fitness: Fitness;
   close(): void;
   /** Offers the connection for the next calls of its link, unless the link already has one to this node. */
   adopt(patienceMs: number): void;
 }
+
+/** Advances the search for a fit node, and returns true once the track has a connection to one. */
+type Replace = (goal: Goal, patienceMs: number) => boolean;
 
 function closeClient(client: Client): void {
   clearTimeout(usages.get(client)!.unusedTimer);
@@ -172,7 +175,7 @@ function closeIfUnused(client: Client, usage: Usage): void {
 export class Link {
   readonly address: string;
   readonly #options: PoolOptions;
-  readonly #replace: (patienceMs: number) => boolean;
+  readonly #replace: Replace;
   readonly #longCallsMax: number;
   readonly #clients: Client[] = [];
   readonly #name: SlowName;
@@ -186,8 +189,7 @@ export class Link {
   #silentMs = 0;
   #closed = false;
 
-  /** @param replace advances the search for a fit node, and returns true once the track has a connection to one */
-  constructor(address: string, options: PoolOptions, replace: (patienceMs: number) => boolean = () => false) {
+  constructor(address: string, options: PoolOptions, replace: Replace = () => false) {
     this.#replace = replace;
     this.address = address;
     this.#name = new SlowName(address);
@@ -226,7 +228,7 @@ export class Link {
   }
 
   /** Opens a stream at the node of `client`. It can move to another node (see `callOnce`) while `isWaiting` returns true. Default: always. */
-  duplex<Q, R>(client: Client, method: Method<Q, R>, isWaiting?: () => boolean): Stream<Q> {
+  duplex<Q, R>(client: Client, method: Method<Q, R>, isWaiting?: Waiting): Stream<Q> {
     const { allowsWebSockets, channelOptions, endpoints } = this.#options;
     const { handshakes, monitor } = usages.get(client)!;
     const metadata = metadataFor(client);
@@ -240,7 +242,7 @@ export class Link {
       keepalive: new Keepalive({ ...CHANNEL_OPTIONS, ...channelOptions }),
       isBalanced: endpoints.length === 1,
       opened: () => this.#retireWhenUnused(client),
-      overdue: (own) => this.#leaveIfReplaced(client, own),
+      overdue: (own, isUrgent) => this.#leaveIfReplaced(client, own, isUrgent),
       fallBack: () => {
         twin.giveUp();
         const encoded = { ...method, requestParts: undefined, requestSerialize: (bytes: Buffer) => bytes };
@@ -260,8 +262,9 @@ export class Link {
     const monitor = monitorOf(client)!;
     whenReady(client, () => monitor.open());
     return {
-      get isFit() {
-        return monitor.isFit;
+      get fitness() {
+        const state = client.getChannel().getConnectivityState(false);
+        return state === connectivityState.TRANSIENT_FAILURE ? 'ended' : monitor.fitness;
       },
       close: () => closeClient(client),
       adopt: (patienceMs) => {
@@ -301,19 +304,24 @@ export class Link {
     }, UNUSED_MS).unref();
   }
 
-  #leaveIfReplaced(client: Client, monitor: Monitor): void {
-    if (!this.#replace(2 * monitor.patienceMs)) return;
+  #leaveIfReplaced(client: Client, monitor: Monitor, isUrgent: boolean): void {
+    if (!this.#replace({ isUrgent }, 2 * monitor.patienceMs)) return;
     this.#retire(client);
     monitor.abandon(`${this.address} is silent or has no leader, and another node is fit`);
   }
 
   /** Lets the callers of `open` continue at a fit node while the attempt to connect has no answer. */
   #checkConnecting(): void {
-    // A busy node queues TLS handshakes, and a search would add more of them.
-    if (this.#options.credentials.isEncrypted) return;
+    // A busy node queues TLS handshakes, and an urgent search would add many more. With a list, the callers try the other endpoints.
+    const { isEncrypted } = this.#options.credentials;
+    if (isEncrypted && this.#options.endpoints.length > 1) return;
     this.#silentMs += TICK_MS;
-    if (this.#silentMs >= PATIENCE_MS && this.#opening !== null && this.#replace(PATIENCE_MS))
-      this.#endWait?.(this.#errorOf({ kind: 'silent', why: 'no answer, and another node is fit' }));
+    if (this.#silentMs < (isEncrypted ? HEDGE_MS : PATIENCE_MS) || this.#opening === null) return;
+    if (!this.#replace({ isUrgent: !isEncrypted, isDecided: isEncrypted }, PATIENCE_MS)) return;
+    this.#endWait?.(this.#errorOf({ kind: 'silent', why: 'no answer, and another node is fit' }));
+    if (!isEncrypted) return;
+    this.#silentMs = 0;
+    closeChannel(this.#connecting!);
   }
 
   async #dial(): Promise<Client> {
@@ -382,7 +390,7 @@ export class Link {
     const monitor: Monitor = new Monitor({
       reports: () => watchFitness(client),
       liveBytes: () => keepalive.liveBytes,
-      overdue: () => this.#leaveIfReplaced(client, monitor),
+      overdue: (isUrgent) => this.#leaveIfReplaced(client, monitor, isUrgent),
     });
     usages.set(client, {
       credentials,

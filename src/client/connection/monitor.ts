@@ -7,6 +7,8 @@ import { fromDuration } from '../../model/jobs/convert.js';
 export const TICK_MS = 100;
 /** Time by which a connection or a report may be late before the search for another node begins, milliseconds. */
 export const PATIENCE_MS = 400;
+/** Added to the patience while only idle workers wait, milliseconds. It is shortened at random, by up to half. */
+const IDLE_MS_MAX = 3_000;
 /** Lateness that the report of an unfit node stands for, milliseconds. The rest of the patience covers a usual election. */
 export const UNFIT_MS = 200;
 /** Time for which calls wait before reports are requested, and for which reports continue without calls, milliseconds. */
@@ -22,6 +24,15 @@ const ARRIVAL_MS = 500;
 /** Usual interval of the reports, milliseconds. */
 const REPORT_MS = 250;
 
+/** Codes with which a stopping node or a lost connection ends the reports. */
+const ENDED_CODES = [status.UNAVAILABLE, status.CANCELLED, status.INTERNAL, status.UNKNOWN];
+
+/** Result of a request for reports. `not-offered`: the node or a proxy has rejected it for a reason other than fitness. */
+export type Fitness = 'pending' | 'fit' | 'unfit' | 'not-offered' | 'ended';
+
+/** Returns whether a call waits for its node. `idle`: it does, but a delay of seconds would do no harm. */
+export type Waiting = () => boolean | 'idle';
+
 type Call = EventEmitter & { readonly call?: { cancelWithStatus(code: status, details: string): void } };
 
 /** A call of WatchFitness. */
@@ -32,8 +43,8 @@ export interface MonitorHost {
   reports(): Reports | null;
   /** See `Keepalive.liveBytes`. */
   liveBytes(): number;
-  /** Called at each check while calls wait and the report of a fit node is overdue. */
-  overdue(): void;
+  /** Called at each check while calls wait and the report of a fit node is overdue. `isUrgent` is false if all of them are idle. */
+  overdue(isUrgent: boolean): void;
 }
 
 const always = (): boolean => true;
@@ -42,11 +53,11 @@ const always = (): boolean => true;
 export class Monitor {
   /** Doubles with each move in a row, because the cause of late reports can be the line of the client. */
   #patience = { ms: PATIENCE_MS, until: 0 };
-  /** Content of the latest report. Null: the present request has none yet. */
-  #isFit: boolean | null = null;
+  readonly #idlePatienceMs = IDLE_MS_MAX * (1 - Math.random() / 2);
+  #fitness: Fitness = 'pending';
   #liveBytes = 0;
   readonly #host: MonitorHost;
-  readonly #calls = new Map<Call, () => boolean>();
+  readonly #calls = new Map<Call, Waiting>();
   #reports: Reports | null = null;
   #timer: NodeJS.Timeout | null = null;
   /** Time since the next report of a fit node was due, milliseconds. */
@@ -59,13 +70,13 @@ export class Monitor {
     this.#host = host;
   }
 
-  get isFit(): boolean {
-    return this.#isFit === true;
+  get fitness(): Fitness {
+    return this.#fitness;
   }
 
-  /** As `isFit`, but false if the next report is overdue. */
+  /** True if the node is fit, and its next report is not overdue. */
   get isStillFit(): boolean {
-    return this.isFit && this.#reports !== null && this.#lateMs < PATIENCE_MS;
+    return this.#fitness === 'fit' && this.#reports !== null && this.#lateMs < PATIENCE_MS;
   }
 
   get hasCalls(): boolean {
@@ -81,7 +92,7 @@ export class Monitor {
   }
 
   /** Adds a call that is safe to repeat at another node, until it ends. Call `wake` whenever `isWaiting` becomes true. */
-  add(call: Call, isWaiting = always): void {
+  add(call: Call, isWaiting: Waiting = always): void {
     this.#calls.set(call, isWaiting);
     call.once('status', () => this.#calls.delete(call));
     this.wake();
@@ -110,18 +121,18 @@ export class Monitor {
     if (reports === null) return;
     this.#reports = reports;
     this.#lateMs = 0;
-    this.#isFit = null;
+    this.#fitness = 'pending';
     this.#liveBytes = this.#host.liveBytes();
     reports.on('data', ({ fit, interval }: WatchFitnessResponse) => {
       if (this.#reports !== reports) return;
-      this.#isFit = fit;
+      this.#fitness = fit ? 'fit' : 'unfit';
       this.#lateMs = fit ? -(fromDuration(interval) ?? 0) : Math.max(this.#lateMs, UNFIT_MS);
     });
     reports.on('error', () => {}); // the 'status' event always follows, with the same error
     reports.on('status', ({ code }) => {
       if (this.#reports !== reports) return;
       this.#reports = null;
-      this.#isFit = false;
+      this.#fitness = ENDED_CODES.includes(code) ? 'ended' : 'not-offered';
       this.#opensInMs = code === status.UNIMPLEMENTED ? Infinity : REOPEN_MS;
     });
   }
@@ -144,25 +155,31 @@ export class Monitor {
     this.#timer = this.#reports = null;
   }
 
-  #isWaiting(): boolean {
-    for (const isWaiting of this.#calls.values()) if (isWaiting()) return true;
-    return false;
+  #waiting(): ReturnType<Waiting> {
+    let result: ReturnType<Waiting> = false;
+    for (const isWaiting of this.#calls.values()) {
+      result = isWaiting() || result;
+      if (result === true) break;
+    }
+    return result;
   }
 
   #tick(): void {
     // On a slow line, a report waits behind the data that is arriving.
     const bytes = this.#host.liveBytes();
-    if (bytes > this.#liveBytes && this.#isFit !== false && this.#lateMs > -REPORT_MS)
+    if (bytes > this.#liveBytes && this.#fitness !== 'unfit' && this.#lateMs > -REPORT_MS)
       this.#lateMs = Math.max(-REPORT_MS, this.#lateMs - ARRIVAL_MS);
     this.#liveBytes = bytes;
     this.#lateMs += TICK_MS;
-    if (!this.#isWaiting()) {
+    const waiting = this.#waiting();
+    if (!waiting) {
       this.answered();
       this.#idleMs += TICK_MS;
       if (this.#idleMs > LINGER_MS) this.#sleep();
     } else if (this.#reports === null) {
       this.#opensInMs -= TICK_MS;
       if (this.#opensInMs <= 0) this.open();
-    } else if (this.#lateMs >= this.patienceMs) this.#host.overdue();
+    } else if (this.#lateMs >= this.patienceMs + (waiting === 'idle' ? this.#idlePatienceMs : 0))
+      this.#host.overdue(waiting === true);
   }
 }

@@ -14,6 +14,8 @@ export interface Method<Q, R> {
 export interface Stream<Q> extends EventEmitter {
   /** Reads the reports of the node that carries the stream. */
   readonly monitor: Monitor;
+  /** True while written messages would wait for a handshake. `open` or `status` follows. */
+  readonly isOpening?: boolean;
   /** See `Keepalive.liveBytes`. */
   liveBytes(): number;
   /** Returns false if the caller should wait for `drain`. */

@@ -1,9 +1,9 @@
 /** Decides whether the streams of a connection may use WebSockets. */
-import type { Http2Session } from 'node:http2';
 import type { Socket } from 'node:net';
 import { OFFER } from '../../base/wire/stream-protocol.js';
 import { TRANSPORTS, warnOfUnknown } from '../../model/known-options.js';
 import type { ClientOptions } from '../../model/types.js';
+import { sessionOf } from './http2-session.js';
 
 /** Channel options that apply to a WebSocket too, or have no meaning for it. */
 const HONOURED = new Set([
@@ -35,10 +35,7 @@ export function allowsWebSockets({
   );
 }
 
-/** True if the server of this HTTP/2 connection offers WebSockets. Only a private field of the socket leads to its session. */
+/** True if the server of this HTTP/2 connection offers WebSockets. */
 export function offersWebSockets(socket: Socket): boolean {
-  return Reflect.ownKeys(socket).some(
-    (key) =>
-      (Reflect.get(socket, key) as Partial<Http2Session> | null)?.remoteSettings?.maxHeaderListSize === OFFER,
-  );
+  return sessionOf(socket)?.remoteSettings?.maxHeaderListSize === OFFER;
 }

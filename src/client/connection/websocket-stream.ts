@@ -8,7 +8,7 @@ import { type Ending, type Notice, type Request, UNWRITTEN_MAX } from '../../bas
 import { writeMessage } from '../../base/wire/websocket-message.js';
 import type { Twin } from './handshakes.js';
 import type { Keepalive } from './keepalive.js';
-import { Monitor, type Reports, TICK_MS } from './monitor.js';
+import { Monitor, type Reports, TICK_MS, type Waiting } from './monitor.js';
 import { type CallStatus, REFUSED_DETAILS, TRAILER } from './status.js';
 import type { Method, Stream } from './stream.js';
 import { shakeHands } from './websocket-handshake.js';
@@ -27,10 +27,10 @@ export interface StreamHost {
   readonly keepalive: Keepalive;
   /** True if the address may stand for several nodes. */
   readonly isBalanced: boolean;
-  readonly isWaiting: (() => boolean) | undefined;
+  readonly isWaiting: Waiting | undefined;
   opened(): void;
   /** See `MonitorHost.overdue`. */
-  overdue(monitor: Monitor): void;
+  overdue(monitor: Monitor, isUrgent: boolean): void;
   /** Opens the call with gRPC. Null if the connection is lost. */
   fallBack(): Stream<Buffer> | null;
 }
@@ -88,6 +88,10 @@ export class WebSocketStream<Q, R> extends EventEmitter implements Stream<Q> {
         }),
       )
       .catch(() => this.#fallBack());
+  }
+
+  get isOpening(): boolean {
+    return this.#early !== null;
   }
 
   liveBytes(): number {
@@ -156,7 +160,7 @@ export class WebSocketStream<Q, R> extends EventEmitter implements Stream<Q> {
     this.monitor = new Monitor({
       reports: () => this.#watch(),
       liveBytes: () => keepalive.liveBytes,
-      overdue: () => host.overdue(this.monitor),
+      overdue: (isUrgent) => host.overdue(this.monitor, isUrgent),
     });
     this.monitor.patienceMs = host.monitor.patienceMs;
     this.monitor.add(this, host.isWaiting);
@@ -166,6 +170,7 @@ export class WebSocketStream<Q, R> extends EventEmitter implements Stream<Q> {
     }
     if (this.#isHalfClosed) this.end();
     host.opened();
+    this.emit('open');
   }
 
   #fallBack(): void {
@@ -188,6 +193,7 @@ export class WebSocketStream<Q, R> extends EventEmitter implements Stream<Q> {
     for (const bytes of early) grpc.write(bytes);
     if (this.#isHalfClosed) grpc.end();
     else if (this.#needsDrain) this.emit('drain');
+    this.emit('open');
   }
 
   #watch(): Reports {

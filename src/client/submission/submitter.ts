@@ -140,7 +140,7 @@ export class Submitter {
       return;
     }
     if (this.#holds > 0) return;
-    const mustMove = this.#cursor.isAwayFromLeader || this.#isRefusedForDisk;
+    const mustMove = this.#cursor.distantLeader >= 0 || this.#isRefusedForDisk;
     // The track moves or repeats jobs only after all answers have arrived, so that jobs keep their order.
     if ((mustMove || this.#queue.hasReturned) && this.#inFlight.size > 0) return;
     this.#queue.rewind();

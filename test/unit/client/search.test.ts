@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { Client } from '../../../src/client/index.js';
+import { poolOf } from '../../../src/worker/options.js';
 import { startLink } from '../../support/link.js';
 import { JOB_ID } from '../edges/grpc/fake-node.js';
 import { startGrpcFixture } from '../edges/grpc/harness.js';
@@ -25,3 +26,14 @@ test.for([
     expect((await client.get(JOB_ID)).id).toBe(JOB_ID);
   },
 );
+
+test.for([
+  [undefined, ['b:1', 'c:1']],
+  ['listed', ['b:1']],
+] as const)('with the order %s, the workers of a lost node continue at %j', ([order, expected]) => {
+  const successors = Array.from({ length: 64 }, () => {
+    const { addresses } = poolOf({ endpoints: ['a:1', 'b:1', 'c:1'], ...(order && { order }) });
+    return addresses[(addresses.indexOf('a:1') + 1) % 3];
+  });
+  expect(new Set(successors)).toEqual(new Set(expected));
+});

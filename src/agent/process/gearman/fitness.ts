@@ -71,8 +71,8 @@ export class Candidate {
     );
   }
 
-  get isFit(): boolean {
-    return this.#wasFit && this.#socket!.writable;
+  get fitness(): 'fit' | 'unfit' {
+    return this.#wasFit && this.#socket!.writable ? 'fit' : 'unfit';
   }
 
   close(): void {

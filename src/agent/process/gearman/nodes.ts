@@ -96,9 +96,14 @@ export class Nodes {
   }
 
   #search(from: number): () => Socket | undefined {
-    const search = new Search(this.#nodes.length, (at) => new Candidate(this.#open(this.#nodes[at]!)));
+    const search = new Search({
+      endpoints: this.#nodes.length,
+      isListed: false,
+      isEncrypted: this.#secrets !== undefined,
+      connect: (at) => new Candidate(this.#open(this.#nodes[at]!)),
+    });
     return () => {
-      const found = search.poll(from);
+      const found = search.poll(from, { isUrgent: true });
       if (found === null) return undefined;
       this.#preferred = found.endpoint;
       return this.#adopt(this.#nodes[found.endpoint]!, found.candidate.release());

@@ -150,6 +150,27 @@ test('rule: own fitness - behind one address, a stream leaves the unfit node tha
   expect([unfit.node.submitted.length, fit.node.submitted.length]).toEqual([1, 1]);
 });
 
+test('a redirected worker keeps its stream during the handshake of its next WebSocket', async () => {
+  const [old, next] = [await start(), await start()];
+  const queue = new Gate();
+  const slow = await startLink(next.address, queue.passed);
+  cleanUps.push(() => slow.close());
+  const front = await balancer((connection) => (connection === 1 ? next : slow).address);
+  const worker = new Worker({ endpoints: [old.address, front.address], order: 'listed' });
+  cleanUps.push(() => worker.stop({ timeoutMs: 0 }));
+  const events: string[] = [];
+  await worker
+    .on('session', ({ type }) => events.push(type))
+    .handle('f', () => {})
+    .start();
+  old.node.ports[0]!.redirect([front.address], 'the node is stopping');
+  await until(() => slow.isReached);
+  expect(events).toEqual(['opened']);
+  queue.open();
+  await until(() => events.includes('resumed'));
+  expect([next.streams, front.connections()]).toEqual([{ grpc: 0, websocket: 1 }, 2]);
+});
+
 test('a misspelt variable causes a warning', async () => {
   vi.stubEnv('GEARMESH_TRANSPORT', 'grcp');
   clientOf((await start()).address);
