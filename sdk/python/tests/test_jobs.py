@@ -3,8 +3,11 @@
 import asyncio
 import logging
 import os
+import socket
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import closing
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Any
@@ -19,9 +22,17 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 import gearmesh
 from gearmesh import After, Backoff, Context, Debounce, Progress, Unique, Worker
 from gearmesh._job import _events, read_job
+from gearmesh._settings import Settings
+from gearmesh._steps.stored_values import StoredValues
+from gearmesh._transport import Transport
+from gearmesh._worker.runner import Runner
+from gearmesh._worker.send_queue import Lease
+from gearmesh._worker.session import Session
 from gearmesh.opentelemetry import instrument
 from gearmesh.testing import local_node
+from gearmesh.v1.common_pb2 import JournalEntry
 from gearmesh.v1.job_pb2 import JobEvent
+from gearmesh.v1.worker_pb2 import Assignment, Input, WorkerHello
 
 QUICK = Backoff(initial=0.001)
 
@@ -254,6 +265,33 @@ def test_cancellation_ends_a_sleeping_thread(app):
         assert started.wait(WAIT)
         job.cancel("enough", grace=WAIT)
         assert job.result(WAIT) == "cancelled: enough"
+
+
+def test_the_calls_of_a_handler_end_when_its_worker_is_cut_off():
+    refusing = socket.socket()
+    refusing.bind(("127.0.0.1", 0))
+    transport = Transport(Settings((f"127.0.0.1:{refusing.getsockname()[1]}",), "", None, None, 10 * WAIT))
+    session = Session(transport, WorkerHello(), 1)
+    job = Assignment(lease_token=1, job_id="j", function="f")
+    lease = session.running[1] = Lease(job)
+    lease.is_started = True
+    session.executor = runner = Runner(gearmesh.App()._handlers, session, transport)
+    ctx = runner.context(job)
+    large = Input(job_id="i", result_blob={"id": "b", "size": 1})
+    calls = [
+        lambda: [ctx.send(bytes(200_000)) for _ in range(20)],
+        lambda: ctx._result_of(large),
+        lambda: ctx._fill("group", []),
+        lambda: StoredValues(ctx).load([JournalEntry(value_id="v")]),
+    ]
+    runner.interrupt(1, gearmesh.Interrupted("cancelled", "not needed"))
+    with refusing, closing(transport), ThreadPoolExecutor(len(calls)) as threads:
+        sent, *waiting = map(threads.submit, calls)
+        assert not wait([sent, *waiting], 0.2).done
+        with session.lock:
+            session.doubt_all()
+        assert len(sent.result(WAIT)) == lease.chunks == 20
+        assert [type(call.exception(WAIT)) for call in waiting] == [gearmesh.Interrupted] * 3
 
 
 def test_asyncio(app):

@@ -1,5 +1,6 @@
 """What a handler can read and do during an attempt."""
 
+import contextlib
 import logging
 import math
 import threading
@@ -15,7 +16,7 @@ from gearmesh._errors import OF_WORKER, GearmeshError, Interrupted, InvalidPaylo
 from gearmesh._job import STATES, Job, State, failure_of
 from gearmesh._payloads import download
 from gearmesh._submit import Submission, Submitter
-from gearmesh._threads import Stop, in_thread
+from gearmesh._threads import Cancellable, Stop, in_thread
 from gearmesh._transport import Transport, Tries
 from gearmesh._values import Seconds, cut, remaining, to_datetime
 from gearmesh.v1 import common_pb2, group_pb2, payloads_pb2, worker_pb2
@@ -69,6 +70,13 @@ class Input(Generic[T]):
         return cast(T, self._codec.decode(*self._content, f"the result of job {self.job_id}"))
 
 
+class _LastTry(Stop):
+    """Prevents further tries, but ends no call: a paused cluster may have kept the lease."""
+
+    def attach(self, call: Cancellable) -> None:
+        pass
+
+
 class Context:
     """The running attempt of a job. Its methods may be called from any thread."""
 
@@ -81,6 +89,7 @@ class Context:
         "_host",
         "_transport",
         "_event",
+        "_lost",
         "_saves",
         "_strict_values",
         "_task",
@@ -99,6 +108,8 @@ class Context:
         self._transport = transport
         #: Created at first use, because most handlers never wait.
         self._event: threading.Event | None = None
+        #: Set when the lease is lost or in doubt, also after another interruption. Created at first use.
+        self._lost: _LastTry | None = None
         self._saves = 0
         self._strict_values = False
         self._task: Any = None
@@ -216,7 +227,10 @@ class Context:
         self._host.log(self.lease_token, line.encode(errors="backslashreplace"))
 
     def send(self, chunk: bytes | str) -> None:
-        """Sends data to the callers that follow the job. Blocks while too much data is unsent."""
+        """Sends data to the callers that follow the job. Blocks while too much data is unsent.
+
+        A worker that is disconnected beyond its grace period drops the chunk instead.
+        """
         self._host.data(
             self.lease_token, chunk.encode() if isinstance(chunk, str) else bytes(memoryview(chunk))
         )
@@ -279,23 +293,24 @@ class Context:
 
     def _fill(self, group_id: str, jobs: Sequence[Submission]) -> None:
         """Submits the children of a step, and closes their group."""
-        Submitter(self._transport, level=6, timeout=self._transport.stall_seconds).submit(jobs)
-        for job in jobs:
-            # The child of an earlier attempt stays, even if a deploy has changed its input.
-            if job._error is not None and job._error.reason != "ID_REUSED":
-                raise job._error
-        request = group_pb2.CloseGroupRequest(namespace=self.namespace, group_id=group_id)
-        tries = Tries(self._transport, changes=True, timeout=self._transport.stall_seconds)
-        self._transport.call("GroupService/CloseGroup", request, group_pb2.Group, tries)
+        with self._until_lost(changes=True) as tries:
+            Submitter(self._transport, 6, self._transport.stall_seconds, tries.stop).submit(jobs)
+            for job in jobs:
+                # The child of an earlier attempt stays, even if a deploy has changed its input.
+                if job._error is not None and job._error.reason != "ID_REUSED":
+                    raise job._error
+            request = group_pb2.CloseGroupRequest(namespace=self.namespace, group_id=group_id)
+            tries.restart()
+            self._transport.call("GroupService/CloseGroup", request, group_pb2.Group, tries)
 
     def _result_of(self, wire: worker_pb2.Input) -> bytes:
         if not wire.HasField("result_blob"):
             return wire.result
-        part = payloads_pb2.PAYLOAD_PART_INPUT
-        tries = Tries(self._transport, changes=False, timeout=self._transport.stall_seconds)
-        return download(
-            self._transport, wire.job_id, part, wire.result_blob, lease_token=self.lease_token, tries=tries
-        )
+        part, token = payloads_pb2.PAYLOAD_PART_INPUT, self.lease_token
+        with self._until_lost() as tries:
+            return download(
+                self._transport, wire.job_id, part, wire.result_blob, lease_token=token, tries=tries
+            )
 
     def _call(self, method: str, request: Message, response: type[M]) -> M:
         """Tries until the handler is interrupted, and at least once: a cancelled job can save its state."""
@@ -326,6 +341,24 @@ class Context:
             self._ending = self._ending or interruption
             if self._event is not None:
                 self._event.set()
+        if interruption.reason == "lease-lost":
+            self._loss().event.set()
+
+    def _loss(self) -> _LastTry:
+        with _lock:
+            self._lost = self._lost or _LastTry()
+            return self._lost
+
+    @contextlib.contextmanager
+    def _until_lost(self, *, changes: bool = False) -> Iterator[Tries]:
+        """Encloses calls that outlast a cancellation. Raises Interrupted if they fail after the lease was lost."""
+        stop = self._loss()
+        try:
+            yield Tries(self._transport, changes=changes, timeout=self._transport.stall_seconds, stop=stop)
+        except GearmeshError as error:
+            if stop.event.is_set() and self.interruption is not None:
+                raise self.interruption from error
+            raise
 
 
 def current_context() -> Context:

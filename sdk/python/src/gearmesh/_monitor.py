@@ -1,6 +1,6 @@
-"""Notices a frozen or isolated node by the reports of WatchFitness, and looks for a fit one.
+"""Notices a frozen or isolated node by the reports of WatchFitness.
 
-The lock of the transport guards these classes. Time is counted in ticks, so that a handler that keeps the
+The lock of the transport guards this class. Time is counted in ticks, so that a handler that keeps the
 GIL does not look like a silent node.
 """
 
@@ -9,7 +9,7 @@ import math
 import random
 import time
 from collections.abc import Callable
-from typing import Any
+from typing import Any, Literal
 
 import grpc
 
@@ -17,9 +17,15 @@ from gearmesh._threads import spawn
 from gearmesh._values import to_seconds
 from gearmesh.v1.fitness_pb2 import WatchFitnessResponse
 
+#: The processes of a fleet must differ, even if their program seeds the module `random`.
+chance = random.SystemRandom()
 TICK_SECONDS = 0.1
 #: Ticks by which a report may be late before the search for another node begins.
 _PATIENCE = 4
+#: Added to the patience while only idle workers wait. It is shortened at random, by up to half.
+_IDLE_PATIENCE_MAX = 30
+#: Lateness after which a calm search begins beside a TLS handshake.
+_HEDGE = 8
 #: Usual number of ticks between two reports.
 _INTERVAL = 2.5
 #: Lateness that the report of an unfit node stands for. The rest of the patience covers a usual election.
@@ -33,16 +39,13 @@ _SETTLED_SECONDS = 5.0
 #: Size of a request that could delay the request for reports on a slow line.
 _LARGE_BYTES = 32 << 10
 
-#: Channels per round to a single address. A balancer may pass several of them to the same node.
-_BALANCED_TRIES = 6
-#: The same after a round without a move, which suggests that no node is fit.
-_LATER_TRIES = 2
-_ROUND_SECONDS = 2.0
-#: Pause after a round without a move. It doubles with each such round.
-_PAUSE_SECONDS_MIN = 0.5
-_PAUSE_SECONDS_MAX = 30.0
-#: Time after the end of a pause without a new round, after which the pauses are short again.
-_CALM_SECONDS = 5.0
+#: Codes with which a stopping node or a lost connection ends the reports.
+_ENDED_CODES = ("UNAVAILABLE", "CANCELLED", "INTERNAL", "UNKNOWN")
+
+#: Result of a request for reports. "not-offered": it was rejected for a reason other than fitness.
+Fitness = Literal["pending", "fit", "unfit", "not-offered", "ended"]
+#: Returns true if a delay of seconds would do no harm to a call.
+Idleness = Callable[[], bool]
 
 
 class Link:
@@ -53,14 +56,13 @@ class Link:
         self.channel = channel
         #: Index of the endpoint with a fit node, once the channel was given up for it.
         self.successor: int | None = None
-        self.is_fit = False
+        self.fitness: Fitness = "pending"
         self.has_answered = False
-        #: Unlike `not is_fit`, this is false before the first report.
-        self._is_unfit = False
+        self._idle_patience = _IDLE_PATIENCE_MAX * chance.uniform(0.5, 1)
         self._patience: float = _PATIENCE
         self._settles_at = 0.0
         self._metadata = metadata
-        self._calls = 0
+        self._calls: list[Idleness | None] = []
         self._reports: Any = None
         #: Ticks since the next report of a fit node was due.
         self._late = 0.0
@@ -70,19 +72,27 @@ class Link:
 
     @property
     def needs_ticks(self) -> bool:
-        return self._calls > 0 or self._reports is not None
+        return bool(self._calls) or self._reports is not None
 
     @property
     def is_still_fit(self) -> bool:
-        """As `is_fit`, but false if the next report is overdue."""
-        return self.is_fit and self._reports is not None and self._late < _PATIENCE
+        """True if the node is fit, and its next report is not overdue."""
+        return self.fitness == "fit" and self._reports is not None and self._late < _PATIENCE
+
+    @property
+    def is_urgent(self) -> bool:
+        return not all(is_idle is not None and is_idle() for is_idle in self._calls)
+
+    @property
+    def needs_hedge(self) -> bool:
+        return self._late >= _HEDGE
 
     def received(self, size: int) -> None:
         """Counts a large message as a sign of life, because a report may wait behind it. Needs no lock.
 
         gRPC shows only whole messages, so the patience grows to twice the time that a late one has taken.
         """
-        if size < _LARGE_BYTES or self._is_unfit or self._reports is None:
+        if size < _LARGE_BYTES or self.fitness == "unfit" or self._reports is None:
             return
         if self._late > 0:
             self._set_patience(max(self._patience, 2 * self._late))
@@ -96,22 +106,22 @@ class Link:
         self._patience = ticks
         self._settles_at = time.monotonic() + self._patience * TICK_SECONDS + _SETTLED_SECONDS
 
-    def begin_call(self, size: int) -> None:
-        self._calls += 1
+    def begin_call(self, size: int, is_idle: Idleness | None) -> None:
+        self._calls.append(is_idle)
         if size >= _LARGE_BYTES and self._opens_in < math.inf:
             self.request_reports()
 
-    def end_call(self) -> None:
+    def end_call(self, is_idle: Idleness | None) -> None:
         """The reports end with the last call, because the application may fork next."""
-        self._calls -= 1
-        if self._calls == 0:
+        self._calls.remove(is_idle)
+        if not self._calls:
             self._end_reports()
 
     def request_reports(self) -> None:
         if self._reports is not None:
             return
         invoke: Any = self.channel.unary_stream("/gearmesh.v1.FitnessService/WatchFitness")
-        self._late, self._is_unfit = 0, False
+        self._late, self.fitness = 0, "pending"
         # No thread can start while the interpreter exits.
         with contextlib.suppress(RuntimeError):
             self._reports = reports = invoke(b"", metadata=self._metadata())
@@ -122,7 +132,7 @@ class Link:
         self._late += 1
         if time.monotonic() >= self._settles_at:
             self._patience = _PATIENCE
-        if self._calls == 0:
+        if not self._calls:
             self._idle += 1
             if self._idle > _LINGER:
                 self._end_reports()
@@ -132,8 +142,8 @@ class Link:
                 self.request_reports()
         elif self._reports.done():
             self._end_reports()
-        else:
-            return self._late >= self._patience
+        elif self._late >= self._patience:
+            return self.is_urgent or self._late >= self._patience + self._idle_patience
         return False
 
     def _end_reports(self) -> None:
@@ -144,66 +154,18 @@ class Link:
 
     def _read(self, reports: Any) -> None:
         """Runs without the lock. A lost update delays or advances a search by one report."""
-        with contextlib.suppress(grpc.RpcError, ValueError):
+        ending: Fitness = "ended"
+        try:
             for body in reports:
                 report = WatchFitnessResponse.FromString(body)
                 self.has_answered = True
-                self.is_fit = report.fit
-                self._is_unfit = not report.fit
+                self.fitness = "fit" if report.fit else "unfit"
                 if report.fit:
                     self._late = -to_seconds(report.interval) / TICK_SECONDS
                 else:
                     self._late = max(self._late, _UNFIT)
-        self.is_fit = False
-
-
-class Search:
-    """Looks for a fit node, with one new channel at each poll. A frozen node therefore does not block it."""
-
-    def __init__(self, endpoints: int, connect: Callable[[int], Link]) -> None:
-        #: Channels of the current round.
-        self.candidates: list[Link] = []
-        self._endpoints = endpoints
-        self._connect = connect
-        self._found: Link | None = None
-        #: End of the current round, or of the pause after it, by `time.monotonic`.
-        self._until = 0.0
-        self._pause = _PAUSE_SECONDS_MIN
-
-    def poll(self, index: int) -> Link | None:
-        """Returns a channel that replaces the one to this endpoint.
-
-        That channel was fit at the previous poll too, so the caller's own node had time to report a recovery
-        of the whole cluster.
-        """
-        others = (one for one in self.candidates if one.index != index or self._endpoints == 1)
-        previous, self._found = self._found, next((one for one in others if one.is_fit), None)
-        if self._found is None:
-            self._extend(index)
-        elif previous in self.candidates:
-            self.candidates.remove(self._found)
-            self._until, self._pause = 0, 0
-            return self._found
-        return None
-
-    def expired(self) -> list[Link]:
-        """Ends a round that has succeeded or whose time has passed. The caller closes its channels."""
-        now = time.monotonic()
-        if not self.candidates or now < self._until:
-            return []
-        self._until = now + self._pause * random.uniform(0.5, 1)
-        self._pause = min(_PAUSE_SECONDS_MAX, max(_PAUSE_SECONDS_MIN, 2 * self._pause))
-        ended, self.candidates = self.candidates, []
-        return ended
-
-    def _extend(self, index: int) -> None:
-        now, count = time.monotonic(), len(self.candidates)
-        tries = _LATER_TRIES if self._pause > _PAUSE_SECONDS_MIN else _BALANCED_TRIES
-        if count == (self._endpoints - 1 or tries) or (count == 0 and now < self._until):
-            return
-        if count == 0:
-            if now > self._until + _CALM_SECONDS:
-                self._pause = _PAUSE_SECONDS_MIN
-            self._until = now + _ROUND_SECONDS
-        self.candidates.append(self._connect((index + 1 + count) % self._endpoints))
-        self.candidates[-1].request_reports()
+        except (grpc.RpcError, ValueError) as error:
+            if isinstance(error, grpc.Call) and error.code().name not in _ENDED_CODES:
+                ending = "not-offered"
+        if self._reports is reports or self._reports is None:
+            self.fitness = ending

@@ -11,7 +11,7 @@ from gearmesh._codec import JSON
 from gearmesh._errors import GearmeshError
 from gearmesh._payloads import INLINE_BYTES, upload
 from gearmesh._status import error_of_status, is_local_to_node, is_temporary
-from gearmesh._threads import spawn
+from gearmesh._threads import Stop, spawn
 from gearmesh._transport import Transport, Tries
 from gearmesh._unset import MARK, without_marks, without_unset
 from gearmesh._values import ulids
@@ -85,8 +85,11 @@ class Submitter:
     #: True if it also takes the jobs that are meant for the outbox.
     is_recorder = False
 
-    def __init__(self, transport: Transport, level: int = 1, timeout: float | None = None) -> None:
+    def __init__(
+        self, transport: Transport, level: int = 1, timeout: float | None = None, stop: Stop | None = None
+    ) -> None:
         self.transport = transport
+        self._stop = stop
         self._timeout = timeout
         #: Feature level that the cluster is known to have.
         self._level = level
@@ -149,7 +152,7 @@ class Submitter:
 
     def _submit_batch(self, jobs: list[Submission], atomic: bool) -> None:
         transport = self.transport
-        tries = Tries(transport, changes=True, timeout=self._timeout)
+        tries = Tries(transport, changes=True, timeout=self._timeout, stop=self._stop)
         # An atomic batch uploads its medium payloads, because it must fit into one log entry.
         while jobs := self.prepare(jobs, tries, atomic=atomic, allows_medium=not atomic):
             tries.is_single = jobs[0]._is_medium

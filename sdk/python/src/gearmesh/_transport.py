@@ -3,11 +3,10 @@
 import contextlib
 import functools
 import os
-import random
 import sys
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any, Literal, TypeVar
 
@@ -16,7 +15,8 @@ from google.protobuf.message import Message
 from google.protobuf.timestamp_pb2 import Timestamp
 
 from gearmesh._errors import GearmeshError, TimedOut
-from gearmesh._monitor import TICK_SECONDS, Link, Search
+from gearmesh._monitor import TICK_SECONDS, Idleness, Link, chance
+from gearmesh._search import HANDSHAKE_SECONDS, Goal, Search
 from gearmesh._settings import Credentials, Settings, is_loopback
 from gearmesh._status import connection_lost, error_of_call, is_local_to_node, is_temporary
 from gearmesh._threads import Stop, spawn
@@ -29,6 +29,8 @@ Track = Literal["calls", "waits", "work", "slow"]
 
 #: Seconds after which an unanswered call is repeated at the next node. It doubles with each timeout.
 _TRY_SECONDS = 5.0
+#: Time limit for connecting without TLS, outside a search.
+_CONNECT_SECONDS = 3
 _PINGS = [
     ("grpc.keepalive_time_ms", 5_000),
     ("grpc.keepalive_timeout_ms", 5_000),
@@ -44,8 +46,6 @@ _OPTIONS = [
     ("grpc.max_receive_message_length", -1),
     ("grpc.initial_reconnect_backoff_ms", 100),
     ("grpc.max_reconnect_backoff_ms", 1_000),
-    # Despite its name, this is the time limit for connecting.
-    ("grpc.min_reconnect_backoff_ms", 3_000),
     ("grpc.dns_min_time_between_resolutions_ms", 1_000),
 ]
 
@@ -75,7 +75,7 @@ def backoff(failures: int, endpoints: int) -> float:
     """Seconds before the next try: 0 until every endpoint has failed, then up to 1."""
     if failures < endpoints:
         return 0.0
-    return min(1.0, 0.01 * 2.0 ** min(10, failures - endpoints)) * random.uniform(0.5, 1.0)
+    return min(1.0, 0.01 * 2.0 ** min(10, failures - endpoints)) * chance.uniform(0.5, 1.0)
 
 
 class Transport:
@@ -84,8 +84,10 @@ class Transport:
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self.credentials = settings.credentials()
+        #: Each process has its own order of endpoints, so that those of a lost node spread over all others.
+        self._order = chance.sample(range(len(settings.endpoints)), len(settings.endpoints))
         #: Index of the endpoint for the next call.
-        self.current = random.randrange(len(settings.endpoints))
+        self.current = self._order[0]
         self.is_closed = False
         #: Time limit for a call of an attempt. It is long because the failure would repeat the job.
         self.stall_seconds = max(settings.timeout, 300)
@@ -100,6 +102,12 @@ class Transport:
         self._is_ticking = False
         #: Channels with earlier certificates. Their calls continue until the next renewal.
         self._retired: list[Link] = []
+        #: Channels that a search has replaced. Each closes when its calls have ended.
+        self._replaced: list[Link] = []
+
+    def after(self, index: int) -> int:
+        """Returns the endpoint to try if this one fails."""
+        return self._order[self._order.index(index) - 1]
 
     def now(self) -> float:
         """Estimated time of the cluster, seconds since 1970."""
@@ -133,11 +141,11 @@ class Transport:
             if self.is_closed:
                 raise GearmeshError("the app was closed", "CLOSED")
             if (index, track) not in self._links:
-                self._links[index, track] = self._connect(track, index)
+                self._links[index, track] = self._connect(track, index, is_patient=False)
             return self._links[index, track]
 
     @contextlib.contextmanager
-    def calling(self, link: Link, size: int = 0) -> Iterator[grpc.Channel]:
+    def calling(self, link: Link, size: int = 0, is_idle: Idleness | None = None) -> Iterator[grpc.Channel]:
         """Encloses one call that sends `size` bytes, and converts its errors to GearmeshError.
 
         The call ends as after a lost connection if its node is silent and another one is fit.
@@ -145,12 +153,8 @@ class Transport:
         endpoint = self.settings.endpoints[link.index]
         try:
             with self._lock:
-                link.begin_call(size)
-                if not self._is_ticking:
-                    self._is_ticking = True
-                    # No thread can start while the interpreter exits.
-                    with contextlib.suppress(RuntimeError):
-                        spawn("links", self._check_links)
+                link.begin_call(size, is_idle)
+                self._begin_checks()
             yield link.channel
             link.has_answered = True
         except (grpc.RpcError, ValueError) as failed:
@@ -164,7 +168,38 @@ class Transport:
             raise
         finally:
             with self._lock:
-                link.end_call()
+                link.end_call(is_idle)
+
+    def connect_next(
+        self, link: Link, proposed: Sequence[int], stop: threading.Event, may_leave: Callable[[], bool]
+    ) -> int | None:
+        """Waits until the track "work" has a channel that can replace `link`, and returns its endpoint.
+
+        Returns None after `stop`, or if every endpoint has refused a channel and `may_leave` returns true.
+        """
+        goal, pause = Goal(is_decided=True, proposed=proposed), 0.001
+        with self._lock:
+            search = self._search("work")
+            search.restart()
+        while not stop.is_set():
+            with self._lock:
+                if self.is_closed:
+                    break
+                self._begin_checks()
+                if (found := search.poll(link.index, goal)) is not None:
+                    return self._adopt(found, link, "work").index
+                if search.is_exhausted and may_leave():
+                    break
+            # The first polls are frequent, because a stopping node waits for its workers.
+            stop.wait(pause := min(TICK_SECONDS, 2 * pause))
+        return None
+
+    def _begin_checks(self) -> None:
+        if not self._is_ticking:
+            self._is_ticking = True
+            # No thread can start while the interpreter exits.
+            with contextlib.suppress(RuntimeError):
+                spawn("links", self._check_links)
 
     def _check_links(self) -> None:
         is_needed = True
@@ -175,37 +210,58 @@ class Transport:
                     return
                 unused: list[Link] = []
                 for (_, track), link in list(self._links.items()):
-                    # A busy node queues TLS handshakes, and a search would add more of them.
-                    if link.tick() and (link.has_answered or self.settings.tls is None):
+                    if link.tick():
                         unused += self._replace(link, track)
+                for link in list(self._replaced):
+                    link.tick()
+                    if not link.needs_ticks:
+                        self._replaced.remove(link)
+                        link.successor = link.index
+                        unused.append(link)
                 searches = self._searches.values()
                 unused += [link for search in searches for link in search.expired()]
-                is_searching = any(search.candidates for search in searches)
+                is_searching = bool(self._replaced) or any(search.links for search in searches)
                 is_needed = is_searching or any(link.needs_ticks for link in self._links.values())
                 self._is_ticking = is_needed
             for link in unused:
                 link.channel.close()
 
+    def _search(self, track: Track) -> Search:
+        if track not in self._searches:
+            connect = functools.partial(self._connect, track, is_patient=True)
+            self._searches[track] = Search(len(self._order), self.settings.tls is not None, connect)
+        return self._searches[track]
+
     def _replace(self, link: Link, track: Track) -> list[Link]:
         """Advances the search for a fit node. Returns the links to close."""
-        if track not in self._searches:
-            self._searches[track] = Search(
-                len(self.settings.endpoints), functools.partial(self._connect, track)
-            )
-        found = self._searches[track].poll(link.index)
+        # A busy node queues TLS handshakes, and an urgent search would add many more of them.
+        is_queued = not link.has_answered and self.settings.tls is not None
+        if is_queued and not link.needs_hedge:
+            return []
+        goal = Goal(is_urgent=link.is_urgent and not is_queued, is_decided=is_queued)
+        found = self._search(track).poll(link.index, goal)
         if found is None:
             return []
         del self._links[link.index, track]
-        kept = self._links.setdefault((found.index, track), found)
-        kept.follow(link)
-        link.successor = self.current = found.index
-        return [link] if kept is found else [link, found]
+        self._adopt(found, link, track).follow(link)
+        link.successor = found.index
+        return [link]
 
-    def _connect(self, track: Track, index: int) -> Link:
-        channel = self._open(self.settings.endpoints[index], track)
+    def _adopt(self, found: Link, left: Link, track: Track) -> Link:
+        """Returns the link for later calls. It is `found`, unless other calls already wait at a fit node."""
+        present = self._links.get((found.index, track))
+        if present is not None and present is not left and present.is_still_fit:
+            found, present = present, found
+        if present is not None:
+            self._replaced.append(present)
+        self._links[found.index, track], self.current = found, found.index
+        return found
+
+    def _connect(self, track: Track, index: int, is_patient: bool) -> Link:
+        channel = self._open(self.settings.endpoints[index], track, is_patient)
         return Link(index, channel, lambda: metadata_of(self.credentials))
 
-    def _open(self, endpoint: str, track: Track) -> grpc.Channel:
+    def _open(self, endpoint: str, track: Track, is_patient: bool) -> grpc.Channel:
         _prepare_grpc()
         # http_proxy and https_proxy are meant for web traffic.
         uses_proxy = bool(os.environ.get("grpc_proxy")) and not is_loopback(endpoint)  # noqa: SIM112
@@ -213,6 +269,9 @@ class Transport:
         if track in ("calls", "waits"):
             options += _PINGS
         tls, pem = self.settings.tls, self.credentials
+        seconds = HANDSHAKE_SECONDS if is_patient or tls is not None else _CONNECT_SECONDS
+        # Despite its name, this is the time limit for connecting.
+        options.append(("grpc.min_reconnect_backoff_ms", 1_000 * seconds))
         if tls is None:
             return grpc.insecure_channel(endpoint, options)
         if tls.server_name:
@@ -258,8 +317,8 @@ class Transport:
     def close(self) -> None:
         with self._lock:
             self.is_closed = True
-            links = [*self._links.values(), *self._retired]
-            links += [link for search in self._searches.values() for link in search.candidates]
+            links = [*self._links.values(), *self._retired, *self._replaced]
+            links += [link for search in self._searches.values() for link in search.links]
         for link in links:
             link.channel.close()
 
@@ -345,7 +404,7 @@ class Tries:
         successor = self._link.successor if self._link else None
         if error.reason == "CONNECTION_LOST" and successor is None:
             self.transfer_track = "slow"
-        self._index = transport.current = (self._index + 1) % count if successor is None else successor
+        self._index = transport.current = transport.after(self._index) if successor is None else successor
         pause = backoff(self._failures, count)
         if time.monotonic() + pause >= self._until:
             message = f"no node answered within {self._timeout:g} s: {error}"

@@ -6,7 +6,6 @@ from collections.abc import Iterable
 
 from gearmesh._context import Context
 from gearmesh._payloads import load_values
-from gearmesh._transport import Tries
 from gearmesh.v1.common_pb2 import ENTRY_KIND_CALL, ENTRY_STATE_ENDED, JOB_STATE_SUCCEEDED, JournalEntry
 from gearmesh.v1.worker_pb2 import Input, ListInputsRequest, ListInputsResponse
 
@@ -56,8 +55,8 @@ class StoredValues:
             else:
                 entry.value = value
         if missing:
-            tries = Tries(ctx._transport, changes=False, timeout=ctx._transport.stall_seconds)
-            load_values(ctx._transport, ctx.job_id, missing, tries)
+            with ctx._until_lost() as tries:
+                load_values(ctx._transport, ctx.job_id, missing, tries)
         for entry in missing:
             _cache.set(f"{ctx.job_id} {entry.value_id}", entry.value)
 

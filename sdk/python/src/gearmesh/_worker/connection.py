@@ -5,14 +5,16 @@ checks the time limits. None of them runs handlers.
 """
 
 import logging
-import random
+import math
 import threading
 import time
 from collections.abc import Iterator
 from concurrent.futures import Future
+from dataclasses import replace
 from typing import Any
 
 from gearmesh._errors import GearmeshError
+from gearmesh._monitor import chance
 from gearmesh._status import connection_lost, is_temporary
 from gearmesh._threads import Stop, spawn
 from gearmesh._transport import Transport, backoff, metadata_of
@@ -32,6 +34,8 @@ _PATIENCE_MAX = 8
 _STABLE_SECONDS = 1.0
 #: Longest pause after every node has refused the worker, and shortest time between two warnings.
 _PAUSE_SECONDS = 5.0
+#: Time without jobs after which a worker is idle. Before, its next job is likely to wait at its node.
+_IDLE_SECONDS = 5.0
 _ACCESS = ("UNAUTHENTICATED", "PERMISSION_DENIED")
 
 
@@ -51,7 +55,8 @@ class _Stream:
         self.leaving: GearmeshError | None = None
         self.leave_by = 0.0
         #: Index of the endpoint for the next stream.
-        self.successor = (index + 1) % len(transport.settings.endpoints)
+        self.successor = transport.after(index)
+        self.is_redirected = self.is_draining = False
 
 
 class Connection:
@@ -66,6 +71,8 @@ class Connection:
         self._is_last_stream = False
         #: Time at which the cluster may give the jobs of the disconnected worker to others.
         self._grace_ends_at: float | None = None
+        #: Time of the latest assignment or answer to an outcome.
+        self._worked_at = -math.inf
 
     @property
     def is_attached(self) -> bool:
@@ -131,7 +138,7 @@ class Connection:
                     if not self.opened.done():
                         raise error
                     log.error("the cluster refuses this worker: %s", error)
-                    pause = _PAUSE_SECONDS * random.uniform(0.5, 1)
+                    pause = _PAUSE_SECONDS * chance.uniform(0.5, 1)
             elif not stream.is_welcomed and failures >= count and now >= warn_at:
                 warn_at = now + _PAUSE_SECONDS
                 log.warning("no node accepts this worker yet: %s", error)
@@ -155,7 +162,7 @@ class Connection:
             self._stream = stream
         error = connection_lost("the node ended the stream")
         try:
-            with self._transport.calling(link) as channel:
+            with self._transport.calling(link, is_idle=self._is_idle) as channel:
                 invoke: Any = channel.stream_stream("/gearmesh.v1.WorkerService/Work")
                 call = invoke(self._frames(stream, hello), metadata=metadata_of(stream.credentials))
                 stream.stop.attach(call)
@@ -193,21 +200,27 @@ class Connection:
             session.welcomed(frame.welcome)
             if not self.opened.done():
                 self.opened.set_result(None)
+        if frame.assignments or frame.outcome_results:
+            self._worked_at = stream.received_at
+        stream.is_draining |= frame.HasField("drain")
         if (temporary := session.receive(frame)) is not None:
             self._leave(stream, temporary)
         endpoints = self._transport.settings.endpoints
         if frame.HasField("redirect") and not frame.redirect.endpoints and not frame.HasField("drain"):
             spawn("credentials", self._await_credentials, stream)
+        elif stream.is_redirected:
+            pass
         elif frame.HasField("redirect") or (frame.HasField("drain") and len(endpoints) > 1):
+            stream.is_redirected = True
             # Addresses that the user has not listed may be unreachable from here.
             named = [
                 at
                 for at, one in enumerate(endpoints)
                 if at != stream.index and one in frame.redirect.endpoints
             ]
-            stream.successor = named[0] if named else stream.successor
             reason = frame.redirect.reason or frame.drain.reason
-            self._leave(stream, GearmeshError(f"the node asks to reconnect: {reason}", "SHUTTING_DOWN"))
+            why = GearmeshError(f"the node asks to reconnect: {reason}", "SHUTTING_DOWN")
+            spawn("move", self._move, stream, named, why)
         if session.send_queue:
             session.sendable.notify()
 
@@ -218,9 +231,34 @@ class Connection:
             level = logging.DEBUG
             if stream.stop.event.wait(1):
                 return
+        why = connection_lost("reconnecting with the next credential")
+        # Another certificate needs another channel.
+        if replace(self._transport.credentials, token=None) != replace(stream.credentials, token=None):
+            return self._move(stream, [stream.index], why)
         with self._session.lock:
-            stream.successor = stream.index
-            self._leave(stream, connection_lost("reconnecting with the next credential"))
+            if not stream.is_redirected:
+                stream.successor = stream.index
+                self._leave(stream, why)
+
+    def _move(self, stream: _Stream, proposed: list[int], why: GearmeshError) -> None:
+        """Keeps the stream until the next channel is open, so that a slow handshake costs no grace period."""
+        self._renew(stream)
+        # A draining node assigns no more jobs, so a worker without jobs would only delay its stop.
+        found = self._transport.connect_next(
+            stream.link, proposed, stream.stop.event, lambda: stream.is_draining and not self._has_jobs()
+        )
+        with self._session.lock:
+            # A worker that is leaving needs the stream for its goodbye.
+            if not stream.stop.event.is_set() and not self._is_last_stream:
+                stream.successor = stream.successor if found is None else found
+                self._leave(stream, why)
+
+    def _has_jobs(self) -> bool:
+        """Needs no lock."""
+        return bool(self._session.running or self._session.unanswered)
+
+    def _is_idle(self) -> bool:
+        return not self._has_jobs() and time.monotonic() > self._worked_at + _IDLE_SECONDS
 
     def _leave(self, stream: _Stream, why: GearmeshError) -> None:
         if stream.leaving is None:

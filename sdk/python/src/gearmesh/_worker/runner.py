@@ -90,9 +90,10 @@ class Runner:
 
     def interrupt(self, token: int, interruption: Interrupted) -> None:
         ctx = self._contexts.get(token)
-        if ctx is not None and ctx._ending is None:
+        if ctx is not None:
+            is_first = ctx._ending is None
             ctx._interrupt(interruption)
-            if (task := ctx._task) is not None:
+            if is_first and (task := ctx._task) is not None:
                 # The loop of a Django task closes with its task.
                 with contextlib.suppress(RuntimeError):
                     task.get_loop().call_soon_threadsafe(_cancel, ctx, interruption)

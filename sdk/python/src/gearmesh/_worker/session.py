@@ -63,6 +63,8 @@ class Session:
         self._latest: dict[str, Lease] = {}
         self.welcome: Welcome | None = None
         self.is_stopping = False
+        #: True from the end of the grace period until the next welcome.
+        self._is_cut_off = False
         self._transport = transport
         self._hello = hello
         self._functions = {function.name: function for function in hello.functions}
@@ -107,6 +109,7 @@ class Session:
 
     def welcomed(self, welcome: Welcome) -> None:
         self.welcome = welcome
+        self._is_cut_off = False
         self._inline_bytes = welcome.limits.payload_bytes_max or INLINE_BYTES
         self._transport.observe(welcome.server_time)
         # Jobs whose acknowledgement was lost with the previous stream start after the next frame.
@@ -167,6 +170,8 @@ class Session:
             if lease.is_live and lease.is_started:
                 log.warning("interrupting job %s of %s: %s", lease.job.job_id, lease.job.function, why)
                 self.executor.interrupt(lease.token, Interrupted("lease-lost", why))
+        self._is_cut_off = True
+        self.changed.notify_all()
 
     def lose_all(self, why: str) -> None:
         for lease in list(self.running.values()):
@@ -238,9 +243,11 @@ class Session:
             message = f"the chunk has {len(chunk)} bytes; the limit is {self._inline_bytes}"
             raise InvalidPayload(message, "PAYLOAD_TOO_LARGE")
         with self.lock:
-            self.changed.wait_for(lambda: self.send_queue.data_bytes < _DATA_BYTES or not self._live(token))
+            self.changed.wait_for(lambda: self._has_room() or self._is_cut_off or not self._live(token))
             if lease := self._live(token):
-                self.send_queue.add_data(token, lease.chunks, chunk)
+                # A dropped chunk keeps its number, so that clients notice the gap.
+                if self._has_room():
+                    self.send_queue.add_data(token, lease.chunks, chunk)
                 lease.chunks += 1
                 self.sendable.notify()
 
@@ -251,6 +258,9 @@ class Session:
                 self._begin_upload(lease, outcome)
             else:
                 self._end(lease, outcome)
+
+    def _has_room(self) -> bool:
+        return self.send_queue.data_bytes < _DATA_BYTES
 
     def _live(self, token: int) -> Lease | None:
         lease = self.running.get(token)
