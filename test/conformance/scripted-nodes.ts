@@ -98,6 +98,10 @@ export class ScriptedNodes {
   /** Content of the reports of each node. */
   readonly fitness: ('fit' | 'unfit' | 'silent')[] = [];
   readonly fitnessStreams: { readonly node: number; readonly call: RawCall }[] = [];
+  /** Accepted connections, in that order. */
+  readonly connections: { readonly node: number; readonly socket: Socket }[] = [];
+  /** The node serves a new connection when the returned promise has resolved. By default, it does so at once. */
+  onConnection: (node: number) => Promise<void> | undefined = () => undefined;
   /** Returns the error with which the stream ends, or 'hold' for no answer. By default, the node sends a welcome. */
   onHello: (stream: ScriptedStream) => Status | 'hold' | undefined = () => undefined;
   /** Returns the error in the answer, or 'hold' for no answer. By default, the outcome is accepted. */
@@ -108,6 +112,7 @@ export class ScriptedNodes {
   readonly #trial: Trial;
   readonly #options: ScriptOptions;
   readonly #kills: (() => void)[] = [];
+  readonly #retirements: (() => void)[] = [];
   readonly #real: Client;
   readonly #welcomed: ScriptedStream[] = [];
   #taken = 0;
@@ -164,6 +169,12 @@ export class ScriptedNodes {
     return { seconds: Math.floor(at / 1_000), nanos: (at % 1_000) * 1e6 };
   }
 
+  /** Sends GOAWAY on the present connections of a node, as a stopping node does. Their calls continue. */
+  retire(node: number): void {
+    this.#trial.note(`node ${node} sends GOAWAY`);
+    this.#retirements[node]!();
+  }
+
   /** Closes the port and the connections of a node. */
   kill(node: number): void {
     for (const stream of this.streams) if (stream.node === node) stream.isEnded = true;
@@ -193,6 +204,7 @@ export class ScriptedNodes {
     if (this.#options.reportsFitness)
       register(FitnessServiceService.watchFitness.path, (call) => this.#report(node, call));
     const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
+    this.#retirements.push(() => injector.drain(3_600_000));
     http2ServerOf(server).updateSettings({ maxHeaderListSize: OFFER });
     const webSockets = new WebSockets({
       clock: systemClock,
@@ -203,21 +215,22 @@ export class ScriptedNodes {
       admit: async (_path, _socket, authorization) => Metadata.fromHttp2Headers({ authorization }),
     });
     const injected = new Set<Socket>();
-    const listener = createServer({ noDelay: true }, (socket) =>
+    const listener = createServer({ noDelay: true }, async (socket) => {
+      this.connections.push({ node, socket: socket.on('error', () => {}) });
+      await this.onConnection(node);
       readOpening(socket, systemClock, (isWebSocket) => {
         if (isWebSocket) webSockets.serve(socket, () => {});
         else {
           injected.add(socket);
           injector.injectConnection(socket);
         }
-      }),
-    );
-    const sockets: Socket[] = [];
-    listener.on('connection', (socket) => sockets.push(socket));
+      });
+    });
     this.#kills.push(() => {
       listener.close();
       server.forceShutdown();
-      for (const socket of sockets) if (!injected.has(socket)) socket.destroy();
+      for (const { node: at, socket } of this.connections)
+        if (at === node && !injected.has(socket)) socket.destroy();
     });
     await once(listener.listen(Number(address.split(':')[1]), '127.0.0.1'), 'listening');
   }

@@ -23,12 +23,35 @@ export const FITNESS: Record<string, Scenario> = {
   },
 
   async 'no-fit-node'(scene) {
-    const { nodes, stream } = await Working.start(scene, { reportsFitness: true });
+    const working = await Working.start(scene, { reportsFitness: true });
+    const { nodes, stream } = working;
+    await working.job();
     await scene.rule(async () => {
       const others = () => nodes.fitnessStreams.filter(({ node }) => node !== stream.node);
       await stream.until('the second round of the search', () => others().length > 1);
       expect(others()[0]!.call.cancelled, 'the first round has ended').toBe(true);
       expect(nodes.streams).toHaveLength(1);
+    });
+  },
+
+  async 'idle-worker'(scene) {
+    const w = await Working.start(scene, { count: 5, reportsFitness: true });
+    const { nodes, stream } = w;
+    nodes.fitness[stream.node] = 'fit';
+    await scene.until('a request for reports', () =>
+      nodes.fitnessStreams.some(({ node }) => node === stream.node),
+    );
+    await scene.observe(500);
+    const [from, earlier] = [performance.now(), nodes.fitnessStreams.length];
+    nodes.fitness.fill('unfit');
+    const probes = () => nodes.fitnessStreams.slice(earlier).filter(({ node }) => node !== stream.node);
+    await scene.rule(async () => {
+      await stream.until('a search', () => probes().length > 0);
+      expect(performance.now() - from, 'the delay of the search').toBeGreaterThan(1_000);
+      await scene.observe(1_000);
+      expect(probes().filter(({ call }) => !call.cancelled).length, 'open connections').toBeLessThan(4);
+      nodes.fitness.fill('fit')[stream.node] = 'silent';
+      expect((await w.next()).node).not.toBe(stream.node);
     });
   },
 
@@ -42,7 +65,9 @@ export const FITNESS: Record<string, Scenario> = {
     scene.defer(() => balancer.close());
     nodes.fitness[0] = 'silent';
     (await scene.adapter({ GEARMESH_ENDPOINT: balancer.address })).work();
-    expect((await nodes.next()).node).toBe(0);
+    const stream = await nodes.next();
+    expect(stream.node).toBe(0);
+    await stream.acknowledged(stream.assign());
     nodes.fitness[1] = 'fit';
     await scene.rule(async () => expect((await nodes.next()).node).toBe(1));
   },

@@ -245,6 +245,35 @@ export const HANDLERS: Record<string, Scenario> = {
     expect(w.stream.all('progress').at(-1)?.progress).toMatchObject({ numerator: 2, denominator: 3 });
   },
 
+  async 'cut-off-call'(scene) {
+    const w = await Working.start(scene, { graceMs: 500 });
+    const { nodes, adapter } = w;
+    const [running, cancelled] = [await w.job(), await w.job()];
+    const saves = async (token: number, meanwhile = async (): Promise<void> => {}): Promise<boolean> => {
+      const earlier = adapter.all('saved').length;
+      adapter.step(token, { how: 'checkpoint', value: base64('value') });
+      await meanwhile();
+      return (await scene.until('the end of a checkpoint', () => adapter.all('saved')[earlier])).ok === true;
+    };
+    nodes.onRequest = (call) => call.succeed();
+    w.stream.send({ cancels: [{ leaseToken: cancelled, reason: 'not needed', grace: { seconds: 600 } }] });
+    await adapter.event('aborted', { token: cancelled });
+    await scene.rule(async () => expect(await saves(cancelled), 'after a cancellation').toBe(true));
+
+    nodes.onRequest = (call) => call.fail(noLeader());
+    nodes.onHello = noLeader;
+    await scene.rule(async () => {
+      expect(await saves(cancelled, async () => w.stream.fail()), 'a call that waits').toBe(false);
+      expect(await saves(running), 'a later call').toBe(false);
+    });
+
+    nodes.onRequest = (call) => call.succeed();
+    nodes.onHello = () => undefined;
+    await w.next();
+    await w.job();
+    await scene.rule(async () => expect(await saves(running), 'in a session that was kept').toBe(true));
+  },
+
   async checkpoint(scene) {
     const w = await Working.start(scene);
     const token = await w.job();

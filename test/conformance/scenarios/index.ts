@@ -5,6 +5,7 @@ import { DELAYS } from './delays.js';
 import { FAULTS } from './faults.js';
 import { FITNESS } from './fitness.js';
 import { HANDLERS } from './handlers.js';
+import { MOVES } from './moves.js';
 import { OUTCOMES } from './outcomes.js';
 import { PAYLOADS } from './payloads.js';
 import { SESSION } from './session.js';
@@ -14,6 +15,7 @@ import { STEPS } from './steps.js';
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   ...FAULTS,
   ...DELAYS,
+  ...MOVES,
   ...FITNESS,
   ...SESSION,
   ...OUTCOMES,

@@ -26,6 +26,12 @@ export const GO_BUGS: Record<string, Edit[]> = {
       'case false:',
     ),
   ],
+  'connect-first': [edit('dial.go', 'limit+handshakeMax', 'limit')],
+  'balanced-move': [edit('search.go', 'fitness == fitnessNotOffered &&', 'fitness != fitnessPending &&')],
+  'last-node': [edit('session.go', 'drains.Load() && w.hasNoJobs()', 'drains.Load()')],
+  spread: [edit('search.go', 'for _, i := range rand.Perm(len(p.nodes))', 'for i := range p.nodes')],
+  'idle-worker': [edit('session.go', ', idles: w.isIdle', '')],
+  'cut-off-call': [edit('session.go', 'w.session.cutOff()', '')],
   'lost-lease': [edit('attempt.go', 'if a.live { if message.Kind', 'if true { if message.Kind')],
   'lost-session': [
     edit('session.go', 'lost := w.endAll() if sessionEnded {', 'var lost []*Assignment; if sessionEnded {'),

@@ -10,6 +10,7 @@ const context = edit('_context');
 const monitor = edit('_monitor');
 const outcomes = edit('_worker/outcomes');
 const payloads = edit('_payloads');
+const search = edit('_search');
 const session = edit('_worker/session');
 const settings = edit('_settings');
 const submit = edit('_submit');
@@ -33,6 +34,12 @@ export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
   reconnect: [session('self.welcome = welcome', 'self.welcome = self.welcome or welcome')],
   backoff: [connection('pause = backoff(failures, count)', 'pause = 0')],
   redirect: [connection('elif frame.HasField("redirect") or (', 'elif False and (')],
+  'connect-first': [search('now + HANDSHAKE_SECONDS', 'now + 1')],
+  'balanced-move': [search('fitness == "not-offered" and', 'fitness != "pending" and')],
+  'last-node': [connection('and not self._has_jobs() )', ')')],
+  spread: [search('chance.choice(choices)', 'choices[0]')],
+  'idle-worker': [connection(', is_idle=self._is_idle', '')],
+  'cut-off-call': [context('stop = Stop(self._interrupted())', 'stop = Stop()')],
   'lost-lease': [session('if lease.is_live and outcome is not None:', 'if outcome is not None:')],
   'lost-session': [session('self.lose_all(why)', 'pass')],
   grace: [connection('now >= self._grace_ends_at', 'False')],
@@ -95,12 +102,12 @@ export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
   tls: [transport('(pem.ca, pem.key, pem.cert)', '(pem.ca)')],
   'plain-token': [settings('and remote is not None:', 'and False:')],
   rotation: [transport('self.credentials = fresh', 'pass')],
-  refusal: [connection('pause = _PAUSE_SECONDS * random.uniform(0.5, 1)', 'pause = 0')],
+  refusal: [connection('pause = _PAUSE_SECONDS * chance.uniform(0.5, 1)', 'pause = 0')],
   proxy: [transport('int(uses_proxy)', '1')],
   'killed-nodes': [session('frame.hello.resume.held_tokens.extend([lease.token for lease in held])', 'pass')],
   'unfit-node': [monitor('if report.fit:', 'if True:')],
-  'no-fit-node': [monitor('self.is_fit = report.fit', 'self.is_fit = True')],
-  'one-address': [monitor('_BALANCED_TRIES = 6', '_BALANCED_TRIES = 0')],
+  'no-fit-node': [monitor('"fit" if report.fit else "unfit"', '"fit"')],
+  'one-address': [search('len(self._tried) < tries', 'False')],
   'stalled-call': [transport('if link.tick()', 'if track == "work" and link.tick()')],
   'paused-node': [
     transport('if link.tick()', 'if False'),

@@ -26,13 +26,19 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   'held-leases': [inWorker('worker', 'for (const token of this.#outcomes.tokens()) held.push(token);')],
   reconnect: [inWorker('connection', 'this.#session = { id: welcome', 'this.#session ??= { id: welcome')],
   backoff: [inClient('connection/backoff', 'if (failures < endpoints) return 0;', 'return 0;')],
-  redirect: [inWorker('connection', 'isNextChosen = this.#move(frame, opened.endpoint);')],
+  redirect: [inWorker('connection', 'if (!mustMove ||', 'if (true ||')],
+  'connect-first': [inClient('connection/search', 'closesAt: now + HANDSHAKE_MS', 'closesAt: now + 1_000')],
+  'balanced-move': [
+    inClient('connection/search', "fitness === 'not-offered' &&", "fitness !== 'pending' &&"),
+  ],
+  'last-node': [inWorker('connection', 'isDraining && !this.#events.hasJobs()', 'isDraining')],
+  spread: [inClient('connection/search', 'isListed ? 0', 'true ? 0')],
+  'idle-worker': [inWorker('connection', "|| 'idle'", '|| true')],
+  'cut-off-call': [inWorker('running', 'this.#waits().begin();')],
   'lost-lease': [inWorker('worker', 'running.lose(why);', "running.abort('lease-lost', why);")],
   'lost-session': [inWorker('connection', 'this.#events.sessionLost(); continue;', 'continue;')],
   grace: [inWorker('connection', 'this.#startGrace(stream.receivedAt);')],
-  'kept-session': [
-    inWorker('worker', "running.abort('lease-lost', DISCONNECTED)", 'this.#lose(running, DISCONNECTED)'),
-  ],
+  'kept-session': [inWorker('running', "this.abort('lease-lost', CUT_OFF)", 'this.lose(CUT_OFF)')],
   'stalled-resume': [inWorker('connection', 'this.#stream?.isNodeFit', 'false')],
   'slow-line': [inClient('connection/keepalive', 'bytes === this.#checkedBytes && bytes > 0', 'bytes > 0')],
   'second-lease': [
@@ -86,7 +92,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
       'of frame.leasesLost) if (LEASE_LOST_MESSAGES[lost.reason]) this',
     ),
   ],
-  expiry: [inWorker('connection', 'frame.redirect?.endpoints.length === 0 &&', 'false &&')],
+  expiry: [inWorker('connection', 'redirect?.endpoints.length === 0 &&', 'false &&')],
   'paused-worker': [inWorker('connection', "error.reason === 'SESSION_UNKNOWN' ||")],
 
   'job-id': [
@@ -131,11 +137,11 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   proxy: [inClient('connection/link', "(process.env.grpc_proxy ?? '') === '' ||")],
   'killed-nodes': [inWorker('worker', 'held.push(running.leaseToken);')],
   'unfit-node': [inClient('connection/monitor', 'this.#lateMs = fit ?', 'this.#lateMs = true ?')],
-  'no-fit-node': [inClient('connection/monitor', 'this.#isFit = fit', 'this.#isFit = true')],
-  'one-address': [inClient('connection/search', '|| tries')],
+  'no-fit-node': [inClient('connection/monitor', "fit ? 'fit' : 'unfit'", "'fit'")],
+  'one-address': [inClient('connection/search', 'this.#tried.length < tries', 'false')],
   'stalled-call': [inClient('payloads/upload', 'monitor?.add(this.#stream);')],
   'paused-node': [
-    inClient('connection/monitor', 'this.#host.overdue();', ';'),
+    inClient('connection/monitor', 'this.#host.overdue(waiting === true);', ';'),
     inClient('connection/link', "'grpc.keepalive_time_ms': 2_000,"),
     inClient('submission/submitter', 'if (stalled) this.#leaveStream(null);'),
   ],
