@@ -232,7 +232,7 @@ func (p *pool) connectNext(s *stream, g goal, mayLeave func() bool) bool {
 	search.roundEnds, search.pausedUntil = time.Time{}, time.Time{}
 	search.mu.Unlock()
 	// The first polls are frequent, because a stopping node waits for its workers.
-	for delay := time.Millisecond; ; delay = min(tick, 2*delay) {
+	for delay := time.Millisecond; ; delay = min(tick, delay*5/4) {
 		// The workers of one client share the result.
 		search.mu.Lock()
 		found := search.found

@@ -41,7 +41,7 @@ export async function connectFirst(pool: EndpointPool, move: Move): Promise<void
   search.restart();
   let rejections = 0;
   // The first polls are frequent, because a stopping node waits for its workers.
-  for (let pollMs = 1; !signal.aborted && !pool.closed; pollMs = Math.min(TICK_MS, 2 * pollMs)) {
+  for (let pollMs = 1; !signal.aborted && !pool.closed; pollMs = Math.min(TICK_MS, 1.25 * pollMs)) {
     const trusted = move.trustsProposal ? pool.connected(proposed[0]!, WORK_TRACK) : null;
     const found = trusted === null ? pool.replace(from, WORK_TRACK, goal) : -1;
     const opened = found < 0 ? trusted : pool.connected(found, WORK_TRACK);

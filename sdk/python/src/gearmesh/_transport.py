@@ -191,7 +191,7 @@ class Transport:
                 if search.is_exhausted and may_leave():
                     break
             # The first polls are frequent, because a stopping node waits for its workers.
-            stop.wait(pause := min(TICK_SECONDS, 2 * pause))
+            stop.wait(pause := min(TICK_SECONDS, 1.25 * pause))
         return None
 
     def _begin_checks(self) -> None:
