@@ -6,6 +6,10 @@ export class Counts {
     return this.#byName.get(name) ?? 0;
   }
 
+  names(): string[] {
+    return [...this.#byName.keys()];
+  }
+
   add(name: string, change: number): void {
     const count = this.of(name) + change;
     if (count === 0) this.#byName.delete(name);

@@ -347,6 +347,8 @@ export interface SessionView {
   readonly incarnation: number;
   readonly node: string;
   readonly state: SessionState;
+  /** The session outlasts its connection, and can continue at another node. */
+  readonly resumable: boolean;
   /** Jobs are reserved for this session: each stays queued until the session starts it. */
   readonly reserves: boolean;
   readonly credit: number; // number of jobs that can be assigned to the session now

@@ -25,7 +25,6 @@ import { SUBMIT_KINDS } from './submissions.js';
 import { Submitter, type SubmitterPort } from './submitter.js';
 import { Upload } from './upload.js';
 import { GearmanWorker, type WorkerPort } from './worker.js';
-import type { WakeableConnection } from './worker-wakeups.js';
 
 /** Events of a connection for the listener. */
 export interface ConnectionEvents {
@@ -33,16 +32,13 @@ export interface ConnectionEvents {
 }
 
 /** One connection. It can act as client, worker and administrator at the same time. */
-export class Connection
-  implements DecoderEvents, RequestContext, SubmitterPort, WorkerPort, LargePort, WakeableConnection
-{
+export class Connection implements DecoderEvents, RequestContext, SubmitterPort, WorkerPort, LargePort {
   readonly number: number;
   readonly address: string;
   readonly deps: Deps;
   readonly answers: Answers;
   clientId = '';
   exceptions: boolean;
-  lastReadMs = 0;
   readonly #access: ConnectionAccess;
   /** 1 for each packet type whose rule has passed. One check is enough, because losing the permission ends the connection. */
   readonly #admitted = new Uint8Array(TYPE_MAX + 1);
@@ -119,10 +115,6 @@ export class Connection
 
   get session(): number {
     return this.#worker?.session ?? 0;
-  }
-
-  get openWorker(): GearmanWorker | null {
-    return this.#isEnded ? null : this.#worker;
   }
 
   get functions(): Iterable<string> {
@@ -332,7 +324,6 @@ export class Connection
 
   #read(bytes: Buffer): void {
     if (this.#isEnded) return;
-    this.lastReadMs = this.deps.clock.monotonicMs();
     this.#decoder.push(bytes);
     this.#endOfRead();
   }

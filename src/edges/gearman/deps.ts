@@ -7,6 +7,7 @@ import type { Permission } from '../../node/contract/permissions.js';
 import { type GearmanLimits, NAMESPACE } from './limits.js';
 import type { Reservations } from './reservations.js';
 import type { TurnWrites } from './turn-writes.js';
+import type { WorkerWakeups } from './worker-wakeups.js';
 
 export interface GearmanMetrics {
   /** Counts a request. `type` is the packet's name, or `text` for a text command. */
@@ -51,6 +52,7 @@ export interface SharedDeps {
   readonly bodies: Budget;
   readonly writes: TurnWrites;
   readonly reservations: Reservations;
+  readonly wakeups: WorkerWakeups;
   readonly connections: () => Iterable<ConnectionInfo>;
   readonly reports: ProgressReports;
 }

@@ -23,7 +23,7 @@ export interface Grabber {
 export class GrabQueue {
   readonly #deps: Deps;
   readonly #worker: Grabber;
-  #waiting: { readonly kind: GrabKind; readonly answer: Answer }[] = [];
+  #waiting: { readonly kind: GrabKind; readonly answer: Answer; readonly sinceMs: number }[] = [];
   #timer: Timer | null = null;
   /** Time until which NO_JOB is delayed, monotonic milliseconds. See `expectJob`. */
   #jobExpectedUntilMs = 0;
@@ -43,7 +43,7 @@ export class GrabQueue {
   }
 
   add(kind: GrabKind, answer: Answer): void {
-    this.#waiting.push({ kind, answer });
+    this.#waiting.push({ kind, answer, sinceMs: this.#deps.clock.monotonicMs() });
     if (this.#waiting.length === 1) this.#worker.nextGrab();
   }
 
@@ -64,16 +64,21 @@ export class GrabQueue {
   }
 
   /**
-   * Called when the queues have no job for the first request. Takes over a job that another worker of this node has not asked for.
-   * Otherwise answers with NO_JOB, at once or after the delay that `expectJob` has started.
+   * Called when the queues have no job for the first request. Takes over a job that another worker of this node has not asked for,
+   * or waits for one that returns to its queue. Otherwise answers with NO_JOB, at once or after the delay that `expectJob` has started.
    */
   noJobYet(mayWait = true): void {
-    const { api, clock, reservations } = this.#deps;
+    const { api, clock, limits, reservations, wakeups } = this.#deps;
+    const { offered } = this.#worker;
     const nowMs = clock.monotonicMs();
-    const other = reservations.oldest(this.#worker.offered);
+    const other = reservations.oldest(offered);
     const mayTakeOver = other !== null && api.featureLevel() >= SINCE.reservationAhead;
-    if (mayTakeOver && nowMs - other.sinceMs >= TAKE_OVER_MS) this.#worker.takeOver(other);
-    else if (mayTakeOver && mayWait) this.#after(TAKE_OVER_MS + 1, () => this.noJobYet(false));
+    const takeOverMs = TAKE_OVER_MS + wakeups.allowanceMs;
+    const isReturning =
+      nowMs - this.#waiting[0]!.sinceMs < limits.grabTimeoutMs && reservations.isReturning(offered);
+    if (mayTakeOver && nowMs - other.sinceMs >= takeOverMs) this.#worker.takeOver(other);
+    else if (mayTakeOver && mayWait) this.#after(takeOverMs + 1, () => this.noJobYet(false));
+    else if (isReturning) this.#after(TAKE_OVER_MS, () => this.noJobYet());
     else if (this.#jobExpectedUntilMs > nowMs) this.answerWithin(this.#jobExpectedUntilMs - nowMs);
     else this.answer(NO_JOB);
   }

@@ -1,13 +1,17 @@
+import { Counts } from '../../base/counts.js';
 import type { Clock, Timer } from '../../base/time/clock.js';
 import type { NodeApi } from '../../node/contract/interface.js';
 import { SINCE } from '../../state/levels.js';
 import { BEGUN_RESERVE_MS, type GearmanLimits, WAKE_GRACE_MS } from './limits.js';
+
+export const NO_GRAB = 'the worker did not send GRAB_JOB in time';
 
 interface ReservationParts {
   readonly api: Pick<NodeApi, 'wakeWorkers' | 'featureLevel'>;
   readonly clock: Clock;
   readonly limits: GearmanLimits;
   readonly reservations: Reservations;
+  readonly wakeups: { readonly allowanceMs: number };
 }
 
 interface ReservedJob {
@@ -24,7 +28,7 @@ export interface Reserver {
   passReserved(session: number): Promise<unknown>;
 }
 
-/** A job that waits for the GRAB_JOB of its worker. After `reserveMs`, the other workers are woken, and the job is released. */
+/** A job that waits for the GRAB_JOB of its worker. After `reserveMs`, other workers are woken, and the job is released. */
 export class Reservation<Job extends ReservedJob = ReservedJob> {
   /** Monotonic milliseconds. */
   readonly sinceMs: number;
@@ -32,7 +36,7 @@ export class Reservation<Job extends ReservedJob = ReservedJob> {
   #timer: Timer;
 
   constructor(
-    { api, clock, limits, reservations }: ReservationParts,
+    { api, clock, limits, reservations, wakeups }: ReservationParts,
     readonly job: Job,
     readonly worker: Reserver,
   ) {
@@ -40,13 +44,16 @@ export class Reservation<Job extends ReservedJob = ReservedJob> {
     this.#all = reservations;
     if (!job.begun) reservations.add(this);
     const waitsLong = job.begun && (worker.isLate || api.featureLevel() < SINCE.undeliveredJobReturns);
-    this.#timer = clock.setTimer(waitsLong ? BEGUN_RESERVE_MS : limits.reserveMs, () => {
-      worker.isLate ||= job.begun;
-      api.wakeWorkers(job.function);
-      this.#timer = clock.setTimer(WAKE_GRACE_MS, () =>
-        worker.releaseReserved('the worker did not send GRAB_JOB in time'),
-      );
-    });
+    this.#timer = clock.setTimer(
+      waitsLong ? BEGUN_RESERVE_MS : limits.reserveMs + wakeups.allowanceMs,
+      () => {
+        worker.isLate ||= job.begun;
+        api.wakeWorkers(job.function);
+        this.#timer = clock.setTimer(WAKE_GRACE_MS + wakeups.allowanceMs, () =>
+          worker.releaseReserved(NO_GRAB),
+        );
+      },
+    );
   }
 
   end(): void {
@@ -59,6 +66,18 @@ export class Reservation<Job extends ReservedJob = ReservedJob> {
 export class Reservations {
   /** Each set is in the order of `sinceMs`, and not empty. */
   readonly #byFunction = new Map<string, Set<Reservation>>();
+  /** For each function, the jobs that were taken from their workers and are not back in their queue yet. */
+  readonly #returning = new Counts();
+
+  /** Counts a job as returning until `applied` resolves. */
+  returning(fn: string, applied: Promise<unknown>): void {
+    this.#returning.add(fn, 1);
+    void applied.then(() => this.#returning.add(fn, -1));
+  }
+
+  isReturning(functions: ReadonlyMap<string, unknown>): boolean {
+    return this.#returning.names().some((fn) => functions.has(fn));
+  }
 
   add(one: Reservation): void {
     const all = this.#byFunction.get(one.job.function);

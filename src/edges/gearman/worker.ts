@@ -11,9 +11,10 @@ import { assignPacket, type GrabKind, type HeldJob, heldJob, type PendingOutcome
 import { LazySession } from './lazy-session.js';
 import { NAMESPACE, UNNAMED_PREFIX, WARNING_BYTES_MAX } from './limits.js';
 import type { Outgoing } from './out-queue.js';
-import { PACKET_TYPE, response } from './packets.js';
-import { Reservation, type Reserver } from './reservations.js';
+import { NO_GRAB, Reservation, type Reserver } from './reservations.js';
+import { NOOP, Sleep } from './sleep.js';
 import type { Upload } from './upload.js';
+import type { WakeableWorker } from './worker-wakeups.js';
 
 /** The parts of a connection that its worker uses. */
 export interface WorkerPort {
@@ -29,7 +30,6 @@ export interface WorkerPort {
 
 /** Number of handles remembered after WORK_EXCEPTION, to ignore the WORK_FAIL that workers then send for the same job. */
 const EXCEPTION_HANDLES_MAX = 64;
-const NOOP = response(PACKET_TYPE.NOOP);
 
 /**
  * Worker behind one connection. Its session cannot be resumed. GRAB_JOB, PRE_SLEEP and each outcome grant credit for one job,
@@ -39,13 +39,13 @@ const NOOP = response(PACKET_TYPE.NOOP);
  *         ▲                                                               │
  *         └────────────── no GRAB_JOB in time: the job is released ───────┘
  *
- * A reserved job still counts as queued. Releasing it costs no attempt and keeps its place in the queue; all workers of its
+ * A reserved job still counts as queued. Releasing it costs no attempt and keeps its place in the queue; other workers of its
  * function are woken (see `WorkerWakeups`). The attempt begins when GRAB_JOB is answered. The answer does not wait for the log
  * entry of that start. If a GRAB_JOB is already waiting when the credit is granted, the assigned job starts at once, without a
  * reservation. If the cluster has applied a credit and assigned no job, none is available. The node then answers GRAB_JOB with
  * NO_JOB without a request to the cluster.
  */
-export class GearmanWorker implements SessionPort, Grabber, Reserver {
+export class GearmanWorker implements SessionPort, Grabber, Reserver, WakeableWorker {
   readonly #deps: Deps;
   readonly #port: WorkerPort;
   /** Run timeout of each function, milliseconds. 0: none. */
@@ -57,8 +57,8 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver {
   #hasCredit = false;
   /** Credits that were sent but are not applied yet. Until then it is unknown whether a job is available. */
   #pendingCredits = 0;
-  /** True after PRE_SLEEP, until the worker is woken or sends GRAB_JOB. */
-  #isAsleep = false;
+  readonly #sleep: Sleep;
+  lastReadMs = 0;
   #reserved: Reservation<HeldJob> | null = null;
   readonly #held = new Map<string, HeldJob>();
   /** Jobs whose large result has arrived completely but is not settled yet, each with the function that reports its end. */
@@ -72,6 +72,7 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver {
   constructor(deps: Deps, port: WorkerPort) {
     this.#deps = deps;
     this.#port = port;
+    this.#sleep = new Sleep(deps, port);
     this.#grabs = new GrabQueue(deps, this);
     this.#session = new LazySession(deps, (error) => this.#refused(error));
   }
@@ -98,6 +99,7 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver {
 
   /** Called after each read: an outcome and a GRAB_JOB that arrived together are sent to the cluster in one call. */
   endOfRead(): void {
+    this.lastReadMs = this.#deps.clock.monotonicMs();
     this.sendFunctions();
     this.#sendOutcomes();
   }
@@ -126,7 +128,7 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver {
   }
 
   grab(kind: GrabKind, answer: Answer): void {
-    this.#isAsleep = false;
+    this.#sleep.grabbed();
     this.sendFunctions();
     this.#grabs.add(kind, answer);
   }
@@ -138,7 +140,7 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver {
       this.#port.send(NOOP);
       return;
     }
-    this.#isAsleep = true;
+    this.#sleep.begin();
     if (this.#hasCredit || this.offered.size === 0 || this.#isDraining) return;
     const total = this.#grant();
     this.#session.whenOpen((session) => session.credit(total));
@@ -156,14 +158,15 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver {
   /** Wakes a sleeping worker because a job reserved for another worker may be released soon. */
   wake(): void {
     this.#grabs.expectJob();
-    if (!this.#isAsleep) return;
-    this.#isAsleep = false;
-    this.#port.send(NOOP);
+    this.#sleep.wake();
   }
 
   /** Withdraws the credit and the reserved job. The worker gets a job only after its next request. */
   withdrawCredit(): void {
-    if (this.#reserved !== null) this.#forget(this.#reserved.job);
+    if (this.#reserved !== null) {
+      this.releaseReserved(NO_GRAB);
+      return;
+    }
     this.#hasCredit = false;
     this.#creditTotal = 0;
     this.#session.reattach(this);
@@ -255,6 +258,7 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver {
   end(): void {
     if (this.#isEnded) return;
     this.#sendOutcomes();
+    this.#deps.wakeups.forget(this);
     this.releaseReserved('the worker disconnected');
     this.#isEnded = true;
     this.#grabs.drop();
@@ -283,10 +287,7 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver {
       if (this.#grabs.count > 0) this.#assign(held);
       else if (this.#reserved === null) this.#reserved = new Reservation(this.#deps, held, this);
       else this.#release(held, 'the worker takes one job at a time');
-      if (this.#isAsleep) {
-        this.#isAsleep = false;
-        this.#port.send(NOOP);
-      }
+      this.#sleep.wake();
     }
   }
 
@@ -310,6 +311,7 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver {
 
   closed(error: GearmeshError | null): void {
     this.#isEnded = true;
+    this.#deps.wakeups.forget(this);
     if (this.#reserved !== null) this.#forget(this.#reserved.job);
     if (error !== null && isAccessError(wireError(error))) this.#port.reject(wireError(error));
     else this.#port.close(error?.message ?? 'the session has ended');
@@ -331,6 +333,7 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver {
 
   #grant(): number {
     this.#hasCredit = true;
+    this.#deps.wakeups.credited(this);
     return ++this.#creditTotal;
   }
 
@@ -397,7 +400,10 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver {
   #release(held: HeldJob, reason: string): void {
     this.#forget(held);
     const { token, jobId } = held;
-    this.#session.current?.settle([{ kind: 'release', token, jobId, reason }], 0).catch(nothing);
+    const applied = this.#session.current
+      ?.settle([{ kind: 'release', token, jobId, reason }], 0)
+      .catch(nothing);
+    if (applied !== undefined) this.#deps.reservations.returning(held.function, applied);
   }
 
   #forget(held: HeldJob): void {

@@ -20,7 +20,7 @@ export function inspectorOf(state: State): Inspector {
 
 function sleepingView(id: number, { namespace, name, node, functions }: Poller): SessionView {
   const specs = functions.map((fn) => ({ name: fn, concurrency: 0, runTimeoutMs: 0 }));
-  const idle = { epoch: 0, incarnation: 0, reserves: false, credit: 0, held: 0 };
+  const idle = { epoch: 0, incarnation: 0, resumable: false, reserves: false, credit: 0, held: 0 };
   return { ...idle, id, namespace, name, node, state: 'attached', functions: specs };
 }
 

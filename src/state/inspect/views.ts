@@ -255,6 +255,7 @@ export function sessionView(session: Session): SessionView {
     incarnation: session.incarnation,
     node: session.node,
     state: session.incarnation === 0 ? 'detached' : 'attached',
+    resumable: session.resumable,
     reserves: session.reserves,
     credit: session.available,
     held: session.held.size,

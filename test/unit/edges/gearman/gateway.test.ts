@@ -494,15 +494,12 @@ describe('a worker', () => {
     gateway.clock.advance(9);
     await raw.send('PRE_SLEEP').expect('NOOP');
     gateway.clock.advance(5);
-    // The worker is attached again, without the job and without credit.
-    expect(gateway.node.calls.at(-1)).toEqual(['attachSession', session.id, String(session.secret), []]);
-    await gateway.node.until(() => gateway.node.sessions.length === 2);
-    const { calls } = gateway.node.sessions[1] as FakeSession;
+    expect(session.calls.slice(1)).toEqual([['settle', ['release 11'], 0]]);
     raw.send('GRAB_JOB');
-    await gateway.node.until(() => calls.length === 1);
+    await gateway.node.until(() => session.calls.length === 3);
     await gateway.clock.walk(100, 100);
     await raw.expect('NO_JOB');
-    expect(calls).toEqual([['settle', [], 1, 'start now']]);
+    expect(session.calls[2]).toEqual(['settle', [], 2, 'start now']);
     raw.send('WORK_COMPLETE', HANDLE, 'r');
     expect(await raw.expect('ERROR')).toMatch(/^JOB_NOT_FOUND\0/);
   });
@@ -546,6 +543,27 @@ describe('a worker', () => {
     expect(node.calls.filter(([name]) => name === 'attachSession')).toHaveLength(1);
     node.ports[2]!.assigned([reservation(12)]);
     await idle.expect('JOB_ASSIGN');
+  });
+
+  it('that was woken gets no NO_JOB while a job returns to its queue', async () => {
+    const gateway = await startGateway();
+    const { node, clock } = gateway;
+    const { raw, session, port } = await sleepingWorker(gateway);
+    let apply = (): void => {};
+    const settle = session.settle.bind(session);
+    session.settle = (outcomes, ...rest) =>
+      outcomes.length === 0
+        ? settle(outcomes, ...rest)
+        : new Promise((resolve) => (apply = () => resolve([])));
+    port.assigned([reservation(11)]);
+    await raw.expect('NOOP');
+    await clock.walk(200, 1);
+    raw.send('GRAB_JOB');
+    await node.until(() => session.calls.length === 2);
+    await clock.walk(200, 1);
+    port.assigned([reservation(12)]);
+    apply();
+    await raw.expect('JOB_ASSIGN');
   });
 
   it.each([
@@ -709,6 +727,7 @@ describe('an administrator', () => {
       incarnation: 1,
       node: 'n2',
       state: 'attached',
+      resumable: true,
       reserves: false,
       credit: 1,
       held: 0,
