@@ -273,6 +273,6 @@ function allowPartialTrustChain(server: TlsServer): void {
 }
 
 /** Node.js has no public way from a TLS socket to the socket that it wraps, and a failed socket has lost its address. */
-function tcpSocketOf(socket: TLSSocket): Socket {
-  return (socket as TLSSocket & { readonly _parent: Socket })._parent;
+export function tcpSocketOf(socket: Socket): Socket {
+  return (socket as Socket & { readonly _parent: Socket | null })._parent ?? socket;
 }

@@ -139,6 +139,7 @@ const NODE_RULES: readonly ((node: NodeFacts, from: Viewpoint) => Found)[] = [
   ({ condition }) =>
     condition === 'draining' && {
       ...CHANGE,
+      diverts: 'all',
       text: 'is stopping or being removed',
       action: 'wait until it serves again or has left, before you stop another node',
     },

@@ -1,5 +1,5 @@
 import type { Log } from '../base/log.js';
-import type { Clock } from '../base/time/clock.js';
+import { type Clock, nextTurn } from '../base/time/clock.js';
 import type { Transport } from '../peer/types.js';
 import type { Engine } from './engine/engine.js';
 
@@ -11,6 +11,12 @@ const LEADERLESS_MS = 2_000;
 const IDLE_WORKERS_MS = 2_000;
 /** Time limit for reporting the node as down, milliseconds. */
 const LEAVE_MS = 1_000;
+/** A node with at most this many workers on streams redirects them together. */
+const FEW_WORKERS = 50;
+/** More workers are redirected at this rate, or as much faster as it takes to end within `SPREAD_SHARE` of the drain time. */
+const REDIRECTS_PER_MS_MIN = 0.05;
+const SPREAD_SHARE = 0.6;
+const REASON = 'the node is stopping';
 /** Interval between two checks of a condition. */
 const CHECK_MS = 20;
 
@@ -35,12 +41,61 @@ export interface NodeDrainParts {
  */
 export class NodeDrain {
   readonly #parts: NodeDrainParts;
+  #thinning: Promise<void> | null = null;
+  /** The part of the drain time that `thinOut` has used, milliseconds. */
+  #usedMs = 0;
+  #running: Promise<void> | null = null;
 
   constructor(parts: NodeDrainParts) {
     this.#parts = parts;
   }
 
-  async run(): Promise<void> {
+  get isCrowded(): boolean {
+    return this.#parts.engine.sessions.ids({ resumable: true }).length > FEW_WORKERS;
+  }
+
+  /**
+   * Redirects all but a few workers, one after the other, so that they do not queue for their handshakes. The node must still serve
+   * and report that it is fit, because the workers would otherwise leave by themselves, all at once.
+   */
+  thinOut(): Promise<void> {
+    this.#thinning ??= this.isCrowded ? this.#thinOut() : Promise.resolve();
+    return this.#thinning;
+  }
+
+  run(): Promise<void> {
+    this.#running ??= this.#run();
+    return this.#running;
+  }
+
+  async #thinOut(): Promise<void> {
+    const { engine, clock, drainMs } = this.#parts;
+    const { sessions, cluster, board } = engine;
+    // The caller may be applying an entry.
+    await nextTurn(clock);
+    engine.startDraining();
+    // These workers cannot take their jobs along, and need the whole drain time for them.
+    sessions.drain(REASON, sessions.ids({ resumable: false }));
+    const workers = sessions.ids({ resumable: true }).slice(FEW_WORKERS);
+    const spreadMs = Math.min(workers.length / REDIRECTS_PER_MS_MIN, drainMs * SPREAD_SHARE);
+    const began = clock.monotonicMs();
+    let sent = 0;
+    await this.#until(spreadMs, () => {
+      this.#usedMs = clock.monotonicMs() - began;
+      const others = cluster.grpcAddresses(
+        cluster.peerNames.filter((name) => board.current(name)?.status.draining === false),
+      );
+      if (others.length === 0 || engine.leaderlessMs > LEADERLESS_MS) return true;
+      // With several addresses, the SDKs up to 0.6.0 would all choose the same one.
+      for (; sent < workers.length * Math.min(1, this.#usedMs / spreadMs); sent++) {
+        sessions.redirect([others[sent % others.length]!], REASON, [workers[sent]!]);
+        sessions.drain(REASON, [workers[sent]!]);
+      }
+      return sent === workers.length;
+    });
+  }
+
+  async #run(): Promise<void> {
     const { engine } = this.#parts;
     engine.startDraining();
     await this.#transferLeadership();
@@ -71,8 +126,8 @@ export class NodeDrain {
     const { engine, transport } = this.#parts;
     const connected = engine.cluster.peerNames.filter((name) => transport.isConnected(name));
     const others = engine.cluster.grpcAddresses(connected);
-    if (others.length > 0) engine.sessions.redirect(others, 'the node is stopping');
-    engine.sessions.drain('the node is stopping');
+    if (others.length > 0) engine.sessions.redirect(others, REASON);
+    engine.sessions.drain(REASON);
   }
 
   async #drain(): Promise<void> {
@@ -84,7 +139,10 @@ export class NodeDrain {
       if (sessions.size === 0) return true;
       return clock.monotonicMs() - began > IDLE_WORKERS_MS && !sessions.holdsJobs;
     };
-    const ended = await this.#until(drainMs, () => finished() || engine.leaderlessMs > LEADERLESS_MS);
+    const ended = await this.#until(
+      drainMs - this.#usedMs,
+      () => finished() || engine.leaderlessMs > LEADERLESS_MS,
+    );
     if (ended && finished()) return;
     log.warn(
       'node.drain_incomplete',
@@ -92,7 +150,7 @@ export class NodeDrain {
         sessions: sessions.size,
         calls: proposals.hasWaitingCallers,
         leaderlessMs: Math.round(engine.leaderlessMs),
-        ms: Math.round(clock.monotonicMs() - began),
+        ms: Math.round(clock.monotonicMs() - began + this.#usedMs),
       },
       ended ? 'no leader is known' : 'the drain timeout has passed',
     );

@@ -65,7 +65,7 @@ export class GearmeshNode extends NodeCalls {
   protected running: Running | null = null;
   #phase: Phase = 'starting';
   #stopping: Promise<void> | null = null;
-  #draining: Promise<void> | null = null;
+  #draining: NodeDrain | null = null;
   /** True once this process has served as a member that was not leaving. */
   #hasServed = false;
   protected isRemoved = false;
@@ -135,6 +135,11 @@ export class GearmeshNode extends NodeCalls {
     this.#work = work().catch((error: unknown) => {
       if (!this.#isStopped()) this.options.onFatal(error as Error);
     });
+  }
+
+  /** The first part of an orderly stop, in which the node still serves. See `NodeDrain.thinOut`. */
+  async thinOut(): Promise<void> {
+    await this.#drain()?.thinOut();
   }
 
   /**
@@ -295,11 +300,10 @@ export class GearmeshNode extends NodeCalls {
       options.clock.defer(() => this.#removed(running));
     } else if (engine.cluster.isLeaving && !this.#hasServed) {
       void engine.leave();
-    } else if (engine.cluster.isLeaving && this.#phase !== 'draining') {
-      this.#phase = 'draining';
+    } else if (engine.cluster.isLeaving && this.#phase !== 'draining' && this.#draining === null) {
       options.log.info('node.leaving');
       options.reached?.('leaving');
-      options.clock.defer(() => void this.#drain());
+      void this.#leave();
     }
   }
 
@@ -347,6 +351,7 @@ export class GearmeshNode extends NodeCalls {
     const { members, configuration } = running.engine.cluster;
     this.#peers.discovery.remember({ clusterId: this.clusterId, members, configuration });
     this.running = null;
+    this.#draining = null;
     this.#stateChanged();
     this.#phase = 'catching-up';
     this.#launch(async () => {
@@ -387,23 +392,29 @@ export class GearmeshNode extends NodeCalls {
 
   async #stop(): Promise<void> {
     this.#phase = 'draining';
-    await this.#drain();
+    await this.#drain()?.run();
     await this.halt();
     await this.#work;
   }
 
-  #drain(): Promise<void> {
-    if (this.running === null || this.isRemoved) return Promise.resolve();
+  /** Begins the drain, unless it has begun. Returns null if the node has nothing to hand over. */
+  #drain(): NodeDrain | null {
+    if (this.running === null || this.isRemoved) return null;
     const { engine, polls } = this.running;
     if (this.#draining === null) this.options.log.info('node.draining');
     const successor = (): string | null => this.bestSuccessor();
-    this.#draining ??= new NodeDrain({
-      ...this.options,
-      engine,
-      successor,
-      endPolls: () => polls.close(),
-    }).run();
+    this.#draining ??= new NodeDrain({ ...this.options, engine, successor, endPolls: () => polls.close() });
     return this.#draining;
+  }
+
+  /** Hands over the work of a member that is being removed. */
+  async #leave(): Promise<void> {
+    const drain = this.#drain();
+    if (drain?.isCrowded) await drain.thinOut();
+    if (this.#isStopped() || this.#draining !== drain) return;
+    this.#phase = 'draining';
+    // Not while an entry is being applied.
+    this.options.clock.defer(() => void this.#drain()?.run());
   }
 
   wakeWorkers(fn: string): void {

@@ -50,6 +50,8 @@ export interface NetworkTransport extends Transport {
   readonly connectedNames: readonly string[];
   /** Tries the port of each named peer, whichever of the two nodes dials. Leaves out unknown names, and changes no connection. */
   checkPeers(names: readonly string[], timeoutMs: number): Promise<PeerCheck[]>;
+  /** True if each address of the peer refuses a new connection, so that its process does not run. */
+  refuses(name: string, timeoutMs: number): Promise<boolean>;
   traffic(): readonly PeerTraffic[];
   /** Number of connections closed because they sent malformed data, or exceeded a limit on size, time or pending handshakes. */
   readonly droppedConnections: number;

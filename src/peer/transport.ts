@@ -242,6 +242,14 @@ export class PeerTransport implements NetworkTransport {
     return false;
   }
 
+  async refuses(name: string, timeoutMs: number): Promise<boolean> {
+    const context = this.#context;
+    const peer = this.#peers.get(name);
+    if (peer === undefined || context === null || this.#closed) return false;
+    const answers = await Promise.all(peer.addresses.map((one) => checkAlive(context, one, timeoutMs)));
+    return answers.every((answer) => answer === 'refused');
+  }
+
   get connectedNames(): readonly string[] {
     return [...this.#links.keys()];
   }

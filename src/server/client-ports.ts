@@ -1,5 +1,4 @@
 import { EventEmitter, once } from 'node:events';
-import { createServer } from 'node:net';
 import type { Stage } from '../node/index.js';
 
 /** The reasons for which a node currently sends its clients elsewhere. */
@@ -74,17 +73,4 @@ export class ClientPorts {
     const all = Promise.all([this.#opening, ...due.map(({ listen }) => listen())]);
     this.#opening = all.then(() => {}, this.#failed);
   }
-}
-
-/**
- * Rejects if this process cannot listen on the address. Ports for clients open late, so without this check a node would not
- * notice an unusable address at its start.
- */
-export async function checkFree({ host, port }: { host: string; port: number }): Promise<void> {
-  if (port === 0) return;
-  const probe = createServer((socket) => socket.destroy());
-  probe.listen(port, host);
-  await once(probe, 'listening');
-  probe.close();
-  await once(probe, 'close');
 }

@@ -1,7 +1,9 @@
 import { readFileSync } from 'node:fs';
-import type { Server } from 'node:net';
+import type { Server, Socket } from 'node:net';
 import type { Log } from '../base/log.js';
 import type { Clock } from '../base/time/clock.js';
+import type { PortLimit, PortUse } from '../base/wire/port-limit.js';
+import { tcpSocketOf } from '../front/tls-listener.js';
 
 /**
  * Smallest number of file descriptors that `reservedFiles` reserves for the node itself. The exception is a very low limit of
@@ -10,6 +12,12 @@ import type { Clock } from '../base/time/clock.js';
 const RESERVE_MIN = 128;
 /** Each listener is guaranteed 1/8 of the total limit of connections. The other listeners cannot use that share. */
 const GUARANTEED_DIVISOR = 8;
+const CLIENT_PORTS = 3;
+/** Each port has one listening socket for every `FILES_PER_SOCKET` descriptors. They come from the reserve. */
+const FILES_PER_SOCKET = 256;
+const SOCKETS_MAX = 32;
+/** A connection beyond the limit lasts for at least this many turns of the event loop, which is enough for a probe. */
+const SPARE_TURNS = 4;
 /** Shortest interval between two log lines about refused connections of a listener, milliseconds. */
 const LOG_MS = 10_000;
 const REMEDY =
@@ -33,12 +41,15 @@ export function reservedFiles(filesMax: number): number {
   return Math.max(Math.ceil(filesMax / 4), Math.min(RESERVE_MIN, Math.floor(filesMax / 2)));
 }
 
-interface Listener {
+interface Listener extends PortUse {
   readonly name: string;
   readonly server: Server;
   /** Limit of this listener alone. */
   readonly max: number;
+  /** Connections within the limit. */
   open: number;
+  /** Connections beyond the limit, oldest first. See `PortUse.hasProbes`. */
+  readonly spare: Set<Socket>;
   refused: number;
   /** Refused connections since the last log line, and the monotonic time of that line, milliseconds. */
   unlogged: number;
@@ -54,17 +65,21 @@ export interface ConnectionLimiterParts {
 
 /**
  * Limits the total number of client connections, so that the node always has file descriptors for its own files. Without a free
- * descriptor, a write would fail and end the node.
+ * descriptor, a write would fail and end the node. At the limit, an idle connection yields to a new one.
  */
 export class ConnectionLimiter {
   readonly #parts: ConnectionLimiterParts;
   readonly #max: number;
+  readonly #guaranteed: number;
+  readonly #sockets: number;
   readonly #listeners: Listener[] = [];
 
   constructor(parts: ConnectionLimiterParts) {
     this.#parts = parts;
-    const { filesMax } = parts;
-    this.#max = filesMax === null ? Number.POSITIVE_INFINITY : filesMax - reservedFiles(filesMax);
+    const files = parts.filesMax ?? Number.POSITIVE_INFINITY;
+    this.#max = parts.filesMax === null ? files : files - reservedFiles(files);
+    this.#guaranteed = Math.max(1, Math.floor(this.#max / GUARANTEED_DIVISOR));
+    this.#sockets = Math.min(SOCKETS_MAX, Math.ceil(files / FILES_PER_SOCKET));
   }
 
   /** Number of connections refused since the start, by listener. */
@@ -79,34 +94,76 @@ export class ConnectionLimiter {
   }
 
   /**
-   * Adds a listener. Must be called before the server listens. The present `server.maxConnections` is the limit of this listener
-   * alone. From then on, this class lowers `maxConnections` while the other listeners have many connections.
+   * See `LimitConnections`. The present `server.maxConnections` is the limit of this listener alone, and its present `connection`
+   * listeners get only admitted connections.
    */
-  limit(name: string, server: Server): void {
+  limit(name: string, server: Server, use: PortUse = {}): PortLimit {
     const max = server.maxConnections;
-    const loggedMs = Number.NEGATIVE_INFINITY;
-    const entry: Listener = { name, server, max, open: 0, refused: 0, unlogged: 0, loggedMs };
+    const counts = { open: 0, refused: 0, unlogged: 0, loggedMs: Number.NEGATIVE_INFINITY };
+    const entry: Listener = { ...use, ...counts, name, server, max, spare: new Set() };
     this.#listeners.push(entry);
-    server.on('connection', (socket) => {
-      entry.open += 1;
-      this.#share();
-      socket.once('close', () => {
-        entry.open -= 1;
-        this.#share();
-      });
+    const listeners = server.rawListeners('connection');
+    server.removeAllListeners('connection').on('connection', (socket) => {
+      if (this.#admit(entry, socket)) for (const listener of listeners) listener.call(server, socket);
     });
     server.on('drop', () => this.#refused(entry));
     this.#share();
+    return {
+      ceiling: Math.min(max, this.#max * (1 - (CLIENT_PORTS - 1) / GUARANTEED_DIVISOR)),
+      sockets: this.#sockets,
+      hasPlace: (served) => entry.spare.size === 0 || this.#tryPromote(entry, tcpSocketOf(served)),
+    };
   }
 
-  #share(): void {
-    const guaranteed = Math.max(1, Math.floor(this.#max / GUARANTEED_DIVISOR));
-    const held = ({ open, max }: Listener): number => Math.max(open, Math.min(max, guaranteed));
-    let free = this.#max;
-    for (const entry of this.#listeners) free -= held(entry);
-    for (const entry of this.#listeners) {
-      entry.server.maxConnections = Math.min(entry.max, held(entry) + Math.max(0, free));
+  #admit(entry: Listener, socket: Socket): boolean {
+    if (this.#tryCount(entry, socket)) return true;
+    if (entry.hasProbes !== true) {
+      this.#refused(entry);
+      socket.destroy();
+      return false;
     }
+    const { spare } = entry;
+    const [oldest] = spare;
+    if (oldest !== undefined && spare.size >= this.#sockets * SPARE_TURNS) {
+      this.#refused(entry);
+      spare.delete(oldest.destroy());
+    }
+    spare.add(socket.once('close', () => spare.delete(socket)));
+    return true;
+  }
+
+  #tryPromote(entry: Listener, socket: Socket): boolean {
+    if (!entry.spare.has(socket)) return true;
+    if (this.#tryCount(entry, socket)) return entry.spare.delete(socket);
+    this.#refused(entry);
+    return false;
+  }
+
+  /** Counts a connection, if the listener has room for it or an idle connection yields. */
+  #tryCount(entry: Listener, socket: Socket): boolean {
+    const mayYield = (other: Listener): boolean =>
+      other === entry || (entry.open < entry.max && other.open > this.#guaranteed);
+    const hasRoom = entry.open < this.#limitOf(entry);
+    if (!hasRoom && !this.#listeners.some((other) => mayYield(other) && other.closeIdle?.())) return false;
+    entry.open += 1;
+    this.#share();
+    socket.once('close', () => {
+      entry.open -= 1;
+      this.#share();
+    });
+    return true;
+  }
+
+  #limitOf(entry: Listener): number {
+    const held = ({ open, max }: Listener): number => Math.max(open, Math.min(max, this.#guaranteed));
+    const free = this.#listeners.reduce((rest, one) => rest - held(one), this.#max);
+    return Math.min(entry.max, held(entry) + Math.max(0, free));
+  }
+
+  /** Node.js drops connections above `maxConnections` before `#admit`, so it leaves room for the spare and the yielding ones. */
+  #share(): void {
+    const margin = this.#sockets * (SPARE_TURNS + 1) + 1;
+    for (const entry of this.#listeners) entry.server.maxConnections = this.#limitOf(entry) + margin;
   }
 
   #refused(entry: Listener): void {
@@ -116,10 +173,10 @@ export class ConnectionLimiter {
     const now = clock.monotonicMs();
     if (now - entry.loggedMs < LOG_MS) return;
     const { name: listener, unlogged: refused, open } = entry;
-    const limit = entry.server.maxConnections;
+    const limit = this.#limitOf(entry);
     const why =
       limit === entry.max
-        ? 'the listener has reached its limit of connections'
+        ? 'the listener has reached its limit of connections: spread the clients over more nodes, or give this node more memory'
         : `too many open files (a part of the limit is reserved for the files of the node): ${REMEDY}`;
     log.warn('process.connections_refused', { listener, refused, open, limit, openFilesMax: filesMax }, why);
     entry.unlogged = 0;

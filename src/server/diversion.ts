@@ -1,5 +1,7 @@
 import type { Log } from '../base/log.js';
 import type { Clock, Timer } from '../base/time/clock.js';
+import type { GearmeshNode } from '../node/index.js';
+import type { NetworkTransport } from '../peer/index.js';
 
 const TICK_MS = 200;
 /** The pause between two rounds is this share of the time for which the node is stranded, within its bounds. */
@@ -10,6 +12,8 @@ const FORCE_AFTER = 4;
 /** A round is spread over this number of ticks, but each tick moves at least `MOVES_MIN` connections. */
 const ROUND_TICKS = 15;
 const MOVES_MIN = 10;
+/** Time for the port of a peer to refuse a connection, milliseconds. */
+const REFUSAL_MS = 1_000;
 
 /** Makes the client of one connection open another. */
 export type Move = () => void;
@@ -83,4 +87,18 @@ export class Diversion {
     this.#nextRoundMs = patienceMs;
     this.#pending = [];
   }
+}
+
+/** False if the other voters cannot have a majority, because too many of them do not run, or are connected and have no leader. */
+export async function othersMayServe(
+  { engine }: Pick<GearmeshNode, 'engine'>,
+  transport: Pick<NetworkTransport, 'refuses'>,
+): Promise<boolean> {
+  if (engine === null || engine.cluster.reachesLeader) return true;
+  const { voterNames, ownName } = engine.cluster;
+  const leaderOf = (name: string): string | undefined => engine.board.current(name)?.status.leader;
+  if (voterNames.some(leaderOf)) return true;
+  const unknown = voterNames.filter((name) => name !== ownName && leaderOf(name) === undefined);
+  const refusals = await Promise.all(unknown.map((name) => transport.refuses(name, REFUSAL_MS)));
+  return refusals.filter((refuses) => !refuses).length * 2 > voterNames.length;
 }

@@ -2,6 +2,7 @@ import type { Gate } from '../access/types.js';
 import type { Log } from '../base/log.js';
 import type { Random } from '../base/random.js';
 import type { Clock } from '../base/time/clock.js';
+import { checkFree } from '../base/wire/listen.js';
 import { type ServerConfig, showAddress } from '../config/index.js';
 import { createGearmanServer, type GearmanServer } from '../edges/gearman/index.js';
 import { createGrpcServer } from '../edges/grpc/index.js';
@@ -13,13 +14,14 @@ import { type GearmeshNode, type NodeObserver, startNode } from '../node/index.j
 import { createMetrics, type LimitReading, type NodeMetrics } from '../obs/index.js';
 import { createTransport, DEFAULT_PEER_LIMITS, type NetworkTransport } from '../peer/index.js';
 import type { Disk } from '../storage/index.js';
-import { ClientPorts, checkFree } from './client-ports.js';
+import { ClientPorts } from './client-ports.js';
 import { ConnectionLimiter, reservedFiles } from './connection-limiter.js';
 import { startDashboard, withStartTimes } from './dashboard.js';
 import { Recent, startDiagnosis } from './diagnosis.js';
-import { Diversion } from './diversion.js';
+import { Diversion, othersMayServe } from './diversion.js';
 import { rolloutObstacle } from './kubernetes/safe-stop.js';
 import type { StatefulSet } from './kubernetes/stateful-set.js';
+import { httpConnectionsMax } from './memory/memory-plan.js';
 import { metricsSource } from './metrics-source.js';
 import { peerTimes } from './peer-times.js';
 import { openSecurity } from './security.js';
@@ -87,8 +89,9 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
   const ports = new ClientPorts(deps.onFatal);
   const opened: (() => Promise<void>)[] = [];
   try {
+    // These ports open late, and an unusable address must end the start.
     for (const address of [values['listen-grpc'], values['listen-gearman']]) {
-      if (address !== null) await checkFree(address);
+      if (address !== null && address.port !== 0) await checkFree(address.host, address.port);
     }
     const starts = new StartTimes();
     const recent = new Recent();
@@ -134,7 +137,8 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
       gate,
       front: front.http,
       listen: values['listen-http'],
-      limitConnections: (server) => connections.limit('http', server),
+      limitConnections: (server, use) => connections.limit('http', server, use),
+      limits: { connectionsMax: httpConnectionsMax(deps.memoryLimitBytes) },
       log,
       metrics,
       clock,
@@ -147,7 +151,7 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
       diagnose,
       front: front.grpc,
       listen: showAddress(values['listen-grpc']),
-      limitConnections: (server) => connections.limit('grpc', server),
+      limitConnections: (server, use) => connections.limit('grpc', server, use),
       log,
       metrics,
       clock,
@@ -171,7 +175,11 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
       patienceMs: Math.max(values['redirect-ms'], 3 * values['election-timeout-ms']),
       isStranded: () => node.isStranded,
       moves: (isForced) => [...grpc.moves(isForced), ...http.moves()],
-      forced: (isStranded) => ports.divert({ isStranded }),
+      forced: async (isForced) => {
+        // Gearman's libraries fail when their connection closes, so it stays open unless another node may serve.
+        const isWorthIt = isForced && values['node-sick-ms'] !== 0 && (await othersMayServe(node, transport));
+        ports.divert({ isStranded: isWorthIt && node.isStranded });
+      },
     });
     void ports.when('leaving').then(() => gearman?.drain());
     let closing: Promise<void> | null = null;
@@ -179,8 +187,10 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
     const closePorts = async (between?: () => Promise<void>): Promise<void> => {
       diversion.stop();
       await ports.stop();
-      await grpc.drain('the node is stopping');
+      grpc.closePort('the node is stopping');
       gearman?.drain();
+      await node.thinOut();
+      await grpc.drain();
       await between?.();
       await gearman?.close();
       await grpc.close();

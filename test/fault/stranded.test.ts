@@ -10,7 +10,7 @@ import { Worker } from '../../src/worker/index.js';
 import { RawGearman } from '../support/gearman.js';
 import { PlainHttp } from '../support/plain-http.js';
 import { rawCall, refusal } from '../support/raw.js';
-import { type RealNode, until, WAIT_MS } from '../support/real-cluster.js';
+import { RealCluster, type RealNode, until, WAIT_MS } from '../support/real-cluster.js';
 import { prepareSplitCluster, type SplitCluster } from '../support/split-cluster.js';
 
 /** Connects again as soon as the node asks for it, as a client behind one address does. Counts the connections of each edge. */
@@ -51,8 +51,9 @@ describe('connections of a node', () => {
   beforeAll(async () => {
     split = await prepareSplitCluster({ flags: ['--redirect-ms', '2000'] });
     // Only the first node reports its fitness, which it does if it can fall sick within 2 s.
-    for (const node of split.cluster.nodes)
-      node.flags = [...node.flags, '--node-sick-ms', node.name === 'n1' ? '1900' : '0'];
+    split.cluster.nodes.forEach((node, i) => {
+      node.flags = [...node.flags, '--node-sick-ms', ['1900', '60000', '0'][i]!];
+    });
     await split.cluster.launch();
   });
   afterAll(() => split.cluster.remove());
@@ -71,7 +72,7 @@ describe('connections of a node', () => {
 
   it('leave in a few rounds while all nodes are cut off, unless they get reports of fitness', async () => {
     const { cluster } = split;
-    const [reporting, node] = cluster.nodes as [RealNode, RealNode];
+    const [reporting, node, neverSick] = cluster.nodes as [RealNode, RealNode, RealNode];
     const client = cluster.client({ only: node.name });
     const worker = new Worker({ endpoints: [node.grpc] }).handle('afterwards', () => {});
     const gearmanClient = await RawGearman.open(node.gearman);
@@ -82,6 +83,7 @@ describe('connections of a node', () => {
     const watch = WatchJobRequest.fromPartial({ jobId });
     const watched = refusal(rawCall(node.grpc, JobServiceService.watchJob, watch, WAIT_MS));
     await gearmanWorker.send('CAN_DO', 'none').send('GRAB_JOB').expect('NO_JOB');
+    const kept = await RawGearman.open(neverSick.gearman);
     const counts = keepConnected(node);
     const atReporting = keepConnected(reporting);
     const informed = connect(`http://${reporting.grpc}`).on('error', () => {});
@@ -111,6 +113,12 @@ describe('connections of a node', () => {
     expect(Math.max(counts.grpc, counts.http)).toBeLessThanOrEqual(1 + rounds);
     expect(strandings(node)).toBe(before.strandings + 1);
 
+    expect(strandings(neverSick)).toBeGreaterThan(0);
+    await kept
+      .send('ECHO_REQ', 'open')
+      .expect('ECHO_RES')
+      .finally(() => kept.end());
+
     for (const heal of heals) heal();
     await client.run('afterwards', '').result;
     await until(WAIT_MS, async () => {
@@ -120,4 +128,19 @@ describe('connections of a node', () => {
       );
     });
   });
+});
+
+it('a node keeps its Gearman connections while it can see that too few other nodes run', async () => {
+  const cluster = await RealCluster.start({ flags: ['--redirect-ms', '1200', '--node-sick-ms', '60000'] });
+  onTestFinished(() => cluster.remove());
+  const [node, dead, frozen] = cluster.nodes as [RealNode, RealNode, RealNode];
+  const gearman = await RawGearman.open(node.gearman);
+  const counts = keepConnected(node);
+  frozen.signal('SIGSTOP');
+  await dead.end('SIGKILL');
+  // The fourth round is the first that ends connections.
+  await until(WAIT_MS, () => counts.grpc >= 7);
+  await gearman.send('ECHO_REQ', 'open').expect('ECHO_RES');
+  (await RawGearman.open(node.gearman)).end();
+  gearman.end();
 });

@@ -1,4 +1,5 @@
-import { connect } from 'node:net';
+import { connect, type Server } from 'node:net';
+import type { LimitConnections } from '../../src/base/wire/port-limit.js';
 
 /** Resolves with true if a server accepts connections at this port of 127.0.0.1. */
 export function isListening(port: number): Promise<boolean> {
@@ -11,4 +12,12 @@ export function isListening(port: number): Promise<boolean> {
     socket.on('connect', () => finish(true));
     socket.on('error', () => finish(false));
   });
+}
+
+/** A value for the option `limitConnections` of an edge that sets no limit, and passes the server of the edge to the test. */
+export function seeServer(see: (server: Server) => unknown): LimitConnections {
+  return (server) => {
+    see(server);
+    return { ceiling: server.maxConnections, sockets: 1, hasPlace: () => true };
+  };
 }

@@ -1,8 +1,10 @@
-import { createServer, type Server, type Socket } from 'node:net';
+import { createServer, type Socket } from 'node:net';
 import type { Gate } from '../../access/types.js';
 import { Budget } from '../../base/budget.js';
 import type { Log } from '../../base/log.js';
 import { type Clock, nextTurn } from '../../base/time/clock.js';
+import { listen } from '../../base/wire/listen.js';
+import type { LimitConnections } from '../../base/wire/port-limit.js';
 import type { FrontPort } from '../../front/types.js';
 import type { NodeApi } from '../../node/contract/interface.js';
 import { Connection } from './connection.js';
@@ -24,8 +26,7 @@ export interface GearmanServerOptions {
   readonly clock: Clock;
   readonly metrics?: GearmanMetrics;
   readonly limits?: Partial<GearmanLimits>;
-  /** Limits and counts the connections of this server together with those of other servers. */
-  readonly limitConnections?: (server: Server) => void;
+  readonly limitConnections?: LimitConnections;
   /** Maximum number of attempts of a job. Only a lost worker or a timeout causes a further attempt. 0: no limit. */
   readonly jobRetries?: number;
   /** True if all clients get WORK_EXCEPTION packets, even if they have not requested the option `exceptions`. */
@@ -75,11 +76,11 @@ export function createGearmanServer(options: GearmanServerOptions): GearmanServe
     bodies: new Budget(limits.bodiesBytesMax),
     writes: new TurnWrites(clock),
     reservations: new Reservations(),
+    wakeups: new WorkerWakeups(clock),
     connections: () => connections,
     reports: new ProgressReports(),
   };
-  const wakeups = new WorkerWakeups(clock, () => connections);
-  api.onWakeWorkers((fn) => wakeups.wakeAll(fn));
+  api.onWakeWorkers((fn) => shared.wakeups.missed(fn));
   let lastNumber = 0;
   const accept = (socket: Socket): void => {
     const caller = gate.connect('gearman', front.remoteOf(socket)).caller();
@@ -96,7 +97,8 @@ export function createGearmanServer(options: GearmanServerOptions): GearmanServe
   );
   server.maxConnections = limits.connectionsMax;
   front.attach(server);
-  options.limitConnections?.(server);
+  // No connection yields, because Gearman's libraries fail when an idle one was closed.
+  const limit = options.limitConnections?.(server);
   // Each `divert` adds a listener for `close`, which stays while a connection is open.
   server.setMaxListeners(0);
   /** Resolves once the listener and all of its connections are closed. */
@@ -116,18 +118,10 @@ export function createGearmanServer(options: GearmanServerOptions): GearmanServe
     get connections() {
       return connections.size;
     },
-    listen() {
-      return new Promise((resolve, reject) => {
-        server.once('error', reject);
-        server.listen(port, options.host, () => {
-          server.off('error', reject);
-          server.off('error', logFailure).on('error', logFailure);
-          const address = server.address();
-          if (typeof address === 'object' && address !== null) port = address.port;
-          log.info('gearman.listening', { address: `${options.host}:${port}` });
-          resolve();
-        });
-      });
+    async listen() {
+      port = await listen(server.off('error', logFailure), options.host, port, limit?.sockets);
+      server.on('error', logFailure);
+      log.info('gearman.listening', { address: `${options.host}:${port}` });
     },
     drain,
     async divert(diverts) {

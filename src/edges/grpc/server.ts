@@ -80,12 +80,14 @@ export interface GrpcServer {
    * otherwise wait for ever. Leaves out clients that get reports of fitness: they move by themselves, and only to a better node.
    */
   moves(isForced: boolean): (() => void)[];
+  /** Stops accepting connections. Those that are open are served as before. */
+  closePort(reason: string): void;
   /**
    * Closes the port and asks all clients to use other connections. Then ends the calls that only watch, and reports NOT_SERVING.
    * Resolves when no further calls can arrive, so that none has to be rejected. Other running calls continue. Work streams stay
    * open until the node redirects them.
    */
-  drain(reason: string): Promise<void>;
+  drain(): Promise<void>;
   /** Waits up to `graceMs` (default 0) for running calls, then aborts them and closes all connections. */
   close(graceMs?: number): Promise<void>;
 }
@@ -144,6 +146,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
     log: deps.log,
     limits,
     limitConnections: options.limitConnections,
+    closeIdle: () => connections.closeIdle(),
     serve: (socket, isWebSocket, onReady) => (isWebSocket ? webSockets : connections).serve(socket, onReady),
   });
 
@@ -161,8 +164,11 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
     },
     divert: (diverts) => connections.divert(diverts),
     moves: (isForced) => [...connections.moves(isForced), ...(isForced ? webSockets.moves() : [])],
-    async drain(reason) {
+    closePort(reason) {
       options.log.info('grpc.closed', { reason });
+      listener.close();
+    },
+    async drain() {
       listener.close();
       await connections.retire();
       draining.abort();

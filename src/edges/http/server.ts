@@ -3,11 +3,13 @@ import type { AddressInfo, Socket } from 'node:net';
 import type { Gate } from '../../access/types.js';
 import type { Log } from '../../base/log.js';
 import type { Clock } from '../../base/time/clock.js';
+import { listen } from '../../base/wire/listen.js';
+import { IdleConnections, type LimitConnections, type PortLimit } from '../../base/wire/port-limit.js';
 import type { FrontPort } from '../../front/types.js';
 import type { NodeApi } from '../../node/contract/interface.js';
 import type { Permission } from '../../node/contract/permissions.js';
 import { ANONYMOUS } from '../../state/access/types.js';
-import { GearmeshError } from '../../state/errors.js';
+import { type ErrorCode, GearmeshError } from '../../state/errors.js';
 import { type Answer, textAnswer } from './answer.js';
 import { BrowserChecks, type HttpNames } from './browser.js';
 import { type LiveSocketParts, liveSockets } from './live-sockets.js';
@@ -15,7 +17,7 @@ import { PAGE_FILES, PageFiles } from './page-files.js';
 import { Probes, type ReadinessObstacle, type Verdict } from './probes.js';
 import { RequestAccess, TLS_REQUIRED } from './request-access.js';
 import { HttpRequest, hasBody, normalizeTarget, pathOf, refuseUpgrade } from './upgrades.js';
-import { PlainApi, type PlainMetrics, sendError } from './v1/index.js';
+import { PlainApi, type PlainMetrics, sendError, waitingCallsMax } from './v1/index.js';
 
 export interface HttpOptions {
   /** The node without access checks, for the probes only. */
@@ -35,8 +37,7 @@ export interface HttpOptions {
   readonly listen: { readonly host: string; readonly port: number };
   readonly log: Log;
   readonly limits?: Partial<HttpLimits>;
-  /** Limits and counts the connections of this server together with those of other servers. */
-  readonly limitConnections?: (server: Server) => void;
+  readonly limitConnections?: LimitConnections;
 }
 
 /** Limits that protect the server from slow and hostile clients. */
@@ -93,6 +94,7 @@ interface Route {
 }
 
 const METHODS = 'GET, HEAD';
+const NO_PLACE = 'this node has reached its limit of connections: retry, or use another node';
 const NO_UPGRADE = textAnswer(
   400,
   '/live is a WebSocket: a proxy must pass on the headers Upgrade and Connection\n',
@@ -112,6 +114,8 @@ class NodeHttpServer implements HttpServer {
   readonly #plainApi: PlainApi;
   readonly #routes: Map<string, Route>;
   readonly #server: Server;
+  readonly #limit: PortLimit | undefined;
+  readonly #idle: IdleConnections<Socket>;
   readonly #unanswered = new WeakMap<Socket, number>();
   /** Last rendering of the metrics. `atMs` is the time of its completion, Infinity while it is running. */
   #rendered: { readonly text: Promise<string>; atMs: number } | null = null;
@@ -128,13 +132,7 @@ class NodeHttpServer implements HttpServer {
       options.front,
       options.isOpen === true,
     );
-    this.#plainApi = new PlainApi({
-      isSick: () => options.api.sickness !== '',
-      access: this.#access,
-      clock: options.clock,
-      log: options.log,
-      metrics: options.metrics,
-    });
+    this.#idle = new IdleConnections(options.clock);
     this.#routes = new Map<string, Route>([
       [
         '/metrics',
@@ -160,8 +158,20 @@ class NodeHttpServer implements HttpServer {
     this.#server.on('checkContinue', (request, response) => this.#receive(request, response));
     if (options.dashboard) this.#addDashboard(options.dashboard);
     this.#server.maxConnections = limits.connectionsMax;
+    this.#server.on('connection', (socket) => socket.once('close', () => this.#idle.delete(socket)));
     options.front.attach(this.#server);
-    options.limitConnections?.(this.#server);
+    this.#limit = options.limitConnections?.(this.#server, {
+      hasProbes: true,
+      closeIdle: () => this.#idle.closeOldest((socket) => socket.destroy()),
+    });
+    this.#plainApi = new PlainApi({
+      isSick: () => options.api.sickness !== '',
+      access: this.#access,
+      clock: options.clock,
+      log: options.log,
+      metrics: options.metrics,
+      limits: { waitingCallsMax: waitingCallsMax(this.#limit?.ceiling ?? limits.connectionsMax) },
+    });
     this.#server.setTimeout(limits.idleTimeoutMs, (socket) => socket.destroy());
   }
 
@@ -170,17 +180,11 @@ class NodeHttpServer implements HttpServer {
     return address === null ? 0 : (address as AddressInfo).port;
   }
 
-  listen(): Promise<void> {
+  async listen(): Promise<void> {
     const { host, port } = this.#options.listen;
-    return new Promise((resolve, reject) => {
-      this.#server.once('error', reject);
-      this.#server.listen(port, host, () => {
-        this.#server.off('error', reject);
-        this.#server.on('error', (error) => this.#options.log.error('http.listener_failed', { err: error }));
-        this.#probes.startPolling();
-        resolve();
-      });
-    });
+    await listen(this.#server, host, port, this.#limit?.sockets);
+    this.#server.on('error', (error) => this.#options.log.error('http.listener_failed', { err: error }));
+    this.#probes.startPolling();
   }
 
   moves(): (() => void)[] {
@@ -230,6 +234,7 @@ class NodeHttpServer implements HttpServer {
       answer: async (request) => refusal(request, null) ?? NO_UPGRADE,
     });
     this.#server.on('upgrade', (request, socket, head) => {
+      this.#idle.delete(request.socket);
       const answer = normalizeTarget(request) ?? refusal(request, browser.originProblem(request));
       if (answer === null) accept(request, head);
       else refuseUpgrade(request, answer);
@@ -249,12 +254,13 @@ class NodeHttpServer implements HttpServer {
   }
 
   async #callApi(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const reject = (code: ErrorCode, message: string): void =>
+      sendError(response.setHeader('connection', 'close'), new GearmeshError(code, { message }));
+    if (this.#limit?.hasPlace(request.socket) === false) return reject('LIMIT_REACHED', NO_PLACE);
     let message = this.#browser.anonymousProblem(request, this.#options.gate.mode);
     if (message !== null && !(await this.#passesAnonymously(request))) message = null;
     message ??= this.#browser.originProblem(request);
-    if (message === null) return this.#plainApi.handle(request, response);
-    response.setHeader('connection', 'close');
-    sendError(response, new GearmeshError('PERMISSION_DENIED', { message }));
+    return message === null ? this.#plainApi.handle(request, response) : reject('PERMISSION_DENIED', message);
   }
 
   /** False if the request proves an identity, or if access control will reject it anyway. */
@@ -276,11 +282,15 @@ class NodeHttpServer implements HttpServer {
    * up, not while requests wait for their authentication.
    */
   #tryCount(socket: Socket, response: ServerResponse): boolean {
-    if (this.#options.gate.mode === 'off') return true;
     const count = this.#unanswered.get(socket) ?? 0;
-    if (count >= this.#limits.unansweredMax) return false;
+    if (count >= this.#limits.unansweredMax && this.#options.gate.mode !== 'off') return false;
     this.#unanswered.set(socket, count + 1);
-    response.once('finish', () => this.#unanswered.set(socket, this.#unanswered.get(socket)! - 1));
+    this.#idle.delete(socket);
+    response.on('finish', () => {
+      const left = this.#unanswered.get(socket)! - 1;
+      this.#unanswered.set(socket, left);
+      if (left === 0 && !socket.destroyed) this.#idle.add(socket);
+    });
     return true;
   }
 

@@ -115,18 +115,28 @@ export class Sessions {
     this.#local.get(id)?.acknowledge(0);
   }
 
-  drain(reason: string): void {
-    for (const session of this.#local.values()) {
+  /** Returns the ids of the sessions that can continue at another node, or of those that cannot. */
+  ids({ resumable }: { readonly resumable: boolean }): number[] {
+    return [...this.#local.keys()].filter((id) => this.#parts.core.session(id)?.resumable === resumable);
+  }
+
+  /** Asks the workers of these sessions to take no further jobs from this node. */
+  drain(reason: string, ids: Iterable<number> = this.#local.keys()): void {
+    for (const session of this.#sessionsOf(ids)) {
       session.prepareToLeave();
       session.port.drain(reason);
     }
   }
 
-  redirect(endpoints: readonly string[], reason: string): void {
-    for (const session of this.#local.values()) {
+  redirect(endpoints: readonly string[], reason: string, ids: Iterable<number> = this.#local.keys()): void {
+    for (const session of this.#sessionsOf(ids)) {
       session.prepareToLeave();
       session.port.redirect(endpoints, reason);
     }
+  }
+
+  #sessionsOf(ids: Iterable<number>): LocalSession[] {
+    return [...ids].flatMap((id) => this.#local.get(id) ?? []);
   }
 
   /** Redirects up to `count` more workers, each after its own delay. Skips a worker if `stillWanted` is false after the delay. */

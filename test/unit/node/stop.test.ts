@@ -176,6 +176,79 @@ describe('nodes that are stopped', () => {
     expect(await result(cluster, stopping)).toBeLessThan(DRAIN_MS / 2 + 1_000);
   });
 
+  /** Opens sessions whose workers record their first redirect, and never leave. */
+  async function crowd(cluster: SimCluster, at: SimNode, count: number, resumable = true) {
+    const asked: { ms: number; endpoints: readonly string[]; isFit: boolean }[] = [];
+    const opening = Array.from({ length: count }, () => {
+      let isAsked = false;
+      const ask = (endpoints: readonly string[]): void => {
+        if (!isAsked) asked.push({ ms: cluster.world.now, endpoints, isFit: at.node!.isFit });
+        isAsked = true;
+      };
+      const port = {
+        assigned() {},
+        leasesLost() {},
+        cancelRequested() {},
+        closed() {},
+        redirect: ask,
+        drain: () => ask([]),
+      };
+      const functions = [{ name: 'other', concurrency: 0, runTimeoutMs: 0 }];
+      return at.node!.openSession({ namespace: 'default', name: 'w', functions, resumable, credit: 1 }, port);
+    });
+    await result(cluster, Promise.all(opening));
+    return asked;
+  }
+
+  /** Stops a node as the server does. Returns the duration. */
+  async function stopServer({ world }: SimCluster, node: SimNode): Promise<number> {
+    const began = world.now;
+    await node.node!.thinOut();
+    await node.stop();
+    return world.now - began;
+  }
+
+  it.each([
+    [50, 0],
+    [150, 2_000],
+    [1_250, 12_000],
+  ])('spread the redirects of %i workers over %i ms and both other nodes', async (count, spreadMs) => {
+    const cluster = await formed(2);
+    const node = cluster.nodes.find((one) => one !== cluster.leader)!;
+    const asked = await crowd(cluster, node, count);
+    const bound = await crowd(cluster, node, 1, false);
+    const began = cluster.world.now;
+    await result(cluster, stopServer(cluster, node));
+    expect(asked).toHaveLength(count);
+    expect(asked.at(-1)!.ms - began).toBeGreaterThan(spreadMs - 1);
+    expect(asked.at(-1)!.ms - began).toBeLessThan(spreadMs + 100);
+    expect(bound[0]!.ms - began).toBeLessThan(100);
+    const spread = asked.slice(0, -50);
+    expect(spread.filter(({ isFit }) => !isFit)).toEqual([]);
+    // No second has more than 105 of them.
+    expect(spread.filter(({ ms }, i) => ms - (spread[i - 105]?.ms ?? -Infinity) < 1_000)).toEqual([]);
+    const likeFirst = spread.filter(({ endpoints }) => endpoints.join() === spread[0]!.endpoints.join());
+    expect(likeFirst).toHaveLength(spread.length / 2);
+  });
+
+  it('count the time of the redirects as drain time', async () => {
+    const cluster = await formed(2);
+    const [node] = cluster.nodes;
+    await crowd(cluster, node!, 500);
+    await busy(cluster, node!);
+    expect(await result(cluster, stopServer(cluster, node!))).toBeLessThan(DRAIN_MS + 1_000);
+  });
+
+  it('spread no redirects if the whole cluster is stopped', async () => {
+    const cluster = await formed(2);
+    for (const node of cluster.nodes) await crowd(cluster, node, 600);
+    const durations = await result(
+      cluster,
+      Promise.all(cluster.nodes.map((node) => stopServer(cluster, node))),
+    );
+    expect(Math.max(...durations)).toBeLessThan(SOON_MS);
+  });
+
   it('do not wait for a worker without a job', async () => {
     const cluster = await formed(2);
     const [node] = cluster.nodes;

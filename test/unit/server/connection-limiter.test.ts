@@ -30,16 +30,20 @@ describe('client connections', () => {
     await Promise.all(servers.splice(0).map((server) => new Promise((resolve) => server.close(resolve))));
   });
 
-  async function listener(name: string, most = 50_000): Promise<Server> {
-    const server = createServer((socket) => socket.on('error', () => {}));
+  /** `idle`: the number of its connections that may yield. */
+  async function listener(name: string, most = 50_000, { idle = 0, hasProbes = false } = {}) {
+    const served: Socket[] = [];
+    const server = createServer((socket) => served.push(socket.on('error', () => {})));
     server.maxConnections = most;
-    connections.limit(name, server);
-    server.on('connection', () => server.emit('answered', true));
+    let yielded = 0;
+    const closeIdle = (): boolean => yielded < idle && served[yielded++]!.destroy().destroyed;
+    const { hasPlace } = connections.limit(name, server, { closeIdle, hasProbes });
+    server.on('connection', (socket) => server.emit('answered', !socket.destroyed));
     server.on('drop', () => server.emit('answered', false));
     servers.push(server);
     server.listen(0, '127.0.0.1');
     await once(server, 'listening');
-    return server;
+    return Object.assign(server, { served, hasPlace });
   }
 
   /** Opens `count` connections. Returns how many of them were accepted. */
@@ -74,9 +78,26 @@ describe('client connections', () => {
     const closed = once(sockets[0]!, 'close');
     sockets[0]!.destroy();
     await closed;
-    await new Promise((resolve) => one.getConnections(resolve));
-    while (other.maxConnections === 8) await new Promise(setImmediate);
+    while (connections.usage.connections === 56) await new Promise(setImmediate);
     expect(await open(other, 12)).toBe(9);
+  });
+
+  it('that are idle yield to new ones, but to those of another listener only above their guaranteed share', async () => {
+    const [idle, other] = [await listener('idle', 50_000, { idle: Infinity }), await listener('other')];
+    expect(await open(idle, 70)).toBe(70);
+    expect(connections.refused[0]!.count).toBe(0);
+    expect(await open(other, 70)).toBe(56);
+    expect(idle.served.filter(({ destroyed }) => !destroyed)).toHaveLength(8);
+  });
+
+  it('beyond the limit are accepted for probes, and get a place as soon as there is one', async () => {
+    const http = await listener('http', 10, { hasProbes: true });
+    expect(await open(http, 20)).toBe(20);
+    const kept = http.served.filter(({ destroyed }) => !destroyed);
+    expect(kept).toEqual([...http.served.slice(0, 10), ...http.served.slice(-4)]);
+    expect(kept.map(http.hasPlace)).toEqual([...Array(10).fill(true), ...Array(4).fill(false)]);
+    await once(kept[0]!.destroy(), 'close');
+    expect(kept.slice(-2).map(http.hasPlace)).toEqual([true, false]);
   });
 
   it('that are refused cause at most one log line per 10 s, which names the limit and a remedy', async () => {

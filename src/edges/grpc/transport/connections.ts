@@ -10,6 +10,7 @@ import { QueueServiceService } from '../../../../proto/gen/gearmesh/v1/queue.js'
 import { WorkerServiceService } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import type { Clock, Timer } from '../../../base/time/clock.js';
 import { systemClock } from '../../../base/time/system-clock.js';
+import { IdleConnections } from '../../../base/wire/port-limit.js';
 import { OFFER } from '../../../base/wire/stream-protocol.js';
 import type { ApiMetrics } from '../../api/deps.js';
 import type { ApiLimits } from '../../api/limits.js';
@@ -79,6 +80,7 @@ export class Connections {
   readonly #injector: ConnectionInjector;
   readonly #windows: UploadWindows;
   readonly #all = new Map<Http2Session, Connection>();
+  readonly #idle: IdleConnections<Http2Session>;
   /** Socket that is being passed to grpc-js, which creates the HTTP/2 session within the same call. */
   #accepting: { readonly socket: Socket; readonly onReady: () => void } | null = null;
   #idleTimer: Timer;
@@ -89,6 +91,7 @@ export class Connections {
     this.#clock = clock;
     this.#limits = limits;
     this.#metrics = metrics;
+    this.#idle = new IdleConnections(clock);
     this.#windows = new UploadWindows(limits);
     this.#injector = server.createConnectionInjector(ServerCredentials.createInsecure());
     const http2 = http2ServerOf(server);
@@ -151,6 +154,11 @@ export class Connections {
     this.#closeAll();
     // Calls that arrived together with the answer to the last ping reach their handlers in this turn.
     await new Promise<void>((resolve) => this.#clock.defer(resolve));
+  }
+
+  /** See `PortUse.closeIdle`. The client gets GOAWAY, and its library connects again for its next call. */
+  closeIdle(): boolean {
+    return this.#idle.closeOldest((session) => session.destroy());
   }
 
   /** While true, each connection is closed for new calls, a new one after its first call. Running calls continue. */
@@ -223,12 +231,14 @@ export class Connections {
     keepAlive(session, socket, systemClock, this.#limits, () => connection.open.work > 0);
     session.once('localSettings', () => {
       connection.isReady = true;
+      if (connection.flow.calls === 0) this.#idle.add(session);
       onReady();
     });
     // A call is counted before grpc-js gets it, and thus before `callAdmitted`.
     session.prependListener('stream', (stream: ServerHttp2Stream) => this.#callOpened(connection, stream));
     session.once('close', () => {
       this.#all.delete(session);
+      this.#idle.delete(session);
       if (this.#all.size === 0) this.#onEmpty?.();
     });
   }
@@ -236,8 +246,13 @@ export class Connections {
   #callOpened(connection: Connection, stream: ServerHttp2Stream): void {
     connection.hadCalls = true;
     if (this.#diverts) this.#clock.defer(() => void retire(connection));
-    this.#windows.callBegan(connection.flow);
-    stream.once('close', () => this.#windows.callEnded(connection.flow));
+    const { flow, session } = connection;
+    this.#windows.callBegan(flow);
+    this.#idle.delete(session);
+    stream.once('close', () => {
+      this.#windows.callEnded(flow);
+      if (flow.calls === 0 && !session.destroyed) this.#idle.add(session);
+    });
   }
 
   #scheduleIdleCheck(): Timer {

@@ -1,6 +1,8 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import type { Log } from '../../../base/log.js';
 import type { Clock, Timer } from '../../../base/time/clock.js';
+import { listen } from '../../../base/wire/listen.js';
+import type { LimitConnections, PortLimit, PortUse } from '../../../base/wire/port-limit.js';
 import type { FrontPort } from '../../../front/types.js';
 import type { ApiLimits } from '../../api/limits.js';
 import { readOpening } from './opening.js';
@@ -13,8 +15,8 @@ export interface ListenerParts {
   readonly clock: Clock;
   readonly log: Log;
   readonly limits: ApiLimits;
-  /** Adds this server to the common limit and count of the connections of all ports. */
-  readonly limitConnections: ((server: Server) => void) | undefined;
+  readonly limitConnections: LimitConnections | undefined;
+  readonly closeIdle?: PortUse['closeIdle'];
   /** Serves a connection. Calls `onReady` once the client has completed its handshake. */
   readonly serve: (socket: Socket, isWebSocket: boolean, onReady: () => void) => void;
 }
@@ -30,6 +32,7 @@ export interface ListenerParts {
 export class Listener {
   readonly #parts: ListenerParts;
   readonly #server: Server;
+  readonly #limit: PortLimit | undefined;
   /** Connections that are still in the handshake, oldest first, each with its timeout. */
   readonly #handshakes = new Map<Socket, Timer>();
   /** Those of them whose transport is not known yet. */
@@ -44,21 +47,14 @@ export class Listener {
     this.#server.maxConnections = parts.limits.connectionsMax;
     // In this order, the limit also counts connections that are in the TLS handshake.
     parts.front.attach(this.#server);
-    parts.limitConnections?.(this.#server);
+    this.#limit = parts.limitConnections?.(this.#server, { closeIdle: parts.closeIdle });
   }
 
   /** Opens the port and resolves with its number. An IPv6 address in `host` must not be in brackets. */
-  listen(host: string, port: number): Promise<number> {
-    const server = this.#server;
-    return new Promise((resolve, reject) => {
-      server.once('error', reject);
-      server.listen(port, host, () => {
-        server.off('error', reject);
-        server.on('error', (error) => this.#parts.log.error('grpc.listener_failed', { err: error }));
-        const address = server.address();
-        resolve(typeof address === 'object' && address !== null ? address.port : port);
-      });
-    });
+  async listen(host: string, port: number): Promise<number> {
+    const bound = await listen(this.#server, host, port, this.#limit?.sockets);
+    this.#server.on('error', (error) => this.#parts.log.error('grpc.listener_failed', { err: error }));
+    return bound;
   }
 
   /** Stops accepting connections. Connections that are already served stay open. */

@@ -3,7 +3,7 @@ import { GearmeshError } from '../../../state/errors.js';
 
 /** Limits of the plain HTTP API of one node. */
 export interface PlainLimits {
-  /** Maximum number of calls with a `wait`. It is below the limit of connections, so that outcomes and probes still get through. */
+  /** Maximum number of calls with a `wait`. */
   readonly waitingCallsMax: number;
   /** A connection with more unanswered (pipelined) calls is closed. */
   readonly callsPerConnectionMax: number;
@@ -28,6 +28,11 @@ export const DEFAULT_PLAIN_LIMITS: PlainLimits = {
   clientMs: 30_000,
   lingerMs: 2_000,
 };
+
+/** Returns the limit for a port with this many connections. With its reserve, it leaves a quarter of them for outcomes and other calls. */
+export function waitingCallsMax(connectionsMax: number): number {
+  return Math.max(DEFAULT_PLAIN_LIMITS.waitingCallsMax, Math.floor(connectionsMax / 2));
+}
 
 export function usedUp({ max }: Budget, unit: string): GearmeshError {
   const message = `this node has reached its limit of ${max} ${unit}: retry, or use another node`;

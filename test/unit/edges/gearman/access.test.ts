@@ -9,6 +9,7 @@ import { HEADER_BYTES, PACKET_TYPE, REQUEST_MAGIC } from '../../../../src/edges/
 import type { Role } from '../../../../src/state/access/types.js';
 import { MemoryAccessSource } from '../../../support/access.js';
 import { EXPIRED, openTestFront, TestCertificates } from '../../../support/certificates.js';
+import { seeServer } from '../../../support/listening.js';
 import { ManualClock } from '../grpc/manual-clock.js';
 import { GatewayFixture } from './gateway-fixture.js';
 
@@ -32,7 +33,7 @@ async function start(roles: readonly Role[], access: Partial<GateOptions> = {}) 
   );
   const listeners: Server[] = [];
   const fixture = new GatewayFixture(
-    { front: front.gearman, limitConnections: (server) => listeners.push(server) },
+    { front: front.gearman, limitConnections: seeServer((server) => listeners.push(server)) },
     { source, isConfigured: true, ...access },
   );
   await fixture.server.listen();

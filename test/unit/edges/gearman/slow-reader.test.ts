@@ -11,6 +11,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { DEFAULT_GEARMAN_LIMITS } from '../../../../src/edges/gearman/limits.js';
 import { PACKET_TYPE, packet, REQUEST_MAGIC } from '../../../../src/edges/gearman/packets.js';
 import { openTestFront, TestCertificates } from '../../../support/certificates.js';
+import { seeServer } from '../../../support/listening.js';
 import { GatewayFixture } from './gateway-fixture.js';
 
 const ANSWER_BYTES = 12 << 20;
@@ -27,7 +28,9 @@ async function requestLongAnswer(isTls: boolean) {
   const listener = createServer({ allowHalfOpen: true }).listen(path);
   const fixture = new GatewayFixture({
     front: front.gearman,
-    limitConnections: (server) => listener.on('connection', (socket) => server.emit('connection', socket)),
+    limitConnections: seeServer((server) =>
+      listener.on('connection', (socket) => server.emit('connection', socket)),
+    ),
   });
   fixture.node.settingsNow.payloadBytesMax = ANSWER_BYTES;
   const client = isTls ? connectTls({ path, ca: ca.cert }) : connect(path);

@@ -56,7 +56,7 @@ it('the read ends when the client cancels it', async () => {
 
 it('the read ends when the node stops', async () => {
   const { stream, ended, failed } = await endlessState();
-  await fixture.server.drain('test');
+  await fixture.server.drain();
   await ended;
   stream.resume();
   expect(detailsOf(await failed).reason).toBe('SHUTTING_DOWN');

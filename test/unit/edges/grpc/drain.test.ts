@@ -75,10 +75,10 @@ test.each<[string, ChannelOptions]>([
   const running = load(client);
   const [first, second, third] = fixtures as [GrpcFixture, GrpcFixture, GrpcFixture];
   await running.reaches(first, 20);
-  await first.server.drain('test');
+  await first.server.drain();
   const submittedAtDrain = first.node.submitted.length;
   await running.reaches(second, 20);
-  await second.server.drain('test');
+  await second.server.drain();
   await running.reaches(third, 20);
   await running.stop();
   expect(first.node.submitted).toHaveLength(submittedAtDrain);
@@ -89,7 +89,7 @@ test('an SDK client behind a load balancer switches to the next node', async () 
   const client = new Client({ endpoints: [balancer.address] });
   clients.push(client, balancer);
   await client.queues.list();
-  await fixtures[0]!.server.drain('test');
+  await fixtures[0]!.server.drain();
   // The client repeats the call until it has a new connection.
   await client.queues.list({ timeoutMs: 10_000 });
   expect(fixtures[1]!.node.calls.length).toBeGreaterThan(0);
@@ -105,7 +105,7 @@ test('a call that is running when the drain begins is completed', async () => {
   };
   const submitted = submit(job);
   await node.until(() => node.submitted.length === 1);
-  await server.drain('test');
+  await server.drain();
   answered.open();
   await submitted;
 });
@@ -114,7 +114,7 @@ test('calls that only watch are ended, and new connections are refused', async (
   const [{ node, server, job }] = fixtures as [GrpcFixture];
   const events = new Answers(job.runJob(RunJobRequest.create({ job: { function: 'f' } })));
   await node.until(() => node.watchers.length === 1);
-  await server.drain('test');
+  await server.drain();
   expect(detailsOf(await events.end).metadata).toEqual({ cause: 'SHUTTING_DOWN', outcome: 'UNKNOWN' });
   const [host, port] = server.address.split(':') as [string, string];
   const [error] = await once(connect(Number(port), host), 'error');

@@ -102,7 +102,7 @@ test('a health watch reports the loss of the leader, a new leader, and the shutd
   await updates.count(3);
   const cluster = new Answers(fixture.health.watch({ service: 'gearmesh.v1.ClusterService' }));
   await cluster.count(1);
-  await fixture.server.drain('test');
+  await fixture.server.drain();
   await updates.count(4);
   expect(seen()).toEqual(['SERVING', 'NOT_SERVING', 'SERVING', 'NOT_SERVING']);
   await cluster.count(2);

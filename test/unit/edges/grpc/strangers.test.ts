@@ -17,6 +17,7 @@ import { DETAILS_TRAILER } from '../../../../src/edges/api/errors.js';
 import { type ApiLimits, DEFAULT_API_LIMITS } from '../../../../src/edges/api/limits.js';
 import { ADMIN_TOKEN } from '../../../support/access.js';
 import { startLink } from '../../../support/link.js';
+import { seeServer } from '../../../support/listening.js';
 import { useSteadyTime } from '../../../support/steady-time.js';
 import { errorOf, startGrpcFixture, unary } from './harness.js';
 
@@ -33,7 +34,9 @@ async function start(limits: Partial<ApiLimits> = {}) {
   const closed = vi.fn();
   const fixture = await startGrpcFixture({
     limits,
-    limitConnections: (server) => server.on('connection', (socket) => socket.once('close', closed)),
+    limitConnections: seeServer((server) =>
+      server.on('connection', (socket) => socket.once('close', closed)),
+    ),
   });
   fixture.source.setEnforced(true);
   const link = await startLink(fixture.server.address);

@@ -162,7 +162,7 @@ describe('SubmitStream', () => {
     const answers = new Answers(stream);
     stream.write(frame(1, 'f'));
     await fixture.node.until(() => held.length === 1);
-    await fixture.server.drain('test');
+    await fixture.server.drain();
     held[0]!();
     const error = detailsOf(await answers.end);
     expect(answers.all.map(({ frameId }) => frameId)).toEqual([1]);
@@ -271,7 +271,7 @@ describe('SubmitStream with keep_order and follow', () => {
     ]);
     expect(fixture.node.submitted).toHaveLength(2);
     fixture.node.watchers[0]!.state('ended', ended);
-    await fixture.server.drain('test');
+    await fixture.server.drain();
     await answers.end;
     expect(events()).toHaveLength(1);
   });

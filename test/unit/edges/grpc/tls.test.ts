@@ -18,6 +18,7 @@ import {
   TestCertificates,
 } from '../../../support/certificates.js';
 import { type CallerOptions, GrpcCaller } from '../../../support/grpc-caller.js';
+import { seeServer } from '../../../support/listening.js';
 import { JOB_ID, jobView } from './fake-node.js';
 import { type GrpcFixture, startGrpcFixture } from './harness.js';
 import { ManualClock } from './manual-clock.js';
@@ -106,10 +107,11 @@ describe.each([
     let accepted: Socket;
     const fixture = await start({
       limits: { retireMs: 50 },
-      limitConnections: (server) =>
+      limitConnections: seeServer((server) =>
         server.on('connection', (socket) => {
           accepted = socket;
         }),
+      ),
     });
     const bytes = randomBytes(24 << 20);
     const payloadBlob = fixture.node.blobs.put(bytes);
@@ -127,7 +129,7 @@ describe.each([
       fromServer.pause();
       await vi.waitUntil(() => Reflect.get(accepted, '_handle').writeQueueSize > 0, 30_000);
     }
-    await fixture.server.drain('test');
+    await fixture.server.drain();
     fromServer.resume();
     const [chunks, [trailers]] = await received;
     expect(trailers['grpc-status']).toBe('0');
@@ -150,7 +152,7 @@ describe.each([
         one.node.until(() => one.node.submitted.length >= 30).then(() => one),
       );
       const busy = (await Promise.race([...used, load])) as GrpcFixture;
-      await busy.server.drain('test');
+      await busy.server.drain();
       remaining.delete(busy);
     }
     await load;
@@ -164,10 +166,11 @@ describe.each([
     const fixture = await start({
       clock,
       limits: { connectionIdleMs },
-      limitConnections: (server) =>
+      limitConnections: seeServer((server) =>
         server.on('connection', (socket) =>
           closed.push(new Promise((resolve) => socket.once('close', resolve))),
         ),
+      ),
     });
     const caller = fixture.caller(security());
     for (let turns = 0; turns < 10; turns++) {

@@ -13,6 +13,7 @@ import { SeededRandom } from '../../../simulator/random.js';
 import { openTestFront, TestCertificates } from '../../../support/certificates.js';
 import { Gate } from '../../../support/gate.js';
 import { startLink } from '../../../support/link.js';
+import { seeServer } from '../../../support/listening.js';
 import { useSteadyTime } from '../../../support/steady-time.js';
 import { detailsOfStatus, type GrpcFixture, startGrpcFixture } from './harness.js';
 
@@ -32,7 +33,7 @@ async function until(condition: () => unknown): Promise<void> {
 async function start(options: Parameters<typeof startGrpcFixture>[0] = {}) {
   const sockets: Socket[] = [];
   const fixture = await startGrpcFixture({
-    limitConnections: (server) => server.on('connection', (socket) => sockets.push(socket)),
+    limitConnections: seeServer((server) => server.on('connection', (socket) => sockets.push(socket))),
     ...options,
   });
   cleanUps.push(() => fixture.stop());
@@ -267,7 +268,7 @@ test('a stopping node answers the pending frames first', async () => {
   const { ws, answered, ended } = await open(fixture);
   ws.send(frame(1));
   await fixture.node.until(() => fixture.node.submitted.length === 1);
-  await fixture.server.drain('test');
+  await fixture.server.drain();
   gate.open();
   expect([await ended, answered]).toMatchObject([{ reason: 'SHUTTING_DOWN' }, [1]]);
 });

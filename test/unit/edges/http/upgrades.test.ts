@@ -8,6 +8,7 @@ import { systemClock } from '../../../../src/base/time/system-clock.js';
 import { createHttpServer } from '../../../../src/edges/http/index.js';
 import { plainPort } from '../../../../src/front/plain-port.js';
 import { testGate } from '../../../support/access.js';
+import { seeServer } from '../../../support/listening.js';
 import { FakeNode } from '../grpc/fake-node.js';
 
 /** More than the buffers of a connection can hold. */
@@ -30,9 +31,9 @@ it.each([
     listen: { host: '127.0.0.1', port: 0 },
     log: SILENT_LOG,
     limits: { closeMs: 20 },
-    limitConnections: (created) => {
-      listener = created;
-    },
+    limitConnections: seeServer((created) => {
+      listener = created as Server;
+    }),
   });
   await server.listen();
   const client = connect(server.port, '127.0.0.1').on('error', () => {});
