@@ -104,7 +104,7 @@ describe('a node with a low limit of open files', () => {
   });
 
   it('closes idle gRPC connections for new ones, and keeps those with a call', async () => {
-    cluster = await RealCluster.start(LOW_LIMIT);
+    cluster = await RealCluster.start({ ...LOW_LIMIT, flags: ['--node-sick-ms', '600'] });
     const node = cluster.nodes[0]!;
     const watching = connectHttp2(`http://${node.grpc}`);
     onTestFinished(() => watching.destroy());
