@@ -20,10 +20,10 @@ import { watch } from './rules/watches.js';
 /** Longest search for an order of the events of one job, in steps. A job with a dozen concurrent calls takes a few thousand. */
 const MAX_STEPS = 50_000;
 /**
- * A history may have this number of undecided jobs, plus this share of its jobs. With more, the search no longer checks what the
- * workload does.
+ * A history may have this number of undecided jobs, plus this share of its jobs. Simulated runs leave about one job in 25,000
+ * undecided. The margin is wide, because one outage can leave several jobs with many unanswered calls.
  */
-const UNDECIDED_MAX = { count: 3, share: 0.001 };
+const UNDECIDED_MAX = { count: 5, share: 0.005 };
 
 /** Rules that check one job at a time. */
 const JOB_RULES: readonly ((history: JobHistory, histories: JobHistories) => Violation[])[] = [

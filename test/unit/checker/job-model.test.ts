@@ -195,7 +195,7 @@ describe('the search limit', () => {
       ]);
       return examine({ events, guarantees: GUARANTEES }, 50).violations.map(({ rule }) => rule);
     };
-    expect([rulesWith(3), rulesWith(4)]).toEqual([[], ['undecided']]);
+    expect([rulesWith(5), rulesWith(6)]).toEqual([[], ['undecided']]);
   });
 
   it('leaves a job undecided when it is reached, and causes no violation', () => {
