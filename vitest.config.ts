@@ -57,7 +57,7 @@ const LONG = [
   'test/compat/php/faults.test.ts',
   'test/fault/{backup-follow,catch-up,checkpoints,damage,deep-queue,groups,membership,outbox,steps}.test.ts',
   'test/integration/{backup-histories,grafana}.test.ts',
-  'test/kubernetes/{backup,from-chart,from-release}.test.ts',
+  'test/kubernetes/{backup,deletion,from-chart,from-release}.test.ts',
 ];
 
 const below = (...folders: string[]): string[] => folders.map((folder) => `test/${folder}/**/*.test.ts`);

@@ -21,17 +21,6 @@ describe.skipIf(NO_KUBERNETES)('a rollout of the chart', () => {
     await cluster.expectIntact();
   });
 
-  it('replaces one pod at a time if all are deleted at once', async () => {
-    const before = [0, 1, 2].map((ordinal) => cluster.node(ordinal));
-    const fewest = await cluster.fewestRunning(async () => {
-      await cluster.run('kubectl -n $ns delete pod gearmesh-0 gearmesh-1 gearmesh-2 --wait=false');
-      await until(() => before.every((old, ordinal) => ![old, undefined].includes(cluster.node(ordinal))));
-      await cluster.run(AWAIT_ROLLOUT);
-    });
-    expect(fewest).toBe(2);
-    await cluster.expectIntact();
-  });
-
   it('stops at the first pod of a broken image, and a rollback repairs that pod', async () => {
     const fewest = await cluster.fewestRunning(async () => {
       const { code, stderr } = await cluster.attempt(`${UPGRADE} --set image.tag=broken --timeout 5s`);

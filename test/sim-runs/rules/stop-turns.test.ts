@@ -4,10 +4,10 @@ import { DeletedError } from '../../../src/server/kubernetes/stateful-set.js';
 import { StopTurns } from '../../../src/server/kubernetes/stop-turns.js';
 import type { SimNode } from '../../simulator/cluster.js';
 import { logTo } from '../../support/log.js';
-import { byTier } from '../../support/tier.js';
+import { seeds } from '../../support/tier.js';
 import { MembersFixture } from '../members-fixture.js';
 
-const SEEDS = Array.from({ length: byTier(2, 40) }, (_, i) => i + 1);
+const SEEDS = seeds(2, 20);
 
 /** A simulated cluster whose nodes get signals as pods do. */
 class Pods {

@@ -25,6 +25,7 @@ export const NO_KUBERNETES =
 
 const CONTROLLERS = [
   'statefulset',
+  'namespace',
   'deployment',
   'replicaset',
   'job',
