@@ -218,6 +218,18 @@ it('a node whose round trips have become long for good serves again, although it
   expect(follower.node!.sickness).toBe('');
 });
 
+it.each([2_000, 20_000])(
+  'a node whose round trips become long %i ms after it connected rejects calls for about 30 s',
+  async (ms) => {
+    const fixture = await SimFixture.started(3);
+    const { cluster, follower } = fixture;
+    await fixture.pass(ms);
+    cluster.network.distantMs.set(follower.name, 80);
+    await fixture.until(() => rejects(follower), 5_000);
+    await fixture.until(() => !rejects(follower), 33_000);
+  },
+);
+
 describe('no node is sick', () => {
   const common: ConditionName[] = [
     'hung syncs',

@@ -14,7 +14,7 @@ interface Link {
   unanswered: number[];
   /** Shortest recent round trip. Only the time beyond it counts, so that a distant node is not slow. */
   shortestMs: number | null;
-  /** Shortest round trip since `sinceMs`. It replaces `shortestMs` after `LASTING_MS`. */
+  /** Shortest round trip since `sinceMs`, from which on all were clearly longer than `shortestMs`. It replaces that after `LASTING_MS`. */
   next: { ms: number; readonly sinceMs: number } | null;
 }
 
@@ -98,6 +98,10 @@ export class Vitals {
       // In ticks, a single pause of the process would make a round trip seem short, and all others slow.
       const ms = clock.monotonicMs() - beginMs;
       link.shortestMs = Math.min(link.shortestMs ?? ms, ms);
+      if (ms - link.shortestMs <= this.#unitMs / 2) {
+        link.next = null;
+        return;
+      }
       link.next ??= { ms, sinceMs: this.#nowMs };
       link.next.ms = Math.min(link.next.ms, ms);
       if (this.#nowMs - link.next.sinceMs < LASTING_MS) return;
