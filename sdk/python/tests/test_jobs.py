@@ -6,7 +6,7 @@ import os
 import socket
 import sys
 import threading
-from concurrent.futures import ThreadPoolExecutor, wait
+from concurrent import futures
 from contextlib import closing
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
@@ -285,9 +285,9 @@ def test_the_calls_of_a_handler_end_when_its_worker_is_cut_off():
         lambda: StoredValues(ctx).load([JournalEntry(value_id="v")]),
     ]
     runner.interrupt(1, gearmesh.Interrupted("cancelled", "not needed"))
-    with refusing, closing(transport), ThreadPoolExecutor(len(calls)) as threads:
+    with refusing, closing(transport), futures.ThreadPoolExecutor(len(calls)) as threads:
         sent, *waiting = map(threads.submit, calls)
-        assert not wait([sent, *waiting], 0.2).done
+        assert not futures.wait([sent, *waiting], 0.2).done
         with session.lock:
             session.doubt_all()
         assert len(sent.result(WAIT)) == lease.chunks == 20

@@ -89,6 +89,15 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('the client for PHP', () => {
     expect(output).toMatch(/UNAVAILABLE.*(no answer for 1\.0 s.*){2}may have been applied/);
   });
 
+  it('tries its nodes in every order, so that the processes of a lost node spread', async () => {
+    const code = `for ($i = 0; $i < 200; $i++) {
+      $nodes = new Gearmesh\\Internal\\Nodes(['a', 'b', 'c']);
+      $nodes->failed($first = $nodes->current(), false);
+      $orders[$first . $nodes->current()] = true;
+    } echo count($orders)`;
+    expect(await php(plain(address), code)).toBe('6');
+  });
+
   it('submits many jobs of any size in their order', async () => {
     const sizes = [...Array<number>(1_100).fill(1), 300_000, 2, 900_000, 3];
     await php(

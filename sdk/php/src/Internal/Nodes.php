@@ -18,9 +18,12 @@ final class Nodes
     /** @param list<string> $origins */
     public function __construct(array $origins)
     {
-        // `shuffle` would change the sequence of a program that has called `mt_srand`.
-        $first = random_int(0, count($origins) - 1);
-        $origins = [...array_slice($origins, $first), ...array_slice($origins, 0, $first)];
+        // The whole order is random, so that the processes of a lost node spread over all others. `shuffle` would change the
+        // sequence of a program that has called `mt_srand`.
+        for ($last = count($origins) - 1; $last > 0; $last--) {
+            $other = random_int(0, $last);
+            [$origins[$last], $origins[$other]] = [$origins[$other], $origins[$last]];
+        }
         clearstatcache();
         foreach (count($origins) > 1 ? $origins : [] as $origin) {
             $this->marks += @is_dir($path = self::markOf($origin)) ? [$origin => (int) @filemtime($path)] : [];
