@@ -5,6 +5,7 @@ import { raftIdFromDiskId } from '../../../src/consensus/index.js';
 import { DEFAULT_TIMINGS, type NodeOptions } from '../../../src/node/contract/options.js';
 import { boot, FORMATION_NOTE } from '../../../src/node/engine/boot.js';
 import { DamagedDiskError } from '../../../src/node/replication/restore-snapshot.js';
+import { SUPPORTED_LEVEL } from '../../../src/state/levels.js';
 import { settingKeys } from '../../../src/state/settings/settings.js';
 import { openDataDirectory } from '../../../src/storage/index.js';
 import { MemoryDisk } from '../../simulator/memory-disk.js';
@@ -166,8 +167,9 @@ describe('the start from a disk', () => {
     ['of format 3', (pages) => inMeta(pages, 0, 3)],
     // Other pages of a newer version may have an unknown format.
     [
-      'of feature level 9',
-      (pages) => new Map([['jobs/0', Buffer.alloc(20, 7)] as const, ...inMeta(pages, 4, 9)]),
+      `of feature level ${SUPPORTED_LEVEL + 1}`,
+      (pages) =>
+        new Map([['jobs/0', Buffer.alloc(20, 7)] as const, ...inMeta(pages, 4, SUPPORTED_LEVEL + 1)]),
     ],
     ['with the page what/1', (pages) => new Map([...pages, ['what/1', Buffer.alloc(9)]])],
     [`with ${settingKeys(1).length + 1} settings`, withSetting],
