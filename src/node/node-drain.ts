@@ -79,6 +79,8 @@ export class NodeDrain {
     const workers = sessions.ids({ resumable: true }).slice(FEW_WORKERS);
     const spreadMs = Math.min(workers.length / REDIRECTS_PER_MS_MIN, drainMs * SPREAD_SHARE);
     const began = clock.monotonicMs();
+    // A supervisor with a short time limit would otherwise kill a leader.
+    void this.#transferLeadership();
     let sent = 0;
     await this.#until(spreadMs, () => {
       this.#usedMs = clock.monotonicMs() - began;

@@ -111,7 +111,8 @@ export class ConnectionLimiter {
     return {
       ceiling: Math.min(max, this.#max * (1 - (CLIENT_PORTS - 1) / GUARANTEED_DIVISOR)),
       sockets: this.#sockets,
-      hasPlace: (served) => entry.spare.size === 0 || this.#tryPromote(entry, tcpSocketOf(served)),
+      isSpare: (served) => entry.spare.has(tcpSocketOf(served)),
+      tryPromote: (served) => this.#tryPromote(entry, tcpSocketOf(served)),
     };
   }
 
@@ -133,7 +134,6 @@ export class ConnectionLimiter {
   }
 
   #tryPromote(entry: Listener, socket: Socket): boolean {
-    if (!entry.spare.has(socket)) return true;
     if (this.#tryCount(entry, socket)) return entry.spare.delete(socket);
     this.#refused(entry);
     return false;

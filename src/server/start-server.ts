@@ -169,6 +169,7 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
         listen: () => gearman.listen(),
         divert: ({ isSick, isStranded }) => gearman.divert(isSick || isStranded),
       });
+    let forcedCalls = 0;
     const diversion = new Diversion({
       clock,
       log,
@@ -176,9 +177,10 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
       isStranded: () => node.isStranded,
       moves: (isForced) => [...grpc.moves(isForced), ...http.moves()],
       forced: async (isForced) => {
+        const call = ++forcedCalls;
         // Gearman's libraries fail when their connection closes, so it stays open unless another node may serve.
         const isWorthIt = isForced && values['node-sick-ms'] !== 0 && (await othersMayServe(node, transport));
-        ports.divert({ isStranded: isWorthIt && node.isStranded });
+        if (call === forcedCalls) ports.divert({ isStranded: isWorthIt });
       },
     });
     void ports.when('leaving').then(() => gearman?.drain());

@@ -1,7 +1,8 @@
 import { once } from 'node:events';
 import { connect as connectHttp2 } from 'node:http2';
-import { Agent } from 'node:https';
+import { Agent, get } from 'node:https';
 import { connect, type Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { FitnessServiceService } from '../../proto/gen/gearmesh/v1/fitness.js';
 import { httpGet } from '../support/http-get.js';
@@ -90,6 +91,14 @@ describe('a node with a low limit of open files', () => {
       return (await node.text('/metrics')).includes(`gearmesh_sessions ${CEILING}\n`);
     });
 
+    // This connection is beyond the limit, so it can give no place to a call, however long it is idle.
+    const scraper = new Agent({ keepAlive: true });
+    onTestFinished(() => scraper.destroy());
+    await once(
+      get(`https://${node.http}/livez`, { ...secure.tls, agent: scraper }, (answer) => answer.resume()),
+      'close',
+    );
+    await sleep(1_100);
     expect(await web()).toMatchObject({ status: 429, body: expect.stringContaining('limit of connections') });
     expect(await node.probe('/livez')).toBe(200);
     expect((await httpGet(node.http, '/readyz', node.credentials)).status).toBe(200);

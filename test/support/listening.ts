@@ -18,6 +18,6 @@ export function isListening(port: number): Promise<boolean> {
 export function seeServer(see: (server: Server) => unknown): LimitConnections {
   return (server) => {
     see(server);
-    return { ceiling: server.maxConnections, sockets: 1, hasPlace: () => true };
+    return { ceiling: server.maxConnections, sockets: 1, isSpare: () => false, tryPromote: () => true };
   };
 }

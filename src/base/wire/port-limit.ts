@@ -15,8 +15,10 @@ export interface PortLimit {
   readonly ceiling: number;
   /** Number of listening sockets that the port may open. */
   readonly sockets: number;
-  /** False if the connection is beyond the limit, and is therefore only for probes and scrapes. */
-  hasPlace(socket: Socket): boolean;
+  /** True if the connection is beyond the limit, and is therefore only for probes and scrapes. Its end makes no room. */
+  isSpare(socket: Socket): boolean;
+  /** Gives a spare connection a place within the limit. Returns false, and counts a refusal, if there is none. */
+  tryPromote(socket: Socket): boolean;
 }
 
 /** Adds a server to the common limit and count of the connections of all ports. Must be called before the server listens. */

@@ -256,7 +256,9 @@ class NodeHttpServer implements HttpServer {
   async #callApi(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const reject = (code: ErrorCode, message: string): void =>
       sendError(response.setHeader('connection', 'close'), new GearmeshError(code, { message }));
-    if (this.#limit?.hasPlace(request.socket) === false) return reject('LIMIT_REACHED', NO_PLACE);
+    const { socket } = request;
+    if (this.#limit?.isSpare(socket) && !this.#limit.tryPromote(socket))
+      return reject('LIMIT_REACHED', NO_PLACE);
     let message = this.#browser.anonymousProblem(request, this.#options.gate.mode);
     if (message !== null && !(await this.#passesAnonymously(request))) message = null;
     message ??= this.#browser.originProblem(request);
@@ -289,7 +291,7 @@ class NodeHttpServer implements HttpServer {
     response.on('finish', () => {
       const left = this.#unanswered.get(socket)! - 1;
       this.#unanswered.set(socket, left);
-      if (left === 0 && !socket.destroyed) this.#idle.add(socket);
+      if (left === 0 && !socket.destroyed && !this.#limit?.isSpare(socket)) this.#idle.add(socket);
     });
     return true;
   }

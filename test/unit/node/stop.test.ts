@@ -231,6 +231,15 @@ describe('nodes that are stopped', () => {
     expect(likeFirst).toHaveLength(spread.length / 2);
   });
 
+  it('hand the leadership over while they spread their redirects', async () => {
+    const cluster = await formed(2);
+    const leader = cluster.leader!;
+    await crowd(cluster, leader, 500);
+    void leader.node!.thinOut();
+    await cluster.world.run(cluster.world.now + 1_000, () => false);
+    expect([null, leader]).not.toContain(cluster.leader);
+  });
+
   it('count the time of the redirects as drain time', async () => {
     const cluster = await formed(2);
     const [node] = cluster.nodes;

@@ -37,7 +37,8 @@ describe('client connections', () => {
     server.maxConnections = most;
     let yielded = 0;
     const closeIdle = (): boolean => yielded < idle && served[yielded++]!.destroy().destroyed;
-    const { hasPlace } = connections.limit(name, server, { closeIdle, hasProbes });
+    const { isSpare, tryPromote } = connections.limit(name, server, { closeIdle, hasProbes });
+    const hasPlace = (socket: Socket): boolean => !isSpare(socket) || tryPromote(socket);
     server.on('connection', (socket) => server.emit('answered', !socket.destroyed));
     server.on('drop', () => server.emit('answered', false));
     servers.push(server);

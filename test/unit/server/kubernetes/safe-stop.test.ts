@@ -102,6 +102,13 @@ describe('a node after SIGTERM', () => {
     },
   );
 
+  it('stops after a minute if all nodes have their signals and the API server does not answer', async () => {
+    const { state, waitsAfter } = stop(2, 'xss', new Error());
+    state.areAllSignalled = true;
+    expect(await waitsAfter(55)).toBe(true);
+    expect(await waitsAfter(10)).toBe(false);
+  });
+
   it('waits through an election, but not for a lost majority', async () => {
     const { state, waitsAfter } = stop(2, 'xss', 3);
     await waitsAfter(30);
