@@ -89,7 +89,7 @@ func TestTheCallsOfAHandlerEndWhenItsWorkerIsCutOff(t *testing.T) {
 		"data":       func() error { return a.SendData(ctx, nil) },
 		"result":     func() error { return a.predecessor(large).Result(ctx, new([]byte)) },
 		"values":     func() error { return a.loadValues(ctx, &pb.JournalEntry{ValueId: new("v")}) },
-		"step":       func() error { _, err := a.recordStep(ctx, new(pb.StepRecord)); return err },
+		"step":       func() error { _, err := a.recordStep(new(pb.StepRecord)); return err },
 		"inputs": func() (err error) {
 			for _, err = range a.Predecessors(ctx) {
 			}

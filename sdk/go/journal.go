@@ -37,12 +37,14 @@ type queuedStep struct {
 
 // recordStep returns when the worker is cut off, but the record is still sent: a paused cluster keeps the lease, and the next
 // attempt must not repeat finished work.
-func (a *Assignment) recordStep(leased context.Context, record *pb.StepRecord) (*pb.StepResult, error) {
+func (a *Assignment) recordStep(record *pb.StepRecord) (*pb.StepResult, error) {
 	waiting, cancel := a.untilCutOff(context.Background())
 	defer cancel()
 	var result *pb.StepResult
 	done := make(chan error, 1)
 	a.recording.Go(func() {
+		leased, cancel := a.whileLeased(context.Background())
+		defer cancel()
 		var err error
 		result, err = a.sendStep(leased, record)
 		done <- err

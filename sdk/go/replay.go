@@ -415,7 +415,7 @@ func (s *step) store() error {
 }
 
 func (r *replay) write(record *pb.StepRecord) (*pb.StepResult, error) {
-	result, err := r.job.recordStep(r.leased, record)
+	result, err := r.job.recordStep(record)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if result.GetRoom() != nil {
