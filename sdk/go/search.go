@@ -155,7 +155,7 @@ func (p *pool) nextTry(g goal, now time.Time) *node {
 		s.tried, s.roundEnds, s.pausedUntil = nil, now.Add(roundTime), now.Add(roundTime+jittered(s.pause))
 	}
 	if len(p.nodes) == 1 {
-		if len(s.tried) >= balancedTries || len(s.tried) >= laterTries && s.pause > pauseMin {
+		if !s.hasBalancedTry() {
 			return nil
 		}
 		return g.from
@@ -173,6 +173,11 @@ func (p *pool) nextTry(g goal, now time.Time) *node {
 		}
 	}
 	return next
+}
+
+// hasBalancedTry reports whether the round permits a further connection to a single address.
+func (s *search) hasBalancedTry() bool {
+	return len(s.tried) < laterTries || len(s.tried) < balancedTries && s.pause <= pauseMin
 }
 
 // probe connects a candidate, and removes it at its end.
@@ -224,8 +229,9 @@ func (p *pool) adopt(c *conn, g goal) {
 }
 
 // connectNext waits until later calls get another connection than that of s, and returns false if s ends first. It also ends, with
-// true, if every endpoint has refused a connection and mayLeave returns true.
-func (p *pool) connectNext(s *stream, g goal, mayLeave func() bool) bool {
+// true, if every endpoint has refused a connection and mayLeave returns true. isSure is false while further connections to a single
+// address may still lead to another node.
+func (p *pool) connectNext(s *stream, g goal, mayLeave func(isSure bool) bool) bool {
 	g.from, g.token, g.demand = s.conn.node, s.token, notUnfit
 	search := &p.search
 	search.mu.Lock()
@@ -242,8 +248,9 @@ func (p *pool) connectNext(s *stream, g goal, mayLeave func() bool) bool {
 		}
 		search.mu.Lock()
 		isRefused := len(search.candidates) == 0 && len(search.tried) >= len(p.nodes)-1
+		isSure := len(p.nodes) > 1 || !search.hasBalancedTry()
 		search.mu.Unlock()
-		if isRefused && mayLeave() {
+		if isRefused && mayLeave(isSure) {
 			return true
 		}
 		if !sleep(s.ctx, delay) {

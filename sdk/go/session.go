@@ -171,14 +171,14 @@ func (w *Worker) serve(s *stream) (attachedAt time.Time, err *Error) {
 		case redirect != nil || frame.Drain != nil && len(w.client.pool.nodes) > 1:
 			moving = true
 			why := connectionLost("the node asks to reconnect: %s", cmp.Or(redirect.GetReason(), frame.Drain.GetReason()))
-			// A draining node assigns no more jobs, so a worker without jobs would only delay its stop.
-			go w.move(s, goal{proposed: redirect.GetEndpoints()}, why, func() bool { return drains.Load() && w.hasNoJobs() })
+			// A draining node assigns no more jobs, and serves no calls of the running ones. Staying would only delay its return.
+			go w.move(s, goal{proposed: redirect.GetEndpoints()}, why, func(isSure bool) bool { return drains.Load() && (isSure || w.hasNoJobs()) })
 		}
 	}
 }
 
 // move ends a healthy stream once there is a connection for the next one, so that a slow handshake does not use up the grace period.
-func (w *Worker) move(s *stream, g goal, why *Error, mayLeave func() bool) {
+func (w *Worker) move(s *stream, g goal, why *Error, mayLeave func(isSure bool) bool) {
 	if !w.client.pool.connectNext(s, g, mayLeave) {
 		return
 	}
@@ -213,7 +213,7 @@ func (w *Worker) awaitNextCredential(s *stream) {
 	if w.client.pool.connected() != nil {
 		s.abort(errNextCredential)
 	} else {
-		w.move(s, goal{mayStay: true}, errNextCredential, func() bool { return false })
+		w.move(s, goal{mayStay: true}, errNextCredential, func(bool) bool { return false })
 	}
 }
 

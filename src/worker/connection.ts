@@ -264,8 +264,8 @@ export class Connection {
           from,
           signal,
           isWaiting: this.#isWaiting,
-          // A draining node assigns no more jobs, so a worker without jobs would only delay its stop.
-          mayLeave: () => isDraining && !this.#events.hasJobs(),
+          // A draining node assigns no more jobs, and serves no calls of the running ones. Staying would only delay its return.
+          mayLeave: (isSure) => isDraining && (isSure || !this.#events.hasJobs()),
           leave: (next) => {
             if (this.#finishing) return next?.call.cancel();
             this.#next = next;

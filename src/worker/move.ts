@@ -27,8 +27,11 @@ export interface Move {
   readonly isWaiting: Waiting;
   /** Aborted when the present stream has ended. */
   readonly signal: AbortSignal;
-  /** True if the worker should leave even though every endpoint has refused a connection. */
-  mayLeave(): boolean;
+  /**
+   * True if the worker should leave even though every endpoint has refused a connection. `isSure` is false while
+   * further connections to a single address may still lead to another node.
+   */
+  mayLeave(isSure: boolean): boolean;
   /** Ends the present stream. Null: the next one is opened as after a lost connection. */
   leave(next: NextStream | null): void;
 }
@@ -46,7 +49,7 @@ export async function connectFirst(pool: EndpointPool, move: Move): Promise<void
     const found = trusted === null ? pool.replace(from, WORK_TRACK, goal) : -1;
     const opened = found < 0 ? trusted : pool.connected(found, WORK_TRACK);
     if (opened === null) {
-      if (found < 0 && search.isExhausted && move.mayLeave()) return move.leave(null);
+      if (found < 0 && search.isExhausted && move.mayLeave(!search.hasBalancedTry)) return move.leave(null);
       await delay(pollMs, signal);
       continue;
     }

@@ -89,6 +89,12 @@ export class Search<C extends Candidate> {
     return this.#open.length === 0 && this.#tried.length >= this.#host.endpoints - 1;
   }
 
+  /** True if the round may still reach another node through a single address. */
+  get hasBalancedTry(): boolean {
+    const tries = this.#pauseMs > PAUSE_MS_MIN ? LATER_TRIES : BALANCED_TRIES;
+    return this.#host.endpoints === 1 && this.#tried.length < tries;
+  }
+
   /** Lets the next poll begin a round, whatever earlier rounds have found. */
   restart(): void {
     this.#roundEndsAt = this.#pausedUntil = -Infinity;
@@ -170,8 +176,7 @@ export class Search<C extends Candidate> {
   /** The choice is random, so that the workers of one node spread over all others. */
   #choose(from: number, goal: Goal): number | undefined {
     const { endpoints, isListed } = this.#host;
-    const tries = this.#pauseMs > PAUSE_MS_MIN ? LATER_TRIES : BALANCED_TRIES;
-    if (endpoints === 1) return this.#tried.length < tries ? from : undefined;
+    if (endpoints === 1) return this.hasBalancedTry ? from : undefined;
     const isFree = (at: number): boolean =>
       !this.#tried.includes(at) && !this.#open.some(({ endpoint }) => endpoint === at);
     const others = Array.from({ length: endpoints - 1 }, (_, i) => (from + 1 + i) % endpoints);

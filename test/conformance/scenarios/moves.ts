@@ -63,13 +63,14 @@ export const MOVES: Record<string, Scenario> = {
   async 'last-node'(scene) {
     const w = await Working.start(scene);
     const { nodes, stream } = w;
-    const token = await w.job();
+    const [ended] = [await w.job(), await w.job()];
     nodes.kill(1 - stream.node);
-    stream.send({ redirect: { endpoints: [nodes.endpoints[1 - stream.node]!], reason }, drain: { reason } });
+    stream.send({ redirect: { endpoints: [nodes.endpoints[1 - stream.node]!], reason } });
     await scene.observe(500);
     await scene.rule(async () => {
-      w.adapter.finish(token);
-      await stream.outcome(token);
+      w.adapter.finish(ended);
+      await stream.outcome(ended);
+      stream.send({ drain: { reason } });
       await scene.until('the end of the stream', () => stream.isEnded);
     });
   },

@@ -28,7 +28,7 @@ export const GO_BUGS: Record<string, Edit[]> = {
   ],
   'connect-first': [edit('dial.go', 'limit+handshakeMax', 'limit')],
   'balanced-move': [edit('search.go', 'fitness == fitnessNotOffered &&', 'fitness != fitnessPending &&')],
-  'last-node': [edit('session.go', 'drains.Load() && w.hasNoJobs()', 'drains.Load()')],
+  'last-node': [edit('session.go', 'isSure || w.hasNoJobs()', 'w.hasNoJobs()')],
   spread: [edit('search.go', 'for _, i := range rand.Perm(len(p.nodes))', 'for i := range p.nodes')],
   'idle-worker': [edit('session.go', ', idles: w.isIdle', '')],
   'cut-off-call': [edit('session.go', 'w.session.cutOff()', '')],

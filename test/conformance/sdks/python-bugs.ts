@@ -36,7 +36,7 @@ export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
   redirect: [connection('elif frame.HasField("redirect") or (', 'elif False and (')],
   'connect-first': [search('now + HANDSHAKE_SECONDS', 'now + 1')],
   'balanced-move': [search('fitness == "not-offered" and', 'fitness != "pending" and')],
-  'last-node': [connection('and not self._has_jobs() )', ')')],
+  'last-node': [connection('is_sure or not', 'not')],
   spread: [search('chance.choice(choices)', 'choices[0]')],
   'idle-worker': [connection(', is_idle=self._is_idle', '')],
   'cut-off-call': [context('stop = Stop(self._interrupted())', 'stop = Stop()')],
@@ -107,7 +107,7 @@ export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
   'killed-nodes': [session('frame.hello.resume.held_tokens.extend([lease.token for lease in held])', 'pass')],
   'unfit-node': [monitor('if report.fit:', 'if True:')],
   'no-fit-node': [monitor('"fit" if report.fit else "unfit"', '"fit"')],
-  'one-address': [search('len(self._tried) < tries', 'False')],
+  'one-address': [search('if self.has_balanced_try', 'if False')],
   'stalled-call': [transport('if link.tick()', 'if track == "work" and link.tick()')],
   'paused-node': [
     transport('if link.tick()', 'if False'),

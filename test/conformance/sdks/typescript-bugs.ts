@@ -31,7 +31,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   'balanced-move': [
     inClient('connection/search', "fitness === 'not-offered' &&", "fitness !== 'pending' &&"),
   ],
-  'last-node': [inWorker('connection', 'isDraining && !this.#events.hasJobs()', 'isDraining')],
+  'last-node': [inWorker('connection', 'isSure || ', '')],
   spread: [inClient('connection/search', 'isListed ? 0', 'true ? 0')],
   'idle-worker': [inWorker('connection', "|| 'idle'", '|| true')],
   'cut-off-call': [inWorker('running', 'this.#waits().begin();')],

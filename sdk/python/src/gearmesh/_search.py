@@ -80,6 +80,12 @@ class Search:
         is_over = all(link.fitness == "ended" for link in self.links)
         return is_over and len(self._tried) >= max(1, self._endpoints - 1)
 
+    @property
+    def has_balanced_try(self) -> bool:
+        """True if the round may still reach another node through a single address."""
+        tries = _LATER_TRIES if self._pause > _PAUSE_SECONDS_MIN else _BALANCED_TRIES
+        return self._endpoints == 1 and len(self._tried) < tries
+
     def restart(self) -> None:
         """Lets the next poll begin a round, whatever earlier rounds have found."""
         self._round_ends_at = self._paused_until = -math.inf
@@ -146,8 +152,7 @@ class Search:
 
     def _choices(self, index: int, goal: Goal) -> list[int]:
         if self._endpoints == 1:
-            tries = _LATER_TRIES if self._pause > _PAUSE_SECONDS_MIN else _BALANCED_TRIES
-            return [index] if len(self._tried) < tries else []
+            return [index] if self.has_balanced_try else []
         taken = {*self._tried, *(link.index for link in self.links)}
         proposed = [at for at in goal.proposed if at not in taken]
         return proposed or [at for at in range(self._endpoints) if at != index and at not in taken]

@@ -171,11 +171,12 @@ class Transport:
                 link.end_call(is_idle)
 
     def connect_next(
-        self, link: Link, proposed: Sequence[int], stop: threading.Event, may_leave: Callable[[], bool]
+        self, link: Link, proposed: Sequence[int], stop: threading.Event, may_leave: Callable[[bool], bool]
     ) -> int | None:
         """Waits until the track "work" has a channel that can replace `link`, and returns its endpoint.
 
         Returns None after `stop`, or if every endpoint has refused a channel and `may_leave` returns true.
+        Its argument is false while further channels to a single address may still lead to another node.
         """
         goal, pause = Goal(is_decided=True, proposed=proposed), 0.001
         with self._lock:
@@ -188,7 +189,7 @@ class Transport:
                 self._begin_checks()
                 if (found := search.poll(link.index, goal)) is not None:
                     return self._adopt(found, link, "work").index
-                if search.is_exhausted and may_leave():
+                if search.is_exhausted and may_leave(not search.has_balanced_try):
                     break
             # The first polls are frequent, because a stopping node waits for its workers.
             stop.wait(pause := min(TICK_SECONDS, 1.25 * pause))

@@ -243,9 +243,12 @@ class Connection:
     def _move(self, stream: _Stream, proposed: list[int], why: GearmeshError) -> None:
         """Keeps the stream until the next channel is open, so that a slow handshake costs no grace period."""
         self._renew(stream)
-        # A draining node assigns no more jobs, so a worker without jobs would only delay its stop.
+        # A draining node assigns no more jobs, and serves no calls. Staying would only delay its return.
         found = self._transport.connect_next(
-            stream.link, proposed, stream.stop.event, lambda: stream.is_draining and not self._has_jobs()
+            stream.link,
+            proposed,
+            stream.stop.event,
+            lambda is_sure: stream.is_draining and (is_sure or not self._has_jobs()),
         )
         with self._session.lock:
             # A worker that is leaving needs the stream for its goodbye.
