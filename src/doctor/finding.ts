@@ -22,6 +22,7 @@ export const CHECKS = [
   'disk-sync',
   'data',
   'open-files',
+  'connections',
   'memory',
   'certificates',
   'access',

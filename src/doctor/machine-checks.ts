@@ -1,4 +1,4 @@
-/** Checks of the machine of a node: disk, clock, open files and memory. */
+/** Checks of the machine of a node: disk, clock, open files, connections and memory. */
 import { counted, roughly, rounded, whole } from '../base/text/phrases.js';
 import { FREE_SPACE } from '../health/rules.js';
 import { type Finding, findingsOf, orElse } from './finding.js';
@@ -10,6 +10,8 @@ const CLOCK_MS_MAX = 1_000;
 /** A lower limit of open files leaves room for fewer than 3,000 connections. */
 const FILES_MIN = 4_096;
 const CONNECTIONS_SHARE = 0.8;
+/** As in the alert GearmeshConnectionsRefused. */
+const REFUSAL_MINUTES = 10;
 const MEMORY_SHARE = 0.9;
 const MIB = 2 ** 20;
 
@@ -72,13 +74,18 @@ export interface FileFacts {
   /** Connections of clients, and the number that `filesMax` leaves for them. */
   readonly connections: number;
   readonly connectionsMax: number;
+  /** The part of `connections` without a running call. They yield to new connections. */
+  readonly idle: number;
 }
 
-export function checkFiles(node: string, { filesMax, connections, connectionsMax }: FileFacts): Finding[] {
+export function checkFiles(
+  node: string,
+  { filesMax, connections, idle, connectionsMax }: FileFacts,
+): Finding[] {
   const { ok, unknown, warning } = findingsOf('open-files', node);
   if (filesMax === null)
     return [unknown('the system has no /proc', `check that "ulimit -Hn" is at least ${FILES_MIN}`)];
-  if (filesMax >= FILES_MIN && connections <= connectionsMax * CONNECTIONS_SHARE)
+  if (filesMax >= FILES_MIN && connections - idle <= connectionsMax * CONNECTIONS_SHARE)
     return [ok(`limit ${whole(filesMax)}`)];
   return [
     warning(
@@ -86,6 +93,29 @@ export function checkFiles(node: string, { filesMax, connections, connectionsMax
       'raise the hard limit ("ulimit -Hn", LimitNOFILE of systemd), and restart the node',
     ),
   ];
+}
+
+/** The newest connection that a port has refused. */
+export interface Refusal {
+  readonly listener: string;
+  readonly agoMs: number;
+  /** Number of connections that the port could have at that time. */
+  readonly limit: number;
+  readonly cause: string;
+  readonly remedy: string;
+}
+
+export function checkRefusals(node: string, refusals: readonly Refusal[]): Finding[] {
+  const { ok, warning } = findingsOf('connections', node);
+  const problems = refusals
+    .filter(({ agoMs }) => agoMs <= REFUSAL_MINUTES * 60_000)
+    .map(({ listener, agoMs, limit, cause, remedy }) =>
+      warning(
+        `the ${listener} port refused connections at its limit of ${whole(limit)}, most recently ${roughly(agoMs)} ago: ${cause}`,
+        remedy,
+      ),
+    );
+  return orElse(problems, ok(`none refused in the last ${REFUSAL_MINUTES} minutes`));
 }
 
 export interface MemoryFacts {

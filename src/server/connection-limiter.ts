@@ -3,6 +3,7 @@ import type { Server, Socket } from 'node:net';
 import type { Log } from '../base/log.js';
 import type { Clock } from '../base/time/clock.js';
 import type { PortLimit, PortUse } from '../base/wire/port-limit.js';
+import type { FileFacts, Refusal } from '../doctor/machine-checks.js';
 import { tcpSocketOf } from '../front/tls-listener.js';
 
 /**
@@ -20,8 +21,22 @@ const SOCKETS_MAX = 32;
 const SPARE_TURNS = 4;
 /** Shortest interval between two log lines about refused connections of a listener, milliseconds. */
 const LOG_MS = 10_000;
-const REMEDY =
-  'raise the limit of open files of this process (`ulimit -n`, `LimitNOFILE` of systemd), or close unused connections';
+/** The limits at which a listener refuses connections. */
+const CAUSES = {
+  files: {
+    cause: 'too many open files (a part of the limit is reserved for the files of the node)',
+    remedy:
+      'raise the hard limit of open files (`ulimit -Hn`, `LimitNOFILE` of systemd) and restart the node, or close unused connections',
+  },
+  memory: {
+    cause: 'the listener has reached its limit of connections, which follows from the memory limit',
+    remedy: 'give this node more memory and restart it, or spread the clients over more nodes',
+  },
+  maximum: {
+    cause: 'the listener has reached its limit of connections, which is fixed',
+    remedy: 'spread the clients over more nodes',
+  },
+} as const;
 
 /**
  * Returns the soft limit of open files of this process (RLIMIT_NOFILE), which includes sockets. Node.js raises it to the hard
@@ -51,6 +66,8 @@ interface Listener extends PortUse {
   /** Connections beyond the limit, oldest first. See `PortUse.hasProbes`. */
   readonly spare: Set<Socket>;
   refused: number;
+  /** The newest refusal, with its monotonic time and the limit at that time. */
+  newest?: { readonly atMs: number; readonly limit: number; readonly kind: keyof typeof CAUSES };
   /** Refused connections since the last log line, and the monotonic time of that line, milliseconds. */
   unlogged: number;
   loggedMs: number;
@@ -87,10 +104,21 @@ export class ConnectionLimiter {
     return this.#listeners.map(({ name, refused }) => ({ listener: name, count: refused }));
   }
 
-  /** The limit of open files, and the number of open and of allowed connections of all listeners. */
-  get usage(): { filesMax: number | null; connections: number; connectionsMax: number } {
+  /** The newest refusal of each listener that has refused a connection. */
+  get refusals(): Refusal[] {
+    const now = this.#parts.clock.monotonicMs();
+    return this.#listeners.flatMap(({ name: listener, newest }) =>
+      newest === undefined
+        ? []
+        : { listener, agoMs: now - newest.atMs, limit: newest.limit, ...CAUSES[newest.kind] },
+    );
+  }
+
+  /** The limit of open files, and the number of open, idle and allowed connections of all listeners. */
+  get usage(): FileFacts {
+    const idle = this.#listeners.reduce((sum, { countIdle }) => sum + (countIdle?.() ?? 0), 0);
     const connections = this.#listeners.reduce((sum, { open }) => sum + open, 0);
-    return { filesMax: this.#parts.filesMax, connections, connectionsMax: this.#max };
+    return { filesMax: this.#parts.filesMax, connections, idle, connectionsMax: this.#max };
   }
 
   /**
@@ -171,13 +199,13 @@ export class ConnectionLimiter {
     entry.refused += 1;
     entry.unlogged += 1;
     const now = clock.monotonicMs();
+    const limit = this.#limitOf(entry);
+    const ownLimit = entry.isLimitedByMemory ? 'memory' : 'maximum';
+    entry.newest = { atMs: now, limit, kind: limit === entry.max ? ownLimit : 'files' };
     if (now - entry.loggedMs < LOG_MS) return;
     const { name: listener, unlogged: refused, open } = entry;
-    const limit = this.#limitOf(entry);
-    const why =
-      limit === entry.max
-        ? 'the listener has reached its limit of connections: spread the clients over more nodes, or give this node more memory'
-        : `too many open files (a part of the limit is reserved for the files of the node): ${REMEDY}`;
+    const { cause, remedy } = CAUSES[entry.newest.kind];
+    const why = `${cause}: ${remedy}`;
     log.warn('process.connections_refused', { listener, refused, open, limit, openFilesMax: filesMax }, why);
     entry.unlogged = 0;
     entry.loggedMs = now;

@@ -7,7 +7,14 @@ import { logMessage } from '../base/log-events.js';
 import type { Clock } from '../base/time/clock.js';
 import type { ServerConfig } from '../config/index.js';
 import { type CheckName, type Finding, findingsOf } from '../doctor/finding.js';
-import { checkClock, checkFiles, checkMemory, checkSpace, checkSync } from '../doctor/machine-checks.js';
+import {
+  checkClock,
+  checkFiles,
+  checkMemory,
+  checkRefusals,
+  checkSpace,
+  checkSync,
+} from '../doctor/machine-checks.js';
 import { checkData, checkLimits, checkPeerList, checkPeers, checkRestore } from '../doctor/member-checks.js';
 import { checkAccess, checkCertificates, checkMounts } from '../doctor/security-checks.js';
 import { toCluster } from '../edges/grpc/services/cluster.js';
@@ -156,6 +163,7 @@ async function report(parts: DiagnosisParts): Promise<NodeReport> {
     ),
     ...checkSync(name, recent.syncsMs),
     ...checkFiles(name, connections.usage),
+    ...checkRefusals(name, connections.refusals),
     ...checkMemory(name, {
       limitBytes: parts.memoryLimitBytes || totalmem(),
       isLow: node.engine?.memory.isLow,

@@ -21,7 +21,7 @@ import { Recent, startDiagnosis } from './diagnosis.js';
 import { Diversion, othersMayServe } from './diversion.js';
 import { rolloutObstacle } from './kubernetes/safe-stop.js';
 import type { StatefulSet } from './kubernetes/stateful-set.js';
-import { httpConnectionsMax } from './memory/memory-plan.js';
+import { CONNECTIONS_MAX, httpConnectionsMax } from './memory/memory-plan.js';
 import { metricsSource } from './metrics-source.js';
 import { peerTimes } from './peer-times.js';
 import { openSecurity } from './security.js';
@@ -137,7 +137,11 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
       gate,
       front: front.http,
       listen: values['listen-http'],
-      limitConnections: (server, use) => connections.limit('http', server, use),
+      limitConnections: (server, use) =>
+        connections.limit('http', server, {
+          ...use,
+          isLimitedByMemory: server.maxConnections < CONNECTIONS_MAX,
+        }),
       limits: { connectionsMax: httpConnectionsMax(deps.memoryLimitBytes) },
       log,
       metrics,

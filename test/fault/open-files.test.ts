@@ -5,6 +5,8 @@ import { connect, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { FitnessServiceService } from '../../proto/gen/gearmesh/v1/fitness.js';
+import { cliError } from '../../src/cli/cluster/cluster-client.js';
+import { examine } from '../../src/cli/cluster/examine.js';
 import { httpGet } from '../support/http-get.js';
 import { PlainHttp } from '../support/plain-http.js';
 import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
@@ -105,6 +107,20 @@ describe('a node with a low limit of open files', () => {
     expect(await node.text('/metrics')).toMatch(
       /gearmesh_connections_refused_total\{listener="http"\} [1-9]/,
     );
+    const connection = { ...node.credentials, endpoints: [node.grpc] };
+    const findings = await examine({
+      connection,
+      timeoutMs: WAIT_MS,
+      signal: new AbortController().signal,
+      explain: cliError,
+    });
+    expect(findings.filter(({ check }) => check === 'connections')).toMatchObject([
+      {
+        status: 'warning',
+        text: expect.stringContaining(`the http port refused connections at its limit of ${CEILING},`),
+        action: expect.stringContaining('ulimit -Hn'),
+      },
+    ]);
 
     await Promise.all(polls.map(() => client.submit('f', '')));
     await Promise.all(polls);

@@ -5,6 +5,10 @@ import type { Clock } from '../time/clock.js';
 export interface PortUse {
   /** Closes one idle connection for a new one. Returns false if there is none. */
   readonly closeIdle?: () => boolean;
+  /** Returns the number of connections without a running call. */
+  readonly countIdle?: () => number;
+  /** True if the port's own limit follows from the memory limit, and is lower than the maximum of a port. */
+  readonly isLimitedByMemory?: boolean;
   /** True if the port answers probes. It then accepts a few connections beyond its limit. */
   readonly hasProbes?: boolean;
 }
@@ -34,6 +38,10 @@ export class IdleConnections<Connection> {
 
   constructor(clock: Clock) {
     this.#clock = clock;
+  }
+
+  get size(): number {
+    return this.#sinceMs.size;
   }
 
   add(connection: Connection): void {

@@ -146,7 +146,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
     log: deps.log,
     limits,
     limitConnections: options.limitConnections,
-    closeIdle: () => connections.closeIdle(),
+    use: { closeIdle: () => connections.closeIdle(), countIdle: () => connections.idleCount },
     serve: (socket, isWebSocket, onReady) => (isWebSocket ? webSockets : connections).serve(socket, onReady),
   });
 

@@ -163,6 +163,7 @@ class NodeHttpServer implements HttpServer {
     this.#limit = options.limitConnections?.(this.#server, {
       hasProbes: true,
       closeIdle: () => this.#idle.closeOldest((socket) => socket.destroy()),
+      countIdle: () => this.#idle.size,
     });
     this.#plainApi = new PlainApi({
       isSick: () => options.api.sickness !== '',

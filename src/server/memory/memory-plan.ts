@@ -71,7 +71,7 @@ export function planMemory(limitBytes: number): MemoryPlan {
 /** Memory of an idle connection to the HTTP port with TLS. A waiting call adds a third. */
 const HTTP_CONNECTION_BYTES = 64 * 1024;
 /** The limit of the other ports for clients. */
-const CONNECTIONS_MAX = 50_000;
+export const CONNECTIONS_MAX = 50_000;
 
 /** Returns the number of connections to the HTTP port that take a third of the memory limit. 0: no limit of memory. */
 export function httpConnectionsMax(limitBytes: number): number {

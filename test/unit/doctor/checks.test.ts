@@ -10,6 +10,7 @@ import {
   checkClock,
   checkFiles,
   checkMemory,
+  checkRefusals,
   checkSpace,
   checkSync,
 } from '../../../src/doctor/machine-checks.js';
@@ -107,8 +108,10 @@ const certificate = (lifetime: number, left: number): Finding[] => {
 };
 const space = (freeBytes: number): Finding[] =>
   checkSpace('n', { freeBytes, reserveBytes: 100, growthBytes: 50 });
-const files = (connections: number): Finding[] =>
-  checkFiles('n', { filesMax: 8_192, connections, connectionsMax: 100 });
+const files = (connections: number, idle = 0): Finding[] =>
+  checkFiles('n', { filesMax: 8_192, connections, idle, connectionsMax: 100 });
+const refused = (agoMs: number): Finding[] =>
+  checkRefusals('n', [{ listener: 'http', agoMs, limit: 2_048, cause: 'cause', remedy: 'remedy' }]);
 const memory = (residentBytes: number): Finding[] =>
   checkMemory('n', { limitBytes: 100, residentBytes, jobsBytes: 50 });
 const limit = (name: string, used: number): Finding[] =>
@@ -126,6 +129,13 @@ test.each<[string, Finding[], Finding[], RegExp]>([
     /1,001 ms ahead of 2/,
   ],
   ['the connections', files(80), files(81), /^WARNING/],
+  ['the connections that are not idle', files(100, 20), files(100, 19), /^WARNING/],
+  [
+    'the age of a refusal',
+    refused(600_001),
+    refused(600_000),
+    /^WARNING .*http port .* 2,048.*cause → remedy/,
+  ],
   ['the resident memory', memory(90), memory(91), /^WARNING/],
   ['a limit', limit('jobs-max', 80), limit('jobs-max', 100), /^ERROR/],
   ['a limit on groups', limit('groups-max', 92), limit('groups-max', 93), /^WARNING/],

@@ -31,13 +31,21 @@ describe('client connections', () => {
   });
 
   /** `idle`: the number of its connections that may yield. */
-  async function listener(name: string, most = 50_000, { idle = 0, hasProbes = false } = {}) {
+  async function listener(
+    name: string,
+    most = 50_000,
+    { idle = 0, hasProbes = false, isLimitedByMemory = false } = {},
+  ) {
     const served: Socket[] = [];
     const server = createServer((socket) => served.push(socket.on('error', () => {})));
     server.maxConnections = most;
     let yielded = 0;
     const closeIdle = (): boolean => yielded < idle && served[yielded++]!.destroy().destroyed;
-    const { isSpare, tryPromote } = connections.limit(name, server, { closeIdle, hasProbes });
+    const { isSpare, tryPromote } = connections.limit(name, server, {
+      closeIdle,
+      hasProbes,
+      isLimitedByMemory,
+    });
     const hasPlace = (socket: Socket): boolean => !isSpare(socket) || tryPromote(socket);
     server.on('connection', (socket) => server.emit('answered', !socket.destroyed));
     server.on('drop', () => server.emit('answered', false));
@@ -87,6 +95,7 @@ describe('client connections', () => {
     const [idle, other] = [await listener('idle', 50_000, { idle: Infinity }), await listener('other')];
     expect(await open(idle, 70)).toBe(70);
     expect(connections.refused[0]!.count).toBe(0);
+    expect(connections.refusals).toEqual([]);
     expect(await open(other, 70)).toBe(56);
     expect(idle.served.filter(({ destroyed }) => !destroyed)).toHaveLength(8);
   });
@@ -101,13 +110,30 @@ describe('client connections', () => {
     expect(kept.slice(-2).map(http.hasPlace)).toEqual([true, false]);
   });
 
+  it('that are refused leave the time, the limit and its remedy for the doctor', async () => {
+    const fixed = await listener('fixed', 2);
+    const small = await listener('small', 4, { isLimitedByMemory: true });
+    const large = await listener('large', 1_000, { isLimitedByMemory: true });
+    await open(fixed, 3);
+    await open(small, 5);
+    await pass(world, 2_000);
+    await open(small, 1);
+    await open(large, 60);
+    await pass(world, 1_000);
+    expect(connections.refusals).toMatchObject([
+      { listener: 'fixed', agoMs: 3_000, limit: 2, remedy: 'spread the clients over more nodes' },
+      { listener: 'small', agoMs: 1_000, limit: 4, remedy: expect.stringContaining('more memory') },
+      { listener: 'large', agoMs: 1_000, limit: 58, remedy: expect.stringContaining('ulimit -Hn') },
+    ]);
+  });
+
   it('that are refused cause at most one log line per 10 s, which names the limit and a remedy', async () => {
     const one = await listener('one');
     await open(one, 70);
     expect(logged.length).toBe(1);
     expect(logged[0]).toMatchObject({
       fields: { listener: 'one', refused: 1, open: 64, limit: 64, openFilesMax: FILES },
-      message: expect.stringContaining('ulimit -n'),
+      message: expect.stringContaining('ulimit -Hn'),
     });
     await pass(world, 10_000);
     await open(one, 3);

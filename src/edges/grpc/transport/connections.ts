@@ -156,6 +156,10 @@ export class Connections {
     await new Promise<void>((resolve) => this.#clock.defer(resolve));
   }
 
+  get idleCount(): number {
+    return this.#idle.size;
+  }
+
   /** See `PortUse.closeIdle`. The client gets GOAWAY, and its library connects again for its next call. */
   closeIdle(): boolean {
     return this.#idle.closeOldest((session) => session.destroy());

@@ -16,7 +16,7 @@ export interface ListenerParts {
   readonly log: Log;
   readonly limits: ApiLimits;
   readonly limitConnections: LimitConnections | undefined;
-  readonly closeIdle?: PortUse['closeIdle'];
+  readonly use?: PortUse;
   /** Serves a connection. Calls `onReady` once the client has completed its handshake. */
   readonly serve: (socket: Socket, isWebSocket: boolean, onReady: () => void) => void;
 }
@@ -47,7 +47,7 @@ export class Listener {
     this.#server.maxConnections = parts.limits.connectionsMax;
     // In this order, the limit also counts connections that are in the TLS handshake.
     parts.front.attach(this.#server);
-    this.#limit = parts.limitConnections?.(this.#server, { closeIdle: parts.closeIdle });
+    this.#limit = parts.limitConnections?.(this.#server, parts.use);
   }
 
   /** Opens the port and resolves with its number. An IPv6 address in `host` must not be in brackets. */
