@@ -304,6 +304,17 @@ groups:
             longer delays the node misses heartbeats.
           runbook_url: docs/operating/troubleshooting.md#a-node-is-overloaded
 
+      - alert: GearmeshConnectionsRefused
+        expr: max by (job, instance, listener) (increase(gearmesh_connections_refused_total[10m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Node {{ $labels.instance }} of {{ $labels.job }} refuses connections.
+          description: >-
+            The {{ $labels.listener }} port of {{ $labels.instance }} has refused connections in the last 10 minutes, because it
+            was full. The command "gearmesh doctor" shows the limit and the remedy.
+          runbook_url: docs/operating/troubleshooting.md#a-node-refuses-connections
+
       # Fires in the last 14 days, but only in the last fifth of the time between first use and expiry. A short-lived certificate
       # that is renewed after two thirds of its validity therefore causes no alert.
       - alert: GearmeshCertificateExpiring

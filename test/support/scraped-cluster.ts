@@ -35,6 +35,7 @@ export function life(...parts: readonly (readonly [NodeState, number])[]): Life 
 /** Values of a healthy node for series that it exports whenever it answers. */
 const PROCESS_SERIES: Readonly<Record<string, number>> = {
   'gearmesh_snapshots_failed_total{}': 0,
+  'gearmesh_connections_refused_total{listener="http"}': 0,
   'gearmesh_tls_certificate_expiry_timestamp_seconds{setting="tls-cert"}': 90 * 86_400,
   'gearmesh_event_loop_delay_seconds{quantile="0.99"}': 0.02,
   'gearmesh_limit{limit="limits.jobs-max"}': 1_000,

@@ -408,6 +408,20 @@ const CASES: readonly Case[] = [
     ended: END + 1,
   },
   {
+    what: 'one port of one node refuses a burst of connections',
+    alert: 'GearmeshConnectionsRefused',
+    clusters: clustersWith({
+      'gearmesh_connections_refused_total{listener="http"}': onNode(
+        'n2',
+        (_, at) => (at < BEGIN ? 0 : 120),
+        7,
+      ),
+    }),
+    at: BEGIN + 2,
+    fired: [{ labels: { job: 'gearmesh', instance: 'n2', listener: 'http' } }],
+    ended: BEGIN + 11 * MINUTE,
+  },
+  {
     what: 'a long-lived certificate has less than 14 days left',
     alert: 'GearmeshCertificateExpiring',
     clusters: [],
@@ -562,6 +576,7 @@ describe.skipIf(missing !== null)(`the alerts${missing === null ? '' : ` (skippe
       scrape > nodes[node]!.lastIndexOf('starting') + 1;
     const values: ScrapedCluster['values'] = {
       'gearmesh_snapshots_failed_total{}': (node, at) => (isBefore(node, at) ? 3 : 0),
+      'gearmesh_connections_refused_total{listener="http"}': (node, at) => (isBefore(node, at) ? 3 : 0),
       // The first scrape after the start has the state from before the node caught up.
       'gearmesh_schedule_firings_total{outcome="skipped"}': (node, at) =>
         isBefore(node, at) || isBack(node, at) ? 7 : 5,

@@ -48,6 +48,7 @@ describe('the alert rules', () => {
         'gearmesh_peer_log_conflict',
         // Absent in release 0.1.0.
         'gearmesh_state_hash_disagreements_total',
+        'gearmesh_connections_refused_total',
         'gearmesh_access_mode',
         'gearmesh_feature_level',
         // Absent in releases 0.1.0 and 0.2.0.
