@@ -8,7 +8,8 @@ image:
   pullPolicy: IfNotPresent
   # Names of Secrets with credentials for the registry.
   pullSecrets: []
-  # Lets global.imageRegistry, which a parent chart can set, replace the registry in the repository.
+  # Lets global.imageRegistry, which a parent chart can set, replace the registry in the repository. Also adds
+  # global.imagePullSecrets to pullSecrets.
   useGlobalRegistry: false
 
 # Number of nodes, 1 to 7. The members of the cluster follow this number. Use an odd number: with an even one, one node does not vote.
@@ -161,6 +162,12 @@ podAnnotations: {}
 service:
   # ClusterIP, NodePort or LoadBalancer. The last two need sources in networkPolicy.clients or gearman.clients. Empty: ClusterIP.
   type: ""
+  # For a LoadBalancer: the controller that creates it. Kubernetes does not allow a later change. Empty: the default of the cluster.
+  loadBalancerClass: ""
+  # For a LoadBalancer: the CIDR ranges that it admits. Empty: all.
+  loadBalancerSourceRanges: []
+  # For a LoadBalancer or NodePort. With Local, kube-proxy keeps the source addresses, which the network policy checks. Empty: Cluster.
+  externalTrafficPolicy: ""
   # Includes the port 7732, for the HTTP API, autoscalers and the dashboard.
   http: true
   annotations: {}

@@ -305,6 +305,9 @@ describe.skipIf(NO_HELM)('the chart', () => {
     [true, 'mirror.example/hub/', 'ghcr.io/acme/gearmesh', 'mirror.example/hub/acme/gearmesh'],
     [true, 'mirror.example', 'registry:5000/gearmesh', 'mirror.example/gearmesh'],
     [true, 'mirror.example', 'acme/gearmesh', 'mirror.example/acme/gearmesh'],
+    [true, 'mirror.example/hub', 'mirror.example/hub/gearmesh', 'mirror.example/hub/gearmesh'],
+    [true, 'mirror.example/hub', 'mirror.example/hubs/gearmesh', 'mirror.example/hub/hubs/gearmesh'],
+    [false, 'https://images.example', 'acme/gearmesh', 'acme/gearmesh'],
     [true, '', 'ghcr.io/acme/gearmesh', 'ghcr.io/acme/gearmesh'],
     [undefined, 'mirror.example', 'acme/gearmesh', 'acme/gearmesh'],
   ])(
@@ -320,6 +323,30 @@ describe.skipIf(NO_HELM)('the chart', () => {
       expect(stdout.match(/(?<= image: ).*/g), stderr).toEqual(Array(4).fill(`"${wanted}:v1"`));
     },
   );
+
+  it.each([
+    [true, ['a', 'b', 'own']],
+    [false, ['own', 'b']],
+  ])('with useGlobalRegistry %s, gives all pods the pull secrets %j', (useGlobalRegistry, names) => {
+    const rendered = helm({
+      global: { imagePullSecrets: ['a', { name: 'b' }] },
+      image: { repository: 'gearmesh', pullSecrets: ['own', 'b'], useGlobalRegistry },
+      replicas: 1,
+      backup: { to: 's3://new', follow: true },
+    });
+    const found = objectsOf(rendered).flatMap(({ spec }) => spec?.template?.spec ?? []);
+    expect(found).toMatchObject(Array(3).fill({ imagePullSecrets: names.map((name) => ({ name })) }));
+  });
+
+  it('renders the load balancer of the manual', () => {
+    const values = parse(/^ {4}service:\n( {4}.*\n)+/m.exec(textOf('docs/operating/kubernetes.md'))![0]);
+    const { annotations, ...spec } = values.service;
+    expect(Object.keys(spec)).toHaveLength(4);
+    const objects = comparable(objectsOf(helm(values)));
+    expect(objects['Service/gearmesh']).toMatchObject({ metadata: { annotations }, spec });
+    for (const key of Object.keys(spec))
+      expect(objects['Service/gearmesh-peers']).not.toHaveProperty(['spec', key]);
+  });
 
   it('opens an external Service to the sources of its clients, and warns if it needs no credentials', () => {
     const source = { ipBlock: { cidr: '192.0.2.0/24' } };
@@ -366,7 +393,18 @@ describe.skipIf(NO_HELM)('the chart', () => {
     expect(stdout, stderr).toMatch(/jobs\.example.*"TRACE".*"NODE_OPTIONS".*WARNING.*backup\.to/s);
   });
 
+  const image = { repository: 'gearmesh', useGlobalRegistry: true };
   it.each<[string, object]>([
+    ['global.imageRegistry', { image, global: { imageRegistry: 'https://images.example' } }],
+    ['global.imagePullSecrets: expected', { image, global: { imagePullSecrets: [{ secret: 'a' }] } }],
+    ['global.imagePullSecrets: expected', { image, global: { imagePullSecrets: 'a' } }],
+    ['service.type.*loadBalancerClass', { service: { loadBalancerClass: 'a' } }],
+    ['service.type.*loadBalancerSourceRanges', { service: { loadBalancerSourceRanges: ['fd00::/8'] } }],
+    ['service.type.*externalTrafficPolicy', { service: { externalTrafficPolicy: 'Local' } }],
+    [
+      'loadBalancerSourceRanges.0',
+      { service: { type: 'LoadBalancer', loadBalancerSourceRanges: ['10.0.0.1'] } },
+    ],
     ['readinessProbe', { readinessProbe: { period: 5 } }],
     ['service.type', { service: { type: 'ExternalName' } }],
     ['networkPolicy.clients', { service: { type: 'NodePort' } }],

@@ -80,7 +80,20 @@ env:
 automountServiceAccountToken: false
 enableServiceLinks: false
 securityContext: {{ include "gearmesh.overridden" (list $context .Values.podSecurityContext) }}
-{{- with .Values.image.pullSecrets }}
+{{- $secrets := .Values.image.pullSecrets }}
+{{- with and .Values.image.useGlobalRegistry (.Values.global).imagePullSecrets }}
+  {{- $names := list }}
+  {{- range ternary . (list nil) (kindIs "slice" .) }}
+    {{- $name := . }}
+    {{- if kindIs "map" . }}{{ $name = .name }}{{ end }}
+    {{- if not (and $name (kindIs "string" $name)) }}
+      {{- fail "global.imagePullSecrets: expected a list of names of Secrets, e.g. [mirror] or [{ name: mirror }]" }}
+    {{- end }}
+    {{- $names = append $names $name }}
+  {{- end }}
+  {{- $secrets = concat $names $secrets | uniq }}
+{{- end }}
+{{- with $secrets }}
 imagePullSecrets:
   {{- range . }}
   - name: {{ quote . }}
@@ -97,8 +110,14 @@ imagePullSecrets:
 {{- define "gearmesh.container" -}}
 {{- $repository := required "image.repository: expected the name of an image built from deploy/Dockerfile" .Values.image.repository -}}
 {{- with and .Values.image.useGlobalRegistry (.Values.global).imageRegistry }}
-  {{- /* The first part of a name is a registry if it has a dot or a port, or is localhost. */}}
-  {{- $repository = printf "%s/%s" (trimSuffix "/" .) (regexReplaceAll "^([^/]*[.:][^/]*|localhost)/" $repository "") }}
+  {{- if contains "://" . }}
+    {{- fail (printf "global.imageRegistry: expected a registry without a scheme, e.g. %s" (last (splitList "://" .))) }}
+  {{- end }}
+  {{- $prefix := printf "%s/" (trimSuffix "/" .) }}
+  {{- if not (hasPrefix $prefix $repository) }}
+    {{- /* The first part of a name is a registry if it has a dot or a port, or is localhost. */}}
+    {{- $repository = print $prefix (regexReplaceAll "^([^/]*[.:][^/]*|localhost)/" $repository "") }}
+  {{- end }}
 {{- end -}}
 image: {{ printf "%s:%s" $repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}

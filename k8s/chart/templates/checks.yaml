@@ -32,6 +32,16 @@
   {{- fail (printf "networkPolicy.clients: expected the sources that may use the %s, e.g. [{ ipBlock: { cidr: 10.0.0.0/8 } }]" .Values.service.type) }}
 {{- end }}
 
+{{- $service := .Values.service | default dict }}
+{{- range list "loadBalancerClass" "loadBalancerSourceRanges" }}
+  {{- if and (get $service .) (ne (toString $service.type) "LoadBalancer") }}
+    {{- fail (printf "service.type: expected LoadBalancer, because service.%s is set" .) }}
+  {{- end }}
+{{- end }}
+{{- if and $service.externalTrafficPolicy (not (include "gearmesh.isExternal" .)) }}
+  {{- fail "service.type: expected LoadBalancer or NodePort, because service.externalTrafficPolicy is set" }}
+{{- end }}
+
 {{- $stopSeconds := add .Values.preStopSeconds 35 }}
 {{- if lt (int (.Values.terminationGracePeriodSeconds | default $stopSeconds)) $stopSeconds }}
   {{- fail (printf "terminationGracePeriodSeconds: expected at least %d, which is preStopSeconds and 35 s for the stop" $stopSeconds) }}

@@ -8,6 +8,11 @@ spec:
   {{- with (.Values.service).type }}
   type: {{ . }}
   {{- end }}
+  {{- range $key, $value := pick (.Values.service | default dict) "loadBalancerClass" "loadBalancerSourceRanges" "externalTrafficPolicy" }}
+  {{- if $value }}
+  {{ $key }}: {{ toJson $value }}
+  {{- end }}
+  {{- end }}
   selector:
     app.kubernetes.io/name: gearmesh
   ports:
