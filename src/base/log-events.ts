@@ -154,7 +154,7 @@ export const LOG_EVENTS = {
   'call.encoding_failed': 'a call failed because it could not be encoded; other calls are not affected',
 
   'grpc.listening': 'the gRPC port is open',
-  'grpc.closed': 'the gRPC port accepts no new calls',
+  'grpc.closed': 'the gRPC port accepts no new connections',
   'grpc.listener_failed': 'the gRPC listener reported an error',
   'grpc.connections_dropped': 'dropped connections at the gRPC port',
   'grpc.call_failed': 'a gRPC call failed with an unexpected error',

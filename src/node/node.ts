@@ -401,7 +401,7 @@ export class GearmeshNode extends NodeCalls {
   #drain(): NodeDrain | null {
     if (this.running === null || this.isRemoved) return null;
     const { engine, polls } = this.running;
-    if (this.#draining === null) this.options.log.info('node.draining');
+    if (this.#draining === null) this.options.log.info('node.draining', { workers: engine.sessions.size });
     const successor = (): string | null => this.bestSuccessor();
     this.#draining ??= new NodeDrain({ ...this.options, engine, successor, endPolls: () => polls.close() });
     return this.#draining;

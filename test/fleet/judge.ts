@@ -31,14 +31,14 @@ export interface FleetRun {
 
 /**
  * New connections that one event may cause, as a multiple of those that the workers keep. In a rollout, a worker can meet all three
- * stops, and the average one meets about two.
+ * stops. Workers without a connection open further ones while their first one waits for its handshake.
  */
 const CONNECTIONS_FACTOR: Readonly<Record<Period['event'], number>> = {
-  start: 2,
+  start: 6,
   rollout: 4,
   'simultaneous stops': 4,
-  'half of the workers replaced': 2,
-  'leader kill': 2,
+  'half of the workers replaced': 4,
+  'leader kill': 4,
   pause: 2,
 };
 /** Allows for the long-lived clients and the test itself. */

@@ -166,7 +166,7 @@ class NodeHttpServer implements HttpServer {
       countIdle: () => this.#idle.size,
     });
     this.#plainApi = new PlainApi({
-      isSick: () => options.api.sickness !== '',
+      diverts: () => options.api.sickness !== '' || options.api.phase === 'draining',
       access: this.#access,
       clock: options.clock,
       log: options.log,

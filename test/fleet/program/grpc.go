@@ -29,7 +29,7 @@ func (c *config) newGRPCCalls() leaseCalls {
 	return g
 }
 
-func grpcError(answer *http.Response) error {
+func grpcError(answer *http.Response, _ []byte) error {
 	switch status := cmp.Or(answer.Trailer.Get("Grpc-Status"), answer.Header.Get("Grpc-Status")); status {
 	case "0":
 		return nil

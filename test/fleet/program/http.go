@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -26,11 +27,11 @@ func (c *config) newHTTPCalls() leaseCalls {
 	return &httpCalls{c.newHTTPPoster(), c.newTransport(), c.newTransport()}
 }
 
-func httpError(answer *http.Response) error {
+func httpError(answer *http.Response, body []byte) error {
 	switch {
 	case answer.StatusCode < 300:
 		return nil
-	case answer.StatusCode == http.StatusConflict || answer.StatusCode == http.StatusNotFound:
+	case bytes.Contains(body, []byte("LEASE_LOST")) || answer.StatusCode == http.StatusNotFound:
 		return errLeaseLost
 	}
 	return errors.New(answer.Status)

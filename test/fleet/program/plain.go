@@ -82,7 +82,7 @@ type poster struct {
 }
 
 // post returns an answer with its whole body. judge returns the error that an answer stands for.
-func (p *poster) post(ctx context.Context, transport *http.Transport, path string, header http.Header, body []byte, judge func(*http.Response) error) (*http.Response, []byte, error) {
+func (p *poster) post(ctx context.Context, transport *http.Transport, path string, header http.Header, body []byte, judge func(*http.Response, []byte) error) (*http.Response, []byte, error) {
 	failed := p.failed.Load()
 	url := "https://" + p.hosts[int(failed)%len(p.hosts)] + path
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
@@ -95,7 +95,7 @@ func (p *poster) post(ctx context.Context, transport *http.Transport, path strin
 		answer.Body.Close()
 	}
 	if err == nil {
-		err = judge(answer)
+		err = judge(answer, body)
 	}
 	if err != nil && !errors.Is(err, errLeaseLost) && !errors.Is(err, context.Canceled) {
 		p.failed.CompareAndSwap(failed, failed+1)

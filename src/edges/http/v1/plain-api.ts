@@ -23,7 +23,7 @@ export interface PlainMetrics {
 interface PlainApiParts {
   readonly access: Pick<RequestAccess, 'caller' | 'isExhausted'>;
   /** True if clients should open a new connection, which a load balancer can send to another node. */
-  readonly isSick?: () => boolean;
+  readonly diverts?: () => boolean;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics?: PlainMetrics;
@@ -82,7 +82,7 @@ export class PlainApi {
       ROUTES.find((one) => isOnPath(one) && methodsOf(one).includes(request.method!)) ??
       ROUTES.find(isOnPath);
     const send = (reply: Reply): Promise<void> => {
-      if (this.#isClosed || connection.isRetired || this.#parts.isSick?.() || access.isExhausted(request))
+      if (this.#isClosed || connection.isRetired || this.#parts.diverts?.() || access.isExhausted(request))
         response.setHeader('Connection', 'close');
       return exchange.send(reply);
     };

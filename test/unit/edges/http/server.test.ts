@@ -330,6 +330,17 @@ describe('slow and hostile clients', () => {
     expect((await end).length).toBeLessThan(50_000_000);
   });
 
+  it('must open a new connection after each call of a stopping node, so that a balancer can choose another', async () => {
+    const { server, fake } = await start();
+    const call = 'GET /v1/unknown HTTP/1.1\r\nHost: localhost\r\n\r\n';
+    const { socket, end } = await connectTo(server);
+    socket.write(call);
+    await once(socket, 'data');
+    fake.phase = 'draining';
+    socket.write(call);
+    expect((await end).match(/^Connection: .*/gm)).toEqual(['Connection: keep-alive', 'Connection: close']);
+  });
+
   it('cannot open more connections than the limit', async () => {
     const { server } = await start({ connectionsMax: 3 });
     const held = [await connectTo(server), await connectTo(server), await connectTo(server)];
