@@ -42,7 +42,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   'src/base': {
     purpose: 'bytes, ids, calendars, log events; the interfaces `Clock`, `Random` and `Log`',
     imports: [],
-    packages: ['node:crypto', 'node:net', '@bufbuild/protobuf'],
+    packages: ['node:crypto', 'node:events', 'node:net', '@bufbuild/protobuf'],
   },
   'src/state': {
     purpose:
