@@ -6,11 +6,12 @@ import { until, WAIT_MS } from '../support/real-cluster.js';
 import { SecureCluster } from '../support/secure-cluster.js';
 import { type FleetRun, harmed, type JobEvent, type Period } from './judge.js';
 import { NodeWatch } from './node-watch.js';
-import { type FleetEvent, KINDS, type Kind, type Plan } from './plan.js';
+import { byKind, type FleetEvent, KINDS, type Kind, type Plan } from './plan.js';
 import { FleetProcess, type ProgramConfig, TYPESCRIPT_WORKERS } from './processes.js';
 
 /** The memory limit of the chart. */
 const LIMIT_BYTES = 2 * 2 ** 30;
+export const NODE_FLAGS = ['--memory-limit-bytes', `${LIMIT_BYTES}`, '--gearman-principal', 'fleet'];
 /** As in a pod of the chart, a node delays its stop until a majority remains. There is no API server. */
 const POD = { GEARMESH_SCALE_WITH: 'gearmesh', KUBERNETES_SERVICE_HOST: '', KUBERNETES_SERVICE_PORT: '' };
 const PAUSE_MS = 2_000;
@@ -53,12 +54,12 @@ export class Fleet {
   static async run(plan: Plan, options: FleetOptions): Promise<FleetRun> {
     const secure = await SecureCluster.start({
       program: options.server,
-      flags: ['--memory-limit-bytes', `${LIMIT_BYTES}`, '--gearman-principal', 'fleet'],
+      flags: NODE_FLAGS,
       environment: POD,
     });
     let fleet: Fleet | undefined;
     try {
-      fleet = new Fleet(plan, options, secure, await configure(plan, options, secure));
+      fleet = new Fleet(plan, options, secure, await configure(plan, options.jobMsMax, secure));
       return await fleet.#run();
     } finally {
       if (fleet !== undefined) await fleet.#end();
@@ -188,11 +189,7 @@ async function restart(watch: NodeWatch, signal: NodeJS.Signals): Promise<void> 
   await node.ready();
 }
 
-async function configure(
-  plan: Plan,
-  { jobMsMax }: FleetOptions,
-  secure: SecureCluster,
-): Promise<ProgramConfig> {
+export async function configure(plan: Plan, jobMsMax: number, secure: SecureCluster): Promise<ProgramConfig> {
   const token = await secure.token('fleet', [{ role: 'worker' }, { role: 'submitter' }]);
   await secure.grant('gearman:fleet', [{ role: 'worker' }]);
   const [grpc, http, gearman] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`) as [
@@ -214,8 +211,4 @@ async function configure(
     busyShare: plan.busyShare,
     sameOrder: plan.route === 'same order',
   };
-}
-
-function byKind(make: (kind: Kind) => number): Record<Kind, number> {
-  return Object.fromEntries(KINDS.map((kind) => [kind, make(kind)])) as Record<Kind, number>;
 }

@@ -8,9 +8,10 @@ import { unpackProgram } from '../support/releases/recorded.js';
 import { releasesWithSdk, unpackSdk } from '../support/releases/sdk-sources.js';
 import { REQUIRED } from '../support/required.js';
 import { ROOT } from '../support/root.js';
+import { measureCost } from './cost.js';
 import { Fleet } from './fleet.js';
 import { type FleetRun, harmed, judge, keptConnections } from './judge.js';
-import { drawPlan, EVENTS, type FleetEvent, KINDS, type Kind, type Plan } from './plan.js';
+import { drawPlan, EVENTS, type FleetEvent, KINDS, type Kind, only, type Plan } from './plan.js';
 import { buildProgram } from './processes.js';
 
 /** From this size on, jobs outlast the grace of a session, and the program is built without the race detector. */
@@ -30,6 +31,7 @@ const options = new Command('npm run fleet --')
   .addOption(new Option('--events <event...>', 'these events instead of the drawn ones').choices(EVENTS))
   .addOption(new Option('--nodes-of <version>', 'nodes of this release').choices(versions))
   .addOption(new Option('--sdk-of <version>', 'the Go SDK of this release').choices(versions))
+  .option('--cost', 'instead measures what idle workers cost a single node')
   .option('--logs <folder>', 'keeps the logs of the nodes there')
   .parse()
   .opts<{
@@ -41,13 +43,13 @@ const options = new Command('npm run fleet --')
     nodesOf?: string;
     sdkOf?: string;
     logs?: string;
+    cost?: true;
   }>();
 
 function planOf(seed: number): Plan {
   const { kind, events, workers: size } = options;
   const plan = drawPlan(seed, size);
-  const only = kind && { go: 0, typescript: 0, grpc: 0, http: 0, gearman: 0, [kind]: size };
-  return { ...plan, workers: only ?? plan.workers, events: events ?? plan.events };
+  return { ...plan, workers: kind ? only(kind, size) : plan.workers, events: events ?? plan.events };
 }
 
 function printFigures(run: FleetRun): void {
@@ -69,6 +71,11 @@ async function runAll(directory: string): Promise<number> {
   const program = join(directory, 'program');
   const sdk = sdkOf === undefined ? join(ROOT, 'sdk/go') : unpackSdk(sdkOf, 'go', join(directory, 'sdk'));
   await buildProgram(program, sdk, workers >= LARGE);
+  if (options.cost) {
+    for (const kind of options.kind ? [options.kind] : KINDS)
+      console.log(await measureCost(kind, workers, program));
+    return 0;
+  }
   const server = nodesOf && unpackProgram(nodesOf, join(directory, 'server'));
   let failed = 0;
   for (let seed = options.seed; seed < options.seed + options.seeds; seed++) {

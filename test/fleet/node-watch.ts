@@ -15,7 +15,7 @@ export class NodeWatch {
   readonly node: RealNode;
   /** Failed probes and scrapes, for people. */
   readonly failures: string[] = [];
-  /** Most memory that the kernel could not have reclaimed, bytes. */
+  /** Highest value of `anonymousBytes`. */
   peakBytes = 0;
   /** Number of TLS connections that clients have begun, over all runs of the node. */
   connections = 0;
@@ -59,8 +59,7 @@ export class NodeWatch {
   }
 
   async #probe(): Promise<void> {
-    const status = readFileSync(`/proc/${this.node.pid}/status`, 'utf8');
-    this.peakBytes = Math.max(this.peakBytes, Number(/^RssAnon:\s+(\d+)/m.exec(status)?.[1] ?? 0) * 1024);
+    this.peakBytes = Math.max(this.peakBytes, anonymousBytes(this.node));
     await bodyOf(get, `http://${this.node.http}/livez`, { agent: false }, PROBE_MS);
   }
 
@@ -74,6 +73,11 @@ export class NodeWatch {
     this.connections += connections - (pid === this.#scraped.pid ? this.#scraped.connections : 0);
     this.#scraped = { pid, connections };
   }
+}
+
+/** Returns the memory of a node that the kernel cannot reclaim. */
+export function anonymousBytes({ pid }: RealNode): number {
+  return Number(/^RssAnon:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? 0) * 1024;
 }
 
 function bodyOf(send: typeof get, url: string, options: object, timeoutMs: number): Promise<string> {

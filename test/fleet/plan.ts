@@ -17,6 +17,14 @@ export interface Plan {
   readonly events: readonly FleetEvent[];
 }
 
+export function byKind(make: (kind: Kind, index: number) => number): Record<Kind, number> {
+  return Object.fromEntries(KINDS.map((kind, i) => [kind, make(kind, i)])) as Record<Kind, number>;
+}
+
+export function only(wanted: Kind, count: number): Record<Kind, number> {
+  return byKind((kind) => (kind === wanted ? count : 0));
+}
+
 /** All TypeScript workers of a test share two processes, whose own load would otherwise decide the result. */
 const TYPESCRIPT_SHARE_MAX = 0.15;
 
@@ -29,8 +37,7 @@ export function drawPlan(seed: number, size: number): Plan {
   const mainKind = (['go', 'http', 'grpc', 'gearman', null] as const)[seed % 5];
   const weights = KINDS.map((kind) => random.between(1, 3) * (kind === mainKind ? 15 : 1));
   const total = weights.reduce((sum, weight) => sum + weight);
-  const counts = weights.map((weight) => Math.max(2, Math.floor((size * weight) / total)));
-  const workers = Object.fromEntries(KINDS.map((kind, i) => [kind, counts[i]!])) as Record<Kind, number>;
+  const workers = byKind((_, i) => Math.max(2, Math.floor((size * weights[i]!) / total)));
   workers.typescript = Math.min(workers.typescript, Math.ceil(size * TYPESCRIPT_SHARE_MAX));
   workers[mainKind ?? 'go'] += size - Object.values(workers).reduce((sum, count) => sum + count);
 
