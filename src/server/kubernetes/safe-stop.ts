@@ -58,10 +58,11 @@ export async function safeToStop(
     if (replicas === 0 || view === null || !view.members.some(({ name }) => name === node.name)) return;
     const nowMs = clock.monotonicMs();
     if (view.leader !== '') ledAtMs = nowMs;
-    if ((scale !== null && scale.pods >= replicas) || !(await turns.areAllSignalled(view)))
-      wantedAtMs = nowMs;
     const { ok, reason } = await check(view);
-    if (ok || nowMs - ledAtMs >= LEADERLESS_MAX_MS || nowMs - wantedAtMs >= ABANDONED_MS) return;
+    if (ok || nowMs - ledAtMs >= LEADERLESS_MAX_MS) return;
+    const hasAllPods = scale !== null && scale.pods >= replicas;
+    if (hasAllPods || !(await turns.areAllSignalled(view))) wantedAtMs = nowMs;
+    if (nowMs - wantedAtMs >= ABANDONED_MS) return;
     if (reason !== logged) log.warn('kubernetes.stop_delayed', {}, reason);
     logged = reason;
     const delayMs = CHECK_INTERVAL_MS - random.below(CHECK_INTERVAL_MS / 4);
