@@ -93,6 +93,9 @@ func (c *candidate) isPending() bool {
 func (p *pool) permits(g goal, n *node) bool { return n != g.from || g.mayStay || len(p.nodes) == 1 }
 
 func (g goal) isMetBy(c *conn) bool {
+	if c.Err() != nil {
+		return false
+	}
 	fitness := c.monitor.fitness()
 	return g.demand == connected || fitness == fitnessFit || fitness == fitnessNotOffered && g.demand == notUnfit
 }

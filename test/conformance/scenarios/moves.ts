@@ -61,8 +61,10 @@ export const MOVES: Record<string, Scenario> = {
   },
 
   async 'last-node'(scene) {
-    const w = await Working.start(scene);
+    // Without reports, a connection that a slow start has opened to the other node would be good enough until its end is noticed.
+    const w = await Working.start(scene, { reportsFitness: true });
     const { nodes, stream } = w;
+    nodes.fitness[stream.node] = 'fit';
     const [ended] = [await w.job(), await w.job()];
     nodes.kill(1 - stream.node);
     stream.send({ redirect: { endpoints: [nodes.endpoints[1 - stream.node]!], reason } });
