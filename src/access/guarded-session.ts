@@ -194,6 +194,10 @@ class GuardedSession implements WorkerSession, SessionPort, Activity {
     this.#port.assigned(jobs);
   }
 
+  reserve(bytes: number, retry: () => void): boolean {
+    return this.#port.reserve?.(bytes, retry) ?? true;
+  }
+
   leasesLost(lost: Parameters<SessionPort['leasesLost']>[0]): void {
     if (this.#passes()) this.#port.leasesLost(lost);
   }

@@ -254,6 +254,7 @@ export class GearmeshNode extends NodeCalls {
       clock,
       proposals: engine.proposals,
       reads: engine.reads,
+      undelivered: engine.undelivered,
     });
     const queues = new QueueBoard({ clock, core: () => this.requireServing().booted.core });
     const pollers = new RecentPollers({

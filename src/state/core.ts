@@ -33,7 +33,7 @@ import { holderOf } from './jobs/leases.js';
 import { findRecord, recordOf } from './jobs/record.js';
 import { FIRST_LEVEL, SINCE } from './levels.js';
 import { mayFillAhead, mayStartAhead } from './matching/ahead.js';
-import { assignmentBytes } from './matching/assignment-bytes.js';
+import { assignmentBytes, outcomeBytes } from './matching/assignment-bytes.js';
 import { startNewCluster, startRestoredCluster } from './new-cluster.js';
 import { useOf } from './reserves.js';
 import type { ScheduleSummary } from './schedules/types.js';
@@ -201,8 +201,8 @@ class StateMachine implements Core {
     return views.jobView(this.#state, this.seqOf(namespace, id));
   }
 
-  job(seq: number): JobView | null {
-    return views.jobView(this.#state, seq);
+  job(seq: number, withBodies = true): JobView | null {
+    return views.jobView(this.#state, seq, withBodies);
   }
 
   assignedJob(seq: number, withPayload = true): AssignedJob | null {
@@ -213,9 +213,11 @@ class StateMachine implements Core {
     return (findRecord(this.#state, seq) ?? this.endedJob(seq))?.id ?? '';
   }
 
-  assignmentBytes(seq: number): number {
+  assignmentBytes(seq: number, withOutcome = false): number {
     const job = findRecord(this.#state, seq);
-    return job === null ? 0 : assignmentBytes(this.#state, job);
+    return job === null
+      ? 0
+      : assignmentBytes(this.#state, job) + (withOutcome ? outcomeBytes(this.#state, job) : 0);
   }
 
   endedJob(seq: number): { readonly id: string; readonly state: JobState; readonly revision: number } | null {

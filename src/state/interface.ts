@@ -234,13 +234,14 @@ export interface Core {
   lastBatch(incarnation: number): number;
 
   findJob(namespace: string, id: string): JobView | null;
-  job(seq: number): JobView | null;
+  /** `withBodies` false leaves out the payload, the result, and all that is stored with them. */
+  job(seq: number, withBodies?: boolean): JobView | null;
   /** The fields of `job` that a worker receives. Cheaper than `job`. `withPayload` false leaves out all that is stored with it. */
   assignedJob(seq: number, withPayload?: boolean): AssignedJob | null;
   /** Id of a job, also of one that `endedJob` returns; '' for others. */
   idOf(seq: number): string;
-  /** Upper limit for the bytes that the job takes in an answer to a worker; 0 if its record is gone. */
-  assignmentBytes(seq: number): number;
+  /** Upper limit for the bytes that the job takes in an answer to a worker; 0 if its record is gone. `withOutcome` adds its result and history. */
+  assignmentBytes(seq: number, withOutcome?: boolean): number;
   /**
    * Id, end state and revision of a job whose record is gone, kept for the dedupe window. Used to answer repeated submissions.
    */

@@ -140,6 +140,9 @@ const BEHAVIOURS = {
   races: 8,
   /** A job that is released with `IN_PLACE_REASON` returns to its place. */
   releaseInPlace: 8,
+
+  /** The command `postponeLeases`. */
+  postponedLeases: 9,
 };
 
 /** The first level with each behaviour. `INTRODUCED` in settings.ts has the levels of the settings. */

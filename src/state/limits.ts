@@ -6,6 +6,7 @@ type OtherLimit =
   | 'diskReserveBytes'
   | 'memoryLimitBytes'
   | 'pendingBytesMax'
+  | 'transitBytes'
   | 'allOrNothingBytesMax'
   | 'slowReaderMs'
   | 'messageBytesMax'

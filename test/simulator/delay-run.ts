@@ -1,8 +1,10 @@
-/** Runs without any failure, in which all disks, all processors or all lines are slow. Their rule: each job starts once. */
+/** Runs without any failure, in which all disks, all processors or all lines are slow, or jobs wait for room. Their rule: each job starts once. */
+
 import type { Assignment, SessionOutcome, SessionPort, WorkerSession } from '../../src/node/index.js';
 import type { SimCluster, SimNode } from './cluster.js';
 import { disk, frozen, repeated } from './faults/sick.js';
 import { jobSpec } from './job-spec.js';
+import { SimRoom } from './room.js';
 
 const NAMESPACE = 'default';
 const FUNCTIONS = [{ name: 'f', concurrency: 0, runTimeoutMs: 0 }];
@@ -39,11 +41,17 @@ export const DELAYS = {
     run.transferMs = run.between(6_000, 12_000);
     return [() => Object.assign(run, { transferMs: 0 })];
   },
+  'no room for the jobs': (run) => {
+    run.roomMs = run.between(3_000, 12_000);
+    return [() => Object.assign(run, { roomMs: 0 })];
+  },
 } satisfies Record<string, Delay>;
 
 export class DelayRun {
   /** Time that each job needs on the line to a worker with a session. */
   transferMs = 0;
+  /** Time for which each job waits in its node for room. */
+  roomMs = 0;
   /** Number of starts, by the id of each accepted or started job. */
   readonly #starts = new Map<string, number>();
   #submitting = 0;
@@ -116,6 +124,10 @@ export class DelayRun {
     return { kind: 'complete', jobId: job.id, token, ...result };
   }
 
+  #room(node: SimNode): SimRoom {
+    return new SimRoom(this.cluster.world, node, () => this.roomMs);
+  }
+
   async #poll(node: SimNode): Promise<never> {
     const poll = {
       namespace: NAMESPACE,
@@ -128,7 +140,8 @@ export class DelayRun {
     };
     for (let number = 0; ; number++) {
       const request = { ...poll, requestId: `${node.name}/${number}` };
-      for (const one of await this.#repeat(node, (at) => at.attached((api) => api.leaseJobs(request, {})))) {
+      const lease = (at: SimNode) => at.attached((api) => api.leaseJobs(request, { room: this.#room(at) }));
+      for (const one of await this.#repeat(node, lease)) {
         const outcome = await this.#work(one);
         await this.#repeat(node, (at) =>
           at.attached((api) => api.settle(NAMESPACE, outcome.jobId, { ...outcome, seq: 0 }, {})),
@@ -161,6 +174,7 @@ export class DelayRun {
         void finish(one.token);
       };
       const port: SessionPort = {
+        reserve: this.#room(node).take,
         assigned: (jobs) => {
           for (const one of jobs) line = line.then(() => receive(one));
         },

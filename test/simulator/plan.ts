@@ -120,6 +120,8 @@ export const LOADS = [
   'shared',
   /** Durable steps and signals, in a namespace of their own. It needs level 6, and is in the loads of the remaining seeds. */
   'steps',
+  /** Jobs wait in their nodes for room. It is in the loads of every third seed. */
+  'room',
 ] as const;
 export type Load = (typeof LOADS)[number];
 
@@ -167,6 +169,7 @@ export function planOf(seed: number): SimPlan {
   if (random.chance(Math.min(share, 500))) faults.push(RESIZE);
   if (loads.length > 0 && random.chance(700)) loads.push('ahead');
   if (loads.length > 0) loads.push(seed % 2 === 0 ? 'shared' : 'steps');
+  if (loads.length > 0 && seed % 3 === 0) loads.push('room');
   if (random.chance(share)) faults.push(SICK);
   if (random.chance(share)) faults.push(LATE_FRAMES);
   return {

@@ -76,11 +76,12 @@ import { bulkStep } from './bulk-calls.js';
 import { CallTimes } from './call-times.js';
 import { clusterView } from './cluster-view.js';
 import { FlowCalls } from './flow-calls.js';
-import { type CallParts, waitForState } from './job-calls.js';
+import type { CallParts } from './job-calls.js';
 import { LeaderCalls } from './leader-calls.js';
 import { extendLeases, leaseStatus, reportProgress, sendData, settleOne } from './lease-calls.js';
 import { levelError, needsLevel } from './needs-level.js';
 import { OperationCalls } from './operation-calls.js';
+import { pageBytes, small, waitForRoom, waitForState } from './reads.js';
 import { hasState, type Running } from './running.js';
 import { attachSession, openSession } from './session-calls.js';
 
@@ -202,25 +203,32 @@ export abstract class NodeCalls implements NodeApi {
     return this.#operations.run(OPERATIONS[name], request, call);
   }
 
-  /** Calls `find` as soon as the state is as new as the caller requires. */
-  async #read<T>(read: ReadOptions, find: (core: Core, running: Running) => T | Promise<T>): Promise<T> {
-    const running = this.requireServing();
+  /** Calls `find` as soon as the state is as new as the caller requires, and an answer of the size `bytesOf` has room. */
+  async #read<T>(
+    read: ReadOptions,
+    find: (core: Core, running: Running) => T | Promise<T>,
+    bytesOf = pageBytes,
+  ): Promise<T> {
+    let running = this.requireServing();
     await waitForState(running.engine.reads, read);
+    const turn = read.room && waitForRoom(read.room, bytesOf(running.booted.core));
+    if (turn) running = await turn.then(() => this.requireServing());
     return find(running.booted.core, running);
   }
 
   getJob(namespace: string, id: string, read: JobReadOptions): Promise<PlacedJob> {
-    return this.#read(read, (core) => {
+    const find = (core: Core): PlacedJob => {
       const job = core.findJob(namespace, id);
       if (job === null) throw new GearmeshError('NOT_FOUND', { message: `job ${id} not found` });
       const place = read.withPlace === true && job.state === 'queued' ? core.placeInLine(job.seq) : null;
       return place === null ? job : { ...job, place };
-    });
+    };
+    return this.#read(read, find, (core) => core.assignmentBytes(core.seqOf(namespace, id), true));
   }
 
   findJob(namespace: string, by: JobReference, read: ReadOptions): Promise<JobView | null> {
     return this.#read(read, (core) => {
-      const job = core.job('seq' in by ? by.seq : core.seqOfUnique(namespace, by.uniqueKey, by.among));
+      const job = core.job('seq' in by ? by.seq : core.seqOfUnique(namespace, by.uniqueKey, by.among), false);
       return job !== null && job.namespace === namespace ? job : null;
     });
   }
@@ -257,10 +265,11 @@ export abstract class NodeCalls implements NodeApi {
     });
   }
 
-  async listInputs(query: InputQuery, { signal }: CallOptions): Promise<InputPage> {
+  async listInputs(query: InputQuery, { signal, room }: CallOptions): Promise<InputPage> {
     const { booted, engine } = this.requireServing();
     if (query.token > booted.core.lastToken) await engine.reads.linearizable(signal);
-    return booted.core.listInputs(query);
+    const turn = room && waitForRoom(room, pageBytes(booted.core));
+    return (turn ? await turn.then(() => this.requireServing().booted) : booted).core.listInputs(query);
   }
 
   changeJobs(request: BulkRequest, call: CallOptions): Promise<BulkStep> {
@@ -284,19 +293,17 @@ export abstract class NodeCalls implements NodeApi {
   }
 
   readQueues(read: ReadOptions): Promise<QueueReading> {
-    return this.#read(read, (_, { queues }) => queues.current(read.signal));
+    return this.#read(read, (_, { queues }) => queues.current(read.signal), small);
   }
 
   async nextQueueReading(number: number, call: CallOptions): Promise<QueueReading> {
     return this.requireWell().queues.after(number, call.signal);
   }
 
-  getQueue(namespace: string, fn: string, read: ReadOptions): Promise<QueueView> {
-    return this.#read(read, (core) => {
-      const queue = core.queue(namespace, fn);
-      if (queue === null) throw queueError(new GearmeshError('NOT_FOUND'), fn);
-      return queue;
-    });
+  async getQueue(namespace: string, fn: string, read: ReadOptions): Promise<QueueView> {
+    const queue = await this.#read(read, (core) => core.queue(namespace, fn), small);
+    if (queue === null) throw queueError(new GearmeshError('NOT_FOUND'), fn);
+    return queue;
   }
 
   listSessions(namespace: string, read: ReadOptions): Promise<readonly SessionView[]> {
@@ -320,10 +327,8 @@ export abstract class NodeCalls implements NodeApi {
     const names = o.functions.map(({ name }) => name);
     pollers.called(o.namespace, o.worker, names);
     // A caller without a request id gets a unique one, so that each of its requests gets new leases.
-    const request = o.requestId === '' ? { ...o, requestId: this.newJobId() } : o;
-    const jobs = await engine.memory.forWorker(o.namespace, o.functions, () =>
-      polls.lease(request, call, o.requestId !== ''),
-    );
+    const request = { isRepeatable: o.requestId !== '', ...o, requestId: o.requestId || this.newJobId() };
+    const jobs = await engine.memory.forWorker(o.namespace, o.functions, () => polls.lease(request, call));
     this.#times.leased(booted.core, jobs);
     return jobs;
   }
@@ -382,7 +387,7 @@ export abstract class NodeCalls implements NodeApi {
   }
 
   cluster(read: ReadOptions): Promise<ClusterView> {
-    return this.#read(read, (_, running) => this.knownCluster(running));
+    return this.#read(read, (_, running) => this.knownCluster(running), small);
   }
 
   /** The cluster as this node knows it, without any wait. */
@@ -417,7 +422,7 @@ export abstract class NodeCalls implements NodeApi {
   }
 
   readSettings(read: ReadOptions): Promise<Settings> {
-    return this.#read(read, (core) => core.settings);
+    return this.#read(read, (core) => core.settings, small);
   }
 
   getSchedule(namespace: string, id: string, read: ReadOptions): Promise<ScheduleView> {

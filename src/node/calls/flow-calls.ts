@@ -6,8 +6,8 @@ import type { KeyPage, KeyQuery, KeyView } from '../../state/types.js';
 import type { FlowApi, TopKeysQuery } from '../contract/flow.js';
 import type { ReadOptions } from '../contract/interface.js';
 import { queueError } from '../operations/answers.js';
-import { waitForState } from './job-calls.js';
 import { needsLevel } from './needs-level.js';
+import { pageBytes, waitForRoom, waitForState } from './reads.js';
 import type { Running } from './running.js';
 
 /** Maximum number of keys that are read, and of records that are examined, in one turn of the event loop. */
@@ -80,6 +80,8 @@ export class FlowCalls implements FlowApi {
   async #coreWith(namespace: string, fn: string, read: ReadOptions): Promise<Core> {
     const running = this.#parts.requireServing();
     await waitForState(running.engine.reads, read);
+    const turn = read.room && waitForRoom(read.room, pageBytes(running.booted.core));
+    if (turn) await turn.then(() => this.#parts.requireServing());
     needsLevel(running, SINCE.keysAndLimits, 'a list of keys');
     const { core } = running.booted;
     if (core.queue(namespace, fn) === null) throw queueError(new GearmeshError('NOT_FOUND'), fn);

@@ -7,7 +7,7 @@ import type { JobSpec, JobState } from '../../state/types.js';
 import type { Blobs } from '../blobs/blobs.js';
 import { hasOtherForm, otherForm } from '../blobs/other-form.js';
 import { proposeWithBlobs } from '../blobs/references.js';
-import type { ReadOptions, SubmitOptions, SubmitResult } from '../contract/interface.js';
+import type { SubmitOptions, SubmitResult } from '../contract/interface.js';
 import { refusalError } from '../operations/answers.js';
 import { relationsError } from '../operations/group-errors.js';
 import { BATCH_BYTES, type ProposalQueue } from '../proposals/proposal-queue.js';
@@ -267,10 +267,4 @@ function existing(
   if (known !== null || !spec.relations?.unique?.windowMs) return known;
   const job = core.windowJob(namespace, spec.function, spec.uniqueKey);
   return job?.seq === seq ? job : null;
-}
-
-/** Waits until the state of this node is as new as the caller requires. */
-export async function waitForState(reads: LinearizableReads, options: ReadOptions): Promise<void> {
-  if (options.minRevision > 0) await reads.atLeast(options.minRevision, options.signal);
-  if (options.consistency === 'linearizable') await reads.linearizable(options.signal);
 }

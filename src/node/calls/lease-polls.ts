@@ -10,6 +10,7 @@ import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import { proposeCommand, proposeForAnswer } from '../proposals/propose.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
 import { deadlineOf } from '../serving/session-parts.js';
+import { type Undelivered, undeliveredReason } from '../serving/undelivered.js';
 
 /** One waiting call. A repeated request adds another waiting call for the same session. */
 interface Poll {
@@ -22,6 +23,12 @@ export interface LeasePollsParts {
   readonly clock: Clock;
   readonly proposals: ProposalQueue;
   readonly reads: LinearizableReads;
+  readonly undelivered: Undelivered;
+}
+
+interface Request extends LeaseRequest {
+  /** False if the caller does not know the request id. */
+  readonly isRepeatable: boolean;
 }
 
 /**
@@ -43,13 +50,12 @@ export class LeasePolls {
     this.#parts = parts;
   }
 
-  /** `isRepeatable`: false if the caller does not know the request id. */
-  lease(o: LeaseRequest, call: CallOptions, isRepeatable: boolean): Promise<readonly Assignment[]> {
+  lease(o: Request, call: CallOptions): Promise<readonly Assignment[]> {
     return new Promise((resolve, reject) => {
       const interrupt = (error: unknown): void => {
         const { core, proposals } = this.#parts;
         const command = leaseWithdraw(o);
-        if (!isRepeatable && core.level >= command.level)
+        if (!o.isRepeatable && core.level >= command.level)
           void proposeCommand(proposals, command, {
             repeatable: true,
             hasCaller: false,
@@ -77,11 +83,7 @@ export class LeasePolls {
    * limits may hold their jobs back. A call without a wait writes nothing to the log if no job waits. `isOpen` is false after an
    * interruption.
    */
-  async #leaseWaiting(
-    o: LeaseRequest,
-    call: CallOptions,
-    isOpen: () => boolean,
-  ): Promise<readonly Assignment[]> {
+  async #leaseWaiting(o: Request, call: CallOptions, isOpen: () => boolean): Promise<readonly Assignment[]> {
     const { core, reads } = this.#parts;
     const hasJobs = ({ name }: FunctionSpec): boolean => {
       const queue = core.queue(o.namespace, name);
@@ -97,7 +99,7 @@ export class LeasePolls {
     return isOpen() && (o.waitMs > 0 || isRepeated) ? this.#lease(o, call) : [];
   }
 
-  async #lease(o: LeaseRequest, call: CallOptions, functions = o.functions): Promise<readonly Assignment[]> {
+  async #lease(o: Request, call: CallOptions, functions = o.functions): Promise<readonly Assignment[]> {
     const { core, clock, proposals } = this.#parts;
     // The command would move an existing session to this node.
     this.#requirePermitted(core.sessionOfRequest(o.namespace, o.requestId), o, call);
@@ -115,8 +117,8 @@ export class LeasePolls {
     });
     // The replica may not have had the session at the first check.
     this.#requirePermitted(session, o, call);
-    const held = this.#assignments(session);
-    if (held.length > 0) return this.#limitBytes(session, held, o.bytesMax);
+    const hasJobs = (): boolean => core.heldTokens(session).length > 0;
+    if (hasJobs()) return this.#answer(session, o, call);
     if (o.waitMs > 0 && !this.#closed && call.signal?.aborted !== true) {
       await new Promise<void>((resolve) => {
         const finish = (): void => {
@@ -131,16 +133,38 @@ export class LeasePolls {
         call.signal?.addEventListener('abort', finish, { once: true });
       });
     }
-    const jobs = this.#assignments(session);
-    let stopped = true;
-    if (jobs.length === 0 && !this.#waiting.has(session)) {
-      // A job may be assigned before the stop takes effect, so the assignments are read again after the stop.
-      stopped = await this.#stop(session);
-      if (core.session(session) !== null) jobs.push(...this.#assignments(session));
-    }
+    // A job may be assigned before the stop takes effect.
+    const stopped = hasJobs() || this.#waiting.has(session) || (await this.#stop(session));
     // A granted lease is always returned, even after the deadline. Reporting NOT_APPLIED for it would be wrong.
-    if (jobs.length > 0 || call.signal?.aborted !== true) return this.#limitBytes(session, jobs, o.bytesMax);
+    if (hasJobs() || call.signal?.aborted !== true) return this.#answer(session, o, call);
     throw new GearmeshError('CANCELLED', { outcome: stopped ? 'NOT_APPLIED' : 'UNKNOWN' });
+  }
+
+  /** Loads the jobs of the session as soon as the answer has room. */
+  #answer(
+    session: number,
+    o: Request,
+    { room }: CallOptions,
+  ): readonly Assignment[] | Promise<readonly Assignment[]> {
+    const { core, undelivered } = this.#parts;
+    const tokens = core.heldTokens(session);
+    let bytes = 0;
+    for (const token of room ? tokens : []) bytes += core.assignmentBytes(core.seqOfToken(token));
+    const turn = room?.reserve(bytes) ?? null;
+    if (turn === null) return this.#limitBytes(session, this.#assignments(session), o.bytesMax);
+    for (const token of tokens) undelivered.add(token);
+    return turn.then((hasRoom) => {
+      const timeouts = new Map(tokens.map((token) => [token, undelivered.delete(token)]));
+      if (!hasRoom) {
+        if (!o.isRepeatable) void this.#release(session, tokens, undeliveredReason(core));
+        throw new GearmeshError('CANCELLED', { outcome: 'UNKNOWN' });
+      }
+      const jobs = this.#assignments(session).map((one) => {
+        const runTimeoutMs = timeouts.get(one.token) ?? one.job.runTimeoutMs;
+        return { ...one, job: { ...one.job, runTimeoutMs } };
+      });
+      return this.#limitBytes(session, jobs, o.bytesMax);
+    });
   }
 
   /** True while a call waits for jobs. */
@@ -234,16 +258,16 @@ export class LeasePolls {
     if (end < 0) return jobs;
     const kept = new Set(jobs.slice(0, end).map(({ token }) => token));
     // Payloads are views into the state, so they are read again after the commit.
-    return this.#release(session, jobs.slice(end)).then(() =>
+    const others = jobs.slice(end).map(({ token }) => token);
+    return this.#release(session, others, 'the job exceeded the size limit of the answer').then(() =>
       this.#assignments(session).filter(({ token }) => kept.has(token)),
     );
   }
 
   /** Returns jobs to their queues. If that fails, their leases expire. */
-  #release(session: number, jobs: readonly Assignment[]): Promise<boolean> {
-    const reason = 'the job exceeded the size limit of the answer';
-    const outcomes = jobs.map(
-      ({ token, job }) => ({ kind: 'release', seq: job.seq, token, reason }) as const,
+  #release(session: number, tokens: readonly number[], reason: string): Promise<boolean> {
+    const outcomes = tokens.map(
+      (token) => ({ kind: 'release', seq: this.#parts.core.seqOfToken(token), token, reason }) as const,
     );
     const epoch = this.#parts.core.session(session)?.epoch ?? 0;
     return proposeCommand(

@@ -1,7 +1,15 @@
 import type { Actor } from '../../state/access/types.js';
 
+/** Room for an answer in the budget of bytes in transit. */
+export interface AnswerRoom {
+  /** Returns null if there is room at once. The promise resolves with false if the caller leaves first. */
+  reserve(bytes: number): Promise<boolean> | null;
+}
+
 export interface CallOptions {
   readonly signal?: AbortSignal;
+  /** For reads and for `leaseJobs`: is asked before an answer that can be large is loaded. Default: the call does not wait. */
+  readonly room?: AnswerRoom | undefined;
   /** The caller, for the audit log. Only `src/access` sets it. A change without an actor is not audited. */
   readonly actor?: Actor;
   /** For `leaseJobs`: whether the caller may work a function that only an earlier request with the same id named. Default: no. */

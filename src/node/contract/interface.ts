@@ -98,7 +98,7 @@ export interface NodeApi {
   ): Promise<ResultOf<Name>>;
 
   getJob(namespace: string, id: string, read: JobReadOptions): Promise<PlacedJob>;
-  /** Returns the job with this seq, or the first unfinished job with this unique key, of any function. Null if none exists. */
+  /** Returns the job with this seq, or the first unfinished job with this unique key, of any function, without its bodies. Null if none exists. */
   findJob(namespace: string, by: JobReference, read: ReadOptions): Promise<JobView | null>;
   listJobs(query: JobQuery, read: ReadOptions): Promise<JobPage>;
   /** Returns the groups of failed jobs, with the most unacknowledged jobs first. `fn` '': of all functions. */
@@ -332,6 +332,11 @@ export interface SessionPort {
    * ahead, the node calls this method before `settle` or `credit` returns.
    */
   assigned(jobs: readonly Assignment[]): void;
+  /**
+   * Is asked before the next job is loaded. After false, that job and the later ones wait in the node until the port calls `retry`.
+   * Default: there is always room.
+   */
+  reserve?(bytes: number, retry: () => void): boolean;
   leasesLost(lost: readonly { readonly token: number; readonly reason: LeaseLostReason }[]): void;
   cancelRequested(token: number, reason: string, graceMs: number): void;
   /** The worker should attach to one of these nodes (`host:port`), because this node stops or has lost the cluster. */

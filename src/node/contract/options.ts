@@ -149,6 +149,8 @@ export interface NodeOptions {
   readonly checksCallers?: boolean;
   /** Maximum number of concurrent blob uploads from callers to this node. */
   readonly blobUploadsMax: number;
+  /** See `TransitPlan.replay`. Default: no limit. */
+  readonly replayBytesMax?: number | undefined;
   readonly log: Log;
   readonly observer: NodeObserver;
   /** Called when the node reaches a stage. */

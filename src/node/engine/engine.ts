@@ -56,6 +56,7 @@ export class Engine {
   readonly jobWatchers: LocalClients['jobWatchers'];
   readonly waiters: LocalClients['waiters'];
   readonly liveData: LocalClients['liveData'];
+  readonly undelivered: LocalClients['undelivered'];
   readonly reads: LinearizableReads;
   readonly snapshots: Snapshots;
   readonly board: StatusBoard;
@@ -143,6 +144,7 @@ export class Engine {
     this.jobWatchers = clients.jobWatchers;
     this.waiters = clients.waiters;
     this.liveData = clients.liveData;
+    this.undelivered = clients.undelivered;
     this.reads = new LinearizableReads({
       ...common,
       appliedIndex: () => core.appliedIndex,

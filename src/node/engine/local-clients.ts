@@ -12,6 +12,7 @@ import { JobWatchers } from '../serving/job-watchers.js';
 import { LiveData } from '../serving/live-data.js';
 import { LocalEffects } from '../serving/local-effects.js';
 import { Sessions } from '../serving/sessions.js';
+import { Undelivered } from '../serving/undelivered.js';
 import { WaitingClients } from '../serving/waiting-clients.js';
 import type { EngineParts } from './engine-parts.js';
 
@@ -31,6 +32,7 @@ export class LocalClients {
   readonly proposals: ProposalQueue;
   readonly registration: NodeRegistration;
   readonly liveData: LiveData;
+  readonly undelivered: Undelivered;
   readonly sessions: Sessions;
   readonly jobWatchers: JobWatchers;
   readonly waiters: WaitingClients;
@@ -61,11 +63,14 @@ export class LocalClients {
     });
     this.liveData = new LiveData({
       clock,
+      replayBytesMax: options.replayBytesMax,
       peers: () => cluster.peerNames.filter((name) => transport.isConnected(name)),
       send: (peer, bytes) => transport.send(peer, 'data', { type: 'events', bytes }),
     });
     const { proposals, liveData } = this;
+    this.undelivered = new Undelivered(core, clock, proposals);
     this.sessions = new Sessions({
+      undelivered: this.undelivered,
       core,
       clock,
       proposals,

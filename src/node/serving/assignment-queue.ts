@@ -1,6 +1,7 @@
 import type { Clock, Timer } from '../../base/time/clock.js';
 import type { Core } from '../../state/interface.js';
 import type { AssignedJob } from '../../state/types.js';
+import type { Undelivered } from './undelivered.js';
 
 /** Longest time for which a job that is reserved ahead waits for its worker, milliseconds. */
 const HOLD_MS = 32;
@@ -18,11 +19,14 @@ export interface AssignmentQueueParts {
   readonly clock: Clock;
   /** Proposes `returnAhead`, and later calls `returned`. `isLate`: the worker had no room for the jobs in time. */
   readonly proposeReturn: (after: number, isLate: boolean) => void;
+  readonly undelivered: Undelivered;
+  /** See `SessionPort.reserve`. */
+  readonly reserve: (bytes: number) => boolean;
 }
 
 /**
  * The jobs of one session on their way from the state to the worker, in the order of their leases. A job that is reserved ahead
- * stays here until the worker has credit for it.
+ * stays here until the worker has credit for it. Any job stays until there is room for its bytes.
  */
 export class AssignmentQueue {
   readonly #parts: AssignmentQueueParts;
@@ -37,6 +41,8 @@ export class AssignmentQueue {
   #timer: Timer | null = null;
   /** Token of the last job that the worker has received. */
   #lastToken = 0;
+  /** True from a lack of room until no job waits for it any more. */
+  #lacksRoom = false;
   /** True from `returnAhead` to `returned`. The worker gets no job that is reserved ahead in that time. */
   isReturning = false;
   /** True once the session has asked for jobs ahead. */
@@ -63,37 +69,58 @@ export class AssignmentQueue {
     const { core, clock } = this.#parts;
     const isAhead = this.mayHaveAhead && core.isAhead(seq);
     this.#jobs.push({ seq, token, aheadUntilMs: isAhead ? clock.monotonicMs() + HOLD_MS : 0 });
+    if (this.#lacksRoom) this.#parts.undelivered.add(token);
   }
 
   grant(total: number): void {
     this.#credit = Math.max(this.#credit, total);
   }
 
-  /** Calls `pass` for each job that the worker can receive now. Leases that have ended meanwhile are left out. */
-  take(pass: (job: AssignedJob, isAhead: boolean) => void): void {
-    const { core, clock } = this.#parts;
+  /**
+   * Calls `pass` for each job that the worker can receive now. Leases that have ended meanwhile are left out. `postponedMs`: see
+   * `Undelivered.delete`.
+   */
+  take(pass: (job: AssignedJob, isAhead: boolean, postponedMs: number | null) => void): void {
+    const { core, clock, undelivered, reserve } = this.#parts;
     let taken = 0;
     for (const { seq, token, aheadUntilMs } of this.#jobs) {
       const isAhead = aheadUntilMs !== 0;
       if (isAhead && (this.#passed >= this.#credit || this.isReturning)) break;
-      const job = core.assignedJob(seq);
-      if (job?.token !== token) {
+      if (core.seqOfToken(token) !== seq) {
+        undelivered.delete(token);
         this.#skipped++;
       } else if (isAhead && !core.mayStartAhead(seq)) {
         this.returnAhead();
         break;
-      } else {
+      } else if (reserve(core.assignmentBytes(seq))) {
         this.#passed++;
         this.#lastToken = token;
-        pass(job, isAhead);
+        pass(core.assignedJob(seq)!, isAhead, undelivered.delete(token));
+      } else {
+        if (!this.#lacksRoom) for (const one of this.#jobs.slice(taken)) undelivered.add(one.token);
+        this.#lacksRoom = true;
+        break;
       }
       taken++;
     }
-    if (taken === this.#jobs.length) this.#jobs.length = 0;
-    else {
+    if (taken === this.#jobs.length) {
+      this.#jobs.length = 0;
+      this.#lacksRoom = false;
+    } else {
       this.#jobs.splice(0, taken);
       this.#timer ??= clock.setTimer(HOLD_MS, this.#checkAge);
     }
+  }
+
+  /** Removes the jobs that wait for room, and returns their tokens. The caller must release them. Their credit returns with the next one of the worker. */
+  takeWaiting(): number[] {
+    if (!this.#lacksRoom) return [];
+    const tokens = this.#jobs.flatMap(({ token, aheadUntilMs }) => (aheadUntilMs === 0 ? token : []));
+    this.#jobs = this.#jobs.filter(({ aheadUntilMs }) => aheadUntilMs !== 0);
+    for (const token of tokens) this.#parts.undelivered.delete(token);
+    this.#skipped += tokens.length;
+    this.#skippedSent += tokens.length;
+    return tokens;
   }
 
   /** True if the lease has begun in this queue, and the worker has not received it. */
@@ -101,10 +128,13 @@ export class AssignmentQueue {
     return token > this.#lastToken && token >= (this.#jobs[0]?.token ?? Number.POSITIVE_INFINITY);
   }
 
-  /** Removes a job that is reserved ahead. The caller must release it. Returns false if there is no such job. */
+  /** Removes a job that is reserved ahead or waits for room. The caller must release it. Returns false if there is no such job. */
   remove(token: number): boolean {
-    const at = this.#jobs.findIndex((one) => one.token === token && one.aheadUntilMs !== 0);
+    const at = this.#jobs.findIndex(
+      (one) => one.token === token && (one.aheadUntilMs !== 0 || this.#lacksRoom),
+    );
     if (at < 0) return false;
+    this.#parts.undelivered.delete(token);
     this.#jobs.splice(at, 1);
     this.#skipped++;
     return true;
@@ -127,12 +157,13 @@ export class AssignmentQueue {
 
   stop(): void {
     this.#timer?.cancel();
+    for (const { token } of this.#jobs) this.#parts.undelivered.delete(token);
     this.#jobs = [];
   }
 
   readonly #checkAge = (): void => {
     const { clock } = this.#parts;
-    const [first] = this.#jobs;
+    const first = this.#jobs.find(({ aheadUntilMs }) => aheadUntilMs !== 0);
     const leftMs = (first?.aheadUntilMs ?? 0) - clock.monotonicMs();
     this.#timer = leftMs > 0 ? clock.setTimer(leftMs, this.#checkAge) : null;
     if (first !== undefined && leftMs <= 0) this.returnAhead(true);

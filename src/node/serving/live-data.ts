@@ -36,6 +36,8 @@ export interface LiveSink {
 
 export interface LiveDataParts {
   readonly clock: Clock;
+  /** Limit for the kept chunks and reports of all leases together. */
+  readonly replayBytesMax?: number | undefined;
   readonly peers: () => readonly string[];
   /** Returns false if the peer is not connected or its queue is full. Lost messages appear as a gap at the watcher. */
   readonly send: (peer: string, bytes: Uint8Array) => boolean;
@@ -85,6 +87,9 @@ export class LiveData {
   readonly #parts: LiveDataParts;
   /** Data and progress from workers of this node. The key is the seq of the job. */
   readonly #streams = new Map<number, Stream>();
+  /** The streams with kept messages, each with its size. The one that has been silent for the longest time is first. */
+  readonly #sizes = new Map<Stream, number>();
+  #replayBytes = 0;
   /** Maps the seq of a job to the names of the nodes that watch it. */
   readonly #subscribers = new Map<number, Set<string>>();
   readonly #watched = new Map<number, Subscription>();
@@ -132,6 +137,7 @@ export class LiveData {
       stream.bytes -= stream.chunks.shift()!.length + CHUNK_COST_BYTES;
       stream.first += 1;
     }
+    this.#account(stream);
     if (this.#watched.has(seq)) this.#sink?.data(seq, token, from, fresh);
     const remote = this.#subscribers.get(seq);
     if (remote !== undefined) {
@@ -155,6 +161,7 @@ export class LiveData {
     ) {
       stream.progressChars -= stream.progress.shift()!.message.length;
     }
+    this.#account(stream);
     if (this.#watched.has(seq)) this.#sink?.progress(seq, token, numerator, denominator, message);
     const remote = this.#subscribers.get(seq);
     if (remote !== undefined) {
@@ -258,6 +265,7 @@ export class LiveData {
     if (stream === undefined) return;
     this.#parts.clock.setTimer(REPLAY_AFTER_END_MS, () => {
       if (this.#streams.get(seq) === stream) this.#streams.delete(seq);
+      this.#uncount(stream);
     });
   }
 
@@ -373,10 +381,31 @@ export class LiveData {
     return this.#writer.take();
   }
 
+  /** Counts a stream that has grown. Above the limit, other streams keep only their newest report. */
+  #account(stream: Stream): void {
+    const bytes = stream.bytes + 2 * stream.progressChars + stream.progress.length * CHUNK_COST_BYTES;
+    this.#uncount(stream);
+    this.#sizes.set(stream, bytes);
+    this.#replayBytes += bytes;
+    while (this.#replayBytes > (this.#parts.replayBytesMax ?? Infinity)) {
+      const oldest = this.#sizes.keys().next().value!;
+      this.#uncount(oldest);
+      oldest.progress.splice(0, oldest.progress.length - 1);
+      const progressChars = oldest.progress[0]?.message.length ?? 0;
+      Object.assign(oldest, { chunks: [], bytes: 0, first: oldest.next, progressChars });
+    }
+  }
+
+  #uncount(stream: Stream): void {
+    this.#replayBytes -= this.#sizes.get(stream) ?? 0;
+    this.#sizes.delete(stream);
+  }
+
   /** Returns the stream of this lease, and creates it if necessary. Null if a newer lease of the job has a stream. */
   #stream(seq: number, token: number): Stream | null {
     let stream = this.#streams.get(seq);
     if (stream === undefined || stream.token < token) {
+      if (stream !== undefined) this.#uncount(stream);
       stream = { token, first: 0, next: 0, chunks: [], bytes: 0, progress: [], progressChars: 0 };
       this.#streams.set(seq, stream);
     }

@@ -1,4 +1,3 @@
-import { sendUnlessRefused } from '../../base/partial-batch.js';
 import type { Command } from '../../state/commands/declare.js';
 import {
   acks,
@@ -23,13 +22,13 @@ import type {
   WorkerSession,
 } from '../contract/interface.js';
 import { nameOf } from '../known/memory-room.js';
-import { leaseError, levelTooLow } from '../operations/answers.js';
+import { leaseError } from '../operations/answers.js';
 import { proposeCommand, proposeForAnswer } from '../proposals/propose.js';
 import { AckWatch } from './ack-watch.js';
 import { Acknowledgements } from './acknowledgements.js';
 import { AssignmentQueue } from './assignment-queue.js';
 import { JobPace } from './job-pace.js';
-import { placeOutcome, resultBlob, splitOutcomes, unsupported } from './outcome-parts.js';
+import { placeOutcome, resultBlob, settleSupported, splitOutcomes, unsupported } from './outcome-parts.js';
 import {
   hasEnded,
   type SentJob,
@@ -38,6 +37,7 @@ import {
   sessionContinues,
 } from './session-parts.js';
 import type { StartReports } from './start-reports.js';
+import { undeliveredReason } from './undelivered.js';
 
 /** Age of a lease at which the worker's acknowledgement is written to the log. Most leases end earlier and need no entry. */
 const ACK_AFTER_MS = 1_000;
@@ -95,7 +95,9 @@ export class LocalSession implements WorkerSession {
       {
         core,
         clock,
+        undelivered: parts.undelivered,
         proposeReturn: (after, isLate) => this.#returnAhead(after, isLate),
+        reserve: (bytes) => o.port.reserve?.(bytes, this.deliver) ?? true,
       },
       o.credit,
     );
@@ -114,22 +116,10 @@ export class LocalSession implements WorkerSession {
 
   settle(outcomes: readonly SessionOutcome[], credit: number, startNow = false): Promise<OutcomeResult[]> {
     const { level } = this.#parts.core;
-    if (
-      level < SINCE.attemptDetails &&
-      this.#open &&
-      outcomes.some((one) => unsupported(one, level) !== null)
-    ) {
-      return sendUnlessRefused<SessionOutcome, OutcomeResult>(
-        outcomes,
-        (one) => {
-          const part = unsupported(one, level);
-          const error =
-            part && levelTooLow(part.feature, part.needed, level, 'send the outcome again without it');
-          return error && { token: one.token, revision: 0, error };
-        },
-        (others) => this.settle(others, credit, startNow),
-      );
-    }
+    const hasUnsupported =
+      level < SINCE.attemptDetails && outcomes.some((one) => unsupported(one, level) !== null);
+    if (hasUnsupported && this.#open)
+      return settleSupported(outcomes, level, (others) => this.settle(others, credit, startNow));
     if (outcomes.every((one) => resultBlob(one) === null)) return this.#settleAll(outcomes, credit, startNow);
     let remaining = credit;
     return proposeWithBlobs<OutcomeResult>(this.#parts.blobs, {
@@ -327,6 +317,7 @@ export class LocalSession implements WorkerSession {
   detach(): void {
     if (!this.#open) return;
     this.#queue.returnAhead();
+    this.#release(this.#queue.takeWaiting());
     this.#end();
     // Report pending starts before the detach: the jobs that the worker has just started are lost with it, and their attempts
     // must count.
@@ -337,6 +328,7 @@ export class LocalSession implements WorkerSession {
 
   close(): Promise<void> {
     if (!this.#open) return Promise.resolve();
+    this.#release(this.#queue.takeWaiting());
     this.#end();
     return new Promise((resolve, reject) => {
       this.#parts.proposals.propose({
@@ -368,23 +360,29 @@ export class LocalSession implements WorkerSession {
 
   cancelRequested(token: number, reason: string, graceMs: number): void {
     if (!this.#queue.remove(token)) this.port.cancelRequested(token, reason, graceMs);
-    // If the release fails, the lease ends with the grace period.
-    else this.#settlePart([{ kind: 'release', token, jobId: '', reason }], 0, false).catch(() => {});
+    else this.#release([token], reason);
+  }
+
+  /** Returns jobs that the worker has not received. If that fails, their leases end with the session or a grace period. */
+  #release(tokens: readonly number[], reason = undeliveredReason(this.#parts.core)): void {
+    const outcomes = tokens.map((token) => ({ kind: 'release', token, jobId: '', reason }) as const);
+    if (outcomes.length > 0) this.#settleAll(outcomes, 0, false).catch(() => {});
   }
 
   /** Stops reserving jobs ahead, because the worker is asked to leave this node. */
   prepareToLeave(): void {
     this.#isLeaving = true;
     this.#queue.returnAhead();
+    this.#release(this.#queue.takeWaiting());
   }
 
-  /** Sends the jobs assigned in this turn. */
-  deliver(): void {
+  /** Sends the jobs that were assigned in this turn, or have waited for room. */
+  readonly deliver = (): void => {
     if (!this.#open) return;
     const jobs = this.#takeJobs(0);
     if (this.#queue.isCreditOwed) this.#proposeCredit();
     if (jobs.length > 0) this.port.assigned(jobs);
-  }
+  };
 
   /** Returns the jobs that the worker can receive with this total credit; 0: no change. The caller must send them. */
   #takeJobs(total: number): Assignment[] {
@@ -392,13 +390,19 @@ export class LocalSession implements WorkerSession {
     const jobs: Assignment[] = [];
     const tokens: number[] = [];
     this.#queue.grant(total);
-    this.#queue.take((job, isAhead) => {
+    this.#queue.take((job, isAhead, postponedMs) => {
       const { token, attempt, runTimeoutMs } = job;
       const { namespace, createdUs } = job;
       this.#sent.set(token, { namespace, function: job.function, createdUs, startedMs: null });
       this.#ackWatch.sent(token, job.payload.length + (job.checkpoint?.value.length ?? 0));
       if (job.state === 'running') {
-        jobs.push({ token, attempt, deadlineWall: this.#deadline(runTimeoutMs, job.startedWall), job });
+        const fromWall = postponedMs === null ? job.startedWall : clock.wallMs();
+        jobs.push({
+          token,
+          attempt,
+          deadlineWall: this.#deadline(postponedMs ?? runTimeoutMs, fromWall),
+          job,
+        });
         tokens.push(token);
       } else if (isAhead && !this.#reserves) {
         const deadlineWall = this.#deadline(runTimeoutMs, core.wall);
@@ -427,7 +431,9 @@ export class LocalSession implements WorkerSession {
     const { core } = this.#parts;
     const held = (): readonly number[] => core.heldTokens(this.id);
     const tokens = this.#ackWatch.check(passedMs, core.settings.ackTimeoutMs, this.port.activity ?? 0, held);
-    if (tokens.length > 0) this.#propose(returnUnacknowledged({ ...this.#named, tokens }));
+    if (tokens.length === 0) return;
+    this.#release(this.#queue.takeWaiting());
+    this.#propose(returnUnacknowledged({ ...this.#named, tokens }));
   }
 
   /** Acknowledges older leases in the log. Must be called about once a second. */

@@ -1,7 +1,9 @@
+import { sendUnlessRefused } from '../../base/partial-batch.js';
 import { outcomeBytes, type ReportedOutcome } from '../../state/encoding/batch-outcome.js';
 import { SINCE } from '../../state/levels.js';
 import type { BlobRef, Outcome } from '../../state/types.js';
-import type { SessionOutcome } from '../contract/interface.js';
+import type { OutcomeResult, SessionOutcome } from '../contract/interface.js';
+import { levelTooLow } from '../operations/answers.js';
 
 /** Byte limit for the outcomes of one proposal. It leaves space for other commands in the same log entry. */
 const SETTLE_BYTES_MAX = 512 * 1024;
@@ -51,4 +53,18 @@ export function splitOutcomes(outcomes: readonly SessionOutcome[]): SessionOutco
     bytes += size;
   }
   return parts;
+}
+
+/** Passes the outcomes that a cluster with this feature level can apply to `settle`. Each of the others gets an error. */
+export function settleSupported(
+  outcomes: readonly SessionOutcome[],
+  level: number,
+  settle: (supported: SessionOutcome[]) => Promise<OutcomeResult[]>,
+): Promise<OutcomeResult[]> {
+  const refusal = (outcome: SessionOutcome): OutcomeResult | null => {
+    const part = unsupported(outcome, level);
+    const error = part && levelTooLow(part.feature, part.needed, level, 'send the outcome again without it');
+    return error && { token: outcome.token, revision: 0, error };
+  };
+  return sendUnlessRefused(outcomes, refusal, settle);
 }

@@ -8,12 +8,14 @@ import type { JobFunction, NodeObserver } from '../contract/options.js';
 import type { MemoryRoom } from '../known/memory-room.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import type { LiveData } from './live-data.js';
+import type { Undelivered } from './undelivered.js';
 
 export interface SessionsParts {
   readonly core: Core;
   readonly clock: Clock;
   readonly proposals: ProposalQueue;
   readonly liveData: LiveData;
+  readonly undelivered: Undelivered;
   readonly observer: NodeObserver;
   readonly memory: MemoryRoom;
   readonly blobs: BlobReferences;

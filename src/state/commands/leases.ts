@@ -3,7 +3,7 @@ import { record } from '../encoding/record-format.js';
 import { FUNCTION_SPECS } from '../encoding/shared-formats.js';
 import { loseUnacknowledged, returnUnstarted, revokeLease } from '../jobs/attempts.js';
 import { setTimer } from '../jobs/due.js';
-import { acknowledge, assign, start } from '../jobs/leases.js';
+import { acknowledge, assign, runTimeoutOf, start } from '../jobs/leases.js';
 import { findRecord, recordOf } from '../jobs/record.js';
 import { SINCE } from '../levels.js';
 import { emptyAhead, fillAhead } from '../matching/ahead.js';
@@ -170,6 +170,29 @@ export const leaseExtend = declare({
       job.leaseEndUs = due;
       setTimer(state, job);
       answer(state, { value: due, seq });
+    }
+  },
+});
+
+/**
+ * For jobs that wait at a node for their delivery: their whole run timeout, and the lease of a long poll, remain `leadMs` from now.
+ * Tokens of leases that have ended meanwhile are ignored.
+ */
+export const postponeLeases = declare({
+  number: 106,
+  level: SINCE.postponedLeases,
+  fields: record({ leadMs: count }, TOKENS),
+  answers: 0,
+  apply(state, { leadMs, tokens }) {
+    const after = (ms: number): number => state.elapsedUs + (leadMs + ms) * 1000;
+    for (const token of tokens) {
+      const job = findRecord(state, state.tokens.get(token));
+      if (job === null || job.isReserved) continue;
+      const session = state.sessions.get(job.session)!;
+      state.pages.touch(job.page);
+      if (job.dueUs !== 0) job.dueUs = Math.max(job.dueUs, after(runTimeoutOf(session, job)));
+      if (session.isPoll) job.leaseEndUs = Math.max(job.leaseEndUs, after(session.durationMs));
+      setTimer(state, job);
     }
   },
 });

@@ -31,12 +31,12 @@ import {
 
 const NO_PROGRESS: JobView['progress'] = { numerator: 0, denominator: 0, message: '' };
 
-export function jobView(state: State, seq: number): Complete<JobView> | null {
-  const assigned = assignedJob(state, seq);
+export function jobView(state: State, seq: number, withBodies = true): Complete<JobView> | null {
+  const assigned = assignedJob(state, seq, withBodies);
   if (assigned === null) return null;
   const job = recordOf(state, seq);
   const { extras } = job;
-  const result = job.body(RESULT);
+  const result = withBodies ? job.body(RESULT) : 0;
   const outcome = readResult(result === 0 ? NO_BYTES : state.payloads.get(result));
   const history = historyOf(job);
   const earlierAttempts = history.splice(0, extras?.earlier ?? 0);

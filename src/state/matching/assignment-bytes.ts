@@ -1,4 +1,4 @@
-import { PAYLOAD } from '../jobs/fields.js';
+import { PAYLOAD, RESULT } from '../jobs/fields.js';
 import type { JobRecord } from '../jobs/record.js';
 import { checkpointBody } from '../jobs/reports.js';
 import type { State } from '../state.js';
@@ -32,4 +32,10 @@ export function assignmentBytes(state: State, job: JobRecord): number {
     units * BYTES_PER_UNIT +
     (payload === 0 ? 0 : state.payloads.length(payload))
   );
+}
+
+/** Size of the result and the history of a job. Its stacks and logs are left out. */
+export function outcomeBytes(state: State, job: JobRecord): number {
+  const result = job.body(RESULT);
+  return (job.extras?.history.length ?? 0) + (result === 0 ? 0 : state.payloads.length(result));
 }

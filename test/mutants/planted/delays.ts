@@ -11,5 +11,17 @@ export const DELAYED: readonly Mutant[] = shownBy('test/sim-runs/delays.test.ts'
     '* 1000)',
   ],
   ['signs of life are ignored', 'delays - each job starts once', 'this.port.activity ?? 0', '0'],
+  [
+    'a run timeout passes without room',
+    'delays - each job starts once',
+    'if (job.dueUs !== 0) job.dueUs = Math.max(',
+    'if (false) job.dueUs = Math.max(',
+  ],
+  [
+    'a lease passes without room',
+    'delays - each job starts once',
+    'for (const token of tokens) undelivered.add(token);',
+    '',
+  ],
   ['a delivery leaves no trace', 'delays - the job of a', 'recordDelivery(state, job);', ';'],
 ]);

@@ -7,6 +7,7 @@ import type { Gates, Login } from '../access/gates.js';
 import type { SimCluster, SimNode } from '../cluster.js';
 import type { Load } from '../plan.js';
 import type { SeededRandom } from '../random.js';
+import { SimRoom } from '../room.js';
 import { EPOCH_WALL_MS, type World } from '../world.js';
 import { Ledger } from './ledger.js';
 import type { Profile } from './profile.js';
@@ -18,6 +19,9 @@ import { lineOf } from './text.js';
  */
 const CALL_MS = 4_000;
 const REPLY_GRACE_MS = 500;
+/** Probability that a job waits for room, in permille, and the longest times of such a wait. */
+const FULL_PERMILLE = 50;
+const ROOM_MS = [20, 200, 2_000];
 /**
  * Longest time that a worker takes for a job after the load has ended, in milliseconds. In most runs, workers are
  * faster than that in any case.
@@ -109,6 +113,13 @@ export class WorkloadContext {
   /** Empty without the load `ahead`. */
   get quickFunctions(): readonly string[] {
     return this.loads.includes('ahead') ? QUICK_FUNCTIONS : [];
+  }
+
+  /** Returns the room of a session or call. Without the load `room`, it is never full. */
+  roomAt(node: SimNode, random: SeededRandom): SimRoom {
+    const isFull = (): boolean =>
+      this.phase === 'active' && this.loads.includes('room') && random.chance(FULL_PERMILLE);
+    return new SimRoom(this.world, node, () => (isFull() ? random.between(1, random.pick(ROOM_MS)) : 0));
   }
 
   hasLevel(level: number): boolean {

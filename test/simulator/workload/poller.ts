@@ -83,7 +83,7 @@ export class Poller {
         const { value } = await context.call(
           this.#name,
           target,
-          (node, call) => node.leaseJobs(request, call),
+          (node, call) => node.leaseJobs(request, { ...call, room: context.roomAt(target, random) }),
           (reply) => {
             if (reply.value === null) {
               context.record({

@@ -188,6 +188,7 @@ export class SessionWorker {
   #port(connection: WorkerConnection, early: HeldJob[]): SessionPort {
     const context = this.#context;
     return {
+      reserve: context.roomAt(connection.target, this.#random).take,
       assigned: (jobs: readonly Assignment[]) => {
         if (!connection.isOpen) return;
         for (const one of jobs) {

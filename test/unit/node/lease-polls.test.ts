@@ -56,6 +56,7 @@ describe('a call that leases jobs without a stream', () => {
       clock: world.clock(0),
       proposals: proposals as never,
       reads: {} as never,
+      undelivered: {} as never,
     });
   });
 
@@ -70,7 +71,7 @@ describe('a call that leases jobs without a stream', () => {
       durationMs: 1_000,
       requestId: 'r',
     };
-    polls.lease(request, signal === undefined ? {} : { signal }, true).then(
+    polls.lease({ ...request, isRepeatable: true }, signal === undefined ? {} : { signal }).then(
       (jobs) => answers.push(`${name} ${jobs.map((one) => one.token).join()}`),
       (error: GearmeshError) => answers.push(`${name} ${error.code} ${error.outcome}`),
     );

@@ -1,0 +1,85 @@
+import type { Clock } from '../../base/time/clock.js';
+import { postponeLeases } from '../../state/commands/leases.js';
+import { IN_PLACE_REASON, UNSTARTED_REASON } from '../../state/failure-types.js';
+import type { Core } from '../../state/interface.js';
+import { SINCE } from '../../state/levels.js';
+import type { ProposalQueue } from '../proposals/proposal-queue.js';
+import { proposeCommand } from '../proposals/propose.js';
+
+/** Most waits are shorter than this, and write nothing to the log. Milliseconds. */
+const CHECK_MS = 50;
+/** Interval between two postponements of a lease, and the time that each adds. The difference covers a slow commit. */
+const RENEW_MS = 500;
+const LEAD_MS = 1_500;
+const TOKENS_MAX = 256;
+
+interface Wait {
+  /** The run timeout before any postponement. */
+  readonly runTimeoutMs: number;
+  /** Monotonic ms of the next postponement. 0: there has been none. */
+  dueMs: number;
+}
+
+/** Returns the reason with which a job that has not reached its worker is released, so that this costs it nothing. */
+export function undeliveredReason({ level }: Core): string {
+  return level < SINCE.releaseInPlace ? UNSTARTED_REASON : IN_PLACE_REASON;
+}
+
+/** Keeps run timeouts and leases from passing while their jobs wait in this node for room. */
+export class Undelivered {
+  readonly #core: Core;
+  readonly #clock: Clock;
+  readonly #proposals: ProposalQueue;
+  /** The key is the lease token. Jobs without a time limit are left out. */
+  readonly #waits = new Map<number, Wait>();
+  #isCheckDue = false;
+
+  constructor(core: Core, clock: Clock, proposals: ProposalQueue) {
+    this.#core = core;
+    this.#clock = clock;
+    this.#proposals = proposals;
+  }
+
+  add(token: number): void {
+    const lease = this.#waits.has(token) ? null : this.#core.lease(token);
+    if (lease === null || lease.dueUs === 0) return;
+    this.#waits.set(token, { runTimeoutMs: lease.runTimeoutMs, dueMs: 0 });
+    this.#checkSoon();
+  }
+
+  /** Ends the wait. Returns the run timeout that the job had before it, or null if that was never postponed. */
+  delete(token: number): number | null {
+    const wait = this.#waits.size === 0 ? undefined : this.#waits.get(token);
+    this.#waits.delete(token);
+    return wait === undefined || wait.dueMs === 0 ? null : wait.runTimeoutMs;
+  }
+
+  #checkSoon(): void {
+    if (this.#isCheckDue || this.#waits.size === 0) return;
+    this.#isCheckDue = true;
+    this.#clock.setTimer(CHECK_MS, () => {
+      this.#isCheckDue = false;
+      if (this.#core.level >= SINCE.postponedLeases) this.#postpone();
+      this.#checkSoon();
+    });
+  }
+
+  #postpone(): void {
+    const nowMs = this.#clock.monotonicMs();
+    const due: number[] = [];
+    for (const [token, wait] of this.#waits) {
+      if (wait.dueMs > nowMs) continue;
+      wait.dueMs = Infinity;
+      due.push(token);
+    }
+    while (due.length > 0) {
+      const tokens = due.splice(0, TOKENS_MAX);
+      const options = { repeatable: true, hasCaller: false, isAlwaysAccepted: true } as const;
+      // The next one waits for this one, so that they do not pile up while there is no leader.
+      void proposeCommand(this.#proposals, postponeLeases({ leadMs: LEAD_MS, tokens }), options).then(() => {
+        for (const wait of tokens.map((token) => this.#waits.get(token)))
+          if (wait) wait.dueMs = nowMs + RENEW_MS;
+      });
+    }
+  }
+}

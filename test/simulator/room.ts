@@ -1,0 +1,39 @@
+import type { AnswerRoom } from '../../src/node/contract/call-options.js';
+import type { SessionPort } from '../../src/node/index.js';
+import type { SimNode } from './cluster.js';
+import type { World } from './world.js';
+
+/** Stands for the budget of bytes in transit, for one session or call. */
+export class SimRoom implements AnswerRoom {
+  readonly #world: World;
+  readonly #node: SimNode;
+  readonly #waitMs: () => number;
+  #state: 'free' | 'waiting' | 'turn' = 'free';
+
+  /** @param waitMs returns the time for which the next message waits; 0: it has room */
+  constructor(world: World, node: SimNode, waitMs: () => number) {
+    this.#world = world;
+    this.#node = node;
+    this.#waitMs = waitMs;
+  }
+
+  readonly take: NonNullable<SessionPort['reserve']> = (_bytes, retry) => {
+    if (this.#state === 'waiting') return false;
+    const waitMs = this.#state === 'turn' ? 0 : this.#waitMs();
+    this.#state = waitMs === 0 ? 'free' : 'waiting';
+    if (waitMs === 0) return true;
+    this.#world.after(waitMs, () => {
+      this.#state = 'turn';
+      this.#node.attached(async () => retry()).catch(() => {});
+    });
+    return false;
+  };
+
+  reserve(bytes: number): Promise<boolean> | null {
+    let onTurn = (): void => {};
+    if (bytes === 0 || this.take(bytes, () => onTurn())) return null;
+    return new Promise((resolve) => {
+      onTurn = () => resolve(true);
+    });
+  }
+}
