@@ -4,65 +4,77 @@ import { Counts } from './counts.js';
 const LITTLE = 16;
 const RESERVE = 2;
 
-interface Share {
-  readonly user: string;
-  readonly amount: number;
-}
-
-/** An amount that all calls share. Above it lies a reserve for users that have little, so that no user can lock out the others. */
+/**
+ * An amount that all calls share. Above it lies a reserve for users that have little, so that no user can lock out the others.
+ * Whoever finds room may add any amount, so an amount above the whole budget passes too.
+ */
 export class Budget {
   readonly max: number;
-  readonly #taken = new Map<object, Share>();
+  readonly #favoured: readonly string[];
   readonly #byUser = new Counts();
-  /** The waiting holders of each user, in the order of their arrival. No inner map is empty. */
-  readonly #waiting = new Map<
-    string,
-    Map<object, { readonly amount: number; readonly granted: () => void }>
-  >();
+  /** The waiters of each user, in the order of their arrival. No inner set is empty. */
+  readonly #queues = new Map<string, Set<() => void>>();
   #used = 0;
+  #waiting = 0;
 
-  constructor(max: number) {
+  /** @param favoured users that keep their part of the reserve even when the others have used it up */
+  constructor(max: number, favoured: readonly string[] = []) {
     this.max = max;
+    this.#favoured = favoured;
   }
 
-  /** Adds to the share of the holder. Returns false if too little is left, or if other holders of the user wait. */
-  take(holder: object, user: string, amount: number): boolean {
-    return !this.#waiting.has(user) && this.#takeIfLeft(holder, user, amount);
+  get used(): number {
+    return this.#used;
   }
 
-  /** Call it after a failed `take`. `granted` is called once the amount is taken, unless the holder is released earlier. */
-  wait(holder: object, user: string, amount: number, granted: () => void): void {
-    this.#waiting.set(user, (this.#waiting.get(user) ?? new Map()).set(holder, { amount, granted }));
+  /** Number of waiters. */
+  get waiting(): number {
+    return this.#waiting;
   }
 
-  /** Ends the wait of the holder, and returns what it has taken beyond `kept`. */
-  release(holder: object, kept = 0): void {
-    const taken = this.#taken.get(holder);
-    if (taken !== undefined && taken.amount >= kept) this.#add(holder, taken.user, kept - taken.amount);
-    for (const [user, queue] of this.#waiting) {
-      queue.delete(holder);
-      for (const [next, { amount, granted }] of queue) {
-        if (!this.#takeIfLeft(next, user, amount)) break;
-        queue.delete(next);
-        granted();
+  /** False if too little is left, or if others of this user wait. */
+  hasRoom(user: string): boolean {
+    return !this.#queues.has(user) && this.#isLeft(user);
+  }
+
+  add(user: string, change: number): void {
+    this.#used += change;
+    this.#byUser.add(user, change);
+  }
+
+  /** Lets `grant` call `onTurn`, which must add its amount at once. Returns a function that ends the wait before that. */
+  wait(user: string, onTurn: () => void): () => void {
+    this.#queues.set(user, (this.#queues.get(user) ?? new Set()).add(onTurn));
+    this.#waiting++;
+    return () => this.#leave(user, onTurn);
+  }
+
+  /** Gives turns while there is room, each to the first waiter of the user that has least. */
+  grant(): void {
+    // A waiter that adds nothing and waits again must not keep this loop running.
+    for (let left = this.#waiting; left > 0; left--) {
+      let next: string | null = null;
+      for (const user of this.#queues.keys()) {
+        const hasLess = next === null || this.#byUser.of(user) < this.#byUser.of(next);
+        if (hasLess && this.#isLeft(user)) next = user;
       }
-      if (queue.size === 0) this.#waiting.delete(user);
+      if (next === null) return;
+      const [onTurn] = this.#queues.get(next)!;
+      this.#leave(next, onTurn!);
+      onTurn!();
     }
   }
 
-  #takeIfLeft(holder: object, user: string, amount: number): boolean {
-    const reserve = this.#byUser.of(user) + amount <= this.max / LITTLE ? this.max / RESERVE : 0;
-    // An amount above the whole budget must not wait for ever.
-    if (this.#used > 0 && this.#used + amount > this.max + reserve) return false;
-    this.#add(holder, user, amount);
-    return true;
+  #isLeft(user: string): boolean {
+    if (this.#used < this.max) return true;
+    const hasReserve = this.#used < this.max + this.max / RESERVE || this.#favoured.includes(user);
+    return hasReserve && this.#byUser.of(user) + 1 <= this.max / LITTLE;
   }
 
-  #add(holder: object, user: string, change: number): void {
-    const amount = (this.#taken.get(holder)?.amount ?? 0) + change;
-    this.#used += change;
-    this.#byUser.add(user, change);
-    if (amount === 0) this.#taken.delete(holder);
-    else this.#taken.set(holder, { user, amount });
+  #leave(user: string, onTurn: () => void): void {
+    const queue = this.#queues.get(user);
+    if (queue?.delete(onTurn) !== true) return;
+    this.#waiting--;
+    if (queue.size === 0) this.#queues.delete(user);
   }
 }

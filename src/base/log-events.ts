@@ -7,6 +7,8 @@ export const LOG_EVENTS = {
   'process.warning': 'Node.js reported a warning',
   'process.defect': 'uncaught exception: the process exits immediately',
   'process.connections_refused': 'refused connections of clients',
+  'process.client_disconnected':
+    'disconnected clients that had stalled or were far behind, to make room for the bytes of others',
 
   'config.warning': 'configuration warning',
   'config.ignored': 'settings of this node differ from those of the cluster and have no effect',

@@ -178,7 +178,7 @@ export const OPTIONS = {
     section: 'Cluster',
     min: 2 * MiB,
     max: 4 * GiB,
-    help: 'Largest total size of the changes that this node has received and that are not committed yet. At the limit, the node rejects further changes. Jobs and results on the Gearman port wait instead, and use up to a quarter of this size.',
+    help: 'Largest total size of the changes that this node has received and that are not committed yet. At the limit, the node rejects further changes. Large requests, and all jobs and results on the Gearman port, wait instead, and use up to a quarter of this size.',
   }),
 
   'segment-bytes': bytes(64 * MiB, {

@@ -23,6 +23,7 @@ export const CHECKS = [
   'data',
   'open-files',
   'connections',
+  'transit',
   'memory',
   'certificates',
   'access',

@@ -1,5 +1,7 @@
-/** Checks of the machine of a node: disk, clock, open files, connections and memory. */
+/** Checks of the machine of a node: disk, clock, open files, connections, bytes in transit and memory. */
+
 import { counted, roughly, rounded, whole } from '../base/text/phrases.js';
+import type { TransitReading } from '../base/transit/transit.js';
 import { FREE_SPACE } from '../health/rules.js';
 import { type Finding, findingsOf, orElse } from './finding.js';
 
@@ -12,6 +14,8 @@ const FILES_MIN = 4_096;
 const CONNECTIONS_SHARE = 0.8;
 /** As in the alert GearmeshConnectionsRefused. */
 const REFUSAL_MINUTES = 10;
+/** A burst of large messages causes shorter queues. */
+const QUEUE_MS_MAX = 10_000;
 const MEMORY_SHARE = 0.9;
 const MIB = 2 ** 20;
 
@@ -116,6 +120,29 @@ export function checkRefusals(node: string, refusals: readonly Refusal[]): Findi
       ),
     );
   return orElse(problems, ok(`none refused in the last ${REFUSAL_MINUTES} minutes`));
+}
+
+export function checkTransit(node: string, { shares, queues, cuts, cutAgoMs }: TransitReading): Finding[] {
+  const { ok, warning } = findingsOf('transit', node);
+  const page = 'docs/operating/sizes.md#bytes-in-transit';
+  const problems = queues
+    .filter(({ presentMs }) => presentMs >= QUEUE_MS_MAX)
+    .map(({ name, waiting, presentMs }) =>
+      warning(
+        `large messages have waited for room for ${name} for ${roughly(presentMs)}, at present on ${counted(waiting, 'call or connection', 'calls or connections')}`,
+        `look for ${name === 'sending' ? 'slow clients' : 'a slow disk'}, spread the clients over the nodes, or add memory: ${page}`,
+      ),
+    );
+  if (cutAgoMs <= REFUSAL_MINUTES * 60_000) {
+    const text = `the node has disconnected ${counted(cuts, 'stalled client')} to make room, most recently ${roughly(cutAgoMs)} ago`;
+    problems.push(
+      warning(text, `find them by the log event process.client_disconnected, or add memory: ${page}`),
+    );
+  }
+  const use = shares
+    .slice(0, 3)
+    .map(({ name, usedBytes, maxBytes }) => `${name} ${whole(usedBytes / MIB)} of ${size(maxBytes)}`);
+  return orElse(problems, ok(use.join(', ')));
 }
 
 export interface MemoryFacts {

@@ -394,6 +394,32 @@ const listeners: readonly ScrapedMetric[] = [
     'listener',
     ({ source }) => source.refusedConnections().map(({ listener, count }) => [listener, count]),
   ),
+  labelled(
+    'gearmesh_transit_bytes',
+    'Bytes on their way from and to clients, by their share of the budget.',
+    'share',
+    ({ source }) => source.transit().shares.map(({ name, usedBytes }) => [name, usedBytes]),
+  ),
+  labelled('gearmesh_transit_limit_bytes', 'Size of each share of that budget.', 'share', ({ source }) =>
+    source.transit().shares.map(({ name, maxBytes }) => [name, maxBytes]),
+  ),
+  labelled(
+    'gearmesh_transit_waiting',
+    'Calls and connections that wait for room in a share.',
+    'share',
+    ({ source }) => source.transit().queues.map(({ name, waiting }) => [name, waiting]),
+  ),
+  labelled(
+    'gearmesh_transit_full_seconds_total',
+    'Time in which at least one call or connection waited for room in a share.',
+    'share',
+    ({ source }) => source.transit().queues.map(({ name, totalMs }) => [name, totalMs / 1_000]),
+  ),
+  single(
+    'gearmesh_transit_disconnects_total',
+    'Clients that were disconnected to make room, because they had stalled or were far behind.',
+    ({ source }) => source.transit().cuts,
+  ),
 ];
 
 /** Metrics that are read from the node at each scrape, in the order of the output. */

@@ -1,3 +1,4 @@
+import type { TransitReading } from '../base/transit/transit.js';
 import type { PortCounts } from '../front/types.js';
 import type { QueueReading } from '../node/contract/interface.js';
 import type { PeerTraffic } from '../peer/options.js';
@@ -28,6 +29,7 @@ export interface MetricsSource {
   gearmanConnections(): number;
   /** Number of client connections refused because too many were open, by listener. */
   refusedConnections(): readonly { readonly listener: string; readonly count: number }[];
+  transit(): TransitReading;
   limits(): readonly LimitReading[];
   security(): SecurityReading;
   /** All API tokens. */

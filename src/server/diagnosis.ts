@@ -14,6 +14,7 @@ import {
   checkRefusals,
   checkSpace,
   checkSync,
+  checkTransit,
 } from '../doctor/machine-checks.js';
 import { checkData, checkLimits, checkPeerList, checkPeers, checkRestore } from '../doctor/member-checks.js';
 import { checkAccess, checkCertificates, checkMounts } from '../doctor/security-checks.js';
@@ -164,6 +165,7 @@ async function report(parts: DiagnosisParts): Promise<NodeReport> {
     ...checkSync(name, recent.syncsMs),
     ...checkFiles(name, connections.usage),
     ...checkRefusals(name, connections.refusals),
+    ...checkTransit(name, source.transit()),
     ...checkMemory(name, {
       limitBytes: parts.memoryLimitBytes || totalmem(),
       isLow: node.engine?.memory.isLow,

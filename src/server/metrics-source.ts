@@ -13,7 +13,7 @@ export function metricsSource(
   node: GearmeshNode,
   transport: NetworkTransport,
   clock: Clock,
-  listeners: Pick<MetricsSource, 'gearmanConnections' | 'refusedConnections' | 'security'>,
+  listeners: Pick<MetricsSource, 'gearmanConnections' | 'refusedConnections' | 'transit' | 'security'>,
 ): MetricsSource {
   return {
     node: config.id,

@@ -2,6 +2,7 @@ import type { Gate } from '../access/types.js';
 import type { Log } from '../base/log.js';
 import type { Random } from '../base/random.js';
 import type { Clock } from '../base/time/clock.js';
+import type { Transit } from '../base/transit/transit.js';
 import { checkFree } from '../base/wire/listen.js';
 import { type ServerConfig, showAddress } from '../config/index.js';
 import { createGearmanServer, type GearmanServer } from '../edges/gearman/index.js';
@@ -22,6 +23,7 @@ import { Diversion, othersMayServe } from './diversion.js';
 import { rolloutObstacle } from './kubernetes/safe-stop.js';
 import type { StatefulSet } from './kubernetes/stateful-set.js';
 import { CONNECTIONS_MAX, httpConnectionsMax } from './memory/memory-plan.js';
+import { startTransit } from './memory/transit.js';
 import { metricsSource } from './metrics-source.js';
 import { peerTimes } from './peer-times.js';
 import { openSecurity } from './security.js';
@@ -100,18 +102,27 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
     let dueBytes = (): number => 0;
     const memory = gauge && { ...gauge, read: () => gauge.read(dueBytes()) };
     const nodeDeps = { ...deps, memory, log: recent.log(log) };
-    const node = await wireNode(config, nodeDeps, transport, observer, ports, security.checksCallers);
+    const transit = startTransit(deps, values['pending-bytes-max']);
+    const node = await wireNode(
+      config,
+      { ...nodeDeps, transit },
+      transport,
+      observer,
+      ports,
+      security.checksCallers,
+    );
     opened.push(() => node.halt());
     const gate = security.gateOf(node);
     const gearman = wireGearman(
       config,
       deps,
-      { api: node, gate, front: front.gearman },
+      { api: node, gate, front: front.gearman, transit },
       metrics,
       connections,
     );
     const source = metricsSource(config, node, transport, clock, {
       gearmanConnections: () => gearman?.connections ?? 0,
+      transit: () => transit.read(),
       refusedConnections: () => connections.refused,
       security: () => ({
         ports: front.counts(),
@@ -135,6 +146,7 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
       dashboard,
       api: node,
       gate,
+      transit,
       front: front.http,
       listen: values['listen-http'],
       limitConnections: (server, use) =>
@@ -153,6 +165,7 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
       api: node,
       gate,
       diagnose,
+      transit,
       front: front.grpc,
       listen: showAddress(values['listen-grpc']),
       limitConnections: (server, use) => connections.limit('grpc', server, use),
@@ -229,7 +242,12 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
 function wireGearman(
   config: ServerConfig,
   deps: ServerDependencies,
-  edge: { readonly api: GearmeshNode; readonly gate: Gate; readonly front: FrontPort },
+  edge: {
+    readonly api: GearmeshNode;
+    readonly gate: Gate;
+    readonly front: FrontPort;
+    readonly transit: Transit;
+  },
   metrics: NodeMetrics,
   connections: ConnectionLimiter,
 ): GearmanServer | null {
@@ -244,7 +262,6 @@ function wireGearman(
     clock: deps.clock,
     metrics,
     limitConnections: (server) => connections.limit('gearman', server),
-    limits: { bodiesBytesMax: values['pending-bytes-max'] / 4 },
     jobRetries: values['gearman-job-retries'],
     exceptions: values['gearman-exceptions'],
     ...(values['gearman-shutdown'] ? { shutdown: deps.onShutdown } : {}),
@@ -253,7 +270,7 @@ function wireGearman(
 
 function wireNode(
   config: ServerConfig,
-  deps: ServerDependencies,
+  deps: ServerDependencies & { readonly transit: Transit },
   transport: NetworkTransport,
   observer: NodeObserver,
   ports: ClientPorts,
@@ -296,6 +313,7 @@ function wireNode(
     memory: deps.memory,
     diskReserveBytes: values['disk-reserve-bytes'],
     pendingBytesMax: values['pending-bytes-max'],
+    replayBytesMax: deps.transit.plan.replay,
     drainMs: values['drain-timeout-ms'],
     featureLevelMax: values['feature-level-max'],
     upgradeSettleMs: values['upgrade-settle-ms'],

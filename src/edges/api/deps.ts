@@ -1,6 +1,8 @@
 import type { Caller } from '../../access/types.js';
 import type { Log } from '../../base/log.js';
 import type { Clock } from '../../base/time/clock.js';
+import type { Transit } from '../../base/transit/transit.js';
+import type { AnswerRoom } from '../../node/contract/call-options.js';
 import type { NodeApi } from '../../node/contract/interface.js';
 import type { ApiLimits } from './limits.js';
 
@@ -24,6 +26,7 @@ export interface Deps {
   readonly clock: Clock;
   readonly log: Log;
   readonly limits: ApiLimits;
+  readonly transit: Transit;
   readonly metrics: ApiMetrics | null;
   /** Aborted when the node starts to shut down: new calls are rejected, and calls that only watch are ended. */
   readonly draining: AbortSignal;
@@ -32,4 +35,5 @@ export interface Deps {
 /** A call of any edge. The signal is aborted when the caller has left. */
 export interface Cancellable {
   readonly signal: AbortSignal;
+  readonly room: AnswerRoom;
 }

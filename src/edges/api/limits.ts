@@ -12,8 +12,6 @@ export interface ApiLimits {
   readonly jobsPerCallMax: number;
   /** Maximum number of unanswered frames of one SubmitStream. At the limit, the stream is not read. */
   readonly submitFramesInFlightMax: number;
-  /** Payload size of the unanswered frames of all SubmitStreams together at which those with much data are not read, bytes. */
-  readonly submitBytesInFlightMax: number;
   /**
    * Maximum number of jobs that wait in the node to be sent over one Work stream. Further credit of the worker is passed to the
    * cluster only after these jobs have been sent.
@@ -49,8 +47,6 @@ export interface ApiLimits {
   readonly streamsPerConnectionMax: number;
   /** HTTP/2 window of an upload, bytes: the client sends at most one window per round trip. */
   readonly uploadWindowBytes: number;
-  /** Maximum total size of the windows of all uploads, bytes. Further uploads keep the usual window of 64 KiB. */
-  readonly uploadWindowsBytesMax: number;
   /** An upload fails after a period of this length without a byte, milliseconds. */
   readonly slowWriterMs: number;
   /** Maximum number of bytes of a download that wait for a slow client. */
@@ -74,7 +70,6 @@ export const DEFAULT_API_LIMITS: ApiLimits = {
   rejectedCallMs: 1_000,
   jobsPerCallMax: 10_000,
   submitFramesInFlightMax: 256,
-  submitBytesInFlightMax: 8 << 20,
   assignmentsWaitingMax: 256,
   serveFrameBytes: 56 << 10,
   slowReaderMs: 30_000,
@@ -91,7 +86,6 @@ export const DEFAULT_API_LIMITS: ApiLimits = {
   retireMs: 1_000,
   streamsPerConnectionMax: 1_000,
   uploadWindowBytes: 1 << 20,
-  uploadWindowsBytesMax: 64 << 20,
   slowWriterMs: 60_000,
   downloadBytesWaiting: 512 << 10,
   healthPollMs: 1_000,

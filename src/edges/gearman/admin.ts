@@ -18,6 +18,8 @@ interface Command {
 
 /** One line of the text protocol. */
 export interface TextRequest {
+  /** True if the answer can be large. */
+  readonly isList: boolean;
   readonly rule: Permission;
   /** Executes the command. Call it only after `rule` has passed. Never rejects. */
   answer(deps: Deps, from: ConnectionInfo): Promise<string>;
@@ -61,6 +63,7 @@ export const COMMANDS: ReadonlyMap<string, Command> = new Map<string, Command>([
   ['create function', { rule: 'operate', run: createFunction }],
   ['drop function', { rule: 'operate', run: dropFunction }],
 ]);
+const LISTS: ReadonlySet<string> = new Set(['readQueues', 'readWorkers', 'readJobs']);
 /** Number of words in the longest key of `COMMANDS`. */
 const WORDS_MAX = 3;
 
@@ -72,6 +75,7 @@ export function textRequest(line: string): TextRequest {
     if (command === undefined) continue;
     return {
       rule: command.rule,
+      isList: LISTS.has(command.rule),
       async answer(deps, from) {
         try {
           return await command.run(deps, words.slice(count), from);
@@ -82,7 +86,11 @@ export function textRequest(line: string): TextRequest {
       },
     };
   }
-  return { rule: 'connect', answer: async () => unknownCommand((words[0] ?? '').toLowerCase()) };
+  return {
+    rule: 'connect',
+    isList: false,
+    answer: async () => unknownCommand((words[0] ?? '').toLowerCase()),
+  };
 }
 
 function unknownCommand(first: string): string {

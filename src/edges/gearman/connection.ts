@@ -1,5 +1,7 @@
 import type { Socket } from 'node:net';
-import type { Timer } from '../../base/time/clock.js';
+import { nextTurn, type Timer } from '../../base/time/clock.js';
+import { FREE_BYTES } from '../../base/transit/holder.js';
+import type { Outflow } from '../../base/transit/outflow.js';
 import { sentBytes } from '../../base/wire/sent-bytes.js';
 import { errorOf, textRequest } from './admin.js';
 import { type Answer, Answers } from './answers.js';
@@ -26,6 +28,9 @@ import { Submitter, type SubmitterPort } from './submitter.js';
 import { Upload } from './upload.js';
 import { GearmanWorker, type WorkerPort } from './worker.js';
 
+/** Room for the answer to a text command that lists jobs, queues or workers. */
+const LIST_BYTES = 1 << 20;
+
 /** Events of a connection for the listener. */
 export interface ConnectionEvents {
   closed(connection: Connection): void;
@@ -37,6 +42,7 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
   readonly address: string;
   readonly deps: Deps;
   readonly answers: Answers;
+  readonly flow: Outflow;
   clientId = '';
   exceptions: boolean;
   readonly #access: ConnectionAccess;
@@ -54,7 +60,7 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
   #usesText = false;
   #isReadingStopped = false;
   /** The latest argument of `#pauseFor`. */
-  #check: Promise<void> | null = null;
+  #check: Promise<unknown> | null = null;
   #slowTimer: Timer | null = null;
   #unauthenticatedTimer: Timer | null = null;
   /** True once a refused request ends the connection. The decoder then stays paused. */
@@ -69,14 +75,16 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
     this.address = socket.remoteAddress ?? '-';
     this.#socket = socket;
     this.#events = events;
-    this.#room = new PacketRoom(deps);
+    this.#room = new PacketRoom(deps.transit, socket);
+    this.flow = this.#room.outflow;
     this.#out = new OutQueue(socket, {
       clock: deps.clock,
       writes: deps.writes,
+      flow: this.flow,
       slowReaderMs: deps.limits.slowReaderMs,
       read: (blob, signal) => deps.api.readBlob(blob, 0, { signal }),
       failed: (reason) => this.#drop(reason),
-      dequeued: () => this.updateReading(),
+      written: () => this.updateReading(),
     });
     this.answers = new Answers(
       (out) => this.send(out),
@@ -88,7 +96,6 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
       argumentsBytesMax: ARGUMENTS_BYTES_MAX,
     });
     socket.on('data', (bytes: Buffer) => this.#read(bytes));
-    socket.on('drain', () => this.updateReading());
     socket.on('end', () => this.#clientEnded());
     socket.on('error', () => {});
     socket.on('close', () => this.#closed());
@@ -104,6 +111,7 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
   }
 
   get worker(): GearmanWorker {
+    this.#room.becomeWorker();
     this.#worker ??= new GearmanWorker(this.deps, this);
     return this.#worker;
   }
@@ -138,6 +146,12 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
   }
 
   packet(type: number, body: Buffer): void {
+    const turn =
+      type === PACKET_TYPE.ECHO_REQ && body.length > FREE_BYTES ? this.flow.reserve(body.length) : null;
+    if (turn !== null) {
+      this.continueAfter(turn, () => this.packet(type, body));
+      return;
+    }
     this.#room.arrived();
     if (isLarge(type, body, this.deps.api.settings().payloadBytesMax)) {
       this.#storeLargePacket(type, body);
@@ -214,8 +228,7 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
   send(out: Outgoing): void {
     if (this.#isEnded || (out instanceof Uint8Array && out.length === 0)) return;
     this.#out.send(out);
-    if (this.#out.waitingBytes > this.deps.limits.outBytesMax) this.close('the client does not read');
-    else if (!this.#isReadingStopped) this.updateReading();
+    if (!this.#isReadingStopped) this.updateReading();
   }
 
   /** Sends an error as the answer to a request. */
@@ -252,7 +265,7 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
     else this.close(error.text);
   }
 
-  continueAfter(check: Promise<void>, passed: () => void): void {
+  continueAfter(check: Promise<unknown>, passed: () => void): void {
     this.#pauseFor(check, passed, (error) => this.#rejectInOrder(error));
   }
 
@@ -286,12 +299,13 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
   }
 
   #waitForRoom(type: number, size: number): void {
-    const room = mayBeBlob(type) && this.#decoder.isBuffering ? this.#room.enter(size) : null;
+    const isKept = mayBeBlob(type) || type === PACKET_TYPE.WORK_DATA;
+    const room = this.#decoder.isBuffering ? this.#room.enter(size, isKept) : null;
     if (room !== null) this.continueAfter(room, () => {});
   }
 
   /** Decodes nothing until the check has a result, so that the requests keep their order. `passed` may pause again. */
-  #pauseFor(check: Promise<void>, passed: () => void, failed: (error: WireError) => void): void {
+  #pauseFor(check: Promise<unknown>, passed: () => void, failed: (error: WireError) => void): void {
     this.#decoder.pause();
     this.#check = check;
     void check
@@ -317,6 +331,7 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
     const request = textRequest(line);
     const check = this.#access.check(request.rule);
     const error = check === null ? null : await check.then(() => null, wireError);
+    if (error === null && request.isList) await this.flow.reserve(LIST_BYTES);
     if (error === null) answer(this.#countedLine(await request.answer(this.deps, this)));
     else if (error.code === 'UNAUTHENTICATED') this.#endWith(error);
     else answer(this.#countedLine(errorLine(error.code, error.text)));
@@ -325,6 +340,11 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
   #read(bytes: Buffer): void {
     if (this.#isEnded) return;
     this.#decoder.push(bytes);
+    // The parts of a large packet that is no upload are passed on at once.
+    if (this.#decoder.isStreaming && this.#uploads.size === 0) {
+      void this.#room.enter(bytes.length, true);
+      this.#room.arrived();
+    }
     this.#endOfRead();
   }
 
@@ -334,8 +354,11 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
     this.#worker?.endOfRead();
     const answered = this.#submitter?.flush();
     const release = this.#room.takeArrived();
-    if (release !== null) void Promise.resolve(answered).then(() => this.whenApplied(release));
-    if (!this.#decoder.isPaused) this.#room.awaitsBytes();
+    // Data chunks wait for no answer. They keep their room until they are written, at the end of the turn.
+    if (release !== null) void (answered ?? nextTurn(this.deps.clock)).then(() => this.whenApplied(release));
+    this.#room.lacks(this.#decoder.missingBytes);
+    const turn = this.#decoder.isPaused ? null : this.#room.turn();
+    if (turn !== null) this.continueAfter(turn, () => {});
     this.updateReading();
   }
 
@@ -370,7 +393,7 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
     const { limits, clock } = this.deps;
     const isFull =
       this.answers.waiting > limits.answersWaitingMax ||
-      this.#out.waitingBytes > limits.outBytesSoftMax ||
+      this.flow.backlogBytes > limits.outBytesSoftMax ||
       this.#decoder.isPaused ||
       (this.#submitter?.held ?? 0) > limits.submissionsHeldMax ||
       this.#isStoring();
@@ -456,6 +479,7 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
   #closed(): void {
     this.#slowTimer?.cancel();
     this.#out.stop();
+    this.flow.close();
     this.#releaseAll();
     this.#events.closed(this);
   }

@@ -94,6 +94,16 @@ export class Decoder {
     return this.#state === 'body';
   }
 
+  /** True within a packet whose parts go to a `LargeBody`. */
+  get isStreaming(): boolean {
+    return this.#state === 'streamed';
+  }
+
+  /** Bytes of the present packet's body that have not arrived. */
+  get missingBytes(): number {
+    return this.#remaining;
+  }
+
   get isPaused(): boolean {
     return this.#unread !== null;
   }

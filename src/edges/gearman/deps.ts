@@ -1,7 +1,7 @@
 import type { Caller } from '../../access/types.js';
-import type { Budget } from '../../base/budget.js';
 import type { Log } from '../../base/log.js';
 import type { Clock } from '../../base/time/clock.js';
+import type { Transit } from '../../base/transit/transit.js';
 import type { NodeApi } from '../../node/contract/interface.js';
 import type { Permission } from '../../node/contract/permissions.js';
 import { type GearmanLimits, NAMESPACE } from './limits.js';
@@ -48,8 +48,7 @@ export interface SharedDeps {
   readonly shutdown: (() => void) | null;
   /** Payloads and results that are being received into blobs, on all connections. */
   readonly uploads: Set<EvictableUpload>;
-  /** See `PacketRoom`. */
-  readonly bodies: Budget;
+  readonly transit: Transit;
   readonly writes: TurnWrites;
   readonly reservations: Reservations;
   readonly wakeups: WorkerWakeups;

@@ -88,6 +88,7 @@ export class LazySession {
       assigned: (jobs) => {
         if (this.#port === current) port.assigned(jobs);
       },
+      reserve: (bytes, retry) => this.#port !== current || (port.reserve?.(bytes, retry) ?? true),
       leasesLost: (lost) => {
         if (this.#port === current) port.leasesLost(lost);
       },

@@ -15,8 +15,6 @@ export interface GearmanLimits {
   readonly submissionsHeldMax: number;
   /** Unsent bytes above which a connection is not read until the client has received some of them. */
   readonly outBytesSoftMax: number;
-  /** Unsent bytes above which a connection is closed. This happens if a client waits for jobs but does not read their events. */
-  readonly outBytesMax: number;
   /** Time after which a connection with unsent bytes is closed if the client reads nothing, milliseconds. */
   readonly slowReaderMs: number;
   /** Time after which a connection is closed if nothing arrives in the middle of a large packet, milliseconds. */
@@ -26,10 +24,6 @@ export interface GearmanLimits {
    * node accepts no more uploads.
    */
   readonly idleUploadMs: number;
-  /** Size of all submissions and results that are being read or wait for the cluster. Above it, connections are not read. */
-  readonly bodiesBytesMax: number;
-  /** Time after which a body that is still arriving no longer counts for `bodiesBytesMax`, milliseconds. */
-  readonly slowBodyMs: number;
   /** Time for which a submission or another change waits for a leader, milliseconds. */
   readonly submitWaitMs: number;
   /** Time for which a large result waits for a leader or a free upload, milliseconds. After it, the job runs again. */
@@ -59,12 +53,9 @@ export const DEFAULT_GEARMAN_LIMITS: GearmanLimits = {
   answersWaitingMax: 1_024,
   submissionsHeldMax: 64,
   outBytesSoftMax: 1 << 20,
-  outBytesMax: 16 << 20,
   slowReaderMs: 30_000,
   slowWriterMs: 60_000,
   idleUploadMs: 1_000,
-  bodiesBytesMax: 16 << 20,
-  slowBodyMs: 1_000,
   submitWaitMs: 10_000,
   resultWaitMs: 300_000,
   readWaitMs: 5_000,

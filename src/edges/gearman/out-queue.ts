@@ -1,6 +1,9 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import type { Clock, Timer } from '../../base/time/clock.js';
+import { withRoom } from '../../base/transit/chunks.js';
+import { FREE_BYTES } from '../../base/transit/holder.js';
+import type { Outflow } from '../../base/transit/outflow.js';
 import type { BlobRef } from '../../state/types.js';
 import type { TurnWrites } from './turn-writes.js';
 
@@ -16,13 +19,15 @@ export type Outgoing = Buffer | LargePacket;
 export interface OutQueueOptions {
   readonly clock: Clock;
   readonly writes: TurnWrites;
+  /** Counts all that is sent. */
+  readonly flow: Outflow;
   /** Time after which the connection fails if the peer reads nothing of a large packet, milliseconds. */
   readonly slowReaderMs: number;
   read(blob: BlobRef, signal: AbortSignal): AsyncIterable<Uint8Array>;
   /** A large packet cannot be completed. A part of it may already have been sent, so the connection must be destroyed. */
   failed(reason: string): void;
-  /** Queued packets were passed to the socket. */
-  dequeued(): void;
+  /** The socket has taken bytes. */
+  written(): void;
 }
 
 /** Size of the pieces in which a chunk of a blob is written, bytes. Each completed write shows that the peer is still reading. */
@@ -48,6 +53,8 @@ export class OutQueue {
   #turnBytes = 0;
   /** Aborts the large packet that is being sent. Null if there is none. */
   #large: AbortController | null = null;
+  /** Ends the wait of that packet for room. */
+  #waiting: AbortController | null = null;
   #whenEmpty: (() => void) | null = null;
   /** Pieces that the socket has passed to the kernel. */
   #piecesWritten = 0;
@@ -74,16 +81,13 @@ export class OutQueue {
     this.#socket._writev = TLSSocket.prototype._writev;
   }
 
-  /** Bytes that wait here or in the socket. Unread bytes of blobs do not count. */
-  get waitingBytes(): number {
-    return this.#socket.writableLength + this.#queuedBytes + this.#turnBytes;
-  }
-
   send(out: Outgoing): void {
     if (this.#isEnded) return;
+    this.#options.flow.add(out instanceof Uint8Array ? out.length : out.head.length);
     if (this.#large !== null) {
       this.#queue.push(out);
       this.#queuedBytes += out instanceof Uint8Array ? out.length : out.head.length;
+      if (this.#queuedBytes > FREE_BYTES) this.#waiting?.abort();
     } else if (out instanceof Uint8Array) {
       this.#write(out);
     } else {
@@ -125,15 +129,31 @@ export class OutQueue {
     this.#turnPackets = [];
     const bytes = this.#turnBytes;
     this.#turnBytes = 0;
+    const release = (): void => this.#release(bytes);
     if (written.length === 1) {
-      this.#socket.write(written[0]!);
+      this.#socket.write(written[0]!, release);
     } else if (bytes <= JOINED_BYTES && !this.#separatesPackets) {
-      this.#socket.write(Buffer.concat(written, bytes));
+      this.#socket.write(Buffer.concat(written, bytes), release);
     } else {
       this.#socket.cork();
-      for (const one of written) this.#socket.write(one);
+      for (const one of written) this.#socket.write(one, () => this.#release(one.length));
       this.#socket.uncork();
     }
+  };
+
+  #release(bytes: number): void {
+    this.#options.flow.release(bytes);
+    this.#options.written();
+  }
+
+  /** The packets behind a large one keep their room until it is sent, so it must not wait for them. */
+  readonly #room: Pick<Outflow, 'reserve'> = {
+    reserve: (bytes) => {
+      if (this.#queuedBytes > FREE_BYTES) return null;
+      this.#waiting ??= new AbortController();
+      const turn = this.#options.flow.reserve(bytes, this.#waiting.signal);
+      return turn?.then(() => !this.#isEnded) ?? null;
+    },
   };
 
   async #sendLarge({ head, blob }: LargePacket): Promise<void> {
@@ -142,7 +162,7 @@ export class OutQueue {
     try {
       this.#write(head);
       let left = blob.size;
-      for await (const chunk of this.#options.read(blob, controller.signal)) {
+      for await (const chunk of withRoom(this.#options.read(blob, controller.signal), this.#room, left)) {
         if (this.#isEnded) return;
         left -= chunk.length;
         if (left < 0) break;
@@ -159,6 +179,7 @@ export class OutQueue {
       return;
     }
     this.#large = null;
+    this.#waiting = null;
     this.#sendQueued();
   }
 
@@ -166,16 +187,19 @@ export class OutQueue {
   async #writeChunk(chunk: Uint8Array): Promise<void> {
     const bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length);
     this.#flush();
+    this.#options.flow.add(bytes.length);
     for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
-      this.#socket.write(bytes.subarray(at, at + PIECE_BYTES), this.#pieceWritten);
+      const piece = bytes.subarray(at, at + PIECE_BYTES);
+      this.#socket.write(piece, () => this.#pieceWritten(piece.length));
     }
     if (this.#socket.writableLength > SOCKET_BYTES_MAX) await this.#untilRoom();
   }
 
-  readonly #pieceWritten = (): void => {
+  #pieceWritten(bytes: number): void {
     this.#piecesWritten++;
+    this.#release(bytes);
     if (this.#socket.writableLength <= SOCKET_BYTES_MAX) this.#onRoom?.();
-  };
+  }
 
   #untilRoom(): Promise<void> {
     return new Promise((resolve, reject) => {
@@ -214,7 +238,6 @@ export class OutQueue {
       else void this.#sendLarge(out);
     }
     this.#queue = queue.slice(done);
-    this.#options.dequeued();
     if (this.#large !== null || this.#whenEmpty === null) return;
     this.#flush();
     this.#isEnded = true;

@@ -1,66 +1,75 @@
-import type { Timer } from '../../base/time/clock.js';
-import type { SharedDeps } from './deps.js';
+import type { Socket } from 'node:net';
+import { type BudgetUser, FREE_BYTES } from '../../base/transit/holder.js';
+import { Inflow } from '../../base/transit/inflow.js';
+import { Outflow } from '../../base/transit/outflow.js';
+import { readerAt, senderAt } from '../../base/transit/socket-ends.js';
+import type { Transit } from '../../base/transit/transit.js';
 
-/** Packets up to this size use the reserve of the budget, so that they do not wait behind a burst of large ones. */
-const SMALL_BYTES = 16 << 10;
 /** Memory for a packet besides its body. */
 const OVERHEAD_BYTES = 256;
+const CLIENTS: BudgetUser = { name: 'Gearman clients', isWorker: false };
+const WORKERS: BudgetUser = { name: 'Gearman workers', isWorker: true };
 
 /**
- * Gearman's clients and workers repeat no packet, so a busy node must slow them down instead of rejecting their jobs and results.
- * Such a packet takes its size from a budget before its body is read, and returns it when the cluster has answered. This class
- * holds the shares of one connection.
+ * The flows of one connection. Gearman's clients and workers repeat no packet, so a busy node must slow them down instead of rejecting
+ * their jobs and results.
  */
 export class PacketRoom {
-  readonly #deps: Pick<SharedDeps, 'bodies' | 'clock' | 'limits'>;
-  /** Holder for the packet whose body has not arrived yet. */
-  #incomplete: object | null = null;
-  /** Holders for the packets that have arrived since the last `takeArrived`. */
-  #arrived: object[] = [];
-  #lapse: Timer | null = null;
+  readonly outflow: Outflow;
+  readonly #inflow: Inflow;
+  #onTurn = (): void => {};
+  #isEntered = false;
+  /** Size of the packets that have arrived since the last `takeArrived`. */
+  #arrivedBytes = 0;
 
-  constructor(deps: Pick<SharedDeps, 'bodies' | 'clock' | 'limits'>) {
-    this.#deps = deps;
+  constructor(transit: Transit, socket: Socket) {
+    this.outflow = new Outflow(transit, CLIENTS, readerAt(socket));
+    this.#inflow = new Inflow(transit, CLIENTS, senderAt(socket), () => this.#onTurn());
   }
 
-  /** Takes the room for a body. Returns null if the body may be read now; otherwise a promise that resolves when it may. */
-  enter(size: number): Promise<void> | null {
-    const { bodies } = this.#deps;
-    const holder = {};
-    this.#incomplete = holder;
-    const user = size <= SMALL_BYTES ? 'small' : 'large';
-    if (bodies.take(holder, user, size + OVERHEAD_BYTES)) return null;
-    return new Promise((resolve) => bodies.wait(holder, user, size + OVERHEAD_BYTES, resolve));
+  becomeWorker(): void {
+    this.outflow.user = this.#inflow.user = WORKERS;
+  }
+
+  /**
+   * Takes the room for a body. Returns null if the body may be read now; otherwise a promise that resolves when it may. `isKept`: the
+   * node keeps the body after this read, so it counts even if it is small.
+   */
+  enter(size: number, isKept: boolean): Promise<void> | null {
+    if (size <= FREE_BYTES && !isKept) return null;
+    this.#isEntered = true;
+    this.#inflow.expect(size + OVERHEAD_BYTES);
+    return this.turn();
+  }
+
+  /** Reports how much of the body is missing after a read. A slow sender may have to wait for another `turn`. */
+  lacks(bytes: number): void {
+    if (this.#isEntered) this.#inflow.lacks(bytes);
+  }
+
+  /** Null if the connection may be read. */
+  turn(): Promise<void> | null {
+    if (!this.#inflow.isWaiting) return null;
+    return new Promise((resolve) => {
+      this.#onTurn = resolve;
+    });
   }
 
   /** Reports that a packet is complete. */
   arrived(): void {
-    if (this.#incomplete === null) return;
-    this.#arrived.push(this.#incomplete);
-    this.#incomplete = null;
-    this.#lapse?.cancel();
-    this.#lapse = null;
-  }
-
-  /** Reports that the connection waits for more bytes. A slow sender then continues outside the budget, and delays no other. */
-  awaitsBytes(): void {
-    const { bodies, clock, limits } = this.#deps;
-    const holder = this.#incomplete;
-    if (holder !== null) this.#lapse ??= clock.setTimer(limits.slowBodyMs, () => bodies.release(holder));
+    if (this.#isEntered) this.#arrivedBytes += this.#inflow.deliver();
+    this.#isEntered = false;
   }
 
   /** Returns a function that releases the room of the packets that have arrived; null if there are none. */
   takeArrived(): (() => void) | null {
-    const holders = this.#arrived;
-    if (holders.length === 0) return null;
-    this.#arrived = [];
-    return () => {
-      for (const holder of holders) this.#deps.bodies.release(holder);
-    };
+    const bytes = this.#arrivedBytes;
+    this.#arrivedBytes = 0;
+    return bytes === 0 ? null : () => this.#inflow.release(bytes);
   }
 
+  /** Nothing more is read. */
   end(): void {
-    this.arrived();
-    this.takeArrived()?.();
+    this.#inflow.close();
   }
 }

@@ -1,8 +1,8 @@
 import { createServer, type Socket } from 'node:net';
 import type { Gate } from '../../access/types.js';
-import { Budget } from '../../base/budget.js';
 import type { Log } from '../../base/log.js';
 import { type Clock, nextTurn } from '../../base/time/clock.js';
+import { Transit } from '../../base/transit/transit.js';
 import { listen } from '../../base/wire/listen.js';
 import type { LimitConnections } from '../../base/wire/port-limit.js';
 import type { FrontPort } from '../../front/types.js';
@@ -24,6 +24,7 @@ export interface GearmanServerOptions {
   readonly port: number;
   readonly log: Log;
   readonly clock: Clock;
+  readonly transit?: Transit;
   readonly metrics?: GearmanMetrics;
   readonly limits?: Partial<GearmanLimits>;
   readonly limitConnections?: LimitConnections;
@@ -73,7 +74,7 @@ export function createGearmanServer(options: GearmanServerOptions): GearmanServe
     exceptions: options.exceptions ?? false,
     shutdown: options.shutdown ?? null,
     uploads: new Set(),
-    bodies: new Budget(limits.bodiesBytesMax),
+    transit: options.transit ?? new Transit(clock),
     writes: new TurnWrites(clock),
     reservations: new Reservations(),
     wakeups: new WorkerWakeups(clock),

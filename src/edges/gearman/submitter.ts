@@ -1,5 +1,7 @@
 import { gearmanHandle } from '../../base/gearman-handle.js';
+import type { Outflow } from '../../base/transit/outflow.js';
 import { GearmeshError } from '../../state/errors.js';
+import { PacedWatcher } from '../api/paced-watcher.js';
 import type { Answers } from './answers.js';
 import { type Deps, timeoutSignal } from './deps.js';
 import { isAccessError, type WireError, wireError } from './errors.js';
@@ -13,6 +15,7 @@ import { argumentCount, jobSpec, type SubmitKind, scheduleSpec } from './submiss
 /** The parts of a connection that its submitter uses. */
 export interface SubmitterPort {
   readonly answers: Answers;
+  readonly flow: Outflow;
   /** True if the client has requested WORK_EXCEPTION packets. */
   readonly exceptions: boolean;
   send(out: Outgoing): void;
@@ -151,6 +154,7 @@ export class Submitter {
         this.#watches.delete(watch);
         api.stopWaiting(seq);
         closeWatch();
+        paced.close();
       },
     };
     this.#watches.add(watch);
@@ -163,7 +167,8 @@ export class Submitter {
       ended: () => watch.close(),
       unavailable: (error) => this.#closeWithError(error),
     });
-    api.watchJob(NAMESPACE, jobId, watcher, { consistency: 'eventual', minRevision }).then(
+    const paced = new PacedWatcher({ api, flow: port.flow, watcher, backlogBytesMax: Infinity });
+    api.watchJob(NAMESPACE, jobId, paced, { consistency: 'eventual', minRevision }).then(
       (found) => {
         closeWatch = () => found.close();
         if (isClosed) found.close();

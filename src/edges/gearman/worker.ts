@@ -1,4 +1,5 @@
 import { NO_BYTES } from '../../base/bytes.js';
+import type { Outflow } from '../../base/transit/outflow.js';
 import type { Assignment, SessionOutcome, SessionPort } from '../../node/contract/interface.js';
 import type { GearmeshError } from '../../state/errors.js';
 import type { BlobRef, FunctionSpec, JobError, LeaseLostReason } from '../../state/types.js';
@@ -20,6 +21,7 @@ import type { WakeableWorker } from './worker-wakeups.js';
 export interface WorkerPort {
   readonly clientId: string;
   readonly address: string;
+  readonly flow: Outflow;
   send(out: Outgoing): void;
   error(error: WireError): void;
   /** Closes the connection. The worker must connect to another node, or again to this one. */
@@ -274,7 +276,13 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver, WakeableWo
 
   // Events of the node.
 
+  reserve(bytes: number, retry: () => void): boolean {
+    return this.#isEnded || this.#port.flow.take(bytes, retry);
+  }
+
   assigned(jobs: readonly Assignment[]): void {
+    // A reserved job is sent or released within milliseconds.
+    this.#port.flow.endReservation();
     for (const job of jobs) {
       this.#hasCredit = false;
       const held = heldJob(this.#deps.api.clusterName, job);

@@ -26,6 +26,7 @@ import type { Authenticator, Gate } from '../../access/types.js';
 import type { Log } from '../../base/log.js';
 import type { Clock } from '../../base/time/clock.js';
 import { systemClock } from '../../base/time/system-clock.js';
+import { Transit } from '../../base/transit/transit.js';
 import type { FrontPort } from '../../front/types.js';
 import type { NodeApi } from '../../node/contract/interface.js';
 import { inDoubt } from '../../node/operations/in-doubt.js';
@@ -66,6 +67,7 @@ export interface GrpcServerOptions {
   readonly metrics?: ApiMetrics;
   readonly limits?: Partial<ApiLimits>;
   readonly clock?: Clock;
+  readonly transit?: Transit;
   readonly limitConnections?: ListenerParts['limitConnections'];
 }
 
@@ -94,7 +96,7 @@ export interface GrpcServer {
 
 /** Creates the gRPC server of a node. */
 export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
-  const { gate, front } = options;
+  const { gate, front, clock = systemClock } = options;
   const limits = { ...DEFAULT_API_LIMITS, ...options.limits };
   const draining = new AbortController();
   // Each open stream has a listener until it ends. 0 disables the warning about many listeners.
@@ -102,7 +104,8 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
   const deps: Deps = {
     api: options.api,
     caller: null,
-    clock: options.clock ?? systemClock,
+    clock,
+    transit: options.transit ?? new Transit(clock),
     log: options.log,
     limits,
     metrics: options.metrics ?? null,
@@ -131,7 +134,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
   const connections = new Connections({
     ...deps,
     server,
-    onSession: (session, socket) => admission.watch(session, authenticatorOf(socket)),
+    onSession: (session, socket) => admission.watch(session, socket, authenticatorOf(socket)),
   });
   const webSockets = new WebSockets({
     ...deps,
@@ -184,7 +187,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
 }
 
 function addServices(host: ServiceHost, health: Health, diagnose: GrpcServerOptions['diagnose']): void {
-  addService(host, JobServiceService, jobHandlers());
+  addService(host, JobServiceService, jobHandlers);
   addService(host, GroupServiceService, groupHandlers);
   addService(host, WorkerServiceService, workerHandlers);
   addService(host, PayloadServiceService, payloadHandlers);

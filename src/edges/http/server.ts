@@ -3,6 +3,7 @@ import type { AddressInfo, Socket } from 'node:net';
 import type { Gate } from '../../access/types.js';
 import type { Log } from '../../base/log.js';
 import type { Clock } from '../../base/time/clock.js';
+import { Transit } from '../../base/transit/transit.js';
 import { listen } from '../../base/wire/listen.js';
 import { IdleConnections, type LimitConnections, type PortLimit } from '../../base/wire/port-limit.js';
 import type { FrontPort } from '../../front/types.js';
@@ -33,6 +34,7 @@ export interface HttpOptions {
   /** `directory` contains the files of the page. Null or absent: no dashboard. */
   readonly dashboard?: { readonly live: LiveSocketParts['live']; readonly directory: string } | null;
   readonly clock: Clock;
+  readonly transit?: Transit;
   /** Port 0 selects a free port, see `HttpServer.port`. */
   readonly listen: { readonly host: string; readonly port: number };
   readonly log: Log;
@@ -118,7 +120,7 @@ class NodeHttpServer implements HttpServer {
   readonly #idle: IdleConnections<Socket>;
   readonly #unanswered = new WeakMap<Socket, number>();
   /** Last rendering of the metrics. `atMs` is the time of its completion, Infinity while it is running. */
-  #rendered: { readonly text: Promise<string>; atMs: number } | null = null;
+  #rendered: { readonly text: Promise<Buffer>; atMs: number } | null = null;
   /** Result of the latest readiness probe, kept so that only changes are logged. Null before the first probe. */
   #ready: boolean | null = null;
 
@@ -168,6 +170,7 @@ class NodeHttpServer implements HttpServer {
     this.#plainApi = new PlainApi({
       diverts: () => options.api.sickness !== '' || options.api.phase === 'draining',
       access: this.#access,
+      transit: options.transit ?? new Transit(options.clock),
       clock: options.clock,
       log: options.log,
       metrics: options.metrics,
@@ -356,7 +359,10 @@ class NodeHttpServer implements HttpServer {
     const now = clock.monotonicMs();
     // The cache protects the node from frequent scrapes.
     if (this.#rendered === null || now - this.#rendered.atMs >= this.#limits.metricsCacheMs) {
-      const rendered = { text: metrics.text(), atMs: Number.POSITIVE_INFINITY };
+      const rendered = {
+        text: metrics.text().then((text) => Buffer.from(text)),
+        atMs: Number.POSITIVE_INFINITY,
+      };
       const done = (): void => {
         rendered.atMs = clock.monotonicMs();
       };

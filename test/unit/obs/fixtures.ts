@@ -132,6 +132,12 @@ export function sourceOf(
     refusedFrames: () => 6,
     gearmanConnections: () => 7,
     refusedConnections: () => [{ listener: 'grpc', count: 3 }],
+    transit: () => ({
+      shares: [{ name: 'sending', usedBytes: 1_000, maxBytes: 8_000 }],
+      queues: [{ name: 'sending', waiting: 2, totalMs: 1_500, presentMs: 100 }],
+      cuts: 1,
+      cutAgoMs: 5_000,
+    }),
     tokens: () => [{ name: 'billing', expiresWall: 1_900_000_000_000, lifetimeMs: 90 * 86_400_000 }],
     security: () => ({
       ports: [{ port: 'grpc', plain: 2, handshakes: 40, failedHandshakes: 1, waiting: 5 }],

@@ -281,7 +281,15 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   },
   'src/edges/gearman': {
     purpose: "Gearman's packets and text commands, answered through `NodeApi`",
-    imports: ['base', 'state/errors', 'state/levels', 'state/types', CONTRACT, ...SECURITY],
+    imports: [
+      'base',
+      'state/errors',
+      'state/levels',
+      'state/types',
+      'edges/api/paced-watcher',
+      CONTRACT,
+      ...SECURITY,
+    ],
     packages: ['node:*'],
   },
   'src/live': {

@@ -19,6 +19,7 @@ export function readOptions(
     consistency: request.consistency === Consistency.EVENTUAL ? 'eventual' : 'linearizable',
     minRevision: minRevision ?? 0,
     signal: call.signal,
+    room: call.room,
   };
 }
 

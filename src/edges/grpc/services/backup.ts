@@ -3,6 +3,7 @@ import type {
   ReadLogResponse,
   ReadStateResponse,
 } from '../../../../proto/gen/gearmesh/v1/backup.js';
+import { withRoom } from '../../../base/transit/chunks.js';
 import type { LogPart, StatePart } from '../../../node/contract/backup.js';
 import type { NodeApi } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
@@ -38,7 +39,12 @@ export const backupHandlers: Handlers<typeof BackupServiceService> = {
     const checker = new Checker();
     const ref = checkBlobRef(checker, 'blob', blob);
     checker.throwIfInvalid();
-    return send(deps, out, deps.api.backup.readBlob(ref, { signal: out.signal }), (data) => ({ data }));
+    return send(
+      deps,
+      out,
+      withRoom(deps.api.backup.readBlob(ref, { signal: out.signal }), out.flow, ref.size),
+      (data) => ({ data }),
+    );
   },
   async noteBackup({ api }, { completeAt, continuous, lost }, { signal }) {
     const checker = new Checker();

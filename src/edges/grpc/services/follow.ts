@@ -6,6 +6,7 @@ import {
   type RunJobRequest,
   type WatchJobRequest,
 } from '../../../../proto/gen/gearmesh/v1/job.js';
+import type { Outflow } from '../../../base/transit/outflow.js';
 import type { JobEventKindForWatchers, JobWatcher, ReadOptions } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
 import type { JobView } from '../../../state/types.js';
@@ -15,6 +16,7 @@ import { DISPOSITIONS, hasProgress, STATES, toBlob, toJobError } from '../../api
 import { toRevision } from '../../api/convert/revision.js';
 import { toTimestamp, toTimestampIfSet } from '../../api/convert/time.js';
 import type { Deps } from '../../api/deps.js';
+import { PacedWatcher } from '../../api/paced-watcher.js';
 import { type ResponseStream, shuttingDownError } from '../transport/call.js';
 import { submitOne } from './submit.js';
 
@@ -25,6 +27,9 @@ export async function runJob(
 ): Promise<void> {
   const { namespace, result } = await submitOne(deps, request, true, out);
   out.mayBeApplied = () => true;
+  // grpc-js keeps the request for as long as the job runs.
+  request.job!.payload = NO_BYTES;
+  out.releaseRequest();
   // This node has already applied the submission, so a local read is sufficient.
   const read: ReadOptions = {
     consistency: 'eventual',
@@ -67,7 +72,9 @@ async function follow(
   const drain = () => out.fail(shuttingDownError());
   deps.draining.addEventListener('abort', drain, { once: true });
   out.onEnd(() => deps.draining.removeEventListener('abort', drain));
-  const watch = await deps.api.watchJob(namespace, id, new JobEventSender(deps, id, disposition, out), read);
+  const watcher = jobEvents(deps, id, disposition, out, out.flow);
+  out.onEnd(() => watcher.close());
+  const watch = await deps.api.watchJob(namespace, id, watcher, read);
   out.onEnd(() => watch.close());
 }
 
@@ -83,30 +90,30 @@ const KINDS: { readonly [kind in JobEventKindForWatchers]: JobEventKind } = {
 const NO_BYTES = new Uint8Array(0);
 
 /** Receiver of the events of one job: its own call, or its share of a SubmitStream. */
-export interface EventReceiver
-  extends Pick<ResponseStream<JobEvent>, 'waitingBytes' | 'onDrain' | 'end' | 'fail'> {
+export interface EventReceiver extends Pick<ResponseStream<JobEvent>, 'end' | 'fail'> {
   send(event: JobEvent): void;
 }
 
-/** Data chunks of one lease that a slow client will not receive, `from` and `to` included. */
-interface Gap {
-  readonly attempt: number;
-  readonly token: number;
-  readonly from: number;
-  to: number;
+/**
+ * Returns the watcher that sends the events of one job to a client. While `followBytesMax` bytes of them wait, progress is dropped, and
+ * data chunks are replaced by a gap. Changes of the job's state are always sent.
+ */
+export function jobEvents(
+  deps: Deps,
+  id: string,
+  disposition: Disposition,
+  out: EventReceiver,
+  flow: Outflow,
+): PacedWatcher {
+  const watcher = new JobEventSender(deps, id, disposition, out);
+  return new PacedWatcher({ api: deps.api, flow, watcher, backlogBytesMax: deps.limits.followBytesMax });
 }
 
-/**
- * Sends the events of one job to a client. While at least `followBytesMax` bytes are waiting because the client reads slowly,
- * progress is dropped, and data chunks are replaced by a gap, which is sent when there is room again. Changes of the job's state
- * are always sent.
- */
-export class JobEventSender implements JobWatcher {
+class JobEventSender implements JobWatcher {
   readonly #deps: Deps;
   readonly #id: string;
   readonly #disposition: Disposition;
   readonly #out: EventReceiver;
-  #gap: Gap | null = null;
   /** Attempt of the latest change of state, and the latest lease. Progress events belong to them. */
   #attempt = 0;
   #lease: number | undefined;
@@ -116,11 +123,9 @@ export class JobEventSender implements JobWatcher {
     this.#id = id;
     this.#disposition = disposition;
     this.#out = out;
-    out.onDrain(() => this.#sendGap());
   }
 
   state(kind: JobEventKindForWatchers, job: JobView): void {
-    this.#sendGap();
     const event = this.#event(KINDS[kind]);
     event.state = STATES[job.state];
     event.revision = toRevision(job.revision);
@@ -165,7 +170,6 @@ export class JobEventSender implements JobWatcher {
   }
 
   progress(numerator: number, denominator: number, message: string): void {
-    if (this.#isBufferFull) return;
     const event = this.#event(JobEventKind.PROGRESS);
     event.attempt = this.#attempt;
     event.lease = this.#lease;
@@ -175,10 +179,6 @@ export class JobEventSender implements JobWatcher {
 
   data(attempt: number, first: number, chunks: readonly Uint8Array[], token: number): void {
     if (chunks.length === 0) return;
-    if (this.#isBufferFull || this.#gap !== null) {
-      this.#extendGap(attempt, first, first + chunks.length - 1, token);
-      return;
-    }
     const event = this.#event(JobEventKind.DATA);
     event.attempt = attempt;
     event.lease = token;
@@ -188,39 +188,16 @@ export class JobEventSender implements JobWatcher {
   }
 
   dataGap(attempt: number, from: number, to: number, token: number): void {
-    this.#extendGap(attempt, from, to, token);
-    if (!this.#isBufferFull) this.#sendGap();
+    const event = this.#event(JobEventKind.DATA_GAP);
+    event.attempt = attempt;
+    event.lease = token;
+    event.gapFrom = from;
+    event.gapTo = to;
+    this.#out.send(event);
   }
 
   failed(error: GearmeshError): void {
-    this.#sendGap();
     this.#out.fail(error);
-  }
-
-  get #isBufferFull(): boolean {
-    return this.#out.waitingBytes >= this.#deps.limits.followBytesMax;
-  }
-
-  #extendGap(attempt: number, from: number, to: number, token: number): void {
-    const gap = this.#gap;
-    if (gap !== null && gap.attempt === attempt && gap.token === token && gap.to + 1 === from) {
-      gap.to = to;
-      return;
-    }
-    this.#sendGap();
-    this.#gap = { attempt, token, from, to };
-  }
-
-  #sendGap(): void {
-    const gap = this.#gap;
-    if (gap === null) return;
-    this.#gap = null;
-    const event = this.#event(JobEventKind.DATA_GAP);
-    event.attempt = gap.attempt;
-    event.lease = gap.token;
-    event.gapFrom = gap.from;
-    event.gapTo = gap.to;
-    this.#out.send(event);
   }
 
   #event(kind: JobEventKind): JobEvent {

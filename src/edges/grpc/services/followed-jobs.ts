@@ -9,8 +9,9 @@ import { inDoubt } from '../../../node/operations/in-doubt.js';
 import { DISPOSITIONS } from '../../api/convert/convert.js';
 import type { Deps } from '../../api/deps.js';
 import { toItemStatus } from '../../api/errors.js';
+import type { PacedWatcher } from '../../api/paced-watcher.js';
 import type { ResponseStream } from '../transport/call.js';
-import { type EventReceiver, JobEventSender } from './follow.js';
+import { type EventReceiver, jobEvents } from './follow.js';
 
 /** Size at which a message of events is finished, bytes. The result of a frame waits for at most one such message. */
 const MESSAGE_BYTES = 128 << 10;
@@ -28,8 +29,7 @@ interface Followed {
   /** True if no further event is accepted. */
   isClosed: boolean;
   watch: Watch | null;
-  /** Called when `events` has become empty. */
-  onDrain: (() => void) | null;
+  watcher: PacedWatcher | null;
 }
 
 /**
@@ -43,7 +43,6 @@ export class FollowedJobs {
   readonly #all = new Map<number, Followed>();
   /** Jobs with events that may be sent, in the order of their turns. */
   readonly #ready = new Set<Followed>();
-  #waitingBytes = 0;
   /** True while a message is scheduled or being written. */
   #isBusy = false;
 
@@ -72,21 +71,21 @@ export class FollowedJobs {
       isHeld: true,
       isClosed: false,
       watch: null,
-      onDrain: null,
+      watcher: null,
     };
     this.#all.set(number, job);
     if (this.#all.size > this.#deps.limits.followedPerStreamMax) {
       this.#stop(job);
       return;
     }
-    const receiver = new Receiver(
-      job,
-      (event) => this.#event(job, event),
-      (error) => this.#stop(job, error),
-    );
-    const sender = new JobEventSender(this.#deps, jobId, DISPOSITIONS[disposition], receiver);
+    const receiver: EventReceiver = {
+      send: (event) => this.#event(job, event),
+      end: () => close(job),
+      fail: (error) => this.#stop(job, error),
+    };
+    job.watcher = jobEvents(this.#deps, jobId, DISPOSITIONS[disposition], receiver, this.#out.flow);
     this.#deps.api
-      .watchJob(namespace, jobId, sender, { consistency: 'eventual', minRevision: revision })
+      .watchJob(namespace, jobId, job.watcher, { consistency: 'eventual', minRevision: revision })
       .then(
         (watch) => {
           if (job.isClosed) watch.close();
@@ -113,7 +112,7 @@ export class FollowedJobs {
     close(job);
     this.#all.delete(number);
     this.#ready.delete(job);
-    this.#waitingBytes -= job.waitingBytes;
+    this.#out.flow.release(job.waitingBytes);
   }
 
   /** Sends all released events, without waiting for the client. */
@@ -122,7 +121,7 @@ export class FollowedJobs {
   }
 
   #event(job: Followed, event: JobEvent): void {
-    if (this.#waitingBytes >= this.#deps.limits.followedBytesPerStreamMax) this.#stop(job);
+    if (this.#out.flow.backlogBytes >= this.#deps.limits.followedBytesPerStreamMax) this.#stop(job);
     else if (!job.isClosed) this.#push(job, { number: job.number, event, error: undefined });
   }
 
@@ -139,7 +138,7 @@ export class FollowedJobs {
     const bytes = toBuffer(SubmitFrameResult, { ...NO_RESULT, events: [event] });
     job.events.push(bytes);
     job.waitingBytes += bytes.length;
-    this.#waitingBytes += bytes.length;
+    this.#out.flow.add(bytes.length);
     this.#offer(job);
   }
 
@@ -166,38 +165,13 @@ export class FollowedJobs {
       while (count < job.events.length && bytes < MESSAGE_BYTES) bytes += job.events[count++]!.length;
       for (const event of job.events.splice(0, count)) parts.push(event);
       job.waitingBytes -= bytes - before;
-      this.#waitingBytes -= bytes - before;
       this.#ready.delete(job);
       if (job.events.length > 0) this.#ready.add(job);
       else if (job.isClosed) this.#all.delete(job.number);
-      else job.onDrain?.();
       if (bytes >= MESSAGE_BYTES) break;
     }
+    this.#out.flow.release(bytes);
     return Buffer.concat(parts, bytes);
-  }
-}
-
-class Receiver implements EventReceiver {
-  readonly #job: Followed;
-  readonly send: EventReceiver['send'];
-  readonly fail: EventReceiver['fail'];
-
-  constructor(job: Followed, send: EventReceiver['send'], fail: EventReceiver['fail']) {
-    this.#job = job;
-    this.send = send;
-    this.fail = fail;
-  }
-
-  get waitingBytes(): number {
-    return this.#job.waitingBytes;
-  }
-
-  onDrain(fn: () => void): void {
-    this.#job.onDrain = fn;
-  }
-
-  end(): void {
-    close(this.#job);
   }
 }
 
@@ -205,4 +179,5 @@ function close(job: Followed): void {
   job.isClosed = true;
   job.watch?.close();
   job.watch = null;
+  job.watcher?.close();
 }

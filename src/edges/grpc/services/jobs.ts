@@ -27,12 +27,12 @@ import type { Handlers } from '../transport/add-service.js';
 import type { Call } from '../transport/call.js';
 import { runJob, watchJob } from './follow.js';
 import { submitJob, submitJobs } from './submit.js';
-import { submitStreams } from './submit-stream.js';
+import { submitStream } from './submit-stream.js';
 
-export const jobHandlers = (): Handlers<typeof JobServiceService> => ({
+export const jobHandlers: Handlers<typeof JobServiceService> = {
   submitJob,
   submitJobs,
-  submitStream: submitStreams(),
+  submitStream,
   runJob,
   watchJob,
   getJob,
@@ -52,7 +52,7 @@ export const jobHandlers = (): Handlers<typeof JobServiceService> => ({
     toChangeResponse(await updateJob(api, new Checker(), request, { signal })),
   listFailures,
   changeJobs: ({ api }, request, { signal }) => changeJobs(api, new Checker(), request, { signal }),
-});
+};
 
 export function checkView(checker: Checker, view: ViewKind): ViewKind {
   if (ViewKind[view] === undefined) checker.add('view', 'is not a known view');

@@ -74,8 +74,8 @@ export const workerHandlers: Handlers<typeof WorkerServiceService> = {
   saveCheckpoint,
   recordSteps,
   appendLog,
-  listInputs: ({ api, limits }, request, { signal }) =>
-    listInputs(api, new Checker(), request, limits.pageBytes, { signal }),
+  listInputs: ({ api, limits }, request, { signal, room }) =>
+    listInputs(api, new Checker(), request, limits.pageBytes, { signal, room }),
   reportProgress,
   sendData,
 };
@@ -102,7 +102,9 @@ function checkLease(deps: Deps, checker: Checker, at: string, request: LeaseJobs
   const maxJobs = checker.count(`${at}max_jobs`, request.maxJobs, 0, LEASES_MAX) || 1;
   const maxBytes =
     checker.count(`${at}max_bytes`, request.maxBytes, 0, LEASE_BYTES_MAX) || LEASE_BYTES_DEFAULT;
-  const bytesMax = Math.max(1, maxBytes - LEASE_HEAD_BYTES);
+  // A larger answer would hold up all others until its client has read it.
+  const roomBytes = Math.max(LEASE_BYTES_DEFAULT, deps.transit.sending.max);
+  const bytesMax = Math.max(1, Math.min(maxBytes, roomBytes) - LEASE_HEAD_BYTES);
   const waitMs = checker.duration(`${at}wait`, request.wait, 0, LEASE_WAIT_MS_MAX, 0);
   const durationMs = leaseMs(checker, `${at}lease_duration`, request.leaseDuration);
   const requestId = checker.text(`${at}request_id`, request.requestId, NAME_BYTES_MAX);
@@ -113,7 +115,13 @@ async function leaseJobs(deps: Deps, request: LeaseJobsRequest, call: Call): Pro
   const checker = new Checker();
   const checked = checkLease(deps, checker, '', request);
   checker.throwIfInvalid();
-  return toLeased(deps, checked, await deps.api.leaseJobs(checked, { signal: call.signal }), call);
+  call.releaseRequest();
+  return toLeased(
+    deps,
+    checked,
+    await deps.api.leaseJobs(checked, { signal: call.signal, room: call }),
+    call,
+  );
 }
 
 async function toLeased(
@@ -207,6 +215,7 @@ async function settle(
   const outcome = { ...rest, seq: 0 } as Outcome;
   const { revision, jobs } = await settleAndLease(deps.api, { namespace, id }, outcome, next, {
     signal: call.signal,
+    room: call,
   });
   return {
     revision: toRevision(revision),

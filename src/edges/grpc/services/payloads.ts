@@ -9,6 +9,7 @@ import {
   type UploadPayloadResponse,
 } from '../../../../proto/gen/gearmesh/v1/payloads.js';
 import type { Timer } from '../../../base/time/clock.js';
+import { withRoom } from '../../../base/transit/chunks.js';
 import type { BlobWriter, JobReadOptions } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
 import { SINCE } from '../../../state/levels.js';
@@ -110,7 +111,7 @@ class Upload {
     const { clock, limits } = this.#deps;
     this.#hasProgressed = false;
     this.#timeout = clock.setTimer(limits.slowWriterMs, () => {
-      if (this.#hasProgressed) {
+      if (this.#hasProgressed || this.#requests.isHeld) {
         // The node has its own limit for idle uploads.
         this.#writer?.write(NO_BYTES).catch(this.#rejectUpload);
         this.#startTimeout();
@@ -137,24 +138,43 @@ async function downloadPayload(
   }
   checker.throwIfInvalid();
   const payloadOnly = part === PayloadPart.PAYLOAD;
-  const read: JobReadOptions = { consistency: 'eventual', minRevision: 0, signal: out.signal, payloadOnly };
+  const read: JobReadOptions = {
+    consistency: 'eventual',
+    minRevision: 0,
+    signal: out.signal,
+    room: out,
+    payloadOnly,
+  };
   const job =
     part === PayloadPart.INPUT
       ? await findInput(deps.api, leaseToken, id, read)
       : await findJob(deps.api, namespace, id, read, (found) => checkPart(found, part, leaseToken));
   const ref = payloadOnly ? job.payloadBlob : job.resultBlob;
-  // Copied, because a view of the payload is valid only in this turn.
-  const inline = Buffer.from(payloadOnly ? job.payload : job.result);
+  const inline = payloadOnly ? job.payload : job.result;
   const size = ref?.size ?? inline.length;
   if (offset > size) throw invalid('offset', `is ${offset}, but the size is ${size} bytes`);
   const sha256 = ref?.digest ?? NO_BYTES;
   out.send({ size, sha256, data: NO_BYTES });
-  const chunks =
-    ref === null ? chunksOf(inline, offset) : deps.api.readBlob(ref, offset, { signal: out.signal });
-  for await (const data of chunks) {
-    if (out.isEnded) return;
+  if (ref === null) {
+    // All at once, because a view of the payload is valid only in this turn, and has its room.
+    for (let at = offset; at < size; at += CHUNK_BYTES_MAX)
+      out.send({ size: 0, sha256: NO_BYTES, data: inline.subarray(at, at + CHUNK_BYTES_MAX) });
+    out.end();
+  } else return sendBlob(deps, out, ref, offset);
+}
+
+/** A function of its own, so that the job is not kept during the download. */
+async function sendBlob(
+  deps: Deps,
+  out: ResponseStream<DownloadPayloadResponse>,
+  ref: BlobRef,
+  offset: number,
+): Promise<void> {
+  const chunks = deps.api.readBlob(ref, offset, { signal: out.signal });
+  for await (const data of withRoom(chunks, out.flow, ref.size - offset)) {
     out.send({ size: 0, sha256: NO_BYTES, data });
     await waitForReader(deps, out);
+    if (out.isEnded) return;
   }
   out.end();
 }
@@ -165,7 +185,7 @@ const VALUES_MAX = 256;
 async function readStepValues(
   { api, limits }: Deps,
   request: ReadStepValuesRequest,
-  { signal }: Call,
+  { signal, room }: Call,
 ): Promise<ReadStepValuesResponse> {
   const checker = new Checker();
   const namespace = checker.namespace('namespace', request.namespace);
@@ -175,15 +195,18 @@ async function readStepValues(
     const byId = new Map(journal.map(({ blob }) => [blob?.id, blob]));
     return request.valueIds.slice(0, VALUES_MAX).map((valueId) => byId.get(valueId));
   };
-  const read: JobReadOptions = { consistency: 'eventual', minRevision: 0, signal, payloadOnly: true };
+  const read: JobReadOptions = { consistency: 'eventual', minRevision: 0, signal, room, payloadOnly: true };
   const job = await findJob(api, namespace, id, read, (found) =>
     refsOf(found).includes(undefined)
       ? new GearmeshError('NOT_FOUND', { message: `job ${id} no longer has these steps: read it again` })
       : null,
   );
+  const refs = refsOf(job);
+  const total = refs.reduce((sum, ref) => (sum >= limits.pageBytes ? sum : sum + ref!.size), 0);
+  if ((await room.reserve(total)) === false) throw new GearmeshError('CANCELLED');
   const values: Buffer[] = [];
   let bytes = 0;
-  for (const ref of refsOf(job)) {
+  for (const ref of refs) {
     if (bytes >= limits.pageBytes) break;
     const chunks: Uint8Array[] = [];
     for await (const chunk of api.readBlob(ref!, 0, { signal })) chunks.push(chunk);
@@ -194,12 +217,6 @@ async function readStepValues(
 }
 
 const NO_BYTES = new Uint8Array(0);
-
-function* chunksOf(bytes: Buffer, offset: number): Iterable<Uint8Array> {
-  for (let at = offset; at < bytes.length; at += CHUNK_BYTES_MAX) {
-    yield bytes.subarray(at, at + CHUNK_BYTES_MAX);
-  }
-}
 
 /** Returns an error if the job lacks the requested part, or if `leaseToken` is neither 0 nor the token of its lease. */
 function checkPart(job: JobView, part: PayloadPart, leaseToken: number): GearmeshError | null {

@@ -10,7 +10,7 @@ import { GearmeshError } from '../../../state/errors.js';
 import { toTimestamp } from '../../api/convert/time.js';
 import type { Deps } from '../../api/deps.js';
 import { toItemStatus } from '../../api/errors.js';
-import { type Duplex, type DuplexHandler, shuttingDownError } from '../transport/call.js';
+import { type Duplex, shuttingDownError } from '../transport/call.js';
 import { FollowedJobs } from './followed-jobs.js';
 import { submitMany } from './submit.js';
 
@@ -19,45 +19,31 @@ const UNWRITTEN_ANSWERS_MAX = 16;
 /** Size above which the SDKs upload a payload once its message has failed, bytes. */
 const MEDIUM_BYTES = 256 << 10;
 
-/** Unanswered payloads that a stream may have whatever the other streams have, bytes. A stream below this never pauses for another. */
-const OWN_BYTES = 128 << 10;
-
-/** The unanswered frames of all streams of a server. */
-interface InFlight {
-  /** Total size of their payloads. */
-  bytes: number;
-}
-
 /** Frame whose answer was not sent yet. */
 interface Pending extends Pick<SubmitFrame, 'frameId' | 'keepOrder' | 'follow'> {
-  /** Total size of the payloads in the frame. */
-  readonly bytes: number;
   /** Encoded answer. Null until the node has returned the results. */
   answer: Buffer | null;
 }
 
 /**
- * Returns the handler of SubmitStream for one server. Each frame is submitted with one call to the node as soon as it arrives.
+ * Serves a SubmitStream. Each frame is submitted with one call to the node as soon as it arrives.
  * Answers are sent in the order of the frames.
  *
- *     reading ──(too many frames or bytes pending, or the client reads slowly)──▶ paused ──(below the limits)──▶ reading
+ *     reading ──(too many frames pending, or the client reads slowly)──▶ paused ──(below the limits)──▶ reading
  *        └──(half close, or the node shuts down)──▶ ending ──(all frames answered)──▶ ended
  *
  * After a half close, the stream also waits for the end of the jobs that it follows.
  */
-export function submitStreams(): DuplexHandler<SubmitFrame, SubmitFrameResult> {
-  const inFlight: InFlight = { bytes: 0 };
-  return (deps, duplex) => new SubmitSession(deps, duplex, inFlight).start();
+export function submitStream(deps: Deps, duplex: Duplex<SubmitFrame, SubmitFrameResult>): void {
+  new SubmitSession(deps, duplex).start();
 }
 
 class SubmitSession {
   readonly #deps: Deps;
   readonly #duplex: Duplex<SubmitFrame, SubmitFrameResult>;
-  readonly #inFlight: InFlight;
   /** Frames in the order of their arrival. The answers to those before the index `#head` have been sent. */
   #pending: Pending[] = [];
   #head = 0;
-  #pendingBytes = 0;
   #isPaused = false;
   #unwrittenAnswers = 0;
   #isEnding = false;
@@ -65,10 +51,9 @@ class SubmitSession {
   #isInterrupted = false;
   readonly #followed: FollowedJobs;
 
-  constructor(deps: Deps, duplex: Duplex<SubmitFrame, SubmitFrameResult>, inFlight: InFlight) {
+  constructor(deps: Deps, duplex: Duplex<SubmitFrame, SubmitFrameResult>) {
     this.#deps = deps;
     this.#duplex = duplex;
-    this.#inFlight = inFlight;
     duplex.mayBeApplied = () => this.#head < this.#pending.length;
     this.#followed = new FollowedJobs(deps, duplex, () => this.#endWhenDone());
   }
@@ -83,20 +68,16 @@ class SubmitSession {
     this.#duplex.listen((frame) => this.#submit(frame), drain);
   }
 
-  #submit(frame: SubmitFrame): void {
-    let bytes = 0;
-    for (const job of frame.jobs) bytes += job.payload.length;
+  #submit(frame: SubmitFrame): Promise<void> | undefined {
     const { frameId, keepOrder, follow } = frame;
-    const pending: Pending = { frameId, keepOrder, follow, bytes, answer: null };
+    const pending: Pending = { frameId, keepOrder, follow, answer: null };
     this.#pending.push(pending);
-    this.#pendingBytes += bytes;
-    this.#inFlight.bytes += bytes;
     for (const number of frame.unfollow) this.#followed.delete(number);
     if (this.#isEnding) this.#fail(pending, shuttingDownError());
     else if (keepOrder && frame.jobs.length === 0) this.#settle(pending, []);
     else if (this.#isInterrupted) this.#fail(pending, interruptedError());
     else {
-      submitMany(this.#deps, frame, this.#duplex.signal, (number, namespace, result) => {
+      const answered = submitMany(this.#deps, frame, this.#duplex.signal, (number, namespace, result) => {
         if (!this.#isInterrupted) this.#followed.add(number, namespace, result);
       }).then(
         (results) =>
@@ -105,7 +86,9 @@ class SubmitSession {
           this.#fail(pending, this.#isInterrupted || needsUpload(frame, error) ? interruptedError() : error),
       );
       this.#updateFlow();
+      return answered;
     }
+    return undefined;
   }
 
   #fail(pending: Pending, error: unknown): void {
@@ -133,8 +116,6 @@ class SubmitSession {
       const next = this.#pending[this.#head]!;
       if (next.answer === null) break;
       this.#head++;
-      this.#pendingBytes -= next.bytes;
-      this.#inFlight.bytes -= next.bytes;
       this.#unwrittenAnswers++;
       this.#duplex.sendBytes(next.answer, this.#written);
       this.#followed.release(next.follow);
@@ -154,11 +135,9 @@ class SubmitSession {
 
   /** A stream pauses only while it has answers to send, so its own answers resume it. */
   #updateFlow(): void {
-    const { submitFramesInFlightMax, submitBytesInFlightMax } = this.#deps.limits;
     const isFull =
       this.#unwrittenAnswers >= UNWRITTEN_ANSWERS_MAX ||
-      this.#pending.length - this.#head >= submitFramesInFlightMax ||
-      (this.#inFlight.bytes >= submitBytesInFlightMax && this.#pendingBytes >= OWN_BYTES);
+      this.#pending.length - this.#head >= this.#deps.limits.submitFramesInFlightMax;
     if (isFull === this.#isPaused) return;
     this.#isPaused = isFull;
     if (isFull) this.#duplex.pause();

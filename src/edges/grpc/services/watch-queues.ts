@@ -57,6 +57,7 @@ async function follow(
   for (;;) {
     for (const message of await encodeUpdates(deps, reading, watched, sent)) {
       if (message.length > SMALL_BYTES) await waitForTurn(deps, reading);
+      await out.reserve(message.length);
       out.sendBytes(message);
       await out.waitForRoom(0);
     }

@@ -6,6 +6,7 @@ import type {
 } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import { LeaseLostReason } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import type { Timer } from '../../../base/time/clock.js';
+import { OWN_BYTES } from '../../../base/transit/outflow.js';
 import type {
   Assignment,
   OutcomeResult as NodeOutcomeResult,
@@ -42,11 +43,13 @@ export class WorkPort implements SessionPort {
   #slowReaderTimer: Timer | null = null;
   /** Outcomes that were received since the send buffer became full. */
   #resultsWaiting = 0;
+  /** Delivers the jobs that have waited in the node because the send buffer was full. */
+  #retry: (() => void) | null = null;
   #isEnding = false;
   /** Number of received frames whose outcomes have no results yet. */
   #pendingOutcomes = 0;
   /** Resolves when the latest outcomes are answered. */
-  #latestAnswer: Promise<void> | undefined;
+  latestAnswer: Promise<void> | undefined;
   #lastSentMs: number;
   /** Credit of the worker. This field and the next three are totals since the stream began. */
   #workerCredit = 0;
@@ -69,7 +72,6 @@ export class WorkPort implements SessionPort {
     this.#duplex = duplex;
     this.#frames = new ServeFrames(deps.limits.serveFrameBytes);
     this.#lastSentMs = deps.clock.monotonicMs();
-    duplex.onDrain(() => this.#drained());
   }
 
   /** True while the worker reads slowly. */
@@ -85,6 +87,7 @@ export class WorkPort implements SessionPort {
 
   /** The worker has read a frame. If the send buffer is full, its time limit begins again. */
   readonly progressed = (): void => {
+    if (this.#duplex.waitingBytes === 0) this.#drained();
     if (!this.#isBlocked || this.#duplex.isEnded) return;
     this.#slowReaderTimer?.cancel();
     const slowReaderMs = Math.max(this.#deps.limits.slowReaderMs, this.silenceMaxMs);
@@ -115,6 +118,12 @@ export class WorkPort implements SessionPort {
     } catch (error) {
       this.#duplex.fail(error);
     }
+  }
+
+  reserve(bytes: number, retry: () => void): boolean {
+    const { flow, isEnded } = this.#duplex;
+    if (this.#isBlocked) this.#retry = retry;
+    return !this.#isBlocked && !isEnded && !flow.isClosed && flow.take(bytes, retry);
   }
 
   assigned(jobs: readonly Assignment[]): void {
@@ -170,8 +179,8 @@ export class WorkPort implements SessionPort {
       this.#pendingOutcomes--;
       this.#scheduleFlush();
     };
-    const earlier = this.#latestAnswer;
-    this.#latestAnswer = results.then(
+    const earlier = this.latestAnswer;
+    this.latestAnswer = results.then(
       (all) => {
         for (const { token, revision, error } of all) {
           this.#frames.outcomeResult(
@@ -249,7 +258,8 @@ export class WorkPort implements SessionPort {
   #write(frames: readonly Buffer[]): void {
     for (const frame of frames) {
       this.#lastSentMs = this.#deps.clock.monotonicMs();
-      if (!this.#duplex.sendBytes(frame, this.progressed)) this.#block();
+      if (!this.#duplex.sendBytes(frame, this.progressed) || this.#duplex.waitingBytes > OWN_BYTES)
+        this.#block();
     }
   }
 
@@ -274,6 +284,9 @@ export class WorkPort implements SessionPort {
     this.#duplex.resume();
     this.#jobsSent();
     this.#flush();
+    const retry = this.#retry;
+    this.#retry = null;
+    retry?.();
   }
 }
 

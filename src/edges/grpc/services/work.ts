@@ -69,14 +69,16 @@ class WorkStream {
     this.#scheduleHeartbeat();
   }
 
-  #receive(frame: WorkFrame): void {
+  /** Returns a promise if the frame has outcomes. It resolves with their answer. */
+  #receive(frame: WorkFrame): Promise<void> | undefined {
     if (this.#state === 'hello') {
       if (frame.hello === undefined) throw this.#invalid('hello', 'is required in the first frame');
       this.#open(frame.hello, frame);
-      return;
+      return undefined;
     }
     if (frame.hello !== undefined) throw this.#invalid('hello', 'may only be in the first frame');
     if (this.#state === 'open') this.#process(frame, this.#session!);
+    return frame.outcomes.length > 0 ? this.#port.latestAnswer : undefined;
   }
 
   #invalid(field: string, description: string): GearmeshError {
@@ -251,7 +253,7 @@ class WorkStream {
     this.#heartbeat = this.#deps.clock.setTimer(intervalMs, () => {
       if (this.#state === 'ended') return;
       // While the stream is not read, heartbeats of the worker do not arrive here. Node.js reads no socket that is full.
-      if (this.#port.blocked || this.#state === 'opening') this.#noteActivity();
+      if (this.#port.blocked || this.#duplex.isHeld || this.#state === 'opening') this.#noteActivity();
       const nowMs = this.#deps.clock.monotonicMs();
       // The same holds while this process is stalled.
       this.#activeMs = Math.min(nowMs, this.#activeMs + nowMs - dueMs);

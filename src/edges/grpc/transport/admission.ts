@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
-import type { Readable } from 'node:stream';
+import type { Socket } from 'node:net';
 import {
   Metadata,
   type ServerInterceptingCall,
@@ -13,11 +13,12 @@ import { GearmeshError } from '../../../state/errors.js';
 import type { Deps } from '../../api/deps.js';
 import { type CallStatus, reportCallError } from '../../api/errors.js';
 import type { MethodPermissions } from '../method-permissions.js';
-import { limitRequest } from './open-requests.js';
+import { LINK_KEY, Link } from './link.js';
+import { type CallListener, limitRequest } from './open-requests.js';
+import { RequestMeter } from './request-meter.js';
 
 /** Key of the caller among the opaque values of a call's metadata. These values are local: no header can set them. */
 const CALLER_KEY = 'caller';
-const STREAM_KEY = 'stream';
 
 interface Credential {
   readonly authenticator: Authenticator;
@@ -27,6 +28,7 @@ interface Credential {
 /** Connection and credential of a call. */
 interface Origin extends Credential {
   readonly session: ServerHttp2Session;
+  readonly socket: Socket;
   readonly stream: ServerHttp2Stream;
   /** Running calls of open methods on the connection. */
   readonly openCalls: { count: number };
@@ -57,13 +59,13 @@ export class Admission {
   }
 
   /** Registers a new connection. */
-  watch(session: ServerHttp2Session, authenticator: Authenticator): void {
+  watch(session: ServerHttp2Session, socket: Socket, authenticator: Authenticator): void {
     const openCalls = { count: 0 };
     session.prependListener('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
       const { authorization } = headers;
       // grpc-js must not get the secret: it prints headers with non-ASCII characters, and all headers while it traces.
       if (authorization !== undefined) headers.authorization = undefined;
-      this.#arriving = { session, stream, openCalls, authenticator, authorization };
+      this.#arriving = { session, socket, stream, openCalls, authenticator, authorization };
     });
     session.on('stream', () => {
       this.#arriving = null;
@@ -71,7 +73,7 @@ export class Admission {
   }
 
   /** Delays the start of a call until it is admitted. The request of a rejected call is discarded without being decoded. */
-  readonly intercept: ServerInterceptor = ({ path }, call) => {
+  readonly intercept: ServerInterceptor = ({ path, requestStream }, call) => {
     const permission = this.#permissions.get(path);
     const origin = this.#arriving;
     const start = call.start.bind(call);
@@ -80,20 +82,26 @@ export class Admission {
         if (permission === undefined) throw new Error(`${path} has no permission`);
         if (origin === null)
           throw new Error('unsupported version of @grpc/grpc-js: the connection of a call is unknown');
+        const link = new Link(this.#deps.transit, permission, origin.socket, origin.stream);
         if (permission === 'open') {
           this.#admitOpen(origin);
           this.#onAdmitted(origin.stream, path);
-          start(limitRequest(call, origin.stream, listener, this.#deps.limits.openMessageBytesMax));
+          start(
+            limitRequest(
+              call,
+              origin.stream,
+              linked(listener, null, link),
+              this.#deps.limits.openMessageBytesMax,
+            ),
+          );
           return;
         }
         const begin = (caller: Caller): void => {
           this.#onAdmitted(origin.stream, path);
-          start({
-            ...listener,
-            onReceiveMetadata(metadata) {
-              listener.onReceiveMetadata(withCaller(metadata, caller, origin.stream));
-            },
-          });
+          const { clock, limits } = this.#deps;
+          const reject = (error: unknown): void => this.#reject(path, call, origin, error);
+          const meter = new RequestMeter({ clock, limits, link, call, isStream: requestStream, reject });
+          start(linked(listener, caller, link, meter));
         };
         const caller = admit(identify(origin), permission);
         if (caller instanceof Promise)
@@ -107,10 +115,11 @@ export class Admission {
   };
 
   /** Admits a call that has a connection to itself. Resolves with its metadata, or with its status if it is rejected. */
-  async admitSocket(path: string, socket: Readable, credential: Credential): Promise<Metadata | CallStatus> {
+  async admitSocket(path: string, socket: Socket, credential: Credential): Promise<Metadata | CallStatus> {
     try {
-      const caller = await admit(identify(credential), this.#permissions.get(path) as Permission);
-      return withCaller(new Metadata(), caller, socket);
+      const permission = this.#permissions.get(path) as Permission;
+      const caller = await admit(identify(credential), permission);
+      return withCaller(new Metadata(), caller, new Link(this.#deps.transit, permission, socket));
     } catch (error) {
       return this.#countRejection(path, error);
     }
@@ -158,15 +167,26 @@ export class Admission {
   }
 }
 
-function withCaller(metadata: Metadata, caller: Caller, stream: Readable): Metadata {
-  metadata.setOpaque(CALLER_KEY, caller);
-  metadata.setOpaque(STREAM_KEY, stream);
+function withCaller(metadata: Metadata, caller: Caller | null, link: Link): Metadata {
+  if (caller !== null) metadata.setOpaque(CALLER_KEY, caller);
+  metadata.setOpaque(LINK_KEY, link);
   return metadata;
 }
 
-/** Returns the HTTP/2 stream or the socket of an admitted call. */
-export function streamOf(metadata: Metadata): Readable {
-  return metadata.getOpaque(STREAM_KEY) as Readable;
+function linked(
+  listener: CallListener,
+  caller: Caller | null,
+  link: Link,
+  meter?: RequestMeter,
+): CallListener {
+  return {
+    ...listener,
+    onReceiveMetadata: (metadata) => listener.onReceiveMetadata(withCaller(metadata, caller, link)),
+    onCancel() {
+      meter?.end();
+      listener.onCancel();
+    },
+  };
 }
 
 function identify({ authenticator, authorization }: Credential): Caller | Promise<Caller> {

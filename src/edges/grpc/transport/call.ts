@@ -9,13 +9,15 @@ import {
 } from '@grpc/grpc-js';
 import { shareListener } from '../../../base/abort-listeners.js';
 import type { Timer } from '../../../base/time/clock.js';
+import type { Outflow } from '../../../base/transit/outflow.js';
+import type { AnswerRoom } from '../../../node/contract/call-options.js';
 import { inDoubt } from '../../../node/operations/in-doubt.js';
 import { GearmeshError } from '../../../state/errors.js';
 import type { Deps } from '../../api/deps.js';
 import { type CallStatus, reportCallError } from '../../api/errors.js';
 import type { MethodPermission } from '../method-permissions.js';
-import { streamOf } from './admission.js';
 import { checkAgain, holdPermission } from './call-permission.js';
+import { type Link, linkOf } from './link.js';
 import type { AnyCall, DuplexCall, WritableCall } from './stream.js';
 
 /** Takes the place of a request message that could not be decoded. The call then ends with `error`. */
@@ -35,12 +37,12 @@ export function shuttingDownError(): GearmeshError {
 }
 
 /** Lifecycle of one call: deadline, cancellation, and final status. */
-export class Call {
+export class Call implements AnswerRoom {
   readonly method: string;
+  readonly link: Link;
   /** While this returns true, every error that ends the call has the outcome UNKNOWN. A handler with several steps sets it. */
   mayBeApplied: (() => boolean) | null = null;
   readonly #deps: Deps;
-  readonly #metadata: Metadata;
   /** Milliseconds since 1970-01-01 UTC. Infinity: the call has no deadline. */
   readonly #deadline: number;
   readonly #abortController = new AbortController();
@@ -52,7 +54,7 @@ export class Call {
   constructor(deps: Deps, method: string, call: AnyCall) {
     this.method = method;
     this.#deps = deps;
-    this.#metadata = call.metadata;
+    this.link = linkOf(call.metadata);
     this.#deadline = Number(call.getDeadline());
     if (Number.isFinite(this.#deadline)) this.#setTimer();
     call.once('cancelled', () => this.#cancelled());
@@ -78,7 +80,26 @@ export class Call {
 
   /** Calls `fn` whenever bytes of this call arrive, also in the middle of a message. */
   onBytes(fn: () => void): void {
-    streamOf(this.#metadata).on('data', fn);
+    this.link.stream.on('data', fn);
+  }
+
+  /** True while the next request of the client is not read for lack of room. */
+  get isHeld(): boolean {
+    return this.link.inflow?.isWaiting === true;
+  }
+
+  get room(): AnswerRoom {
+    return this;
+  }
+
+  /** The wait lasts until the end of the call, because a lease that is granted must be returned even shortly before the deadline. */
+  reserve(bytes: number): Promise<boolean> | null {
+    return this.link.isFree(bytes) ? null : this.link.outflow.reserve(bytes);
+  }
+
+  /** Returns the room of a single request before the end of its call, which may wait for a long time. */
+  releaseRequest(): void {
+    this.link.inflow?.close();
   }
 
   /** Ends the call and counts its status. Returns false if it had ended before. */
@@ -135,6 +156,22 @@ function checkStart(deps: Deps, permission: MethodPermission): void {
   checkAgain(deps, permission);
 }
 
+/** The permissions of the calls that propose nothing. */
+const READS: ReadonlySet<MethodPermission> = new Set<MethodPermission>([
+  'connect',
+  'readJobs',
+  'readPayload',
+  'readQueues',
+  'readCluster',
+  'backUp',
+]);
+
+/** A request that is proposed keeps its room until the cluster has answered. */
+function beginRequest(call: Call, permission: MethodPermission): void {
+  call.link.inflow?.deliver();
+  if (READS.has(permission)) call.releaseRequest();
+}
+
 export type UnaryHandler<Q, A> = (deps: Deps, request: Q, call: Call) => A | Promise<A>;
 
 /** Serves a unary method. The answer is encoded at once, because its bytes may be views that are valid only in this turn. */
@@ -149,7 +186,10 @@ export function serveUnary<Q, A>(
       try {
         checkStart(deps, permission);
         if (grpc.request instanceof MalformedMessage) throw grpc.request.error;
+        beginRequest(call, permission);
         const bytes = encode(await handler(deps, grpc.request, call));
+        call.releaseRequest();
+        if (!call.link.isFree(bytes.length)) call.link.outflow.add(bytes.length);
         if (call.finish(status.OK)) answer(null, bytes);
       } catch (error) {
         const callStatus = call.reportError(error);
@@ -175,6 +215,11 @@ export class ResponseStream<A> extends Call {
     this.#encode = encode;
   }
 
+  /** Counts all that is sent. A large message must take its room here before it is loaded or encoded. */
+  get flow(): Outflow {
+    return this.link.outflow;
+  }
+
   /** Bytes that were sent but not written to the connection yet, because the client reads slowly. */
   get waitingBytes(): number {
     return this.#waitingBytes;
@@ -188,9 +233,12 @@ export class ResponseStream<A> extends Call {
   /** As `send`. Calls `onWritten` when the message has been written to the connection. */
   sendBytes(bytes: Buffer, onWritten?: () => void): boolean {
     if (this.isEnded) return true;
-    this.#waitingBytes += bytes.length;
+    const { length } = bytes;
+    this.#waitingBytes += length;
+    this.flow.add(length);
     return this.#call.write(bytes, () => {
-      this.#waitingBytes -= bytes.length;
+      this.#waitingBytes -= length;
+      this.flow.release(length);
       this.#checkRoom?.();
       onWritten?.();
     });
@@ -241,6 +289,7 @@ export function serveStream<Q, A>(
         checkStart(deps, permission);
         if (call.request instanceof MalformedMessage) throw call.request.error;
         holdPermission(deps, permission, out, (error) => out.fail(error));
+        beginRequest(out, permission);
         await handler(deps, call.request, out);
       } catch (error) {
         out.fail(error);
@@ -271,13 +320,20 @@ export class Duplex<Q, A> extends ResponseStream<A> {
     shareListener(this.signal);
   }
 
-  /** Starts to read. The call ends with an error if `onMessage` throws or a message cannot be decoded. */
-  listen(onMessage: (message: Q) => void, onEnd: () => void): void {
+  /**
+   * Starts to read. The call ends with an error if `onMessage` throws or a message cannot be decoded. If it returns a promise, the message
+   * keeps its room until that resolves.
+   */
+  listen(onMessage: (message: Q) => unknown, onEnd: () => void): void {
     this.#call.on('data', (message: Q | MalformedMessage) => {
       if (this.isEnded) return;
       try {
         if (message instanceof MalformedMessage) throw message.error;
-        onMessage(message);
+        const { inflow } = this.link;
+        const bytes = inflow?.deliver() ?? 0;
+        const answered = onMessage(message);
+        if (answered instanceof Promise) void answered.then(() => inflow?.release(bytes));
+        else inflow?.release(bytes);
       } catch (error) {
         this.fail(error);
       }
@@ -338,6 +394,8 @@ export class RequestStream<Q> extends Call {
       let handled: Promise<void> = Promise.resolve();
       grpc.on('data', (message: Q | MalformedMessage) => {
         grpc.pause();
+        // From here on, the limits of uploads apply.
+        this.link.inflow?.release(this.link.inflow.deliver());
         handled = message instanceof MalformedMessage ? Promise.reject(message.error) : handle(message);
         handled.then(() => grpc.resume(), reject);
       });

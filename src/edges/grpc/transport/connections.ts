@@ -10,6 +10,7 @@ import { QueueServiceService } from '../../../../proto/gen/gearmesh/v1/queue.js'
 import { WorkerServiceService } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import type { Clock, Timer } from '../../../base/time/clock.js';
 import { systemClock } from '../../../base/time/system-clock.js';
+import type { Transit } from '../../../base/transit/transit.js';
 import { IdleConnections } from '../../../base/wire/port-limit.js';
 import { OFFER } from '../../../base/wire/stream-protocol.js';
 import type { ApiMetrics } from '../../api/deps.js';
@@ -67,6 +68,7 @@ export interface ConnectionsParts {
   readonly server: Server;
   readonly clock: Clock;
   readonly limits: ApiLimits;
+  readonly transit: Transit;
   readonly metrics: ApiMetrics | null;
   /** Called for each connection before its first call. */
   readonly onSession: (session: ServerHttp2Session, socket: Socket) => void;
@@ -87,12 +89,12 @@ export class Connections {
   #diverts = false;
   #onEmpty: (() => void) | null = null;
 
-  constructor({ server, clock, limits, metrics, onSession }: ConnectionsParts) {
+  constructor({ server, clock, limits, transit, metrics, onSession }: ConnectionsParts) {
     this.#clock = clock;
     this.#limits = limits;
     this.#metrics = metrics;
     this.#idle = new IdleConnections(clock);
-    this.#windows = new UploadWindows(limits);
+    this.#windows = new UploadWindows(limits.uploadWindowBytes, transit.windows);
     this.#injector = server.createConnectionInjector(ServerCredentials.createInsecure());
     const http2 = http2ServerOf(server);
     http2.on('session', (session) => {
@@ -200,6 +202,8 @@ export class Connections {
     let loan: Timer | null = null;
     let isUsed = false;
     const renew = (): void => {
+      // The bytes of a stream that is not read still fill its window.
+      isUsed ||= stream.readableLength > 0;
       loan = isUsed ? this.#clock.setTimer(LOAN_MS, renew) : null;
       if (!isUsed) this.#windows.uploadEnded(flow);
       isUsed = false;

@@ -1,10 +1,8 @@
 import type { ServerHttp2Stream } from 'node:http2';
 import { type ServerInterceptingCallInterface, status } from '@grpc/grpc-js';
+import { PREFIX_BYTES } from './request-meter.js';
 
-type CallListener = Parameters<ServerInterceptingCallInterface['start']>[0];
-
-/** Size of the flag and the length in front of each gRPC message, bytes. */
-const PREFIX_BYTES = 5;
+export type CallListener = Parameters<ServerInterceptingCallInterface['start']>[0];
 
 /**
  * Limits the request of a method that needs no credential and has a single request message. grpc-js has only one limit for all

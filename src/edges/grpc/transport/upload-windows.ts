@@ -1,5 +1,5 @@
 import type { ServerHttp2Session } from 'node:http2';
-import type { ApiLimits } from '../../api/limits.js';
+import type { Budget } from '../../../base/budget.js';
 
 /** Initial flow-control window of a call in HTTP/2, bytes. */
 const DEFAULT_WINDOW_BYTES = 65_535;
@@ -43,20 +43,18 @@ export function newFlow(session: ServerHttp2Session): ConnectionFlow {
  */
 export class UploadWindows {
   readonly #windowBytes: number;
-  readonly #largeWindowsMax: number;
-  /** Sum of `largeWindows` of all connections. */
-  #largeWindows = 0;
+  readonly #share: Budget;
 
-  constructor({ uploadWindowBytes, uploadWindowsBytesMax }: ApiLimits) {
-    this.#windowBytes = uploadWindowBytes;
-    this.#largeWindowsMax = Math.floor(uploadWindowsBytesMax / uploadWindowBytes);
+  constructor(windowBytes: number, share: Budget) {
+    this.#windowBytes = windowBytes;
+    this.#share = share;
   }
 
   callBegan(flow: ConnectionFlow): void {
     flow.calls++;
     if (flow.wantedBytes === DEFAULT_WINDOW_BYTES) return;
     this.#setLargeWindows(flow, flow.largeWindows + 1);
-    if (this.#largeWindows > this.#largeWindowsMax) this.#resize(flow, DEFAULT_WINDOW_BYTES);
+    if (this.#share.used > this.#share.max) this.#resize(flow, DEFAULT_WINDOW_BYTES);
   }
 
   callEnded(flow: ConnectionFlow): void {
@@ -66,13 +64,13 @@ export class UploadWindows {
 
   /** True if half of the large windows would remain for real uploads. */
   canLend(flow: ConnectionFlow): boolean {
-    return this.#largeWindows - flow.largeWindows + flow.calls <= this.#largeWindowsMax / 2;
+    return this.#usedWith(flow) <= this.#share.max / 2;
   }
 
   /** Marks a running call as an upload. */
   uploadBegan(flow: ConnectionFlow): void {
     flow.uploads++;
-    if (this.#largeWindows - flow.largeWindows + flow.calls > this.#largeWindowsMax) return;
+    if (this.#usedWith(flow) > this.#share.max) return;
     this.#setLargeWindows(flow, flow.calls);
     this.#resize(flow, this.#windowBytes);
   }
@@ -83,8 +81,13 @@ export class UploadWindows {
     this.#setLargeWindows(flow, 0);
   }
 
+  /** Use of the share if all calls of the connection had a large window. */
+  #usedWith(flow: ConnectionFlow): number {
+    return this.#share.used + (flow.calls - flow.largeWindows) * this.#windowBytes;
+  }
+
   #setLargeWindows(flow: ConnectionFlow, largeWindows: number): void {
-    this.#largeWindows += largeWindows - flow.largeWindows;
+    this.#share.add('', (largeWindows - flow.largeWindows) * this.#windowBytes);
     flow.largeWindows = largeWindows;
   }
 

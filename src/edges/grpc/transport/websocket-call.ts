@@ -3,10 +3,12 @@ import type { Socket } from 'node:net';
 import { type Metadata, type StatusObject, status } from '@grpc/grpc-js';
 import type { WebSocket } from 'ws';
 import type { Clock, Timer } from '../../../base/time/clock.js';
+import type { Inflow } from '../../../base/transit/inflow.js';
 import { freeJoinedReads } from '../../../base/wire/free-bytes.js';
 import { type Ending, type Notice, type Request, UNWRITTEN_MAX } from '../../../base/wire/stream-protocol.js';
 import { writeMessage } from '../../../base/wire/websocket-message.js';
 import { DETAILS_TRAILER } from '../../api/errors.js';
+import { linkOf } from './link.js';
 import { RECEIPT_BYTES, RECEIPT_MS } from './receipts.js';
 import type { DuplexCall, StreamMethod, WritableCall } from './stream.js';
 
@@ -14,6 +16,22 @@ import type { DuplexCall, StreamMethod, WritableCall } from './stream.js';
 const WINDOW_BYTES = 64 << 10;
 /** Added to the size of each waiting message, so that empty ones count too. */
 const MESSAGE_BYTES = 64;
+
+/** Opcode of a text message, and the size up to which such a message is a `Request`. */
+const TEXT = 1;
+const TEXT_BYTES_MAX = 125;
+
+/** The state of the parser of `ws`. */
+interface Receiver {
+  /** Sum of the announced lengths of the present message's frames; 0 between messages. */
+  readonly _totalPayloadLength: number;
+  /** Bytes of its complete frames, and those that have arrived since. */
+  readonly _messageLength: number;
+  readonly _bufferedBytes: number;
+  readonly _opcode: number;
+  /** Opcode of a message that has several frames, otherwise 0. */
+  readonly _fragmented: number;
+}
 
 type Status = Pick<StatusObject, 'code' | 'details'> & Partial<StatusObject>;
 
@@ -26,6 +44,7 @@ export interface WebSocketCallParts {
   readonly socket: Socket;
   readonly metadata: Metadata;
   readonly clock: Clock;
+  readonly messageBytesMax: number;
   readonly decode: StreamMethod['decode'];
   /** Absent if the node reports no fitness. */
   readonly fitness: StreamMethod | undefined;
@@ -38,6 +57,9 @@ export class WebSocketCall extends EventEmitter implements DuplexCall<unknown> {
   /** Messages that arrived during a pause. Null is the half close. */
   readonly #unread: (Buffer | null)[] = [];
   #unreadBytes = 0;
+  readonly #inflow: Inflow;
+  /** Size with which the message that is arriving was announced to `#inflow`. Null between messages. */
+  #expected: number | null = null;
   #isPaused = false;
   /** Set while the socket is not read. */
   #stall: Timer | null = null;
@@ -56,15 +78,27 @@ export class WebSocketCall extends EventEmitter implements DuplexCall<unknown> {
     this.#parts = parts;
     this.metadata = parts.metadata;
     const { ws, socket } = parts;
+    this.#inflow = linkOf(parts.metadata).openInflow(
+      () => this.#readWaiting(),
+      () => !this.#isPaused,
+    );
     ws.on('message', (bytes: Buffer, isBinary) => {
       if (this.#isEnded) return;
-      if (isBinary) this.#receive(bytes);
-      else this.#request(bytes.toString('latin1', 0, 8) as Request);
+      const expected = this.#expected;
+      this.#expected = null;
+      if (isBinary && !this.#isHalfClosed) {
+        if (expected === null) this.#inflow.expect(bytes.length);
+        this.#inflow.lacks(0);
+        this.#receive(bytes);
+      } else if (expected !== null)
+        this.#end({ code: status.INVALID_ARGUMENT, details: 'unexpected message' });
+      else if (!isBinary) this.#request(bytes.toString('latin1', 0, 8) as Request);
     });
     freeJoinedReads(ws, socket);
     ws.on('ping', (data) => this.#showLife(data));
     ws.on('error', () => this.#finish()).on('close', () => this.#finish());
     socket.prependListener('data', ({ length }: Buffer) => this.#arrived(length));
+    socket.on('data', () => this.#measure());
     this.on('error', (ending: Status) => this.#end(ending));
   }
 
@@ -115,15 +149,47 @@ export class WebSocketCall extends EventEmitter implements DuplexCall<unknown> {
 
   #receive(bytes: Buffer | null): void {
     if (this.#isHalfClosed) return;
-    if (!this.#isPaused && this.#unread.length === 0) {
+    if (this.#isFlowing && this.#unread.length === 0) {
       this.#deliver(bytes);
       return;
     }
     this.#unread.push(bytes);
     this.#unreadBytes += MESSAGE_BYTES + (bytes?.length ?? 0);
-    if (this.#unreadBytes < WINDOW_BYTES || this.#stall !== null) return;
+    this.#stallIfFull();
+  }
+
+  get #isFlowing(): boolean {
+    return !this.#isPaused && this.#inflow.mayDeliver;
+  }
+
+  get #isFull(): boolean {
+    return this.#unreadBytes >= WINDOW_BYTES || this.#inflow.isWaiting;
+  }
+
+  #stallIfFull(): void {
+    if (!this.#isFull || this.#stall !== null) return;
     this.#parts.ws.pause();
     this.#continueStall();
+  }
+
+  /** Takes the room for a message that a read has left incomplete. `ws` has no public API for its length. */
+  #measure(): void {
+    const {
+      _totalPayloadLength: size,
+      _messageLength: joined,
+      _bufferedBytes: buffered,
+      _opcode: opcode,
+      _fragmented: isFragment,
+    } = Reflect.get(this.#parts.ws, '_receiver') as Receiver;
+    const isSmallText = size <= TEXT_BYTES_MAX && (opcode === TEXT || isFragment === TEXT);
+    if (size === 0 || isSmallText || this.#isEnded) return;
+    if (this.#expected === null) {
+      // Each further fragment would need another turn.
+      this.#expected = isFragment === 0 ? size : this.#parts.messageBytesMax;
+      this.#inflow.expect(this.#expected);
+    }
+    this.#inflow.lacks(Math.max(1, this.#expected - joined - buffered));
+    this.#stallIfFull();
   }
 
   #deliver(bytes: Buffer | null): void {
@@ -132,12 +198,12 @@ export class WebSocketCall extends EventEmitter implements DuplexCall<unknown> {
   }
 
   #readWaiting(): void {
-    while (!this.#isPaused && this.#unread.length > 0) {
+    while (this.#isFlowing && this.#unread.length > 0) {
       const bytes = this.#unread.shift() ?? null;
       this.#unreadBytes -= MESSAGE_BYTES + (bytes?.length ?? 0);
       this.#deliver(bytes);
     }
-    if (this.#stall === null || this.#unreadBytes >= WINDOW_BYTES) return;
+    if (this.#stall === null || this.#isFull) return;
     this.#stall.cancel();
     this.#stall = null;
     this.#parts.ws.resume();
@@ -190,6 +256,7 @@ export class WebSocketCall extends EventEmitter implements DuplexCall<unknown> {
     if (this.#isEnded) return;
     this.#isEnded = true;
     this.#unread.length = this.#unreadBytes = 0;
+    this.#inflow.close();
     this.#readWaiting();
     this.#setReports(false);
     this.emit('cancelled');

@@ -102,7 +102,15 @@ export class WebSockets {
     this.#sockets.get(socket)?.();
     const { decode, serve } = methods.get(path)!;
     const fitness = methods.get(FitnessServiceService.watchFitness.path);
-    const call = new WebSocketCall({ ws, socket, metadata, clock, decode, fitness });
+    const call = new WebSocketCall({
+      ws,
+      socket,
+      metadata,
+      clock,
+      decode,
+      fitness,
+      messageBytesMax: limits.messageBytesMax,
+    });
     // The library closes before it reports a message that is too large, and no status could follow.
     const close = ws.close.bind(ws);
     ws.close = (code) => {

@@ -20,21 +20,21 @@ export interface Call {
   readonly namespace: string;
   /** The valid function name, job id or group id in the path; '' if the path has none. */
   readonly target: string;
-  /** What the exchange takes from these budgets is returned at its end. */
   readonly waitingCalls: Budget;
-  readonly bodyBytes: Budget;
-  /** The user of the budgets: the workers of a namespace, or its other callers. */
-  readonly user: string;
 }
 
 /** Resolves with the reply, or with null after streaming the response itself. */
 export type Handler = (call: Call) => Promise<Reply | null>;
 
 /** Returns the option `wait` in milliseconds. Throws if an option that was read so far is invalid, or if too many calls wait. */
-export function admitWait({ options, waitingCalls, exchange, user }: Call, defaultMs: number): number {
+export function admitWait({ options, waitingCalls, exchange }: Call, defaultMs: number): number {
   const waitMs = options.readMs('wait', 0, LEASE_WAIT_MS_MAX, defaultMs);
   options.throwIfInvalid();
-  if (waitMs > 0 && !waitingCalls.take(exchange, user, 1)) throw usedUp(waitingCalls, 'waiting HTTP calls');
+  if (waitMs === 0) return 0;
+  const { name } = exchange.user;
+  if (!waitingCalls.hasRoom(name)) throw usedUp(waitingCalls, 'waiting HTTP calls');
+  waitingCalls.add(name, 1);
+  exchange.cleanUps.push(() => waitingCalls.add(name, -1));
   return waitMs;
 }
 

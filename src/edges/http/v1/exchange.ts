@@ -1,8 +1,13 @@
 import type { EventEmitter } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from '../../../base/time/clock.js';
+import { withRoom } from '../../../base/transit/chunks.js';
+import { type BudgetUser, FREE_BYTES } from '../../../base/transit/holder.js';
+import { Outflow } from '../../../base/transit/outflow.js';
+import { readerAt } from '../../../base/transit/socket-ends.js';
+import type { Transit } from '../../../base/transit/transit.js';
 import { sentBytes } from '../../../base/wire/sent-bytes.js';
-import type { CallOptions } from '../../../node/contract/interface.js';
+import type { AnswerRoom, CallOptions } from '../../../node/contract/interface.js';
 import { GearmeshError } from '../../../state/errors.js';
 import { contentCoding, decode } from './codings.js';
 import type { PlainLimits } from './limits.js';
@@ -10,19 +15,34 @@ import { type Headers, type Reply, writeHead } from './responses.js';
 
 /** Time for the node to report the outcome of an aborted step, milliseconds. */
 const ABORT_MS = 500;
+const NO_USER: BudgetUser = { name: '', isWorker: false };
 
 /** One request and its response. Each wait for the client or the cluster has a time limit. */
-export class Exchange {
+export class Exchange implements AnswerRoom {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
   readonly clock: Clock;
   /** Id of the job or group that the call has or may have created. */
   submittedId: string | undefined;
   readonly limits: PlainLimits;
+  readonly transit: Transit;
+  /** The workers of a namespace, or its other callers. */
+  user: BudgetUser = NO_USER;
+  /** Called at the end of the exchange. */
+  readonly cleanUps: (() => void)[] = [];
   readonly #controller = new AbortController();
+  #outflow: Outflow | null = null;
+  #waitsForRoom = false;
   #receivedBytes = 0;
 
-  constructor(request: IncomingMessage, response: ServerResponse, clock: Clock, limits: PlainLimits) {
+  constructor(
+    request: IncomingMessage,
+    response: ServerResponse,
+    clock: Clock,
+    limits: PlainLimits,
+    transit: Transit,
+  ) {
+    this.transit = transit;
     this.request = request;
     this.response = response;
     this.clock = clock;
@@ -45,19 +65,52 @@ export class Exchange {
     this.#controller.abort(reason);
   }
 
+  /** The bytes of the response. They count until the connection has taken them, which can be after the end of the exchange. */
+  get outflow(): Outflow {
+    if (this.#outflow !== null) return this.#outflow;
+    const { response } = this;
+    const { socket } = this.request;
+    // A pipelined response waits for earlier ones, which may in turn wait for its room.
+    const movedBytes = (): number | null => (response.writableLength > 0 ? sentBytes(socket) : null);
+    const outflow = new Outflow(this.transit, this.user, { ...readerAt(socket), movedBytes });
+    const close = (): void => {
+      socket.off('close', close);
+      outflow.close();
+    };
+    response.once('finish', close);
+    if (socket.destroyed) close();
+    else socket.setMaxListeners(0).once('close', close);
+    this.#outflow = outflow;
+    return outflow;
+  }
+
+  reserve(bytes: number): Promise<boolean> | null {
+    const turn = bytes <= FREE_BYTES ? null : this.outflow.reserve(bytes, this.signal);
+    if (turn === null) return null;
+    this.#waitsForRoom = true;
+    return turn.finally(() => {
+      this.#waitsForRoom = false;
+    });
+  }
+
   /** Runs one call of the node. `waitMs`: time for which that call may wait on purpose. */
   step<T>(act: (call: CallOptions) => Promise<T>, waitMs = 0): Promise<T> {
     return new Promise((resolve, reject) => {
       const { signal, clock } = this;
       signal.throwIfAborted();
-      const answer = act({ signal });
-      let timer = clock.setTimer(this.limits.clusterMs + waitMs, () => {
+      const answer = act({ signal, room: this });
+      const expire = (): void => {
+        if (this.#waitsForRoom) {
+          timer = clock.setTimer(this.limits.clusterMs, expire);
+          return;
+        }
         const message = `the cluster did not answer within ${this.limits.clusterMs} ms`;
         this.abort(new GearmeshError('NO_LEADER', { message }));
         timer = clock.setTimer(ABORT_MS, () =>
           reject(new GearmeshError('OUTCOME_UNKNOWN', { message, outcome: 'UNKNOWN' })),
         );
-      });
+      };
+      let timer = clock.setTimer(this.limits.clusterMs + waitMs, expire);
       const fail = (error: unknown): void => {
         const isCancelled =
           error instanceof GearmeshError && error.code === 'CANCELLED' && error.outcome === 'NOT_APPLIED';
@@ -69,6 +122,7 @@ export class Exchange {
 
   /** Resolves after `ms`, or earlier if the call is aborted. */
   async pause(ms: number): Promise<void> {
+    this.#outflow?.endReservation();
     await this.#event(this.response, 'close', ms);
   }
 
@@ -108,7 +162,9 @@ export class Exchange {
     const { request, response } = this;
     const isUnread = this.bodySize !== 0 && !this.#isComplete;
     if (isUnread) response.setHeader('Connection', 'close');
-    writeHead(response, status, headers, Buffer.byteLength(body));
+    const size = Buffer.byteLength(body);
+    if (size > FREE_BYTES || this.#outflow !== null) this.outflow.add(size);
+    writeHead(response, status, headers, size);
     if (!isUnread) {
       response.end(body);
       return;
@@ -120,14 +176,16 @@ export class Exchange {
 
   /** Sends a response with status 200. The head waits for the first chunk, so that an early error still gets its own status. */
   async stream(headers: Headers, size: number, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    const { request, response } = this;
-    for await (const chunk of chunks) {
+    const { request, response, outflow } = this;
+    for await (const chunk of withRoom(chunks, outflow, size)) {
+      const { length } = chunk;
+      outflow.add(length);
       if (!response.headersSent) writeHead(response, 200, headers, size);
       if (request.method === 'HEAD') break;
       // A client may disconnect as soon as it has the last chunk, so the wait comes before each write.
       if (response.writableNeedDrain) await this.#drained();
       this.signal.throwIfAborted();
-      response.write(chunk);
+      response.write(chunk, () => outflow.release(length));
     }
     response.end();
   }

@@ -1,6 +1,8 @@
+import { NO_BYTES } from '../../../base/bytes.js';
 import type { JobWatcher, ReadOptions } from '../../../node/contract/interface.js';
 import type { GearmeshError } from '../../../state/errors.js';
 import type { JobView } from '../../../state/types.js';
+import { PacedWatcher } from '../../api/paced-watcher.js';
 import type { Call } from './call.js';
 
 function ignore(): void {}
@@ -17,19 +19,25 @@ export async function waitForEnd(
   const finished = new Promise<JobView | GearmeshError | null>((resolve) => {
     finish = resolve;
   });
-  const watcher: JobWatcher = {
-    state: (kind, job) => {
-      if (kind === 'ended') finish({ ...job, result: Buffer.from(job.result) });
+  const ignoring = { failed: finish, progress: ignore, data: ignore, dataGap: ignore };
+  const paced = new PacedWatcher({
+    api,
+    flow: exchange.outflow,
+    watcher: {
+      ...ignoring,
+      state: (_, job) => finish({ ...job, payload: NO_BYTES, result: Buffer.from(job.result) }),
     },
-    failed: finish,
-    progress: ignore,
-    data: ignore,
-    dataGap: ignore,
+    backlogBytesMax: 0,
+  });
+  exchange.cleanUps.push(() => paced.close());
+  const watcher: JobWatcher = {
+    ...ignoring,
+    state: (kind, job) => kind === 'ended' && paced.state(kind, job),
   };
   const watch = await exchange.step((call) =>
     api.watchJob(namespace, id, watcher, { ...call, consistency, minRevision: 0 }),
   );
-  const timer = clock.setTimer(waitMs, () => finish(null));
+  const timer = clock.setTimer(waitMs, () => paced.hasEnded || finish(null));
   if (signal.aborted) finish(signal.reason);
   else signal.addEventListener('abort', () => finish(signal.reason));
   const end = await finished;

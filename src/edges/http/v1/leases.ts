@@ -29,7 +29,7 @@ import {
   TEXT_BYTES_MAX,
 } from '../../api/limits.js';
 import { admitWait, type Call } from './call.js';
-import { readInline, readMessage, readReport, reserveBody, sendContent, withContent } from './content.js';
+import { readInline, readMessage, readReport, sendContent, withContent } from './content.js';
 import { assignmentHeaders } from './job-fields.js';
 import { type Headers, noContent, type Reply } from './responses.js';
 
@@ -214,9 +214,17 @@ export async function leasedJob(
 ): Promise<JobView> {
   const check = (job: JobView): GearmeshError | null =>
     job.token === token ? null : new GearmeshError('LEASE_LOST');
+  // Only the callers that read the newest state send a part of the job. The others, such as heartbeats, must not wait for room.
+  const room = consistency === 'linearizable' ? exchange : undefined;
   try {
     return await exchange.step((step) =>
-      findJob(api, namespace, target, { ...step, consistency, minRevision: 0, payloadOnly: true }, check),
+      findJob(
+        api,
+        namespace,
+        target,
+        { ...step, room, consistency, minRevision: 0, payloadOnly: true },
+        check,
+      ),
     );
   } catch (error) {
     throw error instanceof GearmeshError && error.code === 'NOT_FOUND'
@@ -264,7 +272,6 @@ const LOG_BODY_BYTES_MAX = 2 * LOG_BYTES_MAX + 100;
 export async function log(call: Call): Promise<Reply> {
   const { exchange, api, options } = call;
   const leaseToken = readToken(call);
-  await reserveBody(call, LOG_BODY_BYTES_MAX);
   const { text: body } = await readReport(call, LOG_BODY_BYTES_MAX);
   const text = body === '' || body.endsWith('\n') ? body : `${body}\n`;
   await leasedJob(call, leaseToken, 'eventual');

@@ -7,11 +7,7 @@ export interface PlainLimits {
   readonly waitingCallsMax: number;
   /** A connection with more unanswered (pipelined) calls is closed. */
   readonly callsPerConnectionMax: number;
-  /** Maximum size of the request bodies in memory, all together. Bodies that are stored as blobs do not count. */
-  readonly bodiesBytesMax: number;
-  /** Time after which a payload that is still arriving counts only with its received bytes. */
-  readonly slowBodyMs: number;
-  /** Time for the cluster to answer one step of a call, and for a body to get its memory. */
+  /** Time for the cluster to answer one step of a call, and for a body to get its room at a node that is not fit. */
   readonly clusterMs: number;
   /** Time for a client to send or read more. Each byte of a request body gives 1 ms of this time back. */
   readonly clientMs: number;
@@ -22,8 +18,6 @@ export interface PlainLimits {
 export const DEFAULT_PLAIN_LIMITS: PlainLimits = {
   waitingCallsMax: 1_024,
   callsPerConnectionMax: 32,
-  bodiesBytesMax: 32 << 20,
-  slowBodyMs: 1_000,
   clusterMs: 10_000,
   clientMs: 30_000,
   lingerMs: 2_000,

@@ -3,10 +3,10 @@ import type { Socket } from 'node:net';
 import { Budget } from '../../../base/budget.js';
 import type { Log } from '../../../base/log.js';
 import type { Clock } from '../../../base/time/clock.js';
+import type { Transit } from '../../../base/transit/transit.js';
 import { GearmeshError } from '../../../state/errors.js';
 import { invalid } from '../../api/checks/validate.js';
 import type { RequestAccess } from '../request-access.js';
-import type { Call } from './call.js';
 import { codingRefusal } from './codings.js';
 import { requireNoBody } from './content.js';
 import { Exchange } from './exchange.js';
@@ -25,6 +25,7 @@ interface PlainApiParts {
   /** True if clients should open a new connection, which a load balancer can send to another node. */
   readonly diverts?: () => boolean;
   readonly clock: Clock;
+  readonly transit: Transit;
   readonly log: Log;
   readonly metrics?: PlainMetrics;
   readonly limits?: Partial<PlainLimits>;
@@ -49,17 +50,14 @@ function methodsOf({ method }: Route): string[] {
 export class PlainApi {
   readonly #parts: PlainApiParts;
   readonly #limits: PlainLimits;
-  readonly #budgets: Pick<Call, 'waitingCalls' | 'bodyBytes'>;
+  readonly #waitingCalls: Budget;
   readonly #connections = new Map<Socket, Connection>();
   #isClosed = false;
 
   constructor(parts: PlainApiParts) {
     this.#parts = parts;
     this.#limits = { ...DEFAULT_PLAIN_LIMITS, ...parts.limits };
-    this.#budgets = {
-      waitingCalls: new Budget(this.#limits.waitingCallsMax),
-      bodyBytes: new Budget(this.#limits.bodiesBytesMax),
-    };
+    this.#waitingCalls = new Budget(this.#limits.waitingCallsMax);
   }
 
   /** Writes the whole response, including `100 Continue`. Never rejects. */
@@ -73,7 +71,7 @@ export class PlainApi {
       socket.destroy();
       return;
     }
-    const exchange = new Exchange(request, response, clock, this.#limits);
+    const exchange = new Exchange(request, response, clock, this.#limits, this.#parts.transit);
     exchanges.add(exchange);
     socket.setTimeout(0);
     const [path = '', ...query] = request.url!.split('?');
@@ -100,7 +98,7 @@ export class PlainApi {
       this.#logDefect(error, route);
       socket.destroy();
     }
-    for (const budget of Object.values(this.#budgets)) budget.release(exchange);
+    for (const cleanUp of exchange.cleanUps) cleanUp();
     exchanges.delete(exchange);
     if (exchanges.size === 0) socket.setTimeout(idleMs);
     metrics?.httpCall?.(route?.path ?? '(unknown)', status);
@@ -169,8 +167,16 @@ export class PlainApi {
     // This check refuses a call before its body is read. `caller.api` checks again, and counts the call in the mode `count`.
     if (!caller.may(route.permission, scope)) await caller.admit(route.permission, scope);
     if (!route.takesBody) await requireNoBody(exchange);
-    const user = `${route.permission === 'work' ? 'workers' : 'callers'} of ${namespace}`;
-    return route.handler({ ...this.#budgets, user, exchange, api: caller.api, options, namespace, target });
+    const isWorker = route.permission === 'work';
+    exchange.user = { name: `${isWorker ? 'workers' : 'callers'} of ${namespace}`, isWorker };
+    return route.handler({
+      waitingCalls: this.#waitingCalls,
+      exchange,
+      api: caller.api,
+      options,
+      namespace,
+      target,
+    });
   }
 
   #logDefect(error: unknown, route: Route | undefined): void {

@@ -1,6 +1,8 @@
 import type { ConnectionOptions } from 'node:tls';
 import type { GateOptions } from '../../../../src/access/gate.js';
 import { SILENT_LOG } from '../../../../src/base/log.js';
+import { DEFAULT_TRANSIT_PLAN, type TransitPlan } from '../../../../src/base/transit/plan.js';
+import { Transit } from '../../../../src/base/transit/transit.js';
 import { createGearmanServer, type GearmanServer } from '../../../../src/edges/gearman/index.js';
 import { plainPort } from '../../../../src/front/plain-port.js';
 import type { SubmitResult } from '../../../../src/node/contract/interface.js';
@@ -17,7 +19,10 @@ export class GatewayFixture {
   readonly server: GearmanServer;
 
   constructor(
-    options: Partial<Parameters<typeof createGearmanServer>[0]> = {},
+    {
+      plan,
+      ...options
+    }: Partial<Parameters<typeof createGearmanServer>[0]> & { plan?: Partial<TransitPlan> } = {},
     access: Partial<GateOptions> = {},
   ) {
     const { node, clock } = this;
@@ -27,6 +32,7 @@ export class GatewayFixture {
       front: plainPort(),
       clock,
       log: SILENT_LOG,
+      transit: new Transit(clock, { ...DEFAULT_TRANSIT_PLAN, ...plan }),
       host: '127.0.0.1',
       port: 0,
       ...options,

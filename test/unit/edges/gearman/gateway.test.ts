@@ -4,6 +4,8 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { gearmanHandle, seqOfHandle } from '../../../../src/base/gearman-handle.js';
 import { SILENT_LOG } from '../../../../src/base/log.js';
 import { formatCalendar } from '../../../../src/base/time/calendar.js';
+import { DEFAULT_TRANSIT_PLAN } from '../../../../src/base/transit/plan.js';
+import { Transit } from '../../../../src/base/transit/transit.js';
 import { createGearmanServer, type GearmanServer } from '../../../../src/edges/gearman/index.js';
 import { PACKET_TYPE, packet, REQUEST_MAGIC } from '../../../../src/edges/gearman/packets.js';
 import { plainPort } from '../../../../src/front/plain-port.js';
@@ -200,7 +202,8 @@ describe('a client', () => {
   });
 
   it('that watches a job but does not read is disconnected, and other clients are not', async () => {
-    const { node, open } = await startGateway({ limits: { outBytesMax: 4 << 20 } });
+    const transit = new Transit(new ManualClock(), { ...DEFAULT_TRANSIT_PLAN, slow: 2 << 20 });
+    const { node, open } = await startGateway({ transit });
     const [slow, other] = [await open(), await open()];
     await slow.submit('SUBMIT_JOB', 'a', '', 'x');
     await node.until(() => node.watchers.length === 1);
@@ -210,11 +213,11 @@ describe('a client', () => {
       node.watchers[0]!.data(1, i, [chunk], 1);
       await other.packetsSoFar();
     }
-    expect(node.watchesClosed).toBe(1);
+    expect([node.watchesClosed, transit.cuts]).toEqual([1, 1]);
   });
 
   it('that keeps its side of a closed connection open is disconnected after a timeout', async () => {
-    const { node, clock, open } = await startGateway({ limits: { outBytesMax: 4 << 20 } });
+    const { node, clock, open } = await startGateway();
     const other = await open();
     const socket = connect({ port: server!.port, host: '127.0.0.1', allowHalfOpen: true });
     socket.write(packet(REQUEST_MAGIC, PACKET_TYPE.SUBMIT_JOB, ['a', '', 'x']));
@@ -223,11 +226,7 @@ describe('a client', () => {
     node.submitAnswer = () => new Promise((resolve) => (answer = () => resolve([created(2)])));
     socket.write(packet(REQUEST_MAGIC, PACKET_TYPE.SUBMIT_JOB_BG, ['a', '', 'y']));
     await node.until(() => node.submitted.length === 2);
-    const chunk = Buffer.alloc(1 << 20);
-    for (let i = 0; i < 64 && node.watchesClosed === 0; i++) {
-      node.watchers[0]!.data(1, i, [chunk], 1);
-      await other.packetsSoFar();
-    }
+    node.watchers[0]!.failed(new GearmeshError('SHUTTING_DOWN'));
     socket.resume();
     await once(socket, 'end');
     answer();

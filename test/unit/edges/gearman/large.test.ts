@@ -500,9 +500,6 @@ describe('a large result', () => {
   });
 
   it('closes the connection if the client does not read it while more packets wait', async () => {
-    await fixture.close();
-    fixture = new GatewayFixture({ limits: { outBytesMax: 1 << 20 } });
-    await fixture.server.listen();
     const { node } = fixture;
     const raw = await fixture.open();
     await raw.submit('SUBMIT_JOB', 'a', '', 'x');
@@ -512,8 +509,8 @@ describe('a large result', () => {
     watcher!.state('ended', jobView({ state: 'succeeded', resultBlob: node.blobs.put(bytesOf(8 << 20)) }));
     await node.until(() => node.blobs.reading === 1);
     watcher!.data(1, 0, [Buffer.alloc(1 << 20)], 1);
-    await node.until(() => node.watchesClosed === 1);
     while (fixture.server.connections > 0) await fixture.clock.walk(30_000, 30_000);
+    expect(node.watchesClosed).toBe(1);
     await node.until(() => node.blobs.reading === 0);
   });
 });

@@ -5,14 +5,14 @@ import { created, GatewayFixture } from './gateway-fixture.js';
 
 const BODY = Buffer.alloc(100_000);
 /** Room for three such bodies. */
-const LIMITS = { bodiesBytesMax: 320_000, slowBodyMs: 1_000 };
+const PLAN = { receiving: 300_000 };
 
 let fixture: GatewayFixture;
 /** Answers the pending calls of the node. */
 let held: (() => void)[];
 
 beforeEach(async () => {
-  fixture = new GatewayFixture({ limits: LIMITS });
+  fixture = new GatewayFixture({ plan: PLAN });
   held = [];
   fixture.node.submitAnswer = (specs) =>
     new Promise((resolve) => held.push(() => resolve(specs.map(() => created(42)))));
@@ -56,7 +56,7 @@ it.each(['stalls', 'leaves'])('a client that %s within a body gives its room bac
   const echo = packet(REQUEST_MAGIC, PACKET_TYPE.ECHO_REQ, ['']);
   for (const client of slow) await client.bytes(Buffer.concat([echo, start])).expect('ECHO_RES');
   other!.send('SUBMIT_JOB_BG', 'f', '', BODY);
-  if (how === 'stalls') fixture.clock.advance(LIMITS.slowBodyMs);
+  if (how === 'stalls') await fixture.clock.walk(1_000, 100);
   else slow[0]!.end();
   await expect.poll(() => jobs().length).toBe(1);
 });

@@ -17,6 +17,9 @@ import { Status } from '../../../../proto/gen/google/rpc/status.js';
 import { HealthClient, HealthService } from '../../../../proto/gen/grpc/health/v1/health.js';
 import { ServerReflectionClient } from '../../../../proto/gen/grpc/reflection/v1/reflection.js';
 import { SILENT_LOG } from '../../../../src/base/log.js';
+import { systemClock } from '../../../../src/base/time/system-clock.js';
+import { DEFAULT_TRANSIT_PLAN, type TransitPlan } from '../../../../src/base/transit/plan.js';
+import { Transit } from '../../../../src/base/transit/transit.js';
 import { createGrpcServer, type GrpcServerOptions } from '../../../../src/edges/grpc/index.js';
 import { plainPort } from '../../../../src/front/plain-port.js';
 import { MemoryAccessSource, testGate } from '../../../support/access.js';
@@ -24,7 +27,11 @@ import { type CallerOptions, GrpcCaller } from '../../../support/grpc-caller.js'
 import { FakeNode } from './fake-node.js';
 
 /** Starts a gRPC server with a fake node, and creates clients for all its services, over the loopback interface. */
-export async function startGrpcFixture(options: Partial<GrpcServerOptions> = {}) {
+export async function startGrpcFixture({
+  plan,
+  ...options
+}: Partial<GrpcServerOptions> & { plan?: Partial<TransitPlan> } = {}) {
+  const transit = new Transit(options.clock ?? systemClock, { ...DEFAULT_TRANSIT_PLAN, ...plan });
   const node = new FakeNode();
   const counted: string[] = [];
   const streams = { grpc: 0, websocket: 0 };
@@ -38,6 +45,7 @@ export async function startGrpcFixture(options: Partial<GrpcServerOptions> = {})
     front: plainPort(),
     listen: '127.0.0.1:0',
     log: SILENT_LOG,
+    transit,
     metrics: {
       rpc: (method, code) => counted.push(`${method.split('/')[1]} ${code}`),
       streams: (transport, change) => {
@@ -64,6 +72,7 @@ export async function startGrpcFixture(options: Partial<GrpcServerOptions> = {})
   return {
     node,
     server,
+    transit,
     counted,
     streams,
     source,

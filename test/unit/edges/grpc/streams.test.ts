@@ -29,9 +29,9 @@ import {
 let fixture: GrpcFixture;
 beforeEach(async () => {
   fixture = await startGrpcFixture({
+    plan: { receiving: 500_000, sending: 500_000 },
     limits: {
       submitFramesInFlightMax: 4,
-      submitBytesInFlightMax: 500_000,
       followBytesMax: 200_000,
       pageBytes: 2_000,
     },
@@ -109,18 +109,13 @@ describe('SubmitStream', () => {
       return { stream, answers };
     };
     const first = await send(200_000, 3);
-    const second = await send(200_000, 1);
+    const second = await send(200_000, 0);
     await send(1_000, 3);
-    // The second stream continues although the first one still fills the limit.
-    for (const at of [3, 7, 8]) {
-      await fixture.node.until(() => held.length > at);
-      held[at]!();
-    }
-    await second.answers.count(3);
-    // A cancelled stream also returns its bytes.
+    // A cancelled stream returns its bytes, and the second one gets its turn.
     first.stream.cancel();
-    await roundTrips(fixture, 1);
-    for (const answer of held) answer();
+    await fixture.node.until(() => held.length === 9);
+    for (const answer of held.splice(6)) answer();
+    await second.answers.count(3);
     await send(200_000, 3);
     for (const answer of held) answer();
   });
@@ -225,16 +220,13 @@ describe('SubmitStream with keep_order and follow', () => {
   test('lets a job with much data neither delay another job nor cause gaps in its data', async () => {
     const { stream, answers, events } = await following(1, 2);
     const [busy, quiet] = fixture.node.watchers;
-    for (let i = 0; i < 10; i++) busy!.data(1, i, [Buffer.alloc(70_000)], 1);
+    for (let i = 0; i < 100; i++) busy!.data(1, i, [Buffer.alloc(70_000)], 1);
     quiet!.data(1, 0, [Buffer.alloc(1)], 1);
     for (const watcher of [busy, quiet]) watcher!.state('ended', ended);
     stream.end();
     await answers.end;
-    expect(
-      events()
-        .map(({ number, event }) => `${number} ${JobEventKind[event!.kind]}`)
-        .join(),
-    ).toBe('1 DATA,1 DATA,2 DATA,2 ENDED,1 DATA,1 DATA_GAP,1 ENDED');
+    const kinds = events().map(({ number, event }) => `${number} ${JobEventKind[event!.kind]}`);
+    expect(kinds.join()).toMatch(/^(1 DATA,){2,9}2 DATA,2 ENDED,(1 DATA,)+1 DATA_GAP,1 ENDED$/);
   });
 
   test('hands jobs over to WatchJob at its limits, and reports the error of one job', async () => {

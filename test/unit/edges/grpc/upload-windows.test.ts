@@ -64,7 +64,8 @@ test('a client can send a large part of an upload before the server reads it', a
 test('the total size of the large windows of all clients is limited', async () => {
   const uploadWindowBytes = 512 << 10;
   fixture = await startGrpcFixture({
-    limits: { uploadWindowBytes, uploadWindowsBytesMax: 2 * uploadWindowBytes },
+    limits: { uploadWindowBytes },
+    plan: { windows: 2 * uploadWindowBytes },
   });
   // The blob is never created, so the server stops reading after the first messages.
   fixture.node.createBlob = () => new Promise(() => {});
@@ -107,7 +108,7 @@ test.each([
 test('a SubmitStream has a large window while it carries large payloads, and leaves half of them to uploads', async () => {
   const clock = new ManualClock();
   const { uploadWindowBytes } = DEFAULT_API_LIMITS;
-  fixture = await startGrpcFixture({ clock, limits: { uploadWindowsBytesMax: 2 * uploadWindowBytes } });
+  fixture = await startGrpcFixture({ clock, plan: { windows: 2 * uploadWindowBytes } });
   const { path, requestSerialize } = submitStream;
   const open = () => {
     const session = connect(`http://${fixture.server.address}`);

@@ -1,0 +1,38 @@
+import { totalmem } from 'node:os';
+import type { Log } from '../../base/log.js';
+import type { Clock } from '../../base/time/clock.js';
+import { planTransit } from '../../base/transit/plan.js';
+import { Transit } from '../../base/transit/transit.js';
+import { MEMORY_MIN_BYTES } from './memory-plan.js';
+
+/** Minimum interval between two log events about disconnected clients, milliseconds. */
+const LOG_INTERVAL_MS = 10_000;
+
+/** Returns the budget of a server. Without a memory limit, it is sized for the memory of the machine. */
+export function startTransit(
+  {
+    clock,
+    log,
+    memoryLimitBytes,
+  }: { readonly clock: Clock; readonly log: Log; readonly memoryLimitBytes: number },
+  pendingBytesMax: number,
+): Transit {
+  const plan = planTransit(memoryLimitBytes || Math.max(MEMORY_MIN_BYTES, totalmem()), pendingBytesMax);
+  let logged = { atMs: -Infinity, cuts: 0 };
+  const transit: Transit = new Transit(clock, plan, ({ client, user, direction, idleMs, heldBytes }) => {
+    const atMs = clock.monotonicMs();
+    if (atMs - logged.atMs < LOG_INTERVAL_MS) return;
+    const clients = transit.cuts - logged.cuts;
+    log.warn('process.client_disconnected', {
+      clients,
+      remote: client.address(),
+      user: user.name,
+      direction,
+      idleMs,
+      bytes: heldBytes,
+      limitBytes: plan.slow,
+    });
+    logged = { atMs, cuts: transit.cuts };
+  });
+  return transit;
+}
