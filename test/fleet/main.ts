@@ -1,4 +1,5 @@
 /** `npm run fleet`: runs fleets of workers through rollouts and faults, and judges them. docs/internals/fleet.md describes it. */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,6 +9,7 @@ import { unpackProgram } from '../support/releases/recorded.js';
 import { releasesWithSdk, unpackSdk } from '../support/releases/sdk-sources.js';
 import { REQUIRED } from '../support/required.js';
 import { ROOT } from '../support/root.js';
+import { MODES, runTable } from './bytes/run.js';
 import { measureCost } from './cost.js';
 import { Fleet } from './fleet.js';
 import { type FleetRun, harmed, judge, keptConnections } from './judge.js';
@@ -32,6 +34,12 @@ const options = new Command('npm run fleet --')
   .addOption(new Option('--nodes-of <version>', 'nodes of this release').choices(versions))
   .addOption(new Option('--sdk-of <version>', 'the Go SDK of this release').choices(versions))
   .option('--cost', 'instead measures what idle workers cost a single node')
+  .option(
+    '--bytes [cell...]',
+    'instead runs the table of bytes, or the cells with these words in their names',
+  )
+  .option('--clients <n>', 'clients in each cell of that table', count, 100)
+  .addOption(new Option('--mode <mode>', 'only such clients').choices(MODES))
   .option('--logs <folder>', 'keeps the logs of the nodes there')
   .parse()
   .opts<{
@@ -44,6 +52,9 @@ const options = new Command('npm run fleet --')
     sdkOf?: string;
     logs?: string;
     cost?: true;
+    bytes?: true | string[];
+    clients: number;
+    mode?: (typeof MODES)[number];
   }>();
 
 function planOf(seed: number): Plan {
@@ -67,7 +78,10 @@ function printFigures(run: FleetRun): void {
 }
 
 async function runAll(directory: string): Promise<number> {
-  const { nodesOf, sdkOf, workers } = options;
+  const { nodesOf, sdkOf, workers, bytes, clients, mode } = options;
+  const server = nodesOf && unpackProgram(nodesOf, join(directory, 'server'));
+  if (bytes)
+    return runTable({ clients, only: bytes === true ? [] : bytes, modes: mode ? [mode] : MODES, server });
   const program = join(directory, 'program');
   const sdk = sdkOf === undefined ? join(ROOT, 'sdk/go') : unpackSdk(sdkOf, 'go', join(directory, 'sdk'));
   await buildProgram(program, sdk, workers >= LARGE);
@@ -76,7 +90,6 @@ async function runAll(directory: string): Promise<number> {
       console.log(await measureCost(kind, workers, program));
     return 0;
   }
-  const server = nodesOf && unpackProgram(nodesOf, join(directory, 'server'));
   let failed = 0;
   for (let seed = options.seed; seed < options.seed + options.seeds; seed++) {
     const plan = planOf(seed);
@@ -93,7 +106,7 @@ async function runAll(directory: string): Promise<number> {
   return failed;
 }
 
-if (REQUIRED || (hasGo() && process.platform === 'linux')) {
+if (REQUIRED || ((options.bytes || hasGo()) && process.platform === 'linux')) {
   const directory = mkdtempSync(join(tmpdir(), 'gearmesh-fleet-'));
   const failed = await runAll(directory).finally(() => rmSync(directory, { recursive: true, force: true }));
   process.exit(failed > 0 ? 1 : 0);
