@@ -100,7 +100,7 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
     const observer = recent.observer(withStartTimes(metrics, starts));
     const { memory: gauge } = deps;
     let dueBytes = (): number => 0;
-    const memory = gauge && { ...gauge, read: () => gauge.read(dueBytes()) };
+    const memory = gauge && { ...gauge, read: () => gauge.read(dueBytes(), connections.usage.connections) };
     const nodeDeps = { ...deps, memory, log: recent.log(log) };
     const transit = startTransit(deps, values['pending-bytes-max']);
     const node = await wireNode(

@@ -35,6 +35,8 @@ export abstract class Holder {
   idleMs = 0;
   /** Size of the events that wait for this holder's turn. */
   keptBytes = 0;
+  /** True once events have waited that the client must not miss. */
+  hasNoGaps = false;
   isClosed = false;
   protected readonly transit: Transit;
   readonly client: ClientEnd;

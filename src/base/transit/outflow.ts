@@ -3,7 +3,7 @@ import { FREE_BYTES, Holder } from './holder.js';
 
 /** Unwritten bytes above which a holder waits for its own client, so that a slow one takes little from the others. */
 export const OWN_BYTES = 512 << 10;
-/** Likewise for reserved bytes, which become unwritten ones in the same turn. */
+/** Reserved bytes above which the next message waits for a later turn of the event loop, when they have become unwritten ones. */
 const RESERVED_BYTES_MAX = 256 << 10;
 /** Number of checks after which an unused reservation ends. Its holder may wait for something that another waiter holds. */
 const RESERVATION_CHECKS = 10;
@@ -117,6 +117,7 @@ export class Outflow extends Holder {
 
   /** See `Transit.limitBacklogs`. */
   limitBacklogs(): void {
+    this.hasNoGaps = true;
     this.transit.limitBacklogs();
   }
 
@@ -142,20 +143,20 @@ export class Outflow extends Holder {
   }
 
   get #isBehind(): boolean {
-    return (
-      this.#reserved > RESERVED_BYTES_MAX ||
-      (this.#unwritten > OWN_BYTES && this.client.movedBytes() !== null)
-    );
+    return this.#unwritten > OWN_BYTES && this.client.movedBytes() !== null;
   }
 
   #hasRoom(queue: string): boolean {
-    return !this.#senders?.size && !this.#isBehind && this.transit.sending.hasRoom(queue);
+    const isFirst = !this.#senders?.size && this.#reserved <= RESERVED_BYTES_MAX;
+    return isFirst && !this.#isBehind && this.transit.sending.hasRoom(queue);
   }
 
   #joinQueue(): void {
     if (!this.#senders?.size || this.endWait !== null || this.#hasTurn || this.#isBehind) return;
     const [bytes] = this.#senders.values();
     this.waitIn(this.queueFor(bytes!), () => {
+      // `release` joins the queue again.
+      if (this.#isBehind) return;
       const [retry] = this.#senders!.keys();
       this.#senders!.delete(retry!);
       this.#hasTurn = true;

@@ -111,8 +111,10 @@ export class Transit {
   limitBacklogs(): void {
     const isOver = (): boolean => this.slow.used > this.slow.max * NEEDED_FACTOR;
     if (!isOver()) return;
-    const rank = (holder: Holder): number =>
-      holder.idleMs >= STALL_MS ? Number.MAX_VALUE : holder.keptBytes;
+    const rank = ({ idleMs, hasNoGaps, keptBytes }: Holder): number => {
+      if (idleMs >= STALL_MS) return Number.MAX_VALUE;
+      return hasNoGaps ? keptBytes : 0;
+    };
     const behind = [...this.#holders].filter((holder) => rank(holder) > 0).sort((a, b) => rank(a) - rank(b));
     this.#cutWhile(isOver, behind);
   }

@@ -9,6 +9,8 @@ import type { JobView } from '../../state/types.js';
 const EVENT_BYTES = 256;
 /** Part of the share `slow` up to which results are kept. Beyond it, they are read again, which fails if the job is deleted first. */
 const RESULTS_SHARE = 0.5;
+/** The results of jobs with a shorter retention of their own may use all of that share. */
+const SHORT_RETENTION_MS = 600_000;
 
 /** The copy of a result that all watchers of its job share. The bytes of a view are valid only in this turn. */
 const results = new WeakMap<JobView, Uint8Array>();
@@ -59,6 +61,7 @@ export class PacedWatcher implements JobWatcher {
       resultBytes + (error ? error.message.length + error.details.length + (error.stack?.length ?? 0) : 0);
     if (this.#passes(bytes <= EVENT_BYTES ? 0 : bytes)) {
       watcher.state(kind, job);
+      this.#parts.flow.endReservation();
       return;
     }
     const bare = { ...job, payload: NO_BYTES, result: NO_BYTES, checkpoint: undefined, journal: undefined };
@@ -127,7 +130,7 @@ export class PacedWatcher implements JobWatcher {
     );
   }
 
-  /** For an event that the watcher may drop. */
+  /** The watcher may send nothing for an event, which would leave its reservation. */
   #sendNow(send: () => void): void {
     send();
     this.#parts.flow.endReservation();
@@ -147,8 +150,10 @@ export class PacedWatcher implements JobWatcher {
     const bytes = job.result.length;
     const result = results.get(job) ?? Buffer.from(job.result);
     results.set(job, result);
+    const isDeletedSoon = job.retentionMs >= 0 && job.retentionMs < SHORT_RETENTION_MS;
     const send = (): void => watcher.state('ended', { ...bare, result });
-    if (this.#add({ bytes, source: result, keptBytes: bytes, send }, RESULTS_SHARE)) return;
+    if (this.#add({ bytes, source: result, keptBytes: bytes, send }, isDeletedSoon ? 1 : RESULTS_SHARE))
+      return;
     this.#add({ bytes, source: bare, keptBytes: EVENT_BYTES, send: readingAgain(this.#parts, bare) });
   }
 
@@ -167,9 +172,9 @@ export class PacedWatcher implements JobWatcher {
     const { flow } = this.#parts;
     if (flow.isClosed) this.close();
     while (this.#isWaiting && flow.take(this.#events[this.#head]!.bytes, this.#continue)) {
-      void this.#shift().send();
-      // The end may be sent later in this turn.
-      if (this.#isWaiting || !this.hasEnded) flow.endReservation();
+      const sent = this.#shift().send();
+      if (sent instanceof Promise) void sent.then(() => flow.endReservation());
+      else flow.endReservation();
     }
   };
 }
@@ -179,11 +184,11 @@ const SENT: WaitingEvent = { bytes: 0, source: {}, keptBytes: 0, send: () => {} 
 /** Returns a function that reads the result from the state, and reports the end. Unlike a closure of its caller, it keeps no bytes alive. */
 function readingAgain({ api, watcher }: PacedWatcherParts, job: JobView): () => Promise<void> {
   const message = `job ${job.id} has succeeded, but was deleted while its result waited for room at this node: keep its result longer`;
+  // For NOT_FOUND, a Gearman client would get a failure of the job.
+  const deleted = (): void => watcher.failed(new GearmeshError('WRONG_STATE', { message }));
   return () =>
     api.getJob(job.namespace, job.id, { consistency: 'eventual', minRevision: 0 }).then(
-      ({ result }) => watcher.state('ended', { ...job, result }),
-      // For NOT_FOUND, a Gearman client would get a failure of the job.
-      (error: GearmeshError) =>
-        watcher.failed(error.code === 'NOT_FOUND' ? new GearmeshError('WRONG_STATE', { message }) : error),
+      ({ seq, result }) => (seq === job.seq ? watcher.state('ended', { ...job, result }) : deleted()),
+      (error: GearmeshError) => (error.code === 'NOT_FOUND' ? deleted() : watcher.failed(error)),
     );
 }

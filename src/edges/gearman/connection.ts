@@ -340,11 +340,7 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
   #read(bytes: Buffer): void {
     if (this.#isEnded) return;
     this.#decoder.push(bytes);
-    // The parts of a large packet that is no upload are passed on at once.
-    if (this.#decoder.isStreaming && this.#uploads.size === 0) {
-      void this.#room.enter(bytes.length, true);
-      this.#room.arrived();
-    }
+    if (this.#decoder.isStreaming && this.#uploads.size === 0) this.#room.passed(bytes.length);
     this.#endOfRead();
   }
 

@@ -4,6 +4,7 @@ import { Inflow } from '../../base/transit/inflow.js';
 import { Outflow } from '../../base/transit/outflow.js';
 import { readerAt, senderAt } from '../../base/transit/socket-ends.js';
 import type { Transit } from '../../base/transit/transit.js';
+import { stopReads } from '../../base/wire/read-ahead.js';
 
 /** Memory for a packet besides its body. */
 const OVERHEAD_BYTES = 256;
@@ -17,12 +18,14 @@ const WORKERS: BudgetUser = { name: 'Gearman workers', isWorker: true };
 export class PacketRoom {
   readonly outflow: Outflow;
   readonly #inflow: Inflow;
+  readonly #socket: Socket;
   #onTurn = (): void => {};
   #isEntered = false;
   /** Size of the packets that have arrived since the last `takeArrived`. */
   #arrivedBytes = 0;
 
   constructor(transit: Transit, socket: Socket) {
+    this.#socket = socket;
     this.outflow = new Outflow(transit, CLIENTS, readerAt(socket));
     this.#inflow = new Inflow(transit, CLIENTS, senderAt(socket), () => this.#onTurn());
   }
@@ -42,6 +45,12 @@ export class PacketRoom {
     return this.turn();
   }
 
+  /** Counts a part of a packet that was passed on at once. The connection may then have to wait for its `turn`. */
+  passed(bytes: number): void {
+    this.#inflow.expect(bytes);
+    this.#arrivedBytes += this.#inflow.deliver();
+  }
+
   /** Reports how much of the body is missing after a read. A slow sender may have to wait for another `turn`. */
   lacks(bytes: number): void {
     if (this.#isEntered) this.#inflow.lacks(bytes);
@@ -50,8 +59,12 @@ export class PacketRoom {
   /** Null if the connection may be read. */
   turn(): Promise<void> | null {
     if (!this.#inflow.isWaiting) return null;
+    const startReads = stopReads(this.#socket);
     return new Promise((resolve) => {
-      this.#onTurn = resolve;
+      this.#onTurn = () => {
+        startReads();
+        resolve();
+      };
     });
   }
 
@@ -68,8 +81,9 @@ export class PacketRoom {
     return bytes === 0 ? null : () => this.#inflow.release(bytes);
   }
 
-  /** Nothing more is read. */
+  /** No further packet is decoded. The socket must be read again, so that it reports the client's end. */
   end(): void {
     this.#inflow.close();
+    this.#onTurn();
   }
 }

@@ -277,7 +277,8 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver, WakeableWo
   // Events of the node.
 
   reserve(bytes: number, retry: () => void): boolean {
-    return this.#isEnded || this.#port.flow.take(bytes, retry);
+    const { flow } = this.#port;
+    return !flow.isClosed && flow.take(bytes, retry);
   }
 
   assigned(jobs: readonly Assignment[]): void {

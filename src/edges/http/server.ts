@@ -3,9 +3,11 @@ import type { AddressInfo, Socket } from 'node:net';
 import type { Gate } from '../../access/types.js';
 import type { Log } from '../../base/log.js';
 import type { Clock } from '../../base/time/clock.js';
+import { FREE_BYTES } from '../../base/transit/holder.js';
 import { Transit } from '../../base/transit/transit.js';
 import { listen } from '../../base/wire/listen.js';
 import { IdleConnections, type LimitConnections, type PortLimit } from '../../base/wire/port-limit.js';
+import { setReadAhead } from '../../base/wire/read-ahead.js';
 import type { FrontPort } from '../../front/types.js';
 import type { NodeApi } from '../../node/contract/interface.js';
 import type { Permission } from '../../node/contract/permissions.js';
@@ -160,7 +162,11 @@ class NodeHttpServer implements HttpServer {
     this.#server.on('checkContinue', (request, response) => this.#receive(request, response));
     if (options.dashboard) this.#addDashboard(options.dashboard);
     this.#server.maxConnections = limits.connectionsMax;
-    this.#server.on('connection', (socket) => socket.once('close', () => this.#idle.delete(socket)));
+    this.#server.on('connection', (socket) => {
+      // A body that waits for room then keeps one read in memory instead of two.
+      setReadAhead(socket, FREE_BYTES);
+      socket.once('close', () => this.#idle.delete(socket));
+    });
     options.front.attach(this.#server);
     this.#limit = options.limitConnections?.(this.#server, {
       hasProbes: true,

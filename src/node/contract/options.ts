@@ -92,7 +92,7 @@ export interface MemoryGauge {
   /** See `SpillOptions`. */
   readonly bodyShare?: () => number;
   /** The used share of the budget, and its rest. Above a share of 1, the process is at risk. `dueBytes` of heap count as used. */
-  read(dueBytes?: number): { readonly share: number; readonly freeBytes: number };
+  read(dueBytes?: number, connections?: number): { readonly share: number; readonly freeBytes: number };
 }
 
 /** Share of the budget from which memory is low: see `MemoryRoom`. */

@@ -28,6 +28,8 @@ const BUFFER_GARBAGE_BYTES = 48 * MIB;
  */
 const [YIELD_FROM, YIELD_TO] = [0.3, 0.45];
 const BODY_SHARE_MIN = 0.2;
+/** Memory of a connection outside the heap and the buffers, with what it reads ahead while it waits for room. */
+const CONNECTION_BYTES = 160 * 1024;
 
 function oldGenerationBytes(): number {
   return getHeapSpaceStatistics().reduce(
@@ -75,7 +77,7 @@ export class ProcessMemory implements MemoryGauge {
     return this.#heapBudgetBytes * MEMORY_CROWDED_SHARE;
   }
 
-  read(dueBytes = 0): { share: number; freeBytes: number } {
+  read(dueBytes = 0, connections = 0): { share: number; freeBytes: number } {
     const usedBytes = oldGenerationBytes();
     this.#liveBytes = Math.min(this.#liveBytes, usedBytes);
     const heapBytes =
@@ -90,7 +92,9 @@ export class ProcessMemory implements MemoryGauge {
     // The program and the jobs take half of the total budget in any case.
     const totalShare = (2 * totalBytes) / this.#totalBudgetBytes - 1;
     const share = Math.max(heapBytes / this.#heapBudgetBytes, totalShare);
-    const pressure = (totalShare - YIELD_FROM) / (YIELD_TO - YIELD_FROM);
+    // Connections make payloads move to disk, but reject no work: their cost is only an estimate.
+    const connectionShare = (2 * connections * CONNECTION_BYTES) / this.#totalBudgetBytes;
+    const pressure = (totalShare + connectionShare - YIELD_FROM) / (YIELD_TO - YIELD_FROM);
     this.#bodyShare = Math.max(BODY_SHARE_MIN, Math.min(1, 1 - pressure));
     if (share >= MEMORY_CROWDED_SHARE) this.#collectSoon();
     return {

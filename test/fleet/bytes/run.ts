@@ -12,8 +12,9 @@ import { DOCUMENT, inTurns, LIMIT_BYTES, Stage } from './stage.js';
 import { type Stall, WireClient } from './wire.js';
 
 export const MODES = ['fast', 'stalled'] as const;
-/** Time in which a cell must end. It only keeps a failing run from hanging. */
-const CELL_MS = 240_000;
+/** Time in which a cell must end, and more for each client. It only keeps a failing run from hanging. */
+const CELL_MS = 60_000;
+const CLIENT_MS = 200;
 /** Small jobs must end at least once in this time, on average. Beside no other load, they are a hundred times as frequent. */
 const SMALL_JOB_MS = 2_000;
 const SAMPLE_MS = 10;
@@ -64,7 +65,8 @@ async function runCell(cell: Cell, stall: Stall, { clients, server }: BytesOptio
     peakBytes = Math.max(peakBytes, anonymousBytes(stage.node));
     if (peakBytes > LIMIT_BYTES) fail('the node has passed its memory limit');
   }, SAMPLE_MS);
-  const timeout = setTimeout(() => fail(`the cell has not ended within ${CELL_MS} ms`), CELL_MS);
+  const cellMs = CELL_MS + clients * CLIENT_MS;
+  const timeout = setTimeout(() => fail(`the cell has not ended within ${cellMs} ms`), cellMs);
   const { tls, adminToken: token } = stage.secure;
   const worker = new Worker({ endpoints: [stage.node.grpc], tls, token, printFailures: false }).on(
     'error',
@@ -89,7 +91,7 @@ async function runCell(cell: Cell, stall: Stall, { clients, server }: BytesOptio
       scene.trigger && sleep(500 + clients).then(scene.trigger),
     ]);
     if (stall !== null) await sleep(STALL_MS + 1_000);
-    else if (scene.isDone) await until(CELL_MS, () => isOver || scene.isDone!());
+    else if (scene.isDone) await until(cellMs, () => isOver || scene.isDone!());
     // Stalled clients must not keep their room from others.
     await stage.client.run('small', DOCUMENT).result;
     const wanted = Math.floor((performance.now() - loadFromMs) / SMALL_JOB_MS);
@@ -104,6 +106,12 @@ async function runCell(cell: Cell, stall: Stall, { clients, server }: BytesOptio
   const cuts = /^gearmesh_transit_disconnects_total (\d+)/m.exec(metrics)?.[1] ?? 0;
   if (stall === null && Number(cuts) > 0) problems.add(`${cuts} fast clients were disconnected`);
   for (const wire of wires) wire?.close();
+  const isEmpty = async (): Promise<boolean> =>
+    !/^gearmesh_transit_(bytes|waiting)\{.*\} [^0]/m.test(await stage.node.text('/metrics'));
+  if (problems.size === 0)
+    await until(CELL_MS, isEmpty).catch(() =>
+      problems.add('room was not returned after the clients had left'),
+    );
   await worker.stop({ timeoutMs: 0 });
   await stage.remove();
   const seconds = Math.round((performance.now() - beganMs) / 1_000);

@@ -10,7 +10,8 @@ import { jobView } from './grpc/fake-node.js';
 import { ManualClock } from './grpc/manual-clock.js';
 
 const SIZE = 100_000;
-const ended = (fill = 1) => jobView({ state: 'succeeded', result: Buffer.alloc(SIZE, fill) });
+const ended = (fill = 1) =>
+  jobView({ state: 'succeeded', retentionMs: -1, result: Buffer.alloc(SIZE, fill) });
 
 /** The share `sending` is full until `free`. */
 function start(getJob = (): Promise<JobView> => Promise.resolve(ended())) {
@@ -81,6 +82,11 @@ it('rule: transit - without gaps, the client that is furthest behind is disconne
 });
 
 it.each([
+  [
+    'is not that of a later job with the same id',
+    () => Promise.resolve({ ...ended(2), seq: 99 }),
+    'WRONG_STATE',
+  ],
   ['is read again', () => Promise.resolve(ended(2)), `ended ${SIZE} 2`],
   [
     'does not look like a failure of its job if that is deleted',

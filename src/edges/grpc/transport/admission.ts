@@ -182,6 +182,10 @@ function linked(
   return {
     ...listener,
     onReceiveMetadata: (metadata) => listener.onReceiveMetadata(withCaller(metadata, caller, link)),
+    onReceiveMessage(message) {
+      meter?.received();
+      listener.onReceiveMessage(message);
+    },
     onCancel() {
       meter?.end();
       listener.onCancel();

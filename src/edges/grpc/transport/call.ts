@@ -10,6 +10,7 @@ import {
 import { shareListener } from '../../../base/abort-listeners.js';
 import type { Timer } from '../../../base/time/clock.js';
 import type { Outflow } from '../../../base/transit/outflow.js';
+import { setReadAhead } from '../../../base/wire/read-ahead.js';
 import type { AnswerRoom } from '../../../node/contract/call-options.js';
 import { inDoubt } from '../../../node/operations/in-doubt.js';
 import { GearmeshError } from '../../../state/errors.js';
@@ -168,6 +169,8 @@ const READS: ReadonlySet<MethodPermission> = new Set<MethodPermission>([
 
 /** A request that is proposed keeps its room until the cluster has answered. */
 function beginRequest(call: Call, permission: MethodPermission): void {
+  // Reports of fitness can share the link of a WebSocket, whose messages are not theirs.
+  if (permission === 'open') return;
   call.link.inflow?.deliver();
   if (READS.has(permission)) call.releaseRequest();
 }
@@ -301,10 +304,9 @@ export function serveStream<Q, A>(
 
 /**
  * A paused call of grpc-js reads 16 further messages of any size, which no limit on memory counts. This lowers the number to one.
- * grpc-js creates the stream, and has no option for it.
  */
 function limitReadAhead(call: AnyCall): void {
-  if (call instanceof Readable) Reflect.get(call, '_readableState').highWaterMark = 1;
+  if (call instanceof Readable) setReadAhead(call, 1);
 }
 
 /** Bidirectional stream. */

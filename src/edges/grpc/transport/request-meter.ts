@@ -1,7 +1,9 @@
 import { gunzipSync, inflateSync } from 'node:zlib';
 import type { ServerInterceptingCallInterface } from '@grpc/grpc-js';
+import { NO_BYTES } from '../../../base/bytes.js';
 import type { Clock, Timer } from '../../../base/time/clock.js';
 import { FREE_BYTES } from '../../../base/transit/holder.js';
+import { setReadAhead } from '../../../base/wire/read-ahead.js';
 import { GearmeshError } from '../../../state/errors.js';
 import { limitReached } from '../../../state/limits.js';
 import type { ApiLimits } from '../../api/limits.js';
@@ -51,6 +53,16 @@ export class RequestMeter {
     this.#isEnded = true;
     this.#parts.link.inflow?.close();
     this.#resume();
+  }
+
+  /** Must be called for each message that grpc-js passes on. Its decoder would keep the parts of that message until the next one. */
+  received(): void {
+    const { link, call } = this.#parts;
+    if (link.inflow === null || this.#missing > 0 || this.#prefixBytes > 0) return;
+    Object.assign(Reflect.get(call, 'decoder') as object, {
+      readPartialMessage: [],
+      readCompressFlag: NO_BYTES,
+    });
   }
 
   #arrived(data: Buffer): void {
@@ -114,16 +126,14 @@ export class RequestMeter {
   #hold(): () => void {
     const { link, call, isStream } = this.#parts;
     const { stream } = link;
-    const state = Reflect.get(stream, '_readableState') as { highWaterMark: number };
-    const { highWaterMark } = state;
-    state.highWaterMark = 1;
+    const readAhead = setReadAhead(stream, 1);
     stream.pause();
     // grpc-js resumes the stream for the handler, after it has passed on an earlier message.
     Reflect.set(stream, 'resume', () => stream);
     const endLimits = isStream ? null : this.#limitWait();
     return () => {
       endLimits?.();
-      state.highWaterMark = highWaterMark;
+      setReadAhead(stream, readAhead);
       Reflect.deleteProperty(stream, 'resume');
       if (this.#isEnded || Reflect.get(call, 'isReadPending') === true) stream.resume();
     };
@@ -133,13 +143,14 @@ export class RequestMeter {
   #limitWait(): (() => void) | null {
     const { link, call, clock, limits, reject } = this.#parts;
     const { waitingCalls } = link.transit;
-    if (waitingCalls.used >= waitingCalls.max) {
+    const { name } = link.inflow!.user;
+    if (!waitingCalls.hasRoom(name)) {
       const message = `the gRPC calls that wait for room at this node hold ${waitingCalls.max} bytes: retry, or use another node`;
       reject(limitReached('transitBytes', waitingCalls.max, message, 100));
       return null;
     }
     const bytes = Math.min(this.#length, WINDOW_BYTES);
-    waitingCalls.add('', bytes);
+    waitingCalls.add(name, bytes);
     const leftMs = Number(call.getDeadline()) - clock.wallMs();
     let timer: Timer | undefined;
     if (Number.isFinite(leftMs)) {
@@ -148,7 +159,7 @@ export class RequestMeter {
       timer = clock.setTimer(Math.max(0, leftMs - Math.min(limits.deadlineMarginMs, leftMs / 10)), late);
     }
     return () => {
-      waitingCalls.add('', -bytes);
+      waitingCalls.add(name, -bytes);
       timer?.cancel();
     };
   }

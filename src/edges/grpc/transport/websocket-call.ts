@@ -5,6 +5,7 @@ import type { WebSocket } from 'ws';
 import type { Clock, Timer } from '../../../base/time/clock.js';
 import type { Inflow } from '../../../base/transit/inflow.js';
 import { freeJoinedReads } from '../../../base/wire/free-bytes.js';
+import { stopReads } from '../../../base/wire/read-ahead.js';
 import { type Ending, type Notice, type Request, UNWRITTEN_MAX } from '../../../base/wire/stream-protocol.js';
 import { writeMessage } from '../../../base/wire/websocket-message.js';
 import { DETAILS_TRAILER } from '../../api/errors.js';
@@ -63,6 +64,7 @@ export class WebSocketCall extends EventEmitter implements DuplexCall<unknown> {
   #isPaused = false;
   /** Set while the socket is not read. */
   #stall: Timer | null = null;
+  #startReads = (): void => {};
   #unwritten = 0;
   #needsDrain = false;
   #isHalfClosed = false;
@@ -169,6 +171,7 @@ export class WebSocketCall extends EventEmitter implements DuplexCall<unknown> {
   #stallIfFull(): void {
     if (!this.#isFull || this.#stall !== null) return;
     this.#parts.ws.pause();
+    this.#startReads = stopReads(this.#parts.socket);
     this.#continueStall();
   }
 
@@ -207,6 +210,7 @@ export class WebSocketCall extends EventEmitter implements DuplexCall<unknown> {
     this.#stall.cancel();
     this.#stall = null;
     this.#parts.ws.resume();
+    this.#startReads();
     this.#setReports(this.#isWatched && !this.#isEnded);
   }
 

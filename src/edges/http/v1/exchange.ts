@@ -177,6 +177,7 @@ export class Exchange implements AnswerRoom {
   /** Sends a response with status 200. The head waits for the first chunk, so that an early error still gets its own status. */
   async stream(headers: Headers, size: number, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const { request, response, outflow } = this;
+    let left = size;
     for await (const chunk of withRoom(chunks, outflow, size)) {
       const { length } = chunk;
       outflow.add(length);
@@ -186,7 +187,9 @@ export class Exchange implements AnswerRoom {
       if (response.writableNeedDrain) await this.#drained();
       this.signal.throwIfAborted();
       response.write(chunk, () => outflow.release(length));
+      left -= length;
     }
+    if (left > 0 && outflow.isClosed) throw new GearmeshError('CANCELLED');
     response.end();
   }
 

@@ -20,13 +20,18 @@ export async function waitForEnd(
     finish = resolve;
   });
   const ignoring = { failed: finish, progress: ignore, data: ignore, dataGap: ignore };
+  const { outflow } = exchange;
+  const ended = (job: JobView): void => {
+    // The answer is written later in this turn, and counts itself then.
+    const { length } = job.result;
+    outflow.add(length);
+    void finished.then(() => outflow.release(length));
+    finish({ ...job, payload: NO_BYTES, result: Buffer.from(job.result) });
+  };
   const paced = new PacedWatcher({
     api,
-    flow: exchange.outflow,
-    watcher: {
-      ...ignoring,
-      state: (_, job) => finish({ ...job, payload: NO_BYTES, result: Buffer.from(job.result) }),
-    },
+    flow: outflow,
+    watcher: { ...ignoring, state: (_, job) => ended(job) },
     backlogBytesMax: 0,
   });
   exchange.cleanUps.push(() => paced.close());

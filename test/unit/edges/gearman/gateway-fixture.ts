@@ -17,6 +17,7 @@ export class GatewayFixture {
   readonly clock = new ManualClock();
   readonly opened: RawGearman[] = [];
   readonly server: GearmanServer;
+  readonly transit: Transit;
 
   constructor(
     {
@@ -26,13 +27,14 @@ export class GatewayFixture {
     access: Partial<GateOptions> = {},
   ) {
     const { node, clock } = this;
+    this.transit = new Transit(clock, { ...DEFAULT_TRANSIT_PLAN, ...plan });
     this.server = createGearmanServer({
       api: node,
       gate: testGate(node, access),
       front: plainPort(),
       clock,
       log: SILENT_LOG,
-      transit: new Transit(clock, { ...DEFAULT_TRANSIT_PLAN, ...plan }),
+      transit: this.transit,
       host: '127.0.0.1',
       port: 0,
       ...options,

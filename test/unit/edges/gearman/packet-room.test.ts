@@ -1,6 +1,8 @@
 /** Goal: a busy node slows Gearman clients down. It holds few of their bodies, rejects none, and a slow sender delays no other. */
+
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { PACKET_TYPE, packet, REQUEST_MAGIC } from '../../../../src/edges/gearman/packets.js';
+import { jobView } from '../grpc/fake-node.js';
 import { created, GatewayFixture } from './gateway-fixture.js';
 
 const BODY = Buffer.alloc(100_000);
@@ -23,10 +25,10 @@ afterEach(() => fixture.close());
 const jobs = () => fixture.node.submitted.flat();
 const open = (length: number) => Promise.all(Array.from({ length }, () => fixture.open()));
 
-/** Answers the submissions three at a time. */
-async function answerAll(total: number): Promise<void> {
-  for (let answered = 0; answered < total; answered += 3) {
-    await expect.poll(() => jobs().length).toBe(answered + 3);
+/** Answers the submissions a few at a time. */
+async function answerAll(total: number, step = 3): Promise<void> {
+  for (let answered = 0; answered < total; answered += step) {
+    await expect.poll(() => jobs().length).toBe(answered + step);
     for (const answer of held.splice(0)) answer();
   }
 }
@@ -59,4 +61,19 @@ it.each(['stalls', 'leaves'])('a client that %s within a body gives its room bac
   if (how === 'stalls') await fixture.clock.walk(1_000, 100);
   else slow[0]!.end();
   await expect.poll(() => jobs().length).toBe(1);
+});
+
+it('rule: transit - failed attempts, for which Gearman has no packet, keep no room from the result', async () => {
+  const { node, transit } = fixture;
+  const [client] = await open(1);
+  client!.send('SUBMIT_JOB', 'f', '', 'x');
+  await answerAll(1, 1);
+  await client!.expect('JOB_CREATED');
+  await node.until(() => node.watchers.length === 1);
+  const error = { code: 'E', message: '', details: Buffer.alloc(0), stack: Buffer.alloc(16_000) };
+  const attempts = [{ number: 1, worker: '', node: '', startedWall: 0, endedWall: 0, error }];
+  for (let i = 0; i < 30; i++) node.watchers[0]!.state('attempt-failed', jobView({ attempts }));
+  expect(transit.sending.used).toBe(0);
+  node.watchers[0]!.state('ended', jobView({ state: 'succeeded', result: BODY }));
+  await client!.expect('WORK_COMPLETE');
 });

@@ -1,0 +1,31 @@
+import type { Socket } from 'node:net';
+import type { Readable } from 'node:stream';
+
+/** A paused stream of Node.js still reads ahead, which adds up with thousands of them. There is no public API to change that later. */
+
+interface ReadHandle {
+  reading: boolean;
+  readStart(): void;
+  readStop(): void;
+}
+
+/** Sets the amount from which a paused stream stops reading: bytes, or objects in object mode. Returns the former one. */
+export function setReadAhead(stream: Readable, amount: number): number {
+  const state = Reflect.get(stream, '_readableState') as { highWaterMark: number };
+  const former = state.highWaterMark;
+  state.highWaterMark = amount;
+  return former;
+}
+
+/** Keeps a socket from reading even once more. Returns a function that ends this. */
+export function stopReads(socket: Socket): () => void {
+  const handle = Reflect.get(socket, '_handle') as ReadHandle | null;
+  if (handle?.reading !== true) return () => {};
+  handle.reading = false;
+  handle.readStop();
+  return () => {
+    if (socket.destroyed || handle.reading) return;
+    handle.reading = true;
+    handle.readStart();
+  };
+}
