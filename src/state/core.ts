@@ -215,9 +215,8 @@ class StateMachine implements Core {
 
   assignmentBytes(seq: number, withOutcome = false): number {
     const job = findRecord(this.#state, seq);
-    return job === null
-      ? 0
-      : assignmentBytes(this.#state, job) + (withOutcome ? outcomeBytes(this.#state, job) : 0);
+    if (job === null) return 0;
+    return assignmentBytes(this.#state, job) + (withOutcome ? outcomeBytes(this.#state, job) : 0);
   }
 
   endedJob(seq: number): { readonly id: string; readonly state: JobState; readonly revision: number } | null {

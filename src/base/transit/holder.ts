@@ -1,4 +1,7 @@
-import type { Direction, Transit } from './transit.js';
+import type { Budget } from '../budget.js';
+
+export const DIRECTIONS = ['receiving', 'sending'] as const;
+export type Direction = (typeof DIRECTIONS)[number];
 
 /** What a holder may always hold, bytes. Heartbeats, probes and most calls are smaller, so they neither wait nor count. */
 export const FREE_BYTES = 16 << 10;
@@ -27,6 +30,14 @@ export interface BudgetUser {
   readonly isWorker: boolean;
 }
 
+/** What a holder uses of `Transit`. */
+export interface Shares extends Readonly<Record<Direction | 'slow', Budget>> {
+  changed(holder: Holder, holdsBytes: boolean): void;
+  keep(source: object, bytes: number, share: number): boolean;
+  drop(source: object, bytes: number): void;
+  limitBacklogs(): void;
+}
+
 /** The bytes of one call or connection in one direction. */
 export abstract class Holder {
   abstract readonly direction: Direction;
@@ -38,7 +49,7 @@ export abstract class Holder {
   /** True once events have waited that the client must not miss. */
   hasNoGaps = false;
   isClosed = false;
-  protected readonly transit: Transit;
+  protected readonly transit: Shares;
   readonly client: ClientEnd;
   /** Ends the wait for a turn. Null if the holder does not wait. */
   protected endWait: (() => void) | null = null;
@@ -52,7 +63,7 @@ export abstract class Holder {
   #movedBytes: number | null = null;
   #isHidden = false;
 
-  constructor(transit: Transit, user: BudgetUser, client: ClientEnd) {
+  constructor(transit: Shares, user: BudgetUser, client: ClientEnd) {
     this.transit = transit;
     this.user = user;
     this.client = client;

@@ -1,6 +1,6 @@
 import { Budget } from '../budget.js';
 import type { Clock } from '../time/clock.js';
-import { type Holder, SMALL_USERS } from './holder.js';
+import { DIRECTIONS, type Direction, type Holder, type Shares, SMALL_USERS } from './holder.js';
 import { DEFAULT_TRANSIT_PLAN, type TransitPlan } from './plan.js';
 
 /** Interval at which the holders are examined while a share is full, milliseconds. */
@@ -9,9 +9,6 @@ const CHECK_MS = 100;
 export const STALL_MS = 3_000;
 /** Events that a client must not miss may exceed the share `slow` up to this factor. */
 const NEEDED_FACTOR = 1.5;
-
-export const DIRECTIONS = ['receiving', 'sending'] as const;
-export type Direction = (typeof DIRECTIONS)[number];
 
 /** The state of the budget, for metrics and checks. */
 export interface TransitReading {
@@ -39,7 +36,7 @@ export interface TransitReading {
  *                             └──────(the client is slow)──▶ slow ◀──────┘
  *                                                             └──(full, and the client has stalled)──▶ disconnected
  */
-export class Transit {
+export class Transit implements Shares {
   readonly plan: TransitPlan;
   readonly receiving: Budget;
   readonly sending: Budget;

@@ -1,5 +1,4 @@
 import type { Socket } from 'node:net';
-import type { Readable } from 'node:stream';
 
 /** A paused stream of Node.js still reads ahead, which adds up with thousands of them. There is no public API to change that later. */
 
@@ -10,7 +9,7 @@ interface ReadHandle {
 }
 
 /** Sets the amount from which a paused stream stops reading: bytes, or objects in object mode. Returns the former one. */
-export function setReadAhead(stream: Readable, amount: number): number {
+export function setReadAhead(stream: NodeJS.ReadableStream, amount: number): number {
   const state = Reflect.get(stream, '_readableState') as { highWaterMark: number };
   const former = state.highWaterMark;
   state.highWaterMark = amount;

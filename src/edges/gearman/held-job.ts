@@ -84,3 +84,13 @@ export function assignPacket(kind: GrabKind, held: HeldJob): Outgoing {
   if (blob === null) return response(type, [...args, payload]);
   return { head: responseHead(type, args, blob.size), blob };
 }
+
+const HANDLES_MAX = 64;
+
+/** The newest handles with a WORK_EXCEPTION, by which the WORK_FAIL that workers then send for the same job is ignored. */
+export class RecentHandles extends Set<string> {
+  override add(handle: string): this {
+    if (this.size >= HANDLES_MAX) this.delete(this.values().next().value!);
+    return super.add(handle);
+  }
+}

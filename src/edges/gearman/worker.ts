@@ -8,7 +8,14 @@ import type { Deps } from './deps.js';
 import { isAccessError, type WireError, wireError } from './errors.js';
 import { failOutcome, keepWarning, logWarnings, WORK_FAIL } from './failures.js';
 import { type Grabber, GrabQueue } from './grab-queue.js';
-import { assignPacket, type GrabKind, type HeldJob, heldJob, type PendingOutcome } from './held-job.js';
+import {
+  assignPacket,
+  type GrabKind,
+  type HeldJob,
+  heldJob,
+  type PendingOutcome,
+  RecentHandles,
+} from './held-job.js';
 import { LazySession } from './lazy-session.js';
 import { NAMESPACE, UNNAMED_PREFIX, WARNING_BYTES_MAX } from './limits.js';
 import type { Outgoing } from './out-queue.js';
@@ -29,9 +36,6 @@ export interface WorkerPort {
   /** Sends the error and closes the connection. */
   reject(error: WireError): void;
 }
-
-/** Number of handles remembered after WORK_EXCEPTION, to ignore the WORK_FAIL that workers then send for the same job. */
-const EXCEPTION_HANDLES_MAX = 64;
 
 /**
  * Worker behind one connection. Its session cannot be resumed. GRAB_JOB, PRE_SLEEP and each outcome grant credit for one job,
@@ -65,7 +69,7 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver, WakeableWo
   readonly #held = new Map<string, HeldJob>();
   /** Jobs whose large result has arrived completely but is not settled yet, each with the function that reports its end. */
   readonly #storing = new Map<HeldJob, () => void>();
-  readonly #failedByException = new Set<string>();
+  readonly #failedByException = new RecentHandles();
   readonly #grabs: GrabQueue;
   #isDraining = false;
   #isEnded = false;
@@ -242,8 +246,6 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver, WakeableWo
   exception(handle: string, error: JobError): void {
     const held = this.#find(handle);
     if (held === null) return;
-    if (this.#failedByException.size >= EXCEPTION_HANDLES_MAX)
-      this.#failedByException.delete(this.#failedByException.values().next().value!);
     this.#failedByException.add(handle);
     this.#fail(held, error);
   }

@@ -13,6 +13,7 @@ import {
   checkRefusals,
   checkSpace,
   checkSync,
+  checkTransit,
 } from '../../../src/doctor/machine-checks.js';
 import { checkData, checkLimits, checkPeerList } from '../../../src/doctor/member-checks.js';
 import { checkAccess, checkCertificates, checkMounts } from '../../../src/doctor/security-checks.js';

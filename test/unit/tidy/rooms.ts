@@ -370,6 +370,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'type client',
       'type model',
       'base/text/phrases',
+      'type base/transit/transit',
       'health',
       'state/levels',
       'type obs',
