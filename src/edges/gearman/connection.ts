@@ -26,7 +26,8 @@ import { REQUESTS, type RequestContext } from './requests.js';
 import { SUBMIT_KINDS } from './submissions.js';
 import { Submitter, type SubmitterPort } from './submitter.js';
 import { Upload } from './upload.js';
-import { GearmanWorker, type WorkerPort } from './worker.js';
+import { GearmanWorker } from './worker.js';
+import type { WorkerPort } from './worker-port.js';
 
 /** Room for the answer to a text command that lists jobs, queues or workers. */
 const LIST_BYTES = 1 << 20;

@@ -1,5 +1,4 @@
 import { NO_BYTES } from '../../base/bytes.js';
-import type { Outflow } from '../../base/transit/outflow.js';
 import type { Assignment, SessionOutcome, SessionPort } from '../../node/contract/interface.js';
 import type { GearmeshError } from '../../state/errors.js';
 import type { BlobRef, FunctionSpec, JobError, LeaseLostReason } from '../../state/types.js';
@@ -18,24 +17,11 @@ import {
 } from './held-job.js';
 import { LazySession } from './lazy-session.js';
 import { NAMESPACE, UNNAMED_PREFIX, WARNING_BYTES_MAX } from './limits.js';
-import type { Outgoing } from './out-queue.js';
 import { NO_GRAB, Reservation, type Reserver } from './reservations.js';
 import { NOOP, Sleep } from './sleep.js';
 import type { Upload } from './upload.js';
+import type { WorkerPort } from './worker-port.js';
 import type { WakeableWorker } from './worker-wakeups.js';
-
-/** The parts of a connection that its worker uses. */
-export interface WorkerPort {
-  readonly clientId: string;
-  readonly address: string;
-  readonly flow: Outflow;
-  send(out: Outgoing): void;
-  error(error: WireError): void;
-  /** Closes the connection. The worker must connect to another node, or again to this one. */
-  close(reason: string): void;
-  /** Sends the error and closes the connection. */
-  reject(error: WireError): void;
-}
 
 /**
  * Worker behind one connection. Its session cannot be resumed. GRAB_JOB, PRE_SLEEP and each outcome grant credit for one job,

@@ -203,3 +203,15 @@ test('reports a node that rejects work for lack of memory, although its process 
   const findings = checkMemory('n', { limitBytes: 100, residentBytes: 50, jobsBytes: 25, isLow: true });
   expect(findings).toMatchObject([{ status: FindingStatus.ERROR }]);
 });
+
+test('reports a long queue for room and a recent disconnection, but not a burst or an old one', () => {
+  const check = (presentMs: number, cutAgoMs: number): string => {
+    const queues = [{ name: 'sending', waiting: 40, totalMs: HOUR, presentMs }] as const;
+    return problems(checkTransit('n', { shares: [], queues, cuts: 3, cutAgoMs }));
+  };
+  expect(check(9_000, HOUR)).toBe('');
+  expect(check(12_000, HOUR)).toMatch(
+    /^WARNING transit n: .*room for sending for 12 s.* 40 calls .*slow clients/,
+  );
+  expect(check(0, 60_000)).toMatch(/^WARNING transit n: .*disconnected 3 stalled clients/);
+});
