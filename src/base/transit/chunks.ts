@@ -3,7 +3,10 @@ import type { Outflow } from './outflow.js';
 /** Size of the chunks in which a blob is read. */
 const CHUNK_BYTES = 128 << 10;
 
-/** Yields the chunks of a download, and reads each only when it has room. The caller must add each chunk to the flow. Ends early if the flow closes. */
+/**
+ * Yields the chunks of a download, and reads each only when it has room. The caller must add each chunk to `flow`. Ends early if
+ * that closes.
+ */
 export async function* withRoom(
   chunks: AsyncIterable<Uint8Array>,
   flow: Pick<Outflow, 'reserve'>,

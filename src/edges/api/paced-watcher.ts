@@ -29,7 +29,10 @@ export interface PacedWatcherParts {
   readonly flow: Outflow;
   /** Must add what it sends to `flow`. */
   readonly watcher: JobWatcher;
-  /** Size of the waiting events from which data chunks become a gap. Infinity: the protocol has no gaps, so a client that is too far behind is disconnected. */
+  /**
+   * Size of the waiting events from which data chunks become a gap. Infinity: the protocol has no gaps, so a client that is too far
+   * behind is disconnected.
+   */
   readonly backlogBytesMax: number;
 }
 

@@ -5,6 +5,8 @@ import type { Undelivered } from './undelivered.js';
 
 /** Longest time for which a job that is reserved ahead waits for its worker, milliseconds. */
 const HOLD_MS = 32;
+/** Time after which a session gets the credit for released jobs back. Any earlier, it would take them again before its worker has left. */
+const CREDIT_MS = 10_000;
 
 /** A job that the state has assigned to a session. */
 interface Assigned {
@@ -20,6 +22,8 @@ export interface AssignmentQueueParts {
   /** Proposes `returnAhead`, and later calls `returned`. `isLate`: the worker had no room for the jobs in time. */
   readonly proposeReturn: (after: number, isLate: boolean) => void;
   readonly undelivered: Undelivered;
+  /** Called when `isCreditOwed` has changed outside of `take`. */
+  readonly creditOwed: () => void;
   /** See `SessionPort.reserve`. */
   readonly reserve: (bytes: number) => boolean;
 }
@@ -112,14 +116,16 @@ export class AssignmentQueue {
     }
   }
 
-  /** Removes the jobs that wait for room, and returns their tokens. The caller must release them. Their credit returns with the next one of the worker. */
+  /** Removes the jobs that wait for room, and returns their tokens. The caller must release them. */
   takeWaiting(): number[] {
     if (!this.#lacksRoom) return [];
     const tokens = this.#jobs.flatMap(({ token, aheadUntilMs }) => (aheadUntilMs === 0 ? token : []));
     this.#jobs = this.#jobs.filter(({ aheadUntilMs }) => aheadUntilMs !== 0);
     for (const token of tokens) this.#parts.undelivered.delete(token);
-    this.#skipped += tokens.length;
-    this.#skippedSent += tokens.length;
+    this.#parts.clock.setTimer(CREDIT_MS, () => {
+      this.#skipped += tokens.length;
+      this.#parts.creditOwed();
+    });
     return tokens;
   }
 

@@ -96,6 +96,7 @@ export class LocalSession implements WorkerSession {
         core,
         clock,
         undelivered: parts.undelivered,
+        creditOwed: this.deliver,
         proposeReturn: (after, isLate) => this.#returnAhead(after, isLate),
         reserve: (bytes) => o.port.reserve?.(bytes, this.deliver) ?? true,
       },

@@ -353,3 +353,20 @@ describe('data of a running job', () => {
     expect(client.jobWatchers.size).toBe(0);
   });
 });
+
+it('above the limit for all replays, the job that has been silent longest loses its chunks', () => {
+  const liveData = new LiveData({
+    clock: newWorld().clock(0),
+    peers: () => [],
+    send: () => true,
+    replayBytesMax: 250_000,
+  });
+  const replayed: number[] = [];
+  liveData.setSink({ data: (seq) => replayed.push(seq), progress: () => {} });
+  liveData.data(1, 1, 0, [Buffer.alloc(100_000)]);
+  liveData.data(2, 2, 0, [Buffer.alloc(100_000)]);
+  liveData.data(1, 1, 1, [Buffer.alloc(1)]);
+  liveData.data(3, 3, 0, [Buffer.alloc(100_000)]);
+  for (const seq of [1, 2, 3]) liveData.watch(seq, () => ({ token: 0, next: 0 }));
+  expect(replayed).toEqual([1, 3]);
+});

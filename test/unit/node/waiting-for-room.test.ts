@@ -76,6 +76,14 @@ it.each(['detach', 'close'] as const)(
   },
 );
 
+it('rule: room - a worker that stays after a redirect keeps its credit', async () => {
+  const { fixture, got, room, job } = await withWorker();
+  fixture.follower.node!.engine!.sessions.redirect([], 'a test');
+  await fixture.until(() => job(0).state === 'queued');
+  room.jobs = 3;
+  await fixture.until(() => got.length === 3, 20_000);
+});
+
 it('rule: room - a cancelled job ends without reaching its worker', async () => {
   const { fixture, api, got, room, ids, job } = await withWorker();
   await fixture.settled(
@@ -107,7 +115,7 @@ it('rule: room - the jobs behind one that a silent worker does not acknowledge r
   await fixture.settled(
     api.openSession({ namespace: 'default', name: 'w', functions, resumable: true, credit: 2 }, port),
   );
-  await fixture.pass(20_000);
+  await fixture.pass(8_000);
   expect(fixture.core(fixture.leader).findJob('default', behind)).toMatchObject({
     state: 'queued',
     attempt: 0,
