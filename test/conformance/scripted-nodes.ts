@@ -21,9 +21,12 @@ import { QueueServiceService } from '../../proto/gen/gearmesh/v1/queue.js';
 import { type JobOutcome, WorkerServiceService, type WorkFrame } from '../../proto/gen/gearmesh/v1/worker.js';
 import type { Status } from '../../proto/gen/google/rpc/status.js';
 import { systemClock } from '../../src/base/time/system-clock.js';
+import { DEFAULT_TRANSIT_PLAN } from '../../src/base/transit/plan.js';
+import { Transit } from '../../src/base/transit/transit.js';
 import { OFFER } from '../../src/base/wire/stream-protocol.js';
 import { DEFAULT_API_LIMITS } from '../../src/edges/api/limits.js';
 import { http2ServerOf } from '../../src/edges/grpc/transport/connections.js';
+import { LINK_KEY, Link } from '../../src/edges/grpc/transport/link.js';
 import { readOpening } from '../../src/edges/grpc/transport/opening.js';
 import type { StreamMethod } from '../../src/edges/grpc/transport/stream.js';
 import { WebSockets } from '../../src/edges/grpc/transport/websockets.js';
@@ -212,7 +215,13 @@ export class ScriptedNodes {
       metrics: null,
       methods,
       isFit: () => this.fitness[node] === 'fit',
-      admit: async (_path, _socket, authorization) => Metadata.fromHttp2Headers({ authorization }),
+      async admit(_path, socket, authorization) {
+        const metadata = Metadata.fromHttp2Headers({ authorization });
+        // A script returns no room.
+        const transit = new Transit(systemClock, { ...DEFAULT_TRANSIT_PLAN, receiving: Infinity });
+        metadata.setOpaque(LINK_KEY, new Link(transit, '', socket));
+        return metadata;
+      },
     });
     const injected = new Set<Socket>();
     const listener = createServer({ noDelay: true }, async (socket) => {
