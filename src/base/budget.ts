@@ -6,7 +6,7 @@ const RESERVE = 2;
 
 /**
  * An amount that all calls share. Above it lies a reserve for users that have little, so that no user can lock out the others.
- * Whoever finds room may add any amount, so an amount above the whole budget passes too.
+ * While there is room, a user may add any amount, so an amount above the whole budget passes too.
  */
 export class Budget {
   readonly max: number;

@@ -6,7 +6,6 @@ import { Inflow } from '../../../base/transit/inflow.js';
 import { Outflow } from '../../../base/transit/outflow.js';
 import { readerAt, senderAt } from '../../../base/transit/socket-ends.js';
 import type { Transit } from '../../../base/transit/transit.js';
-import { sentBytes } from '../../../base/wire/sent-bytes.js';
 
 /** Key among the opaque values of a call's metadata. These values are local: no header can set them. */
 export const LINK_KEY = 'link';
@@ -30,9 +29,7 @@ export class Link {
 
   get outflow(): Outflow {
     if (this.#outflow !== null) return this.#outflow;
-    const socket = this.#socket;
-    const movedBytes = (): number | null => (this.stream.writableLength > 0 ? sentBytes(socket) : null);
-    const outflow = new Outflow(this.transit, this.#user, this.#client(readerAt(socket), movedBytes));
+    const outflow = new Outflow(this.transit, this.#user, this.#client(readerAt(this.#socket, this.stream)));
     this.#outflow = outflow;
     if (this.stream.destroyed) outflow.close();
     else this.stream.once('close', () => outflow.close());
@@ -46,13 +43,10 @@ export class Link {
 
   /** `resume`: see `Inflow`. The caller must close the flow. */
   openInflow(resume: () => void, isRead: () => boolean): Inflow {
-    const socket = this.#socket;
-    const movedBytes = (): number | null =>
-      isRead() || this.stream.writableLength > 0 ? socket.bytesRead + sentBytes(socket) : null;
     this.inflow = new Inflow(
       this.transit,
       this.#user,
-      this.#client(senderAt(socket, isRead), movedBytes),
+      this.#client(senderAt(this.#socket, isRead, this.stream)),
       resume,
     );
     return this.inflow;
@@ -63,13 +57,13 @@ export class Link {
     return { name: this.#permission, isWorker: this.#permission === 'work' };
   }
 
-  #client(ofSocket: ClientEnd, movedBytes: ClientEnd['movedBytes']): ClientEnd {
+  #client(ofSocket: ClientEnd): ClientEnd {
     const { stream } = this;
     if (!('close' in stream)) return ofSocket;
     // The end of a stream frees no bytes that its connection has begun to write.
     const cut = (isOnlyCall: boolean): void =>
       isOnlyCall ? stream.close(constants.NGHTTP2_CANCEL) : ofSocket.cut(false);
-    return { ...ofSocket, movedBytes, cut, isShared: true };
+    return { ...ofSocket, cut, isShared: true };
   }
 }
 

@@ -71,8 +71,7 @@ export class Exchange implements AnswerRoom {
     const { response } = this;
     const { socket } = this.request;
     // A pipelined response waits for earlier ones, which may in turn wait for its room.
-    const movedBytes = (): number | null => (response.writableLength > 0 ? sentBytes(socket) : null);
-    const outflow = new Outflow(this.transit, this.user, { ...readerAt(socket), movedBytes });
+    const outflow = new Outflow(this.transit, this.user, readerAt(socket, response));
     const close = (): void => {
       socket.off('close', close);
       outflow.close();
