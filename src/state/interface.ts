@@ -87,6 +87,8 @@ export interface LeaseView
   /** Elapsed µs at which the lease ends for one of these reasons, or by the run timeout; 0: never. */
   readonly dueUs: number;
   readonly cancelRequested: boolean;
+  /** The cancellation that the worker has to act on, with the rest of its grace period. */
+  readonly cancel?: { readonly reason: string; readonly graceMs: number } | undefined;
 }
 
 /** A running snapshot of the state at `index`. Entries can be applied meanwhile. */

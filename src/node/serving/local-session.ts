@@ -113,6 +113,11 @@ export class LocalSession implements WorkerSession {
     this.#needsDelivery = needsDelivery;
     this.#acks.confirm(o.heldTokens);
     this.#acks.add(o.heldTokens, clock.monotonicMs());
+    // A cancellation may have come while the worker had no stream, or may have been lost with the last one.
+    for (const token of o.heldTokens) {
+      const cancel = core.lease(token)?.cancel;
+      if (cancel) o.port.cancelRequested(token, cancel.reason, cancel.graceMs);
+    }
   }
 
   settle(outcomes: readonly SessionOutcome[], credit: number, startNow = false): Promise<OutcomeResult[]> {

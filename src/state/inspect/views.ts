@@ -152,7 +152,9 @@ export function leaseView(state: State, token: number): LeaseView | null {
   const job = findRecord(state, state.tokens.get(token));
   if (job === null) return null;
   const { seq, session, createdUs, startedWall } = job;
-  const endUs = earlier(job.leaseEndUs, job.extras?.cancelDueUs ?? 0);
+  const { cancelDueUs = 0, cancelReason: reason = '' } = job.extras ?? {};
+  const endUs = earlier(job.leaseEndUs, cancelDueUs);
+  const graceMs = Math.max(0, Math.floor((cancelDueUs - state.elapsedUs) / 1000));
   const holder = state.sessions.get(session);
   return {
     seq,
@@ -167,6 +169,7 @@ export function leaseView(state: State, token: number): LeaseView | null {
     endWall: endUs === 0 ? 0 : Math.floor(state.wall + (endUs - state.elapsedUs) / 1000),
     dueUs: job.state === RUNNING ? dueOf(job) : 0,
     cancelRequested: isBeingCancelled(job),
+    cancel: job.isCancelRequested && cancelDueUs !== 0 ? { reason, graceMs } : undefined,
   };
 }
 
