@@ -142,8 +142,8 @@ func testSendOrStart(t *testing.T, p place) {
 	send := func(input, value int, id string) gearmesh.Disposition {
 		return must(fulfil.SendOrStart(t.Context(), p.client, input, "chat", value, id, gearmesh.UniqueKey("ada"))).Disposition
 	}
-	equal(t, []any{send(10, 1, "m1"), <-read}, []any{gearmesh.Created, 11})
-	equal(t, []any{send(20, 2, ""), send(10, 1, "m1")}, []any{gearmesh.Coalesced, gearmesh.SameID})
+	equal(t, []any{ofNew(send(10, 1, "m1")), <-read}, []any{gearmesh.Created, 11})
+	equal(t, []any{send(20, 2, "") != gearmesh.Created, send(10, 1, "m1")}, []any{true, gearmesh.SameID})
 	close(isSent)
 	equal(t, <-read, 22)
 	_, err := fulfil.SendOrStart(t.Context(), p.client, 0, "chat", 3, "")

@@ -64,6 +64,8 @@ type monitor struct {
 	rejected bool
 	// fit and unfit are both false before the first report.
 	fit, unfit bool
+	// expiresAt is the time after which the latest report of a fit node proves nothing.
+	expiresAt time.Time
 	// received is the counter of the connection at the last check.
 	received int64
 	// patience doubles with each move in a row, because the cause of late reports can be the line of the client.
@@ -137,6 +139,7 @@ func (m *monitor) read(reports *stream) {
 			m.rejected = !err.temporary()
 		case report.Fit:
 			m.fit, m.late = true, -report.Interval.AsDuration()
+			m.expiresAt = time.Now().Add(report.Interval.AsDuration() + tick)
 		default:
 			m.fit, m.late = false, max(m.late, unfitLate)
 		}
@@ -147,6 +150,7 @@ func (m *monitor) read(reports *stream) {
 	}
 }
 
+// fitness is for a search, whose connections can outlast the fitness of their nodes.
 func (m *monitor) fitness() fitness {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -155,9 +159,9 @@ func (m *monitor) fitness() fitness {
 		return fitnessNotOffered
 	case m.reports == nil:
 		return fitnessEnded
-	case m.fit:
+	case m.fit && time.Now().Before(m.expiresAt):
 		return fitnessFit
-	case m.unfit:
+	case m.fit || m.unfit:
 		return fitnessUnfit
 	}
 	return fitnessPending

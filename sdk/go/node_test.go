@@ -80,6 +80,14 @@ func TestNode(t *testing.T) {
 	})
 }
 
+// ofNew hides that the client has repeated the submission of a new job, which it does if a busy node is silent for too long.
+func ofNew(d gearmesh.Disposition) gearmesh.Disposition {
+	if d == gearmesh.SameID {
+		return gearmesh.Created
+	}
+	return d
+}
+
 func double(_ context.Context, job *gearmesh.Job[int]) (int, error) { return 2 * job.Input, nil }
 
 func testOptions(t *testing.T, p place) {
@@ -87,7 +95,7 @@ func testOptions(t *testing.T, p place) {
 	ticket := must(send.Submit(ctx, p.client, ada, gearmesh.At(due), gearmesh.Key("acme"), gearmesh.Priority(gearmesh.High),
 		gearmesh.Metadata("a", "é"), gearmesh.Retry(gearmesh.RetryPolicy{InitialBackoff: 2 * time.Hour, Jitter: -1})))
 	job := must(p.client.Job(ctx, ticket.ID))
-	equal(t, []any{ticket.Disposition, job.State, job.DueAt, job.Key, job.Priority, job.Metadata["a"], job.MaxAttempts},
+	equal(t, []any{ofNew(ticket.Disposition), job.State, job.DueAt, job.Key, job.Priority, job.Metadata["a"], job.MaxAttempts},
 		[]any{gearmesh.Created, gearmesh.Scheduled, due, "acme", gearmesh.High, "é", 36})
 
 	_, err := send.Submit(ctx, p.client, ada, gearmesh.ID(ticket.ID))
@@ -226,7 +234,7 @@ func testAtomic(t *testing.T, p place) {
 		equal(t, []bool{err != nil, results[0].Err != nil, results[1].Err != nil}, []bool{true, true, true})
 	}
 	results := must(p.client.SubmitAll(ctx, first, echo.Submission(make([]byte, 150_000))))
-	equal(t, results[0].Disposition, gearmesh.Created)
+	equal(t, ofNew(results[0].Disposition), gearmesh.Created)
 }
 
 // testConcurrent has more waiting callers than a connection has streams.
@@ -297,7 +305,7 @@ func testUnique(t *testing.T, p place) {
 	} {
 		for _, option := range options {
 			first, second := must(count.Submit(t.Context(), p.client, 1, option)), must(count.Submit(t.Context(), p.client, 2, option))
-			equal(t, []any{first.Disposition, second.Disposition, second.ID}, []any{gearmesh.Created, want, first.ID})
+			equal(t, []any{ofNew(first.Disposition), second.Disposition, second.ID}, []any{gearmesh.Created, want, first.ID})
 		}
 	}
 }

@@ -55,6 +55,8 @@ export class Monitor {
   #patience = { ms: PATIENCE_MS, until: 0 };
   readonly #idlePatienceMs = IDLE_MS_MAX * (1 - Math.random() / 2);
   #fitness: Fitness = 'pending';
+  /** Time by `performance.now()` after which the latest report proves nothing. */
+  #expiresAt = 0;
   #liveBytes = 0;
   readonly #host: MonitorHost;
   readonly #calls = new Map<Call, Waiting>();
@@ -70,8 +72,9 @@ export class Monitor {
     this.#host = host;
   }
 
+  /** For a search, whose connections can outlast the fitness of their nodes. */
   get fitness(): Fitness {
-    return this.#fitness;
+    return this.#fitness === 'fit' && performance.now() > this.#expiresAt ? 'unfit' : this.#fitness;
   }
 
   /** True if the node is fit, and its next report is not overdue. */
@@ -126,7 +129,9 @@ export class Monitor {
     reports.on('data', ({ fit, interval }: WatchFitnessResponse) => {
       if (this.#reports !== reports) return;
       this.#fitness = fit ? 'fit' : 'unfit';
-      this.#lateMs = fit ? -(fromDuration(interval) ?? 0) : Math.max(this.#lateMs, UNFIT_MS);
+      const intervalMs = fromDuration(interval) ?? 0;
+      this.#lateMs = fit ? -intervalMs : Math.max(this.#lateMs, UNFIT_MS);
+      this.#expiresAt = performance.now() + intervalMs + TICK_MS;
     });
     reports.on('error', () => {}); // the 'status' event always follows, with the same error
     reports.on('status', ({ code }) => {

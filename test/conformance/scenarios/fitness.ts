@@ -34,6 +34,26 @@ export const FITNESS: Record<string, Scenario> = {
     });
   },
 
+  async 'expired-report'(scene) {
+    const working = await Working.start(scene, { reportsFitness: true });
+    const { nodes, stream } = working;
+    await working.job();
+    const other = 1 - stream.node;
+    await scene.until('a search', () => nodes.fitnessStreams.some(({ node }) => node === other));
+    await scene.rule(async () => {
+      for (const [node, fitness, ms] of [
+        [stream.node, 'fit', 200],
+        [other, 'fit', 150],
+        [other, 'silent', 300],
+        [stream.node, 'silent', 2_000],
+      ] as const) {
+        nodes.fitness[node] = fitness;
+        await scene.observe(ms);
+      }
+      expect(nodes.streams).toHaveLength(1);
+    });
+  },
+
   async 'idle-worker'(scene) {
     const w = await Working.start(scene, { count: 5, reportsFitness: true });
     const { nodes, stream } = w;

@@ -122,9 +122,10 @@ export const PAYLOADS: Record<string, Scenario> = {
         // On a busy machine, an upload can look like one on a slow line.
         let uploads = 0;
         for (let left = 10; left > 0 && messages === 0; left--) uploads = await submit();
-        expect({ messages, uploads }, obstacle).toEqual({
+        // An SDK uploads once more if a busy node is late with the answer to its submission.
+        expect({ messages, isUploaded: uploads > 0 }, obstacle).toEqual({
           messages: 1,
-          uploads: obstacle === 'none' ? 0 : 1,
+          isUploaded: obstacle !== 'none',
         });
       }
       expect(await scene.jobs()).toHaveLength(submitted);

@@ -95,6 +95,7 @@ export const GO_BUGS: Record<string, Edit[]> = {
   'killed-nodes': [edit('pool.go', 'p.current = n.next', '')],
   'unfit-node': [edit('monitor.go', 'max(m.late, unfitLate)', '-time.Hour')],
   'no-fit-node': [edit('monitor.go', 'm.late = false,', 'm.late = true,')],
+  'expired-report': [edit('monitor.go', ' && time.Now().Before(m.expiresAt)', '')],
   'one-address': [edit('search.go', 'return g.from', 'return nil')],
   'stalled-call': [edit('pool.go', 'c.monitor.add(r.stream, r)', '')],
   'paused-node': [

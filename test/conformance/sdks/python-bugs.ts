@@ -107,6 +107,7 @@ export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
   'killed-nodes': [session('frame.hello.resume.held_tokens.extend([lease.token for lease in held])', 'pass')],
   'unfit-node': [monitor('if report.fit:', 'if True:')],
   'no-fit-node': [monitor('"fit" if report.fit else "unfit"', '"fit"')],
+  'expired-report': [search(' and now <= one.link.expires_at', '')],
   'one-address': [search('if self.has_balanced_try', 'if False')],
   'stalled-call': [transport('if link.tick()', 'if track == "work" and link.tick()')],
   'paused-node': [

@@ -138,6 +138,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   'killed-nodes': [inWorker('worker', 'held.push(running.leaseToken);')],
   'unfit-node': [inClient('connection/monitor', 'this.#lateMs = fit ?', 'this.#lateMs = true ?')],
   'no-fit-node': [inClient('connection/monitor', "fit ? 'fit' : 'unfit'", "'fit'")],
+  'expired-report': [inClient('connection/monitor', 'performance.now() > this.#expiresAt', 'false')],
   'one-address': [inClient('connection/search', 'this.#tried.length < tries', 'false')],
   'stalled-call': [inClient('payloads/upload', 'monitor?.add(this.#stream);')],
   'paused-node': [

@@ -57,6 +57,8 @@ class Link:
         #: Index of the endpoint with a fit node, once the channel was given up for it.
         self.successor: int | None = None
         self.fitness: Fitness = "pending"
+        #: Time by `time.monotonic` after which the latest report proves nothing.
+        self.expires_at = 0.0
         self.has_answered = False
         self._idle_patience = _IDLE_PATIENCE_MAX * chance.uniform(0.5, 1)
         self._patience: float = _PATIENCE
@@ -159,6 +161,7 @@ class Link:
             for body in reports:
                 report = WatchFitnessResponse.FromString(body)
                 self.has_answered = True
+                self.expires_at = time.monotonic() + to_seconds(report.interval) + TICK_SECONDS
                 self.fitness = "fit" if report.fit else "unfit"
                 if report.fit:
                     self._late = -to_seconds(report.interval) / TICK_SECONDS

@@ -97,7 +97,8 @@ class Search:
         now = time.monotonic()
         for one in self._open:
             at, fitness = one.link.index, one.link.fitness
-            is_good = fitness == "fit" or (fitness == "not-offered" and goal.is_decided)
+            is_fit = fitness == "fit" and now <= one.link.expires_at
+            is_good = is_fit or (fitness == "not-offered" and goal.is_decided)
             is_permitted = at != index or self._endpoints == 1 or at in goal.proposed
             one.fit_since = (
                 min(now, one.fit_since) if is_good and is_permitted and one.closes_at else math.inf
