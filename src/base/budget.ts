@@ -16,6 +16,7 @@ export class Budget {
   readonly #queues = new Map<string, Set<() => void>>();
   #used = 0;
   #waiting = 0;
+  #turns = 0;
 
   /** @param favoured users that keep their part of the reserve even when the others have used it up */
   constructor(max: number, favoured: readonly string[] = []) {
@@ -49,8 +50,11 @@ export class Budget {
     return () => this.#leave(user, onTurn);
   }
 
-  /** Gives turns while there is room, each to the first waiter of the user that has least. */
-  grant(): void {
+  /**
+   * Gives turns while there is room, each to the first waiter of the user that has least. With `fromBothEnds`, every other turn goes to
+   * the last waiter instead.
+   */
+  grant(fromBothEnds = false): void {
     // A waiter that adds nothing and waits again must not keep this loop running.
     for (let left = this.#waiting; left > 0; left--) {
       let next: string | null = null;
@@ -59,7 +63,8 @@ export class Budget {
         if (hasLess && this.#isLeft(user)) next = user;
       }
       if (next === null) return;
-      const [onTurn] = this.#queues.get(next)!;
+      const queue = this.#queues.get(next)!;
+      const [onTurn] = fromBothEnds && this.#turns++ % 2 === 0 ? [...queue].slice(-1) : queue;
       this.#leave(next, onTurn!);
       onTurn!();
     }

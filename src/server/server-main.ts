@@ -12,6 +12,7 @@ import { disableFastApiCalls } from './fast-calls.js';
 import { safeToStop } from './kubernetes/safe-stop.js';
 import { StatefulSet } from './kubernetes/stateful-set.js';
 import { StopTurns } from './kubernetes/stop-turns.js';
+import { collectBuffersAtLimit } from './memory/buffer-collector.js';
 import { ProcessMemory } from './memory/memory-gauge.js';
 import type { ServerMemory } from './memory/server-memory.js';
 import { aborted, type ProcessContext } from './process-context.js';
@@ -37,7 +38,10 @@ export async function runServer(memory: ServerMemory, context: ProcessContext): 
     systemClock,
   );
   paceCollector(memory.plan?.slackBytes, () => gauge.collected());
-  if (memory.plan !== null) log.info('process.memory', divisionOf(memory, context));
+  if (memory.plan !== null) {
+    collectBuffersAtLimit(memory.limitBytes, memory.plan.slackBytes);
+    log.info('process.memory', divisionOf(memory, context));
+  }
   for (const warning of config.warnings) log.warn('config.warning', {}, warning);
   // The default listener of Node.js would write warnings as plain text between the log lines.
   process.removeAllListeners('warning');

@@ -12,6 +12,8 @@ export interface TransitPlan {
   readonly windows: number;
   /** The first bytes of single gRPC calls that wait for their turn. */
   readonly waitingCalls: number;
+  /** What connections with TLS keep for large writes. */
+  readonly tlsBuffers: number;
   /** The newest data chunks of running jobs, for clients that begin to follow them. */
   readonly replay: number;
 }
@@ -28,6 +30,7 @@ export function planTransit(limitBytes: number, pendingBytesMax = 64 * MIB): Tra
     slow: Math.floor((limitBytes - 256 * MIB) / 6),
     windows: Math.min(part(24), 64 * MIB),
     waitingCalls: part(6),
+    tlsBuffers: Math.floor((limitBytes - 256 * MIB) / 16),
     replay: part(24),
   };
 }

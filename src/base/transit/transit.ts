@@ -2,6 +2,7 @@ import { Budget } from '../budget.js';
 import type { Clock } from '../time/clock.js';
 import { DIRECTIONS, type Direction, type Holder, type Shares, SMALL_USERS } from './holder.js';
 import { DEFAULT_TRANSIT_PLAN, type TransitPlan } from './plan.js';
+import { TlsWrites } from './tls-writes.js';
 
 /** Interval at which the holders are examined while a share is full, milliseconds. */
 const CHECK_MS = 100;
@@ -43,9 +44,11 @@ export class Transit implements Shares {
   readonly slow: Budget;
   readonly windows: Budget;
   readonly waitingCalls: Budget;
+  readonly tlsWrites: TlsWrites;
   cuts = 0;
   #cutMs = -Infinity;
   readonly #times = { receiving: { totalMs: 0, presentMs: 0 }, sending: { totalMs: 0, presentMs: 0 } };
+  readonly #tlsBuffers: Budget;
   readonly #clock: Clock;
   readonly #onCut: (holder: Holder) => void;
   /** The holders that have bytes in a share. */
@@ -64,11 +67,20 @@ export class Transit implements Shares {
     this.slow = new Budget(plan.slow);
     this.windows = new Budget(plan.windows);
     this.waitingCalls = new Budget(plan.waitingCalls);
+    this.#tlsBuffers = new Budget(plan.tlsBuffers);
+    this.tlsWrites = new TlsWrites(this.#tlsBuffers);
   }
 
   read(): TransitReading {
     const { receiving, sending, slow, windows, waitingCalls } = this;
-    const shares = Object.entries({ receiving, sending, slow, windows, 'waiting-calls': waitingCalls });
+    const shares = Object.entries({
+      receiving,
+      sending,
+      slow,
+      windows,
+      'waiting-calls': waitingCalls,
+      'tls-buffers': this.#tlsBuffers,
+    });
     return {
       shares: shares.map(([name, { used, max }]) => ({ name, usedBytes: used, maxBytes: max })),
       queues: DIRECTIONS.map((name) => ({ name, waiting: this[name].waiting, ...this.#times[name] })),
@@ -118,8 +130,9 @@ export class Transit implements Shares {
 
   readonly #grant = (): void => {
     this.#isGrantDue = false;
-    this.receiving.grant();
-    this.sending.grant();
+    // A queue of clients that stall in their turn moves slowly, and must not hold up all who come later.
+    const hasStalled = this.#clock.monotonicMs() - this.#cutMs < 2 * STALL_MS;
+    for (const direction of DIRECTIONS) this[direction].grant(hasStalled);
   };
 
   #isFull(share: Budget): boolean {

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 /** A paused stream of Node.js still reads ahead, which adds up with thousands of them. There is no public API to change that later. */
 
 interface ReadHandle {
-  reading: boolean;
+  readonly reading: boolean;
   readStart(): void;
   readStop(): void;
 }
@@ -20,11 +20,9 @@ export function setReadAhead(stream: NodeJS.ReadableStream, amount: number): num
 export function stopReads(socket: Socket): () => void {
   const handle = Reflect.get(socket, '_handle') as ReadHandle | null;
   if (handle?.reading !== true) return () => {};
-  handle.reading = false;
+  // `reading` stays true, because the socket would otherwise start again to fill its buffer.
   handle.readStop();
   return () => {
-    if (socket.destroyed || handle.reading) return;
-    handle.reading = true;
-    handle.readStart();
+    if (!socket.destroyed && handle.reading) handle.readStart();
   };
 }

@@ -64,12 +64,14 @@ export class OutQueue {
    * it never sees a second packet in the same record.
    */
   #separatesPackets: boolean;
+  readonly #writev: Socket['_writev'];
   #isEnded = false;
 
   constructor(socket: Socket, options: OutQueueOptions) {
     this.#socket = socket;
     this.#options = options;
     this.#separatesPackets = socket instanceof TLSSocket;
+    this.#writev = socket._writev;
     // A stream without `_writev` does not join its buffered writes.
     if (this.#separatesPackets) socket._writev = undefined;
   }
@@ -78,7 +80,7 @@ export class OutQueue {
   joinPackets(): void {
     if (!this.#separatesPackets) return;
     this.#separatesPackets = false;
-    this.#socket._writev = TLSSocket.prototype._writev;
+    this.#socket._writev = this.#writev;
   }
 
   send(out: Outgoing): void {

@@ -26,8 +26,13 @@ export class PacketRoom {
 
   constructor(transit: Transit, socket: Socket) {
     this.#socket = socket;
+    transit.tlsWrites.divide(socket);
     this.outflow = new Outflow(transit, CLIENTS, readerAt(socket));
     this.#inflow = new Inflow(transit, CLIENTS, senderAt(socket), () => this.#onTurn());
+  }
+
+  get isWaiting(): boolean {
+    return this.#inflow.isWaiting;
   }
 
   becomeWorker(): void {

@@ -162,7 +162,9 @@ class NodeHttpServer implements HttpServer {
     this.#server.on('checkContinue', (request, response) => this.#receive(request, response));
     if (options.dashboard) this.#addDashboard(options.dashboard);
     this.#server.maxConnections = limits.connectionsMax;
+    const transit = options.transit ?? new Transit(options.clock);
     this.#server.on('connection', (socket) => {
+      transit.tlsWrites.divide(socket);
       // A body that waits for room then keeps one read in memory instead of two.
       setReadAhead(socket, FREE_BYTES);
       socket.once('close', () => this.#idle.delete(socket));
@@ -176,7 +178,7 @@ class NodeHttpServer implements HttpServer {
     this.#plainApi = new PlainApi({
       diverts: () => options.api.sickness !== '' || options.api.phase === 'draining',
       access: this.#access,
-      transit: options.transit ?? new Transit(options.clock),
+      transit,
       clock: options.clock,
       log: options.log,
       metrics: options.metrics,

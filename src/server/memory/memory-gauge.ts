@@ -95,7 +95,8 @@ export class ProcessMemory implements MemoryGauge {
     // Connections make payloads move to disk, but reject no work: their cost is only an estimate.
     const connectionShare = (2 * connections * CONNECTION_BYTES) / this.#totalBudgetBytes;
     const pressure = (totalShare + connectionShare - YIELD_FROM) / (YIELD_TO - YIELD_FROM);
-    this.#bodyShare = Math.max(BODY_SHARE_MIN, Math.min(1, 1 - pressure));
+    const leastShare = BODY_SHARE_MIN * Math.max(1 / 4, 1 - connectionShare);
+    this.#bodyShare = Math.max(leastShare, Math.min(1, 1 - pressure));
     if (share >= MEMORY_CROWDED_SHARE) this.#collectSoon();
     return {
       share,

@@ -5,6 +5,7 @@ import {
   GetJobRequest,
   JobServiceService as Jobs,
   ListJobsRequest,
+  RunJobRequest,
   SubmitFrame,
   SubmitJobRequest,
   WatchJobRequest,
@@ -177,16 +178,14 @@ export const ANSWER_CELLS: readonly Cell[] = [
     answersOf: ['GRAB_JOB', 'GRAB_JOB_UNIQ', 'GRAB_JOB_ALL'],
     async prepare(stage) {
       await stage.submit(stage.clients * stage.rounds, DOCUMENT);
-      // A worker that gets NO_JOB asks again.
-      const grab = {
-        via: 'gearman',
-        parts: [gearman('CAN_DO', BIG), ...times(stage.rounds, () => gearman('GRAB_JOB'))],
-      } as const;
-      return {
-        requests: () => [grab],
-        answerBytes: 1,
-        isDone: async () => (await stage.client.queues.get(BIG)).totals.started > 0,
-      };
+      const grab = gearman('GRAB_JOB');
+      const parts = [gearman('CAN_DO', BIG), ...times(stage.rounds, () => grab)];
+      return all({ via: 'gearman', parts }, 1, {
+        // A worker that gets NO_JOB asks again.
+        poll: { via: 'gearman', parts: [grab] },
+        isDone: async () =>
+          (await stage.client.queues.get(BIG)).totals.started === stage.clients * stage.rounds,
+      });
     },
   },
   {
@@ -248,12 +247,20 @@ export const ANSWER_CELLS: readonly Cell[] = [
   },
   {
     name: 'one result for all',
-    answersOf: ['WatchJob', 'RunJob'],
+    answersOf: ['WatchJob'],
     async prepare(stage) {
       const leases = await stage.running(1);
       const request = rpc(Jobs.watchJob, WatchJobRequest.fromPartial({ jobId: leases[0]!.jobId }));
       return all(request, SIZE, { trigger: () => stage.complete(leases, DOCUMENT) });
     },
+  },
+  {
+    name: 'results of RunJob',
+    answersOf: ['RunJob'],
+    prepare: (stage) =>
+      all(rpc(Jobs.runJob, RunJobRequest.fromPartial({ job: { function: BIG } })), SIZE, {
+        trigger: async () => stage.complete(await stage.lease(stage.clients), DOCUMENT),
+      }),
   },
   {
     name: 'chunks on WatchJob',

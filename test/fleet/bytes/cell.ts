@@ -11,6 +11,8 @@ export interface Scene {
   trigger?(): Promise<unknown>;
   /** Is called until the fast clients have had their effect. It replaces the wait for their answers. */
   isDone?(): Promise<boolean>;
+  /** A fast client repeats this request until `isDone`. */
+  readonly poll?: Request;
   /** True if the node rightly rejects requests. */
   readonly mayFail?: boolean;
 }

@@ -66,7 +66,7 @@ function streams(via: 'grpc' | 'websocket'): Cell[] {
   const hello = Workers.work.requestSerialize(WorkFrame.fromPartial({ hello: HELLO }));
   return [
     {
-      name: `SubmitStream (${via})`,
+      name: `submissions on SubmitStream (${via})`,
       prepare(stage) {
         const parts = times(2 * stage.rounds, () => frame);
         return submitting(

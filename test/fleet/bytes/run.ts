@@ -63,7 +63,8 @@ async function runCell(cell: Cell, stall: Stall, { clients, server }: BytesOptio
   const sampler = setInterval(() => {
     if (!stage.node.running) return fail('the node has exited');
     peakBytes = Math.max(peakBytes, anonymousBytes(stage.node));
-    if (peakBytes > LIMIT_BYTES) fail('the node has passed its memory limit');
+    if (peakBytes > LIMIT_BYTES) problems.add('the node has passed its memory limit');
+    if (peakBytes > 2 * LIMIT_BYTES) ended.abort();
   }, SAMPLE_MS);
   const cellMs = CELL_MS + clients * CLIENT_MS;
   const timeout = setTimeout(() => fail(`the cell has not ended within ${cellMs} ms`), cellMs);
@@ -91,7 +92,13 @@ async function runCell(cell: Cell, stall: Stall, { clients, server }: BytesOptio
       scene.trigger && sleep(500 + clients).then(scene.trigger),
     ]);
     if (stall !== null) await sleep(STALL_MS + 1_000);
-    else if (scene.isDone) await until(cellMs, () => isOver || scene.isDone!());
+    else if (scene.isDone) {
+      const { poll, isDone } = scene;
+      await until(cellMs, async () => {
+        if (poll) await Promise.all(wires.map((wire) => act(wire, [poll], scene, null)));
+        return isOver || isDone();
+      });
+    }
     // Stalled clients must not keep their room from others.
     await stage.client.run('small', DOCUMENT).result;
     const wanted = Math.floor((performance.now() - loadFromMs) / SMALL_JOB_MS);
@@ -107,7 +114,7 @@ async function runCell(cell: Cell, stall: Stall, { clients, server }: BytesOptio
   if (stall === null && Number(cuts) > 0) problems.add(`${cuts} fast clients were disconnected`);
   for (const wire of wires) wire?.close();
   const isEmpty = async (): Promise<boolean> =>
-    !/^gearmesh_transit_(bytes|waiting)\{.*\} [^0]/m.test(await stage.node.text('/metrics'));
+    !/^gearmesh_transit_(bytes|waiting)\{(?!.*tls-buffers).*\} [^0]/m.test(await stage.node.text('/metrics'));
   if (problems.size === 0)
     await until(CELL_MS, isEmpty).catch(() =>
       problems.add('room was not returned after the clients had left'),

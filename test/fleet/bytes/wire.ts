@@ -26,6 +26,8 @@ export interface Target {
   readonly token: string;
 }
 
+const PONG = Buffer.from([0x8a, 0x80, 0, 0, 0, 0]);
+
 /** One request and its answer so far. */
 export class Exchange {
   receivedBytes = 0;
@@ -62,6 +64,7 @@ export class WireClient {
   readonly #token: string;
   #session: ClientHttp2Session | null = null;
   #latest: Exchange | null = null;
+  #isStalled = false;
 
   private constructor(socket: TLSSocket, token: string) {
     this.#socket = socket;
@@ -95,6 +98,9 @@ export class WireClient {
         `GET ${request.path} HTTP/1.1\r\nHost: ${address}\r\n${upgrade}\r\n${STREAM_HEADER}: 1\r\nAuthorization: Bearer ${target.token}\r\n\r\n`,
       );
       await once(socket, 'data');
+      // The node closes a WebSocket that answers no ping.
+      const pongs = setInterval(() => client.#isStalled || socket.write(PONG), 5_000);
+      socket.once('close', () => clearInterval(pongs));
     }
     return client;
   }
@@ -102,6 +108,7 @@ export class WireClient {
   send(request: Request, stall: Stall): Exchange {
     const exchange = new Exchange();
     const socket = this.#socket;
+    this.#isStalled = stall === 'sending';
     const last = request.parts.length - 1;
     const shortened = (part: Buffer, i: number): Buffer =>
       stall === 'sending' && i === last ? part.subarray(0, -1) : part;

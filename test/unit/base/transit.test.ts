@@ -113,6 +113,15 @@ describe.each(['receiving', 'sending'] as const)('%s', (direction) => {
     },
   );
 
+  it('rule: transit - a client does not wait for all stalled ones before it', async () => {
+    const { client, run } = start();
+    const stalled = Array.from({ length: 200 }, () => client(direction, [MB / 2], 0));
+    const late = client(direction, [MB / 2], 10_000);
+    await run(3 * STALL_MS);
+    expect(late.done).toBe(1);
+    expect(stalled.filter(({ isCut }) => isCut).length).toBeLessThan(50);
+  });
+
   it('rule: transit - a stalled client is disconnected only when its room is needed', async () => {
     const { transit, client, run } = start();
     const few = Array.from({ length: 5 }, () => client(direction, [MB / 2], 0));

@@ -31,6 +31,7 @@ export class Link {
     if (this.#outflow !== null) return this.#outflow;
     const outflow = new Outflow(this.transit, this.#user, this.#client(readerAt(this.#socket, this.stream)));
     this.#outflow = outflow;
+    this.transit.tlsWrites.divide(this.#socket, this.stream);
     if (this.stream.destroyed) outflow.close();
     else this.stream.once('close', () => outflow.close());
     return outflow;
