@@ -210,6 +210,10 @@ class GuardedSession implements WorkerSession, SessionPort, Activity {
     if (this.#error === null) this.#port.redirect(endpoints, reason);
   }
 
+  get isHeld(): boolean | undefined {
+    return this.#port.isHeld;
+  }
+
   get activity(): number | undefined {
     return this.#port.activity;
   }

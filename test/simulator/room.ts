@@ -17,6 +17,10 @@ export class SimRoom implements AnswerRoom {
     this.#waitMs = waitMs;
   }
 
+  get isWaiting(): boolean {
+    return this.#state === 'waiting';
+  }
+
   readonly take: NonNullable<SessionPort['reserve']> = (_bytes, retry) => {
     if (this.#state === 'waiting') return false;
     const waitMs = this.#state === 'turn' ? 0 : this.#waitMs();

@@ -3,6 +3,7 @@ import { nextTurn, type Timer } from '../../base/time/clock.js';
 import { FREE_BYTES } from '../../base/transit/holder.js';
 import type { Outflow } from '../../base/transit/outflow.js';
 import { sentBytes } from '../../base/wire/sent-bytes.js';
+import { DEFAULT_API_LIMITS } from '../api/limits.js';
 import { errorOf, textRequest } from './admin.js';
 import { type Answer, Answers } from './answers.js';
 import { ConnectionAccess } from './connection-access.js';
@@ -28,9 +29,6 @@ import { Submitter, type SubmitterPort } from './submitter.js';
 import { Upload } from './upload.js';
 import { GearmanWorker } from './worker.js';
 import type { WorkerPort } from './worker-port.js';
-
-/** Room for the answer to a text command that lists jobs, queues or workers. */
-const LIST_BYTES = 1 << 20;
 
 /** Events of a connection for the listener. */
 export interface ConnectionEvents {
@@ -64,7 +62,7 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
   #check: Promise<unknown> | null = null;
   #slowTimer: Timer | null = null;
   #unauthenticatedTimer: Timer | null = null;
-  /** True once a refused request ends the connection. The decoder then stays paused. */
+  /** True once the connection waits for its end, for example after a refused request. The decoder then stays paused. */
   #isRejected = false;
   #isEnded = false;
 
@@ -109,6 +107,10 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
 
   get isWorker(): boolean {
     return this.#worker !== null;
+  }
+
+  get isHeld(): boolean {
+    return this.#room.isWaiting;
   }
 
   get worker(): GearmanWorker {
@@ -245,7 +247,7 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
   close(reason: string): void {
     if (this.#isEnded) return;
     this.deps.log.info('gearman.closed', { connection: this.number, why: reason });
-    this.#finish();
+    this.#finishAfterResults();
   }
 
   /** Sends the error at once and closes the connection. Pending answers are not sent. */
@@ -332,7 +334,7 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
     const request = textRequest(line);
     const check = this.#access.check(request.rule);
     const error = check === null ? null : await check.then(() => null, wireError);
-    if (error === null && request.isList) await this.flow.reserve(LIST_BYTES);
+    if (error === null && request.isList) await this.flow.reserve(DEFAULT_API_LIMITS.pageBytes);
     if (error === null) answer(this.#countedLine(await request.answer(this.deps, this)));
     else if (error.code === 'UNAUTHENTICATED') this.#endWith(error);
     else answer(this.#countedLine(errorLine(error.code, error.text)));
@@ -434,7 +436,18 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
       this.#finish();
       return;
     }
-    this.answers.whenFirst(() => this.#finish());
+    this.answers.whenFirst(() => this.#finishAfterResults());
+  }
+
+  /** A client cannot ask for a result again, so the results of ended jobs that still wait for room are sent first. */
+  #finishAfterResults(): void {
+    if (this.#submitter?.afterResults(() => this.#finish()) !== true) {
+      this.#finish();
+      return;
+    }
+    this.#isRejected = true;
+    this.#decoder.pause();
+    this.updateReading();
   }
 
   /** Releases jobs and watches at once. Closes the socket `delayMs` after the pending packets were passed to it. */

@@ -89,6 +89,9 @@ export class LazySession {
         if (this.#port === current) port.assigned(jobs);
       },
       reserve: (bytes, retry) => this.#port !== current || (port.reserve?.(bytes, retry) ?? true),
+      get isHeld() {
+        return port.isHeld;
+      },
       leasesLost: (lost) => {
         if (this.#port === current) port.leasesLost(lost);
       },

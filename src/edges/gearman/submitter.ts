@@ -33,7 +33,9 @@ export class Submitter {
   readonly #deps: Deps;
   readonly #port: SubmitterPort;
   readonly #submissions = new PendingSubmissions();
-  readonly #watches = new Set<{ close(): void }>();
+  readonly #watches = new Set<{ hasEnded(): boolean; close(): void }>();
+  /** See `afterResults`. */
+  #onResultsSent: (() => void) | null = null;
   #isEnded = false;
 
   constructor(deps: Deps, port: SubmitterPort) {
@@ -50,6 +52,13 @@ export class Submitter {
   end(): void {
     this.#isEnded = true;
     for (const watch of [...this.#watches]) watch.close();
+  }
+
+  /** Returns false if no result of an ended job waits for room. Otherwise calls `done` when all are sent. */
+  afterResults(done: () => void): boolean {
+    const waits = [...this.#watches].some((watch) => watch.hasEnded());
+    this.#onResultsSent = waits ? done : null;
+    return waits;
   }
 
   submit(kind: SubmitKind, body: Buffer): void {
@@ -148,6 +157,7 @@ export class Submitter {
     let closeWatch = (): void => {};
     let isClosed = false;
     const watch = {
+      hasEnded: (): boolean => paced.hasEnded,
       close: (): void => {
         if (isClosed) return;
         isClosed = true;
@@ -155,6 +165,8 @@ export class Submitter {
         api.stopWaiting(seq);
         closeWatch();
         paced.close();
+        const done = this.#onResultsSent;
+        if (done !== null && !this.#isEnded && !this.afterResults(done)) done();
       },
     };
     this.#watches.add(watch);

@@ -7,6 +7,8 @@ export interface WorkerPort {
   readonly clientId: string;
   readonly address: string;
   readonly flow: Outflow;
+  /** See `SessionPort.isHeld`. */
+  readonly isHeld: boolean;
   send(out: Outgoing): void;
   error(error: WireError): void;
   /** Closes the connection. The worker must connect to another node, or again to this one. */

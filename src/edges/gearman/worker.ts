@@ -264,6 +264,10 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver, WakeableWo
 
   // Events of the node.
 
+  get isHeld(): boolean {
+    return this.#port.isHeld;
+  }
+
   reserve(bytes: number, retry: () => void): boolean {
     const { flow } = this.#port;
     return !flow.isClosed && flow.take(bytes, retry);

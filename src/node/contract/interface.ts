@@ -349,6 +349,8 @@ export interface SessionPort {
   mayUseLease?(token: number): boolean;
   /** A number that changes with each sign of life of the worker, such as an arriving byte. */
   readonly activity?: number | undefined;
+  /** True while the messages of the worker wait for room. An outcome may be among them. */
+  readonly isHeld?: boolean | undefined;
 }
 
 export interface Assignment {

@@ -436,6 +436,7 @@ export class LocalSession implements WorkerSession {
   checkAcknowledgements(passedMs: number): void {
     const { core } = this.#parts;
     const held = (): readonly number[] => core.heldTokens(this.id);
+    if (this.port.isHeld) this.#parts.undelivered.keep(held());
     const tokens = this.#ackWatch.check(passedMs, core.settings.ackTimeoutMs, this.port.activity ?? 0, held);
     if (tokens.length === 0) return;
     this.#release(this.#queue.takeWaiting());

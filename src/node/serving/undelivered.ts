@@ -11,6 +11,8 @@ const CHECK_MS = 50;
 /** Interval between two postponements of a lease, and the time that each adds. The difference covers a slow commit. */
 const RENEW_MS = 500;
 const LEAD_MS = 1_500;
+/** A time limit that is further away needs no postponement for an outcome. The margin covers clocks that differ. */
+const SOON_MS = 5_000;
 const TOKENS_MAX = 256;
 
 interface Wait {
@@ -25,13 +27,15 @@ export function undeliveredReason({ level }: Core): string {
   return level < SINCE.releaseInPlace ? UNSTARTED_REASON : IN_PLACE_REASON;
 }
 
-/** Keeps run timeouts and leases from passing while their jobs wait in this node for room. */
+/** Keeps run timeouts and leases from passing while their jobs or outcomes wait in this node for room. */
 export class Undelivered {
   readonly #core: Core;
   readonly #clock: Clock;
   readonly #proposals: ProposalQueue;
   /** The key is the lease token. Jobs without a time limit are left out. */
   readonly #waits = new Map<number, Wait>();
+  /** Tokens of `keep` that need no further postponement yet. */
+  readonly #kept = new Set<number>();
   #isCheckDue = false;
 
   constructor(core: Core, clock: Clock, proposals: ProposalQueue) {
@@ -54,6 +58,18 @@ export class Undelivered {
     return wait === undefined || wait.dueMs === 0 ? null : wait.runTimeoutMs;
   }
 
+  /** For a worker whose messages wait: keeps the time limits of its leases from passing. Must be called a few times per second. */
+  keep(tokens: readonly number[]): void {
+    const core = this.#core;
+    if (core.level < SINCE.postponedLeases) return;
+    // The time of the state stands still between two entries.
+    const soonUs = core.elapsedUs + (Math.max(0, this.#clock.wallMs() - core.wall) + SOON_MS) * 1_000;
+    const isDue = (token: number): boolean => (core.lease(token)?.dueUs || Infinity) < soonUs;
+    const due = tokens.filter((token) => !this.#kept.has(token) && isDue(token));
+    for (const token of due) this.#kept.add(token);
+    this.#propose(due, true, (token) => this.#clock.setTimer(RENEW_MS / 2, () => this.#kept.delete(token)));
+  }
+
   #checkSoon(): void {
     if (this.#isCheckDue || this.#waits.size === 0) return;
     this.#isCheckDue = true;
@@ -72,13 +88,20 @@ export class Undelivered {
       wait.dueMs = Infinity;
       due.push(token);
     }
+    this.#propose(due, false, (token) => {
+      const wait = this.#waits.get(token);
+      if (wait) wait.dueMs = nowMs + RENEW_MS;
+    });
+  }
+
+  /** The next postponement of a lease waits for `done`, so that they do not pile up while there is no leader. */
+  #propose(due: number[], isDelivered: boolean, done: (token: number) => void): void {
     while (due.length > 0) {
       const tokens = due.splice(0, TOKENS_MAX);
+      const command = postponeLeases({ leadMs: LEAD_MS, isDelivered, tokens });
       const options = { repeatable: true, hasCaller: false, isAlwaysAccepted: true } as const;
-      // The next one waits for this one, so that they do not pile up while there is no leader.
-      void proposeCommand(this.#proposals, postponeLeases({ leadMs: LEAD_MS, tokens }), options).then(() => {
-        for (const wait of tokens.map((token) => this.#waits.get(token)))
-          if (wait) wait.dueMs = nowMs + RENEW_MS;
+      void proposeCommand(this.#proposals, command, options).then(() => {
+        for (const token of tokens) done(token);
       });
     }
   }

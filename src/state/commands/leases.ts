@@ -1,4 +1,4 @@
-import { count, f64, list, type ReadOf, text } from '../encoding/format.js';
+import { bool, count, f64, list, type ReadOf, text } from '../encoding/format.js';
 import { record } from '../encoding/record-format.js';
 import { FUNCTION_SPECS } from '../encoding/shared-formats.js';
 import { loseUnacknowledged, returnUnstarted, revokeLease } from '../jobs/attempts.js';
@@ -176,15 +176,15 @@ export const leaseExtend = declare({
 
 /**
  * For jobs that wait at a node for their delivery: their whole run timeout, and the lease of a long poll, remain `leadMs` from now.
- * Tokens of leases that have ended meanwhile are ignored.
+ * `isDelivered`: their outcomes may wait instead, so the time limits only do not pass before then. Tokens of leases that have ended meanwhile are ignored.
  */
 export const postponeLeases = declare({
   number: 106,
   level: SINCE.postponedLeases,
-  fields: record({ leadMs: count }, TOKENS),
+  fields: record({ leadMs: count, isDelivered: bool }, TOKENS),
   answers: 0,
-  apply(state, { leadMs, tokens }) {
-    const after = (ms: number): number => state.elapsedUs + (leadMs + ms) * 1000;
+  apply(state, { leadMs, isDelivered, tokens }) {
+    const after = (ms: number): number => state.elapsedUs + (leadMs + (isDelivered ? 0 : ms)) * 1000;
     for (const token of tokens) {
       const job = findRecord(state, state.tokens.get(token));
       if (job === null || job.isReserved) continue;

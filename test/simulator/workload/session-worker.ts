@@ -187,8 +187,12 @@ export class SessionWorker {
 
   #port(connection: WorkerConnection, early: HeldJob[]): SessionPort {
     const context = this.#context;
+    const room = context.roomAt(connection.target, this.#random);
     return {
-      reserve: context.roomAt(connection.target, this.#random).take,
+      reserve: room.take,
+      get isHeld() {
+        return room.isWaiting;
+      },
       assigned: (jobs: readonly Assignment[]) => {
         if (!connection.isOpen) return;
         for (const one of jobs) {

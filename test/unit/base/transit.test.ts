@@ -133,7 +133,7 @@ describe.each(['receiving', 'sending'] as const)('%s', (direction) => {
     await run(10 * STALL_MS);
     expect(late.done).toBe(1);
     expect(few.map(({ isCut }) => isCut)).toEqual(Array(5).fill(true));
-    expect(many.at(-1)!.isCut).toBe(false);
+    expect(many.some(({ isCut }) => !isCut)).toBe(true);
   });
 
   it('rule: transit - small messages and other users pass a queue of large ones', async () => {

@@ -32,9 +32,12 @@ async function start() {
 async function withWorker(jobs = 0) {
   const parts = await start();
   const got: Assignment[] = [];
-  const room = { jobs, retry: nothing };
+  const room = { jobs, retry: nothing, isHeld: false };
   const port: SessionPort = {
     reserve: (_, retry) => Object.assign(room, { retry }).jobs > 0 && room.jobs-- > 0,
+    get isHeld() {
+      return room.isHeld;
+    },
     assigned: (all) => got.push(...all),
     leasesLost: nothing,
     cancelRequested: nothing,
@@ -60,6 +63,21 @@ it('rule: room - the run timeout begins with the delivery, and still ends the jo
   expect(job(0).state).toBe('running');
   await fixture.pass(2_000);
   expect(job(0).error?.code).toBe('TIMEOUT');
+});
+
+it('rule: room - a result that waits counts, and the other jobs get no second run timeout', async () => {
+  const { fixture, got, room, session, job } = await withWorker(3);
+  room.isHeld = true;
+  await fixture.until(() => got.length === 3);
+  session.ack(got.map(({ token }) => token));
+  await fixture.pass(20_000);
+  room.isHeld = false;
+  const result = { result: Buffer.alloc(0), resultBlob: null, resultContentType: '', dataCount: 0 };
+  const outcome = { kind: 'complete', token: got[0]!.token, jobId: '', ...result } as const;
+  await fixture.settled(session.settle([outcome], 0));
+  expect([job(0).state, job(1).state]).toEqual(['succeeded', 'running']);
+  await fixture.pass(2_000);
+  expect(job(1).error?.code).toBe('TIMEOUT');
 });
 
 it.each(['detach', 'close'] as const)(

@@ -79,6 +79,10 @@ export class WorkPort implements SessionPort {
     return this.#isBlocked;
   }
 
+  get isHeld(): boolean {
+    return this.#duplex.isHeld;
+  }
+
   /** Call this for all outcomes that are received. */
   expectResults(count: number): void {
     if (this.#isBlocked) this.#resultsWaiting += count;

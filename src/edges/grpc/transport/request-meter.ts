@@ -8,11 +8,10 @@ import { GearmeshError } from '../../../state/errors.js';
 import { limitReached } from '../../../state/limits.js';
 import type { ApiLimits } from '../../api/limits.js';
 import type { Link } from './link.js';
+import { DEFAULT_WINDOW_BYTES } from './upload-windows.js';
 
 /** Size of the flag and the length in front of each gRPC message, bytes. */
 export const PREFIX_BYTES = 5;
-/** What a client can send of a call that is not read: the window of HTTP/2. */
-const WINDOW_BYTES = 64 << 10;
 const DECOMPRESSORS = new Map([
   ['gzip', gunzipSync],
   ['deflate', inflateSync],
@@ -149,7 +148,7 @@ export class RequestMeter {
       reject(limitReached('transitBytes', waitingCalls.max, message, 100));
       return null;
     }
-    const bytes = Math.min(this.#length, WINDOW_BYTES);
+    const bytes = Math.min(this.#length, DEFAULT_WINDOW_BYTES);
     waitingCalls.add(name, bytes);
     const leftMs = Number(call.getDeadline()) - clock.wallMs();
     let timer: Timer | undefined;

@@ -2,7 +2,7 @@ import type { ServerHttp2Session } from 'node:http2';
 import type { Budget } from '../../../base/budget.js';
 
 /** Initial flow-control window of a call in HTTP/2, bytes. */
-const DEFAULT_WINDOW_BYTES = 65_535;
+export const DEFAULT_WINDOW_BYTES = 65_535;
 
 /**
  * Flow control of one connection. A window is the number of bytes that a client may send before the server has read them. HTTP/2

@@ -2,6 +2,7 @@
 
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { PACKET_TYPE, packet, REQUEST_MAGIC } from '../../../../src/edges/gearman/packets.js';
+import { GearmeshError } from '../../../../src/state/errors.js';
 import { jobView } from '../grpc/fake-node.js';
 import { created, GatewayFixture } from './gateway-fixture.js';
 
@@ -76,4 +77,20 @@ it('rule: transit - failed attempts, for which Gearman has no packet, keep no ro
   expect(transit.sending.used).toBe(0);
   node.watchers[0]!.state('ended', jobView({ state: 'succeeded', result: BODY }));
   await client!.expect('WORK_COMPLETE');
+});
+
+it('a connection that closes sends a result that waits for room first', async () => {
+  const { node, transit } = fixture;
+  const [client] = await open(1);
+  for (const _ of [1, 2]) client!.send('SUBMIT_JOB', 'f', '', 'x');
+  await answerAll(2, 2);
+  for (const _ of [1, 2]) await client!.expect('JOB_CREATED');
+  await node.until(() => node.watchers.length === 2);
+  transit.sending.add('Gearman clients', transit.sending.max);
+  node.watchers[0]!.state('ended', jobView({ state: 'succeeded', result: BODY }));
+  node.watchers[1]!.failed(new GearmeshError('NO_LEADER'));
+  transit.sending.add('Gearman clients', -transit.sending.max);
+  transit.sending.grant();
+  await client!.expect('WORK_COMPLETE');
+  await client!.closed();
 });
