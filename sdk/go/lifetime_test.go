@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -115,6 +116,29 @@ func TestStepsLeaveAJobWithAnUnknownPatch(t *testing.T) {
 			})
 		})
 		equal(t, []any{report.Result, charges, starts > 2}, []any{1, []string{"new"}, true})
+	}
+}
+
+func TestStepsOutliveTheRetirementOfTheirPatch(t *testing.T) {
+	for _, later := range [][]string{{"mail"}, {"audit", "mail"}, {}} {
+		var starts int
+		var done []string
+		report := runSteps(t, func(ctx context.Context) error {
+			names := later
+			if starts++; starts == 1 && gearmesh.Patched(ctx, "bank") {
+				names = []string{"mail"}
+			}
+			act := func(ctx context.Context, name string) {
+				do(ctx, name, func(context.Context) error { done = append(done, name); return nil })
+			}
+			for _, name := range slices.Concat([]string{"charge"}, names) {
+				act(ctx, name)
+			}
+			gearmesh.Sleep(ctx, "pause", day)
+			act(ctx, "ship")
+			return nil
+		})
+		equal(t, []any{report.Err, starts, done}, []any{nil, 2, slices.Concat([]string{"charge", "mail"}, later[:len(later)/2], []string{"ship"})})
 	}
 }
 

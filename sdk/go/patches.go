@@ -12,7 +12,8 @@ import (
 )
 
 // Patched records its answer as a marker. Code that never asks for a marker with the answer true is either older than the patch, and
-// would repeat its work in the old way, or the finished patch was removed from it. Only the latter takes the steps after the marker.
+// would repeat its work in the old way, or the finished patch was removed from it. Only the latter takes the guarded step,
+// which began directly after the marker. Later deploys may add and remove the steps after that one.
 const (
 	oldCode, newCode = `{"patched":false}`, `{"patched":true}`
 	// An action can have effects before it is recorded, so the first one after a marker is announced in the order, with this prefix.
@@ -56,14 +57,42 @@ func announcedIn(order [][]byte) (names []string) {
 	return names
 }
 
+// isRetired is true if the handler has begun the guarded steps of the marker at this position, and the branch is not beside them. It
+// needs the mutex.
+func (b *branch) isRetired(at int) bool {
+	first, isLast := -1, true
+	var guarded []string
+	for position := at + 1; position < len(b.steps); position++ {
+		switch entry := b.steps[position]; {
+		case string(entry.Value) == newCode:
+			isLast = false
+		case string(entry.Value) == oldCode:
+		case isLast && slices.Contains(b.announced, entry.Name):
+			guarded = append(guarded, entry.Name)
+		case first < 0:
+			first = position
+		}
+	}
+	for _, name := range b.announced {
+		if isLast && b.stored[name] == nil {
+			return false
+		}
+	}
+	// The steps of a parallel branch can be recorded before an announced action.
+	if guarded == nil {
+		return first >= 0 && b.seen[b.steps[first].Name] && b.next > first
+	}
+	return !slices.ContainsFunc(guarded, func(name string) bool { return !b.seen[name] }) && (b.next > b.positions[guarded[0]] || b.next < at)
+}
+
 // unknownPatch returns the first marker that the handler has not asked for, unless it has begun all later steps. isPassed is true if
 // it has come that far. It needs the mutex.
-func (r *replay) unknownPatch() (name string, isPassed bool) {
+func (b *branch) unknownPatch() (name string, isPassed bool) {
 	isPassed = true
-	isMissing := slices.ContainsFunc(r.announced, func(step string) bool { return !r.seen[step] })
-	for _, entry := range r.steps {
-		switch isSeen := r.seen[entry.Name]; {
-		case string(entry.Value) == newCode && !isSeen && name == "":
+	isMissing := slices.ContainsFunc(b.announced, func(step string) bool { return !b.seen[step] })
+	for at, entry := range b.steps {
+		switch isSeen := b.seen[entry.Name]; {
+		case string(entry.Value) == newCode && !isSeen && name == "" && !b.isRetired(at):
 			name = entry.Name
 		case string(entry.Value) == newCode || string(entry.Value) == oldCode:
 		case name == "":
@@ -79,26 +108,26 @@ func (r *replay) unknownPatch() (name string, isPassed bool) {
 }
 
 // leave returns a snooze if the job needs a worker that knows one of its patches.
-func (r *replay) leave() error {
-	if !r.hasMarker {
+func (b *branch) leave() error {
+	if !b.hasMarker {
 		return nil
 	}
 	for count, quiet := -1, time.Now(); ; time.Sleep(winnerLead) {
-		r.mu.Lock()
-		name, isPassed := r.unknownPatch()
-		if count != len(r.seen) || slices.ContainsFunc(r.steps, func(e *pb.JournalEntry) bool { return r.active[e.Name] && e.EndedAt != nil }) {
-			count, quiet = len(r.seen), time.Now()
+		b.mu.Lock()
+		name, isPassed := b.unknownPatch()
+		if count != len(b.seen) || slices.ContainsFunc(b.steps, func(e *pb.JournalEntry) bool { return b.active[e.Name] && e.EndedAt != nil }) {
+			count, quiet = len(b.seen), time.Now()
 		}
-		r.mu.Unlock()
+		b.mu.Unlock()
 		if name != "" && time.Since(quiet) < replayPause {
 			continue
 		}
 		if !isPassed {
 			return nil
 		}
-		s := &step{branch: &branch{replay: r}, record: &pb.StepRecord{Name: name}}
+		s := &step{branch: b, record: &pb.StepRecord{Name: name}}
 		s.notify("the job has taken this patch, so it waits for a worker whose code calls Patched for it")
-		return Snooze(min(time.Second<<min(r.job.wire.Snoozes, 6), time.Minute))
+		return Snooze(min(time.Second<<min(b.job.wire.Snoozes, 6), time.Minute))
 	}
 }
 

@@ -143,7 +143,7 @@ func durable(next HandlerFunc) HandlerFunc {
 			}
 		}
 		if _, restarts := err.(*restart); err == nil || restarts {
-			err = cmp.Or(r.leave(), err)
+			err = cmp.Or(root.leave(), err)
 		}
 		if next, ok := err.(*restart); ok {
 			return r.restart(next)

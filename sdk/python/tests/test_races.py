@@ -182,6 +182,31 @@ def test_old_code_leaves_a_job_with_an_unknown_patch(is_async, is_interrupted):
     assert (report.outcome, charges, len(starts) > 2) == ("succeeded", ["new"], True)
 
 
+@pytest.mark.parametrize("later", [["mail"], ["audit", "mail"], []])
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_job_outlives_the_retirement_of_its_patch(is_async, later):
+    starts, done = [], []
+
+    def names_of(step):
+        starts.append(1)
+        return ["charge", *(["mail"] if len(starts) == 1 and step.patched("bank") else later)]
+
+    def blocking(step: Steps):
+        for name in names_of(step):
+            step.run(name, done.append, name)
+        step.sleep("pause", DAY)
+        step.run("ship", done.append, "ship")
+
+    async def awaiting(step: Steps):
+        for name in names_of(step):
+            await step.arun(name, done.append, name)
+        await step.asleep("pause", DAY)
+        await step.arun("ship", done.append, "ship")
+
+    report = run(awaiting if is_async else blocking)
+    assert (report.outcome, len(starts), done) == ("succeeded", 2, ["charge", "mail", *later[:-1], "ship"])
+
+
 def test_a_process_reads_each_result_once_and_all_in_one_call(app, monkeypatch):
     calls, call = [], Context._call
     monkeypatch.setattr(Context, "_call", lambda ctx, *args: calls.append(args[0]) or call(ctx, *args))

@@ -4,7 +4,8 @@
  */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { statSync } from 'node:fs';
-import { getSystemErrorMap } from 'node:util';
+// Deno and some releases of Bun have no `getSystemErrorMap`, and would reject a named import.
+import * as util from 'node:util';
 import type { TlsOptions } from '../../model/security-options.js';
 
 export interface GivenFile {
@@ -20,7 +21,7 @@ const SECRET = /^\s*(gm_[0-9a-f]{16}_|eyJ|[\w+=-]{32,}\s*$)|-----BEGIN/;
 /** Returns why a file operation failed, e.g. "permission denied". */
 export function fileProblem(error: unknown): string {
   const { errno = 0, message } = error as NodeJS.ErrnoException;
-  return getSystemErrorMap().get(errno)?.[1] ?? message;
+  return util.getSystemErrorMap?.().get(errno)?.[1] ?? message;
 }
 
 /** Describes a failed read. Omits a path that looks like a secret. */

@@ -1,53 +1,66 @@
 /**
  * When an attempt ends early, its handler is *abandoned*: its steps never settle, so no `catch` takes a passing failure for a final
  * one. But a lock around such a step then stays taken, and JavaScript cannot run a `finally` without the `catch` beside it. To *unwind*
- * the handler runs both. By default, that is the last resort for an attempt that *stalls* outside the steps, before the abandoned one.
+ * the handler runs both. By default, that is the last resort for a later attempt of the same job that *stalls* outside the steps, before
+ * the abandoned one. That attempt is then *disturbed*: a `finally` may have removed what it uses, so it does not count.
  */
-import { promiseHooks } from 'node:v8';
+// Deno has no `promiseHooks`, and would reject a named import.
+import * as v8 from 'node:v8';
+import { warnOnce } from '../../model/warnings.js';
 import type { Running } from '../running.js';
 import { AttemptEnded, notify } from './endings.js';
 import { type Scope, scope } from './scope.js';
 
 const TICK_MS = 1_000;
-/** Length of a stall, in addition to twice the time of the abandoned attempt. The way of another job may be slower. */
-const STALL_MS = { sameJob: 4_000, otherJob: 60_000 };
-/** A stall that ends within this time after the unwinding shows that the handlers of the function hold locks. */
-const PROOF_MS = 20;
+/** Length of a stall that causes the unwinding, in addition to twice the time of the abandoned attempt. */
+const STALL_MS = 4_000;
+/** Length of a stall that causes a warning about the handlers of other jobs. */
+const WARNING_MS = 60_000;
+/** A stall that ends within this time after the unwinding was a wait for a lock. */
+const PROOF_MS = 100;
+/** Longest wait for the end of unwound handlers. */
+const UNWINDING_MS_MAX = 60_000;
 /** Bounds the memory. Unwinding the latest handlers frees enough places to continue. */
 const BYTES_MAX = 64 << 20;
 /** Stands for the variables of a handler. */
 const HANDLER_BYTES = 1 << 20;
 
-const HELD_LOCK =
-  'the attempt has stalled outside the steps for a minute. A lock around a wait is never released: take locks inside an action';
+const STALLED = 'the attempt has stalled outside the steps for a minute.';
+const LOCK_AT_WAIT = `${STALLED} A lock around a wait is never released: take locks inside an action`;
+const LOCK_AT_FAILURE = `${STALLED} The handler of a failed attempt may hold a lock: take locks inside an action, or set the option unwind`;
+const UNWOUND =
+  'an attempt stalls outside the steps, so an abandoned handler of this job now runs catch and finally, and the attempt is repeated: take locks inside the action, or set the option unwind';
 
-interface Handler {
-  readonly jobId: string;
-  readonly attempt: Scope['attempt'];
-  readonly steps: readonly { readonly name: string; reject(error: Error): void }[];
-  readonly startMs: number;
-  /** Size of its payload and its stored values. */
-  readonly bytes: number;
-}
-
-export interface Watched {
+export interface Attempt {
   readonly ctx: Running;
+  readonly state: Scope['attempt'];
+  readonly startMs: number;
   /** Names of the steps that it has begun. */
   readonly seen: ReadonlySet<string>;
+  /** Resolves when the handler has ended. */
+  readonly done: Promise<void>;
   isOutside(): boolean;
+  /** Set once it is disturbed. `handlers` were unwound beside it, the latest at `atMs`. */
+  disturbance?: { readonly handlers: Attempt[]; readonly atMs: number };
+}
+
+interface Handler {
+  readonly attempt: Attempt;
+  readonly steps: readonly { readonly name: string; reject(error: Error): void }[];
+  /** Size of its payload and its stored values. */
+  readonly bytes: number;
 }
 
 /** The abandoned handlers of one function. */
 export class Abandoned {
   /** See `DurableOptions.unwind`. */
-  #unwinds: boolean | undefined;
-  readonly #handlers: (Handler & { readonly tookMs: number })[] = [];
+  readonly #unwinds: boolean | undefined;
+  #handlers: (Handler & { readonly tookMs: number })[] = [];
   /** Ticks measure a stall, so that a blocked event loop is none. `count`: number of steps at its start. */
-  readonly #stalls = new Map<Watched, { ms: number; count: number }>();
+  readonly #stalls = new Map<Attempt, { ms: number; count: number }>();
   #timer: NodeJS.Timeout | undefined;
-  #unwoundMs = 0;
-  /** True once a handler was left at a wait. Such a handler is never unwound, because its job has not failed. */
-  hasWaited = false;
+  /** The warning for a long stall. Undefined until a handler was left, which may hold a lock. */
+  #warning: string | undefined;
 
   constructor(unwinds?: boolean) {
     if (unwinds !== undefined && typeof unwinds !== 'boolean')
@@ -56,19 +69,30 @@ export class Abandoned {
   }
 
   add(handler: Handler): void {
-    if (this.#unwinds || handler.attempt.isUnwound) unwind(handler);
+    const { ctx, state, startMs } = handler.attempt;
+    if (this.#unwinds || state.isUnwound) unwind(handler);
     else if (this.#unwinds === undefined) {
-      const tookMs = performance.now() - Math.max(handler.startMs, this.#unwoundMs);
+      warnOnce(
+        `${ctx.job.function}: an attempt has ended at an open step, so the catch and finally around that step do not run. ` +
+          'If the handler releases a lock in finally, pass unwind: true to worker.durable. Otherwise pass unwind: false',
+        'GEARMESH_HANDLER_ABANDONED',
+      );
+      this.#warning = LOCK_AT_FAILURE;
       const handlers = this.#handlers;
-      handlers.push({ ...handler, tookMs });
+      handlers.push({ ...handler, tookMs: performance.now() - startMs });
       const total = () => handlers.reduce((sum, { bytes }) => sum + bytes + HANDLER_BYTES, 0);
       while (handlers.length > 1 && total() > BYTES_MAX) handlers.shift();
       this.#review();
     }
   }
 
+  /** Notes that a handler was left at a wait. Such a handler is never unwound, because its job has not failed. */
+  addWaiting(): void {
+    this.#warning ??= LOCK_AT_WAIT;
+  }
+
   /** Returns the function that ends the watch. */
-  watch(attempt: Watched): () => void {
+  watch(attempt: Attempt): () => void {
     this.#stalls.set(attempt, { ms: 0, count: -1 });
     this.#review();
     return () => {
@@ -77,8 +101,32 @@ export class Abandoned {
     };
   }
 
+  /** Removes and returns the handlers of a job. */
+  take(jobId: string): Handler[] {
+    const taken = this.#handlers.filter(({ attempt }) => attempt.ctx.job.id === jobId);
+    if (taken.length > 0) this.#handlers = this.#handlers.filter((one) => !taken.includes(one));
+    return taken;
+  }
+
+  /**
+   * Ends a disturbed attempt, and resolves when no unwound handler can disturb the next one. An attempt that has waited for a lock now
+   * holds it, and is unwound too. So is the second disturbed attempt in a row, because each further one would stall again.
+   */
+  async endDisturbed(attempt: Attempt): Promise<void> {
+    const { handlers, atMs } = attempt.disturbance!;
+    if (performance.now() - atMs <= PROOF_MS || handlers.some(({ disturbance }) => disturbance)) {
+      attempt.state.isUnwound = true;
+      for (const other of this.take(attempt.ctx.job.id)) handlers.push(unwind(other));
+    }
+    const unwound = [...handlers, attempt].filter(({ state }) => state.isUnwound);
+    await new Promise<void>((resolve) => {
+      const timer = setTimeout(resolve, UNWINDING_MS_MAX).unref();
+      void Promise.all(unwound.map(({ done }) => done)).then(() => resolve(clearTimeout(timer)));
+    });
+  }
+
   #review(): void {
-    if ((this.#handlers.length > 0 || this.hasWaited) && this.#stalls.size > 0) {
+    if (this.#warning !== undefined && this.#stalls.size > 0) {
       this.#timer ??= setInterval(() => this.#tick(), TICK_MS);
     } else {
       clearInterval(this.#timer);
@@ -88,45 +136,38 @@ export class Abandoned {
 
   #tick(): void {
     for (const [attempt, stall] of this.#stalls) {
-      stall.ms = attempt.isOutside() && attempt.seen.size === stall.count ? stall.ms + TICK_MS : 0;
-      stall.count = attempt.seen.size;
-      if (!attempt.ctx.live) this.#stalls.delete(attempt);
-      else if (this.hasWaited && stall.ms === STALL_MS.otherJob)
-        notify(attempt.ctx, [...attempt.seen].at(-1) ?? '', HELD_LOCK);
+      const { ctx, seen } = attempt;
+      stall.ms = attempt.isOutside() && seen.size === stall.count ? stall.ms + TICK_MS : 0;
+      stall.count = seen.size;
+      if (!ctx.live) this.#stalls.delete(attempt);
+      else if (stall.ms >= STALL_MS && this.#disturb(attempt, stall.ms)) stall.ms = 0;
+      else if (stall.ms === WARNING_MS) notify(ctx, [...seen].at(-1) ?? '', this.#warning!);
     }
     this.#review();
-    const stalled = [...this.#stalls].filter(([, { ms }]) => ms >= STALL_MS.sameJob);
-    for (const [{ ctx, seen }, stall] of stalled) {
-      const at = this.#handlers.findLastIndex(
-        ({ jobId, steps, tookMs }) =>
-          stall.ms >= STALL_MS[jobId === ctx.job.id ? 'sameJob' : 'otherJob'] + 2 * tookMs &&
-          steps.some(({ name }) => !seen.has(name)),
-      );
-      if (at < 0) continue;
-      const handler = this.#handlers.splice(at, 1)[0]!;
-      notify(
-        ctx,
-        handler.steps[0]!.name,
-        'an attempt stalls outside the steps, so an abandoned handler now runs catch and finally: take locks inside the action, or set the option unwind',
-      );
-      this.#unwoundMs = performance.now();
-      unwind(handler);
-      const before = stalled.map(([attempt, { count }]) => ({ attempt, count }));
-      for (const [, other] of stalled) other.ms = 0;
-      setTimeout(() => {
-        if (before.every(({ attempt, count }) => attempt.seen.size === count)) return;
-        this.#unwinds = true;
-        for (const other of this.#handlers.splice(0)) unwind(other);
-      }, PROOF_MS);
-      return;
-    }
+  }
+
+  /** Unwinds the latest handler of the same job that can be the cause of the stall. Returns false if there is none. */
+  #disturb(stalled: Attempt, ms: number): boolean {
+    const at = this.#handlers.findLastIndex(
+      ({ attempt, steps, tookMs }) =>
+        attempt.ctx.job.id === stalled.ctx.job.id &&
+        ms >= STALL_MS + 2 * tookMs &&
+        steps.some(({ name }) => !stalled.seen.has(name)),
+    );
+    if (at < 0) return false;
+    const handler = this.#handlers.splice(at, 1)[0]!;
+    notify(stalled.ctx, handler.steps[0]!.name, UNWOUND);
+    const handlers = [...(stalled.disturbance?.handlers ?? []), unwind(handler)];
+    stalled.disturbance = { handlers, atMs: performance.now() };
+    return true;
   }
 }
 
-function unwind({ attempt, steps }: Handler): void {
-  attempt.isUnwound = true;
+function unwind({ attempt, steps }: Handler): Attempt {
+  attempt.state.isUnwound = true;
   handleRejections();
   for (const { reject } of steps) reject(new AttemptEnded());
+  return attempt;
 }
 
 let isHandling = false;
@@ -137,12 +178,12 @@ function handleRejections(): void {
   isHandling = true;
   const own = new WeakSet<Promise<unknown>>();
   try {
-    promiseHooks.onSettled((promise: Promise<unknown>) => {
+    v8.promiseHooks.onSettled((promise: Promise<unknown>) => {
       if (!scope.getStore()?.attempt.isUnwound || own.has(promise)) return;
       queueMicrotask(() => own.add(Promise.prototype.then.call(promise, ignore, ignore)));
     });
   } catch {
-    // Bun has no such hooks.
+    // Bun and Deno have no such hooks.
   }
 }
 

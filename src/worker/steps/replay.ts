@@ -2,9 +2,9 @@ import { AsyncResource } from 'node:async_hooks';
 import { EntryKind, EntryState, type JournalEntry } from '../../../proto/gen/gearmesh/v1/common.js';
 import type { Restart } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { timestampMs } from '../../model/jobs/convert.js';
-import { Suspension } from '../errors.js';
+import { Snooze, Suspension } from '../errors.js';
 import type { Running } from '../running.js';
-import type { Abandoned } from './abandoned.js';
+import type { Abandoned, Attempt } from './abandoned.js';
 import {
   AttemptEnded,
   AttemptError,
@@ -44,6 +44,7 @@ export class Replay {
   readonly rejected: { readonly isAwaited: boolean; readonly turn: unknown }[] = [];
   readonly #root: Scope = { attempt: { isUnwound: false }, racers: [] };
   readonly #abandoned: Abandoned;
+  readonly #attempt: Attempt;
   readonly #order: Order<Step>;
   /** Undefined until the first `receive`. */
   #inbox: Inbox | undefined;
@@ -69,7 +70,10 @@ export class Replay {
   #unwound = 0;
   /** Once set, no step starts, and no step continues the handler. */
   #end: End | null = null;
+  /** Set when a disturbed attempt ends. Resolves when the next attempt may begin. */
+  #unwinding: Promise<void> | undefined;
   #onIdle = (): void => {};
+  #onDone = (): void => {};
 
   constructor(
     readonly ctx: Running,
@@ -79,6 +83,14 @@ export class Replay {
     const store = ctx.stepStore();
     this.#order = new Order(store.journal.entries, store.journal.replay?.order ?? []);
     this.journal = new AttemptJournal(ctx, store, this.#order, (entry) => this.#ended(entry));
+    this.#attempt = {
+      ctx,
+      state: this.#root.attempt,
+      startMs: this.#startMs,
+      seen: this.#seen,
+      done: new Promise((resolve) => (this.#onDone = resolve)),
+      isOutside: () => this.#order.pending.size === 0,
+    };
   }
 
   get scope(): Scope {
@@ -94,8 +106,7 @@ export class Replay {
   async through(handler: () => unknown): Promise<unknown> {
     const { journal, ctx } = this;
     if (journal.stored.size > 0) await journal.store.load(journal.store.journal.entries);
-    const isOutside = () => this.#order.pending.size === 0;
-    const unwatch = this.#abandoned.watch({ ctx, seen: this.#seen, isOutside });
+    const unwatch = this.#abandoned.watch(this.#attempt);
     await new Promise<void>((resolve) => {
       this.#onIdle = resolve;
       scope
@@ -106,17 +117,21 @@ export class Replay {
             journal.cancelledAt !== null && this.#cleanUps.length > 0
               ? this.#cleanUp()
               : this.stop({ error }),
-        );
+        )
+        .then(this.#onDone);
     });
     unwatch();
     const end = this.#end!;
     const error = 'error' in end ? end.error : undefined;
-    const continues = error instanceof Suspension || error instanceof AttemptError;
+    const continues = error instanceof Suspension || error instanceof AttemptError || this.#unwinding;
     // Code after the last wait may call a metered service outside of any step.
     if (!this.hasWorked && error instanceof Suspension && error.steps[0] !== CLEANED_UP) ctx.cost ??= 0;
     // The next attempt must not repeat an action that has failed for good.
     for (const step of this.#order.in('held')) if (step.kind === EntryKind.RUN) this.#queueFailure(step);
     this.#abandon([...(this.#halted ?? []), ...this.#order.pending.values()]);
+    if (this.#unwinding) await this.#unwinding;
+    // A later job can have the same id.
+    if ('result' in end) this.#abandoned.take(ctx.job.id);
     if (continues || (!('error' in end) && journal.queued.length > 0)) await journal.flush();
     // The cancellation may have come just before the first clean-up.
     else if (journal.queued.some(({ cleansUp }) => cleansUp))
@@ -246,7 +261,7 @@ export class Replay {
         'STEP_CHANGED',
         `it is stored as a ${EntryKind[before]?.toLowerCase()}: give it a new name`,
       );
-    if (error !== null) this.stop({ error });
+    if (error !== null || this.#attempt.disturbance) this.stop({ error });
     this.#called.add(name);
     this.#seen.add(name);
     return nested;
@@ -316,17 +331,17 @@ export class Replay {
   /** An action may hold a lock of the process. The other steps are unwound only if the attempt has failed. */
   #abandon(all: readonly Step[]): void {
     const hasFailed = 'error' in this.#end! && !(this.#end.error instanceof Suspension);
-    if (!hasFailed && all.length > 0) this.#abandoned.hasWaited = true;
+    if (!hasFailed && all.length > 0) this.#abandoned.addWaiting();
     const steps = all.filter(
       ({ kind }) => (hasFailed || kind === EntryKind.RUN) && this.#unwound++ < UNWOUND_MAX,
     );
+    if (this.#unwound > UNWOUND_MAX) this.#onDone();
     if (steps.length === 0) return;
-    const { id: jobId, payloadSize } = this.ctx.job;
     const bytes = this.journal.store.journal.entries.reduce(
       (sum, { value }) => sum + value.length,
-      payloadSize,
+      this.ctx.job.payloadSize,
     );
-    this.#abandoned.add({ jobId, attempt: this.#root.attempt, steps, startMs: this.#startMs, bytes });
+    this.#abandoned.add({ attempt: this.#attempt, steps, bytes });
   }
 
   #drop(step: Step): void {
@@ -379,6 +394,10 @@ export class Replay {
   }
 
   stop(end: End): void {
+    if (this.#end === null && this.#attempt.disturbance) {
+      this.#end = { error: new Snooze(0) };
+      this.#unwinding = this.#abandoned.endDisturbed(this.#attempt);
+    }
     this.#end ??= end;
     clearTimeout(this.#askTimer);
     clearTimeout(this.#lateTimer);
@@ -427,6 +446,7 @@ export class Replay {
     this.#hasWinner ||=
       step.kind !== EntryKind.RUN && step.kind !== EntryKind.CALL && this.#order.pending.size > 0;
     if (this.journal.stored.has(step.name)) this.#latest = step.name;
+    if (!this.#order.has('deferred')) this.journal.patches.passed(step.name);
     if ('error' in turn) {
       this.rejected.push(step);
       step.reject(turn.error);

@@ -21,7 +21,8 @@ export type DurableHandler<Fn extends string | JobDefinition = string> = (
 export interface DurableOptions extends HandleOptions {
   /**
    * True: after a failed attempt, the open steps reject with an error that is no StepError, so that `finally` releases locks. `catch` must
-   * rethrow it. False: they never settle. Default: as false, until a later attempt stalls for seconds outside the steps.
+   * rethrow it. False: they never settle. Default: as false, with a warning, until a later attempt of the same job stalls for
+   * seconds outside the steps.
    */
   readonly unwind?: boolean;
 }
@@ -116,6 +117,8 @@ export interface Steps<Next = unknown> {
    * - A job that has taken the new code waits for a worker with this call, and notes that in its log. After a rollback, keep one such
    *   worker until these jobs have ended.
    * - Remove the call and the old code only when all jobs that were submitted before the deploy have ended.
+   * - Put the call directly before the new step. Code without the call counts as new code if it takes that step next. Do not remove
+   *   that step, or add one directly before it, until the jobs that have called `patched` have ended.
    */
   patched(name: string): boolean;
 }

@@ -211,6 +211,27 @@ describe.skipIf(!HAS_REGISTRY)('the package (tested only if an npm registry is r
     });
   });
 
+  for (const [program, ...args] of [['deno', 'run', '--allow-all'], ['bun']] as const)
+    it.runIf(FRESH_SEED !== undefined && spawnSync(program, ['--version']).status === 0)(
+      `runs plain and durable handlers in the runtime ${program}`,
+      async () => {
+        const folder = project('module', 'module');
+        await withServer('npx gearmesh', folder, (endpoint) => {
+          const environment = {
+            GEARMESH_ENDPOINT: endpoint,
+            DO_NOT_TRACK: '1',
+            DENO_NO_UPDATE_CHECK: '1',
+            DENO_DIR: project('deno'),
+          };
+          const outputs = ['bundled.ts', 'durable.ts'].map((file) => {
+            cpSync(join(ROOT, 'test/integration/install', file), join(folder, file));
+            return run(program, [...args, file], folder, environment);
+          });
+          expect(outputs).toEqual(['1000000 NON_RETRYABLE\n', '2 4 signal 0\n2 succeeded\n']);
+        });
+      },
+    );
+
   it.runIf(FRESH_SEED !== undefined)('works in a bundle of webpack, without warnings', async () => {
     const folder = project('module', 'module');
     const entry = join(folder, 'bundled.js');

@@ -4,7 +4,7 @@ import { JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
 import { attempt } from '../../../src/testing/attempt.js';
 import { runSteps } from '../../../src/testing/index.js';
 import { MadeUpJournal } from '../../../src/testing/made-up-journal.js';
-import { type Handler, Snooze, type Steps } from '../../../src/worker/index.js';
+import { type Handler, NonRetryableError, Snooze, type Steps } from '../../../src/worker/index.js';
 import { Abandoned } from '../../../src/worker/steps/abandoned.js';
 import { withSteps } from '../../../src/worker/steps/steps.js';
 
@@ -97,33 +97,123 @@ it('unwinds at once with the option, also a branch that is not awaited yet and w
   expect([report.outcome, locks, tries, process.emit]).toEqual(['failed', 0, 2, emit]);
 });
 
-it.each([
-  ['same', 5_000],
-  ['other', 61_000],
-])('frees all places of a limiter when the %s job stalls', async (id, ms) => {
-  const { limit, state } = limiter(2);
+/** Lets time pass until the attempt has ended. */
+async function ended<T>(attempt: Promise<T>): Promise<T> {
+  let isOver = false;
+  void attempt.then(() => (isOver = true));
+  while (!isOver) {
+    await vi.advanceTimersByTimeAsync(500);
+    await new Promise(setImmediate);
+  }
+  return attempt;
+}
+
+const work = (ms: number) => ms > 0 && new Promise((resolve) => setTimeout(resolve, ms));
+
+it.each([1, 2])('frees all %i places of a limiter when the same job stalls', async (places) => {
+  const { limit, state } = limiter(places);
   const action = vi.fn(down);
   const start = workerOf((step) => limit(() => step.run('ask', action)));
-  await start('same');
-  await start('same');
-  const stalled = start(id);
-  await vi.advanceTimersByTimeAsync(ms - 1);
-  expect(action).toHaveBeenCalledTimes(2);
-  await vi.advanceTimersByTimeAsync(100);
-  expect((await stalled).logs).toEqual([expect.stringContaining('set the option unwind')]);
-  await start('next');
-  expect(state.free).toBe(2);
+  for (let i = 0; i < places; i++) await start('job');
+  expect(await ended(start('job'))).toMatchObject({
+    outcome: 'snoozed',
+    retryAfterMs: 0,
+    logs: [expect.stringContaining('set the option unwind')],
+  });
+  expect([state.free, action.mock.calls.length]).toEqual([places, places]);
 });
+
+it('frees a lock that is followed by slow work', async () => {
+  const { limit, state } = limiter(1);
+  const action = vi.fn(() => 1).mockImplementationOnce(down as never);
+  const start = workerOf((step) =>
+    limit(async () => {
+      await work(500);
+      await step.run('ask', action);
+    }),
+  );
+  const outcomes: string[] = [];
+  for (let i = 0; i < 4; i++) outcomes.push((await ended(start('job'))).outcome);
+  expect([outcomes, state.free]).toEqual([['failed', 'snoozed', 'snoozed', 'succeeded'], 1]);
+});
+
+it.each([0, 2])('unwinds no handler because of another job that stalls (own failures: %i)', async (count) => {
+  const { limit } = limiter(1 + count);
+  const caught: string[] = [];
+  let id = '';
+  const start = workerOf((step) => {
+    const own = id;
+    return limit(() => step.run('ship', down).catch(() => caught.push(own)));
+  });
+  for (id of ['other', ...Array<string>(count).fill('slow')]) await start(id);
+  id = 'slow';
+  void start(id);
+  await vi.advanceTimersByTimeAsync(600_000);
+  expect(caught).not.toContain('other');
+  if (count > 0) expect(caught).toContain('slow');
+  else expect(vi.mocked(process.emitWarning).mock.calls.join()).toContain('may hold a lock');
+});
+
+it.each(['takes a step', 'returns', 'throws'])(
+  'repeats an attempt that %s after a finally has run beside it',
+  async (end) => {
+    let [starts, cleanUps, pages] = [0, 0, 0];
+    const results: number[] = [];
+    const start = workerOf(async (step) => {
+      const number = ++starts;
+      try {
+        pages = 0;
+        for (let page = 0; page < 10; page++, pages++) await work(number === 1 ? 0 : 900);
+        if (number === 2 && end === 'returns') return pages;
+        if (number === 2 && end === 'throws') throw new NonRetryableError('a page is missing');
+        return await step.run('pack', () => (number === 1 ? down() : results.push(pages)));
+      } finally {
+        pages = 0;
+        // This outlasts the disturbed attempt.
+        await work(number === 1 ? 8_000 : 0);
+        pages = 0;
+        cleanUps++;
+      }
+    });
+    const outcomes: unknown[] = [];
+    for (let i = 0; i < 3; i++) outcomes.push((await ended(start('job'))).outcome);
+    expect(outcomes).toEqual(['failed', 'snoozed', 'succeeded']);
+    expect([results, cleanUps]).toEqual([[10], end === 'takes a step' ? 2 : 3]);
+  },
+);
 
 it('keeps only the latest abandoned handlers', async () => {
   const { limit, state } = limiter(100);
   const start = workerOf((step) => limit(() => step.run('ask', down)));
   for (let i = 0; i < 100; i++) await start('job');
-  const stalled = start('job');
-  await vi.advanceTimersByTimeAsync(6_000);
-  await stalled;
-  await new Promise(setImmediate);
+  await ended(start('job'));
   expect(state.free).toBe(64);
+});
+
+it('does not unwind the handler of a job that has succeeded for a later job with its id', async () => {
+  const refund = vi.fn();
+  const ship = vi.fn(() => 1).mockImplementationOnce(down as never);
+  const start = workerOf(async (step) => {
+    await work(ship.mock.calls.length === 2 ? 30_000 : 0);
+    await step.run('ship', ship).catch(refund);
+  });
+  for (const outcome of ['failed', 'succeeded', 'succeeded'])
+    expect((await ended(start('job'))).outcome).toBe(outcome);
+  expect(refund).not.toHaveBeenCalled();
+});
+
+it.each([
+  [undefined, 1],
+  [true, 0],
+  [false, 0],
+])('warns once of abandoned handlers, unless unwind is chosen: %s', async (unwind, count) => {
+  await runSteps(`unwind-${unwind}`, (_, step) => step.run('ship', down), '', { unwind });
+  expect(vi.mocked(process.emitWarning).mock.calls).toEqual(
+    Array(count).fill([
+      expect.stringMatching(/^unwind-undefined: .* pass unwind: true/),
+      { type: 'GearmeshWarning', code: 'GEARMESH_HANDLER_ABANDONED' },
+    ]),
+  );
 });
 
 it.each([
@@ -133,17 +223,11 @@ it.each([
 ])('takes slow work for no stall: %s', async (_, firstMs, beforeMs, afterMs, unwind) => {
   const refund = vi.fn();
   const ship = vi.fn(() => 1).mockImplementationOnce(down as never);
-  const work = (ms: number) => ms > 0 && new Promise((resolve) => setTimeout(resolve, ms));
   const start = workerOf(async (step) => {
     await work(ship.mock.calls.length === 0 ? firstMs : beforeMs);
     await step.run('ship', ship).catch(refund);
     await work(afterMs);
   }, unwind);
-  for (const outcome of ['failed', 'succeeded']) {
-    let ended: string | undefined;
-    void start('job').then((report) => (ended = report.outcome));
-    while (ended === undefined) await vi.advanceTimersByTimeAsync(1_000);
-    expect(ended).toBe(outcome);
-  }
+  for (const outcome of ['failed', 'succeeded']) expect((await ended(start('job'))).outcome).toBe(outcome);
   expect(refund).not.toHaveBeenCalled();
 });

@@ -1,6 +1,7 @@
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
 import { attempt } from '../../../src/testing/attempt.js';
+import { runSteps } from '../../../src/testing/index.js';
 import { MadeUpJournal } from '../../../src/testing/made-up-journal.js';
 import type { Handler, Steps } from '../../../src/worker/index.js';
 import { withSteps } from '../../../src/worker/steps/steps.js';
@@ -19,6 +20,11 @@ const SHAPES: Record<string, Shape> = {
     const name = isNew() ? 'new' : 'old';
     await Promise.all([act(name), step.sleep('pause', 1)]);
   },
+  'begins after a common action': async (step, act, isNew) => {
+    const name = isNew() ? 'new' : 'old';
+    await Promise.all([act('common'), act(name)]);
+    await step.sleep('pause', 1);
+  },
   'is in a parallel branch': (step, act, isNew) =>
     Promise.all([
       step.sleep('other', 1).then(() => act('last')),
@@ -35,7 +41,12 @@ beforeEach(() => {
   onTestFinished(() => spy.mockRestore());
 });
 
-it.each(Object.keys(SHAPES).flatMap((name) => [[name, false] as const, [name, true] as const]))(
+const CASES = Object.keys(SHAPES)
+  .flatMap((name) => [[name, false] as const, [name, true] as const])
+  // Only the first action after the call is announced, so the journal has no trace of another one that was interrupted.
+  .filter(([name, isInterrupted]) => !(isInterrupted && name === 'begins after a common action'));
+
+it.each(CASES)(
   'old code leaves a job whose patch %s, and code without the patch continues it (interrupted: %s)',
   async (name, isInterrupted) => {
     const journal = new MadeUpJournal({});
@@ -59,5 +70,23 @@ it.each(Object.keys(SHAPES).flatMap((name) => [[name, false] as const, [name, tr
     await start(() => true);
     expect(await start(() => true)).toMatchObject({ outcome: 'succeeded' });
     expect(done.filter((one) => one === 'new' || one === 'old')).toEqual(['new']);
+  },
+);
+
+it.each([[['mail']], [['audit', 'mail']], [[]]])(
+  'continues a job whose patch was retired, with the later steps %j',
+  async (later) => {
+    const done: string[] = [];
+    const code = (hasCall: boolean, names: string[]) => async (_: unknown, step: Steps) => {
+      const act: Act = (name) => step.run(name, () => done.push(name));
+      await act(!hasCall || step.patched('bank') ? 'charge' : 'old');
+      for (const name of names) await act(name);
+      await act(step.patched('post') ? 'label' : 'old');
+      await step.sleep('pause', 9);
+      await act('ship');
+    };
+    const deploy = { afterMs: 1, handler: code(false, later) };
+    expect(await runSteps('f', code(true, ['mail']), '', { deploy })).toMatchObject({ outcome: 'succeeded' });
+    expect(done).toEqual(['charge', 'mail', 'label', ...later.slice(0, -1), 'ship']);
   },
 );

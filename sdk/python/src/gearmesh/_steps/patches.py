@@ -1,7 +1,8 @@
 """`patched` records its answer as a *marker*.
 
 Code that never asks for a marker with the answer true is either older than the patch, and would repeat its
-work in the old way, or the finished patch was removed from it. Only the latter takes the later steps.
+work in the old way, or the finished patch was removed from it. Only the latter takes the *guarded* step,
+which began directly after the marker. Later deploys may add and remove the steps after that one.
 """
 
 from collections.abc import Container, Iterable
@@ -32,6 +33,23 @@ class Patches:
             elif value != OLD_CODE:
                 self._steps.append(entry.name)
         self.announced = [one.removeprefix(ANNOUNCED) for one in events if one.startswith(ANNOUNCED)]
+        places = list(self._markers.values())
+        self._guarded = {
+            name: self._guarded_by(at, min((end for end in places if end > at), default=None))
+            for name, at in self._markers.items()
+        }
+
+    def _guarded_by(self, at: int, end: int | None) -> str | None:
+        """The steps of a parallel branch can be recorded before an announced action."""
+        steps = self._steps[at:end]
+        if end is None:
+            steps += [one for one in self.announced if one not in self._steps]
+        return next((one for one in steps if one in self.announced), steps[0] if steps else None)
+
+    def passed(self, step: str) -> None:
+        """Notes that this step has continued the handler, and that no new step has begun beside it."""
+        if self._markers:
+            self._markers = {name: at for name, at in self._markers.items() if self._guarded[name] != step}
 
     def unknown(self, seen: Container[str]) -> Unknown | None:
         """The first marker that the handler has not asked for, unless it has begun all later steps."""

@@ -277,6 +277,8 @@ class Replay:
         self._turns += 1
         if name in self.journal.stored:
             self._latest = name
+            if not self._order.having("deferred"):
+                self.journal.patches.passed(name)
         if isinstance(turn, StepError):
             self._may_leave = True
             self._queue_failure(name)
