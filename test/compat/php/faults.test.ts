@@ -287,6 +287,19 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
       expect(new Set(functions)).toEqual(new Set(['a,b,c']));
     });
 
+    it('sends the jobs of a bulk dispatch that wait for a commit in one call', async (test) => {
+      const { app, front } = await open(test);
+      const tasks = (name: string) =>
+        `array_map(fn () => (new Task('${name}'))->afterCommit(), range(1, 50))`;
+      const size = await app.eval(`
+        DB::beginTransaction(); Bus::batch(${tasks('never')})->dispatch(); DB::rollBack();
+        DB::transaction(function () { Queue::bulk([new Task('now'), ...${tasks('a')}]); echo Queue::size(); });
+        Bus::batch(${tasks('b')})->dispatch();
+        Queue::bulk(${tasks('c')});`);
+      // One call reads the size.
+      expect([size, (await app.jobs()).length, front.requests.length]).toEqual(['1', 151, 5]);
+    });
+
     it('leaves no job of a bulk dispatch that fails late', async (test) => {
       const { app } = await open(test);
       const bulk = (last: string) =>

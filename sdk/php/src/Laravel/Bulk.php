@@ -43,7 +43,7 @@ final class Bulk
         return $file->fwrite($line) === strlen($line) ? $id : throw new \RuntimeException('Gearmesh: cannot write to ' . sys_get_temp_dir());
     }
 
-    /** Many jobs need several calls. If one of them is rejected, the jobs that have not begun are cancelled. */
+    /** Sends the jobs since the last call. Many jobs need several requests. If one is rejected, the jobs that have not begun are cancelled. */
     public function send(): void
     {
         try {
@@ -63,6 +63,8 @@ final class Bulk
                 $this->cancel();
             }
             throw $error;
+        } finally {
+            $this->unsent = [];
         }
     }
 

@@ -11,6 +11,7 @@ use Gearmesh\Internal\Queues;
 use Illuminate\Contracts\Events\Dispatcher;
 use Illuminate\Contracts\Queue\ClearableQueue;
 use Illuminate\Contracts\Queue\Queue as QueueContract;
+use Illuminate\Database\DatabaseTransactionsManager;
 use Illuminate\Queue\Attributes\Delay;
 use Illuminate\Queue\Events\JobExceptionOccurred;
 use Illuminate\Queue\Events\WorkerStopping;
@@ -122,14 +123,16 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
             $options = Queues::withoutUnique($options);
         }
         $payload = $this->createPayload($job, $this->getQueue($queue), $data, $delay);
-        $submit = fn (string $payload): string => $this->submit($payload, $queue, $options, (int) ($this->secondsUntil($delay ?? 0) * 1000));
+        // With `after_commit`, Laravel calls the function when `bulk` has returned.
+        $bulk = $this->bulk;
+        $submit = fn (string $payload): string => $this->submit($payload, $queue, $options, (int) ($this->secondsUntil($delay ?? 0) * 1000), $bulk);
         return $this->enqueueUsing($job, $payload, $queue instanceof \UnitEnum ? $this->getQueue($queue) : $queue, $delay, $submit);
     }
 
     /** @param array<mixed> $options */
     public function pushRaw(mixed $payload, mixed $queue = null, array $options = []): string
     {
-        $submit = fn (): string => $this->submit((string) $payload, $queue, [], 0);
+        $submit = fn (): string => $this->submit((string) $payload, $queue, [], 0, $this->bulk);
         return (new FailedCopies($this->client, $this->container))->retry((string) $payload, $this->getQueue($queue), $submit);
     }
 
@@ -153,6 +156,12 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
             $this->bulk = $outer;
         }
         $bulk->send();
+        if ($this->container->bound('db.transactions')) {
+            /** @var DatabaseTransactionsManager $transactions */
+            $transactions = $this->container->make('db.transactions');
+            // This follows the callbacks of the jobs that wait for a commit.
+            $transactions->addCallback($bulk->send(...));
+        }
     }
 
     /** A worker asks for its queues one by one. Its first call requests all of them, unless `Worker::popUsing` chooses the queues. */
@@ -226,7 +235,7 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
     }
 
     /** @param Options $options */
-    private function submit(string $payload, mixed $queue, array $options, int $delayMs): string
+    private function submit(string $payload, mixed $queue, array $options, int $delayMs, ?Bulk $bulk): string
     {
         /** @var ?array{uuid?: string, displayName?: ?string, gearmesh?: Options} $fields */
         $fields = json_decode($payload, true);
@@ -234,6 +243,6 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
         $options['meta.uuid'] = $fields['uuid'] ?? null;
         $options['meta.dispatched-by'] = $this->application;
         $function = $this->getQueue($queue);
-        return $this->bulk?->add($function, $payload, $options) ?? $this->queues->submit($function, $payload, $options, self::TYPE);
+        return $bulk?->add($function, $payload, $options) ?? $this->queues->submit($function, $payload, $options, self::TYPE);
     }
 }
