@@ -3,30 +3,32 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ConnectionOptions, SecureVersion } from 'node:tls';
 import type pg from 'pg';
-import type { Parameters } from './url.js';
+import { isMissing, needsRoot, type Parameters } from './url.js';
 
-/** Returns the options of TLS; false for none. Throws Error if a file cannot be read. */
+/** Returns the options of TLS; false for none. Throws Error if a file cannot be read. As in libpq, most may be missing. */
 export function tlsOptions(parameters: Parameters): ConnectionOptions | false {
   const { sslmode: mode, sslrootcert, sslcertmode } = parameters;
   if (mode === 'disable') return false;
-  const read = (name: string, standard: string): Buffer | undefined => {
+  const read = (name: string, standard: string, isRequired = false): Buffer | undefined => {
     const path = parameters[name] ?? join(process.env.HOME ?? '/', '.postgresql', standard);
-    return parameters[name] !== undefined || existsSync(path) ? readFileSync(path) : undefined;
+    const isRead = parameters[name] === undefined ? existsSync(path) : isRequired || !isMissing(path);
+    return isRead ? readFileSync(path) : undefined;
   };
-  const ca = sslrootcert === 'system' ? undefined : read('sslrootcert', 'root.crt');
   // libpq checks less for "allow", but release 0.3.0 checks the name.
   const checksName = mode === 'verify-full' || mode === 'allow';
+  const ca = sslrootcert === 'system' ? undefined : read('sslrootcert', 'root.crt', needsRoot(mode));
+  const crl = read('sslcrl', 'root.crl');
   const rejectUnauthorized = checksName || ca !== undefined;
-  if (!rejectUnauthorized && (mode === 'verify-ca' || parameters.sslcrl !== undefined))
+  if (!rejectUnauthorized && (mode === 'verify-ca' || (crl && parameters.sslcrl !== undefined)))
     throw new Error(`${mode === 'verify-ca' ? 'sslmode=verify-ca' : 'sslcrl'} needs sslrootcert`);
   const cert = sslcertmode === 'disable' ? undefined : read('sslcert', 'postgresql.crt');
   return {
     ca,
-    crl: read('sslcrl', 'root.crl'),
+    crl,
     rejectUnauthorized,
     minVersion: parameters.ssl_min_protocol_version as SecureVersion | undefined,
     maxVersion: parameters.ssl_max_protocol_version as SecureVersion | undefined,
-    ...(cert && { cert, key: read('sslkey', 'postgresql.key'), passphrase: parameters.sslpassword }),
+    ...(cert && { cert, key: read('sslkey', 'postgresql.key', true), passphrase: parameters.sslpassword }),
     ...(!checksName && { checkServerIdentity: () => undefined }),
   };
 }

@@ -1,4 +1,5 @@
 /** Reads the URL of a database as libpq does. No error contains a value of the URL. */
+import { statSync } from 'node:fs';
 
 /** Connection parameters by their names in libpq. `host`, `hostaddr` and `port` are lists with commas. */
 export type Parameters = Readonly<Record<string, string | undefined>>;
@@ -50,6 +51,13 @@ const SSL_MODES = new Map([
   ['0', 'disable'],
 ]);
 
+/** The effect of a missing file. */
+const WITHOUT: Parameters = {
+  sslrootcert: 'the certificate of the server is not checked',
+  sslcert: 'no client certificate is sent',
+  sslcrl: 'revocations are not checked',
+};
+
 /** Values with which a parameter asks for a protection. */
 const DEMAND = /^(require|strict|verify|true|1$)/i;
 
@@ -91,6 +99,17 @@ export function parseUrl(url: string, environment: Parameters, warn = (_: string
     if ('sslrootcert' in given) throw new Error('sslrootcert=system needs sslmode=verify-full');
     ignore('sslrootcert', 'names the CAs of the system, which needs sslmode=verify-full');
   }
+  for (const name of all.sslmode === 'disable' ? [] : ['sslrootcert', 'sslcert', 'sslcrl']) {
+    if (all[name] === undefined || all[name] === 'system' || !isMissing(all[name])) continue;
+    // Each connection looks for the file again.
+    if (name !== 'sslrootcert' || !needsRoot(all.sslmode))
+      warn(
+        `the file of ${name}, from the ${name in given ? 'URL' : 'environment'}, is missing; ${WITHOUT[name]} until it exists`,
+      );
+    // libpq does not need the file in this mode, and release 0.3.0 uses the CAs of Node.js.
+    else if (!(name in given) && !/^verify/.test(given.sslmode ?? environment.PGSSLMODE ?? ''))
+      ignore(name, 'names no file');
+  }
   for (const text of demands) {
     if (given.sslmode === undefined && all.sslmode === 'prefer')
       throw new Error(`${text}: choose the protection with sslmode, such as sslmode=verify-full`);
@@ -99,6 +118,21 @@ export function parseUrl(url: string, environment: Parameters, warn = (_: string
   checkMethods(all.require_auth);
   serversOf(all);
   return all;
+}
+
+/** True if this mode always checks the certificate of the server. */
+export function needsRoot(mode: string | undefined): boolean {
+  return mode === 'verify-ca' || mode === 'verify-full' || mode === 'allow';
+}
+
+/** False for a file that exists, or may exist in a folder that cannot be read. */
+export function isMissing(path: string): boolean {
+  try {
+    statSync(path);
+    return false;
+  } catch (error) {
+    return /^(ENOENT|ENOTDIR)$/.test((error as NodeJS.ErrnoException).code ?? '');
+  }
 }
 
 function variableOf(name: string): string {

@@ -181,6 +181,14 @@ describe.skipIf(NO_PGBOUNCER)('the outbox in a hosted database', () => {
       ...['read-write', 'read-only', 'primary', 'standby', 'prefer-standby'].flatMap((target) =>
         [both(), postgres.url].map((url) => `${url}?target_session_attrs=${target}`),
       ),
+      ...['sslmode=prefer', ...strict].flatMap((mode) => [
+        `${named('db.test')}${mode}&sslrootcert=${other}.absent`,
+        ...['sslcert', 'sslkey', 'sslcrl'].map(
+          (name) => `${named('db.test')}${mode}&sslrootcert=${ca.certFile}&${name}=${other}.absent`,
+        ),
+      ]),
+      `${postgres.url}?sslmode=require&sslcrl=${other}/absent`,
+      `${postgres.url}?sslmode=require&sslcert=${other}&sslkey=${other}.absent`,
       `${replica.url}?sslmode=allow`,
       `${postgres.url}?ssl_max_protocol_version=TLSv1.2&options=-c%20search_path%3Dshop`,
       `${await postgres.pooler(1)}?channel_binding=require`,

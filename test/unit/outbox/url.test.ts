@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { tlsOptions } from '../../../src/outbox/security.js';
 import { parseUrl, serversOf } from '../../../src/outbox/url.js';
 
 it('returns the parts from which a URL was built', () => {
@@ -77,4 +78,34 @@ it.each([
   'port=1,2',
 ])('rejects %s', (query) => {
   expect(() => parseUrl(`postgres://h/d?${query}`, {})).toThrow(query.split('=')[0]);
+});
+
+it.each([
+  [
+    'h',
+    { PGSSLCERT: 'absent' },
+    'sslcert, from the environment, is missing; no client certificate is sent',
+    false,
+  ],
+  ['h', { PGSSLROOTCERT: 'absent' }, 'the certificate of the server is not checked', false],
+  ['h?sslmode=require&sslcrl=absent', {}, 'sslcrl, from the URL, is missing', false],
+  [
+    'h',
+    { PGSSLMODE: 'require', PGSSLROOTCERT: 'absent' },
+    'PGSSLROOTCERT names no file; it is ignored',
+    true,
+  ],
+])('continues without a missing file for postgres://%s with %j', (rest, environment, text, checksServer) => {
+  const warnings: string[] = [];
+  const parameters = parseUrl(`postgres://${rest}`, environment, (one) => void warnings.push(one));
+  expect(warnings).toEqual([expect.stringContaining(text)]);
+  expect(tlsOptions(parameters)).toMatchObject({ rejectUnauthorized: checksServer });
+});
+
+it.each([
+  ['h?sslrootcert=absent', {}],
+  ['h?sslmode=verify-ca', { PGSSLROOTCERT: 'absent' }],
+  ['h', { PGSSLMODE: 'verify-full', PGSSLROOTCERT: 'absent' }],
+])('needs the root certificate for postgres://%s with %j', (rest, environment) => {
+  expect(() => tlsOptions(parseUrl(`postgres://${rest}`, environment))).toThrow('ENOENT');
 });
