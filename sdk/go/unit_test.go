@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"math/rand/v2"
 	"net/url"
 	"os"
@@ -282,5 +283,16 @@ func TestOutcomesShareFramesWithinTheirSizeLimit(t *testing.T) {
 	}
 	if want := []string{"4/0", "4/0", "2/10"}; !slices.Equal(got, want) {
 		t.Errorf("outcomes/credit of the frames: %v", got)
+	}
+}
+
+func TestAHandlerAboveTheConcurrencyOfItsWorkerCausesAWarning(t *testing.T) {
+	for jobs, warns := range map[int]bool{2: false, 3: true} {
+		var log strings.Builder
+		w := NewWorker(nil, WorkerConfig{Concurrency: 2, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		w.handle("f", []HandleOption{HandleConcurrency(jobs)}, nil)
+		if strings.Contains(log.String(), "function=f handler=3 applies=2") != warns || !warns && log.Len() > 0 {
+			t.Errorf("%d jobs: %q", jobs, log.String())
+		}
 	}
 }

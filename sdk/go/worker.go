@@ -47,7 +47,7 @@ type HandlerMiddleware func(next HandlerFunc) HandlerFunc
 // HandleOption sets a property of one function of a worker.
 type HandleOption func(*handler)
 
-// HandleConcurrency limits the jobs of the function that run at the same time in this worker.
+// HandleConcurrency limits the jobs of the function that run at the same time in this worker. [WorkerConfig.Concurrency] also applies.
 func HandleConcurrency(jobs int) HandleOption {
 	return func(h *handler) { h.offer.Concurrency = h.fields.count("HandleConcurrency", jobs) }
 }
@@ -141,6 +141,10 @@ func (w *Worker) handle(name string, options []HandleOption, run HandlerFunc) {
 	}
 	if h.fields.err != nil {
 		panic(fmt.Sprintf("gearmesh: the handler of %q: %v", name, h.fields.err))
+	}
+	if limit := w.config.Concurrency; limit > 0 && int(h.offer.Concurrency) > limit {
+		w.log.Warn("gearmesh: HandleConcurrency exceeds WorkerConfig.Concurrency, which applies",
+			"function", name, "handler", h.offer.Concurrency, "applies", limit)
 	}
 	if h.offer.GetSteps() {
 		h.run = durable(h.run)

@@ -5,6 +5,7 @@ import { GearmeshError } from '../model/errors.js';
 import { toDuration } from '../model/jobs/convert.js';
 import { functionName, isDefinition, type JobDefinition } from '../model/jobs/definition.js';
 import { type Known, rejectUnknown, warnOfUnknown } from '../model/known-options.js';
+import { warnOnce } from '../model/warnings.js';
 import { handlerOf } from './defined-handler.js';
 import { type HandlerMiddleware, withMiddleware } from './middleware.js';
 import { Abandoned } from './steps/abandoned.js';
@@ -42,11 +43,17 @@ export class Functions {
   readonly #all = new Map<string, Handled>();
   /** Number of the next update. */
   #update = 0;
+  /** The concurrency of each function that was set since the last list. */
+  readonly #unchecked = new Map<string, number>();
   /** Replaced, never changed, because running jobs use it. */
   #chain: readonly HandlerMiddleware[] = [];
 
   get size(): number {
     return this.#all.size;
+  }
+
+  get hasDurable(): boolean {
+    return [...this.#all.values()].some(({ steps }) => steps);
   }
 
   /** Returns the handler inside the middleware. */
@@ -72,6 +79,7 @@ export class Functions {
     const { concurrency, runTimeoutMs } = options;
     if (concurrency !== undefined) positive('concurrency', concurrency);
     if (runTimeoutMs !== undefined && runTimeoutMs !== 0) positive('runTimeoutMs', runTimeoutMs);
+    this.#unchecked.set(fn, concurrency ?? 0);
     this.#all.set(fn, {
       handler: handlerOf(given, steps ? withSteps(given, handler, new Abandoned(options.unwind)) : handler),
       steps,
@@ -85,7 +93,16 @@ export class Functions {
     return this.#all.delete(functionName(fn));
   }
 
-  list(): WorkerFunction[] {
+  /** Warns of each new function whose concurrency exceeds `slots`, that of the worker. */
+  list(slots: number): WorkerFunction[] {
+    for (const [fn, concurrency] of this.#unchecked)
+      if (concurrency > slots)
+        warnOnce(
+          `${fn}: the handler has the concurrency ${concurrency}, but that of the worker, ${slots}, applies: raise it with new Worker({ concurrency })`,
+          'GEARMESH_CONCURRENCY',
+          `concurrency of ${fn}`,
+        );
+    this.#unchecked.clear();
     return Array.from(this.#all, ([name, { options, steps }]) => ({
       name,
       steps,

@@ -63,7 +63,7 @@ export interface Session {
 }
 
 export interface HandleOptions {
-  /** Number of jobs of this function that run at the same time. Default: the worker's `concurrency`. */
+  /** Number of jobs of this function that run at the same time. Default and maximum: the worker's `concurrency`. */
   readonly concurrency?: number;
   /** Time limit of one attempt on this worker, milliseconds. Default: the job's own limit. */
   readonly runTimeoutMs?: number;

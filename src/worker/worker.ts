@@ -345,11 +345,11 @@ export class Worker extends EventEmitter<WorkerEvents> {
   }
 
   #functionList(): WorkerFunction[] {
-    return this.#phase === 'running' ? this.#functions.list() : [];
+    return this.#phase === 'running' ? this.#functions.list(this.#concurrency) : [];
   }
 
   #attached(welcome: Welcome, resumed: boolean, endpoint: string): void {
-    if (!welcome.limits?.journalBytesMax && this.#functions.list().some(({ steps }) => steps))
+    if (!welcome.limits?.journalBytesMax && this.#functions.hasDurable)
       this.#connectionFailed(olderNodeError('durable steps need feature level 6'), true);
     this.#running.setCutOff(false);
     this.#host.payloadBytesMax = welcome.limits?.payloadBytesMax || INLINE_BYTES;

@@ -540,3 +540,11 @@ def test_repeated_attempts_are_told_apart_by_their_leases():
     ]
     seen = " ".join(one.data.decode() or one.kind for one in _events(iter(received)))
     assert seen == "attempt-failed started a queued b started c data-gap started d e attempt-failed"
+
+
+def test_a_worker_warns_once_of_a_function_with_a_higher_concurrency(app, caplog):
+    for name, concurrency in {"above": 10, "equal": 2, "open": None}.items():
+        app.function(name, concurrency=concurrency)(lambda: None)
+    Worker(app, concurrency=2).offer(["above"])
+    (record,) = caplog.records
+    assert "above: the function has the concurrency 10, but that of the worker, 2, applies" in record.message

@@ -80,6 +80,8 @@ class Worker:
         definitions = self._app._handlers.definitions
         self._definitions = dict(definitions) if processes else definitions
         self._functions = _selected(self._definitions, functions)
+        self._checked: set[str] = set()
+        self._warn_of_concurrency()
         if not self._functions:
             raise ValueError(
                 "the worker has no functions: import the modules with the handlers before you create it"
@@ -126,9 +128,17 @@ class Worker:
         """Replaces the functions for which the worker accepts jobs. Running jobs continue."""
         with self._offering:
             self._functions = _selected(self._definitions, functions)
+            self._warn_of_concurrency()
             if self._session is not None:
                 with self._session.lock:
                     self._session.offer(self._functions)
+
+    def _warn_of_concurrency(self) -> None:
+        for one in self._functions:
+            if one.concurrency > self._slots and one.name not in self._checked:
+                self._checked.add(one.name)
+                text = "%s: the function has the concurrency %d, but that of the worker, %d, applies"
+                log.warning(f"{text}: raise it with --concurrency", one.name, one.concurrency, self._slots)
 
     def __enter__(self) -> Self:
         self.start()
