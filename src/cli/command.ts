@@ -17,6 +17,8 @@ export class CliCommand extends Command {
   readonly examples: Example[] = [];
   /** Longer description for `--help` and docs/reference/cli.md. */
   notes = '';
+  /** If set, warnings about repeated flags are collected here, and not printed. */
+  repetitions: string[] | undefined;
   #onEmpty: OnEmpty = 'reject';
   readonly #onEmptyByName = new Map<string, OnEmpty>();
 

@@ -22,6 +22,9 @@ the direction of writing appear as escape sequences such as \`\\u202e\`.
 An empty flag or argument usually comes from a shell variable that is not set, and causes a warning. It is an error for \`jobs
 cancel\`, \`retry\` and \`delete\`, for \`queues purge\` and \`drop\`, and for \`access\` and \`agent\`. An empty environment variable counts as unset.
 
+If a flag that takes one value is repeated, the last value applies, with a warning. A day such as \`04/03/2030\` begins with the month,
+and causes a warning if its month could be read as the day.
+
 Commands find the cluster with \`--endpoint\` or \`GEARMESH_ENDPOINT\`; the default is \`127.0.0.1:7730\`. With the addresses of
 several nodes, separated by commas, a command still works when one of them is down. Commands use a proxy only if the environment
 variable \`grpc_proxy\` names one ([connecting.md](../using/connecting.md#connect-through-a-proxy)). The settings of \`gearmesh server\` are

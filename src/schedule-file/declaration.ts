@@ -2,7 +2,7 @@
 
 import type { Complete } from '../base/fields.js';
 import { suggestion } from '../base/text/similar.js';
-import { parseTime } from '../base/time/date-time.js';
+import { ambiguityOf, parseTime } from '../base/time/date-time.js';
 import { parseMs } from '../base/time/durations.js';
 import { momentIn } from '../base/time/moment.js';
 import type { JsonValue } from '../model/payload.js';
@@ -147,18 +147,18 @@ class Section {
 }
 
 /** The result is meaningless if a mistake was reported. The cluster checks ranges, expressions and time zones. */
-export function readDeclaration(content: unknown, report: Report): Declaration {
+export function readDeclaration(content: unknown, report: Report, warn: Report = () => {}): Declaration {
   const keys = ['set', 'schedules'];
   const top = new Section(content, [], report, keys, keys);
   const set = top.text('set') ?? '';
   const { schedules = [] } = top.values;
   if (Array.isArray(schedules))
-    return { set, schedules: schedules.map((one, i) => readSchedule(one, ['schedules', i], report)) };
+    return { set, schedules: schedules.map((one, i) => readSchedule(one, ['schedules', i], report, warn)) };
   top.problem('schedules', 'expected a list of schedules, each with a name and a function');
   return { set, schedules: [] };
 }
 
-function readSchedule(value: unknown, path: Path, report: Report): Complete<DeclaredSchedule> {
+function readSchedule(value: unknown, path: Path, report: Report, warn: Report): Complete<DeclaredSchedule> {
   const section = new Section(value, path, report, Object.keys(FIELDS), ['name', 'function']);
   const timeZone = section.text('zone');
   const moment = (key: 'start' | 'end'): Date | undefined => {
@@ -168,6 +168,8 @@ function readSchedule(value: unknown, path: Path, report: Report): Complete<Decl
       parseTime,
     );
     if (time === undefined) return undefined;
+    const ambiguity = ambiguityOf(String(section.values[key]));
+    if (ambiguity !== undefined) warn([...path, key], ambiguity);
     return (
       momentIn(time, timeZone ?? 'UTC', key) ??
       section.problem('zone', 'is not a known time zone: expected an IANA name such as Europe/Berlin')

@@ -45,6 +45,15 @@ export function parseTime(given: string): GivenTime | undefined {
   return Number.isNaN(ms) ? undefined : { ms, kind };
 }
 
+/** Returns a warning if this text, which `parseTime` has accepted, begins its day with a month that could be read as the day. */
+export function ambiguityOf(text: string): string | undefined {
+  const [, month = 0, day = 0] = /(?<![\d/-])(\d\d?)[-/](\d\d?)[-/]\d/.exec(text)?.map(Number) ?? [];
+  if (month === day || !MONTHS[month - 1] || !MONTHS[day - 1]) return undefined;
+  const named = (day: number, month: number): string =>
+    `${day} ${MONTHS[month - 1]!.replace(/./, (first) => first.toUpperCase())}`;
+  return `means ${named(day, month)}, not ${named(month, day)}; write a day as YEAR-MONTH-DAY`;
+}
+
 function isDay(text: string): boolean {
   const { year, month = '', day = '1' } = DAYS.map((form) => form.exec(text)?.groups).find(Boolean) ?? {};
   const index = /\d/.test(month) ? Number(month) - 1 : MONTHS.findIndex((name) => name.startsWith(month));

@@ -39,6 +39,8 @@ export function serverCommand(context: CliContext): CliCommand {
       'Run one of three nodes on a trusted network',
     )
     .example('gearmesh server --data-dir .gearmesh/n1 --log-level debug --check', 'Check the settings');
+  // The log of a node has one format.
+  server.repetitions = [];
   const keys = new Map<string, string>();
   for (const [key, setting] of Object.entries(OPTIONS)) {
     const option = optionFor(key, setting);
@@ -50,9 +52,8 @@ export function serverCommand(context: CliContext): CliCommand {
     const flags: Record<string, string | boolean | undefined> = {};
     for (const [attribute, key] of keys) flags[key] = given[attribute];
     const file = typeof given.config === 'string' ? given.config : undefined;
-    const memory = serverMemory(
-      loadServerConfig({ flags, environment: context.environment, file }, hostname()),
-    );
+    const config = loadServerConfig({ flags, environment: context.environment, file }, hostname());
+    const memory = serverMemory({ ...config, warnings: [...server.repetitions!, ...config.warnings] });
     if (given.check === true) return check(context, memory.config);
     if (canReadAgain(file ?? context.environment.GEARMESH_CONFIG)) restartIfNeeded(context, memory.plan);
     context.catchSignals?.();
