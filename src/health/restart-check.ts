@@ -60,7 +60,8 @@ export function canLose(nodes: readonly NodeInfo[]): number {
 }
 
 function unavailableReason(node: NodeInfo, commit: number): string | null {
-  const condition = conditionText(node);
+  // A node that is low on disk space still votes.
+  const condition = conditionText({ ...node, diskLow: false });
   if (condition !== 'serving') return condition;
   const lag = commit - node.appliedIndex;
   return lag > LAG_MAX ? `${lag} log entries behind` : null;

@@ -186,7 +186,8 @@ export function conditionText(node: NodeFacts & { readonly condition: string }, 
   if (node.condition === 'empty') return 'empty disk';
   if (node.condition !== 'serving') return node.condition.replace('-', ' ');
   if (hasHangingDisk(node)) return 'disk hangs';
-  return hasLeader ? 'serving' : 'no leader';
+  if (!hasLeader) return 'no leader';
+  return node.diskLow ? 'low on disk' : 'serving';
 }
 
 function runsWithData({ condition }: NodeFacts): boolean {

@@ -418,6 +418,7 @@ export function clusterJson(cluster: ClusterInfo): object {
       supported_feature_level: node.supportedFeatureLevel,
       sickness: node.sickness || null,
       disk_pending_ms: node.diskPendingMs,
+      disk_low: node.diskLow,
     })),
   };
 }

@@ -371,6 +371,8 @@ export interface NodeInfo {
   readonly sickness: string;
   /** Age of the node's oldest pending disk operation; 0 if there is none, or if it is unknown. */
   readonly diskPendingMs: number;
+  /** True if the node's disk is nearly full, so that it accepts no new jobs itself. */
+  readonly diskLow: boolean;
 }
 
 export type NodeCondition =

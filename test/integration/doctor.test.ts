@@ -149,6 +149,9 @@ describe('gearmesh doctor', () => {
       /warning peer-list n3: .*would found a second cluster → .*n1, n2, n3/,
       ...(canTrace ? [/warning disk-sync n2: a sync of the log takes/] : []),
     );
+    await expect
+      .poll(async () => (await gearmesh(['status', '--endpoint', n1.grpc])).stdout, { timeout: WAIT_MS })
+      .toMatch(/^n3 +\w+ +low on disk .*^error: n3 is low on disk space/ms);
   });
 
   it('finds a name that does not resolve and a wrong port, also in the direction in which no node dials', async () => {

@@ -51,6 +51,7 @@ export function clusterView(
         condition: condition(one, engine.status),
         sickness: engine.sickness.text,
         diskPendingMs: engine.sickness.status.diskPendingMs,
+        diskLow: engine.status.diskLow,
         supports: engine.duties.levels.supports,
       };
     }
@@ -81,6 +82,7 @@ export function clusterView(
       condition: isEmpty ? 'empty' : reachable ? condition(one, current) : 'unreachable',
       sickness: current?.sickness ?? '',
       diskPendingMs: current?.diskPendingMs ?? 0,
+      diskLow: current?.diskLow ?? false,
       supports: current?.supports ?? 0,
     };
   };

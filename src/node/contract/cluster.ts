@@ -72,6 +72,8 @@ export interface ClusterMember {
   readonly sickness: string;
   /** Age of the oldest pending disk operation, also of a member that is not sick. */
   readonly diskPendingMs: number;
+  /** True if its disk is nearly full. */
+  readonly diskLow: boolean;
   /** Highest feature level that the member supports; 0: unknown. */
   readonly supports: number;
 }

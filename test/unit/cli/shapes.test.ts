@@ -46,6 +46,7 @@ test('the JSON of "cluster status" does not change', () => {
         supportedFeatureLevel: 2,
         sickness: '',
         diskPendingMs: 50,
+        diskLow: true,
       },
     ],
   });
@@ -83,6 +84,7 @@ test('the JSON of "cluster status" does not change', () => {
         supported_feature_level: 2,
         sickness: null,
         disk_pending_ms: 50,
+        disk_low: true,
       },
     ],
   });

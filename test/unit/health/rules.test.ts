@@ -9,12 +9,12 @@ import type { ClusterInfo } from '../../../src/client/index.js';
 import { checkCluster } from '../../../src/doctor/cluster-checks.js';
 import { Probes } from '../../../src/edges/http/probes.js';
 import { checkRestart } from '../../../src/health/restart-check.js';
-import { problemsOfNode } from '../../../src/health/rules.js';
+import { conditionText, problemsOfNode } from '../../../src/health/rules.js';
 import { verdict } from '../../../src/live/verdict.js';
 import { fromCluster } from '../../../src/model/jobs/convert.js';
 import type { NodeApi } from '../../../src/node/contract/interface.js';
 
-type Facts = Partial<ClusterInfo['nodes'][number]> & { readonly diskLow?: boolean };
+type Facts = Partial<ClusterInfo['nodes'][number]>;
 
 const STILL_CLOCK = { monotonicMs: () => 0, setTimer: () => ({ cancel() {} }) } as unknown as Clock;
 
@@ -92,6 +92,11 @@ test.each<Facts>([
 test.each(['n1', ''])('a node with a nearly full disk is not ready (leader: "%s")', async (leader) => {
   const reason = 'the disk is nearly full: free some space; other nodes accept new jobs';
   expect((await reports({ diskLow: true }, { leader })).probe).toMatchObject({ ok: false, reason, leader });
+});
+
+test('a node with a nearly full disk is not shown as serving, but counts as a voter', async () => {
+  expect(conditionText({ name: 'n2', condition: 'serving', diskLow: true })).toBe('low on disk');
+  expect((await reports({ diskLow: true })).restart.ok).toBe(true);
 });
 
 test.each(['unreachable', 'empty'])(

@@ -169,7 +169,11 @@ export interface Node {
   /** Why the node is much slower than a healthy majority, or was so a short time ago. A text for people. Empty if the node is well. */
   sickness: string;
   /** Age of the oldest pending disk operation, also if the node is not sick. Absent in releases up to 0.3.0. */
-  diskPending: Duration | undefined;
+  diskPending:
+    | Duration
+    | undefined;
+  /** True if the disk of the node is nearly full, so that it accepts no new jobs itself. Never set by releases up to 0.6.0. */
+  diskLow: boolean;
 }
 
 /** Request message for TransferLeadership. */
@@ -860,6 +864,7 @@ function createBaseNode(): Node {
     supportedFeatureLevel: 0,
     sickness: "",
     diskPending: undefined,
+    diskLow: false,
   };
 }
 
@@ -924,6 +929,9 @@ export const Node: MessageFns<Node> = {
     }
     if (message.diskPending !== undefined) {
       Duration.encode(message.diskPending, writer.uint32(162).fork()).join();
+    }
+    if (message.diskLow !== false) {
+      writer.uint32(168).bool(message.diskLow);
     }
     return writer;
   },
@@ -1101,6 +1109,14 @@ export const Node: MessageFns<Node> = {
             message.diskPending = Duration.decode(reader, reader.uint32());
             continue;
           }
+          case 21: {
+            if (tag !== 168) {
+              break;
+            }
+
+            message.diskLow = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1142,6 +1158,7 @@ export const Node: MessageFns<Node> = {
     message.diskPending = (object.diskPending !== undefined && object.diskPending !== null)
       ? Duration.fromPartial(object.diskPending)
       : undefined;
+    message.diskLow = object.diskLow ?? false;
     return message;
   },
 };

@@ -84,6 +84,7 @@ function toNode(member: ClusterMember, cluster: ClusterView): Node {
     supportedFeatureLevel: member.supports,
     sickness: member.sickness,
     diskPending: toDuration(member.diskPendingMs),
+    diskLow: member.diskLow,
   };
 }
 

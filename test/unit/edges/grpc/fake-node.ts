@@ -253,6 +253,7 @@ const clusterView: ClusterView = {
       condition: 'serving',
       sickness: '',
       diskPendingMs: 0,
+      diskLow: false,
       supports: 2,
     },
   ],
