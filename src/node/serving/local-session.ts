@@ -29,13 +29,8 @@ import { Acknowledgements } from './acknowledgements.js';
 import { AssignmentQueue } from './assignment-queue.js';
 import { JobPace } from './job-pace.js';
 import { placeOutcome, resultBlob, settleSupported, splitOutcomes, unsupported } from './outcome-parts.js';
-import {
-  hasEnded,
-  type SentJob,
-  type SessionStart,
-  type SessionsParts,
-  sessionContinues,
-} from './session-parts.js';
+import { SentJobs } from './sent-jobs.js';
+import { type SessionStart, type SessionsParts, sessionContinues } from './session-parts.js';
 import type { StartReports } from './start-reports.js';
 import { undeliveredReason } from './undelivered.js';
 
@@ -75,8 +70,7 @@ export class LocalSession implements WorkerSession {
   readonly #ackWatch = new AckWatch();
   /** Monotonic ms at which progress was last written to the log. The key is the lease token. */
   readonly #progressLogged = new Map<number, number>();
-  /** The key is the lease token. */
-  readonly #sent = new Map<number, SentJob>();
+  readonly #sent: SentJobs;
   /** Number of outcomes that are proposed and not applied yet. */
   #settling = 0;
 
@@ -89,6 +83,7 @@ export class LocalSession implements WorkerSession {
   ) {
     this.#parts = parts;
     this.#starts = starts;
+    this.#sent = new SentJobs(parts);
     this.#reserves = parts.core.session(o.id)?.reserves === true;
     const { core, clock } = parts;
     this.#queue = new AssignmentQueue(
@@ -206,7 +201,7 @@ export class LocalSession implements WorkerSession {
           // Read after the batch, when the jobs have the states that result from the outcomes.
           for (let i = 0; i < results.length; i++) {
             const { token, error } = results[i]!;
-            this.#settled(token, error === null ? placed[i]! : null, nowMs);
+            this.#sent.settled(token, error === null ? placed[i]! : null, nowMs);
           }
           resolve(results);
         },
@@ -286,7 +281,7 @@ export class LocalSession implements WorkerSession {
     if (this.#isForbidden(token)) return;
     this.#ackWatch.named(token);
     this.#starts.add(token);
-    this.#started(token, this.#parts.clock.monotonicMs());
+    this.#sent.started(token, this.#parts.clock.monotonicMs());
   }
 
   progress(token: number, numerator: number, denominator: number, message: string): void {
@@ -398,8 +393,7 @@ export class LocalSession implements WorkerSession {
     this.#queue.grant(total);
     this.#queue.take((job, isAhead, postponedMs) => {
       const { token, attempt, runTimeoutMs } = job;
-      const { namespace, createdUs } = job;
-      this.#sent.set(token, { namespace, function: job.function, createdUs, startedMs: null });
+      this.#sent.add(job);
       this.#ackWatch.sent(token, job.payload.length + (job.checkpoint?.value.length ?? 0));
       if (job.state === 'running') {
         const fromWall = postponedMs === null ? job.startedWall : clock.wallMs();
@@ -423,7 +417,7 @@ export class LocalSession implements WorkerSession {
     const sinceMs = clock.monotonicMs();
     this.#pace.began(jobs[0]!.token, sinceMs);
     this.#acks.add(tokens, sinceMs);
-    for (const token of tokens) this.#started(token, sinceMs);
+    for (const token of tokens) this.#sent.started(token, sinceMs);
     return jobs;
   }
 
@@ -460,24 +454,6 @@ export class LocalSession implements WorkerSession {
 
   #isForbidden(token: number): boolean {
     return this.#parts.core.isForeignLease(this.id, token) && this.port.mayUseLease?.(token) !== true;
-  }
-
-  #started(token: number, nowMs: number): void {
-    const job = this.#sent.get(token);
-    if (job === undefined) return;
-    job.startedMs ??= nowMs;
-    this.#parts.observer.started(this.#parts.core.waitedUs(token), job);
-  }
-
-  /** `outcome` is null if it was rejected. `arrivedMs` is the time at which the worker's message arrived. */
-  #settled(token: number, outcome: Outcome | null, arrivedMs: number): void {
-    const job = this.#sent.get(token);
-    this.#sent.delete(token);
-    if (job === undefined || outcome === null) return;
-    const { core, observer } = this.#parts;
-    if (job.startedMs !== null && outcome.kind !== 'release')
-      observer.ran(Math.max(0, arrivedMs - job.startedMs), job);
-    if (hasEnded(core, outcome)) observer.ended(Math.max(0, core.elapsedUs - job.createdUs));
   }
 
   #end(): void {

@@ -4,7 +4,7 @@ import type { Core } from '../../state/interface.js';
 import type { Outcome } from '../../state/types.js';
 import type { BlobReferences } from '../blobs/references.js';
 import type { SessionPort } from '../contract/interface.js';
-import type { JobFunction, NodeObserver } from '../contract/options.js';
+import type { NodeObserver } from '../contract/options.js';
 import type { MemoryRoom } from '../known/memory-room.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import type { LiveData } from './live-data.js';
@@ -28,14 +28,6 @@ export function hasEnded(core: Core, outcome: Outcome): boolean {
   if (outcome.kind === 'complete') return true;
   const state = core.stateOf(outcome.seq);
   return state === null || state === 'failed' || state === 'cancelled' || state === 'expired';
-}
-
-/** What the metrics need of a job that was sent to a worker. It has no payload, which would stay in memory. */
-export interface SentJob extends JobFunction {
-  /** Time of the submission, elapsed µs. */
-  readonly createdUs: number;
-  /** Monotonic ms; null while the job is only reserved. */
-  startedMs: number | null;
 }
 
 /** A session at the moment when it is opened or attached. */
