@@ -8,7 +8,7 @@ import type { Guard } from './guard.js';
 import { checkNamespace, reachOf } from './guarded-groups.js';
 import { scopeOf } from './guarded-jobs.js';
 import { applySchedules } from './guarded-sets.js';
-import { type Check, notFound } from './refusals.js';
+import { type Check, jobNotFound, notFound } from './refusals.js';
 
 /** Runs an operation if the caller has the permission of its row for the subject of the request. */
 export function change<Name extends OperationName>(
@@ -39,7 +39,7 @@ export function change<Name extends OperationName>(
       return runIf(() => {
         if (judge.checked.everywhere(permission)) return null;
         const scope = judge.parts.source.scopeOfJob(subject.namespace, subject.id);
-        return judge.checkObject(permission, scope, notFound('job', subject.id));
+        return judge.checkObject(permission, scope, jobNotFound(judge.parts.source, subject.id));
       });
     case 'group':
       return runWithin(subject.namespace, () => checkNamespace(guard, permission, subject.namespace));

@@ -16,7 +16,7 @@ import type { JobPage, JobQuery, SchedulePage, ScheduleQuery } from '../state/in
 import type { JobSpec, JobView } from '../state/types.js';
 import type { Guard } from './guard.js';
 import { checkNamespace, withReach } from './guarded-groups.js';
-import { errorOf, firstRefusal, notFound, type Refusal, sendPermitted } from './refusals.js';
+import { errorOf, firstRefusal, jobNotFound, type Refusal, sendPermitted } from './refusals.js';
 
 /** A job, a schedule or a queue. */
 interface OfFunction {
@@ -95,7 +95,7 @@ export function getJob(
     permission,
     read,
     () => guard.node.getJob(namespace, id, read),
-    (job) => offerBlobs(guard, readable(guard, permission, job, notFound('job', id))),
+    (job) => offerBlobs(guard, readable(guard, permission, job, jobNotFound(guard.judge.parts.source, id))),
   );
 }
 

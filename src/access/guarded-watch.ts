@@ -5,7 +5,7 @@ import type { JobView } from '../state/types.js';
 import type { Activity } from './activities.js';
 import type { Guard } from './guard.js';
 import { offerBlobs, readable } from './guarded-jobs.js';
-import { errorOf, notFound, type Refusal } from './refusals.js';
+import { errorOf, jobNotFound, type Refusal } from './refusals.js';
 
 export function watchJob(
   guard: Guard,
@@ -96,7 +96,7 @@ class GuardedWatch implements JobWatcher, Watch, Activity, Scope {
     const guard = this.#guard;
     this.fn = job.function;
     try {
-      if (this.#check() !== null) readable(guard, 'readJobs', job, notFound('job', job.id));
+      if (this.#check() !== null) readable(guard, 'readJobs', job, jobNotFound(guard.judge.parts.source, job.id));
       this.#state = 'open';
       guard.activities.add(this);
     } catch (error) {

@@ -1,5 +1,5 @@
 import { sendUnlessRefused } from '../base/partial-batch.js';
-import type { Scope } from '../node/contract/access.js';
+import type { AccessSource, Scope } from '../node/contract/access.js';
 import { PERMISSIONS, type Permission } from '../node/contract/permissions.js';
 import { ANONYMOUS, type Role } from '../state/access/types.js';
 import { type CallOutcome, ERRORS, type ErrorCode, GearmeshError } from '../state/errors.js';
@@ -28,8 +28,12 @@ export const LEASE_LOST: Refusal = { code: 'LEASE_LOST', message: ERRORS.LEASE_L
 export const SESSION_UNKNOWN: Refusal = { code: 'SESSION_UNKNOWN', message: ERRORS.SESSION_UNKNOWN.message };
 
 /** The node's answer for a missing object. */
-export function notFound(kind: 'job' | 'schedule' | 'function', name: string): Refusal {
+export function notFound(kind: 'schedule' | 'function', name: string): Refusal {
   return { code: 'NOT_FOUND', message: `${kind} ${name} not found` };
+}
+
+export function jobNotFound(source: Pick<AccessSource, 'missingJob'>, id: string): Refusal {
+  return { code: 'NOT_FOUND', message: source.missingJob(id) };
 }
 
 export function unauthenticated(message: string): Refusal {

@@ -76,6 +76,11 @@ export const LOG_EVENTS = {
     "the leader's clock differs from the median of the voters' clocks: handing over leadership",
   'clock.no_successor': 'no voter with a clock close to the median can take over: the leader does not change',
 
+  'jobs.evicted':
+    'ended jobs were deleted before the end of their retention, and their results can no longer be read: raise the limit, or shorten the retention',
+  'jobs.failed_evicted':
+    'failed jobs were deleted before the end of their retention, and can no longer be retried: raise the limit, or retry or delete failed jobs',
+
   'disk.low': 'the disk is nearly full: free some space',
   'disk.enough': 'the disk has enough free space again',
   'memory.low':

@@ -14,6 +14,7 @@ export const CHECKS = [
   'backup',
   'restore',
   'limits',
+  'retention',
   'nodes',
   'peers',
   'peer-list',

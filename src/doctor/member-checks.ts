@@ -1,13 +1,17 @@
 /** Checks of a node as a member of its cluster: its connections, its data, and the limits that it applies. */
 
-import { counted, whole } from '../base/text/phrases.js';
+import { counted, roughly, whole } from '../base/text/phrases.js';
 import { isLimitNear } from '../health/rules.js';
 import type { LimitReading } from '../obs/index.js';
 import type { PeerCheck } from '../peer/index.js';
+import { causeText, type Evictions } from '../state/jobs/evictions.js';
+import { SINCE } from '../state/levels.js';
 import { type Finding, findingsOf, orElse } from './finding.js';
 
 /** As in the alert GearmeshLimitNear. */
 const LIMIT_SHARE = 0.8;
+/** Time after the latest eviction for which it is reported. Failed jobs that were lost overnight must still show in the morning. */
+const REPORTED_MS = { failed: 24 * 3_600_000, other: 3_600_000 };
 
 export function checkPeers(node: string, peers: readonly PeerCheck[]): Finding[] {
   if (peers.length === 0) return [];
@@ -121,4 +125,24 @@ export function checkLimits(limits: readonly LimitReading[]): Finding[] {
     );
   });
   return orElse(problems, ok('none is nearly reached'));
+}
+
+export function checkRetention(evictions: readonly Evictions[], level: number, nowWall: number): Finding[] {
+  const { ok, unknown, warning } = findingsOf('retention');
+  if (level < SINCE.failedEvictedLast) {
+    const text = `evictions are recorded from feature level ${SINCE.failedEvictedLast} on`;
+    return [unknown(text, 'see the evicted failed jobs in "gearmesh queues get FUNCTION"')];
+  }
+  const problems = evictions.flatMap(({ cause, isFailed, jobs, lastWall, lastKeptMs }) => {
+    const agoMs = Math.max(0, nowWall - lastWall);
+    if (jobs === 0 || agoMs > REPORTED_MS[isFailed ? 'failed' : 'other']) return [];
+    const raise =
+      cause === 'memory' ? 'give the nodes more memory' : `raise the limit with "gearmesh cluster settings set ${cause}=…"`;
+    return warning(
+      `${causeText(cause)} has evicted ${counted(jobs, isFailed ? 'failed job' : 'ended job')} in total; ` +
+        `the latest ${roughly(agoMs)} ago, ${roughly(lastKeptMs)} after its end`,
+      `${raise}, or ${isFailed ? 'retry or delete failed jobs: "gearmesh jobs failures"' : 'shorten the retention'}`,
+    );
+  });
+  return orElse(problems, ok('no job was evicted recently'));
 }

@@ -77,6 +77,16 @@ const jobs: readonly ScrapedMetric[] = [
     'Failed jobs that were deleted early because of limits.retained-jobs-max or limits.retained-bytes-max.',
     'failedEvicted',
   ),
+  metric(
+    'gearmesh_jobs_evicted_total',
+    'Ended jobs that were deleted before the end of their retention. cause: limits.retained-jobs-max, limits.retained-bytes-max or memory. state: failed or other. Cluster-wide total from feature level 9 on, the same on every node.',
+    ['cause', 'state'],
+    ({ state }) =>
+      (state?.evictions ?? []).map(({ cause, isFailed, jobs: value }) => ({
+        labels: { cause, state: isFailed ? 'failed' : 'other' },
+        value,
+      })),
+  ),
   total(
     'gearmesh_jobs_cancelled_total',
     'Cancelled jobs, including those of gearmesh_jobs_skipped_total.',

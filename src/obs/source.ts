@@ -62,6 +62,7 @@ export interface StateReading {
     /** Firings of schedules since the cluster formed, by outcome. */
     readonly firings: Readonly<Record<'created' | 'coalesced' | 'skipped' | 'missed' | 'overlapped', number>>;
   };
+  readonly evictions: Core['evictions'];
   readonly schedules: {
     /** Time by which the latest firing was late. */
     readonly lateMs: number;

@@ -16,7 +16,7 @@ import {
   checkSync,
   checkTransit,
 } from '../doctor/machine-checks.js';
-import { checkData, checkLimits, checkPeerList, checkPeers, checkRestore } from '../doctor/member-checks.js';
+import { checkData, checkLimits, checkPeerList, checkPeers, checkRestore, checkRetention } from '../doctor/member-checks.js';
 import { checkAccess, checkCertificates, checkMounts } from '../doctor/security-checks.js';
 import { toCluster } from '../edges/grpc/services/cluster.js';
 import type { Front } from '../front/types.js';
@@ -175,6 +175,7 @@ async function report(parts: DiagnosisParts): Promise<NodeReport> {
     ...checkCertificates(name, front.certificates(), clock.wallMs()),
     ...checkAccess(name, gate.mode, values.insecure),
     ...(view === undefined ? [] : checkLimits(parts.limits())),
+    ...(state === null ? [] : checkRetention(state.evictions, state.featureLevel.cluster, source.wallMs())),
   ];
   return { node: name, cluster: view && toCluster(view, name), findings };
 }

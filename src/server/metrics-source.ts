@@ -50,6 +50,7 @@ function state(node: GearmeshNode, clock: Clock): StateReading | null {
   const versions = new Set(booted.core.scheduleSummary.zones().map((zone) => zone.version));
   return {
     counts: { ...counts, firings: { ...counts.firings, missed, overlapped } },
+    evictions: booted.core.evictions,
     schedules: { lateMs, zoneVersions: { cluster: [...versions], node: [ICU_ZONE_DATA.version] } },
     local: { sessions: engine.sessions.size, credits: engine.sessions.credits },
     raft: {

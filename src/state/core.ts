@@ -168,6 +168,10 @@ class StateMachine implements Core {
     return this.#state.lastFollowWall;
   }
 
+  get evictions(): Core['evictions'] {
+    return this.#state.evictions;
+  }
+
   get lastBackupWall(): number {
     return this.#state.lastBackupWall;
   }
@@ -411,15 +415,7 @@ class StateMachine implements Core {
   }
 
   nodes(): readonly NodeView[] {
-    return this.#state.nodes.all().map(({ name, incarnation, up, stalled, grpc, http, version }) => ({
-      name,
-      incarnation,
-      up,
-      stalled,
-      grpc,
-      http,
-      version,
-    }));
+    return this.#state.nodes.all().map(views.nodeView);
   }
 
   counts(): ReturnType<Core['counts']> {
@@ -427,7 +423,7 @@ class StateMachine implements Core {
     return {
       jobs: state.jobs.size,
       liveJobs: liveJobs(state),
-      endedBytes: state.retained.bytes,
+      endedBytes: state.retained.byBytes.total,
       waiting: state.byState[1]!,
       running: state.byState[2]!,
       sessions: state.sessions.size,

@@ -4,6 +4,7 @@ import type { Scope } from './access/types.js';
 import type { JobFilter, JobQuery, SeqPage } from './inspect/job-filter.js';
 import type { QueueCounters } from './inspect/tally.js';
 import type { Inspector } from './inspect/types.js';
+import type { Evictions } from './jobs/evictions.js';
 import type { ScheduleSummary } from './schedules/types.js';
 import type { CommonLimit } from './settings/setting-types.js';
 import type { SpillRecord } from './stores.js';
@@ -326,6 +327,8 @@ export interface Core {
   /** Lease tokens held by the session, ascending. */
   heldTokens(id: number): readonly number[];
   nodes(): readonly NodeView[];
+  /** Always the same causes in the same order. */
+  readonly evictions: readonly Readonly<Evictions>[];
   counts(): {
     readonly jobs: number;
     /** Jobs that have not ended. `jobsMax` limits them. */

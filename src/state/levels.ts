@@ -143,6 +143,8 @@ const BEHAVIOURS = {
 
   /** The command `postponeLeases`. */
   postponedLeases: 9,
+  /** Failed jobs are evicted only if they alone exceed a limit, and old results before fresh ones. `meta` counts the evictions. */
+  failedEvictedLast: 9,
 };
 
 /** The first level with each behaviour. `INTRODUCED` in settings.ts has the levels of the settings. */

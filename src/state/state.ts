@@ -14,6 +14,7 @@ import { GuestTable } from './groups/guest-table.js';
 import { PredecessorTable } from './groups/predecessors.js';
 import { GroupTable } from './groups/table.js';
 import { RecentFailures } from './inspect/failures.js';
+import { EVICTIONS, noEvictions } from './jobs/evictions.js';
 import { FailureGroups } from './jobs/failure-groups.js';
 import { U_FIELDS, U_ID } from './jobs/fields.js';
 import { RetainedJobs } from './jobs/retained.js';
@@ -86,6 +87,7 @@ export class State {
   jobsNotNeeded = 0;
   jobsSuperseded = 0;
   jobsReplaced = 0;
+  evictions = noEvictions();
   /** Wall ms up to which the newest backup contains all changes; 0: no backup is recorded. */
   lastBackupWall = 0;
   /** As `lastBackupWall`, but only for copies of the log. */
@@ -229,7 +231,8 @@ export function readLevel(reader: ByteReader): number {
 
 /**
  * The page `meta` has: format, level, name of the cluster, log index, `COUNTERS`, `SETTING_VALUES`, `UNFINISHED`, from
- * `SINCE.relations` on `GROUP_COUNTERS`, from `SINCE.backupTimes` on `BACKUP_TIMES`, and from `SINCE.followTime` on `lastFollowWall`.
+ * `SINCE.relations` on `GROUP_COUNTERS`, from `SINCE.backupTimes` on `BACKUP_TIMES`, from `SINCE.followTime` on `lastFollowWall`, and
+ * from `SINCE.failedEvictedLast` on `EVICTIONS`.
  */
 const COUNTERS = record({
   partition: f64,
@@ -286,6 +289,7 @@ class MetaPage extends PlainPage {
     if (state.level >= SINCE.relations) GROUP_COUNTERS.write(writer, state);
     if (state.level >= SINCE.backupTimes) BACKUP_TIMES.write(writer, state);
     if (state.level >= SINCE.followTime) writer.f64(state.lastFollowWall);
+    if (state.level >= SINCE.failedEvictedLast) EVICTIONS.write(writer, state.evictions);
   }
 
   restore(reader: ByteReader): void {
@@ -303,5 +307,6 @@ class MetaPage extends PlainPage {
     if (state.level >= SINCE.relations) GROUP_COUNTERS.readInto(reader, state);
     if (state.level >= SINCE.backupTimes) BACKUP_TIMES.readInto(reader, state);
     if (state.level >= SINCE.followTime) state.lastFollowWall = reader.f64();
+    if (state.level >= SINCE.failedEvictedLast) state.evictions = EVICTIONS.read(reader);
   }
 }

@@ -4,7 +4,8 @@ import { fireGroups } from './groups/lifecycle.js';
 import { hasUnsettled } from './groups/settle.js';
 import type { NextDue } from './interface.js';
 import { LEASE_ENDED, loseLease, loseUnacknowledged, TIMED_OUT } from './jobs/attempts.js';
-import { deleteEnded, deleteOldest, endedCount, evictFrom, firstEndedWall } from './jobs/ended.js';
+import { deleteEnded, evictFrom, evictOverCount } from './jobs/ended.js';
+import { fetchedWall, firstEndedWall, groupOverBytes, groupOverCount } from './jobs/eviction-order.js';
 import { EXPIRED, QUEUED, RUNNING, SCHEDULED } from './jobs/fields.js';
 import { unqueue } from './jobs/lifecycle.js';
 import { endWaiting, queueAt } from './jobs/queueing.js';
@@ -20,8 +21,6 @@ import { purgeEarly } from './sweeps/purge.js';
 import { addSweep, SWEEP } from './sweeps/sweep.js';
 import { beginClose, releaseJobs } from './workers/sessions-end.js';
 
-/** Minimum time for which an ended job is kept when `retainedBytesMax` is exceeded, so that its caller can fetch the result. */
-export const FETCH_MS = 60_000;
 const WINDOW_PAGE_STEPS = 16;
 
 /**
@@ -57,9 +56,11 @@ export function fireDue(state: State): void {
   }
   deleteExpired(state, state.endedDefault, state.settings.retentionMs);
   deleteExpired(state, state.endedFailed, state.settings.failedRetentionMs);
-  while (endedCount(state) > state.settings.retainedJobsMax && state.stepsLeft-- > 0) deleteOldest(state);
+  for (let group = groupOverCount(state); group !== null && state.stepsLeft-- > 0; group = groupOverCount(state)) {
+    evictOverCount(state, group);
+  }
   while (byteLimitDueWall(state) <= state.wall && state.stepsLeft-- > 0) {
-    evictFrom(state, state.retained.largest(state.functions)!);
+    evictFrom(state, groupOverBytes(state)!, 'limits.retained-bytes-max');
   }
   state.dedupe.expire(state.wall, state.settings);
   if (state.opened.length > 0) matchAll(state);
@@ -91,7 +92,7 @@ export function nextDue(state: State): NextDue {
     hasUnsettled(state) ||
     elapsedUs <= state.elapsedUs ||
     Math.min(wall, expiryWall) <= state.wall ||
-    endedCount(state) > settings.retainedJobsMax;
+    groupOverCount(state) !== null;
   return { elapsedUs, wall, expiryWall, hasWork };
 }
 
@@ -171,10 +172,7 @@ function expiryOf(state: State, list: JobList, retentionMs: number): number {
 
 /** If ended jobs exceed `retainedBytesMax`, returns the wall ms at which the next one is deleted. Otherwise Infinity. */
 function byteLimitDueWall(state: State): number {
-  const { retained, settings, functions } = state;
-  const most = settings.retainedBytesMax;
-  if (most === 0 || retained.bytes <= most) return Number.POSITIVE_INFINITY;
-  return firstEndedWall(state, retained.largest(functions)!) + FETCH_MS;
+  return fetchedWall(state, groupOverBytes(state));
 }
 
 function deleteExpired(state: State, list: JobList, retentionMs: number): void {

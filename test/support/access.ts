@@ -77,6 +77,10 @@ export class MemoryAccessSource implements AccessSource {
     this.#listener = listener;
   }
 
+  missingJob(id: string): string {
+    return `job ${id} not found`;
+  }
+
   scopeOfJob(namespace: string, id: string): Scope | null {
     const scope = this.jobs.get(id);
     return scope?.namespace === namespace ? scope : null;

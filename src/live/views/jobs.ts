@@ -2,6 +2,7 @@ import type { Exhaustive } from '../../base/fields.js';
 import { characterStart, cutBytes } from '../../base/text/cut-text.js';
 import { cut } from '../../base/text/phrases.js';
 import { GearmeshError } from '../../state/errors.js';
+import { missingJob } from '../../state/jobs/evictions.js';
 import { SINCE } from '../../state/levels.js';
 import {
   type Attempt,
@@ -186,7 +187,7 @@ export function jobDetail(
   const job: ShownJob | null = context.core.inspector.job(id);
   if (job === null || !accepts(namespace, job.namespace) || !context.audience.may('readJobs', job)) {
     throw new GearmeshError('NOT_FOUND', {
-      message: `job ${id} not found; ended jobs are deleted after their retention time`,
+      message: `${missingJob(id, context.core)}; ended jobs are deleted after their retention time`,
     });
   }
   for (let share = 1; ; share /= 2) {

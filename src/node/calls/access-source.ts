@@ -3,6 +3,7 @@ import type { AccessView } from '../../state/access/access-state.js';
 import { hourOf } from '../../state/access/tokens.js';
 import { access } from '../../state/commands/access.js';
 import { raiseLevel } from '../../state/commands/cluster.js';
+import { missingJob } from '../../state/jobs/evictions.js';
 import type { Core } from '../../state/interface.js';
 import { SINCE } from '../../state/levels.js';
 import type { AccessSource, Scope } from '../contract/access.js';
@@ -85,6 +86,10 @@ export class ReplicaAccess implements AccessSource {
 
   async catchUp(signal?: AbortSignal): Promise<void> {
     await this.#parts.requireServing().engine.reads.linearizable(signal);
+  }
+
+  missingJob(id: string): string {
+    return missingJob(id, this.#core);
   }
 
   scopeOfJob(namespace: string, id: string): Scope | null {

@@ -10,6 +10,7 @@ import type {
   SchedulePage,
   ScheduleQuery,
 } from '../../state/interface.js';
+import { missingJob } from '../../state/jobs/evictions.js';
 import { SINCE } from '../../state/levels.js';
 import { limitReached } from '../../state/limits.js';
 import {
@@ -219,7 +220,7 @@ export abstract class NodeCalls implements NodeApi {
   getJob(namespace: string, id: string, read: JobReadOptions): Promise<PlacedJob> {
     const find = (core: Core): PlacedJob => {
       const job = core.findJob(namespace, id);
-      if (job === null) throw new GearmeshError('NOT_FOUND', { message: `job ${id} not found` });
+      if (job === null) throw new GearmeshError('NOT_FOUND', { message: missingJob(id, core) });
       const place = read.withPlace === true && job.state === 'queued' ? core.placeInLine(job.seq) : null;
       return place === null ? job : { ...job, place };
     };
@@ -281,7 +282,7 @@ export abstract class NodeCalls implements NodeApi {
     await waitForState(engine.reads, read);
     // Nothing may be awaited between reading the job and adding the watcher, or the watcher could miss the end of the job.
     const job = booted.core.findJob(namespace, id);
-    if (job === null) throw new GearmeshError('NOT_FOUND', { message: `job ${id} not found` });
+    if (job === null) throw new GearmeshError('NOT_FOUND', { message: missingJob(id, booted.core) });
     engine.memory.admitWatcher(engine.jobWatchers);
     return engine.jobWatchers.add(job, watcher);
   }

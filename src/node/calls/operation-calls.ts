@@ -3,6 +3,7 @@ import type { BlobClaim } from '../../state/blobs/blob-refs.js';
 import type { Command } from '../../state/commands/declare.js';
 import { setZone } from '../../state/commands/zone.js';
 import { GearmeshError } from '../../state/errors.js';
+import { missingJob } from '../../state/jobs/evictions.js';
 import { SINCE } from '../../state/levels.js';
 import { AT_MOST_ONCE, type BlobRef } from '../../state/types.js';
 import { proposeWithBlobs } from '../blobs/references.js';
@@ -114,6 +115,8 @@ export class OperationCalls {
       repeatable,
       explain: (general, answer) => {
         isPassing = plan.isPassing?.(answer) === true;
+        if (subject.kind === 'job' && answer.refusal === 'NOT_FOUND')
+          return new GearmeshError('NOT_FOUND', { message: missingJob(subject.id, core) });
         return plan.explain?.(general, answer) ?? general;
       },
       result: (answer) => ({

@@ -39,6 +39,8 @@ export interface AccessSource {
   /** Resolves when the replica contains all entries that were committed before the call. Rejects like a linearizable read. */
   catchUp(signal?: AbortSignal): Promise<void>;
   scopeOfJob(namespace: string, id: string): Scope | null;
+  /** The message of the node's NOT_FOUND for a job. */
+  missingJob(id: string): string;
   /** Null unless the lease is running. */
   scopeOfLease(token: number): Scope | null;
   /** Highest lease token so far. A lease up to this token that is not running has ended; a higher one may begin at any time. */

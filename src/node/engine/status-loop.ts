@@ -22,6 +22,7 @@ import type { Disagreement, StateHashes } from '../replication/state-hashes.js';
 import type { Sessions } from '../serving/sessions.js';
 import type { Sickness } from '../sickness/sickness.js';
 import { SnapshotTurns } from '../snapshots/snapshot-turns.js';
+import { EvictionLog } from './eviction-log.js';
 
 /** Interval between two runs of the periodic work. */
 export const STATUS_INTERVAL_MS = 200;
@@ -64,6 +65,7 @@ export interface StatusLoopParts {
 export class StatusLoop {
   readonly #parts: StatusLoopParts;
   readonly #clockWatch: ClockWatch;
+  readonly #evictionLog: EvictionLog;
   /** Decides when this node may take a snapshot. Each change of its stage is sent to the other nodes at once. */
   readonly snapshotTurns: SnapshotTurns;
   #lastAppliedIndex = 0;
@@ -72,6 +74,7 @@ export class StatusLoop {
     this.#parts = parts;
     const { options, board, cluster } = parts;
     this.snapshotTurns = new SnapshotTurns({ cluster, board, changed: () => this.send() });
+    this.#evictionLog = new EvictionLog(parts.core, options.clock, options.log);
     this.#clockWatch = new ClockWatch({
       clock: options.clock,
       clocks: board.clocks,
@@ -94,6 +97,7 @@ export class StatusLoop {
     this.send();
     this.#parts.commitBroadcast.chooseFollowers(status);
     this.#clockWatch.check(status.role === 'leader');
+    this.#evictionLog.check();
     if (status.role === 'leader' && !status.membership.voters.includes(raftId)) {
       // A leader that removed itself from the voters must step down explicitly: the Raft library lets it continue, as in etcd.
       if (!status.membership.outgoing.includes(raftId)) consensus.stepDown();

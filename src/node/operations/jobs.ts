@@ -14,10 +14,8 @@ type WrongState = (answer: CommandResult) => string;
 /** Returns a `Plan.explain` that names the job. */
 function jobError(id: string, wrongState: WrongState) {
   return (general: GearmeshError, answer: CommandResult): GearmeshError => {
-    const { refusal } = answer;
-    if (refusal !== 'NOT_FOUND' && refusal !== 'WRONG_STATE') return general;
-    const reason = refusal === 'NOT_FOUND' ? 'not found' : wrongState(answer);
-    return new GearmeshError(refusal, { message: `job ${id} ${reason}` });
+    if (answer.refusal !== 'WRONG_STATE') return general;
+    return new GearmeshError('WRONG_STATE', { message: `job ${id} ${wrongState(answer)}` });
   };
 }
 

@@ -142,10 +142,7 @@ const TO_JOB = {
 
 function notDelivered(what: 'signal' | 'message', { id, fn, uniqueKey, name }: Signal) {
   return explaining(`${what} "${name}"`, {
-    NOT_FOUND:
-      id === undefined
-        ? `${fn} has no unfinished job with the unique key ${uniqueKey}`
-        : `job ${id} not found`,
+    NOT_FOUND: `${fn} has no unfinished job with the unique key ${uniqueKey}`,
     WRONG_STATE: `job ${id} has already ended`,
     ID_REUSED:
       what === 'signal'

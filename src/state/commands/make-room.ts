@@ -1,12 +1,12 @@
 import { u32 } from '../encoding/format.js';
 import { record } from '../encoding/record-format.js';
 import { deleteGroup, toEvict } from '../groups/lifecycle.js';
-import { deleteEnded, endedCount } from '../jobs/ended.js';
+import { evict } from '../jobs/ended.js';
+import { endedCount, FETCH_MS } from '../jobs/eviction-order.js';
 import { FAILED } from '../jobs/fields.js';
 import { recordOf } from '../jobs/record.js';
 import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
-import { FETCH_MS } from '../timers.js';
 import { declare } from './declare.js';
 
 /** Divisor of the ended groups and jobs: the part that one command deletes. */
@@ -34,10 +34,14 @@ export const makeRoom = declare({
       if (group === null) break;
       deleteGroup(state, group);
     }
+    const { byJobs } = state.retained;
+    const candidates = state.level >= SINCE.failedEvictedLast ? byJobs.others : byJobs;
     for (let left = endedCount(state) / PART; left > 0 && pinnedRows(state) > spared; left--) {
-      const job = recordOf(state, state.retained.most(state.functions)!.head);
+      const largest = candidates.largest(state.functions);
+      if (largest === null) break;
+      const job = recordOf(state, largest.head);
       if (job.state === FAILED || job.finishedWall + FETCH_MS > state.wall) break;
-      deleteEnded(state, job.seq);
+      evict(state, job, 'memory');
     }
   },
 });

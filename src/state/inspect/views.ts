@@ -26,6 +26,7 @@ import {
   type JobError,
   type JobState,
   type JobView,
+  type NodeView,
   type SessionView,
 } from '../types.js';
 
@@ -247,6 +248,10 @@ export function endedView(
   const tomb = state.dedupe.findSeq(seq);
   if (tomb === null || tomb.state === ALIAS) return null;
   return { id: ulidOf((word) => tomb.id(word)), state: JOB_STATES[tomb.state]!, revision: tomb.revision };
+}
+
+export function nodeView({ name, incarnation, up, stalled, grpc, http, version }: NodeView): NodeView {
+  return { name, incarnation, up, stalled, grpc, http, version };
 }
 
 export function sessionView(session: Session): SessionView {

@@ -13,6 +13,8 @@ import { mixId, mixText } from '../tables/hash.js';
 import { FOLLOWED_RETENTION_MS_MIN, type QueueDefaults } from '../types.js';
 import { setTimer } from './due.js';
 import { awaitsRepair, countEnded, listEnded, unlistEnded } from './ended-lists.js';
+import { firstCounted, groupOverCount } from './eviction-order.js';
+import { type EvictionCause, evictionsOf } from './evictions.js';
 import { NO_WAITERS } from './extras.js';
 import { CANCELLED, FAILED, FLAG_FOREGROUND, FLAG_KEPT, FLAG_SPARED, SUCCEEDED } from './fields.js';
 import { addToTotal, clearRunner, enterState } from './lifecycle.js';
@@ -76,7 +78,8 @@ export function end(state: State, job: JobRecord, next: number): void {
     return;
   }
   setTimer(state, job);
-  if (endedCount(state) > state.settings.retainedJobsMax) deleteOldest(state);
+  const group = groupOverCount(state);
+  if (group !== null) evictOverCount(state, group);
 }
 
 /** Gives an ended job the retention of its function. It then has a timer, because the lists of ended jobs have one retention each. */
@@ -94,50 +97,38 @@ function retentionOf(state: State, job: JobRecord): number {
   return awaitsRepair(job) ? state.settings.failedRetentionMs : state.settings.retentionMs;
 }
 
-/** The first job of a list of ended jobs that is not spared. */
-function firstCounted(state: State, list: JobList): number {
-  return list.lastSpared === 0 ? list.head : state.jobs.next(list, list.lastSpared);
-}
-
-/** Wall ms at which `firstCounted` ended. That job must exist. */
-export function firstEndedWall(state: State, list: JobList): number {
-  if (list.lastSpared !== 0) return recordOf(state, firstCounted(state, list)).finishedWall;
-  if (list.firstEndedWall === 0) {
-    list.firstEndedWall = recordOf(state, list.head).finishedWall;
-  }
-  return list.firstEndedWall;
-}
-
-/** Number of ended jobs that count for `retainedJobsMax`. */
-export function endedCount(state: State): number {
-  return state.endedDefault.size + state.endedFailed.size + state.endedCustom.size - state.retained.spared;
-}
-
-/**
- * Deletes an ended job to make room. Ended jobs are grouped by function and end state, and the largest group loses its oldest
- * job, so that a busy function does not evict the results of other functions. `RetainedJobs` compares the sizes approximately. At
- * feature level 1, the job that ended first in the whole cluster is deleted.
- */
-export function deleteOldest(state: State): void {
-  if (state.level >= SINCE.evictionFromLargest) evictFrom(state, state.retained.most(state.functions)!);
+/** Evicts a job of the result of `groupOverCount`. At feature level 1, it evicts the job that ended first in the whole cluster. */
+export function evictOverCount(state: State, group: JobList): void {
+  if (state.level >= SINCE.evictionFromLargest) evictFrom(state, group, 'limits.retained-jobs-max');
   else deleteEnded(state, firstEnded(state));
 }
 
 /** Deletes the oldest job of a group. A job that stops its key is spared instead, because its deletion would continue the key. */
-export function evictFrom(state: State, group: JobList): void {
+export function evictFrom(state: State, group: JobList, cause: EvictionCause): void {
   const job = recordOf(state, firstCounted(state, group));
   if (state.level < SINCE.keyStopperSpared || !job.stopsKey) {
-    if (state.level >= SINCE.jobRepairs && job.state === FAILED) {
-      state.pages.touch(job.fn.page);
-      job.fn.failedEvicted++;
-    }
-    deleteEnded(state, job.seq);
+    evict(state, job, cause);
     return;
   }
   state.pages.touch(job.page);
   countEnded(state, job, -1);
   job.flags |= FLAG_SPARED;
   countEnded(state, job, 1);
+}
+
+/** Deletes an ended job before its retention ends, and counts that. */
+export function evict(state: State, job: JobRecord, cause: EvictionCause): void {
+  if (state.level >= SINCE.jobRepairs && job.state === FAILED) {
+    state.pages.touch(job.fn.page);
+    job.fn.failedEvicted++;
+  }
+  if (state.level >= SINCE.failedEvictedLast) {
+    const evictions = evictionsOf(state.evictions, cause, job.state === FAILED);
+    evictions.jobs++;
+    evictions.lastWall = state.wall;
+    evictions.lastKeptMs = state.wall - job.finishedWall;
+  }
+  deleteEnded(state, job.seq);
 }
 
 function firstEnded(state: State): number {

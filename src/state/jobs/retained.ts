@@ -1,59 +1,83 @@
 import type { FunctionState, FunctionTable } from '../functions.js';
 import { TimerHeap } from '../tables/timer-heap.js';
-import { SUCCEEDED } from './fields.js';
+import { FAILED, SUCCEEDED } from './fields.js';
 import type { JobList } from './table.js';
 
 const END_STATES = 4;
-/** Columns for each function and end state: number of jobs, and their bytes. */
-const COLUMNS = 2;
-const JOBS = 0;
-const BYTES = 1;
 
 /**
- * Groups the ended jobs by function and end state, and finds the group with the most jobs or the most bytes. Amounts are rounded
- * down to a power of two before they are compared, so the result is exact only to within a factor of two. In a tie, the smaller
- * function id wins. Derived from the records only, so all replicas get the same result, even after a restore.
+ * The amounts of the ended jobs, in groups by function and end state. Derived from the records only, so all replicas get the same
+ * results, even after a restore.
  */
 export class RetainedJobs {
-  /** Size of the payloads, results and attachments of all ended jobs. */
-  bytes = 0;
   /** Number of jobs with `FLAG_SPARED`. No other amount includes them. */
   spared = 0;
-  readonly #byJobs = new TimerHeap();
-  readonly #byBytes = new TimerHeap();
-  /** Number and bytes of the ended jobs, by function and end state. */
-  #amounts = new Float64Array(64 * END_STATES * COLUMNS);
-  /** Handle of each amount in `#byJobs` or `#byBytes`. Indexed like `#amounts`. */
-  #handles = new Uint32Array(64 * END_STATES * COLUMNS);
+  readonly byJobs = new Measure();
+  /** Size of the payloads, results and attachments. */
+  readonly byBytes = new Measure();
 
   /** Updates the amounts for one ended job. `jobs` is 1 if the job is added, -1 if it is removed. */
   change(fn: FunctionState, endState: number, jobs: 1 | -1, bytes: number): void {
     const key = fn.id * END_STATES + endState - SUCCEEDED;
-    if ((key + 1) * COLUMNS > this.#amounts.length) this.#grow((key + 1) * COLUMNS);
-    this.bytes += jobs * bytes;
-    this.#add(this.#byJobs, key, JOBS, jobs);
-    if (bytes !== 0) this.#add(this.#byBytes, key, BYTES, jobs * bytes);
+    const part = endState === FAILED ? 'failed' : 'others';
+    this.byJobs[part].add(key, jobs);
+    if (bytes !== 0) this.byBytes[part].add(key, jobs * bytes);
+  }
+}
+
+/** The groups of failed jobs and of all other ended jobs, in one unit. */
+class Measure {
+  readonly failed = new Ranking();
+  readonly others = new Ranking();
+
+  get total(): number {
+    return this.failed.total + this.others.total;
   }
 
-  /** The list with the most ended jobs; null if there are none. The list starts with the job that ended first. */
-  most(functions: FunctionTable): JobList | null {
-    return listOf(functions, this.#byJobs.key);
-  }
-
-  /** The list whose ended jobs have the most bytes. */
+  /** As `Ranking.largest`, among all groups. */
   largest(functions: FunctionTable): JobList | null {
-    return listOf(functions, this.#byBytes.key);
+    return (this.failed.precedes(this.others) ? this.failed : this.others).largest(functions);
   }
+}
 
-  #add(heap: TimerHeap, key: number, column: number, more: number): void {
-    const at = key * COLUMNS + column;
-    const before = this.#amounts[at]!;
+/**
+ * Sorts groups by an amount. Amounts are rounded down to a power of two before they are compared, so the order is exact only to within
+ * a factor of two. In a tie, the smaller function id wins.
+ */
+class Ranking {
+  total = 0;
+  readonly #heap = new TimerHeap();
+  /** Amount of each group, and its handle in `#heap`. */
+  #amounts = new Float64Array(64 * END_STATES);
+  #handles = new Uint32Array(64 * END_STATES);
+
+  add(key: number, more: number): void {
+    if (key >= this.#amounts.length) this.#grow(key + 1);
+    const before = this.#amounts[key]!;
     const after = before + more;
-    this.#amounts[at] = after;
+    this.#amounts[key] = after;
+    this.total += more;
     const rank = rankOf(after);
     if (rank === rankOf(before)) return;
-    if (before > 0) heap.remove(this.#handles[at]!);
-    if (after > 0) this.#handles[at] = heap.add(rank, key);
+    if (before > 0) this.#heap.remove(this.#handles[key]!);
+    if (after > 0) this.#handles[key] = this.#heap.add(rank, key);
+  }
+
+  /** The list of the largest group; null if there is none. The list starts with the job that ended first. */
+  largest(functions: FunctionTable): JobList | null {
+    return listOf(functions, this.#heap.key);
+  }
+
+  /** As `largest`, among the groups above the amount `least` that pass the test. Reads only groups above half of that amount. */
+  largestOf(functions: FunctionTable, least: number, test: (group: JobList) => boolean): JobList | null {
+    const passes = (key: number): boolean => this.#amounts[key]! > least && test(listOf(functions, key)!);
+    return listOf(functions, this.#heap.find(rankOf(Math.ceil(least)), passes));
+  }
+
+  /** True if the largest group of this ranking comes before that of the other. */
+  precedes(other: Ranking): boolean {
+    const { due, key } = other.#heap;
+    return this.#heap.due < due || (this.#heap.due === due && this.#heap.key < key);
   }
 
   #grow(least: number): void {

@@ -39,6 +39,22 @@ export class TimerHeap {
     return this.#size === 0 ? 0 : this.#key[this.#heap[0]!]!;
   }
 
+  /** Key of the first timer up to `dueMax` that passes the test; 0: none. Reads no timers that are due later, except their neighbours. */
+  find(dueMax: number, test: (key: number) => boolean): number {
+    return this.#key[this.#find(0, dueMax, test)]!;
+  }
+
+  /** As `find`, for the subtree at this place. Returns a handle. */
+  #find(place: number, dueMax: number, test: (key: number) => boolean): number {
+    if (place >= this.#size) return 0;
+    const handle = this.#heap[place]!;
+    if (this.#due[handle]! > dueMax) return 0;
+    if (test(this.#key[handle]!)) return handle;
+    const left = this.#find(2 * place + 1, dueMax, test);
+    const right = this.#find(2 * place + 2, dueMax, test);
+    return left === 0 || (right !== 0 && this.#before(right, left)) ? right : left;
+  }
+
   add(due: number, key: number): number {
     let handle: number;
     if (this.#size < this.#handles - 1) {

@@ -1,3 +1,4 @@
+import { NEIGHBOURS } from './neighbours.js';
 import type { Mutant } from '../mutant.js';
 import { ACCESS } from './access.js';
 import { AHEAD } from './ahead.js';
@@ -26,6 +27,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...CORE,
   ...NODE,
   ...ACCESS,
+  ...NEIGHBOURS,
   ...FLOW,
   ...FLOW_BY_TESTS,
   ...FLOW_EVENTS,

@@ -374,6 +374,17 @@ const CASES: readonly Case[] = [
     ended: BEGIN + 11 * MINUTE,
   },
   {
+    what: 'failed jobs were evicted, beside other jobs',
+    alert: 'GearmeshFailedJobsEvicted',
+    clusters: clustersWith({
+      'gearmesh_jobs_evicted_total{cause="limits.retained-jobs-max",state="failed"}': (_, at) => (at < BEGIN ? 7 : 9),
+      'gearmesh_jobs_evicted_total{cause="limits.retained-jobs-max",state="other"}': (_, at) => at,
+    }),
+    at: BEGIN + 1,
+    fired: [{ labels: { job: 'gearmesh', cause: 'limits.retained-jobs-max' }, value: '2' }],
+    ended: BEGIN + 11 * MINUTE,
+  },
+  {
     what: 'a limit is almost reached',
     alert: 'GearmeshLimitNear',
     clusters: clustersWith({ 'gearmesh_limit_used{limit="limits.jobs-max"}': lasting(900, 10) }),

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { SINCE } from '../../../src/state/levels.js';
 import { SimFixture } from './sim-fixture.js';
 
 it('a rejected change names the job and the reason', async () => {
@@ -23,4 +24,19 @@ it('a rejected change names the job and the reason', async () => {
   await fixture.settled(node.change('deleteJob', job, {}));
   await rejects(node.change('deleteJob', job, {}), 'not found', 'NOT_FOUND');
   await rejects(node.change('deleteSchedule', job, {}), 'not found', 'NOT_FOUND');
+});
+
+it('after an eviction, NOT_FOUND names the limit in reads and changes', async () => {
+  const fixture = await SimFixture.started(12, { level: SINCE.failedEvictedLast, settings: { retainedJobsMax: 0 } });
+  const node = fixture.follower.node!;
+  const id = await fixture.submit(fixture.follower, { function: 'report' });
+  const job = { namespace: 'default', id };
+  await fixture.settled(node.change('cancelJob', { ...job, reason: '', graceMs: 0 }, {}));
+  const message = expect.stringMatching(`^job ${id} not found; .* limits.retained-jobs-max$`);
+  const calls = [
+    () => node.getJob('default', id, { consistency: 'linearizable', minRevision: 0 }),
+    () => node.change('retryJob', job, {}),
+  ];
+  for (const call of calls)
+    await expect(fixture.settled<unknown>(call())).rejects.toMatchObject({ code: 'NOT_FOUND', message });
 });

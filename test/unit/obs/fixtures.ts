@@ -1,3 +1,4 @@
+import { noEvictions } from '../../../src/state/jobs/evictions.js';
 import type { MetricsSource, StateReading } from '../../../src/obs/index.js';
 import type { QueueView } from '../../../src/state/types.js';
 import { readingOf } from '../../support/queue-readings.js';
@@ -68,6 +69,7 @@ export function stateOf(): StateReading {
       jobsReplaced: 33,
       firings: { created: 11, coalesced: 12, skipped: 13, missed: 14, overlapped: 15 },
     },
+    evictions: noEvictions().map((one, at) => ({ ...one, jobs: 40 + at })),
     schedules: { lateMs: 1_500, zoneVersions: { cluster: ['2025b'], node: ['2025c'] } },
     local: { sessions: 8, credits: 9 },
     raft: {

@@ -167,7 +167,14 @@ export class CoreChecker {
         ({ state, seq, id, groupId }) =>
           ENDED.has(state) && !this.#exempt.has(seq) && !this.#awaited.has(id) && !groupId,
       ).length,
-    ).toBeLessThanOrEqual(this.#core.settings.retainedJobsMax + (this.#core.nextDue().hasWork ? 100 : 0));
+    ).toBeLessThanOrEqual(this.#endedMax(jobs) + (this.#core.nextDue().hasWork ? 100 : 0));
+  }
+
+  /** Failed jobs may fill the limit, and leave half of it to the others. */
+  #endedMax(jobs: readonly JobView[]): number {
+    const max = this.#core.settings.retainedJobsMax;
+    if (this.#core.level < SINCE.failedEvictedLast) return max;
+    return Math.max(max, Math.min(max, jobs.filter(({ state }) => state === 'failed').length) + max / 2);
   }
 
   /** Checks that the worker of a job receives the same values as the view of the job. */
