@@ -95,8 +95,21 @@ export function getJob(
     permission,
     read,
     () => guard.node.getJob(namespace, id, read),
-    (job) => offerBlobs(guard, readable(guard, permission, job, jobNotFound(guard.judge.parts.source, id))),
+    (job) =>
+      offerBlobs(
+        guard,
+        withReadablePlace(guard, readable(guard, permission, job, jobNotFound(guard.judge.parts.source, id))),
+      ),
   );
+}
+
+function withReadablePlace({ judge }: Guard, job: PlacedJob): PlacedJob {
+  const { place, namespace } = job;
+  if (place === undefined) return job;
+  const otherFunctions = place.otherFunctions.filter((fn) =>
+    judge.effective.allows('readJobs', namespace, fn),
+  );
+  return { ...job, place: { ...place, otherFunctions } };
 }
 
 export function findJob(

@@ -96,7 +96,8 @@ class GuardedWatch implements JobWatcher, Watch, Activity, Scope {
     const guard = this.#guard;
     this.fn = job.function;
     try {
-      if (this.#check() !== null) readable(guard, 'readJobs', job, jobNotFound(guard.judge.parts.source, job.id));
+      if (this.#check() !== null)
+        readable(guard, 'readJobs', job, jobNotFound(guard.judge.parts.source, job.id));
       this.#state = 'open';
       guard.activities.add(this);
     } catch (error) {

@@ -137,7 +137,9 @@ export function checkRetention(evictions: readonly Evictions[], level: number, n
     const agoMs = Math.max(0, nowWall - lastWall);
     if (jobs === 0 || agoMs > REPORTED_MS[isFailed ? 'failed' : 'other']) return [];
     const raise =
-      cause === 'memory' ? 'give the nodes more memory' : `raise the limit with "gearmesh cluster settings set ${cause}=…"`;
+      cause === 'memory'
+        ? 'give the nodes more memory'
+        : `raise the limit with "gearmesh cluster settings set ${cause}=…"`;
     return warning(
       `${causeText(cause)} has evicted ${counted(jobs, isFailed ? 'failed job' : 'ended job')} in total; ` +
         `the latest ${roughly(agoMs)} ago, ${roughly(lastKeptMs)} after its end`,

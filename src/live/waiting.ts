@@ -3,7 +3,15 @@ import { showMs } from '../base/time/durations.js';
 import type { Held, JobView, PlaceInLine, QueueView } from '../state/types.js';
 
 export interface WaitReason {
-  readonly code: 'HELD' | 'QUEUE_PAUSED' | 'NO_WORKER' | 'WORKERS_BUSY' | 'IN_TURN' | 'QUEUE_FULL' | 'PLACE';
+  readonly code:
+    | 'HELD'
+    | 'QUEUE_PAUSED'
+    | 'NO_WORKER'
+    | 'WORKERS_BUSY'
+    | 'IN_TURN'
+    | 'QUEUE_FULL'
+    | 'PLACE'
+    | 'OTHER_FUNCTIONS';
   readonly text: string;
 }
 
@@ -41,6 +49,10 @@ export function waitReasons(
   if (job.held !== undefined) reasons.push({ code: 'HELD', text: heldText(job, job.held, wording) });
   if (queue !== null) reasons.push(...queueReasons(job, queue, wording));
   if (place !== null) reasons.push({ code: 'PLACE', text: placeText(job, place, wording) });
+  if (place !== null && place.otherFunctions.length > 0) {
+    const text = `the workers of ${job.function} also run ${place.otherFunctions.join(', ')}, whose queued jobs may start first if they are older or have a higher priority`;
+    reasons.push({ code: 'OTHER_FUNCTIONS', text });
+  }
   return reasons;
 }
 

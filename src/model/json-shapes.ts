@@ -240,7 +240,14 @@ export function heldJson(held: HeldInfo | undefined): object | null {
 }
 
 export function placeJson(place: PlaceInLine | undefined): object | null {
-  return place === undefined ? null : { ahead: place.ahead, exact: place.exact, other_keys: place.otherKeys };
+  return place === undefined
+    ? null
+    : {
+        ahead: place.ahead,
+        exact: place.exact,
+        other_keys: place.otherKeys,
+        other_functions: place.otherFunctions,
+      };
 }
 
 function limitJson({ running, starts, perMs }: Required<Limit>): object {

@@ -16,7 +16,14 @@ import {
   checkSync,
   checkTransit,
 } from '../doctor/machine-checks.js';
-import { checkData, checkLimits, checkPeerList, checkPeers, checkRestore, checkRetention } from '../doctor/member-checks.js';
+import {
+  checkData,
+  checkLimits,
+  checkPeerList,
+  checkPeers,
+  checkRestore,
+  checkRetention,
+} from '../doctor/member-checks.js';
 import { checkAccess, checkCertificates, checkMounts } from '../doctor/security-checks.js';
 import { toCluster } from '../edges/grpc/services/cluster.js';
 import type { Front } from '../front/types.js';

@@ -145,6 +145,8 @@ const BEHAVIOURS = {
   postponedLeases: 9,
   /** Failed jobs are evicted only if they alone exceed a limit, and old results before fresh ones. `meta` counts the evictions. */
   failedEvictedLast: 9,
+  /** Within a priority, a session with several slots first gets a function of which it holds no job. */
+  absentFunctionFirst: 9,
 };
 
 /** The first level with each behaviour. `INTRODUCED` in settings.ts has the levels of the settings. */

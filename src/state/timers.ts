@@ -56,7 +56,11 @@ export function fireDue(state: State): void {
   }
   deleteExpired(state, state.endedDefault, state.settings.retentionMs);
   deleteExpired(state, state.endedFailed, state.settings.failedRetentionMs);
-  for (let group = groupOverCount(state); group !== null && state.stepsLeft-- > 0; group = groupOverCount(state)) {
+  for (
+    let group = groupOverCount(state);
+    group !== null && state.stepsLeft-- > 0;
+    group = groupOverCount(state)
+  ) {
     evictOverCount(state, group);
   }
   while (byteLimitDueWall(state) <= state.wall && state.stepsLeft-- > 0) {

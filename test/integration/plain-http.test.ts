@@ -101,7 +101,7 @@ describe('the JSON of a job', () => {
     });
     expect(await jsonOf(second)).toMatchObject({
       held: { reason: 'key-running', used: 1, max: 1, per_ms: 0, until: null, blocked_by: '' },
-      place: { ahead: 0, exact: true, other_keys: 0 },
+      place: { ahead: 0, exact: true, other_keys: 0, other_functions: [] },
     });
     await http.call(`POST jobs/${first}/fail?lease=${lease}&code=E`, 'why');
     const error = { code: 'E', message: 'why' };

@@ -286,12 +286,14 @@ function detailOf(context: ViewContext, job: JobView, share: number, stepsBefore
   };
 }
 
-function whyWaiting({ core, board }: ViewContext, job: JobView): string[] {
+function whyWaiting({ core, board, audience }: ViewContext, job: JobView): string[] {
   if (job.token !== 0) return ['The job is reserved for a worker that has not started it yet.'];
   const queue = core.queue(job.namespace, job.function)!;
   const [high, normal, low] = queue.waiting;
   const figures = { ...queue, queued: high + normal + low, jobsMax: queue.jobsMax[job.priority] };
-  return waitReasons(job, figures, core.placeInLine(job.seq), wordingAt(board.now)).map(({ text }) =>
-    sentence(text),
-  );
+  const place = core.placeInLine(job.seq);
+  const isVisible = (fn: string): boolean =>
+    audience.may('readJobs', { namespace: job.namespace, function: fn });
+  const shown = place && { ...place, otherFunctions: place.otherFunctions.filter(isVisible) };
+  return waitReasons(job, figures, shown, wordingAt(board.now)).map(({ text }) => sentence(text));
 }

@@ -1,3 +1,4 @@
+import type { FunctionState } from '../functions.js';
 import { QUEUED } from '../jobs/fields.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import type { JobList } from '../jobs/table.js';
@@ -7,9 +8,10 @@ import type { Key } from './keys.js';
 import { listOf } from './lanes.js';
 import type { PlaceInLine } from './types.js';
 
-/** Maximum numbers of jobs that are counted, and of pages that are loaded from disk, from each end of a list. */
+/** Maximum numbers of jobs or functions that are counted, and of pages that are loaded from disk, from each end of a list. */
 const COUNTED_MAX = 1_000;
 const LOADS_MAX = 2;
+const RIVALS_MAX = 5;
 
 interface Count {
   ahead: number;
@@ -24,9 +26,31 @@ export function placeInLine(state: State, seq: number): PlaceInLine | null {
   if (job.key === null) countInQueue(state, job, count);
   else countInLane(state, job, job.key, count);
   const { flow } = job.fn;
-  if (flow === null) return { ...count, otherKeys: 0 };
+  const otherFunctions = rivalsOf(state, job);
+  if (flow === null) return { ...count, otherKeys: 0, otherFunctions };
   const own = (job.key ?? flow.keyless).priority === -1 ? 0 : 1;
-  return { ...count, otherKeys: flow.tiers.reduce((sum, { turns }) => sum + turns.size, 0) - own };
+  return {
+    ...count,
+    otherKeys: flow.tiers.reduce((sum, { turns }) => sum + turns.size, 0) - own,
+    otherFunctions,
+  };
+}
+
+/** Returns `PlaceInLine.otherFunctions`, the longest queues first. */
+function rivalsOf(state: State, { fn, priority }: JobRecord): string[] {
+  const rivals = new Set<FunctionState>();
+  let left = COUNTED_MAX;
+  for (const { cls } of fn.classes) {
+    for (let local = 0; local < cls.functions.length && left-- > 0; local++) {
+      const other = state.functions.byId(cls.functions[local]!.id);
+      const best = other.best();
+      if (other !== fn && best !== -1 && best <= priority) rivals.add(other);
+    }
+  }
+  return [...rivals]
+    .sort((a, b) => b.counts[QUEUED]! - a.counts[QUEUED]! || a.id - b.id)
+    .slice(0, RIVALS_MAX)
+    .map(({ name }) => name);
 }
 
 function countInQueue(state: State, { fn, priority, order }: JobRecord, count: Count): void {

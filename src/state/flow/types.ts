@@ -134,6 +134,8 @@ export interface PlaceInLine {
   readonly isExact: boolean;
   /** Number of other keys with jobs that take turns with this one. */
   readonly otherKeys: number;
+  /** Some other functions that share a worker with this one, and have startable jobs of the same or a higher priority. */
+  readonly otherFunctions: readonly string[];
 }
 
 /** Keys and limits of a queue. */

@@ -44,7 +44,9 @@ export function missingJob(
   id: string,
   state: { readonly evictions: readonly Evictions[]; readonly wall: number } | null,
 ): string {
-  const recent = state?.evictions.filter(({ jobs, lastWall }) => jobs > 0 && lastWall + NAMED_MS > state.wall);
+  const recent = state?.evictions.filter(
+    ({ jobs, lastWall }) => jobs > 0 && lastWall + NAMED_MS > state.wall,
+  );
   if (!recent?.length) return `job ${id} not found`;
   const causes = [...new Set(recent.map(({ cause }) => causeText(cause)))].join(' and ');
   return `job ${id} not found; if it had ended, it may have been evicted before the end of its retention, because of ${causes}`;

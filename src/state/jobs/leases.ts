@@ -88,6 +88,7 @@ function createLease(state: State, session: Session, job: JobRecord): number {
     if (state.level < SINCE.nodeTimesDeliveries) state.acks.push(token, state.elapsedUs);
   }
   state.jobs.push(session.held, job);
+  session.countHeld(job.fn.id, 1);
   state.tokens.add(token, job.seq);
   if (job.fn.flow !== null) takeSlots(state, job);
   return token;
@@ -132,6 +133,7 @@ export function unassign(state: State, job: JobRecord): Session {
   if (fn.flow !== null) releaseSlots(state, job);
   if (job.isReserved) endReservation(job);
   state.jobs.unlink(session.held, job);
+  session.countHeld(fn.id, -1);
   state.tokens.remove(job.token);
   job.token = 0;
   job.session = 0;
@@ -159,11 +161,13 @@ export function holderOf(state: State, seq: number): number {
 /** Recounts how many jobs of each function the session holds. Call it after the session has joined another class. */
 export function recountRunning(state: State, session: Session): void {
   const { running } = session.cls;
-  if (running === null) return;
-  running.fill(0);
+  if (running === null && session.heldByFunction === null) return;
+  running?.fill(0);
   for (let seq = session.held.head; seq !== 0; seq = state.jobs.next(session.held, seq)) {
-    const local = session.cls.indexOf(recordOf(state, seq).fn);
-    if (local >= 0) running[local] = running[local]! + 1;
+    const { fn } = recordOf(state, seq);
+    session.countHeld(fn.id, 1);
+    const local = session.cls.indexOf(fn);
+    if (running !== null && local >= 0) running[local] = running[local]! + 1;
   }
 }
 

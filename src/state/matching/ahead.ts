@@ -5,7 +5,7 @@ import { unqueue } from '../jobs/lifecycle.js';
 import { recordOf } from '../jobs/record.js';
 import { isAtMostOnce } from '../jobs/retry-policy.js';
 import type { State } from '../state.js';
-import { matchLater, updateAvailability } from './availability.js';
+import { matchLater, nextFunction, updateAvailability } from './availability.js';
 import type { Session } from './class.js';
 
 /*
@@ -23,7 +23,7 @@ import type { Session } from './class.js';
 export function fillAhead(state: State, session: Session, count: number): void {
   if (!takesAhead(state, session)) return;
   while (session.assigned < session.granted + count && state.assignmentsLeft > 0) {
-    const fn = state.functions.get(session.cls.bestFunction(state.jobs));
+    const fn = state.functions.get(nextFunction(state, session));
     if (fn === null || fn.flow !== null) return;
     const priority = fn.best();
     const last = session.held.size === 0 ? null : recordOf(state, session.held.tail);

@@ -1,4 +1,5 @@
 import type { FunctionState } from '../functions.js';
+import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import type { PriorityRank } from '../types.js';
 import type { Session } from './class.js';
@@ -13,6 +14,17 @@ export function matchLater(state: State, session: Session): void {
 /** Informs the session classes of a function that this job may now be the first one in the function's queue. */
 export function announceJob(fn: FunctionState, priority: PriorityRank, order: number): void {
   for (const place of fn.classes) place.cls.announceJob(place.index, priority, order);
+}
+
+/**
+ * Id of the function whose job the session gets next; 0: none. The highest priority comes first, then the oldest job. A worker with
+ * several slots prefers a function of which it holds no job, so that the backlog of one function does not occupy all of them.
+ */
+export function nextFunction(state: State, session: Session): number {
+  const { cls, heldByFunction } = session;
+  return heldByFunction === null || session.slots < 2 || state.level < SINCE.absentFunctionFirst
+    ? cls.bestFunction(state.jobs)
+    : cls.bestAbsentFunction(state.jobs, heldByFunction);
 }
 
 /** Stops assigning jobs to a long poll. The poll keeps the leases that it has. */

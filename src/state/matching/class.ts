@@ -14,6 +14,9 @@ export interface OfferedFunction {
   headOrder(priority: PriorityRank, jobs: JobTable): number;
 }
 
+/** A priority behind all real ones, for a function in the heap that has no job to assign. */
+const NO_JOB = 3;
+
 /** Index of a function within a session class. */
 export interface ClassPlace {
   readonly cls: SessionClass;
@@ -158,6 +161,39 @@ export class SessionClass {
     return 0;
   }
 
+  /**
+   * As `bestFunction`, but within the highest priority, the functions whose ids are not in `held` come first. Apart from correcting
+   * keys, it reads only the functions of `held` and their children in the heap.
+   */
+  bestAbsentFunction(jobs: JobTable, held: ReadonlyMap<number, number>): number {
+    const best = this.bestFunction(jobs);
+    if (!held.has(best)) return best;
+    const local = this.#bestAbsent(0, jobs, held);
+    return local < 0 ? best : this.functions[local]!.id;
+  }
+
+  /** Searches the subtree at this place of the heap, whose first key must be correct. Returns an index of `functions`; -1: none. */
+  #bestAbsent(place: number, jobs: JobTable, held: ReadonlyMap<number, number>): number {
+    while (place < this.#size) {
+      const local = this.#heap[place]!;
+      if (this.#priority[local] !== this.firstPriority) break;
+      const fn = this.functions[local]!;
+      if (held.has(fn.id)) {
+        const left = this.#bestAbsent(2 * place + 1, jobs, held);
+        const right = this.#bestAbsent(2 * place + 2, jobs, held);
+        return left < 0 || (right >= 0 && this.#before(right, left)) ? right : left;
+      }
+      const best = this.isAtLimit(local) ? -1 : fn.best();
+      const priority = best === -1 ? NO_JOB : best;
+      const order = best === -1 ? 0 : fn.headOrder(best, jobs);
+      if (this.#priority[local] === priority && this.#order[local] === order) return local;
+      this.#priority[local] = priority;
+      this.#order[local] = order;
+      this.#down(place, local);
+    }
+    return -1;
+  }
+
   #removeFirst(): void {
     this.#place[this.#heap[0]!] = -1;
     const last = this.#heap[--this.#size]!;
@@ -247,6 +283,8 @@ export class Session {
   // Derived.
   cls!: SessionClass;
   readonly held = new JobList();
+  /** Number of jobs in `held` by the id of their function, without zeros. Null if the session has no choice: see `joinClass`. */
+  heldByFunction: Map<number, number> | null = null;
   /** Id of the session's worker and node in the table of runners; 0 before the session is attached for the first time. */
   runner = 0;
   /** Handle of the timer for the end of the grace period; 0: none. */
@@ -284,6 +322,20 @@ export class Session {
   /** False while the session is detached or closing. */
   get isAttached(): boolean {
     return this.incarnation !== 0 && !this.closing;
+  }
+
+  /** Number of jobs that the worker can run at once: its jobs and its free credit. Jobs that are reserved ahead cancel out. */
+  get slots(): number {
+    return this.held.size + this.granted - this.assigned;
+  }
+
+  /** Updates `heldByFunction`. */
+  countHeld(id: number, jobs: 1 | -1): void {
+    const counts = this.heldByFunction;
+    if (counts === null) return;
+    const count = (counts.get(id) ?? 0) + jobs;
+    if (count === 0) counts.delete(id);
+    else counts.set(id, count);
   }
 
   /** Number of jobs that can be assigned to the session now. */

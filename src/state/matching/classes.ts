@@ -64,6 +64,8 @@ export function joinClass(state: State, session: Session, specs: readonly Functi
   cls.references++;
   if (session.isPoll) cls.polls++;
   session.cls = cls;
+  // The state does not know the slots of long polls and Gearman workers, which can take jobs in advance and run them one by one.
+  session.heldByFunction = members.length > 1 && !session.isPoll && !session.reserves ? new Map() : null;
 }
 
 export function leaveClass(state: State, session: Session): void {

@@ -9,7 +9,7 @@ import type { State } from '../state.js';
 import { addSweep, SWEEP } from '../sweeps/sweep.js';
 import type { PriorityRank } from '../types.js';
 import { assignmentBytes } from './assignment-bytes.js';
-import { announceJob, stopPoll } from './availability.js';
+import { announceJob, nextFunction, stopPoll } from './availability.js';
 import type { Session } from './class.js';
 
 /**
@@ -70,7 +70,7 @@ function matchOpened(state: State): void {
 }
 
 /**
- * Assigns jobs to a session: the highest priority first, then the oldest. If `State.assignmentsLeft` runs out, a sweep continues
+ * Assigns jobs to a session, in the order of `nextFunction`. If `State.assignmentsLeft` runs out, a sweep continues
  * in a later entry.
  */
 export function matchSession(state: State, session: Session): void {
@@ -79,7 +79,7 @@ export function matchSession(state: State, session: Session): void {
   const takesMore = session.bytesMax > 0 && session.assigned > 0 && session.available > 0;
   let bytes = takesMore ? heldBytes(state, session) : 0;
   while (session.available > 0 && state.lostData === null) {
-    const id = session.cls.bestFunction(state.jobs);
+    const id = nextFunction(state, session);
     if (id === 0) break;
     const fn = state.functions.byId(id);
     if (state.assignmentsLeft <= 0) {
@@ -133,7 +133,7 @@ export function matchFunction(state: State, fn: FunctionState): void {
 function matchOne(state: State, session: Session, fn: FunctionState): void {
   state.assignmentsLeft--;
   // One command can open the gates of several functions of the session.
-  const best = fn.flow === null ? fn : (state.functions.get(session.cls.bestFunction(state.jobs)) ?? fn);
+  const best = fn.flow === null ? fn : (state.functions.get(nextFunction(state, session)) ?? fn);
   const job = nextJob(state, session, best);
   if (job !== null) assignWaiting(state, session, job);
   if (session.isPoll) matchSession(state, session);

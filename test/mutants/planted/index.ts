@@ -1,4 +1,3 @@
-import { NEIGHBOURS } from './neighbours.js';
 import type { Mutant } from '../mutant.js';
 import { ACCESS } from './access.js';
 import { AHEAD } from './ahead.js';
@@ -11,6 +10,7 @@ import { FLOW } from './flow.js';
 import { FLOW_EVENTS } from './flow-events.js';
 import { FLOW_BY_TESTS } from './flow-tests.js';
 import { MEMBERS } from './members.js';
+import { NEIGHBOURS } from './neighbours.js';
 import { NODE } from './node.js';
 import { RELATED } from './relations.js';
 import { REPAIRS } from './repair.js';

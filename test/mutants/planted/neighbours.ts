@@ -1,6 +1,7 @@
 import type { Edit, Mutant } from '../mutant.js';
 
 const EVICTION = 'test/unit/state/eviction.test.ts';
+const TURNS = 'test/unit/state/function-turns.test.ts';
 
 function shownBy(file: string, name: string, rule: string, ...edits: Edit[]): Mutant {
   return { name, rule, edits, test: { file, title: rule } };
@@ -15,5 +16,17 @@ export const NEIGHBOURS: readonly Mutant[] = [
   shownBy(EVICTION, 'fresh results evicted first', 'old results are evicted before fresh ones', {
     text: 'if (isFetched(state, largest)) return largest;',
     replacement: 'return largest;',
+  }),
+  shownBy(TURNS, 'backlog occupies all slots', 'a backlog leaves a slot to another function', {
+    text: 'if (!held.has(best)) return best;',
+    replacement: 'return best;',
+  }),
+  shownBy(TURNS, 'one slot loses its order', 'a worker with one slot gets the oldest job', {
+    text: 'session.slots < 2 ||',
+    replacement: '',
+  }),
+  shownBy(TURNS, 'held functions forgotten in a restore', 'each assignment follows the rule', {
+    text: 'session.countHeld(fn.id, 1);',
+    replacement: '',
   }),
 ];

@@ -128,6 +128,19 @@ it('a visible object, a missing role and a missing credential give different err
   expect(await f.code(f.anonymous.api.getJob('default', id, LATEST))).toBe('UNAUTHENTICATED');
 });
 
+it('the place in line names only visible functions', async () => {
+  const { api } = await f.caller('view', ['viewer', 'mail'], ['viewer', 'sms']);
+  const worker = (await f.caller('worker', ['worker', '*'])).api;
+  const terms = { namespace: 'default', name: 'w', resumable: false, credit: 0 };
+  await f.settled(worker.openSession({ ...terms, functions: offer('mail', 'pay', 'sms') }, new Recorder()));
+  await f.job('pay');
+  await f.job('sms');
+  const { place } = await f.settled(
+    api.getJob('default', await f.job('mail'), { ...LATEST, withPlace: true }),
+  );
+  expect(place?.otherFunctions).toEqual(['sms']);
+});
+
 it('lists and searches contain only visible jobs, schedules and workers', async () => {
   const { api } = await f.caller('view', ['viewer', 'mail']);
   const node = f.leader.node!;

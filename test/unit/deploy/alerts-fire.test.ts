@@ -377,7 +377,8 @@ const CASES: readonly Case[] = [
     what: 'failed jobs were evicted, beside other jobs',
     alert: 'GearmeshFailedJobsEvicted',
     clusters: clustersWith({
-      'gearmesh_jobs_evicted_total{cause="limits.retained-jobs-max",state="failed"}': (_, at) => (at < BEGIN ? 7 : 9),
+      'gearmesh_jobs_evicted_total{cause="limits.retained-jobs-max",state="failed"}': (_, at) =>
+        at < BEGIN ? 7 : 9,
       'gearmesh_jobs_evicted_total{cause="limits.retained-jobs-max",state="other"}': (_, at) => at,
     }),
     at: BEGIN + 1,

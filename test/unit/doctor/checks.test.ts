@@ -120,12 +120,26 @@ const limit = (name: string, used: number): Finding[] =>
   checkLimits([{ name: `limits.${name}`, value: 100, used }]);
 const blobs = (missingBlobs: number): Finding[] =>
   checkData('n', { waitsBecause: null, setAside: [], conflicts: [], missingBlobs });
-const evicted = (isFailed: boolean, agoMs: number, cause: Evictions['cause'] = 'limits.retained-jobs-max'): Finding[] =>
+const evicted = (
+  isFailed: boolean,
+  agoMs: number,
+  cause: Evictions['cause'] = 'limits.retained-jobs-max',
+): Finding[] =>
   checkRetention([{ cause, isFailed, jobs: 1_200, lastWall: NOW - agoMs, lastKeptMs: 5 * HOUR }], 9, NOW);
 
 test.each<[string, Finding[], Finding[], RegExp]>([
-  ['evicted failed jobs', evicted(true, DAY + 1), evicted(true, DAY), /^WARNING.*retained-jobs-max has evicted 1,?200 failed jobs.* 5 h/],
-  ['other evicted jobs', evicted(false, HOUR + 1), evicted(false, HOUR, 'memory'), /^WARNING.*low memory has evicted/],
+  [
+    'evicted failed jobs',
+    evicted(true, DAY + 1),
+    evicted(true, DAY),
+    /^WARNING.*retained-jobs-max has evicted 1,?200 failed jobs.* 5 h/,
+  ],
+  [
+    'other evicted jobs',
+    evicted(false, HOUR + 1),
+    evicted(false, HOUR, 'memory'),
+    /^WARNING.*low memory has evicted/,
+  ],
   ['the median of the syncs', checkSync('n', [900, 1, 20]), checkSync('n', [21, 1, 21]), /^WARNING/],
   ['the space for growth', space(150), space(149), /^WARNING/],
   [

@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-import { SINCE } from '../../../src/state/levels.js';
 import { SimFixture } from './sim-fixture.js';
 
 it('a rejected change names the job and the reason', async () => {
@@ -27,7 +26,7 @@ it('a rejected change names the job and the reason', async () => {
 });
 
 it('after an eviction, NOT_FOUND names the limit in reads and changes', async () => {
-  const fixture = await SimFixture.started(12, { level: SINCE.failedEvictedLast, settings: { retainedJobsMax: 0 } });
+  const fixture = await SimFixture.started(12, { settings: { retainedJobsMax: 0 } });
   const node = fixture.follower.node!;
   const id = await fixture.submit(fixture.follower, { function: 'report' });
   const job = { namespace: 'default', id };

@@ -1,5 +1,5 @@
-import { noEvictions } from '../../../src/state/jobs/evictions.js';
 import type { MetricsSource, StateReading } from '../../../src/obs/index.js';
+import { noEvictions } from '../../../src/state/jobs/evictions.js';
 import type { QueueView } from '../../../src/state/types.js';
 import { readingOf } from '../../support/queue-readings.js';
 

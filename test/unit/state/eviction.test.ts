@@ -38,12 +38,15 @@ describe('failed jobs are evicted last', () => {
   it.each([
     [SINCE.failedEvictedLast, 50, 150],
     [SINCE.failedEvictedLast - 1, 7, 193],
-  ])('at level %i, the successes of many functions leave %i of 50 failed jobs', (level, failures, results) => {
-    const f = cluster({ retainedJobsMax: 200 }, level);
-    const failed = run(f, 'invoice', 50, 'fail');
-    const others = Array.from({ length: 20 }, (_, i) => run(f, `other-${i}`, 20, 'succeed')).flat();
-    expect(kept(f, failed, others)).toEqual([failures, results]);
-  });
+  ])(
+    'at level %i, the successes of many functions leave %i of 50 failed jobs',
+    (level, failures, results) => {
+      const f = cluster({ retainedJobsMax: 200 }, level);
+      const failed = run(f, 'invoice', 50, 'fail');
+      const others = Array.from({ length: 20 }, (_, i) => run(f, `other-${i}`, 20, 'succeed')).flat();
+      expect(kept(f, failed, others)).toEqual([failures, results]);
+    },
+  );
 
   it('failed jobs may fill the limit, and leave room for results', () => {
     const f = cluster({ retainedJobsMax: 100 });

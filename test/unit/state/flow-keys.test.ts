@@ -252,7 +252,12 @@ describe('views', () => {
     expect(f.core.placeInLine(starts[0]!)).toBeNull();
     for (const seq of starts) starts.push(...settle(f, seq));
     expect(places).toEqual(
-      places.map((_, i) => ({ ahead: starts.indexOf(i + 1), isExact: true, otherKeys: 0 })),
+      places.map((_, i) => ({
+        ahead: starts.indexOf(i + 1),
+        isExact: true,
+        otherKeys: 0,
+        otherFunctions: [],
+      })),
     );
   });
 
@@ -261,9 +266,9 @@ describe('views', () => {
     submitMany(f, 3_000, () => ({ key }));
     submitKeys(f, 'bc');
     expect([900, 1_500, 2_900].map((seq) => f.core.placeInLine(seq))).toEqual([
-      { ahead: 899, isExact: true, otherKeys: 2 },
-      { ahead: 1_000, isExact: false, otherKeys: 2 },
-      { ahead: 2_899, isExact: true, otherKeys: 2 },
+      { ahead: 899, isExact: true, otherKeys: 2, otherFunctions: [] },
+      { ahead: 1_000, isExact: false, otherKeys: 2, otherFunctions: [] },
+      { ahead: 2_899, isExact: true, otherKeys: 2, otherFunctions: [] },
     ]);
   });
 });

@@ -344,6 +344,11 @@ export interface PlaceInLine {
   exact: boolean;
   /** Number of other keys whose jobs take turns with these jobs. */
   otherKeys: number;
+  /**
+   * Up to five other functions whose jobs wait for the same workers with the same or a higher priority, and may start
+   * earlier. Functions whose jobs the caller may not read are left out.
+   */
+  otherFunctions: string[];
 }
 
 /** Condition on one predecessor, which is a job or a group of the same namespace. Exactly one of the two ids is required. */
@@ -1293,7 +1298,7 @@ export const Held: MessageFns<Held> = {
 };
 
 function createBasePlaceInLine(): PlaceInLine {
-  return { ahead: 0, exact: false, otherKeys: 0 };
+  return { ahead: 0, exact: false, otherKeys: 0, otherFunctions: [] };
 }
 
 export const PlaceInLine: MessageFns<PlaceInLine> = {
@@ -1306,6 +1311,9 @@ export const PlaceInLine: MessageFns<PlaceInLine> = {
     }
     if (message.otherKeys !== 0) {
       writer.uint32(24).uint64(message.otherKeys);
+    }
+    for (const v of message.otherFunctions) {
+      writer.uint32(34).string(v!);
     }
     return writer;
   },
@@ -1347,6 +1355,14 @@ export const PlaceInLine: MessageFns<PlaceInLine> = {
             message.otherKeys = longToNumber(reader.uint64());
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.otherFunctions.push(reader.string(true));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1367,6 +1383,7 @@ export const PlaceInLine: MessageFns<PlaceInLine> = {
     message.ahead = object.ahead ?? 0;
     message.exact = object.exact ?? false;
     message.otherKeys = object.otherKeys ?? 0;
+    message.otherFunctions = object.otherFunctions?.map((e) => e) || [];
     return message;
   },
 };

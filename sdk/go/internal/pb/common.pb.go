@@ -1097,12 +1097,13 @@ func (x *Held) GetSharedLimit() string {
 }
 
 type PlaceInLine struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Ahead         uint64                 `protobuf:"varint,1,opt,name=ahead,proto3" json:"ahead,omitempty"`
-	Exact         bool                   `protobuf:"varint,2,opt,name=exact,proto3" json:"exact,omitempty"`
-	OtherKeys     uint64                 `protobuf:"varint,3,opt,name=other_keys,json=otherKeys,proto3" json:"other_keys,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Ahead          uint64                 `protobuf:"varint,1,opt,name=ahead,proto3" json:"ahead,omitempty"`
+	Exact          bool                   `protobuf:"varint,2,opt,name=exact,proto3" json:"exact,omitempty"`
+	OtherKeys      uint64                 `protobuf:"varint,3,opt,name=other_keys,json=otherKeys,proto3" json:"other_keys,omitempty"`
+	OtherFunctions []string               `protobuf:"bytes,4,rep,name=other_functions,json=otherFunctions,proto3" json:"other_functions,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *PlaceInLine) Reset() {
@@ -1154,6 +1155,13 @@ func (x *PlaceInLine) GetOtherKeys() uint64 {
 		return x.OtherKeys
 	}
 	return 0
+}
+
+func (x *PlaceInLine) GetOtherFunctions() []string {
+	if x != nil {
+		return x.OtherFunctions
+	}
+	return nil
 }
 
 type After struct {
@@ -2033,12 +2041,13 @@ const file_gearmesh_sdk_common_proto_rawDesc = "" +
 	"\n" +
 	"blocked_by\x18\x06 \x01(\tR\tblockedBy\x12&\n" +
 	"\fshared_limit\x18\a \x01(\tH\x00R\vsharedLimit\x88\x01\x01B\x0f\n" +
-	"\r_shared_limit\"X\n" +
+	"\r_shared_limit\"\x81\x01\n" +
 	"\vPlaceInLine\x12\x14\n" +
 	"\x05ahead\x18\x01 \x01(\x04R\x05ahead\x12\x14\n" +
 	"\x05exact\x18\x02 \x01(\bR\x05exact\x12\x1d\n" +
 	"\n" +
-	"other_keys\x18\x03 \x01(\x04R\totherKeys\"\x8f\x01\n" +
+	"other_keys\x18\x03 \x01(\x04R\totherKeys\x12'\n" +
+	"\x0fother_functions\x18\x04 \x03(\tR\x0eotherFunctions\"\x8f\x01\n" +
 	"\x05After\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\tR\x05jobId\x12\x19\n" +
 	"\bgroup_id\x18\x02 \x01(\tR\agroupId\x12 \n" +

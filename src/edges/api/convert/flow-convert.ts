@@ -47,8 +47,8 @@ export function toHeld(held: Held): ProtoHeld {
   };
 }
 
-export function toPlace({ ahead, isExact, otherKeys }: PlaceInLine): ProtoPlace {
-  return { ahead, exact: isExact, otherKeys };
+export function toPlace({ ahead, isExact, otherKeys, otherFunctions }: PlaceInLine): ProtoPlace {
+  return { ahead, exact: isExact, otherKeys, otherFunctions: [...otherFunctions] };
 }
 
 function toLimit({ runningMax, startsMax, perMs }: FlowLimit): Limit {

@@ -244,14 +244,16 @@ class Held(_message.Message):
     def __init__(self, reason: _Optional[_Union[HeldReason, str]] = ..., used: _Optional[int] = ..., max: _Optional[int] = ..., per: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., blocked_by: _Optional[str] = ..., shared_limit: _Optional[str] = ...) -> None: ...
 
 class PlaceInLine(_message.Message):
-    __slots__ = ("ahead", "exact", "other_keys")
+    __slots__ = ("ahead", "exact", "other_keys", "other_functions")
     AHEAD_FIELD_NUMBER: _ClassVar[int]
     EXACT_FIELD_NUMBER: _ClassVar[int]
     OTHER_KEYS_FIELD_NUMBER: _ClassVar[int]
+    OTHER_FUNCTIONS_FIELD_NUMBER: _ClassVar[int]
     ahead: int
     exact: bool
     other_keys: int
-    def __init__(self, ahead: _Optional[int] = ..., exact: bool = ..., other_keys: _Optional[int] = ...) -> None: ...
+    other_functions: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, ahead: _Optional[int] = ..., exact: bool = ..., other_keys: _Optional[int] = ..., other_functions: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class After(_message.Message):
     __slots__ = ("job_id", "group_id", "on", "state")
