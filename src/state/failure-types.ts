@@ -1,4 +1,7 @@
 /** Types and limits for jobs that go wrong: retry policies, defaults of functions, errors, logs and checkpoints. */
+import { ALL_FALLBACKS, type SubmittedRetry } from '../base/time/retries.js';
+
+export { ALL_FALLBACKS, FALLBACK } from '../base/time/retries.js';
 
 export const STACK_BYTES_MAX = 16 * 1024;
 /** Limit for the log of the current attempt, and for the logs of all ended attempts of a job together. */
@@ -12,27 +15,8 @@ export const UNSTARTED_REASON = 'NOT_STARTED';
 /** As `UNSTARTED_REASON`, and the job returns to its place in the queue. Below `SINCE.releaseInPlace`, it is an ordinary reason. */
 export const IN_PLACE_REASON = 'KEEP_PLACE';
 
-export interface RetryPolicy {
-  /** Number of attempts, the first included, or `AT_MOST_ONCE`. 0: the default. */
-  readonly maxAttempts: number;
-  readonly initialBackoffMs: number;
-  readonly maxBackoffMs: number;
-  /** Factor between one backoff and the next, in thousandths: 2000 doubles the backoff with each attempt. */
-  readonly multiplierPermille: number;
-  /** Random deviation in thousandths: 200 changes the backoff by up to ±20 %. Derived from `seed` and the attempt number. */
-  readonly jitterPermille: number;
-  /** Bits of `FALLBACK` for the values that the submitter did not choose. The defaults of the function replace these values. */
-  readonly fallbacks?: number | undefined;
-}
-
-export const FALLBACK = {
-  maxAttempts: 1,
-  initialBackoffMs: 2,
-  maxBackoffMs: 4,
-  multiplierPermille: 8,
-  jitterPermille: 16,
-} as const;
-export const ALL_FALLBACKS = 31;
+/** `maxAttempts` can be `AT_MOST_ONCE`. The jitter is derived from the job's `seed` and the number of the attempt. */
+export type RetryPolicy = SubmittedRetry;
 
 /** Retries at once, without a limit. Gearman jobs use this policy. A job's record stores it as a single flag. */
 export const ENDLESS_RETRY: RetryPolicy = {

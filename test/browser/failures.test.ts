@@ -129,12 +129,13 @@ describe.skipIf(NO_CHROMIUM)('a night without the mail server', () => {
   test('the defaults of a function can be set and removed', async () => {
     const { tab, shop } = stage;
     const defaults = async (): Promise<unknown> => (await shop.client.queues.get('mail')).defaults;
+    await tab.shows('Attempts36 for definitions, else 5');
     await tab.button('Edit defaults').click();
     await tab.page.getByLabel('Attempts').fill('60');
     await tab.page.getByLabel('Longest backoff').fill('60');
     await tab.shows('Longest backoff: enter a whole number with a unit', 'dialog');
     await tab.page.getByLabel('Longest backoff').fill('1h');
-    await tab.shows('A job is retried for about 2 days.', 'dialog');
+    await tab.shows('Jobs have 60 attempts, and are retried for about 2 days.', 'dialog');
     await tab.inspect('night-defaults', 'dialog');
     await tab.button('Save').click();
     await tab.shows('Longest backoff1h set for this function');

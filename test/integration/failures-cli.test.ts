@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { run } from '../../src/cli/main.js';
-import type { Client, JobOptions } from '../../src/client/index.js';
+import { type Client, defineJob, type JobOptions } from '../../src/client/index.js';
 import { type Handler, Snooze, Worker } from '../../src/worker/index.js';
 import { RealCluster } from '../support/real-cluster.js';
 import { gearmesh, testContext } from '../unit/cli/context.js';
@@ -169,12 +169,39 @@ it('jobs update changes only what it names', async () => {
   expect(await job()).toMatchObject({ state: 'queued', priority: 'high', payloadSize: 16 });
 });
 
+it('the deletion of the group of one HTTP status leaves the other statuses, unless it has a * for the status', async () => {
+  const worker = new Worker({ endpoints: cluster.endpoints }).handle('api', (job) => {
+    throw new Error(`Request failed with status code ${job.text()}`);
+  });
+  onTestFinished(() => worker.stop());
+  await worker.start();
+  for (const status of ['404', '404', '500', '503'])
+    await client.submit('api', status, { retry: { maxAttempts: 1 } });
+  const groups = async (): Promise<string[]> =>
+    (await client.failures({ function: 'api' })).groups
+      .map((one) => `${one.errorSignature.slice(-3)}: ${one.jobs}`)
+      .sort();
+  await expect.poll(groups, POLL).toEqual(['404: 2', '500: 1', '503: 1']);
+  const remove = (status: string) =>
+    client.deleteMany({
+      function: 'api',
+      states: ['failed'],
+      errorSignature: `Error: Request failed with status code ${status}`,
+    });
+  await remove('404');
+  expect(await groups()).toEqual(['500: 1', '503: 1']);
+  await remove('*');
+  expect(await groups()).toEqual([]);
+});
+
 it('queues defaults computes the attempts from the backoff in force, and removes values', async () => {
   const { jobId } = await client.submit('patient', 'x');
-  expect(await cli('queues defaults patient')).toContain('retried for about 15s,');
+  expect(await cli('queues defaults patient')).toMatch(
+    /attempts +5 +cluster +36\n[\s\S]*definition have 36 attempts.*\nOther jobs .* about 15s\./,
+  );
   await cli('queues defaults patient --backoff 1h --keep-failed 30d');
   expect(await cli('queues defaults patient --retry-for 2d')).toMatch(
-    /attempts +49 +function[\s\S]*about 2d,/,
+    /attempts +49 +function[\s\S]*about 2d\./,
   );
   expect((await client.get(jobId)).retry).toMatchObject({ maxAttempts: 49, maxBackoffMs: HOUR_MS });
   expect(await cli('queues list')).toContain('defaults: attempts 49, backoff 1h, keep-failed 30d');
@@ -186,6 +213,17 @@ it('queues defaults computes the attempts from the backoff in force, and removes
   );
   expect(await cli('queues defaults patient --reset --attempts 1')).toContain('are not retried');
   expect(await cli('queues get patient')).toMatch(/^defaults +attempts 1$/m);
+});
+
+it('after --retry-for, the jobs of a definition have the same backoff as others, which --backoff can still raise', async () => {
+  const { jobId } = await client.submit(defineJob<object>('hook'), {});
+  expect(JSON.parse(await cli('queues defaults hook --retry-for 1h --json'))).toMatchObject({
+    retried_for_ms: 3_811_000,
+    definitions: { max_attempts: 21, retried_for_ms: 3_811_000 },
+  });
+  expect((await client.get(jobId)).retry).toMatchObject({ maxAttempts: 21, maxBackoffMs: 300_000 });
+  await cli('queues defaults hook --backoff 1h');
+  expect((await client.get(jobId)).retry).toMatchObject({ initialBackoffMs: HOUR_MS, maxBackoffMs: HOUR_MS });
 });
 
 it('submit and schedules set the backoff', async () => {

@@ -31,6 +31,9 @@ groups:
       - record: job:gearmesh_schedules_skipped:max
         expr: max by (job) (gearmesh_schedule_firings_total{outcome="skipped"})
 
+      - record: job_cause:gearmesh_failed_evicted:max
+        expr: max by (job, cause) (gearmesh_jobs_evicted_total{state="failed"})
+
       # Time at which Prometheus first saw the present certificate. The rule keeps its own value while the expiry is unchanged,
       # so it does not depend on the retention. It must precede the next rule, whose previous value it reads.
       - record: job_instance_setting:gearmesh_certificate_first_seen:time
@@ -239,6 +242,19 @@ groups:
             Number of failed jobs of function {{ $labels.function }} in namespace {{ $labels.namespace }} that have not been
             retried, deleted or acknowledged: {{ $value }}.
           runbook_url: docs/operating/troubleshooting.md#jobs-have-failed
+
+      - alert: GearmeshFailedJobsEvicted
+        expr: |
+          job_cause:gearmesh_failed_evicted:max - max_over_time(job_cause:gearmesh_failed_evicted:max[1h] offset 10m) > 0
+        labels:
+          severity: warning
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
+        annotations:
+          summary: Cluster {{ $labels.job }} deletes failed jobs before the end of their retention.
+          description: >-
+            Number of failed jobs that {{ $labels.cause }} has evicted in the last 10 minutes: {{ $value }}. They can no longer
+            be retried.
+          runbook_url: docs/operating/troubleshooting.md#jobs-are-evicted
 
       # A clock is wrong if more than half of the other nodes differ from it.
       - alert: GearmeshClockWrong

@@ -16,8 +16,8 @@ interface FailuresFlags extends ClusterFlags {
   readonly limit: number;
 }
 
-const NOTES = `A group has the failed jobs of one function with the same error, except for numbers, ids and addresses. The groups with
-the most unacknowledged jobs come first (docs/using/failures.md).
+const NOTES = `A group has the failed jobs of one function with the same error, except for numbers, ids and addresses. Different
+HTTP statuses form separate groups. The groups with the most unacknowledged jobs come first (docs/using/failures.md).
 
 With --json: {"groups":[{"function","error_signature","jobs","unacknowledged","first_at","last_at","error":{"code","message"},
 "example_job_id"},…],"omitted"}.`;

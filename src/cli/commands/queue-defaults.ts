@@ -1,5 +1,15 @@
 import { Option } from 'commander';
 import { showMs } from '../../base/time/durations.js';
+import {
+  backoffOf,
+  exceptionsText,
+  type FunctionRetries,
+  retriedForMs,
+  retriesOfFunction,
+  retriesText,
+  type SomeRetryValues,
+  waitedMs,
+} from '../../base/time/retries.js';
 import type { DefaultsChanges, GearmeshError, QueueDefaults } from '../../client/index.js';
 import { defaultsJson } from '../../model/json-shapes.js';
 import { CliError } from '../cli-error.js';
@@ -10,16 +20,11 @@ import { type CliContext, print, printJson, table } from '../context.js';
 import { addRetryFlags, type RetryFlags, retryOfFlags } from '../flags/retry-flags.js';
 import { durationWithUnit, ifAnyGiven, orNone, positiveDuration } from '../flags/values.js';
 import { changeQueue } from '../new-queue.js';
-import {
-  ATTEMPTS_MAX,
-  attemptsFor,
-  type Backoff,
-  retriedForMs,
-  roughDuration,
-} from '../output/retry-text.js';
+import { ATTEMPTS_MAX, roughDuration } from '../output/retry-text.js';
 
 type Value = number | 'none';
 type Name = keyof QueueDefaults;
+type Changes = { -readonly [N in Name]?: DefaultsChanges[N] };
 
 interface DefaultsFlags extends ClusterFlags, RetryFlags<Value> {
   readonly retryFor?: number;
@@ -43,10 +48,13 @@ const LABELS: Readonly<Record<Name, string>> = {
 const NAMES = Object.keys(LABELS) as Name[];
 
 const NOTES = `A default applies wherever the submission of a job has set no value, also to jobs that already wait. The value "none"
-removes a default; the setting of the cluster then applies (docs/using/failures.md).
+removes a default. The background jobs of an SDK's definition then have their own retries, which the column "definitions" shows. For
+other jobs, the setting of the cluster applies. Without a default for --attempts, the Gearman port sets the attempts of its jobs
+(docs/using/failures.md).
 
-With --json: {"function","defaults":{"max_attempts",…},"retried_for_ms","revision"}. "retried_for_ms" is the sum of the backoffs; it
-is null if it depends on settings of the cluster that you may not read.`;
+With --json: {"function","defaults":{"max_attempts",…},"retried_for_ms","definitions":{"max_attempts","retried_for_ms"},"revision"}.
+"retried_for_ms" is the sum of the backoffs; it is null if it depends on settings of the cluster that you may not read. "definitions"
+describes the background jobs of a definition.`;
 
 export function defaultsCommand(context: CliContext): CliCommand {
   const defaults = command(
@@ -57,7 +65,7 @@ export function defaultsCommand(context: CliContext): CliCommand {
     .addOption(
       new Option(
         '--retry-for <DURATION>',
-        'Set as many attempts as the backoff needs to span this time, e.g. 2d.',
+        'Set as many attempts as the backoff needs to span this time, e.g. 2d. Also sets those values of the backoff that differ between jobs.',
       )
         .argParser(positiveDuration)
         .conflicts('attempts'),
@@ -88,13 +96,17 @@ export function defaultsCommand(context: CliContext): CliCommand {
           ? await client.cluster.getSettings({ signal })
           : {};
         const changes = changesOf(flags);
-        if (flags.retryFor !== undefined) {
+        if (flags.retryFor !== undefined || typeof flags.backoff === 'number') {
           const before = await client.queues.get(fn, { signal }).catch((error: GearmeshError) => {
             if (error.reason !== 'NOT_FOUND') throw error;
             return null;
           });
           const after = changed(before?.defaults ?? {}, changes);
-          changes.maxAttempts = attemptsToSpan(flags.retryFor, inForce(after, cluster));
+          // An earlier --retry-for may have set the longest backoff.
+          if (flags.backoffMax === undefined && after.initialBackoffMs! > after.maxBackoffMs!)
+            changes.maxBackoffMs = after.initialBackoffMs;
+          if (flags.retryFor !== undefined)
+            Object.assign(changes, spanning(flags.retryFor, changed(after, changes), cluster));
         }
         const change =
           ifAnyGiven(changes) &&
@@ -102,18 +114,20 @@ export function defaultsCommand(context: CliContext): CliCommand {
             client.queues.setDefaults(fn, changes, { signal }),
           ));
         const own = (await client.queues.get(fn, { signal })).defaults;
-        if (!flags.json) return print(context, report(fn, own, cluster));
+        if (!flags.json) return print(context, defaultsReport(own, cluster));
+        const { definitions, others } = retriesOf(own, cluster);
         printJson(context, {
           function: fn,
           defaults: defaultsJson(own),
-          retried_for_ms: spanMs(inForce(own, cluster)) ?? null,
+          retried_for_ms: retriedForMs(others) ?? null,
+          definitions: { max_attempts: definitions.maxAttempts, retried_for_ms: retriedForMs(definitions) },
           revision: change?.revision ?? null,
         });
       }),
     );
 }
 
-function changesOf(flags: DefaultsFlags): { -readonly [N in Name]?: DefaultsChanges[N] } {
+function changesOf(flags: DefaultsFlags): Changes {
   const given: Record<Name, Value | undefined> = {
     ...retryOfFlags(flags),
     runTimeoutMs: flags.runTimeout,
@@ -134,25 +148,28 @@ function changed(before: QueueDefaults, changes: DefaultsChanges): QueueDefaults
   );
 }
 
-/** The values of a job whose submission has set none. The cluster's longest backoff does not shorten the function's first one. */
-function inForce(own: QueueDefaults, cluster: QueueDefaults): QueueDefaults {
-  const maxBackoffMs = cluster.maxBackoffMs && Math.max(cluster.maxBackoffMs, own.initialBackoffMs ?? 0);
-  return changed({ ...cluster, maxBackoffMs }, own);
+function retriesOf(own: QueueDefaults, cluster: QueueDefaults): FunctionRetries {
+  const permille = (value: number | undefined): number | undefined => value && Math.round(value * 1_000);
+  const [defaults, settings] = [own, cluster].map((values) => ({
+    ...values,
+    multiplierPermille: permille(values.multiplier),
+    jitterPermille: permille(values.jitter),
+  }));
+  return retriesOfFunction(defaults!, settings!);
 }
 
-function backoffOf({ initialBackoffMs, maxBackoffMs, multiplier }: QueueDefaults): Backoff | undefined {
-  if (initialBackoffMs === undefined || maxBackoffMs === undefined || multiplier === undefined)
-    return undefined;
-  return { initialBackoffMs, maxBackoffMs, multiplier };
+function asDefaults({ multiplierPermille, jitterPermille, ...same }: SomeRetryValues): QueueDefaults {
+  return {
+    ...same,
+    multiplier: multiplierPermille && multiplierPermille / 1_000,
+    jitter: jitterPermille && jitterPermille / 1_000,
+  };
 }
 
-function spanMs(values: QueueDefaults): number | undefined {
-  const backoff = backoffOf(values);
-  return backoff && values.maxAttempts && retriedForMs(backoff, values.maxAttempts);
-}
-
-function attemptsToSpan(ms: number, values: QueueDefaults): number {
-  const backoff = backoffOf(values);
+/** The further defaults with which all jobs are retried for this time. One number of attempts fits all only if their backoffs are equal. */
+export function spanning(ms: number, own: QueueDefaults, cluster: QueueDefaults): Changes {
+  const { definitions, others } = retriesOf(own, cluster);
+  const backoff = backoffOf(others);
   if (backoff === undefined) {
     throw new CliError(
       'PERMISSION',
@@ -160,13 +177,21 @@ function attemptsToSpan(ms: number, values: QueueDefaults): number {
       'add --backoff, --backoff-max and --backoff-multiplier',
     );
   }
-  const attempts = attemptsFor(backoff, ms);
-  if (attempts !== undefined) return attempts;
-  throw new CliError(
-    'USAGE',
-    `--retry-for ${showMs(ms)}: the maximum of ${ATTEMPTS_MAX} attempts spans only ${roughDuration(retriedForMs(backoff, ATTEMPTS_MAX))}`,
-    'lengthen the backoff with --backoff-max, --backoff or --backoff-multiplier',
-  );
+  const waited = waitedMs(backoff, ATTEMPTS_MAX);
+  const changes: Changes = { maxAttempts: waited.findIndex((sum) => sum >= ms) + 1 };
+  if (changes.maxAttempts === 0) {
+    throw new CliError(
+      'USAGE',
+      `--retry-for ${showMs(ms)}: the maximum of ${ATTEMPTS_MAX} attempts spans only ${roughDuration(waited.at(-1)!)}`,
+      'lengthen the backoff with --backoff-max, --backoff or --backoff-multiplier',
+    );
+  }
+  const { initialBackoffMs, maxBackoffMs, multiplierPermille } = backoff;
+  if (definitions.initialBackoffMs !== initialBackoffMs)
+    changes.initialBackoffMs = Math.min(initialBackoffMs, maxBackoffMs);
+  if (definitions.maxBackoffMs !== maxBackoffMs) changes.maxBackoffMs = maxBackoffMs;
+  if (definitions.multiplierPermille !== multiplierPermille) changes.multiplier = multiplierPermille / 1_000;
+  return changes;
 }
 
 function valueText(name: Name, value: number): string {
@@ -181,17 +206,21 @@ export function defaultsText(defaults: QueueDefaults): string {
   }).join(', ');
 }
 
-function report(fn: string, own: QueueDefaults, cluster: QueueDefaults): string {
-  const values = inForce(own, cluster);
+export function defaultsReport(own: QueueDefaults, cluster: QueueDefaults): string {
+  const retries = retriesOf(own, cluster);
+  const values = { ...changed(cluster, own), ...asDefaults(retries.others) };
+  const ofDefinitions = { ...values, ...asDefaults(retries.definitions) };
   const rows = NAMES.map((name) => {
-    const value = values[name];
-    if (value === undefined)
-      return [LABELS[name], ...(name === 'runTimeoutMs' ? ['none'] : ['?', 'cluster'])];
-    return [LABELS[name], valueText(name, value), own[name] === undefined ? 'cluster' : 'function'];
+    const [value, other] = [values[name], ofDefinitions[name]];
+    if (value === undefined && name === 'runTimeoutMs') return [LABELS[name], 'none'];
+    return [
+      LABELS[name],
+      value === undefined ? '?' : valueText(name, value),
+      own[name] === undefined ? 'cluster' : 'function',
+      ...(other === undefined || other === value ? [] : [valueText(name, other)]),
+    ];
   });
-  const lines = table(['default', 'value', 'set by'], rows);
-  const ms = spanMs(values);
-  if (ms === undefined) return lines;
-  const retried = values.maxAttempts === 1 ? 'not retried' : `retried for about ${roughDuration(ms)}`;
-  return `${lines}\nJobs of ${fn} are ${retried}, unless they set their own policy.`;
+  const head = ['default', 'value', 'set by', ...(rows.some((row) => row.length > 3) ? ['definitions'] : [])];
+  const sentences = retriesText(retries, roughDuration);
+  return [table(head, rows), ...sentences, exceptionsText(own)].join('\n');
 }

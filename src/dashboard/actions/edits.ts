@@ -2,6 +2,7 @@
 
 import { labelOf, roughly } from '../../base/text/phrases.js';
 import { parseMs, showMs } from '../../base/time/durations.js';
+import { retriesOfFunction, retriesText } from '../../base/time/retries.js';
 import { isJson, LIMITS } from '../../live/protocol.js';
 import {
   type DefaultName,
@@ -164,22 +165,21 @@ export const DEFAULTS: readonly (Notation & { name: DefaultName; label: string; 
   { name: 'failedRetentionMs', label: 'Keep failed jobs', flag: 'keep-failed', ...time(0) },
 ];
 
-/** The values in force, as far as they are known. Unless the function sets the longest backoff, it is at least the first one. */
-export function inForce(own: QueueDefaults, cluster: QueueDefaults): QueueDefaults {
-  const values = Object.fromEntries(DEFAULTS.map(({ name }) => [name, own[name] ?? cluster[name]]));
-  const longest = cluster.maxBackoffMs && Math.max(cluster.maxBackoffMs, own.initialBackoffMs ?? 0);
-  return { ...values, maxBackoffMs: own.maxBackoffMs ?? longest };
+/** A default in force, as text: for both kinds of jobs if they differ. '' if it is unknown or not set. */
+export function inForceText(name: DefaultName, own: QueueDefaults, cluster: QueueDefaults): string {
+  const { show } = DEFAULTS.find((one) => one.name === name)!;
+  const { definitions, others } = retriesOfFunction(own, cluster);
+  const [ofDefinitions, ofOthers] = [definitions, others].map((retry) => {
+    const values: QueueDefaults = { [name]: own[name] ?? cluster[name], ...retry };
+    return values[name] === undefined ? '' : show(values[name]);
+  });
+  if (ofDefinitions === ofOthers) return ofOthers!;
+  return `${ofDefinitions} for definitions, else ${ofOthers || 'as in the cluster'}`;
 }
 
-/** A sentence with the sum of the backoffs; '' if a value is unknown. */
-export function retrySpan(values: QueueDefaults): string {
-  const { maxAttempts, initialBackoffMs, maxBackoffMs, multiplierPermille } = values;
-  if (maxAttempts === 1) return 'A job is not retried.';
-  if (!(maxAttempts && initialBackoffMs && maxBackoffMs && multiplierPermille)) return '';
-  let sum = 0;
-  for (let retry = 0; retry < maxAttempts - 1; retry++)
-    sum += Math.min(maxBackoffMs, initialBackoffMs * (multiplierPermille / 1_000) ** retry);
-  return `A job is retried for about ${roughly(sum)}.`;
+/** Sentences with the attempts and the sum of their backoffs. */
+export function retrySpan(own: QueueDefaults, cluster: QueueDefaults): string {
+  return retriesText(retriesOfFunction(own, cluster), roughly).join(' ');
 }
 
 export function defaultsEdits(fn: FunctionDetail): Edit[] {
@@ -189,7 +189,7 @@ export function defaultsEdits(fn: FunctionDetail): Edit[] {
     label: 'Edit defaults',
     title: `Change the defaults of ${labelOf(fn)}`,
     description:
-      'A default applies wherever a submission has set no value, also to jobs that already wait. For an empty field, the setting of the cluster applies.',
+      'A default applies wherever a submission has set no value, also to jobs that already wait. An empty field shows the value that applies without the default.',
     check: functionHref(fn),
     fields: async () =>
       DEFAULTS.map(({ name, label, show }) => ({
@@ -197,7 +197,7 @@ export function defaultsEdits(fn: FunctionDetail): Edit[] {
         label,
         kind: 'text',
         value: own[name] === undefined ? '' : show(own[name]),
-        placeholder: cluster[name] === undefined ? '' : show(cluster[name]),
+        placeholder: inForceText(name, { ...own, [name]: undefined }, cluster),
       })),
     change(values) {
       const changes: { [Name in DefaultName]?: number | null } = {};
@@ -217,7 +217,7 @@ export function defaultsEdits(fn: FunctionDetail): Edit[] {
       return {
         ask: { do: action, namespace, function: fn.function, ...changes },
         command: { name: 'queues defaults', args: [fn.function], flags: { ...flags, namespace } },
-        effect: retrySpan(inForce(next, cluster)),
+        effect: retrySpan(next, cluster),
       };
     },
   }));

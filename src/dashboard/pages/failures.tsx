@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { counted, labelOf, whole } from '../../base/text/phrases.js';
+import { counted, cut, labelOf, whole } from '../../base/text/phrases.js';
 import type { FailureList, FailureRow, JobDetail } from '../../live/view-types.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { type Action, failureActions } from '../actions/catalog.js';
@@ -9,6 +9,8 @@ import { LinkFilters, Listing, listQuery, TextFilter } from '../parts/lists.js';
 import { Table } from '../parts/table.js';
 import type { Params } from '../route.js';
 import { useView } from '../view.js';
+
+const LABEL_LENGTH = 300;
 
 export function FailuresPage({ params }: { params: Params }): VNode {
   const view = useView({ view: 'failures', ...listQuery(params), function: params.function });
@@ -123,6 +125,7 @@ export function FailureTable({ of: list, query }: { of: FailureList; query?: str
 
 function Cause({ of: group }: { of: FailureRow }): VNode {
   const { signature, error, exampleId, unacknowledged } = group;
+  const latest = `${error.code}: ${error.message}`;
   return (
     <div class="cause">
       <div class="row">
@@ -133,12 +136,13 @@ function Cause({ of: group }: { of: FailureRow }): VNode {
       {signature === '' && (
         <small class="below">
           Various errors, for which no further group had room. They cannot be selected on their own, so the
-          link and the actions cover all failed jobs of the function. The latest:
+          link and the actions cover all failed jobs of the function.
         </small>
       )}
-      <code title={signature}>
-        {error.code}: {error.message}
-      </code>
+      {signature !== '' && <code title={signature}>{cut(signature, LABEL_LENGTH)}</code>}
+      {!signature.startsWith(latest.replace(/…$/, '').trimEnd()) && (
+        <small class="below">The latest: {latest}</small>
+      )}
     </div>
   );
 }

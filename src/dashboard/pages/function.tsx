@@ -1,10 +1,11 @@
 import type { VNode } from 'preact';
 import { capitalized, counted, labelOf } from '../../base/text/phrases.js';
+import { exceptionsText } from '../../base/time/retries.js';
 import type { FunctionDetail, FunctionName } from '../../live/view-types.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { backoffActions, functionActions } from '../actions/catalog.js';
 import { EditButtons } from '../actions/edit-dialog.js';
-import { DEFAULTS, defaultsEdits, inForce, retrySpan } from '../actions/edits.js';
+import { DEFAULTS, defaultsEdits, inForceText, retrySpan } from '../actions/edits.js';
 import { NONE, number } from '../format.js';
 import { listHref } from '../links.js';
 import { CommandLine } from '../parts/copy.js';
@@ -131,7 +132,7 @@ function Errors({ of: fn }: { of: FunctionDetail }): VNode {
         label="Errors"
         noun="error"
         rows={fn.errors}
-        keyOf={(error) => error.code}
+        keyOf={({ code, message }) => `${code}: ${message}`}
         columns={[
           {
             title: 'Code',
@@ -191,14 +192,15 @@ function Keys({ of: fn }: { of: FunctionDetail }): VNode {
 
 function Defaults({ of: fn }: { of: FunctionDetail }): VNode {
   const { own, cluster } = fn.defaults;
-  const values = inForce(own, cluster);
   return (
     <Card title="Defaults" tools={<EditButtons edits={defaultsEdits(fn)} />}>
-      <p class="card-body muted">{retrySpan(values)} Values in a submission take precedence.</p>
+      <p class="card-body muted">
+        {retrySpan(own, cluster)} {exceptionsText(own)}
+      </p>
       <Facts
-        of={DEFAULTS.map(({ name, label, show }) => {
+        of={DEFAULTS.map(({ name, label }) => {
           const unset = name === 'runTimeoutMs' ? 'None' : 'As in the cluster';
-          const text = values[name] === undefined ? unset : show(values[name]);
+          const text = inForceText(name, own, cluster) || unset;
           return [
             label,
             own[name] === undefined ? (

@@ -1,15 +1,16 @@
 import { cut } from '../../base/text/phrases.js';
 import type { FailedAttempt } from '../../state/inspect/failures.js';
+import { errorSignature } from '../../state/jobs/error-signature.js';
 import type { FunctionDetail, FunctionName } from '../view-types.js';
 
 const FUNCTIONS_MAX = 500;
 const ATTEMPTS_MAX = 100;
-const CODES_MAX = 10;
+const SIGNATURES_MAX = 10;
 const MESSAGE_LENGTH = 200;
 
 interface Attempts {
-  readonly list: { readonly code: string; readonly wall: number }[];
-  /** Latest message of the codes that occurred last. */
+  readonly list: { readonly code: string; readonly signature: string; readonly wall: number }[];
+  /** For the signatures that occurred last: the message of all their errors, or that of the signature if the messages differ. */
   readonly messages: Map<string, string>;
 }
 
@@ -20,6 +21,10 @@ function setNewest<Value>(map: Map<string, Value>, key: string, value: Value, si
   if (map.size > sizeMax) map.delete(map.keys().next().value!);
 }
 
+function messageOf(code: string, signature: string): string {
+  return signature.slice(code.length + 2);
+}
+
 /** The latest failed attempts of the functions that failed last. */
 export class FunctionErrors {
   readonly #byFunction = new Map<string, Attempts>();
@@ -28,20 +33,30 @@ export class FunctionErrors {
     const key = `${scope.namespace}\0${scope.fn}`;
     const attempts: Attempts = this.#byFunction.get(key) ?? { list: [], messages: new Map() };
     setNewest(this.#byFunction, key, attempts, FUNCTIONS_MAX);
-    setNewest(attempts.messages, code, cut(message, MESSAGE_LENGTH), CODES_MAX);
-    if (attempts.list.push({ code, wall }) > ATTEMPTS_MAX) attempts.list.shift();
+    const signature = cut(errorSignature({ code, message }), code.length + 2 + MESSAGE_LENGTH);
+    const own = cut(message, MESSAGE_LENGTH);
+    const isSame = attempts.messages.has(signature)
+      ? attempts.messages.get(signature) === own
+      : !attempts.list.some((one) => one.signature === signature);
+    setNewest(attempts.messages, signature, isSame ? own : messageOf(code, signature), SIGNATURES_MAX);
+    if (attempts.list.push({ code, signature, wall }) > ATTEMPTS_MAX) attempts.list.shift();
   }
 
-  /** The errors since a time by code, the most frequent first. */
+  /** The errors since a time by signature, the most frequent first. */
   of(name: FunctionName, sinceWall: number): FunctionDetail['errors'] {
     const attempts = this.#byFunction.get(`${name.namespace}\0${name.function}`);
     if (attempts === undefined) return [];
-    const byCode = new Map<string, FunctionDetail['errors'][number]>();
-    for (const { code, wall } of attempts.list) {
+    const bySignature = new Map<string, FunctionDetail['errors'][number]>();
+    for (const { code, signature, wall } of attempts.list) {
       if (wall < sinceWall) continue;
-      const count = (byCode.get(code)?.count ?? 0) + 1;
-      byCode.set(code, { code, message: attempts.messages.get(code) ?? '', count, lastAt: wall });
+      const count = (bySignature.get(signature)?.count ?? 0) + 1;
+      bySignature.set(signature, {
+        code,
+        message: attempts.messages.get(signature) ?? messageOf(code, signature),
+        count,
+        lastAt: wall,
+      });
     }
-    return [...byCode.values()].sort((a, b) => b.count - a.count).slice(0, CODES_MAX);
+    return [...bySignature.values()].sort((a, b) => b.count - a.count).slice(0, SIGNATURES_MAX);
   }
 }

@@ -3,7 +3,7 @@ import { record } from '../encoding/record-format.js';
 import { groupOf } from '../groups/members.js';
 import { STATES } from '../inspect/job-filter.js';
 import { acknowledgeFailure, deleteEnded } from '../jobs/ended.js';
-import { errorTest } from '../jobs/error-signature.js';
+import { broadErrorTest } from '../jobs/error-signature.js';
 import { RUNNING } from '../jobs/fields.js';
 import type { JobPage } from '../jobs/page.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
@@ -47,7 +47,7 @@ export const changeJobs = declare({
   }),
   answers: 1,
   apply(state, { action, seqs, states, revisionMax, errorCode, errorSignature, ...cancel }) {
-    const hasError = errorTest(errorCode, errorSignature);
+    const hasError = broadErrorTest(errorCode, errorSignature);
     const pages = new Set<JobPage>();
     let value = 0;
     let result: Partial<CommandResult> = {};

@@ -1,4 +1,5 @@
 import { NO_BYTES } from '../../base/bytes.js';
+import { backoffAfter } from '../../base/time/retries.js';
 import { TOTAL } from '../functions.js';
 import { SUPERSEDED } from '../groups/conditions.js';
 import { groupOf, indexMember } from '../groups/members.js';
@@ -247,18 +248,13 @@ export function failAttempt(
   waitAgain(state, job, delayMs, 'attempt-failed');
 }
 
-/**
- * Backoff after an attempt, in milliseconds: initial × multiplier^(attempt - 1), limited to the maximum, then changed by the
- * jitter.
- */
+/** Backoff after an attempt with its jitter, in milliseconds. */
 function backoffMs(state: State, policy: RetryPolicy, attempt: number, seed: number): number {
-  const { maxBackoffMs, multiplierPermille, jitterPermille } = policy;
-  let backoff = Math.min(policy.initialBackoffMs, maxBackoffMs);
-  const last = state.level < SINCE.unboundedBackoff ? Math.min(attempt, 64) : attempt;
-  for (let i = 1, before = -1; i < last && backoff !== before; i++) {
-    before = backoff;
-    backoff = Math.min(Math.floor((backoff * multiplierPermille) / 1000), maxBackoffMs);
-  }
+  const { jitterPermille } = policy;
+  const backoff = backoffAfter(
+    policy,
+    state.level < SINCE.unboundedBackoff ? Math.min(attempt, 64) : attempt,
+  );
   const hash = mix32(seed ^ Math.imul(attempt, 0x9e3779b1));
   const permille = 1000 + (hash % (2 * jitterPermille + 1)) - jitterPermille;
   return Math.max(0, Math.floor((backoff * permille) / 1000));

@@ -1,6 +1,9 @@
 import type { JobError } from '../types.js';
 
-/* The command `changeJobs` compares signatures. After its release, a change of the masks therefore needs a feature level. */
+/*
+ * The command `changeJobs` compares signatures in their *broad* form, in which statuses are masked too. A change of that form needs a
+ * feature level. Only nodes use `STATUS`, when they select jobs.
+ */
 
 type Failure = Pick<JobError, 'code' | 'message'>;
 
@@ -8,39 +11,76 @@ type Failure = Pick<JobError, 'code' | 'message'>;
 const WORDS_KEPT = 20;
 /** The classes of characters are spelled out, because Unicode properties differ between versions of Node.js. */
 const SPACES = /[^!-~\u00a1-\u1fff\u2010-\u2027\u2030-\u205e\u2070-\uffff]+/;
-/** A URL, or text up to the next quote, bracket or separator. Neither ends with the punctuation of a sentence. */
+/** A URL, or text up to the next space, quote, bracket or separator. Neither ends with the punctuation of a sentence. */
 const TERM =
-  /[a-z][a-z+]{0,15}:\/\/[^"'`<>)]*[^"'`<>).,;:!?]|[^"'`<>()[\]{},;=.:!?]+(?:[.:]+[^"'`<>()[\]{},;=.:!?]+)*/gi;
+  /[a-z][a-z+]{0,15}:\/\/[^ "'`<>)]*[^ "'`<>).,;:!?]|[^ "'`<>()[\]{},;=.:!?]+(?:[.:]+[^ "'`<>()[\]{},;=.:!?]+)*/gi;
 /** Terms with a digit, URLs, mail addresses, hexadecimal ids, and host names. `response.json` and `user.id` are no host names. */
 const VARYING =
   /\d|:\/\/|.@.|^[a-f]{8,}$|\.(?:com|net|org|edu|gov|cloud|local|internal|svc|example|invalid|(?!id|js|ts|py|rb|go|sh)[a-z]{2})$/i;
 
-/** Replaces numbers, ids and addresses by `*`. A second call changes nothing. */
-function masked(message: string): string {
+/** A status with the words that identify it. It consists of whole terms. */
+const STATUS = [
+  // "status code 404", "statusCode=404", "HTTP/1.1 404", "HTTP Error 404", "Error code: 404"
+  /(?:[a-z_.]{0,20}status(?:[ _-]?code)?|http(?:\/\d(?:\.\d)?)?(?: ?error| code)?|(?:error|response)[ _]?code)(?: of)?["']?[ :=("']{1,4}\d+/,
+  // After these words, other numbers are usually counts or ids.
+  /(?:returned|responded|response|answered|replied|received|got|failed|error|code)(?: with)?(?: an?)?[ :=(]{1,3}[45]\d\d(?! (?!from|for|with|on|at|in|error|response|-)[a-z])/,
+  // "429 {…}", "429 status code"
+  /^[45]\d\d(?= (?:\{|status))/,
+].map(({ source }) => source);
+const STATUS_OR_TERM = new RegExp(
+  `((?:${STATUS.join('|')})(?![.:]*[^ "'\`<>()[\\]{},;=.:!?]))|${TERM.source}`,
+  'gi',
+);
+
+/** Replaces numbers, ids and addresses by `*`, except for statuses if `terms` is `STATUS_OR_TERM`. A second call changes nothing. */
+function masked(message: string, terms: RegExp): string {
   const words = message.split(SPACES).filter((word) => word !== '');
   if (words.length > 2 * WORDS_KEPT) words.splice(WORDS_KEPT, words.length - 2 * WORDS_KEPT, '…');
-  return words.map((word) => word.replace(TERM, (term) => (VARYING.test(term) ? '*' : term))).join(' ');
+  return words
+    .join(' ')
+    .replace(terms, (term, status) => (term !== status && VARYING.test(term) ? '*' : term));
 }
 
-/** The text that errors with the same cause have in common, for example `Error: connect ECONNREFUSED *`. */
+/** The text that errors with the same cause have in common, for example `Error: connect ECONNREFUSED *` or `Error: status 404`. */
 export function errorSignature({ code, message }: Failure): string {
-  return `${code}: ${masked(message)}`.trimEnd();
+  return `${code}: ${masked(message, STATUS_OR_TERM)}`.trimEnd();
 }
 
-/** Returns a test for errors with this code and this signature; '' stands for any. The signature need not be masked yet. */
-export function errorTest(code: string, signature: string): (error: Failure | null) => boolean {
+type ErrorTest = (error: Failure | null) => boolean;
+
+/**
+ * Returns a test for errors with this code and this signature; '' stands for any. The signature need not be masked yet. If all its
+ * statuses are masked, it selects the errors with any status.
+ */
+export function errorTest(code: string, signature: string): ErrorTest {
+  return testWith(code, signature, (message) =>
+    masked(message, STATUS_OR_TERM) === masked(message, TERM) ? TERM : STATUS_OR_TERM,
+  );
+}
+
+/** As `errorTest`, but ignores the statuses. */
+export function broadErrorTest(code: string, signature: string): ErrorTest {
+  return testWith(code, signature, () => TERM);
+}
+
+function testWith(code: string, signature: string, termsFor: (message: string) => RegExp): ErrorTest {
   if (code === '' && signature === '') return () => true;
   // A code may contain a colon, so only the code of an error shows where the message of the signature begins.
-  let wanted = { code: '', message: masked(signature.slice(1)) };
+  let wanted: { code: string; terms: RegExp; message: string } | null = null;
   // The jobs of one outage often have the same message.
-  let last = { message: '', masked: '' };
+  let last: { message: string; matches: boolean } | null = null;
   return (error) => {
     if (error === null || (code !== '' && error.code !== code)) return false;
     if (signature === '') return true;
     if (!signature.startsWith(`${error.code}:`)) return false;
-    if (wanted.code !== error.code)
-      wanted = { code: error.code, message: masked(signature.slice(error.code.length + 1)) };
-    if (last.message !== error.message) last = { message: error.message, masked: masked(error.message) };
-    return last.masked === wanted.message;
+    if (wanted?.code !== error.code) {
+      const message = signature.slice(error.code.length + 1);
+      const terms = termsFor(message);
+      wanted = { code: error.code, terms, message: masked(message, terms) };
+      last = null;
+    }
+    if (last?.message !== error.message)
+      last = { message: error.message, matches: masked(error.message, wanted.terms) === wanted.message };
+    return last.matches;
   };
 }

@@ -1,11 +1,10 @@
+import { attemptsInForce, retryInForce } from '../../base/time/retries.js';
 import { withFallbacks } from '../encoding/shared-formats.js';
 import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
-import { AT_MOST_ONCE, ENDLESS_RETRY, FALLBACK, type RetryPolicy } from '../types.js';
+import { AT_MOST_ONCE, ENDLESS_RETRY, type RetryPolicy } from '../types.js';
 import { FLAG_ENDLESS } from './fields.js';
 import type { JobRecord } from './record.js';
-
-const RETRY_NAMES = Object.keys(FALLBACK) as (keyof typeof FALLBACK)[];
 
 /**
  * True for a policy equal to `ENDLESS_RETRY`. Compares the values, because a policy read from a snapshot is a different object.
@@ -36,36 +35,12 @@ export function ownRetry(job: JobRecord): RetryPolicy | null {
   return job.extras?.retry ?? null;
 }
 
-/** The value that the submitter chose, else that of the function; undefined if there is neither. */
-function preferred(job: JobRecord, own: RetryPolicy | null, name: keyof typeof FALLBACK): number | undefined {
-  return own === null || ((own.fallbacks ?? 0) & FALLBACK[name]) !== 0 ? job.fn.defaults?.[name] : own[name];
-}
-
 /** As `retryOf(state, job).maxAttempts`, without creating an object. */
 export function maxAttemptsOf(state: State, job: JobRecord): number {
-  if (isAtMostOnce(job)) return 1;
-  const own = ownRetry(job);
-  return (
-    preferred(job, own, 'maxAttempts') ||
-    job.fn.defaults?.maxAttempts ||
-    own?.maxAttempts ||
-    state.settings.maxAttempts
-  );
+  return isAtMostOnce(job) ? 1 : attemptsInForce(ownRetry(job), job.fn.defaults, state.settings);
 }
 
-/** The policy in force. Each value is the first of: the submitter's choice, the function's, the job's fallback, the cluster's. */
 export function retryOf(state: State, job: JobRecord): RetryPolicy {
-  const own = ownRetry(job);
-  const { defaults } = job.fn;
-  // Without a backoff, the attempts that a function allows would be used up at once.
-  const needsBackoff = own?.maxBackoffMs === 0 && RETRY_NAMES.some((name) => defaults?.[name] !== undefined);
-  const fallback = own === null || needsBackoff ? state.settings : own;
-  const initial = preferred(job, own, 'initialBackoffMs');
-  return {
-    maxAttempts: maxAttemptsOf(state, job),
-    initialBackoffMs: initial ?? fallback.initialBackoffMs,
-    maxBackoffMs: preferred(job, own, 'maxBackoffMs') ?? Math.max(fallback.maxBackoffMs, initial ?? 0),
-    multiplierPermille: preferred(job, own, 'multiplierPermille') ?? fallback.multiplierPermille,
-    jitterPermille: preferred(job, own, 'jitterPermille') ?? fallback.jitterPermille,
-  };
+  const policy = retryInForce(ownRetry(job), job.fn.defaults, state.settings);
+  return isAtMostOnce(job) ? { ...policy, maxAttempts: 1 } : policy;
 }

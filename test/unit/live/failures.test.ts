@@ -29,6 +29,26 @@ function failJobs({ state }: LiveFixture, errors: readonly Partial<JobError>[]):
 }
 
 describe('failed jobs in the dashboard', () => {
+  it('have a group and a row of errors for each HTTP status, whose text fits all their jobs', async () => {
+    const f = await started();
+    const messages = ['status code 503 for 1', 'status code 503 for 2', 'status code 404 for 3'];
+    failJobs(
+      f,
+      messages.map((message) => ({ message })),
+    );
+    await f.pass(1);
+    expect((await f.watch({ view: 'failures' })).seen[0]!.rows).toMatchObject([
+      { signature: 'Error: status code 503 for *', jobs: 2 },
+      { signature: 'Error: status code 404 for *', jobs: 1 },
+    ]);
+    expect(
+      (await f.watch({ view: 'function', namespace: 'default', function: 'f' })).seen[0]!.errors,
+    ).toMatchObject([
+      { message: 'status code 503 for *', count: 2 },
+      { message: 'status code 404 for 3', count: 1 },
+    ]);
+  });
+
   it('are a problem after a moment, and until each is dealt with', async () => {
     const f = await started();
     const { seen } = await f.watch({ view: 'status' });

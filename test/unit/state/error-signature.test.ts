@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { errorSignature, errorTest } from '../../../src/state/jobs/error-signature.js';
+import { broadErrorTest, errorSignature, errorTest } from '../../../src/state/jobs/error-signature.js';
 import { SeededRandom } from '../../simulator/random.js';
 
 const signatureOf = (message: string): string => errorSignature({ code: 'Error', message });
@@ -15,9 +15,37 @@ it.each([
   ['response.json is not a function', 'response.json is not a function'],
   ["cannot read 'user.id'", "cannot read 'user.id'"],
   [' two\r\n\tlines\u2028\u202e\u001b', 'two lines'],
+  ['HTTP/1.1 503 from 10.0.0.7', 'HTTP/1.1 503 from *'],
+  ['order 404 has 500 lines', 'order * has * lines'],
+  ['query returned 404 rows', 'query returned * rows'],
+  ['status 404.5, status 4a', 'status *, status *'],
   ['Größe überschritten', 'Größe überschritten'],
 ])('the message %j has the signature %j', (message, masked) => {
   expect(signatureOf(message)).toBe(`Error: ${masked}`);
+});
+
+it.each([
+  'Request failed with status code N',
+  'HTTP Error N: see https://example.org/7',
+  'HTTP N',
+  'Error code: N - {"id": 7}',
+  'N {"type":"error"}',
+  'N status code (no body)',
+  'response.status=N',
+  '{"statusCode":N}',
+  'status:N',
+  'Response code N (order 7)',
+  'The requested URL returned error: N',
+  'server responded with a status of N',
+  'webhook 7 failed: N',
+  'got N from 10.0.0.7',
+])('the statuses of %j have separate signatures, and * selects all', (text) => {
+  const errors = ['404', '503'].map((status) => ({ code: 'Error', message: text.replace('N', status) }));
+  const signature = errorSignature(errors[0]!);
+  expect(errors.map(errorTest('', signature))).toEqual([true, false]);
+  expect(errors.map(broadErrorTest('', signature))).toEqual([true, true]);
+  const any = text === 'status:N' ? '*' : text.replace('N', '*');
+  expect(errors.map(errorTest('', `Error: ${any}`))).toEqual([true, true]);
 });
 
 it('a long traceback keeps its last line', () => {
@@ -51,6 +79,7 @@ it('every error is selected by its signature and by its own text, and by no othe
     'http://',
     '.com',
     'deadbeef',
+    ...['status', 'status ', ' status 404 ', 'HTTP/1.1 ', 'got ', '404', '503'],
     '\u{1f600}',
   ];
   const draw = () => ({
@@ -63,6 +92,7 @@ it('every error is selected by its signature and by its own text, and by no othe
     const selects = errorTest('', signature);
     expect(selects(error), error.message).toBe(true);
     expect(errorTest('', `Error: ${error.message}`)(error)).toBe(true);
-    expect(selects(other)).toBe(errorSignature(other) === signature);
+    expect(broadErrorTest('', signature)(error)).toBe(true);
+    if (!/\d/.test(errorSignature(other))) expect(selects(other)).toBe(errorSignature(other) === signature);
   }
 });

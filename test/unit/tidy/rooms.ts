@@ -340,6 +340,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     imports: [
       'base/text/command-line',
       'base/time/durations',
+      'base/time/retries',
       'live/protocol',
       'live/view-types',
       'live/group-types',
