@@ -52,6 +52,8 @@ const STATE_SERIES: Readonly<Record<string, number>> = {
   'gearmesh_state_hash_agreement{}': 1,
   'gearmesh_state_hash_disagreements_total{}': 0,
   'gearmesh_schedule_firings_total{outcome="skipped"}': 7,
+  'gearmesh_jobs_evicted_total{cause="limits.retained-jobs-max",state="failed"}': 7,
+  'gearmesh_jobs_evicted_total{cause="limits.retained-jobs-max",state="other"}': 7,
   'gearmesh_limit_used{limit="limits.jobs-max"}': 10,
   'gearmesh_limit_used{limit="limits.groups-max"}': 900,
   'gearmesh_limit_used{limit="limits.blobs-total-bytes-max"}': 5,

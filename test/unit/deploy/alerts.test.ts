@@ -40,6 +40,8 @@ describe('the alert rules', () => {
       [
         // Absent up to release 0.4.0.
         'gearmesh_memory_used_ratio',
+        // Absent up to release 0.6.0.
+        'gearmesh_jobs_evicted_total',
         // Absent in release 0.2.0.
         'gearmesh_last_backup_timestamp_seconds',
         // Absent in a cluster of one node.

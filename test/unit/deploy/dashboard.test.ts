@@ -29,7 +29,7 @@ function withoutMax(query: string): string[] {
   return readQuery(query)
     .selected.map((one) => one.metric)
     .filter((metric) => infoOf(metric)?.help.includes('Cluster-wide') === true)
-    .filter((metric) => !query.includes(`max by (namespace, function) (${metric}{`))
+    .filter((metric) => !new RegExp(`max by \\([^)]*\\) \\(${metric}\\{`).test(query))
     .filter((metric) => !query.includes(`min by (namespace, function) (changes(${metric}{`));
 }
 
