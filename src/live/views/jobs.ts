@@ -2,6 +2,7 @@ import type { Exhaustive } from '../../base/fields.js';
 import { characterStart, cutBytes } from '../../base/text/cut-text.js';
 import { cut } from '../../base/text/phrases.js';
 import { GearmeshError } from '../../state/errors.js';
+import { missingJob } from '../../state/jobs/evictions.js';
 import { SINCE } from '../../state/levels.js';
 import {
   type Attempt,
@@ -186,7 +187,7 @@ export function jobDetail(
   const job: ShownJob | null = context.core.inspector.job(id);
   if (job === null || !accepts(namespace, job.namespace) || !context.audience.may('readJobs', job)) {
     throw new GearmeshError('NOT_FOUND', {
-      message: `job ${id} not found; ended jobs are deleted after their retention time`,
+      message: `${missingJob(id, context.core)}; ended jobs are deleted after their retention time`,
     });
   }
   for (let share = 1; ; share /= 2) {
@@ -285,12 +286,14 @@ function detailOf(context: ViewContext, job: JobView, share: number, stepsBefore
   };
 }
 
-function whyWaiting({ core, board }: ViewContext, job: JobView): string[] {
+function whyWaiting({ core, board, audience }: ViewContext, job: JobView): string[] {
   if (job.token !== 0) return ['The job is reserved for a worker that has not started it yet.'];
   const queue = core.queue(job.namespace, job.function)!;
   const [high, normal, low] = queue.waiting;
   const figures = { ...queue, queued: high + normal + low, jobsMax: queue.jobsMax[job.priority] };
-  return waitReasons(job, figures, core.placeInLine(job.seq), wordingAt(board.now)).map(({ text }) =>
-    sentence(text),
-  );
+  const place = core.placeInLine(job.seq);
+  const isVisible = (fn: string): boolean =>
+    audience.may('readJobs', { namespace: job.namespace, function: fn });
+  const shown = place && { ...place, otherFunctions: place.otherFunctions.filter(isVisible) };
+  return waitReasons(job, figures, shown, wordingAt(board.now)).map(({ text }) => sentence(text));
 }

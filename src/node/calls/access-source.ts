@@ -4,6 +4,7 @@ import { hourOf } from '../../state/access/tokens.js';
 import { access } from '../../state/commands/access.js';
 import { raiseLevel } from '../../state/commands/cluster.js';
 import type { Core } from '../../state/interface.js';
+import { missingJob } from '../../state/jobs/evictions.js';
 import { SINCE } from '../../state/levels.js';
 import type { AccessSource, Scope } from '../contract/access.js';
 import { proposeCommand } from '../proposals/propose.js';
@@ -85,6 +86,10 @@ export class ReplicaAccess implements AccessSource {
 
   async catchUp(signal?: AbortSignal): Promise<void> {
     await this.#parts.requireServing().engine.reads.linearizable(signal);
+  }
+
+  missingJob(id: string): string {
+    return missingJob(id, this.#core);
   }
 
   scopeOfJob(namespace: string, id: string): Scope | null {

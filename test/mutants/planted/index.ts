@@ -10,6 +10,7 @@ import { FLOW } from './flow.js';
 import { FLOW_EVENTS } from './flow-events.js';
 import { FLOW_BY_TESTS } from './flow-tests.js';
 import { MEMBERS } from './members.js';
+import { NEIGHBOURS } from './neighbours.js';
 import { NODE } from './node.js';
 import { RELATED } from './relations.js';
 import { REPAIRS } from './repair.js';
@@ -26,6 +27,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...CORE,
   ...NODE,
   ...ACCESS,
+  ...NEIGHBOURS,
   ...FLOW,
   ...FLOW_BY_TESTS,
   ...FLOW_EVENTS,

@@ -303,6 +303,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'state/access/names',
       'state/access/types',
       'state/jobs/error-signature',
+      'state/jobs/evictions',
       'state/schedules/types',
       'state/settings/setting-bounds',
       'access/rights',
@@ -339,6 +340,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     imports: [
       'base/text/command-line',
       'base/time/durations',
+      'base/time/retries',
       'live/protocol',
       'live/view-types',
       'live/group-types',
@@ -373,6 +375,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'type base/transit/transit',
       'health',
       'state/levels',
+      'state/jobs/evictions',
       'type obs',
       'type peer',
       ...SECURITY,
