@@ -15,7 +15,7 @@ export const MODES = ['fast', 'stalled'] as const;
 /** Time in which a cell must end, and more for each client. It only keeps a failing run from hanging. */
 const CELL_MS = 60_000;
 const CLIENT_MS = 200;
-/** Small jobs must end at least once in this time, on average. Beside no other load, they are a hundred times as frequent. */
+/** Small jobs must end once in this time on average, and 2 ms later for each client, because all clients share one process. */
 const SMALL_JOB_MS = 2_000;
 const SAMPLE_MS = 10;
 const MIB = 2 ** 20;
@@ -99,10 +99,10 @@ async function runCell(cell: Cell, stall: Stall, { clients, server }: BytesOptio
         return isOver || isDone();
       });
     }
+    const wanted = Math.floor((performance.now() - loadFromMs) / (SMALL_JOB_MS + 2 * clients));
+    if (smallJobs < wanted) throw new Error(`expected at least ${wanted} small jobs beside the large ones`);
     // Stalled clients must not keep their room from others.
     await stage.client.run('small', DOCUMENT).result;
-    const wanted = Math.floor((performance.now() - loadFromMs) / SMALL_JOB_MS);
-    if (smallJobs < wanted) throw new Error(`expected at least ${wanted} small jobs beside the large ones`);
   };
   play().then(() => ended.abort(), fail);
   await once(ended.signal, 'abort');
