@@ -96,17 +96,16 @@ export function defaultsCommand(context: CliContext): CliCommand {
           ? await client.cluster.getSettings({ signal })
           : {};
         const changes = changesOf(flags);
-        if (flags.retryFor !== undefined || typeof flags.backoff === 'number') {
+        if (flags.retryFor !== undefined) {
           const before = await client.queues.get(fn, { signal }).catch((error: GearmeshError) => {
             if (error.reason !== 'NOT_FOUND') throw error;
             return null;
           });
           const after = changed(before?.defaults ?? {}, changes);
-          // An earlier --retry-for may have set the longest backoff.
-          if (flags.backoffMax === undefined && after.initialBackoffMs! > after.maxBackoffMs!)
-            changes.maxBackoffMs = after.initialBackoffMs;
-          if (flags.retryFor !== undefined)
-            Object.assign(changes, spanning(flags.retryFor, changed(after, changes), cluster));
+          const computed = spanning(flags.retryFor, after, cluster);
+          // A value that the user removes stays removed.
+          for (const name of NAMES) if (changes[name] === undefined) changes[name] = computed[name];
+          changes.maxAttempts = computed.maxAttempts;
         }
         const change =
           ifAnyGiven(changes) &&
