@@ -46,6 +46,8 @@ export class Transit implements Shares {
   readonly waitingCalls: Budget;
   readonly tlsWrites: TlsWrites;
   cuts = 0;
+  /** Memory that the node does not need at present. Events that wait may use it in addition to `slow`. */
+  spareBytes = (): number => 0;
   #cutMs = -Infinity;
   readonly #times = { receiving: { totalMs: 0, presentMs: 0 }, sending: { totalMs: 0, presentMs: 0 } };
   readonly #tlsBuffers: Budget;
@@ -57,6 +59,8 @@ export class Transit implements Shares {
   readonly #kept = new Map<object, number>();
   #isGrantDue = false;
   #isCheckDue = false;
+  /** True if an event has found no room since the last check. */
+  #hasRefused = false;
 
   constructor(clock: Clock, plan = DEFAULT_TRANSIT_PLAN, onCut: (holder: Holder) => void = () => {}) {
     this.#clock = clock;
@@ -104,7 +108,10 @@ export class Transit implements Shares {
   /** Counts the bytes of `source` once, however many events refer to it. Returns false if they would pass `share` of `slow`. */
   keep(source: object, bytes: number, share: number): boolean {
     const count = this.#kept.get(source) ?? 0;
-    if (count === 0 && this.slow.used >= this.slow.max * share) return false;
+    if (count === 0 && this.slow.used >= this.slow.max * share + this.spareBytes()) {
+      this.#hasRefused = true;
+      return false;
+    }
     if (count === 0) this.slow.add('', bytes);
     this.#kept.set(source, count + 1);
     return true;
@@ -118,7 +125,7 @@ export class Transit implements Shares {
 
   /** Disconnects the clients that are furthest behind, if events that no client may miss have overfilled the share `slow`. */
   limitBacklogs(): void {
-    const isOver = (): boolean => this.slow.used > this.slow.max * NEEDED_FACTOR;
+    const isOver = (): boolean => this.slow.used > this.slow.max * NEEDED_FACTOR + this.spareBytes();
     if (!isOver()) return;
     const rank = ({ idleMs, hasNoGaps, keptBytes }: Holder): number => {
       if (idleMs >= STALL_MS) return Number.MAX_VALUE;
@@ -161,7 +168,8 @@ export class Transit implements Shares {
       times.totalMs += CHECK_MS;
       for (const holder of holders) if (holder.direction === direction) this.#moveIfSlow(holder, stalled);
     }
-    this.#cutWhile(() => this.#isFull(this.slow), stalled);
+    if (this.#hasRefused) this.#cutWhile(() => this.#isFull(this.slow), stalled);
+    this.#hasRefused = false;
     this.#isCheckDue = false;
     this.#checkSoon();
   };

@@ -177,7 +177,10 @@ export class Submitter {
       },
       send: (out) => port.send(out),
       ended: () => watch.close(),
-      unavailable: (error) => this.#closeWithError(error),
+      unavailable: (error) => {
+        watch.close();
+        this.#closeWithError(error);
+      },
     });
     const paced = new PacedWatcher({ api, flow: port.flow, watcher, backlogBytesMax: Infinity });
     api.watchJob(NAMESPACE, jobId, paced, { consistency: 'eventual', minRevision }).then(

@@ -91,6 +91,8 @@ export interface MemoryGauge {
   readonly limitBytes: number;
   /** See `SpillOptions`. */
   readonly bodyShare?: () => number;
+  /** Memory that nothing needs at present, by the latest `read`. */
+  readonly spareBytes?: () => number;
   /** The used share of the budget, and its rest. Above a share of 1, the process is at risk. `dueBytes` of heap count as used. */
   read(dueBytes?: number, connections?: number): { readonly share: number; readonly freeBytes: number };
 }

@@ -18,7 +18,7 @@ export function collectBuffersAtLimit(limitBytes: number, slackBytes: number): v
   let leastBytes = Infinity;
   const check = (): void => {
     const { used_heap_size: heapBytes, external_memory: bufferBytes } = getHeapStatistics();
-    const leftBytes = heapBytes < HEAP_BYTES_MAX ? limitBytes - process.memoryUsage.rss() : Infinity;
+    const leftBytes = heapBytes < HEAP_BYTES_MAX ? limitBytes - residentBytes() : Infinity;
     leastBytes = Math.min(leastBytes, bufferBytes);
     // The closer the limit, the less garbage may accumulate.
     const garbageBytes = Math.max(slackBytes / 2, leftBytes + slackBytes);
@@ -30,6 +30,15 @@ export function collectBuffersAtLimit(limitBytes: number, slackBytes: number): v
     setTimeout(check, leftBytes < NEAR_BYTES ? SHORT_MS : LONG_MS).unref();
   };
   check();
+}
+
+/** 0 while the process has no free descriptor, which the measurement needs. */
+function residentBytes(): number {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    return 0;
+  }
 }
 
 /** The flag adds the function only to new contexts. */

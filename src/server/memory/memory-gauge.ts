@@ -55,6 +55,9 @@ export class ProcessMemory implements MemoryGauge {
   #bodyShare = 1;
   readonly bodyShare = (): number => this.#bodyShare;
 
+  #spareBytes = 0;
+  readonly spareBytes = (): number => this.#spareBytes;
+
   /** @param heapFlags the flags of V8 for the size of the heap with which the process runs */
   constructor({ plan, limitBytes }: ServerMemory, heapFlags: readonly string[], clock: Clock) {
     const heapBytes = getHeapStatistics().heap_size_limit;
@@ -97,6 +100,11 @@ export class ProcessMemory implements MemoryGauge {
     const pressure = (totalShare + connectionShare - YIELD_FROM) / (YIELD_TO - YIELD_FROM);
     const leastShare = BODY_SHARE_MIN * Math.max(1 / 4, 1 - connectionShare);
     this.#bodyShare = Math.max(leastShare, Math.min(1, 1 - pressure));
+    // Half of the rest before payloads have yielded all, because the measurement lags. Without a limit, the plan is large enough.
+    const rest = Number.isFinite(this.#totalBudgetBytes)
+      ? ((YIELD_TO - totalShare - connectionShare) * this.#totalBudgetBytes) / 2
+      : 0;
+    this.#spareBytes = Math.max(0, rest / 2);
     if (share >= MEMORY_CROWDED_SHARE) this.#collectSoon();
     return {
       share,

@@ -3,6 +3,7 @@ import type { Log } from '../../base/log.js';
 import type { Clock } from '../../base/time/clock.js';
 import { planTransit } from '../../base/transit/plan.js';
 import { Transit } from '../../base/transit/transit.js';
+import type { MemoryGauge } from '../../node/index.js';
 import { MEMORY_MIN_BYTES } from './memory-plan.js';
 
 /** Minimum interval between two log events about disconnected clients, milliseconds. */
@@ -14,7 +15,13 @@ export function startTransit(
     clock,
     log,
     memoryLimitBytes,
-  }: { readonly clock: Clock; readonly log: Log; readonly memoryLimitBytes: number },
+    memory,
+  }: {
+    readonly clock: Clock;
+    readonly log: Log;
+    readonly memoryLimitBytes: number;
+    readonly memory?: MemoryGauge;
+  },
   pendingBytesMax: number,
 ): Transit {
   const plan = planTransit(memoryLimitBytes || Math.max(MEMORY_MIN_BYTES, totalmem()), pendingBytesMax);
@@ -34,5 +41,6 @@ export function startTransit(
     });
     logged = { atMs, cuts: transit.cuts };
   });
+  if (memory?.spareBytes) transit.spareBytes = memory.spareBytes;
   return transit;
 }

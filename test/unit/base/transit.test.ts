@@ -187,3 +187,16 @@ it.each([1, 2, 8, 64])(
     );
   },
 );
+
+it('rule: transit - events use spare memory, and their stalled client stays until another event finds no room', async () => {
+  const { transit, run } = start();
+  transit.spareBytes = () => 2 * MB;
+  const client = { address: () => '', movedBytes: () => 0, cut: () => {} };
+  const [stalled, other] = [1, 2].map(() => new Outflow(transit, { name: 'a', isWorker: false }, client));
+  expect(Array.from({ length: 5 }, () => stalled!.keep({}, MB, 1))).not.toContain(false);
+  await run(3 * STALL_MS);
+  expect(stalled!.isClosed).toBe(false);
+  expect(other!.keep({}, MB, 1)).toBe(false);
+  await run(STALL_MS);
+  expect(stalled!.isClosed).toBe(true);
+});

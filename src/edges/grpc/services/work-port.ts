@@ -175,10 +175,13 @@ export class WorkPort implements SessionPort {
     this.#scheduleFlush();
   }
 
+  /** A closure of `answerOutcomes` would keep the results of its outcomes for as long as the stream lasts. */
+  readonly #mayBeApplied = (): boolean => this.#pendingOutcomes > 0 || !this.#frames.isEmpty;
+
   /** Sends the results of the outcomes of one frame when the node returns them. */
   answerOutcomes(results: Promise<NodeOutcomeResult[]>, outcomes: readonly SessionOutcome[]): void {
     this.#pendingOutcomes++;
-    this.#duplex.mayBeApplied ??= () => this.#pendingOutcomes > 0 || !this.#frames.isEmpty;
+    this.#duplex.mayBeApplied = this.#mayBeApplied;
     const done = () => {
       this.#pendingOutcomes--;
       this.#scheduleFlush();

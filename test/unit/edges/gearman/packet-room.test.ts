@@ -94,3 +94,19 @@ it('a connection that closes sends a result that waits for room first', async ()
   await client!.expect('WORK_COMPLETE');
   await client!.closed();
 });
+
+it('a connection closes if a result that has waited cannot be read again', async () => {
+  const { node, transit } = fixture;
+  const [client] = await open(1);
+  client!.send('SUBMIT_JOB', 'f', '', 'x');
+  await answerAll(1, 1);
+  await client!.expect('JOB_CREATED');
+  await node.until(() => node.watchers.length === 1);
+  for (const share of [transit.sending, transit.slow]) share.add('Gearman clients', share.max);
+  node.watchers[0]!.state('ended', jobView({ state: 'succeeded', result: BODY }));
+  node.getJob = () => Promise.reject(new GearmeshError('NOT_FOUND'));
+  transit.sending.add('Gearman clients', -transit.sending.max);
+  transit.sending.grant();
+  await client!.closed();
+  expect(transit.slow.used).toBe(transit.slow.max);
+});
