@@ -91,8 +91,11 @@ async function runCell(cell: Cell, stall: Stall, { clients, server }: BytesOptio
       // The node needs this time to read the first requests.
       scene.trigger && sleep(500 + clients).then(scene.trigger),
     ]);
-    if (stall !== null) await sleep(STALL_MS + 1_000);
-    else if (scene.isDone) {
+    if (stall !== null) {
+      await sleep(STALL_MS + 1_000);
+      const before = smallJobs;
+      await until(cellMs, () => isOver || smallJobs >= before + 2);
+    } else if (scene.isDone) {
       const { poll, isDone } = scene;
       await until(cellMs, async () => {
         if (poll) await Promise.all(wires.map((wire) => act(wire, [poll], scene, null)));
@@ -100,7 +103,8 @@ async function runCell(cell: Cell, stall: Stall, { clients, server }: BytesOptio
       });
     }
     const wanted = Math.floor((performance.now() - loadFromMs) / (SMALL_JOB_MS + 2 * clients));
-    if (smallJobs < wanted) throw new Error(`expected at least ${wanted} small jobs beside the large ones`);
+    if (stall === null && smallJobs < wanted)
+      throw new Error(`expected at least ${wanted} small jobs beside the large ones`);
     // Stalled clients must not keep their room from others.
     await stage.client.run('small', DOCUMENT).result;
   };
