@@ -147,6 +147,8 @@ const BEHAVIOURS = {
   failedEvictedLast: 9,
   /** Within a priority, a session with several slots first gets a function of which it holds no job. */
   absentFunctionFirst: 9,
+  /** The start of a job that returns to its place does not count for rate limits. `meta` has `limitsChangedUs`. */
+  returnedStartsFree: 9,
 };
 
 /** The first level with each behaviour. `INTRODUCED` in settings.ts has the levels of the settings. */

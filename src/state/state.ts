@@ -88,6 +88,8 @@ export class State {
   jobsSuperseded = 0;
   jobsReplaced = 0;
   evictions = noEvictions();
+  /** Elapsed µs of the latest change of any queue's, key's or shared limit. A gate may not have counted the starts until then. */
+  limitsChangedUs = 0;
   /** Wall ms up to which the newest backup contains all changes; 0: no backup is recorded. */
   lastBackupWall = 0;
   /** As `lastBackupWall`, but only for copies of the log. */
@@ -232,7 +234,7 @@ export function readLevel(reader: ByteReader): number {
 /**
  * The page `meta` has: format, level, name of the cluster, log index, `COUNTERS`, `SETTING_VALUES`, `UNFINISHED`, from
  * `SINCE.relations` on `GROUP_COUNTERS`, from `SINCE.backupTimes` on `BACKUP_TIMES`, from `SINCE.followTime` on `lastFollowWall`, and
- * from `SINCE.failedEvictedLast` on `EVICTIONS`.
+ * from `SINCE.failedEvictedLast` on `EVICTIONS` and `limitsChangedUs`.
  */
 const COUNTERS = record({
   partition: f64,
@@ -290,6 +292,7 @@ class MetaPage extends PlainPage {
     if (state.level >= SINCE.backupTimes) BACKUP_TIMES.write(writer, state);
     if (state.level >= SINCE.followTime) writer.f64(state.lastFollowWall);
     if (state.level >= SINCE.failedEvictedLast) EVICTIONS.write(writer, state.evictions);
+    if (state.level >= SINCE.returnedStartsFree) writer.f64(state.limitsChangedUs);
   }
 
   restore(reader: ByteReader): void {
@@ -308,5 +311,6 @@ class MetaPage extends PlainPage {
     if (state.level >= SINCE.backupTimes) BACKUP_TIMES.readInto(reader, state);
     if (state.level >= SINCE.followTime) state.lastFollowWall = reader.f64();
     if (state.level >= SINCE.failedEvictedLast) state.evictions = EVICTIONS.read(reader);
+    if (state.level >= SINCE.returnedStartsFree) state.limitsChangedUs = reader.f64();
   }
 }

@@ -132,6 +132,8 @@ export const raiseLevel = declare({
   answers: 0,
   apply(state, { level }) {
     if (level > SUPPORTED_LEVEL) throw new UnknownCommandError('feature level', level);
+    // The lower levels do not store this time.
+    if (state.level < SINCE.returnedStartsFree) state.limitsChangedUs = state.elapsedUs;
     state.level = Math.max(state.level, level);
   },
 });

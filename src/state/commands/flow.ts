@@ -39,6 +39,7 @@ export const queueFlow = declare({
       const fn = findOrCreate(state, namespace, name);
       if (fn === null) return;
       setFlow(state, fn, settings);
+      state.limitsChangedUs = state.elapsedUs;
     }
     answer(state, {});
   },
@@ -70,7 +71,7 @@ export const keyFlow = declare({
     if (fn === null) return;
     const key = ensureKey(state, fn, keyText);
     state.keys.rows.touch(key);
-    if (change.limit !== undefined) key.limit = change.limit;
+    if (change.limit !== undefined) [key.limit, state.limitsChangedUs] = [change.limit, state.elapsedUs];
     if (change.weight !== undefined) key.weight = change.weight;
     if (change.pauseMs !== undefined) key.pausedUntilUs = state.elapsedUs + change.pauseMs * 1000;
     reviewKey(state, fn, key);

@@ -169,8 +169,12 @@ function applyOutcome(state: State, seq: number): void {
   job.lastToken = job.token;
   job.lastRevision = state.index;
   if (reported.pauseKeyMs > 0) pauseKeyOf(state, job, reported.pauseKeyMs);
-  if (reported.limitUse !== null && job.fn.flow?.shared)
-    reportUse(state, job.fn.flow.shared, job, reported.limitUse);
+  const isInPlace = reported.kind === OUTCOME.release && reported.reason === IN_PLACE_REASON;
+  if (reported.limitUse !== null && job.fn.flow?.shared) {
+    // `refundStart` takes back the whole estimate.
+    const cost = isInPlace && state.level >= SINCE.returnedStartsFree ? undefined : reported.limitUse.cost;
+    reportUse(state, job.fn.flow.shared, job, { ...reported.limitUse, cost });
+  }
   const session = unassign(state, job);
   answerOutcome(state, null, state.index);
   const isDone =

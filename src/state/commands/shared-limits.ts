@@ -58,6 +58,7 @@ export const sharedLimitSet = declare({
       limit.neededCost = 0;
     }
     limit.settings = settings;
+    state.limitsChangedUs = state.elapsedUs;
     if (pauseMs !== undefined) limit.pausedUntilUs = state.elapsedUs + pauseMs * 1000;
     for (const one of functions) {
       const fn = state.functions.find(namespace, one) ?? state.functions.create(namespace, one);

@@ -3,6 +3,7 @@ import type { Ties } from '../groups/format.js';
 import { removeMember } from '../groups/members.js';
 import { FAILED, FIRST_COHORT, FIRST_KEY, JOBS_PER_PAGE } from '../jobs/fields.js';
 import type { JobRecord } from '../jobs/record.js';
+import { SINCE } from '../levels.js';
 import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
 import type { PriorityRank } from '../types.js';
@@ -11,7 +12,7 @@ import type { Key } from './keys.js';
 import { listOf } from './lanes.js';
 import { CACHED_KEYS, PREFETCHED, prefetchStarts } from './prefetch.js';
 import { announceKey, countKey, ensureKey, isCurrent, reviewFunction, reviewKey, unlock } from './review.js';
-import { charge, reviewShared } from './shared.js';
+import { charge, costOf, reviewShared } from './shared.js';
 import { KEY_PAUSE_MS_MAX } from './types.js';
 
 /* The effects of each step in the life of a job on keys, cohorts and gates. No function here runs for a job that uses none. */
@@ -140,6 +141,28 @@ function countStart(state: State, job: JobRecord): void {
   if (key === null) return;
   state.keys.rows.touch(key);
   key.countStart(flow.limitOf(key), state.elapsedUs);
+}
+
+/** Takes back the start at `startedUs` of a job that has returned to its queue without having run. */
+export function refundStart(state: State, job: JobRecord, startedUs: number): void {
+  const { fn, key } = job;
+  const { flow } = fn;
+  if (flow === null || state.level < SINCE.returnedStartsFree || startedUs <= state.limitsChangedUs) return;
+  const { shared } = flow;
+  state.pages.touch(fn.page);
+  flow.gate.uncount(flow.settings.all, startedUs, 1);
+  if (key !== null) {
+    state.keys.rows.touch(key);
+    key.uncount(flow.limitOf(key), startedUs, 1);
+  }
+  if (shared !== null) {
+    state.limits.rows.touch(shared);
+    shared.uncount(shared.settings, startedUs, 1);
+    if (shared.settings.costMax !== 0)
+      shared.costs.uncount(shared.budget, startedUs, costOf(state, shared, job));
+  }
+  // This reviews all three gates.
+  changeSlots(state, job, 0, 0);
 }
 
 function changeSlots(state: State, job: JobRecord, leases: number, reserved: number): void {

@@ -1,5 +1,6 @@
 import { NO_BYTES } from '../../base/bytes.js';
 import { backoffAfter } from '../../base/time/retries.js';
+import { refundStart } from '../flow/job-steps.js';
 import { TOTAL } from '../functions.js';
 import { SUPERSEDED } from '../groups/conditions.js';
 import { groupOf, indexMember } from '../groups/members.js';
@@ -146,6 +147,7 @@ function awaitSteps(state: State, job: JobRecord, awaited: readonly string[], du
  * never start twice fails instead, unless it is certain that its work has not begun.
  */
 export function requeueReleased(state: State, job: JobRecord, keepsPlace = false, isUnstarted = false): void {
+  const { startedUs } = job;
   if (isAtMostOnce(job) && !keepsPlace && !isUnstarted) {
     failAttempt(state, job, INTERRUPTED, false, 0);
     return;
@@ -158,6 +160,7 @@ export function requeueReleased(state: State, job: JobRecord, keepsPlace = false
     enterState(state, job, QUEUED);
     state.effects.job(job.seq, 'queued');
     returnReserved(state, job);
+    refundStart(state, job, startedUs);
   }
 }
 

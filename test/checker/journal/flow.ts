@@ -49,7 +49,7 @@ function whyFull({ name, leases, limit: { runningMax } }: Gate): string | null {
 function whyTooSoon(gate: Gate, { job }: JobStep, { elapsedUs }: Entry): string | null {
   if (!gate.limitsStartOf(job)) return null;
   const { startsMax, perMs } = gate.limit;
-  const agoMs = (elapsedUs - (gate.limitedStarts.at(-startsMax) ?? -Infinity)) / 1_000;
+  const agoMs = (elapsedUs - (gate.limitedStarts.at(-startsMax)?.us ?? -Infinity)) / 1_000;
   if (agoMs >= perMs) return null;
   return `${gate.name} is limited to ${startsMax} starts in ${perMs} ms and had as many in the last ${ms(agoMs)}`;
 }

@@ -10,8 +10,8 @@ export class Gate {
   readonly leases = new Set<string>();
   /** Elapsed microseconds of all starts. */
   readonly starts: number[] = [];
-  /** The starts whose leases were granted under the current rate limit. */
-  limitedStarts: number[] = [];
+  /** The starts whose leases were granted under the current rate limit, without those that were undone. */
+  limitedStarts: { readonly job: string; readonly us: number }[] = [];
   /** Longest window of any rate limit so far, in milliseconds. */
   longestPerMs = 0;
   /** Jobs that got their leases before the last change of the rate limit. */
@@ -40,7 +40,10 @@ export class Gate {
       this.leases.add(job);
     } else if (type === 'started') {
       this.starts.push(elapsedUs);
-      if (this.limitsStartOf(job)) this.limitedStarts.push(elapsedUs);
+      if (this.limitsStartOf(job)) this.limitedStarts.push({ job, us: elapsedUs });
+    } else if (type === 'returned') {
+      const at = this.limitedStarts.findLastIndex((start) => start.job === job);
+      if (at >= 0) this.limitedStarts.splice(at, 1);
     } else if (type === 'released') {
       this.leases.delete(job);
       this.#exempt.delete(job);

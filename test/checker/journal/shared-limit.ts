@@ -4,6 +4,8 @@ export type SharedEvent =
   | ({ readonly type: 'settings'; readonly costMax: number } & Limit)
   /** `leases`: those of all functions of the limit, with this one. */
   | { readonly type: 'lease'; readonly token: number; readonly cost: number; readonly leases: number }
+  /** The start was undone, and the job has its previous place. */
+  | { readonly type: 'returned'; readonly token: number }
   | {
       readonly type: 'outcome';
       readonly token: number;
@@ -22,6 +24,8 @@ export function checkShared(entries: readonly JournalEntry<SharedEvent>[]): Jour
     for (const event of events) {
       if (event.type === 'settings') {
         [limit, charges, pausedUntilUs] = [event, [], 0];
+      } else if (event.type === 'returned') {
+        charges = charges.filter(({ token }) => token !== event.token);
       } else if (event.type === 'outcome') {
         const start = charges.findLast(({ token }) => token === event.token);
         if (start === undefined) continue;

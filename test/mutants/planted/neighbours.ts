@@ -17,6 +17,15 @@ export const NEIGHBOURS: readonly Mutant[] = [
     text: 'if (isFetched(state, largest)) return largest;',
     replacement: 'return largest;',
   }),
+  shownBy(
+    'test/unit/state/flow-rules.test.ts',
+    'an uncounted start is refunded',
+    'a returned start is free',
+    {
+      text: ' || startedUs <= state.limitsChangedUs',
+      replacement: '',
+    },
+  ),
   shownBy(TURNS, 'backlog occupies all slots', 'a backlog leaves a slot to another function', {
     text: 'if (!held.has(best)) return best;',
     replacement: 'return best;',

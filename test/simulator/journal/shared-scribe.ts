@@ -40,6 +40,9 @@ export class SharedScribe implements Scribe<SharedEvent> {
         reported = token;
       },
       job: (seq, kind) => {
+        const lease = kind === 'queued' ? this.#leases.findLast((one) => one.seq === seq) : undefined;
+        if (lease && core.assignedJob(seq)!.startedWall === 0)
+          events.push({ type: 'returned', token: lease.token });
         // The placeholder of a map succeeds without an outcome.
         const isReported = this.#leases.some((one) => one.token === reported && one.seq === seq);
         if (isReported && kind === 'ended' && core.stateOf(seq) === 'succeeded')

@@ -1,4 +1,7 @@
 import { expect, it } from 'vitest';
+import { sharedLimitSet } from '../../../src/state/commands/shared-limits.js';
+import { IN_PLACE_REASON } from '../../../src/state/failure-types.js';
+import { SINCE } from '../../../src/state/levels.js';
 import { type CoreFixture, complete, fail, MapSpill, release } from './fixture.js';
 import { assigned, setFlow, setKey, settle, submitKeys, submitMany, take, withFlow } from './flow-fixture.js';
 
@@ -123,3 +126,46 @@ it('rule: an absent field changes nothing - limits of a queue and of a key survi
     pausedUntilWall: f.wall + 50,
   });
 });
+
+const RATE = { startsMax: 1, perMs: 60_000 };
+const share = (f: CoreFixture, change: object) =>
+  f.do((b) =>
+    sharedLimitSet({ namespace: 'default', name: 'api', reach: null, functions: ['f'], change }).encode(b),
+  );
+const RATE_LIMITS: Record<string, (f: CoreFixture) => unknown> = {
+  function: (f) => setFlow(f, { all: RATE }),
+  key: (f) => setKey(f, 'a', { limit: { ...RATE, runningMax: 0 } }),
+  shared: (f) => share(f, RATE),
+  cost: (f) => share(f, { costMax: 1, perMs: 60_000 }),
+};
+const inPlace = (seq: number, token: number) => ({ ...release(seq, token), reason: IN_PLACE_REASON });
+
+it.each(Object.keys(RATE_LIMITS))(
+  'rule: a returned start is free - but only if the limit has counted it: %s',
+  (kind) => {
+    const start = (level: number) => {
+      const f = withFlow();
+      f.do((b) => b.level(level));
+      submitKeys(f, 'aaa');
+      f.advance(10);
+      return f;
+    };
+    for (const [level, outcome, expected] of [
+      [SINCE.returnedStartsFree, inPlace, [1]],
+      [SINCE.returnedStartsFree, release, []],
+      [SINCE.returnedStartsFree - 1, inPlace, []],
+    ] as const) {
+      const f = start(level);
+      RATE_LIMITS[kind]!(f);
+      f.advance(10);
+      expect(take(f, 9)).toEqual([1]);
+      for (const replica of [f.replica(), f]) expect(settle(replica, 1, outcome)).toEqual(expected);
+    }
+    const f = start(SINCE.returnedStartsFree);
+    expect(take(f, 1)).toEqual([1]);
+    RATE_LIMITS[kind]!(f);
+    f.advance(10);
+    expect(take(f, 9)).toEqual([2]);
+    expect(settle(f.replica(), 1, inPlace)).toEqual([]);
+  },
+);
