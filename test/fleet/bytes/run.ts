@@ -84,10 +84,12 @@ async function runCell(cell: Cell, stall: Stall, { clients, server }: BytesOptio
     const keepRunning = async (): Promise<void> => {
       for (; !isOver; smallJobs++) await sleep(20, await stage.client.run('small', 'x').result);
     };
+    // This encrypts the first requests, which takes this process seconds.
+    const acting = requests.map((list, i) => act(wires[i]!, list, scene, stall));
     const loadFromMs = performance.now();
     keepRunning().catch((error: unknown) => fail(`a small job failed: ${error}`));
     await Promise.all([
-      ...requests.map((list, i) => act(wires[i]!, list, scene, stall)),
+      ...acting,
       // The node needs this time to read the first requests.
       scene.trigger && sleep(500 + clients).then(scene.trigger),
     ]);

@@ -91,6 +91,10 @@ export class WireClient {
         client.#session.on('error', () => {}),
         'remoteSettings',
       );
+    } else if (request.via === 'http') {
+      // A connection without any request may be closed before all clients are connected.
+      socket.write(`HEAD /livez HTTP/1.1\r\nHost: ${address}\r\n\r\n`);
+      await once(socket, 'data');
     } else if (request.via === 'websocket') {
       const key = Buffer.alloc(16).toString('base64');
       const upgrade = `Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: ${key}`;
