@@ -2,10 +2,10 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { STALL_MS } from '../../../src/base/transit/transit.js';
-import { Worker } from '../../../src/worker/index.js';
 import { until } from '../../support/real-cluster.js';
 import { anonymousBytes } from '../node-watch.js';
 import { ANSWER_CELLS } from './answers.js';
+import { Bystander } from './bystander.js';
 import { type Cell, type Scene, times } from './cell.js';
 import { REQUEST_CELLS } from './requests.js';
 import { DOCUMENT, inTurns, LIMIT_BYTES, Stage } from './stage.js';
@@ -15,7 +15,7 @@ export const MODES = ['fast', 'stalled'] as const;
 /** Time in which a cell must end, and more for each client. It only keeps a failing run from hanging. */
 const CELL_MS = 60_000;
 const CLIENT_MS = 200;
-/** Small jobs must end once in this time on average, and 2 ms later for each client, because all clients share one process. */
+/** Small jobs must end at least once in this time, on average. Beside no other load, they are a hundred times as frequent. */
 const SMALL_JOB_MS = 2_000;
 const SAMPLE_MS = 10;
 const MIB = 2 ** 20;
@@ -55,7 +55,7 @@ async function runCell(cell: Cell, stall: Stall, { clients, server }: BytesOptio
   const stage = await Stage.start(clients, server);
   const problems = new Set<string>();
   const ended = new AbortController();
-  let [peakBytes, smallJobs, isOver] = [0, 0, false];
+  let [peakBytes, jobsBefore, isOver] = [0, 0, false];
   const fail = (problem: unknown): void => {
     if (!isOver) problems.add(String(problem));
     ended.abort();
@@ -69,34 +69,27 @@ async function runCell(cell: Cell, stall: Stall, { clients, server }: BytesOptio
   const cellMs = CELL_MS + clients * CLIENT_MS;
   const timeout = setTimeout(() => fail(`the cell has not ended within ${cellMs} ms`), cellMs);
   const { tls, adminToken: token } = stage.secure;
-  const worker = new Worker({ endpoints: [stage.node.grpc], tls, token, printFailures: false }).on(
-    'error',
-    () => {},
-  );
+  const bystander = new Bystander({ endpoints: [stage.node.grpc], tls, token }, fail);
+  const smallJobs = (): number => bystander.jobs - jobsBefore;
   const wires: WireClient[] = [];
   const play = async (): Promise<void> => {
-    await worker.handle('small', ({ payload }) => payload).start();
+    await bystander.ready;
     const scene = await cell.prepare(stage);
     const requests = times(clients, (client) => scene.requests(client));
     await inTurns(requests, 20, async ([first], i) => {
       wires[i] = await WireClient.connect(stage.target, first!);
     });
-    const keepRunning = async (): Promise<void> => {
-      for (; !isOver; smallJobs++) await sleep(20, await stage.client.run('small', 'x').result);
-    };
-    // This encrypts the first requests, which takes this process seconds.
-    const acting = requests.map((list, i) => act(wires[i]!, list, scene, stall));
     const loadFromMs = performance.now();
-    keepRunning().catch((error: unknown) => fail(`a small job failed: ${error}`));
+    jobsBefore = bystander.jobs;
     await Promise.all([
-      ...acting,
+      ...requests.map((list, i) => act(wires[i]!, list, scene, stall)),
       // The node needs this time to read the first requests.
       scene.trigger && sleep(500 + clients).then(scene.trigger),
     ]);
     if (stall !== null) {
       await sleep(STALL_MS + 1_000);
-      const before = smallJobs;
-      await until(cellMs, () => isOver || smallJobs >= before + 2);
+      const before = smallJobs();
+      await until(cellMs, () => isOver || smallJobs() >= before + 2);
     } else if (scene.isDone) {
       const { poll, isDone } = scene;
       await until(cellMs, async () => {
@@ -104,8 +97,8 @@ async function runCell(cell: Cell, stall: Stall, { clients, server }: BytesOptio
         return isOver || isDone();
       });
     }
-    const wanted = Math.floor((performance.now() - loadFromMs) / (SMALL_JOB_MS + 2 * clients));
-    if (stall === null && smallJobs < wanted)
+    const wanted = Math.floor((performance.now() - loadFromMs) / SMALL_JOB_MS);
+    if (stall === null && smallJobs() < wanted)
       throw new Error(`expected at least ${wanted} small jobs beside the large ones`);
     // Stalled clients must not keep their room from others.
     await stage.client.run('small', DOCUMENT).result;
@@ -113,6 +106,7 @@ async function runCell(cell: Cell, stall: Stall, { clients, server }: BytesOptio
   play().then(() => ended.abort(), fail);
   await once(ended.signal, 'abort');
   isOver = true;
+  await bystander.stop();
   clearInterval(sampler);
   clearTimeout(timeout);
   const metrics = await stage.node.text('/metrics').catch(() => '');
@@ -125,10 +119,9 @@ async function runCell(cell: Cell, stall: Stall, { clients, server }: BytesOptio
     await until(CELL_MS, isEmpty).catch(() =>
       problems.add('room was not returned after the clients had left'),
     );
-  await worker.stop({ timeoutMs: 0 });
   await stage.remove();
   const seconds = Math.round((performance.now() - beganMs) / 1_000);
-  const figures = `${Math.round(peakBytes / MIB)} of ${LIMIT_BYTES / MIB} MiB, ${smallJobs} small jobs, ${cuts} disconnected, ${seconds} s`;
+  const figures = `${Math.round(peakBytes / MIB)} of ${LIMIT_BYTES / MIB} MiB, ${smallJobs()} small jobs, ${cuts} disconnected, ${seconds} s`;
   return { figures, problems: [...problems] };
 }
 
