@@ -204,7 +204,8 @@ export const REQUEST_CELLS: readonly Cell[] = [
         via: 'gearman',
         parts: [gearman('SUBMIT_JOB_BG', BIG, '', FILE.subarray(0, 1 << 20))],
       } as const;
-      return { requests: () => [request] };
+      // Beyond `blob-uploads-max`, an upload that pauses for a second loses its place.
+      return { requests: () => [request], mayFail: stage.clients > 100 };
     },
   },
 ];
