@@ -39,7 +39,7 @@ export async function runServer(memory: ServerMemory, context: ProcessContext): 
   );
   paceCollector(memory.plan?.slackBytes, () => gauge.collected());
   if (memory.plan !== null) {
-    collectBuffersAtLimit(memory.limitBytes, memory.plan.slackBytes);
+    collectBuffersAtLimit(systemClock, memory.limitBytes, memory.plan.slackBytes);
     log.info('process.memory', divisionOf(memory, context));
   }
   for (const warning of config.warnings) log.warn('config.warning', {}, warning);

@@ -2,8 +2,6 @@ import type { Socket } from 'node:net';
 import { nextTurn, type Timer } from '../../base/time/clock.js';
 import { FREE_BYTES } from '../../base/transit/holder.js';
 import type { Outflow } from '../../base/transit/outflow.js';
-import { sentBytes } from '../../base/wire/sent-bytes.js';
-import { DEFAULT_API_LIMITS } from '../api/limits.js';
 import { errorOf, textRequest } from './admin.js';
 import { type Answer, Answers } from './answers.js';
 import { ConnectionAccess } from './connection-access.js';
@@ -18,11 +16,12 @@ import {
   withUnknownOutcome,
 } from './errors.js';
 import { isLarge, type LargePort, largeBody, mayBeBlob } from './large-packets.js';
-import { ARGUMENTS_BYTES_MAX } from './limits.js';
+import { ARGUMENTS_BYTES_MAX, LIST_BYTES } from './limits.js';
 import { type Outgoing, OutQueue } from './out-queue.js';
 import { PacketRoom } from './packet-room.js';
 import { ruleOfPacket } from './packet-rules.js';
 import { argumentsOf, PACKET_TYPE, packetTypeName, TYPE_MAX } from './packets.js';
+import { ReaderWatch } from './reader-watch.js';
 import { REQUESTS, type RequestContext } from './requests.js';
 import { SUBMIT_KINDS } from './submissions.js';
 import { Submitter, type SubmitterPort } from './submitter.js';
@@ -60,7 +59,7 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
   #isReadingStopped = false;
   /** The latest argument of `#pauseFor`. */
   #check: Promise<unknown> | null = null;
-  #slowTimer: Timer | null = null;
+  readonly #reader: ReaderWatch;
   #unauthenticatedTimer: Timer | null = null;
   /** True once the connection waits for its end, for example after a refused request. The decoder then stays paused. */
   #isRejected = false;
@@ -74,6 +73,7 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
     this.address = socket.remoteAddress ?? '-';
     this.#socket = socket;
     this.#events = events;
+    this.#reader = new ReaderWatch(socket, deps.clock, deps.limits.slowReaderMs);
     this.#room = new PacketRoom(deps.transit, socket);
     this.flow = this.#room.outflow;
     this.#out = new OutQueue(socket, {
@@ -334,7 +334,7 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
     const request = textRequest(line);
     const check = this.#access.check(request.rule);
     const error = check === null ? null : await check.then(() => null, wireError);
-    if (error === null && request.isList) await this.flow.reserve(DEFAULT_API_LIMITS.pageBytes);
+    if (error === null && request.isList) await this.flow.reserve(LIST_BYTES);
     if (error === null) answer(this.#countedLine(await request.answer(this.deps, this)));
     else if (error.code === 'UNAUTHENTICATED') this.#endWith(error);
     else answer(this.#countedLine(errorLine(error.code, error.text)));
@@ -389,32 +389,22 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
   updateReading(): void {
     // An ended connection needs only the timer that destroys its socket.
     if (this.#isEnded) return;
-    const { limits, clock } = this.deps;
+    const { limits } = this.deps;
     const isFull =
       this.answers.waiting > limits.answersWaitingMax ||
-      this.flow.backlogBytes > limits.outBytesSoftMax ||
+      this.flow.backlogBytes - (this.#worker?.reservedBytes ?? 0) > limits.outBytesSoftMax ||
       this.#decoder.isPaused ||
       (this.#submitter?.held ?? 0) > limits.submissionsHeldMax ||
       this.#isStoring();
     if (isFull === this.#isReadingStopped) return;
     this.#isReadingStopped = isFull;
     if (!isFull) {
-      this.#slowTimer?.cancel();
+      this.#reader.cancel();
       this.#socket.resume();
       return;
     }
     this.#socket.pause();
-    let sent = sentBytes(this.#socket);
-    const check = (): void => {
-      this.#slowTimer = clock.setTimer(limits.slowReaderMs, () => {
-        if (this.#isEnded) return;
-        const isStuck = this.#socket.writableLength > 0 && sentBytes(this.#socket) === sent;
-        sent = sentBytes(this.#socket);
-        if (isStuck) this.#socket.destroy();
-        else check();
-      });
-    };
-    check();
+    this.#reader.watch();
   }
 
   /** True while a part of an upload that was already read is still being written. */
@@ -453,24 +443,7 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
   /** Releases jobs and watches at once. Closes the socket `delayMs` after the pending packets were passed to it. */
   #finish(delayMs = 0): void {
     if (this.#isEnded) return;
-    const { clock, limits } = this.deps;
-    const end = (): void => {
-      this.#socket.end();
-      destroyWhenIdle();
-    };
-    // A client may take any time for its last answers, as long as it keeps reading.
-    const destroyWhenIdle = (): void => {
-      const sent = sentBytes(this.#socket);
-      this.#slowTimer = clock.setTimer(limits.slowReaderMs, () => {
-        if (this.#socket.writableLength > 0 && sentBytes(this.#socket) > sent) destroyWhenIdle();
-        else this.#socket.destroy();
-      });
-    };
-    this.#out.end(() => {
-      this.#slowTimer?.cancel();
-      if (delayMs === 0) end();
-      else this.#slowTimer = clock.setTimer(delayMs, end);
-    });
+    this.#out.end(() => this.#reader.end(delayMs));
     // Keeps reading, because the socket reports the client's end only while it is read.
     this.#socket.resume();
     this.#releaseAll();
@@ -487,7 +460,7 @@ export class Connection implements DecoderEvents, RequestContext, SubmitterPort,
   }
 
   #closed(): void {
-    this.#slowTimer?.cancel();
+    this.#reader.cancel();
     this.#out.stop();
     this.flow.close();
     this.#releaseAll();

@@ -105,3 +105,6 @@ export const BEGUN_RESERVE_MS = 1_000;
 
 /** Age at which a reserved job goes to another worker of the node that asks for a job, milliseconds. A free worker is quicker. */
 export const TAKE_OVER_MS = 2;
+
+/** Room for the answer to a text command that lists jobs, queues or workers. */
+export const LIST_BYTES = 1 << 20;

@@ -1,5 +1,6 @@
 import { Counts } from '../../base/counts.js';
 import type { Clock, Timer } from '../../base/time/clock.js';
+import type { Outflow } from '../../base/transit/outflow.js';
 import type { NodeApi } from '../../node/contract/interface.js';
 import { SINCE } from '../../state/levels.js';
 import { BEGUN_RESERVE_MS, type GearmanLimits, WAKE_GRACE_MS } from './limits.js';
@@ -17,6 +18,7 @@ interface ReservationParts {
 interface ReservedJob {
   readonly function: string;
   readonly begun: boolean;
+  readonly payload: Uint8Array;
 }
 
 /** The worker for which a job is reserved. Both methods end the reservation. */
@@ -32,6 +34,9 @@ export interface Reserver {
 export class Reservation<Job extends ReservedJob = ReservedJob> {
   /** Monotonic milliseconds. */
   readonly sinceMs: number;
+  /** Size of the payload, which counts as unsent. */
+  readonly bytes: number;
+  readonly #flow: Outflow;
   readonly #all: Reservations;
   #timer: Timer;
 
@@ -39,7 +44,11 @@ export class Reservation<Job extends ReservedJob = ReservedJob> {
     { api, clock, limits, reservations, wakeups }: ReservationParts,
     readonly job: Job,
     readonly worker: Reserver,
+    flow: Outflow,
   ) {
+    this.bytes = job.payload.length;
+    this.#flow = flow;
+    flow.add(this.bytes);
     this.sinceMs = clock.monotonicMs();
     this.#all = reservations;
     if (!job.begun) reservations.add(this);
@@ -59,6 +68,7 @@ export class Reservation<Job extends ReservedJob = ReservedJob> {
   end(): void {
     this.#timer.cancel();
     this.#all.delete(this);
+    this.#flow.release(this.bytes);
   }
 }
 

@@ -268,14 +268,17 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver, WakeableWo
     return this.#port.isHeld;
   }
 
+  get reservedBytes(): number {
+    return this.#reserved?.bytes ?? 0;
+  }
+
   reserve(bytes: number, retry: () => void): boolean {
-    const { flow } = this.#port;
-    return !flow.isClosed && flow.take(bytes, retry);
+    return !this.#port.flow.isClosed && this.#port.flow.take(bytes, retry);
   }
 
   assigned(jobs: readonly Assignment[]): void {
-    // A reserved job is sent or released within milliseconds.
-    this.#port.flow.endReservation();
+    const { flow } = this.#port;
+    flow.endReservation();
     for (const job of jobs) {
       this.#hasCredit = false;
       const held = heldJob(this.#deps.api.clusterName, job);
@@ -286,7 +289,7 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver, WakeableWo
       this.#held.set(held.handle, held);
       this.isLate &&= this.#grabs.count === 0;
       if (this.#grabs.count > 0) this.#assign(held);
-      else if (this.#reserved === null) this.#reserved = new Reservation(this.#deps, held, this);
+      else if (this.#reserved === null) this.#reserved = new Reservation(this.#deps, held, this, flow);
       else this.#release(held, 'the worker takes one job at a time');
       this.#sleep.wake();
     }

@@ -1,5 +1,6 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import type { Clock } from '../../base/time/clock.js';
 
 const MIB = 1024 * 1024;
 /** Distance from the limit below which the process is checked at the short interval. Traffic fills it in about the long one. */
@@ -13,7 +14,7 @@ const HEAP_BYTES_MAX = 128 * MIB;
  * with many connections. This function therefore collects at once if the process reaches its limit. The resident size includes the
  * pages of the program, which the kernel can drop, and they are the margin.
  */
-export function collectBuffersAtLimit(limitBytes: number, slackBytes: number): void {
+export function collectBuffersAtLimit(clock: Clock, limitBytes: number, slackBytes: number): void {
   let collect: (() => void) | undefined;
   let leastBytes = Infinity;
   const check = (): void => {
@@ -27,7 +28,7 @@ export function collectBuffersAtLimit(limitBytes: number, slackBytes: number): v
       collect();
       leastBytes = Infinity;
     }
-    setTimeout(check, leftBytes < NEAR_BYTES ? SHORT_MS : LONG_MS).unref();
+    clock.setTimer(leftBytes < NEAR_BYTES ? SHORT_MS : LONG_MS, check);
   };
   check();
 }

@@ -189,6 +189,14 @@ export const ANSWER_CELLS: readonly Cell[] = [
     },
   },
   {
+    name: 'jobs for sleeping Gearman workers',
+    async prepare(stage) {
+      const sleep = { via: 'gearman', parts: [gearman('CAN_DO', BIG), gearman('PRE_SLEEP')] } as const;
+      // Each gets NOOP, and leaves the job that is reserved for it.
+      return { ...(await resuming(stage, sleep)), answerBytes: 1 };
+    },
+  },
+  {
     name: 'GetJob',
     answersOf: ['GetJob', 'GetSchedule'],
     prepare: async (stage) =>

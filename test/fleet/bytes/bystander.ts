@@ -1,4 +1,5 @@
 /** A client and a worker with small jobs. They have their own thread, because the clients of a cell keep theirs busy for seconds. */
+import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isMainThread, parentPort, Worker as Thread, workerData } from 'node:worker_threads';
 import { Client } from '../../../src/client/index.js';
@@ -25,6 +26,12 @@ export class Bystander {
     this.ready = new Promise((resolve) => this.#thread.once('message', resolve));
   }
 
+  /** The jobs after the first one begin only now, so that they do not slow the preparation. */
+  begin(): void {
+    this.jobs = 0;
+    this.#thread.postMessage(null);
+  }
+
   stop(): Promise<unknown> {
     return this.#thread.terminate();
   }
@@ -35,9 +42,10 @@ if (!isMainThread) {
   const client = new Client(options);
   const worker = new Worker({ ...options, printFailures: false }).on('error', () => {});
   await worker.handle('small', ({ payload }) => payload).start();
+  const begun = once(parentPort!, 'message');
   for (;;) {
     await client.run('small', 'x').result;
     parentPort!.postMessage(null);
-    await sleep(20);
+    await sleep(20, await begun);
   }
 }

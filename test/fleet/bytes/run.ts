@@ -55,7 +55,7 @@ async function runCell(cell: Cell, stall: Stall, { clients, server }: BytesOptio
   const stage = await Stage.start(clients, server);
   const problems = new Set<string>();
   const ended = new AbortController();
-  let [peakBytes, jobsBefore, isOver] = [0, 0, false];
+  let [peakBytes, isOver] = [0, false];
   const fail = (problem: unknown): void => {
     if (!isOver) problems.add(String(problem));
     ended.abort();
@@ -70,7 +70,6 @@ async function runCell(cell: Cell, stall: Stall, { clients, server }: BytesOptio
   const timeout = setTimeout(() => fail(`the cell has not ended within ${cellMs} ms`), cellMs);
   const { tls, adminToken: token } = stage.secure;
   const bystander = new Bystander({ endpoints: [stage.node.grpc], tls, token }, fail);
-  const smallJobs = (): number => bystander.jobs - jobsBefore;
   const wires: WireClient[] = [];
   const play = async (): Promise<void> => {
     await bystander.ready;
@@ -80,7 +79,7 @@ async function runCell(cell: Cell, stall: Stall, { clients, server }: BytesOptio
       wires[i] = await WireClient.connect(stage.target, first!);
     });
     const loadFromMs = performance.now();
-    jobsBefore = bystander.jobs;
+    bystander.begin();
     await Promise.all([
       ...requests.map((list, i) => act(wires[i]!, list, scene, stall)),
       // The node needs this time to read the first requests.
@@ -88,8 +87,8 @@ async function runCell(cell: Cell, stall: Stall, { clients, server }: BytesOptio
     ]);
     if (stall !== null) {
       await sleep(STALL_MS + 1_000);
-      const before = smallJobs();
-      await until(cellMs, () => isOver || smallJobs() >= before + 2);
+      const before = bystander.jobs;
+      await until(cellMs, () => isOver || bystander.jobs >= before + 2);
     } else if (scene.isDone) {
       const { poll, isDone } = scene;
       await until(cellMs, async () => {
@@ -98,7 +97,7 @@ async function runCell(cell: Cell, stall: Stall, { clients, server }: BytesOptio
       });
     }
     const wanted = Math.floor((performance.now() - loadFromMs) / SMALL_JOB_MS);
-    if (stall === null && smallJobs() < wanted)
+    if (stall === null && bystander.jobs < wanted)
       throw new Error(`expected at least ${wanted} small jobs beside the large ones`);
     // Stalled clients must not keep their room from others.
     await stage.client.run('small', DOCUMENT).result;
@@ -121,7 +120,7 @@ async function runCell(cell: Cell, stall: Stall, { clients, server }: BytesOptio
     );
   await stage.remove();
   const seconds = Math.round((performance.now() - beganMs) / 1_000);
-  const figures = `${Math.round(peakBytes / MIB)} of ${LIMIT_BYTES / MIB} MiB, ${smallJobs()} small jobs, ${cuts} disconnected, ${seconds} s`;
+  const figures = `${Math.round(peakBytes / MIB)} of ${LIMIT_BYTES / MIB} MiB, ${bystander.jobs} small jobs, ${cuts} disconnected, ${seconds} s`;
   return { figures, problems: [...problems] };
 }
 

@@ -44,7 +44,7 @@ test('single calls take turns, and a small one passes them', async () => {
   await expect.poll(() => held.length).toBe(3);
   answerAll();
   await Promise.all(calls);
-  await expect.poll(() => transit.read().shares.map(({ usedBytes }) => usedBytes)).toEqual([0, 0, 0, 0, 0]);
+  await expect.poll(() => transit.read().shares.filter(({ usedBytes }) => usedBytes !== 0)).toEqual([]);
 });
 
 test('a compressed request counts with its real size', async () => {
