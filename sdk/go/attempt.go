@@ -9,30 +9,37 @@ import (
 	"gearmesh.invalid/sdk/go/internal/pb"
 )
 
-// accept takes an assignment. It stops and returns the previous attempt of the job, if that is still here. It needs the mutex.
-func (w *Worker) accept(m *pb.Assignment) (earlier *Assignment) {
+// accept takes an assignment, and ends the previous lease of its job. It returns the attempt with a warning if earlier handlers of
+// the job still run. It needs the mutex.
+func (w *Worker) accept(m *pb.Assignment) (a *Assignment, warning string) {
 	w.sendQueue.acks = append(w.sendQueue.acks, m.LeaseToken)
 	if w.running[m.LeaseToken] != nil || w.unanswered[m.LeaseToken] != nil {
-		return nil
+		return nil, ""
 	}
 	w.sendQueue.assigned++
-	a := newAssignment(w, m)
+	a = newAssignment(w, m)
 	h := w.handlers[m.Function]
+	w.lose(w.latest[m.JobId])
+	earlier := w.lost[m.JobId]
 	switch {
 	case w.phase != phaseRunning, h == nil:
 		w.report(a, a.release())
+	case earlier >= handlersPerJobMax:
+		w.report(a, refusal())
+		return a, "gearmesh: an attempt fails with " + codeStuck + ", because two earlier handlers of its job still run"
 	default:
 		a.live, a.handler = true, h.run
 		a.ctx, a.cancel = context.WithCancelCause(w.values)
 		if m.Deadline != nil {
 			a.deadline = time.Now().Add(time.Until(m.Deadline.AsTime()) - w.session.skew)
 		}
-		earlier = w.latest[m.JobId]
-		w.lose(earlier)
 		w.running[m.LeaseToken], w.latest[m.JobId] = a, a
 		w.sendQueue.unstarted = append(w.sendQueue.unstarted, a)
+		if earlier > 0 {
+			warning = "gearmesh: a job starts again while its earlier handler still runs: end a handler when its context ends"
+		}
 	}
-	return earlier
+	return a, warning
 }
 
 // free empties the slot of an attempt. It needs the mutex.
@@ -41,6 +48,7 @@ func (w *Worker) free(a *Assignment) {
 	if w.latest[a.wire.JobId] == a {
 		delete(w.latest, a.wire.JobId)
 	}
+	w.unwatch(a)
 }
 
 // launch starts the oldest jobs that wait for their acknowledgement.
@@ -238,6 +246,9 @@ func (w *Worker) lose(a *Assignment) bool {
 	}
 	w.end(a, ErrLeaseLost)
 	w.sendQueue.forget(a.wire.LeaseToken)
+	if a.started {
+		w.watch(a)
+	}
 	return true
 }
 

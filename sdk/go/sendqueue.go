@@ -3,6 +3,8 @@ package gearmesh
 import (
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"gearmesh.invalid/sdk/go/internal/pb"
 )
 
@@ -24,11 +26,13 @@ type sendQueue struct {
 	functions, goodbye      bool
 	// assigned counts the jobs that have used credit of this stream, and granted is the latest total that was sent.
 	assigned, granted uint64
+	// stuck is the number of stuck slots that this stream has reported last.
+	stuck int
 }
 
 // restart removes what the hello of a new stream creates again.
 func (o *sendQueue) restart() {
-	o.acks, o.outcomes, o.assigned, o.granted = nil, nil, 0, 0
+	o.acks, o.outcomes, o.assigned, o.granted, o.stuck = nil, nil, 0, 0, 0
 }
 
 // forget removes the messages of a job whose lease is lost.
@@ -63,7 +67,8 @@ func (w *Worker) credit() uint64 {
 // hasNews needs the mutex.
 func (w *Worker) hasNews() bool {
 	o := &w.sendQueue
-	return len(o.acks)+len(o.progress)+len(o.data)+len(o.logs)+len(o.outcomes) > 0 || o.functions || o.goodbye || w.credit() > o.granted
+	return len(o.acks)+len(o.progress)+len(o.data)+len(o.logs)+len(o.outcomes) > 0 || o.functions || o.goodbye ||
+		w.credit() > o.granted || w.stuck != o.stuck
 }
 
 // nextFrame removes all acknowledgements from the send queue, and as much else as fits into a frame. It needs the mutex.
@@ -75,6 +80,9 @@ func (w *Worker) nextFrame() *pb.WorkFrame {
 	o.acks = nil
 	if o.functions {
 		frame.FunctionsChanged, o.functions = &pb.FunctionsChanged{Functions: w.offers()}, false
+	}
+	if w.stuck != o.stuck {
+		frame.StuckSlots, o.stuck = proto.Uint32(uint32(w.stuck)), w.stuck
 	}
 	left := frameBytes
 	// The first part always fits.

@@ -373,14 +373,14 @@ func (w *Worker) receive(frame *pb.ServeFrame) *Error {
 		w.loseLease(lost.LeaseToken, lost.Reason.String())
 	}
 	err := w.answered(frame.OutcomeResults)
-	var overlaps []*Assignment
+	var warnings []func()
 	w.mu.Lock()
 	if len(frame.Assignments)+len(frame.OutcomeResults) > 0 {
 		w.session.workedAt = time.Now()
 	}
 	for _, assignment := range frame.Assignments {
-		if earlier := w.accept(assignment); earlier != nil && earlier.started {
-			overlaps = append(overlaps, earlier)
+		if a, warning := w.accept(assignment); warning != "" {
+			warnings = append(warnings, func() { w.log.Warn(warning, a.logAttributes()...) })
 		}
 	}
 	for _, cancel := range frame.Cancels {
@@ -389,8 +389,8 @@ func (w *Worker) receive(frame *pb.ServeFrame) *Error {
 		}
 	}
 	w.mu.Unlock()
-	for _, a := range overlaps {
-		w.log.Warn("gearmesh: a job starts again while its earlier handler still runs: end a handler when its context ends", a.logAttributes()...)
+	for _, warn := range warnings {
+		warn()
 	}
 	if len(frame.Assignments) > 0 {
 		wake(w.sendable)

@@ -101,7 +101,10 @@ type Worker struct {
 	running    map[uint64]*Assignment
 	unanswered map[uint64]*outcome
 	// latest has the newest attempt in running of each job id.
-	latest    map[string]*Assignment
+	latest map[string]*Assignment
+	// lost counts the handlers in running that have lost their leases, by job id. stuck counts those of them that are stuck.
+	lost      map[string]int
+	stuck     int
 	sendQueue sendQueue
 	session   session
 }
@@ -126,6 +129,7 @@ func NewWorker(client *Client, config WorkerConfig) *Worker {
 		handlers:   map[string]*handler{},
 		running:    map[uint64]*Assignment{},
 		latest:     map[string]*Assignment{},
+		lost:       map[string]int{},
 		unanswered: map[uint64]*outcome{},
 		sendQueue:  sendQueue{progress: map[uint64]*pb.Progress{}, dataBytesMax: 256 << 10},
 		session:    session{inlineBytes: inlineBytesMax, trusted: trusted, cutOff: cutOff},
@@ -232,6 +236,9 @@ func (w *Worker) Run(ctx context.Context) error {
 		disconnect()
 		<-ended
 	}
+	w.mu.Lock()
+	w.phase = phaseLeaving
+	w.mu.Unlock()
 	w.loseAll("the worker has ended", true)
 	// Handlers that observe their context get a moment for their deferred calls.
 	w.await(context.Background(), time.Second, func() bool { return len(w.running) == 0 })

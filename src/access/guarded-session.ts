@@ -132,6 +132,10 @@ class GuardedSession implements WorkerSession, SessionPort, Activity {
     this.#inner!.ack(tokens);
   }
 
+  stuck(slots: number): void {
+    this.#inner!.stuck(slots);
+  }
+
   start(token: number): void {
     this.#send((inner) => inner.start(token));
   }

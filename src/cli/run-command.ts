@@ -33,8 +33,8 @@ export interface CommandResult {
 }
 
 export interface RunningCommand {
-  /** Standard output. The caller must read it, or the command may block forever. */
-  readonly output: AsyncIterable<Uint8Array>;
+  /** Standard output. The caller must read or destroy it, or the command may block forever. */
+  readonly output: AsyncIterable<Uint8Array> & { destroy(): void };
   /** Rejects if the command cannot be started, or if its payload or its inputs cannot be read. */
   readonly result: Promise<CommandResult>;
   /** Terminates the command: SIGTERM, and SIGKILL after `killGraceMs`. */

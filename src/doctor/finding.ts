@@ -13,6 +13,7 @@ export const CHECKS = [
   'feature-level',
   'backup',
   'restore',
+  'workers',
   'limits',
   'retention',
   'nodes',

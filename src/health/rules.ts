@@ -11,6 +11,8 @@ export interface NodeFacts {
   readonly sickness?: string;
   /** Age of the oldest pending disk operation. */
   readonly diskPendingMs?: number;
+  /** Stuck slots of the workers that are connected to the node. */
+  readonly stuckSlots?: number;
 }
 
 export interface ClusterFacts {
@@ -30,10 +32,17 @@ export interface HealthProblem {
   /** '' for the whole cluster. */
   readonly node: string;
   /** `change`: a normal step of a restart or of a change of members. Only `doctor` lists it. */
-  readonly kind: 'no-leader' | 'diverged' | 'node-offline' | 'node-sick' | 'disk-low' | 'change';
+  readonly kind:
+    | 'no-leader'
+    | 'diverged'
+    | 'node-offline'
+    | 'node-sick'
+    | 'disk-low'
+    | 'stuck-slots'
+    | 'change';
   readonly severity: 'error' | 'warning';
   /** The check of `doctor` that reports the problem. */
-  readonly check: 'leader' | 'replicas' | 'members' | 'disk-space' | 'disk-sync';
+  readonly check: 'leader' | 'replicas' | 'members' | 'disk-space' | 'disk-sync' | 'workers';
   /** The cause, without the name of the node. */
   readonly text: string;
   readonly action: string;
@@ -73,6 +82,20 @@ const CLUSTER_RULES: readonly ((cluster: ClusterFacts) => Found)[] = [
       action: 'restart no node, and follow docs/operating/troubleshooting.md#replicas-differ',
       headline: `The nodes have diverged: ${hashDisagreement}.`,
     },
+  ({ nodes }) => {
+    const slots = nodes.reduce((sum, { stuckSlots = 0 }) => sum + stuckSlots, 0);
+    const text = `${counted(slots, 'worker slot is', 'worker slots are')} stuck: handlers still run after the end of their attempts`;
+    return (
+      slots > 0 && {
+        kind: 'stuck-slots',
+        severity: 'warning',
+        check: 'workers',
+        text,
+        action: 'restart these workers: docs/operating/troubleshooting.md#worker-slots-are-stuck',
+        headline: `${text}.`,
+      }
+    );
+  },
 ];
 
 const OFFLINE = { kind: 'node-offline', severity: 'error', check: 'members' } as const;

@@ -1,6 +1,6 @@
 import type { Log } from '../base/log.js';
 import type { Clock } from '../base/time/clock.js';
-import type { NodeApi, QueueReading } from '../node/contract/interface.js';
+import type { NodeApi, QueueReading, StuckReader } from '../node/contract/interface.js';
 import type { Core } from '../state/interface.js';
 import type { ClusterDetail } from './view-types.js';
 
@@ -14,6 +14,8 @@ export interface LiveSource {
   readQueues(): Promise<QueueReading>;
   limits(): ClusterDetail['limits'];
   isDiskLow(node: string): boolean;
+  /** Null while the node has not started. */
+  stuck(): StuckReader | null;
   diskFreeBytes(): Promise<number>;
   /** Earliest end of the validity of a certificate in use, wall ms; 0: none. */
   certificateExpiresAt(): number;

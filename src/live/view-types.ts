@@ -113,6 +113,7 @@ export const PROBLEM_KINDS = [
   'node-sick',
   'failing',
   'no-workers',
+  'stuck-slots',
   'blocked',
   'slow',
   'paused',
@@ -397,6 +398,8 @@ export interface WorkerRow {
   readonly functions: readonly string[];
   readonly functionCount: number;
   readonly usedSlots: number;
+  /** Slots besides `usedSlots` whose handlers still run after the end of their attempts. */
+  readonly stuckSlots: number;
   readonly freeSlots: number;
   /** The 3 jobs that have been running longest. `slow`: for more than a minute, and ten times as long as is usual. */
   readonly jobs: readonly {

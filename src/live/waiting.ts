@@ -7,6 +7,7 @@ export interface WaitReason {
     | 'HELD'
     | 'QUEUE_PAUSED'
     | 'NO_WORKER'
+    | 'SLOTS_STUCK'
     | 'WORKERS_BUSY'
     | 'IN_TURN'
     | 'QUEUE_FULL'
@@ -36,7 +37,7 @@ type WaitingJob = Owner &
   };
 /** `jobsMax` is the limit for the priority of the job. */
 type Queue = Pick<QueueView, 'paused' | 'pausedByRestore' | 'workers' | 'credits' | 'running' | 'scheduled'> &
-  Record<'queued' | 'jobsMax', number>;
+  Record<'queued' | 'jobsMax', number> & { readonly stuckSlots?: number | undefined };
 
 /** Returns the reasons why a queued or scheduled job has not started, the most important first. */
 export function waitReasons(
@@ -87,7 +88,7 @@ export function heldText(owner: Owner, held: Hold, { counted, when, advice }: Wo
 }
 
 function* queueReasons(job: WaitingJob, queue: Queue, { counted, advice }: Wording): Generator<WaitReason> {
-  const { paused, workers, credits, running, queued, jobsMax } = queue;
+  const { paused, workers, credits, running, queued, jobsMax, stuckSlots = 0 } = queue;
   const fn = job.function;
   if (queue.pausedByRestore === true) {
     yield {
@@ -96,6 +97,10 @@ function* queueReasons(job: WaitingJob, queue: Queue, { counted, advice }: Wordi
     };
   } else if (paused)
     yield { code: 'QUEUE_PAUSED', text: `the queue is paused${advice?.['queue-paused'] ?? ''}` };
+  if (stuckSlots > 0) {
+    const text = `the workers that offer ${fn} have ${counted(stuckSlots, 'stuck slot')}: handlers still run after the end of their attempts; restart these workers`;
+    yield { code: 'SLOTS_STUCK', text };
+  }
   const step = job.journal?.findLast(({ kind }) => !['signal', 'message', 'cancel'].includes(kind));
   const durable = step ? ` with a durable handler, which must continue after the step "${step.name}"` : '';
   // A worker that leases jobs with single calls is not connected while it works.

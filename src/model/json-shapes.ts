@@ -426,6 +426,7 @@ export function clusterJson(cluster: ClusterInfo): object {
       sickness: node.sickness || null,
       disk_pending_ms: node.diskPendingMs,
       disk_low: node.diskLow,
+      stuck_slots: node.stuckSlots,
     })),
   };
 }

@@ -294,6 +294,8 @@ export interface QueueInfo {
   readonly workers: number;
   /** Jobs that these workers could accept now. */
   readonly credits: number;
+  /** Slots of these workers whose handlers still run after the end of their attempts. Only `queues.get` sets it, if there are any. */
+  readonly stuckSlots?: number;
   readonly paused: boolean;
   /** True if the queue is paused because the cluster was restored from a backup: see `queues.resumeRestored`. */
   readonly pausedByRestore: boolean;
@@ -373,6 +375,8 @@ export interface NodeInfo {
   readonly diskPendingMs: number;
   /** True if the node's disk is nearly full, so that it accepts no new jobs itself. */
   readonly diskLow: boolean;
+  /** Slots of the workers at this node whose handlers still run after the end of their attempts. */
+  readonly stuckSlots: number;
 }
 
 export type NodeCondition =

@@ -167,6 +167,11 @@ const jobs: readonly ScrapedMetric[] = [
     (s) => s.local.credits,
   ),
   ofState(
+    'gearmesh_node_stuck_slots',
+    'Slots of the workers connected to this node whose handlers still run 10 s or more after the end of their attempts.',
+    (s) => s.local.stuckSlots,
+  ),
+  ofState(
     'gearmesh_dedupe_entries',
     'Job ids that are remembered to recognise repeated submissions.',
     (s) => s.counts.dedupeEntries,

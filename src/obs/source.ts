@@ -70,7 +70,7 @@ export interface StateReading {
     readonly zoneVersions: Readonly<Record<'cluster' | 'node', readonly string[]>>;
   };
   /** Worker sessions connected to this node, and their free credits: the number of jobs that can be assigned to them now. */
-  readonly local: { readonly sessions: number; readonly credits: number };
+  readonly local: { readonly sessions: number; readonly credits: number; readonly stuckSlots: number };
   readonly raft: {
     readonly role: string;
     readonly term: number;

@@ -100,6 +100,7 @@ function liveSource({ config, node, front, limits, clock, disk, log }: Dashboard
     readQueues: () => queues.current(undefined),
     isDiskLow: (name) =>
       (name === node.name ? node.engine : node.engine?.board.current(name))?.status.diskLow === true,
+    stuck: () => node.engine?.stuck ?? null,
     diskFreeBytes: () => disk.freeBytes(config.values['data-dir']),
     certificateExpiresAt: () =>
       front.expiries().reduce((first, { wall }) => Math.min(first || wall, wall), 0),

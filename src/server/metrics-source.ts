@@ -52,7 +52,11 @@ function state(node: GearmeshNode, clock: Clock): StateReading | null {
     counts: { ...counts, firings: { ...counts.firings, missed, overlapped } },
     evictions: booted.core.evictions,
     schedules: { lateMs, zoneVersions: { cluster: [...versions], node: [ICU_ZONE_DATA.version] } },
-    local: { sessions: engine.sessions.size, credits: engine.sessions.credits },
+    local: {
+      sessions: engine.sessions.size,
+      credits: engine.sessions.credits,
+      stuckSlots: engine.stuck.status.stuckSlots,
+    },
     raft: {
       role: status.role,
       term: status.term,

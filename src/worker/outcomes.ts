@@ -2,6 +2,7 @@ import { type JobOutcome, OutcomeKind, type OutcomeResult } from '../../proto/ge
 import { errorOfStatus, isRetryable } from '../client/connection/status.js';
 import { INLINE_LIMIT } from '../client/submission/large.js';
 import type { GearmeshError } from '../model/errors.js';
+import { lossOf, reportOf } from './reports.js';
 import { bareOutcome, type Running } from './running.js';
 import type { SendQueue } from './send-queue.js';
 import { readThrown } from './thrown.js';
@@ -81,8 +82,8 @@ export class Outcomes {
         continue;
       }
       this.#unanswered.delete(result.leaseToken);
-      if (refusal === null) this.#settled(entry, entry.type, entry.error);
-      else if (refusal.reason === 'LEASE_LOST' || entry.replaced) this.#settled(entry, 'lost', refusal);
+      if (refusal === null) this.#accepted(entry, result.jobEnded);
+      else if (refusal.reason === 'LEASE_LOST' || entry.replaced) this.#lost(entry, refusal);
       else if (refusal.metadata.limit === INLINE_LIMIT) void this.#upload(entry, refusal);
       else this.#replace(entry, refusal);
     }
@@ -96,7 +97,7 @@ export class Outcomes {
     try {
       await running.uploadRejected(outcome, Number(refusal.metadata.value));
       this.#unanswered.delete(outcome.leaseToken);
-      this.#settled(entry, 'succeeded', undefined);
+      this.#host.settled(reportOf(running, 'succeeded'));
     } catch (error) {
       const thrown = readThrown(error);
       this.add(running, running.outcomeOf(thrown), 'failed', thrown.error);
@@ -124,9 +125,14 @@ export class Outcomes {
     this.#sendQueue.outcome(outcome);
   }
 
-  #settled({ running, outcome }: Unanswered, type: JobReport['type'], error: Error | undefined): void {
-    const { job, attempt } = running;
-    const { leaseToken } = outcome;
-    this.#host.settled({ type, jobId: job.id, function: job.function, attempt, leaseToken, error });
+  /** Nodes up to release 0.6.0 do not send `jobEnded`. */
+  #accepted({ running, outcome, type, error }: Unanswered, jobEnded: boolean | undefined): void {
+    const report = reportOf(running, type, error);
+    const final = jobEnded ?? (!outcome.retryable || running.attempt >= running.maxAttempts);
+    this.#host.settled(type === 'failed' ? { ...report, final } : report);
+  }
+
+  #lost({ running }: Unanswered, refusal: GearmeshError): void {
+    this.#host.settled(lossOf(running, refusal, running.aborted?.kind === 'timeout'));
   }
 }

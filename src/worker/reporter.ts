@@ -44,9 +44,9 @@ export class Reporter {
     this.#lastWarning = reason;
   }
 
-  /** Warns of two handlers of one job. This is no `error` event, because the worker is in order. */
-  overlap(job: { readonly id: string; readonly function: string }): void {
-    const problem = `job ${job.id} of ${job.function} starts again while its earlier handler still runs`;
+  /** Warns of a handler that outlasts its attempt. This is no `error` event, because the worker is in order. */
+  handler(job: { readonly id: string; readonly function: string }, what: string): void {
+    const problem = `job ${job.id} of ${job.function} ${what}`;
     process.emitWarning(
       `worker ${this.#name}: ${problem}: end a handler when its signal is aborted`,
       'GearmeshWarning',

@@ -15,3 +15,9 @@ export function reportOf(running: Running, type: JobReport['type'], error?: Erro
   const { job, attempt, leaseToken } = running;
   return { type, jobId: job.id, function: job.function, attempt, leaseToken, error };
 }
+
+/** Of the causes of a lost lease, only a run timeout is certain to use an attempt. */
+export function lossOf(running: Running, error: Error, isTimeout: boolean): JobReport {
+  const report = reportOf(running, 'lost', error);
+  return isTimeout && running.attempt >= running.maxAttempts ? { ...report, final: true } : report;
+}

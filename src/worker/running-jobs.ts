@@ -1,16 +1,73 @@
-import type { Running } from './running.js';
+import { type CancelRequest, LeaseLostReason } from '../../proto/gen/gearmesh/v1/worker.js';
+import { JobAbortedError } from './errors.js';
+import type { Reporter } from './reporter.js';
+import { LEASE_LOST_MESSAGES, lossOf } from './reports.js';
+import type { Running, RunningHost } from './running.js';
+
+/** Time after the end of its lease from which a running handler is stuck, milliseconds. */
+const STUCK_MS = 10_000;
+/** Limit on the handlers of one job. The second one lets a job succeed whose first handler hangs. */
+const HANDLERS_PER_JOB_MAX = 2;
 
 /** The attempts that occupy the slots of a worker, by lease token. A handler whose lease was lost keeps its slot until it returns. */
 export class RunningJobs extends Map<number, Running> {
+  readonly #host: Pick<RunningHost, 'sendQueue' | 'produced'>;
+  readonly #reporter: Reporter;
   /** The latest attempt of each job, by job id. */
   readonly #latest = new Map<string, Running>();
+  /** The handlers without a lease, each with the timer that makes it stuck. */
+  readonly #lost = new Map<Running, NodeJS.Timeout>();
+  /** Number of the handlers in `#lost`, by job id. */
+  readonly #lostOfJob = new Map<string, number>();
+  readonly #stuck = new Set<Running>();
 
-  /** Returns the previous attempt of the same job, if it is still here. */
-  add(running: Running): Running | undefined {
-    const earlier = this.#latest.get(running.job.id);
-    this.#latest.set(running.job.id, running);
+  constructor(host: Pick<RunningHost, 'sendQueue' | 'produced'>, reporter: Reporter) {
+    super();
+    this.#host = host;
+    this.#reporter = reporter;
+  }
+
+  get stuck(): number {
+    return this.#stuck.size;
+  }
+
+  /** Gives an attempt a slot, and ends the previous lease of its job. If the job has too many handlers, returns the error of the attempt. */
+  add(running: Running): Error | null {
+    const { job } = running;
+    const earlier = this.#latest.get(job.id);
+    if (earlier?.live) this.lose(earlier, 'the job was assigned again');
+    const handlers = this.#lostOfJob.get(job.id) ?? 0;
+    if (handlers >= HANDLERS_PER_JOB_MAX) {
+      const message = `the handlers of ${handlers} earlier attempts still run on this worker, so it starts no further one`;
+      return Object.assign(new Error(message), { code: 'HANDLER_STUCK', stack: '' });
+    }
+    if (handlers > 0) this.#reporter.handler(job, 'starts again while its earlier handler still runs');
+    this.#latest.set(job.id, running);
     this.set(running.leaseToken, running);
-    return earlier;
+    return null;
+  }
+
+  cancelled(cancel: CancelRequest): void {
+    const running = this.get(cancel.leaseToken);
+    if (running?.live) running.abort('cancelled', cancel.reason || 'the job was cancelled');
+  }
+
+  leaseLost(token: number, reason: LeaseLostReason): void {
+    const running = this.get(token);
+    const why = LEASE_LOST_MESSAGES[reason] ?? 'the lease was lost';
+    // If an outcome was already sent, the answer to that outcome shows whether it still counted.
+    if (running?.live) this.lose(running, why, reason === LeaseLostReason.TIMEOUT);
+  }
+
+  /** Stops the handler of a lease that has ended. */
+  lose(running: Running, why: string, isTimeout = false): void {
+    running.lose(why);
+    this.#host.sendQueue.forget(running.leaseToken);
+    if (running.isCalled) {
+      this.#lost.set(running, setTimeout(() => this.#becomeStuck(running), STUCK_MS).unref());
+      this.#countLost(running, 1);
+    }
+    if (running.begun) this.#reporter.job(lossOf(running, new JobAbortedError('lease-lost', why), isTimeout));
   }
 
   /** See `Running.setCutOff`. */
@@ -21,5 +78,26 @@ export class RunningJobs extends Map<number, Running> {
   remove(running: Running): void {
     this.delete(running.leaseToken);
     if (this.#latest.get(running.job.id) === running) this.#latest.delete(running.job.id);
+    clearTimeout(this.#lost.get(running));
+    if (this.#lost.delete(running)) this.#countLost(running, -1);
+    if (this.#stuck.delete(running)) this.#host.sendQueue.stuck(this.stuck);
+  }
+
+  /** Ends the watch for stuck handlers, because the worker has stopped. */
+  close(): void {
+    for (const timer of this.#lost.values()) clearTimeout(timer);
+  }
+
+  #countLost({ job }: Running, change: number): void {
+    const count = (this.#lostOfJob.get(job.id) ?? 0) + change;
+    if (count === 0) this.#lostOfJob.delete(job.id);
+    else this.#lostOfJob.set(job.id, count);
+  }
+
+  #becomeStuck(running: Running): void {
+    this.#stuck.add(running);
+    this.#host.sendQueue.stuck(this.stuck);
+    this.#host.produced();
+    this.#reporter.handler(running.job, `is stuck, and keeps a slot ${STUCK_MS / 1_000} s after its attempt`);
   }
 }

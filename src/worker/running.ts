@@ -78,6 +78,8 @@ export class Running implements JobContext {
   hasUsedSignal = false;
   /** Reason with which the signal was aborted. Null: not aborted. */
   aborted: JobAbortedError | null = null;
+  /** Ends work that outlasts the handler, such as a process. After the end of the lease, the slot is free once it has resolved. */
+  endWork: (() => Promise<unknown>) | null = null;
   /** Null until the handler logs. */
   jobLog: JobLog | null = null;
   /** Null until the handler stores a checkpoint. */

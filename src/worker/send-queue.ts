@@ -21,6 +21,7 @@ export function emptyFrame(): WorkFrame {
     outcomes: [],
     logs: [],
     functionsChanged: undefined,
+    stuckSlots: undefined,
     goodbye: undefined,
   };
 }
@@ -43,6 +44,8 @@ export class SendQueue {
   /** Total credit to send with the next frame. 0: unchanged. */
   #credit = 0;
   #functions: WorkerFunction[] | null = null;
+  /** Number of stuck slots to send with the next frame. Undefined: unchanged. */
+  #stuck: number | undefined;
   #goodbye: string | null = null;
   /** One entry for each job that waits in `untilRoom`, however many of its chunks wait. */
   readonly #roomWaiters = new Map<AbortSignal, { readonly room: Promise<void>; readonly wake: () => void }>();
@@ -101,6 +104,10 @@ export class SendQueue {
     this.#functions = functions;
   }
 
+  stuck(slots: number): void {
+    this.#stuck = slots;
+  }
+
   goodbye(reason: string): void {
     this.#goodbye = reason;
   }
@@ -114,6 +121,7 @@ export class SendQueue {
     this.#outcomes = [];
     this.#credit = 0;
     this.#functions = null;
+    this.#stuck = undefined;
     this.#goodbye = null;
   }
 
@@ -137,6 +145,7 @@ export class SendQueue {
       this.#outcomes.length === 0 &&
       this.#credit === 0 &&
       this.#functions === null &&
+      this.#stuck === undefined &&
       this.#goodbye === null
     );
   }
@@ -149,6 +158,8 @@ export class SendQueue {
     this.#progress.clear();
     if (this.#functions !== null) frame.functionsChanged = { functions: this.#functions };
     this.#functions = null;
+    frame.stuckSlots = this.#stuck;
+    this.#stuck = undefined;
     let left = this.#takeData(frame, FRAME_BYTES_MAX);
     // An outcome contains the number of data chunks, so it must be sent after them.
     if (this.#data.length > 0) return frame;

@@ -117,6 +117,11 @@ export interface JobReport {
   readonly leaseToken: number;
   /** For `failed`: the error of the handler. For `lost`: the reason. */
   readonly error?: Error;
+  /**
+   * For `failed`: true if the job has ended, false if it will be retried. For `lost`: true if the run timeout has ended the last
+   * attempt. Absent for other losses, whose effect on the job the worker does not know.
+   */
+  readonly final?: boolean;
 }
 
 /** Change of the worker's session with the cluster. */

@@ -1,8 +1,6 @@
 import { EventEmitter } from 'node:events';
 import type {
   Assignment,
-  CancelRequest,
-  LeaseLost,
   ServeFrame,
   Welcome,
   WorkerFunction,
@@ -20,14 +18,14 @@ import { rejectUnknown, warnOfUnknown } from '../model/known-options.js';
 import type { PayloadInput, PayloadStream } from '../model/payload.js';
 import { Connection } from './connection.js';
 import { Credit } from './credit.js';
-import { JobAbortedError, NOT_STARTED } from './errors.js';
+import { NOT_STARTED } from './errors.js';
 import { Functions, refusalOf } from './functions.js';
 import type { HandlerMiddleware } from './middleware.js';
 import { WORK_TRACK } from './move.js';
 import { hostOf, type Identity, identityOf, poolOf, WORKER_OPTIONS, wholeConcurrency } from './options.js';
 import { Outcomes } from './outcomes.js';
 import { Reporter } from './reporter.js';
-import { LEASE_LOST_MESSAGES, reportOf } from './reports.js';
+import { reportOf } from './reports.js';
 import { Running, type RunningHost } from './running.js';
 import { RunningJobs } from './running-jobs.js';
 import { emptyFrame, SendQueue } from './send-queue.js';
@@ -80,7 +78,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
   readonly #connection: Connection;
   readonly #sendQueue = new SendQueue();
   readonly #outcomes: Outcomes;
-  readonly #running = new RunningJobs();
+  readonly #running: RunningJobs;
   readonly #starts = new StartQueue<Start>((start) => void this.#runGearmeshJob(start));
   readonly #host: RunningHost;
   readonly #credit = new Credit(this.#sendQueue);
@@ -114,6 +112,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
       sendQueue: this.#sendQueue,
       produced: () => this.#schedule(),
     });
+    this.#running = new RunningJobs(this.#host, this.#reporter);
     this.#outcomes = new Outcomes(this.#sendQueue, {
       settled: (report) => this.#reporter.job(report),
       reconnect: (error) => this.#connection.leave(error),
@@ -166,6 +165,11 @@ export class Worker extends EventEmitter<WorkerEvents> {
   /** Number of running handlers. */
   get active(): number {
     return this.#running.size;
+  }
+
+  /** Number of handlers that still run 10 s or more after the end of their attempts. Each keeps a slot. Suits a liveness probe. */
+  get stuck(): number {
+    return this.#running.stuck;
   }
 
   /**
@@ -299,6 +303,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
     this.#reportSession({ type: 'closed', node: '', endpoint: '' });
     this.#connection.close();
     await this.#loop;
+    this.#running.close();
     this.#pool.close();
     await this.#host.steps.close();
     this.#started?.reject(closedError('NOT_APPLIED'));
@@ -324,6 +329,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
     else if (this.#changed) this.#sendQueue.functions(this.#functionList());
     // Only running handlers reduce the credit. Unanswered outcomes do not.
     this.#credit.restart(this.#phase === 'running' ? this.#concurrency - this.#running.size : 0);
+    if (this.stuck > 0) this.#sendQueue.stuck(this.stuck);
     this.#outcomes.resendAll();
     this.#functions.sent();
     return this.#sendQueue.take(frame);
@@ -361,10 +367,10 @@ export class Worker extends EventEmitter<WorkerEvents> {
   }
 
   #frame(frame: ServeFrame): void {
-    for (const lost of frame.leasesLost) this.#leaseLost(lost);
+    for (const { leaseToken, reason } of frame.leasesLost) this.#running.leaseLost(leaseToken, reason);
     if (frame.outcomeResults.length > 0) this.#outcomes.answered(frame.outcomeResults);
     for (const assignment of frame.assignments) this.#assigned(assignment);
-    for (const cancel of frame.cancels) this.#cancelled(cancel);
+    for (const cancel of frame.cancels) this.#running.cancelled(cancel);
     // The acknowledgements must be sent before the handlers run.
     if (frame.assignments.length > 0) this.#flush();
     else if (!this.#sendQueue.empty) this.#schedule();
@@ -384,10 +390,14 @@ export class Worker extends EventEmitter<WorkerEvents> {
       if (this.#phase === 'running') this.#credit.add(1);
       return;
     }
-    const earlier = this.#running.add(running);
-    if (earlier?.live) this.#lose(earlier, 'the job was assigned again');
-    if (earlier?.isCalled) this.#reporter.overlap(running.job);
-    this.#starts.add({ running, handler });
+    const refusal = this.#running.add(running);
+    if (refusal === null) {
+      this.#starts.add({ running, handler });
+      return;
+    }
+    running.finish();
+    this.#outcomes.add(running, running.outcomeOf(readThrown(refusal)), 'failed', refusal);
+    this.#credit.add(1);
   }
 
   /** `stack.ts` recognises the frames of the SDK by the name of this method. */
@@ -419,6 +429,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
       if (running.isInterrupted) this.#releaseJob(running);
       if (running.live) outcome = running.outcomeOf(thrown);
     }
+    if (!running.live && running.endWork !== null) await running.endWork();
     running.finish();
     this.#running.remove(running);
     if (settled) this.#reporter.job(reportOf(running, 'succeeded'));
@@ -430,25 +441,8 @@ export class Worker extends EventEmitter<WorkerEvents> {
     this.#waiter.check();
   }
 
-  #cancelled(cancel: CancelRequest): void {
-    const running = this.#running.get(cancel.leaseToken);
-    if (running?.live) running.abort('cancelled', cancel.reason || 'the job was cancelled');
-  }
-
-  #leaseLost(lost: LeaseLost): void {
-    const running = this.#running.get(lost.leaseToken);
-    // If an outcome was already sent, the answer to that outcome shows whether it still counted.
-    if (running?.live) this.#lose(running, LEASE_LOST_MESSAGES[lost.reason] ?? 'the lease was lost');
-  }
-
-  #lose(running: Running, why: string): void {
-    running.lose(why);
-    this.#sendQueue.forget(running.leaseToken);
-    if (running.begun) this.#reporter.job(reportOf(running, 'lost', new JobAbortedError('lease-lost', why)));
-  }
-
   #loseAll(why: string): void {
-    for (const running of this.#running.values()) if (running.live) this.#lose(running, why);
+    for (const running of this.#running.values()) if (running.live) this.#running.lose(running, why);
     this.#waiter.check();
   }
 

@@ -74,6 +74,17 @@ describe.skipIf(lacks())('the output and the processes of commands (tested only 
     await eventually(() => /log-agent \w+\| warning: .* were killed: (sh|sleep) \(\d+\)/.test(host.log));
   });
 
+  it('keeps the slot of "gearmesh work" while a command outlasts its run timeout', async () => {
+    const host = at.host();
+    work('hang', '--concurrency', '1', '--kill-grace', '10m');
+    const script = `cd ${host.shared}; trap "" TERM; until [ -e go ]; do echo; sleep 0.05; done`;
+    await at.client.submit('hang', script, { ...ONCE, runTimeoutMs: 3_000 });
+    const next = at.text('hang', `[ -e ${host.shared}/go ] && echo alone || echo together`);
+    const isStuck = async () => (await at.client.queues.get('hang')).stuckSlots === 1;
+    await eventually(isStuck).finally(() => host.write('shared/go', ''));
+    expect(await next).toBe('alone\n');
+  });
+
   it('returns the job of a stopping "gearmesh work" only after all its processes have ended', async () => {
     const host = at.host();
     const first = work('overlap', '--stop-after', '1ms', '--kill-grace', '10m');

@@ -18,7 +18,8 @@ export type Request =
     }
   | { do: 'run'; function: string; payload: string }
   | { do: 'signal'; id: string; name: string; text: string }
-  | { do: 'call'; input: Greeting };
+  | { do: 'call'; input: Greeting }
+  | { do: 'stuck' };
 
 /** An element of the input of the durable function. */
 export type Planned =

@@ -18,7 +18,7 @@ export interface Sdk {
   /** Builds the adapter from the sources below `root`, which is the checkout or a copy. `out` is an empty folder. */
   build(root: string, out: string): Promise<Program>;
   /** Scenarios that do not apply to the SDK, with the reason. */
-  readonly skips?: { readonly fork?: string; readonly functions?: string };
+  readonly skips?: Readonly<Partial<Record<'fork' | 'functions' | 'hanging-job' | 'stuck-slots', string>>>;
   /** Edits that break a rule, by the name of the rule. */
   readonly bugs: Readonly<Record<string, readonly Edit[]>>;
   /** Rules whose bugs are planted in every run. The long tier plants all. */

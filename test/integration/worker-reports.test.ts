@@ -1,7 +1,15 @@
+import { once } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import type { Client } from '../../src/client/index.js';
-import { type Handler, type JobContext, Snooze, Worker, type WorkerOptions } from '../../src/worker/index.js';
+import {
+  type Handler,
+  type JobContext,
+  NonRetryableError,
+  Snooze,
+  Worker,
+  type WorkerOptions,
+} from '../../src/worker/index.js';
 import { Gate } from '../support/gate.js';
 import { freePorts } from '../support/ports.js';
 import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
@@ -156,3 +164,52 @@ it('a checkpoint is rejected if it is too large, cannot be encoded, or follows t
   await nextTurn();
   await expect(context.checkpoint(2)).rejects.toMatchObject({ reason: 'LEASE_LOST' });
 });
+
+/** Starts a worker, and returns the list to which it adds `final` of each failed or lost attempt. */
+async function finals(fn: string, handler: Handler): Promise<unknown[]> {
+  const seen: unknown[] = [];
+  (await work(fn, handler, { concurrency: 2 })).on('job', ({ type, final }) => {
+    if (type === 'failed' || type === 'lost') seen.push(final);
+  });
+  return seen;
+}
+
+it.each([
+  ['the last attempt', new Error('no'), [false, false, true]],
+  ['an error that prevents retries', new NonRetryableError('no'), [true]],
+])('the event of a failure is final after %s', async (fn, error, expected) => {
+  const seen = await finals(fn, () => Promise.reject(error));
+  await ended(fn, 3);
+  await until(WAIT_MS, () => seen.length === expected.length);
+  expect(seen).toEqual(expected);
+});
+
+it('the event of a failure is final if a newer job takes the place of the retry', async () => {
+  const [started, replaced] = [new Gate(), new Gate()];
+  const seen = await finals('newer', async (job) => {
+    if (job.text() === 'new') return;
+    started.open();
+    await replaced.passed;
+    throw new Error('no');
+  });
+  const options = { uniqueKey: 'k', unique: { scope: 'waiting' } } as const;
+  const { jobId } = await client.submit('newer', 'old', options);
+  await started.passed;
+  await client.submit('newer', 'new', options);
+  replaced.open();
+  await until(WAIT_MS, () => seen.length > 0);
+  expect([seen, (await client.get(jobId)).state]).toEqual([[true], 'cancelled']);
+});
+
+it.each([
+  ['ignores', () => new Promise<void>(() => {})],
+  ['obeys', (_, { signal }) => once(signal, 'abort').then(() => signal.throwIfAborted())],
+] satisfies [string, Handler][])(
+  'the last run timeout is final if the handler %s it',
+  async (fn, handler) => {
+    const seen = await finals(fn, handler);
+    await client.submit(fn, '', { runTimeoutMs: 2_000, retry: { maxAttempts: 2, initialBackoffMs: 1 } });
+    await until(WAIT_MS, () => seen.length === 2);
+    expect(seen.map(Boolean)).toEqual([false, true]);
+  },
+);

@@ -234,6 +234,20 @@ spec:
               {{ $value | humanizeDuration }}, and no worker offers this function.
             runbook_url: docs/operating/troubleshooting.md#jobs-wait-and-no-worker-offers-their-function
 
+        - alert: GearmeshWorkerSlotsStuck
+          expr: |
+            sum by (job) (gearmesh_node_stuck_slots) > 0
+          for: 5m
+          labels:
+            severity: warning
+            namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
+          annotations:
+            summary: Workers of {{ $labels.job }} have stuck slots.
+            description: >-
+              Number of handlers that still run after the end of their attempts: {{ $value }}. Each keeps a slot of its worker, until it
+              returns or the worker is restarted.
+            runbook_url: docs/operating/troubleshooting.md#worker-slots-are-stuck
+
         - alert: GearmeshJobsFailed
           expr: |
             max by (job, namespace, function) (

@@ -108,6 +108,8 @@ func main() {
 			}()
 		case c.Do == "offer":
 			offer(worker, c.Function)
+		case c.Do == "stuck":
+			emit(event{"is": "done", "ref": c.Ref, "output": worker.Stuck()})
 		case c.Do == "stop":
 			stop()
 		case c.Do == "step":

@@ -263,6 +263,9 @@ class Adapter:
         )
         threading.Thread(target=answer, args=(lambda _: self.worker.run(), command), daemon=True).start()
 
+    def stuck(self, command):
+        emit("done", ref=command["ref"], output=self.worker.stuck)
+
     def stop(self, command):
         self.worker.stop()
         emit("stopped")

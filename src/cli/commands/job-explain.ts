@@ -15,8 +15,8 @@ const NOTES = `For a queued job, the command shows the job's place in line, and 
 conditions, it shows the jobs and groups for which the job waits, or because of which it was skipped.
 
 With --json: {"job_id","function","state","held","place","reasons":[{"code","text"},…]}. The codes are NO_LEADER, NOT_DUE, BACKOFF,
-SNOOZED, HELD, QUEUE_PAUSED, NO_WORKER, WORKERS_BUSY, IN_TURN, QUEUE_FULL, PLACE, OTHER_FUNCTIONS, START_DEADLINE, RUNNING,
-CANCEL_REQUESTED, ENDED, FAILED_ON, UNIQUE_KEY, SCHEDULE, AFTER_JOB, AFTER_GROUP, AFTER_SAME_KEY, CONDITION_UNMET and GROUP.`;
+SNOOZED, HELD, QUEUE_PAUSED, SLOTS_STUCK, NO_WORKER, WORKERS_BUSY, IN_TURN, QUEUE_FULL, PLACE, OTHER_FUNCTIONS, START_DEADLINE,
+RUNNING, CANCEL_REQUESTED, ENDED, FAILED_ON, UNIQUE_KEY, SCHEDULE, AFTER_JOB, AFTER_GROUP, AFTER_SAME_KEY, CONDITION_UNMET and GROUP.`;
 
 export function explainCommand(context: CliContext): CliCommand {
   const explain = command('explain', 'Show why a job is waiting, or how it ended.');

@@ -8,6 +8,7 @@ import { OutputTail } from '../../agent/process/output-tail.js';
 import { timerMs } from '../../client/connection/timers.js';
 import { aborted } from '../../server/process-context.js';
 import type { Job, JobContext } from '../../worker/index.js';
+import type { Running } from '../../worker/running.js';
 import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, cliError, namespaceOf } from '../cluster/cluster-client.js';
 import { connectionOf } from '../cluster/connection.js';
@@ -65,7 +66,8 @@ A worker that is rejected at its start ends with exit code 6. A worker that lose
 trying: it continues when its credential file is replaced or its role is granted again.
 
 If the job is cancelled, exceeds its run timeout or loses its lease, the command and its children get SIGTERM, and SIGKILL after
---kill-grace. Processes that the command leaves running when it exits are stopped in the same way; the job does not wait for them.
+--kill-grace. The command keeps its slot until it has ended.
+Processes that the command leaves running when it exits are stopped in the same way; the job does not wait for them.
 On Ctrl-C or SIGTERM the worker accepts no new jobs and waits up to --stop-after for the running ones. It then stops the
 remaining commands. Their jobs return to their queues when their processes have ended. A second signal stops the worker immediately.`;
 
@@ -131,7 +133,12 @@ async function runWorker(
     const run = runFor(context, commandLine, flags, job, ctx);
     const forget = (): boolean => running.delete(run);
     running.add(run);
-    run.result.then(forget, forget);
+    const ended = run.result.then(forget, forget);
+    // A lost lease ends the reading of the output at once, but the command may run until SIGKILL.
+    (ctx as Running).endWork = () => {
+      run.output.destroy();
+      return ended;
+    };
     return outputOf(run, (result, printed) => {
       if (interrupted.includes(run)) return new ReleaseJob('the worker stops');
       if (result.code === 0) return undefined;

@@ -26,10 +26,10 @@ const COLUMNS: readonly Column<WorkerRow>[] = [
     title: 'Slots in use',
     kind: 'number',
     width: 11,
-    cell: ({ usedSlots: used, freeSlots: free }) => (
+    cell: ({ usedSlots: used, stuckSlots: stuck, freeSlots: free }) => (
       <>
-        {number(used)} of {number(used + free)}
-        <Meter share={used / (used + free)} />
+        {number(used + stuck)} of {number(used + stuck + free)}
+        <Meter share={(used + stuck) / (used + stuck + free)} />
       </>
     ),
   },
@@ -43,8 +43,9 @@ const COLUMNS: readonly Column<WorkerRow>[] = [
   { title: 'Longest running job', kind: 'wide', cell: longestJobOf },
 ];
 
-function stateOf({ connected, jobs, usedSlots }: WorkerRow): VNode {
+function stateOf({ connected, jobs, usedSlots, stuckSlots }: WorkerRow): VNode {
   if (!connected) return <State tone="bad">Disconnected</State>;
+  if (stuckSlots > 0) return <State tone="bad">{number(stuckSlots)} stuck</State>;
   if (jobs.some((job) => job.slow)) return <State tone="warn">Slow job</State>;
   return usedSlots > 0 ? <State tone="accent">Working</State> : <State tone="muted">Idle</State>;
 }

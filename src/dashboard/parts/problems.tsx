@@ -9,7 +9,7 @@ export function StateUnknown(): VNode {
   return <Verdict tone="warn">The present state is unknown: the page is not connected to a node.</Verdict>;
 }
 
-/** `withLinks` adds a link to the page on which each problem can be resolved. Failed jobs always have one. */
+/** `withLinks` adds a link to the page on which each problem can be resolved. Failed jobs and stuck slots always have one. */
 export function Problems({ of, withLinks }: { of: readonly Problem[]; withLinks?: boolean }): VNode {
   return (
     <>
@@ -20,6 +20,8 @@ export function Problems({ of, withLinks }: { of: readonly Problem[]; withLinks?
           link={
             kind === 'failed' && target !== null ? (
               <Onward to={listHref('failures', target)}>View failed jobs</Onward>
+            ) : kind === 'stuck-slots' ? (
+              <Onward to={href('workers')}>View workers</Onward>
             ) : (
               withLinks &&
               (target === null ? (

@@ -286,11 +286,12 @@ function detailOf(context: ViewContext, job: JobView, share: number, stepsBefore
   };
 }
 
-function whyWaiting({ core, board, audience }: ViewContext, job: JobView): string[] {
+function whyWaiting({ source, core, board, audience }: ViewContext, job: JobView): string[] {
   if (job.token !== 0) return ['The job is reserved for a worker that has not started it yet.'];
   const queue = core.queue(job.namespace, job.function)!;
   const [high, normal, low] = queue.waiting;
-  const figures = { ...queue, queued: high + normal + low, jobsMax: queue.jobsMax[job.priority] };
+  const stuckSlots = source.stuck()?.ofFunction(job.namespace, job.function);
+  const figures = { ...queue, queued: high + normal + low, jobsMax: queue.jobsMax[job.priority], stuckSlots };
   const place = core.placeInLine(job.seq);
   const isVisible = (fn: string): boolean =>
     audience.may('readJobs', { namespace: job.namespace, function: fn });

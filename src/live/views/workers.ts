@@ -32,7 +32,8 @@ export function* workers(
   context: ViewContext,
   query: ListQuery & { readonly function?: string },
 ): Steps<List<WorkerRow>> {
-  const { core, board, audience } = context;
+  const { source, core, board, audience } = context;
+  const stuck = source.stuck()?.bySession();
   const has = finder(query);
   const isReadable = audience.filter('readJobs');
   const jobsOf = ({ id, namespace }: SessionView): HeldJob[] =>
@@ -51,7 +52,8 @@ export function* workers(
     if (!accepts(query.namespace, session.namespace)) return;
     if (query.function && !functions.some(({ name }) => name === query.function)) return;
     if (!has(session.name) && !has(session.node) && !functions.some(({ name }) => has(name))) return;
-    top.add(session, jobsOf(session).some((job) => isSlow(session, job)) ? 1 : 0);
+    if (stuck?.has(session.id)) top.add(session, 2);
+    else top.add(session, jobsOf(session).some((job) => isSlow(session, job)) ? 1 : 0);
   });
   return top.list(query, (session) => ({
     id: session.id,
@@ -62,6 +64,7 @@ export function* workers(
     functions: session.functions.slice(0, FUNCTIONS_SHOWN).map(({ name }) => name),
     functionCount: session.functions.length,
     usedSlots: session.held,
+    stuckSlots: stuck?.get(session.id) ?? 0,
     freeSlots: session.credit,
     jobs: jobsOf(session)
       .sort((a, b) => Number(isSlow(session, b)) - Number(isSlow(session, a)))

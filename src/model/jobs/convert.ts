@@ -420,6 +420,7 @@ export function fromCluster({ featureLevelRaiseIn, ...cluster }: WireCluster): C
       reachableSince: fromTimestamp(node.reachableSince),
       condition: conditionOf(node),
       diskPendingMs: fromDuration(diskPending) ?? 0,
+      stuckSlots: node.stuckSlots ?? 0,
     })),
   };
 }

@@ -25,7 +25,6 @@ import {
   type JobSpec,
   type JobView,
   type Outcome,
-  type QueueView,
   type ScheduleView,
   type SessionView,
   type Settings,
@@ -54,6 +53,7 @@ import type {
   OpenSession,
   OutcomeResult,
   PlacedJob,
+  QueueDetail,
   QueueReading,
   ReadOptions,
   Recovery,
@@ -301,10 +301,13 @@ export abstract class NodeCalls implements NodeApi {
     return this.requireWell().queues.after(number, call.signal);
   }
 
-  async getQueue(namespace: string, fn: string, read: ReadOptions): Promise<QueueView> {
-    const queue = await this.#read(read, (core) => core.queue(namespace, fn), small);
-    if (queue === null) throw queueError(new GearmeshError('NOT_FOUND'), fn);
-    return queue;
+  getQueue(namespace: string, fn: string, read: ReadOptions): Promise<QueueDetail> {
+    const find = (core: Core, { engine }: Running): QueueDetail => {
+      const queue = core.queue(namespace, fn);
+      if (queue === null) throw queueError(new GearmeshError('NOT_FOUND'), fn);
+      return { ...queue, stuckSlots: engine.stuck.ofFunction(namespace, fn) || undefined };
+    };
+    return this.#read(read, find, small);
   }
 
   listSessions(namespace: string, read: ReadOptions): Promise<readonly SessionView[]> {

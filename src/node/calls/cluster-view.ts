@@ -52,6 +52,7 @@ export function clusterView(
         sickness: engine.sickness.text,
         diskPendingMs: engine.sickness.status.diskPendingMs,
         diskLow: engine.status.diskLow,
+        stuckSlots: engine.stuck.status.stuckSlots,
         supports: engine.duties.levels.supports,
       };
     }
@@ -83,6 +84,7 @@ export function clusterView(
       sickness: current?.sickness ?? '',
       diskPendingMs: current?.diskPendingMs ?? 0,
       diskLow: current?.diskLow ?? false,
+      stuckSlots: current?.stuckSlots ?? 0,
       supports: current?.supports ?? 0,
     };
   };

@@ -74,6 +74,8 @@ export interface ClusterMember {
   readonly diskPendingMs: number;
   /** True if its disk is nearly full. */
   readonly diskLow: boolean;
+  /** Stuck slots of the workers that are connected to the member. */
+  readonly stuckSlots: number;
   /** Highest feature level that the member supports; 0: unknown. */
   readonly supports: number;
 }

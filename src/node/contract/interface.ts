@@ -123,7 +123,7 @@ export interface NodeApi {
   readQueues(read: ReadOptions): Promise<QueueReading>;
   /** Resolves with the first reading that differs from the reading with this number. There is at most one reading a second. */
   nextQueueReading(number: number, call: CallOptions): Promise<QueueReading>;
-  getQueue(namespace: string, fn: string, read: ReadOptions): Promise<QueueView>;
+  getQueue(namespace: string, fn: string, read: ReadOptions): Promise<QueueDetail>;
   /** All sessions of the namespace, ascending by id. */
   listSessions(namespace: string, read: ReadOptions): Promise<readonly SessionView[]>;
 
@@ -362,11 +362,26 @@ export interface Assignment {
   readonly job: AssignedJob;
 }
 
+/** The slots of workers whose handlers still run after the end of their leases, as far as this node knows them. */
+export interface StuckReader {
+  /** Returns the number of stuck slots of each session that has some. */
+  bySession(): ReadonlyMap<number, number>;
+  /** Returns the stuck slots of the workers that offer a function, whichever of their functions has caused them. */
+  ofFunction(namespace: string, fn: string): number;
+}
+
+export interface QueueDetail extends QueueView {
+  /** See `StuckReader.ofFunction`. Absent: none. */
+  readonly stuckSlots?: number | undefined;
+}
+
 export interface OutcomeResult {
   readonly token: number;
   readonly revision: number;
   /** Null if the outcome was accepted. */
   readonly error: GearmeshError | null;
+  /** For a failure that was accepted from a session: true if no further attempt follows. */
+  readonly jobEnded?: boolean;
 }
 
 export interface WorkerSession {
@@ -394,6 +409,8 @@ export interface WorkerSession {
   data(token: number, first: number, chunks: readonly Uint8Array[]): void;
   /** As the operation `appendLog`, before the outcomes that follow. The text is lost if it cannot be proposed. */
   log(token: number, offset: number | null, text: Uint8Array): void;
+  /** Sets the number of the worker's stuck slots, until the end of this connection. */
+  stuck(slots: number): void;
   changeFunctions(functions: readonly FunctionSpec[]): Promise<void>;
   /** The connection broke. A resumable session keeps its leases for the grace period. */
   detach(): void;

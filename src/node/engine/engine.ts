@@ -10,6 +10,7 @@ import { KnownCluster } from '../known/known-cluster.js';
 import type { Member } from '../known/members.js';
 import { MemoryRoom } from '../known/memory-room.js';
 import { type LogCheck, type NodeStatus, StatusBoard } from '../known/status.js';
+import { StuckSlots } from '../known/stuck-slots.js';
 import { BatchRouter } from '../proposals/batch-router.js';
 import { BatchSequencer } from '../proposals/batch-sequencer.js';
 import { Intervals, Turn } from '../proposals/turn.js';
@@ -60,6 +61,7 @@ export class Engine {
   readonly reads: LinearizableReads;
   readonly snapshots: Snapshots;
   readonly board: StatusBoard;
+  readonly stuck: StuckSlots;
   readonly hashes: StateHashes;
   readonly blobs: Blobs;
   readonly archive: Archive;
@@ -95,6 +97,7 @@ export class Engine {
     this.#checks = checks;
     const board = new StatusBoard({ ...common, limitMs: options.timings.clockSkewMaxMs });
     this.board = board;
+    this.stuck = new StuckSlots(core, board);
     const memory = new MemoryRoom({ options, core, cluster, board });
     this.memory = memory;
     this.sickness = new Sickness({
@@ -134,6 +137,7 @@ export class Engine {
       ...common,
       engine: parts,
       memory,
+      stuck: this.stuck,
       blobs: this.blobs,
       router: () => this.#router,
       isStopped: () => this.#stopped,
@@ -183,6 +187,7 @@ export class Engine {
       sickness: this.sickness,
       memory,
       sessions: this.sessions,
+      stuck: this.stuck,
       leaderlessMs: () => this.leaderlessMs,
       transferTo: (name) => this.transferTo(name),
       attached: () => this.sessions.size + this.jobWatchers.size > 0 || parts.hasWaitingPolls(),

@@ -4,6 +4,7 @@ import type { Blobs } from '../blobs/blobs.js';
 import { hangMsOf } from '../contract/options.js';
 import type { KnownCluster } from '../known/known-cluster.js';
 import type { MemoryRoom } from '../known/memory-room.js';
+import type { StuckSlots } from '../known/stuck-slots.js';
 import type { BatchRouter } from '../proposals/batch-router.js';
 import { CommandBuffer } from '../proposals/command-buffer.js';
 import { NodeRegistration } from '../proposals/node-registration.js';
@@ -21,6 +22,7 @@ export interface LocalClientsParts {
   readonly cluster: Pick<KnownCluster, 'peerNames'>;
   readonly blobs: Blobs;
   readonly memory: MemoryRoom;
+  readonly stuck: StuckSlots;
   readonly router: () => Pick<BatchRouter, 'deliver' | 'leaderInReach'>;
   readonly isStopped: () => boolean;
   readonly scheduleTurn: () => void;
@@ -38,7 +40,7 @@ export class LocalClients {
   readonly waiters: WaitingClients;
   readonly effects: LocalEffects;
 
-  constructor({ engine, cluster, blobs, memory, router, isStopped, scheduleTurn }: LocalClientsParts) {
+  constructor({ engine, cluster, blobs, memory, stuck, router, isStopped, scheduleTurn }: LocalClientsParts) {
     this.#engine = engine;
     const { options, core } = engine;
     const { clock, log, observer, transport } = options;
@@ -78,6 +80,7 @@ export class LocalClients {
       observer,
       blobs,
       memory,
+      stuck,
       stallMs: hangMsOf(options.timings),
     });
     const delivered = new CommandBuffer(proposals, (failures) =>

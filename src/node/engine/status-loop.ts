@@ -12,6 +12,7 @@ import {
   readWall,
   type StatusBoard,
 } from '../known/status.js';
+import type { StuckSlots } from '../known/stuck-slots.js';
 import { ClockWatch } from '../replication/clock-watch.js';
 import type { CommitBroadcast } from '../replication/commit-broadcast.js';
 import { type FeatureLevels, supportedLevel } from '../replication/feature-levels.js';
@@ -42,6 +43,7 @@ export interface StatusLoopParts {
   readonly hashes: StateHashes;
   readonly sessions: Sessions;
   readonly sickness: Sickness;
+  readonly stuck: StuckSlots;
   readonly memory: MemoryRoom;
   readonly raftId: number;
   readonly cluster: KnownCluster;
@@ -141,6 +143,7 @@ export class StatusLoop {
       supports: supportedLevel(options.featureLevelMax),
       raiseInMs: status.role === 'leader' ? this.#parts.levels.inMs : null,
       ...this.#parts.sickness.status,
+      ...this.#parts.stuck.status,
     };
   }
 

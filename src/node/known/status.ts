@@ -20,8 +20,15 @@ export interface HealthStatus {
   readonly diskPendingMs: number;
 }
 
+/** The stuck slots of the workers at a node: see `StuckSlots`. Releases up to 0.6.0 do not send them. */
+export interface StuckStatus {
+  readonly stuckSlots: number;
+  /** Id and stuck slots of sessions. The list can be incomplete. */
+  readonly stuckSessions: readonly (readonly [number, number])[];
+}
+
 /** Status that every node sends to every other node a few times per second. */
-export interface NodeStatus extends HealthStatus {
+export interface NodeStatus extends HealthStatus, StuckStatus {
   readonly role: Role;
   readonly term: number;
   readonly leader: string;
@@ -82,6 +89,8 @@ export function readStatus(body: unknown): NodeStatus | null {
     lags: s.lags === true,
     partners: Array.isArray(s.partners) ? s.partners : [],
     diskPendingMs: integerOf(s.diskPendingMs),
+    stuckSlots: integerOf(s.stuckSlots),
+    stuckSessions: Array.isArray(s.stuckSessions) ? s.stuckSessions.filter(isPair) : [],
     supports: Number.isSafeInteger(s.supports) ? (s.supports as number) : FIRST_LEVEL,
     raiseInMs: typeof s.raiseInMs === 'number' ? s.raiseInMs : null,
   };
@@ -106,6 +115,10 @@ export interface LogCheck {
 export function readLogCheck(answer: unknown): LogCheck {
   const { applied, conflict } = (answer ?? {}) as Record<string, unknown>;
   return { applied: integerOf(applied), conflict: integerOf(conflict) };
+}
+
+function isPair(value: unknown): value is [number, number] {
+  return Array.isArray(value) && value.length === 2 && value.every(Number.isSafeInteger);
 }
 
 function integerOf(value: unknown): number {

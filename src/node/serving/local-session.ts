@@ -30,7 +30,7 @@ import { AssignmentQueue } from './assignment-queue.js';
 import { JobPace } from './job-pace.js';
 import { placeOutcome, resultBlob, settleSupported, splitOutcomes, unsupported } from './outcome-parts.js';
 import { SentJobs } from './sent-jobs.js';
-import { type SessionStart, type SessionsParts, sessionContinues } from './session-parts.js';
+import { hasEnded, type SessionStart, type SessionsParts, sessionContinues } from './session-parts.js';
 import type { StartReports } from './start-reports.js';
 import { undeliveredReason } from './undelivered.js';
 
@@ -201,7 +201,10 @@ export class LocalSession implements WorkerSession {
           // Read after the batch, when the jobs have the states that result from the outcomes.
           for (let i = 0; i < results.length; i++) {
             const { token, error } = results[i]!;
-            this.#sent.settled(token, error === null ? placed[i]! : null, nowMs);
+            const accepted = error === null ? placed[i]! : null;
+            this.#sent.settled(token, accepted, nowMs);
+            if (accepted?.kind === 'fail')
+              results[i] = { ...results[i]!, jobEnded: hasEnded(core, accepted) };
           }
           resolve(results);
         },
@@ -305,6 +308,10 @@ export class LocalSession implements WorkerSession {
     const { core } = this.#parts;
     if (core.level < SINCE.attemptDetails || core.seqOfToken(token) === 0 || this.#isForbidden(token)) return;
     this.#propose(appendLog({ token, offset, text }), false);
+  }
+
+  stuck(slots: number): void {
+    if (this.#open) this.#parts.stuck.set(this.id, slots);
   }
 
   changeFunctions(functions: readonly FunctionSpec[]): Promise<void> {
@@ -457,6 +464,7 @@ export class LocalSession implements WorkerSession {
   }
 
   #end(): void {
+    this.stuck(0);
     this.#open = false;
     this.#queue.stop();
     this.#onEnd(this);

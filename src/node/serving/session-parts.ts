@@ -6,6 +6,7 @@ import type { BlobReferences } from '../blobs/references.js';
 import type { SessionPort } from '../contract/interface.js';
 import type { NodeObserver } from '../contract/options.js';
 import type { MemoryRoom } from '../known/memory-room.js';
+import type { StuckSlots } from '../known/stuck-slots.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import type { LiveData } from './live-data.js';
 import type { Undelivered } from './undelivered.js';
@@ -18,6 +19,7 @@ export interface SessionsParts {
   readonly undelivered: Undelivered;
   readonly observer: NodeObserver;
   readonly memory: MemoryRoom;
+  readonly stuck: Pick<StuckSlots, 'set'>;
   readonly blobs: BlobReferences;
   /** See `ElapsedClock`. */
   readonly stallMs: number;

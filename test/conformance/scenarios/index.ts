@@ -5,6 +5,7 @@ import { DELAYS } from './delays.js';
 import { FAULTS } from './faults.js';
 import { FITNESS } from './fitness.js';
 import { HANDLERS } from './handlers.js';
+import { HANGING } from './hanging.js';
 import { MOVES } from './moves.js';
 import { OUTCOMES } from './outcomes.js';
 import { PAYLOADS } from './payloads.js';
@@ -21,6 +22,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   ...OUTCOMES,
   ...CONNECTING,
   ...HANDLERS,
+  ...HANGING,
   ...STEPS,
   ...CLIENT,
   ...PAYLOADS,

@@ -96,6 +96,10 @@ export const GO_BUGS: Record<string, Edit[]> = {
   'unfit-node': [edit('monitor.go', 'max(m.late, unfitLate)', '-time.Hour')],
   'no-fit-node': [edit('monitor.go', 'm.late = false,', 'm.late = true,')],
   'expired-report': [edit('monitor.go', ' && time.Now().Before(m.expiresAt)', '')],
+  'hanging-job': [edit('stuck.go', 'w.lost[a.wire.JobId]--;', '')],
+  'stuck-slots': [
+    edit('sendqueue.go', 'o.granted, o.stuck = nil, nil, 0, 0, 0', 'o.granted = nil, nil, 0, 0'),
+  ],
   'one-address': [edit('search.go', 'return g.from', 'return nil')],
   'stalled-call': [edit('pool.go', 'c.monitor.add(r.stream, r)', '')],
   'paused-node': [

@@ -3,6 +3,8 @@ import { HAS_PYTHONS, KEEP_BYTECODE, PYTHONS } from '../../support/python.js';
 import type { Sdk } from '../sdk.js';
 import { PYTHON_BUGS } from './python-bugs.js';
 
+const KILLS = 'the worker kills a child whose handler does not end';
+
 /** `mode` is the way in which the adapter runs handlers. */
 function python(name: string, interpreter: string, mode: 'threads' | 'asyncio' | 'processes'): Sdk {
   return {
@@ -25,5 +27,9 @@ export const PYTHON: readonly Sdk[] = [
     bugsInCi: ['held-leases', 'job-id'],
   },
   { ...python('python-asyncio', PYTHONS.oldest, 'asyncio'), long: true },
-  { ...python('python-processes', PYTHONS.oldest, 'processes'), long: true },
+  {
+    ...python('python-processes', PYTHONS.oldest, 'processes'),
+    long: true,
+    skips: { 'hanging-job': KILLS, 'stuck-slots': KILLS },
+  },
 ];

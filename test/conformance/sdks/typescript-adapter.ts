@@ -117,6 +117,7 @@ function offer(name: string): void {
 }
 
 async function answer(request: Request): Promise<object> {
+  if (request.do === 'stuck') return { output: worker.stuck };
   client ??= new Client({ timeoutMs });
   const signal = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs);
   if (request.do === 'call') return { output: await client.run(greet, request.input, { signal }).result };

@@ -35,15 +35,17 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   spread: [inClient('connection/search', 'isListed ? 0', 'true ? 0')],
   'idle-worker': [inWorker('connection', "|| 'idle'", '|| true')],
   'cut-off-call': [inWorker('running', 'this.#waits().begin();')],
-  'lost-lease': [inWorker('worker', 'running.lose(why);', "running.abort('lease-lost', why);")],
+  'lost-lease': [inWorker('running-jobs', 'running.lose(why);', "running.abort('lease-lost', why);")],
   'lost-session': [inWorker('connection', 'this.#events.sessionLost(); continue;', 'continue;')],
   grace: [inWorker('connection', 'this.#startGrace(stream.receivedAt);')],
   'kept-session': [inWorker('running', "this.abort('lease-lost', CUT_OFF)", 'this.lose(CUT_OFF)')],
   'stalled-resume': [inWorker('connection', 'this.#stream?.isNodeFit', 'false')],
   'slow-line': [inClient('connection/keepalive', 'bytes === this.#checkedBytes && bytes > 0', 'bytes > 0')],
   'second-lease': [
-    inWorker('worker', "if (earlier?.live) this.#lose(earlier, 'the job was assigned again');"),
+    inWorker('running-jobs', "if (earlier?.live) this.lose(earlier, 'the job was assigned again');"),
   ],
+  'hanging-job': [inWorker('running-jobs', 'handlers >= HANDLERS_PER_JOB_MAX', 'false')],
+  'stuck-slots': [inWorker('worker', 'if (this.stuck > 0) this.#sendQueue.stuck(this.stuck);')],
   cancellation: [
     inWorker(
       'running',

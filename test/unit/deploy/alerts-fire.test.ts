@@ -333,6 +333,14 @@ const CASES: readonly Case[] = [
     ended: END + 1,
   },
   {
+    what: 'handlers keep slots after their attempts',
+    alert: 'GearmeshWorkerSlotsStuck',
+    clusters: clustersWith({ 'gearmesh_node_stuck_slots{}': onNode('n2', lasting(2, 0), 0) }),
+    at: BEGIN + 6 * MINUTE,
+    fired: [{ labels: { job: 'gearmesh' }, value: '2' }],
+    ended: END + 1,
+  },
+  {
     what: 'failed jobs are not dealt with',
     alert: 'GearmeshJobsFailed',
     clusters: clustersWith({ [`gearmesh_queue_unacknowledged_jobs${queue}`]: lasting(562, 0) }),

@@ -42,6 +42,7 @@ describe('the alert rules', () => {
         'gearmesh_memory_used_ratio',
         // Absent up to release 0.6.0.
         'gearmesh_jobs_evicted_total',
+        'gearmesh_node_stuck_slots',
         // Absent in release 0.2.0.
         'gearmesh_last_backup_timestamp_seconds',
         // Absent in a cluster of one node.

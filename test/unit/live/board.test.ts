@@ -132,6 +132,24 @@ describe('the board', () => {
     expect(status.seen[0]!.problems).toMatchObject([{ kind: 'slow' }]);
   });
 
+  it('shows a worker with stuck slots first, in the verdict, and at the jobs that wait for it', async () => {
+    const f = await started();
+    f.state.open(1, ['idle']);
+    const session = f.state.open(0);
+    const id = f.state.core.idOf(f.state.submit());
+    f.stuck.set(session, 2);
+    await f.pass(2);
+    const [workers, status] = [await f.watch({ view: 'workers' }), await f.watch({ view: 'status' })];
+    const job = await f.watch({ view: 'job', job: id });
+    await f.pass(2);
+    expect(workers.seen[0]!.rows).toMatchObject([{ id: session, stuckSlots: 2 }, { stuckSlots: 0 }]);
+    expect(status.seen[0]!.problems).toMatchObject([{ kind: 'stuck-slots' }]);
+    expect(JSON.stringify(job.seen[0])).toContain('have 2 stuck slots');
+    f.stuck.set(session, 0);
+    await f.pass(2);
+    expect(status.seen[0]!.problems).toEqual([]);
+  });
+
   it('remembers the outcome of a scheduled run after the state has forgotten the job', async () => {
     const f = await started();
     f.state.do((b) => b.level(4));

@@ -6,6 +6,7 @@ import { PROTOCOL } from '../../../src/live/protocol.js';
 import type { LiveSource } from '../../../src/live/source.js';
 import type { Query, Views } from '../../../src/live/view-types.js';
 import { type NodeApi, QueueBoard } from '../../../src/node/index.js';
+import { StuckSlots } from '../../../src/node/known/stuck-slots.js';
 import { testGate } from '../../support/access.js';
 import { logTo } from '../../support/log.js';
 import { ManualClock } from '../edges/grpc/manual-clock.js';
@@ -28,6 +29,7 @@ export class LiveFixture {
   /** Committed entries that the node has not applied. */
   lag = 0;
   readings = 0;
+  readonly stuck: StuckSlots;
 
   constructor(readonly state = new CoreFixture()) {
     const { clock } = this;
@@ -36,10 +38,18 @@ export class LiveFixture {
       leader: this.leader,
       hashDisagreement: null,
       members: [
-        { name: 'n1', condition: 'serving', reachable: true, appliedIndex: 1, commitIndex: 1 + this.lag },
+        {
+          name: 'n1',
+          condition: 'serving',
+          reachable: true,
+          appliedIndex: 1,
+          commitIndex: 1 + this.lag,
+          stuckSlots: this.stuck.status.stuckSlots,
+        },
       ],
     });
     this.node = { name: 'n1', phase: 'ready', wallMs: clock.wallMs, cluster } as unknown as NodeApi;
+    this.stuck = new StuckSlots(state.core, { all: () => new Map().entries(), current: () => null });
     this.gate = testGate(this.node);
     const logged: unknown[] = [];
     const source: LiveSource = {
@@ -53,6 +63,7 @@ export class LiveFixture {
       },
       limits: () => [],
       isDiskLow: () => false,
+      stuck: () => this.stuck,
       diskFreeBytes: async () => 1,
       certificateExpiresAt: () => 0,
       ask: async () => null,

@@ -78,6 +78,8 @@ export function status(fields: Partial<NodeStatus> = {}): NodeStatus {
     lags: false,
     partners: [],
     diskPendingMs: 0,
+    stuckSlots: 0,
+    stuckSessions: [],
     ...fields,
   };
 }

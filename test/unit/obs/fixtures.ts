@@ -71,7 +71,7 @@ export function stateOf(): StateReading {
     },
     evictions: noEvictions().map((one, at) => ({ ...one, jobs: 40 + at })),
     schedules: { lateMs: 1_500, zoneVersions: { cluster: ['2025b'], node: ['2025c'] } },
-    local: { sessions: 8, credits: 9 },
+    local: { sessions: 8, credits: 9, stuckSlots: 2 },
     raft: {
       role: 'leader',
       term: 3,

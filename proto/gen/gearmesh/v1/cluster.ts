@@ -174,6 +174,8 @@ export interface Node {
     | undefined;
   /** True if the disk of the node is nearly full, so that it accepts no new jobs itself. Never set by releases up to 0.6.0. */
   diskLow: boolean;
+  /** Sum of `WorkFrame.stuck_slots` over the workers that are connected to this node. Absent if it is 0 or unknown. */
+  stuckSlots?: number | undefined;
 }
 
 /** Request message for TransferLeadership. */
@@ -867,6 +869,7 @@ function createBaseNode(): Node {
     sickness: "",
     diskPending: undefined,
     diskLow: false,
+    stuckSlots: undefined,
   };
 }
 
@@ -934,6 +937,9 @@ export const Node: MessageFns<Node> = {
     }
     if (message.diskLow !== false) {
       writer.uint32(168).bool(message.diskLow);
+    }
+    if (message.stuckSlots !== undefined) {
+      writer.uint32(176).uint64(message.stuckSlots);
     }
     return writer;
   },
@@ -1119,6 +1125,14 @@ export const Node: MessageFns<Node> = {
             message.diskLow = reader.bool();
             continue;
           }
+          case 22: {
+            if (tag !== 176) {
+              break;
+            }
+
+            message.stuckSlots = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1161,6 +1175,7 @@ export const Node: MessageFns<Node> = {
       ? Duration.fromPartial(object.diskPending)
       : undefined;
     message.diskLow = object.diskLow ?? false;
+    message.stuckSlots = object.stuckSlots ?? undefined;
     return message;
   },
 };

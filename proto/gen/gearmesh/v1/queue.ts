@@ -122,7 +122,11 @@ export interface Queue {
   /** Number of SCHEDULED jobs that wait for their next attempt after a failed one. 0 if the node runs release 0.3.0 or older. */
   inBackoff: number;
   /** Limit that the function shares with others. Absent: none. */
-  sharedLimit: SharedLimit | undefined;
+  sharedLimit:
+    | SharedLimit
+    | undefined;
+  /** Sum of `WorkFrame.stuck_slots` over the workers that offer the function. Only GetQueue sets it. Absent if it is 0. */
+  stuckSlots?: number | undefined;
 }
 
 /** Defaults of a function. For an absent field, the setting of the cluster applies. */
@@ -630,6 +634,7 @@ function createBaseQueue(): Queue {
     demand: undefined,
     inBackoff: 0,
     sharedLimit: undefined,
+    stuckSlots: undefined,
   };
 }
 
@@ -718,6 +723,9 @@ export const Queue: MessageFns<Queue> = {
     }
     if (message.sharedLimit !== undefined) {
       SharedLimit.encode(message.sharedLimit, writer.uint32(226).fork()).join();
+    }
+    if (message.stuckSlots !== undefined) {
+      writer.uint32(232).uint64(message.stuckSlots);
     }
     return writer;
   },
@@ -959,6 +967,14 @@ export const Queue: MessageFns<Queue> = {
             message.sharedLimit = SharedLimit.decode(reader, reader.uint32());
             continue;
           }
+          case 29: {
+            if (tag !== 232) {
+              break;
+            }
+
+            message.stuckSlots = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1012,6 +1028,7 @@ export const Queue: MessageFns<Queue> = {
     message.sharedLimit = (object.sharedLimit !== undefined && object.sharedLimit !== null)
       ? SharedLimit.fromPartial(object.sharedLimit)
       : undefined;
+    message.stuckSlots = object.stuckSlots ?? undefined;
     return message;
   },
 };

@@ -120,6 +120,11 @@ export interface WorkFrame {
    * written to disk, so send at most one for each job and second, and the rest with the outcome. Ignored below feature level 5.
    */
   logs: AppendLogRequest[];
+  /**
+   * Number of handlers that still run 10 s or more after the end of their leases. Up to 1,000,000. The cluster only displays it.
+   * Absent: unchanged. Each stream starts again at 0. Ignored by releases up to 0.6.0.
+   */
+  stuckSlots?: number | undefined;
 }
 
 /** Description of a worker. */
@@ -508,7 +513,11 @@ export interface OutcomeResult {
   /** Log position at which the outcome was accepted. Opaque. Empty if `error` is set. */
   revision: string;
   /** Reason why the outcome was rejected, for example LEASE_LOST. */
-  error: Status | undefined;
+  error:
+    | Status
+    | undefined;
+  /** For an accepted FAIL: true if the job has ended, false if another attempt follows. Never set by releases up to 0.6.0. */
+  jobEnded?: boolean | undefined;
 }
 
 /** Lease that the worker has lost. */
@@ -977,6 +986,7 @@ function createBaseWorkFrame(): WorkFrame {
     functionsChanged: undefined,
     goodbye: undefined,
     logs: [],
+    stuckSlots: undefined,
   };
 }
 
@@ -1012,6 +1022,9 @@ export const WorkFrame: MessageFns<WorkFrame> = {
     }
     for (const v of message.logs) {
       AppendLogRequest.encode(v!, writer.uint32(74).fork()).join();
+    }
+    if (message.stuckSlots !== undefined) {
+      writer.uint32(80).uint32(message.stuckSlots);
     }
     return writer;
   },
@@ -1111,6 +1124,14 @@ export const WorkFrame: MessageFns<WorkFrame> = {
             message.logs.push(AppendLogRequest.decode(reader, reader.uint32()));
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.stuckSlots = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1143,6 +1164,7 @@ export const WorkFrame: MessageFns<WorkFrame> = {
       ? Goodbye.fromPartial(object.goodbye)
       : undefined;
     message.logs = object.logs?.map((e) => AppendLogRequest.fromPartial(e)) || [];
+    message.stuckSlots = object.stuckSlots ?? undefined;
     return message;
   },
 };
@@ -3333,7 +3355,7 @@ export const Input_MetadataEntry: MessageFns<Input_MetadataEntry> = {
 };
 
 function createBaseOutcomeResult(): OutcomeResult {
-  return { leaseToken: 0, revision: "", error: undefined };
+  return { leaseToken: 0, revision: "", error: undefined, jobEnded: undefined };
 }
 
 export const OutcomeResult: MessageFns<OutcomeResult> = {
@@ -3346,6 +3368,9 @@ export const OutcomeResult: MessageFns<OutcomeResult> = {
     }
     if (message.error !== undefined) {
       Status.encode(message.error, writer.uint32(26).fork()).join();
+    }
+    if (message.jobEnded !== undefined) {
+      writer.uint32(32).bool(message.jobEnded);
     }
     return writer;
   },
@@ -3387,6 +3412,14 @@ export const OutcomeResult: MessageFns<OutcomeResult> = {
             message.error = Status.decode(reader, reader.uint32());
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.jobEnded = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3409,6 +3442,7 @@ export const OutcomeResult: MessageFns<OutcomeResult> = {
     message.error = (object.error !== undefined && object.error !== null)
       ? Status.fromPartial(object.error)
       : undefined;
+    message.jobEnded = object.jobEnded ?? undefined;
     return message;
   },
 };

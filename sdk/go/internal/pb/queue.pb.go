@@ -105,6 +105,7 @@ type Queue struct {
 	Demand             *uint64                `protobuf:"varint,26,opt,name=demand,proto3,oneof" json:"demand,omitempty"`
 	InBackoff          uint64                 `protobuf:"varint,27,opt,name=in_backoff,json=inBackoff,proto3" json:"in_backoff,omitempty"`
 	SharedLimit        *SharedLimit           `protobuf:"bytes,28,opt,name=shared_limit,json=sharedLimit,proto3" json:"shared_limit,omitempty"`
+	StuckSlots         *uint64                `protobuf:"varint,29,opt,name=stuck_slots,json=stuckSlots,proto3,oneof" json:"stuck_slots,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -333,6 +334,13 @@ func (x *Queue) GetSharedLimit() *SharedLimit {
 		return x.SharedLimit
 	}
 	return nil
+}
+
+func (x *Queue) GetStuckSlots() uint64 {
+	if x != nil && x.StuckSlots != nil {
+		return *x.StuckSlots
+	}
+	return 0
 }
 
 type QueueDefaults struct {
@@ -1451,7 +1459,7 @@ var File_gearmesh_sdk_queue_proto protoreflect.FileDescriptor
 
 const file_gearmesh_sdk_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x18gearmesh/sdk/queue.proto\x12\fgearmesh.sdk\x1a\x19gearmesh/sdk/common.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf4\a\n" +
+	"\x18gearmesh/sdk/queue.proto\x12\fgearmesh.sdk\x1a\x19gearmesh/sdk/common.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xaa\b\n" +
 	"\x05Queue\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1a\n" +
 	"\bfunction\x18\x02 \x01(\tR\bfunction\x12!\n" +
@@ -1484,8 +1492,11 @@ const file_gearmesh_sdk_queue_proto_rawDesc = "" +
 	"\x06demand\x18\x1a \x01(\x04H\x00R\x06demand\x88\x01\x01\x12\x1d\n" +
 	"\n" +
 	"in_backoff\x18\x1b \x01(\x04R\tinBackoff\x12<\n" +
-	"\fshared_limit\x18\x1c \x01(\v2\x19.gearmesh.sdk.SharedLimitR\vsharedLimitB\t\n" +
-	"\a_demand\"\xdf\x03\n" +
+	"\fshared_limit\x18\x1c \x01(\v2\x19.gearmesh.sdk.SharedLimitR\vsharedLimit\x12$\n" +
+	"\vstuck_slots\x18\x1d \x01(\x04H\x01R\n" +
+	"stuckSlots\x88\x01\x01B\t\n" +
+	"\a_demandB\x0e\n" +
+	"\f_stuck_slots\"\xdf\x03\n" +
 	"\rQueueDefaults\x12&\n" +
 	"\fmax_attempts\x18\x01 \x01(\rH\x00R\vmaxAttempts\x88\x01\x01\x12B\n" +
 	"\x0finitial_backoff\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x0einitialBackoff\x12:\n" +

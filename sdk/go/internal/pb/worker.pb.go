@@ -150,6 +150,7 @@ type WorkFrame struct {
 	FunctionsChanged *FunctionsChanged      `protobuf:"bytes,7,opt,name=functions_changed,json=functionsChanged,proto3" json:"functions_changed,omitempty"`
 	Goodbye          *Goodbye               `protobuf:"bytes,8,opt,name=goodbye,proto3" json:"goodbye,omitempty"`
 	Logs             []*AppendLogRequest    `protobuf:"bytes,9,rep,name=logs,proto3" json:"logs,omitempty"`
+	StuckSlots       *uint32                `protobuf:"varint,10,opt,name=stuck_slots,json=stuckSlots,proto3,oneof" json:"stuck_slots,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -245,6 +246,13 @@ func (x *WorkFrame) GetLogs() []*AppendLogRequest {
 		return x.Logs
 	}
 	return nil
+}
+
+func (x *WorkFrame) GetStuckSlots() uint32 {
+	if x != nil && x.StuckSlots != nil {
+		return *x.StuckSlots
+	}
+	return 0
 }
 
 type WorkerHello struct {
@@ -1620,6 +1628,7 @@ type OutcomeResult struct {
 	LeaseToken    uint64                 `protobuf:"varint,1,opt,name=lease_token,json=leaseToken,proto3" json:"lease_token,omitempty"`
 	Revision      string                 `protobuf:"bytes,2,opt,name=revision,proto3" json:"revision,omitempty"`
 	Error         *Status                `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	JobEnded      *bool                  `protobuf:"varint,4,opt,name=job_ended,json=jobEnded,proto3,oneof" json:"job_ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1673,6 +1682,13 @@ func (x *OutcomeResult) GetError() *Status {
 		return x.Error
 	}
 	return nil
+}
+
+func (x *OutcomeResult) GetJobEnded() bool {
+	if x != nil && x.JobEnded != nil {
+		return *x.JobEnded
+	}
+	return false
 }
 
 type LeaseLost struct {
@@ -2491,7 +2507,7 @@ var File_gearmesh_sdk_worker_proto protoreflect.FileDescriptor
 
 const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"\n" +
-	"\x19gearmesh/sdk/worker.proto\x12\fgearmesh.sdk\x1a\x19gearmesh/sdk/common.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19gearmesh/sdk/status.proto\"\xb6\x03\n" +
+	"\x19gearmesh/sdk/worker.proto\x12\fgearmesh.sdk\x1a\x19gearmesh/sdk/common.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19gearmesh/sdk/status.proto\"\xec\x03\n" +
 	"\tWorkFrame\x12/\n" +
 	"\x05hello\x18\x01 \x01(\v2\x19.gearmesh.sdk.WorkerHelloR\x05hello\x12\x16\n" +
 	"\x06credit\x18\x02 \x01(\x04R\x06credit\x12\x12\n" +
@@ -2501,7 +2517,11 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"\boutcomes\x18\x06 \x03(\v2\x18.gearmesh.sdk.JobOutcomeR\boutcomes\x12K\n" +
 	"\x11functions_changed\x18\a \x01(\v2\x1e.gearmesh.sdk.FunctionsChangedR\x10functionsChanged\x12/\n" +
 	"\agoodbye\x18\b \x01(\v2\x15.gearmesh.sdk.GoodbyeR\agoodbye\x122\n" +
-	"\x04logs\x18\t \x03(\v2\x1e.gearmesh.sdk.AppendLogRequestR\x04logs\"\xe1\x02\n" +
+	"\x04logs\x18\t \x03(\v2\x1e.gearmesh.sdk.AppendLogRequestR\x04logs\x12$\n" +
+	"\vstuck_slots\x18\n" +
+	" \x01(\rH\x00R\n" +
+	"stuckSlots\x88\x01\x01B\x0e\n" +
+	"\f_stuck_slots\"\xe1\x02\n" +
 	"\vWorkerHello\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1f\n" +
 	"\vworker_name\x18\x02 \x01(\tR\n" +
@@ -2665,12 +2685,15 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"\x05error\x18\t \x01(\v2\x16.gearmesh.sdk.JobErrorR\x05error\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"x\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa8\x01\n" +
 	"\rOutcomeResult\x12\x1f\n" +
 	"\vlease_token\x18\x01 \x01(\x04R\n" +
 	"leaseToken\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\tR\brevision\x12*\n" +
-	"\x05error\x18\x03 \x01(\v2\x14.gearmesh.sdk.StatusR\x05error\"c\n" +
+	"\x05error\x18\x03 \x01(\v2\x14.gearmesh.sdk.StatusR\x05error\x12 \n" +
+	"\tjob_ended\x18\x04 \x01(\bH\x00R\bjobEnded\x88\x01\x01B\f\n" +
+	"\n" +
+	"_job_ended\"c\n" +
 	"\tLeaseLost\x12\x1f\n" +
 	"\vlease_token\x18\x01 \x01(\x04R\n" +
 	"leaseToken\x125\n" +
@@ -2932,11 +2955,13 @@ func file_gearmesh_sdk_worker_proto_init() {
 	}
 	file_gearmesh_sdk_common_proto_init()
 	file_gearmesh_sdk_status_proto_init()
+	file_gearmesh_sdk_worker_proto_msgTypes[0].OneofWrappers = []any{}
 	file_gearmesh_sdk_worker_proto_msgTypes[2].OneofWrappers = []any{}
 	file_gearmesh_sdk_worker_proto_msgTypes[6].OneofWrappers = []any{}
 	file_gearmesh_sdk_worker_proto_msgTypes[11].OneofWrappers = []any{}
 	file_gearmesh_sdk_worker_proto_msgTypes[12].OneofWrappers = []any{}
 	file_gearmesh_sdk_worker_proto_msgTypes[14].OneofWrappers = []any{}
+	file_gearmesh_sdk_worker_proto_msgTypes[17].OneofWrappers = []any{}
 	file_gearmesh_sdk_worker_proto_msgTypes[23].OneofWrappers = []any{}
 	file_gearmesh_sdk_worker_proto_msgTypes[24].OneofWrappers = []any{}
 	file_gearmesh_sdk_worker_proto_msgTypes[27].OneofWrappers = []any{}

@@ -85,6 +85,7 @@ function toNode(member: ClusterMember, cluster: ClusterView): Node {
     sickness: member.sickness,
     diskPending: toDuration(member.diskPendingMs),
     diskLow: member.diskLow,
+    stuckSlots: member.stuckSlots || undefined,
   };
 }
 

@@ -106,7 +106,8 @@ async function getQueue(deps: Deps, request: GetQueueRequest, call: Call): Promi
   const fn = checker.name('function', request.function);
   const read = readOptions(checker, request, call);
   checker.throwIfInvalid();
-  return toQueue(await deps.api.getQueue(namespace, fn, read));
+  const queue = await deps.api.getQueue(namespace, fn, read);
+  return { ...toQueue(queue), stuckSlots: queue.stuckSlots };
 }
 
 async function setPaused(

@@ -186,10 +186,10 @@ export class WorkPort implements SessionPort {
     const earlier = this.latestAnswer;
     this.latestAnswer = results.then(
       (all) => {
-        for (const { token, revision, error } of all) {
+        for (const { token, revision, error, jobEnded } of all) {
           this.#frames.outcomeResult(
             error === null
-              ? { leaseToken: token, revision: toRevision(revision), error: undefined }
+              ? { leaseToken: token, revision: toRevision(revision), error: undefined, jobEnded }
               : { leaseToken: token, revision: '', error: toItemStatus(this.#deps, error) },
           );
         }

@@ -23,6 +23,7 @@ import { WorkPort } from './work-port.js';
 
 /** Number of heartbeat intervals without a byte after which a worker counts as lost. */
 const HEARTBEATS_MISSED_MAX = 3;
+const STUCK_SLOTS_MAX = 1_000_000;
 
 /**
  * Serves one Work stream.
@@ -199,6 +200,12 @@ class WorkStream {
       const { token, offset, text } = checkLog(checker, log);
       checker.throwIfInvalid();
       session.log(token, offset, text);
+    }
+    if (frame.stuckSlots !== undefined) {
+      checker.within('');
+      checker.count('stuck_slots', frame.stuckSlots, 0, STUCK_SLOTS_MAX);
+      checker.throwIfInvalid();
+      session.stuck(frame.stuckSlots);
     }
     if (frame.functionsChanged !== undefined) {
       const field = 'functions_changed.functions';

@@ -200,6 +200,9 @@ export class FakeSession implements WorkerSession {
   ack(tokens: readonly number[]): void {
     this.#record('ack', [...tokens]);
   }
+  stuck(slots: number): void {
+    this.#record('stuck', slots);
+  }
   start(token: number): void {
     this.#record('start', token);
   }
@@ -253,6 +256,7 @@ const clusterView: ClusterView = {
       condition: 'serving',
       sickness: '',
       diskPendingMs: 0,
+      stuckSlots: 0,
       diskLow: false,
       supports: 2,
     },

@@ -333,6 +333,13 @@ describe('errors of a Work stream', () => {
     expect(callsOf(session, 'detach')).toHaveLength(1);
   });
 
+  test('end the stream after too many stuck slots', async () => {
+    const { stream, answers, session } = await attach();
+    for (const stuckSlots of [2, undefined, 0, 1_000_001]) send(stream, { stuckSlots });
+    expect(detailsOf(await answers.end).fields).toEqual(['stuck_slots']);
+    expect(callsOf(session, 'stuck').map(([, slots]) => slots)).toEqual([2, 0]);
+  });
+
   test('are returned only for the invalid outcomes of a frame', async () => {
     const { stream, answers, session } = await attach();
     const large = { ...outcome(3), result: Buffer.alloc(262_145) };

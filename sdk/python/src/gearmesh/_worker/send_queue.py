@@ -50,6 +50,7 @@ class Lease:
         "is_settled",
         "has_slot",
         "deadline",
+        "lost_at",
         "log",
         "chunks",
         "outcome",
@@ -68,6 +69,8 @@ class Lease:
         self.has_slot = True
         #: End of the run timeout, by `time.monotonic`.
         self.deadline: float | None = None
+        #: Time at which the running handler has lost its lease, by `time.monotonic`.
+        self.lost_at: float | None = None
         self.log: JobLog | None = None
         self.chunks = 0
         self.outcome: JobOutcome | None = None
@@ -92,6 +95,9 @@ class SendQueue:
         self.credit = 0
         self.sent_credit = 0
         self.functions: list[WorkerFunction] | None = None
+        #: Lease tokens of the stuck handlers, and their number in the latest report of this stream.
+        self.stuck: set[int] = set()
+        self.sent_stuck = 0
         self.says_goodbye = False
 
     def __bool__(self) -> bool:
@@ -103,6 +109,7 @@ class SendQueue:
             or self.data
             or self.logs
             or self.functions is not None
+            or len(self.stuck) != self.sent_stuck
             or self.says_goodbye
         )
 
@@ -128,6 +135,8 @@ class SendQueue:
             frame.functions_changed.SetInParent()
             frame.functions_changed.functions.extend(self.functions)
             self.functions = None
+        if len(self.stuck) != self.sent_stuck:
+            frame.stuck_slots = self.sent_stuck = len(self.stuck)
         left = _FRAME_BYTES
         while self.data and left > 0:
             token, number, chunk = self.data.popleft()

@@ -4,6 +4,7 @@ import logging
 import math
 import threading
 import time
+from collections import Counter
 from collections.abc import Iterable
 
 from gearmesh._errors import GearmeshError, Interrupted, InvalidPayload
@@ -34,6 +35,12 @@ _DATA_BYTES = 1 << 20
 _REPAIRS_MAX = 3
 _SNOOZE_UNSUPPORTED = "a snooze needs feature level 5, so this attempt counts: upgrade the cluster"
 _OVERLAP = "job %s of %s starts again while its earlier handler still runs: end a handler that is interrupted"
+#: Time after the end of its lease from which a running handler is stuck.
+_STUCK_SECONDS = 10.0
+_STUCK = "job %s of %s is stuck, and keeps a slot: end a handler that is interrupted"
+#: Limit on the handlers of one job. The second one lets a job succeed whose first handler hangs.
+_HANDLERS_PER_JOB_MAX = 2
+_REFUSAL = "the handlers of 2 earlier attempts still run on this worker, so it starts no further one"
 _LOST_MESSAGES: dict[int, str] = {
     worker_pb2.LEASE_LOST_REASON_TIMEOUT: "the run timeout has passed",
     worker_pb2.LEASE_LOST_REASON_CANCELLED: "the job was cancelled, and its grace period has passed",
@@ -61,6 +68,8 @@ class Session:
         self.unanswered: dict[int, Lease] = {}
         #: The newest lease in `running` of each job id.
         self._latest: dict[str, Lease] = {}
+        #: Number of the leases in `running` that have a `lost_at`, by job id.
+        self._lost: Counter[str] = Counter()
         self.welcome: Welcome | None = None
         self.is_stopping = False
         #: True from the end of the grace period until the next welcome.
@@ -93,7 +102,7 @@ class Session:
             if lease.log is not None:
                 lease.log.sent = 0
                 send_queue.logs[lease.token] = lease.log
-        send_queue.sent_credit = 0
+        send_queue.sent_credit = send_queue.sent_stuck = 0
         send_queue.credit = (
             0 if self.is_stopping else self._slots - sum(lease.has_slot for lease in self.running.values())
         )
@@ -162,6 +171,11 @@ class Session:
                 self._interrupt(lease, Interrupted("timeout", "the run timeout has passed"))
             if lease.log is not None and lease.is_live and lease.log.due_at <= now:
                 self._queue_log(lease)
+            is_stuck = lease.lost_at is not None and lease.lost_at + _STUCK_SECONDS <= now
+            if is_stuck and lease.token not in self.send_queue.stuck:
+                log.warning(_STUCK, lease.job.job_id, lease.job.function)
+                self.send_queue.stuck.add(lease.token)
+                self.sendable.notify()
 
     def doubt_all(self) -> None:
         """Asks the handlers to stop after the grace period. A cluster that was paused still has their leases."""
@@ -276,12 +290,16 @@ class Session:
         earlier, self._latest[job.job_id] = self._latest.get(job.job_id), lease
         if earlier is not None:
             self._lose(earlier, "the job was assigned again")
-            if earlier.is_started and earlier.transfer is None and job.function in self._functions:
-                log.warning(_OVERLAP, job.job_id, job.function)
         if job.function not in self._functions:
             self._end(lease, outcomes.released(job, has_started=False))
-        elif job.HasField("deadline"):
-            lease.deadline = time.monotonic() + to_seconds(job.deadline) - self._transport.now()
+        elif self._lost[job.job_id] >= _HANDLERS_PER_JOB_MAX:
+            log.warning("job %s of %s failed: %s", job.job_id, job.function, _REFUSAL)
+            self._end(lease, outcomes.failed(job, "HANDLER_STUCK", _REFUSAL, retryable=True))
+        else:
+            if self._lost[job.job_id]:
+                log.warning(_OVERLAP, job.job_id, job.function)
+            if job.HasField("deadline"):
+                lease.deadline = time.monotonic() + to_seconds(job.deadline) - self._transport.now()
 
     def _end(self, lease: Lease, outcome: JobOutcome | None) -> None:
         """Frees the slot. The outcome counts only while the lease is live."""
@@ -292,6 +310,11 @@ class Session:
         del self.running[lease.token]
         if self._latest.get(lease.job.job_id) is lease:
             del self._latest[lease.job.job_id]
+        if lease.lost_at is not None:
+            self._lost[lease.job.job_id] -= 1
+            if not self._lost[lease.job.job_id]:
+                del self._lost[lease.job.job_id]
+            self.send_queue.stuck.discard(lease.token)
         if self.is_stopping:
             self.changed.notify_all()
         elif lease.has_slot:
@@ -334,6 +357,9 @@ class Session:
             )
             lease.is_live = False
             self.send_queue.forget(lease.token)
+            if lease.is_started and lease.transfer is None:
+                lease.lost_at = time.monotonic()
+                self._lost[lease.job.job_id] += 1
             self._abandon(lease, Interrupted("lease-lost", why))
 
     def _abandon(self, lease: Lease, interruption: Interrupted) -> None:

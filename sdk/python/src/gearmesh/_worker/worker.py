@@ -133,6 +133,11 @@ class Worker:
                 with self._session.lock:
                     self._session.offer(self._functions)
 
+    @property
+    def stuck(self) -> int:
+        """Number of handlers that still run 10 s or more after their attempts. Each keeps a slot."""
+        return 0 if self._session is None else len(self._session.send_queue.stuck)
+
     def _warn_of_concurrency(self) -> None:
         for one in self._functions:
             if one.concurrency > self._slots and one.name not in self._checked:

@@ -44,7 +44,7 @@ LEASE_LOST_REASON_UNACKNOWLEDGED: LeaseLostReason
 LEASE_LOST_REASON_DELETED: LeaseLostReason
 
 class WorkFrame(_message.Message):
-    __slots__ = ("hello", "credit", "acks", "progress", "data", "outcomes", "functions_changed", "goodbye", "logs")
+    __slots__ = ("hello", "credit", "acks", "progress", "data", "outcomes", "functions_changed", "goodbye", "logs", "stuck_slots")
     HELLO_FIELD_NUMBER: _ClassVar[int]
     CREDIT_FIELD_NUMBER: _ClassVar[int]
     ACKS_FIELD_NUMBER: _ClassVar[int]
@@ -54,6 +54,7 @@ class WorkFrame(_message.Message):
     FUNCTIONS_CHANGED_FIELD_NUMBER: _ClassVar[int]
     GOODBYE_FIELD_NUMBER: _ClassVar[int]
     LOGS_FIELD_NUMBER: _ClassVar[int]
+    STUCK_SLOTS_FIELD_NUMBER: _ClassVar[int]
     hello: WorkerHello
     credit: int
     acks: _containers.RepeatedScalarFieldContainer[int]
@@ -63,7 +64,8 @@ class WorkFrame(_message.Message):
     functions_changed: FunctionsChanged
     goodbye: Goodbye
     logs: _containers.RepeatedCompositeFieldContainer[AppendLogRequest]
-    def __init__(self, hello: _Optional[_Union[WorkerHello, _Mapping]] = ..., credit: _Optional[int] = ..., acks: _Optional[_Iterable[int]] = ..., progress: _Optional[_Iterable[_Union[LeaseProgress, _Mapping]]] = ..., data: _Optional[_Iterable[_Union[LeaseData, _Mapping]]] = ..., outcomes: _Optional[_Iterable[_Union[JobOutcome, _Mapping]]] = ..., functions_changed: _Optional[_Union[FunctionsChanged, _Mapping]] = ..., goodbye: _Optional[_Union[Goodbye, _Mapping]] = ..., logs: _Optional[_Iterable[_Union[AppendLogRequest, _Mapping]]] = ...) -> None: ...
+    stuck_slots: int
+    def __init__(self, hello: _Optional[_Union[WorkerHello, _Mapping]] = ..., credit: _Optional[int] = ..., acks: _Optional[_Iterable[int]] = ..., progress: _Optional[_Iterable[_Union[LeaseProgress, _Mapping]]] = ..., data: _Optional[_Iterable[_Union[LeaseData, _Mapping]]] = ..., outcomes: _Optional[_Iterable[_Union[JobOutcome, _Mapping]]] = ..., functions_changed: _Optional[_Union[FunctionsChanged, _Mapping]] = ..., goodbye: _Optional[_Union[Goodbye, _Mapping]] = ..., logs: _Optional[_Iterable[_Union[AppendLogRequest, _Mapping]]] = ..., stuck_slots: _Optional[int] = ...) -> None: ...
 
 class WorkerHello(_message.Message):
     __slots__ = ("namespace", "worker_name", "functions", "sdk_name", "sdk_version", "resume", "heartbeat_interval", "ephemeral")
@@ -342,14 +344,16 @@ class Input(_message.Message):
     def __init__(self, job_id: _Optional[str] = ..., function: _Optional[str] = ..., state: _Optional[_Union[_common_pb2.JobState, str]] = ..., metadata: _Optional[_Mapping[str, str]] = ..., group_id: _Optional[str] = ..., result: _Optional[bytes] = ..., result_content_type: _Optional[str] = ..., result_blob: _Optional[_Union[_common_pb2.Blob, _Mapping]] = ..., error: _Optional[_Union[_common_pb2.JobError, _Mapping]] = ...) -> None: ...
 
 class OutcomeResult(_message.Message):
-    __slots__ = ("lease_token", "revision", "error")
+    __slots__ = ("lease_token", "revision", "error", "job_ended")
     LEASE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
+    JOB_ENDED_FIELD_NUMBER: _ClassVar[int]
     lease_token: int
     revision: str
     error: _status_pb2.Status
-    def __init__(self, lease_token: _Optional[int] = ..., revision: _Optional[str] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ...) -> None: ...
+    job_ended: bool
+    def __init__(self, lease_token: _Optional[int] = ..., revision: _Optional[str] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., job_ended: bool = ...) -> None: ...
 
 class LeaseLost(_message.Message):
     __slots__ = ("lease_token", "reason")
