@@ -198,8 +198,7 @@ function applyOutcome(state: State, seq: number): void {
     endCancelled(state, job);
   } else if (reported.kind === OUTCOME.release) {
     const keepsPlace =
-      isUndelivered(state, session, job) ||
-      (state.level >= SINCE.releaseInPlace && reported.reason === IN_PLACE_REASON);
+      isUndelivered(state, session, job) || (state.level >= SINCE.releaseInPlace && isInPlace);
     if (reserved) returnUnstarted(state, job, isAhead);
     else requeueReleased(state, job, keepsPlace, reported.reason === UNSTARTED_REASON);
   } else if (reported.kind === OUTCOME.suspend) {
