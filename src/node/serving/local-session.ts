@@ -38,6 +38,8 @@ import { undeliveredReason } from './undelivered.js';
 const ACK_AFTER_MS = 1_000;
 /** Minimum interval between two log entries for the progress of one job. Watchers get every report directly. */
 const PROGRESS_MS = 1_000;
+/** Time after a wait for room in which a worker may still be sending the outcomes that have piled up behind it. */
+const BACKLOG_MS = 5_000;
 
 /**
  * A session whose worker is connected to this node. Turns messages of the worker into commands, and applied changes into
@@ -73,6 +75,8 @@ export class LocalSession implements WorkerSession {
   readonly #sent: SentJobs;
   /** Number of outcomes that are proposed and not applied yet. */
   #settling = 0;
+  /** Rest of `BACKLOG_MS`. */
+  #backlogMs = 0;
 
   constructor(
     parts: SessionsParts,
@@ -437,7 +441,8 @@ export class LocalSession implements WorkerSession {
   checkAcknowledgements(passedMs: number): void {
     const { core } = this.#parts;
     const held = (): readonly number[] => core.heldTokens(this.id);
-    if (this.port.isHeld) this.#parts.undelivered.keep(held());
+    this.#backlogMs = this.port.isHeld ? BACKLOG_MS : Math.max(0, this.#backlogMs - passedMs);
+    if (this.#backlogMs > 0) this.#parts.undelivered.keep(held());
     const tokens = this.#ackWatch.check(passedMs, core.settings.ackTimeoutMs, this.port.activity ?? 0, held);
     if (tokens.length === 0) return;
     this.#release(this.#queue.takeWaiting());

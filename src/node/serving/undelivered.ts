@@ -11,8 +11,10 @@ const CHECK_MS = 50;
 /** Interval between two postponements of a lease, and the time that each adds. The difference covers a slow commit. */
 const RENEW_MS = 500;
 const LEAD_MS = 1_500;
-/** A time limit that is further away needs no postponement for an outcome. The margin covers clocks that differ. */
-const SOON_MS = 5_000;
+/** The time that a postponement adds for an outcome. It is longer, because the log is full of the results before that one. */
+const OUTCOME_LEAD_MS = 5_000;
+/** A time limit that is further away needs no such postponement. The margin covers clocks that differ. */
+const SOON_MS = 2 * OUTCOME_LEAD_MS;
 const TOKENS_MAX = 256;
 
 interface Wait {
@@ -67,7 +69,7 @@ export class Undelivered {
     const isDue = (token: number): boolean => (core.lease(token)?.dueUs || Infinity) < soonUs;
     const due = tokens.filter((token) => !this.#kept.has(token) && isDue(token));
     for (const token of due) this.#kept.add(token);
-    this.#propose(due, true, (token) => this.#clock.setTimer(RENEW_MS / 2, () => this.#kept.delete(token)));
+    this.#propose(due, true, (token) => this.#clock.setTimer(RENEW_MS, () => this.#kept.delete(token)));
   }
 
   #checkSoon(): void {
@@ -98,7 +100,11 @@ export class Undelivered {
   #propose(due: number[], isDelivered: boolean, done: (token: number) => void): void {
     while (due.length > 0) {
       const tokens = due.splice(0, TOKENS_MAX);
-      const command = postponeLeases({ leadMs: LEAD_MS, isDelivered, tokens });
+      const command = postponeLeases({
+        leadMs: isDelivered ? OUTCOME_LEAD_MS : LEAD_MS,
+        isDelivered,
+        tokens,
+      });
       const options = { repeatable: true, hasCaller: false, isAlwaysAccepted: true } as const;
       void proposeCommand(this.#proposals, command, options).then(() => {
         for (const token of tokens) done(token);

@@ -6,7 +6,8 @@ import { Transit } from '../../base/transit/transit.js';
 import type { MemoryGauge } from '../../node/index.js';
 import { MEMORY_MIN_BYTES } from './memory-plan.js';
 
-/** Minimum interval between two log events about disconnected clients, milliseconds. */
+/** At most this many disconnected clients are logged in each interval. The next event counts the others. */
+const LOGGED_MAX = 100;
 const LOG_INTERVAL_MS = 10_000;
 
 /** Returns the budget of a server. Without a memory limit, it is sized for the memory of the machine. */
@@ -25,10 +26,11 @@ export function startTransit(
   pendingBytesMax: number,
 ): Transit {
   const plan = planTransit(memoryLimitBytes || Math.max(MEMORY_MIN_BYTES, totalmem()), pendingBytesMax);
-  let logged = { atMs: -Infinity, cuts: 0 };
+  const logged = { fromMs: -Infinity, events: 0, cuts: 0 };
   const transit: Transit = new Transit(clock, plan, ({ client, user, direction, idleMs, heldBytes }) => {
     const atMs = clock.monotonicMs();
-    if (atMs - logged.atMs < LOG_INTERVAL_MS) return;
+    if (atMs - logged.fromMs >= LOG_INTERVAL_MS) [logged.fromMs, logged.events] = [atMs, 0];
+    if (logged.events++ >= LOGGED_MAX) return;
     const clients = transit.cuts - logged.cuts;
     log.warn('process.client_disconnected', {
       clients,
@@ -39,7 +41,7 @@ export function startTransit(
       bytes: heldBytes,
       limitBytes: plan.slow,
     });
-    logged = { atMs, cuts: transit.cuts };
+    logged.cuts = transit.cuts;
   });
   if (memory?.spareBytes) transit.spareBytes = memory.spareBytes;
   return transit;

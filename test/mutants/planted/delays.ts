@@ -27,6 +27,6 @@ export const DELAYED: readonly Mutant[] = [
       'for (const token of tokens) undelivered.add(token);',
       '',
     ],
-    ['a run timeout passes while a result waits', 'room - a result', 'if (this.port.isHeld)', 'if (false)'],
+    ['a run timeout passes while a result waits', 'room - a result', 'this.port.isHeld ?', 'false ?'],
   ]),
 ];

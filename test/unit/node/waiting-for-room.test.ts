@@ -65,18 +65,20 @@ it('rule: room - the run timeout begins with the delivery, and still ends the jo
   expect(job(0).error?.code).toBe('TIMEOUT');
 });
 
-it('rule: room - a result that waits counts, and the other jobs get no second run timeout', async () => {
+it('rule: room - a result that waits counts, and the other jobs of its worker time out afterwards', async () => {
   const { fixture, got, room, session, job } = await withWorker(3);
   room.isHeld = true;
   await fixture.until(() => got.length === 3);
   session.ack(got.map(({ token }) => token));
   await fixture.pass(20_000);
   room.isHeld = false;
+  // The results before this one take their time.
+  await fixture.pass(7_000);
   const result = { result: Buffer.alloc(0), resultBlob: null, resultContentType: '', dataCount: 0 };
   const outcome = { kind: 'complete', token: got[0]!.token, jobId: '', ...result } as const;
   await fixture.settled(session.settle([outcome], 0));
   expect([job(0).state, job(1).state]).toEqual(['succeeded', 'running']);
-  await fixture.pass(2_000);
+  await fixture.pass(4_000);
   expect(job(1).error?.code).toBe('TIMEOUT');
 });
 
