@@ -195,7 +195,7 @@ function addServices(host: ServiceHost, health: Health, diagnose: GrpcServerOpti
   addService(host, ClusterServiceService, clusterHandlers);
   addService(host, ScheduleServiceService, scheduleHandlers);
   addService(host, AccessServiceService, accessHandlers);
-  addService(host, BackupServiceService, backupHandlers);
+  addService(host, BackupServiceService, backupHandlers());
   addService(host, DiagnosisServiceService, { diagnose: async () => ({ reports: await diagnose() }) });
   if (host.deps.api.reportsFitness) addService(host, FitnessServiceService, fitnessHandlers());
   // The standard services also work during the shutdown.

@@ -354,7 +354,12 @@ export const ANSWER_CELLS: readonly Cell[] = [
     answersOf: ['ReadState', 'ReadLog'],
     async prepare(stage) {
       await stage.submit(16, DOCUMENT);
-      return all(rpc(Backups.readState, {}), 16 * SIZE, { mayFail: true });
+      // The readers take turns, and each turn has a snapshot of its own.
+      const others = rpc(Queues.listQueues, ListQueuesRequest.create());
+      return {
+        requests: (client) => [client < 500 ? rpc(Backups.readState, {}) : others],
+        mayFail: true,
+      };
     },
   },
 ];

@@ -3,6 +3,7 @@ import type {
   ReadLogResponse,
   ReadStateResponse,
 } from '../../../../proto/gen/gearmesh/v1/backup.js';
+import { Budget } from '../../../base/budget.js';
 import { withRoom } from '../../../base/transit/chunks.js';
 import type { LogPart, StatePart } from '../../../node/contract/backup.js';
 import type { NodeApi } from '../../../node/contract/interface.js';
@@ -17,9 +18,45 @@ import type { Handlers } from '../transport/add-service.js';
 import { type ResponseStream, shuttingDownError } from '../transport/call.js';
 import { waitForReader } from './payloads.js';
 
-export const backupHandlers: Handlers<typeof BackupServiceService> = {
-  readState: (deps, _request, out) =>
-    send(deps, out, deps.api.backup.readState({ signal: out.signal }), (part) => toState(deps.api, part)),
+/** Each reader of the state keeps megabytes of a snapshot between its messages, so further ones wait. */
+const STATE_READERS_MAX = 8;
+
+/** Returns the handlers for one server. */
+export function backupHandlers(): Handlers<typeof BackupServiceService> {
+  const readers = new Budget(STATE_READERS_MAX);
+  return {
+    ...OTHER_HANDLERS,
+    readState: (deps, _request, out) =>
+      send(deps, out, readInTurn(deps, out, readers), (part) => toState(deps.api, part)),
+  };
+}
+
+async function* readInTurn(
+  deps: Deps,
+  out: ResponseStream<ReadStateResponse>,
+  readers: Budget,
+): AsyncIterable<StatePart> {
+  const hasTurn = await new Promise<boolean>((resolve) => {
+    const leave = readers.wait('', () => {
+      readers.add('', 1);
+      resolve(true);
+    });
+    readers.grant();
+    out.onEnd(() => {
+      leave();
+      resolve(false);
+    });
+  });
+  if (!hasTurn) return;
+  try {
+    yield* deps.api.backup.readState({ signal: out.signal });
+  } finally {
+    readers.add('', -1);
+    readers.grant();
+  }
+}
+
+const OTHER_HANDLERS: Omit<Handlers<typeof BackupServiceService>, 'readState'> = {
   readLog(deps, { clusterId, fromIndex, storedIndex }, out) {
     const { api } = deps;
     const checker = new Checker();
