@@ -54,6 +54,7 @@ const INSTALL = ['test/integration/install/*.test.ts'];
 const LONG = [
   'test/compat/{gearman-large,go-outbox}.test.ts',
   'test/compat/differential/{python-own-tests,released-tests}.test.ts',
+  'test/compat/guides/*.test.ts',
   'test/compat/php/faults.test.ts',
   'test/fault/{backup-follow,catch-up,checkpoints,damage,deep-queue,groups,membership,outbox,steps}.test.ts',
   'test/integration/{backup-histories,grafana}.test.ts',

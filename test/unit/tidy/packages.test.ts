@@ -60,6 +60,12 @@ describe('the lockfile', () => {
     expect(unpinned(packages)).toEqual([]);
   });
 
+  test('for the libraries of the guides pins every package too', () => {
+    const { packages } = JSON.parse(text('test/compat/guides/package-lock.json')) as typeof lock;
+    expect(Object.keys(packages)).toContain('node_modules/bullmq');
+    expect(unpinned(packages)).toEqual([]);
+  });
+
   test.each<[string, Locked]>([
     ['a package without a hash', {}],
     ['a package with a weak hash', { integrity: 'sha1-abc' }],
