@@ -129,8 +129,8 @@ describe.each(GUIDES)('docs/using/%s.md', (guide) => {
 });
 
 it('no other page has an example in TypeScript', () => {
-  // test/integration/install follows the tutorial. The reference of the SDK has only declarations.
-  const checked = new RegExp(`^using/(${GUIDES.join('|')}|outbox|tutorial)\\.md$|^reference/sdk-`);
+  // test/integration/install follows the tutorial, and test/compat/guides the recipe for NestJS. The reference of the SDK has only declarations.
+  const checked = new RegExp(`^using/(${GUIDES.join('|')}|outbox|tutorial|nestjs)\\.md$|^reference/sdk-`);
   const others = readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' }).filter(
     (path) => path.endsWith('.md') && !checked.test(path),
   );
