@@ -102,6 +102,8 @@ const QUERIES: Readonly<Record<ViewName, Shape>> = {
     key: TEXT,
     group: TEXT,
     countsAsFailed: BOOLEAN,
+    inBackoff: BOOLEAN,
+    previews: BOOLEAN,
     meta: ENTRY,
     since: COUNT,
     until: COUNT,

@@ -52,6 +52,10 @@ export interface JobsQuery extends ListQuery {
   readonly group?: string;
   /** Only jobs that have failed, expired or were cancelled, without the skipped ones. */
   readonly countsAsFailed?: boolean;
+  /** Only jobs that wait for their next attempt after a failed one. It replaces `state`. */
+  readonly inBackoff?: boolean;
+  /** True: the rows have `preview`, if the caller may read payloads. */
+  readonly previews?: boolean;
   /** An entry of the metadata, as `name=value`. */
   readonly meta?: string;
   /** Range for the end of the job, or for its submission if it has not ended. `until` is not part of it. */
@@ -298,6 +302,8 @@ export interface JobRow extends FunctionName {
   readonly dueAt: number;
   readonly error: ErrorText | null;
   readonly actions: readonly JobAction[];
+  /** Size and start of the payload. `text` is empty for a payload file, and for bytes that are not text. */
+  readonly preview?: { readonly bytes: number; readonly text: string } | undefined;
 }
 
 /** Jobs, the newest first. */

@@ -204,6 +204,36 @@ describe('the WebSocket of the dashboard', () => {
     );
   });
 
+  it('lists the start of each text payload on request, and only the size of others', async () => {
+    const payloads = [
+      '{\n  "to": "ada"\n}',
+      `a${'ä'.repeat(200)}`,
+      Buffer.of(255),
+      Buffer.of(0),
+      'a'.repeat(600_000),
+      '',
+    ];
+    for (const payload of payloads) await client.submit('preview', payload);
+    const previews = async (previews: boolean) =>
+      (
+        await page.view(
+          { view: 'jobs', function: 'preview', previews },
+          ({ total }) => total === payloads.length,
+        )
+      ).rows
+        .map(({ preview }) => preview)
+        .reverse();
+    expect(await previews(false)).toEqual(payloads.map(() => undefined));
+    expect(await previews(true)).toEqual([
+      { bytes: 17, text: '{ "to": "ada" }' },
+      { bytes: 401, text: `a${'ä'.repeat(79)}…` },
+      { bytes: 1, text: '' },
+      { bytes: 1, text: '' },
+      { bytes: 600_000, text: '' },
+      { bytes: 0, text: '' },
+    ]);
+  });
+
   it('changes jobs and functions, and reports refusals', async () => {
     const { jobId: job } = await client.submit('report', '');
     expect(await outcome({ do: 'delete', namespace, job })).toBe(
@@ -295,6 +325,8 @@ describe('the WebSocket of the dashboard', () => {
     expect(await outcome({ do: 'checkpoint', namespace, job: failedJob, offset: 0 }, limited)).toContain(
       'shows no payloads',
     );
+    const listed = await limited.view({ view: 'jobs', previews: true }, ({ rows }) => rows.length > 0);
+    expect(listed.rows.filter(({ preview }) => preview)).toEqual([]);
     await limited.view({ view: 'jobs', find: 'letter' }, ({ total }) => total === 0);
     expect(await (await open(secure.adminToken, 'n2')).closed).toBe(CLOSE.tryAnother);
     await expect(open(secure.adminToken, 'n3')).rejects.toThrow('404');

@@ -67,7 +67,7 @@ export function ActionDialog(): VNode | null {
   return (
     <Dialog title="Actions as commands" onClose={close} withCloseButton>
       {dialog.commands.map(({ title, command }) => (
-        <CommandLine key={title} label={title} of={command} />
+        command && <CommandLine key={title} label={title} of={command} />
       ))}
     </Dialog>
   );
@@ -109,7 +109,7 @@ function Confirmation({ action }: { action: Action }): VNode {
           </button>
         </div>
       </form>
-      <CommandLine label="The same as a command" of={action.command} />
+      {action.command && <CommandLine label="The same as a command" of={action.command} />}
     </Dialog>
   );
 }

@@ -36,7 +36,10 @@ interface Wording {
 
 export interface Action extends Wording {
   readonly ask: Ask;
-  readonly command: Command;
+  /** For an action on selected rows: the request for each job. `ask` is one of them. */
+  readonly each?: readonly Ask[];
+  /** Absent if no single command does the same. */
+  readonly command?: Command;
   /** URL of the page that shows whether the action was applied. */
   readonly check: string;
   /** For an action on many jobs: their number, and what has happened to them afterwards. */
@@ -76,6 +79,43 @@ export function jobActions(job: JobRow): Action[] {
     },
     check: jobHref(id, namespace),
   }));
+}
+
+const ON_SELECTION: Readonly<Record<JobAction, readonly [verb: string, done: string, effect: string]>> = {
+  retry: ['Retry', 'queued again', 'The jobs will be queued again, and begin with attempt 1.'],
+  'run-now': ['Run', 'queued', 'The jobs will be queued now, before their time.'],
+  acknowledge: ['Acknowledge', 'acknowledged', 'The jobs stay stored, but no longer count as a problem.'],
+  cancel: [
+    'Cancel',
+    'cancelled or asked to stop',
+    'Waiting jobs will not start, and the workers of running jobs will be asked to stop.',
+  ],
+  delete: ['Delete', 'deleted', 'The jobs will be deleted with their payloads. This cannot be undone.'],
+};
+
+/** Each action covers those of the selected jobs that offer it. */
+export function selectionActions(selected: readonly JobRow[]): Action[] {
+  return (Object.keys(ON_SELECTION) as JobAction[]).flatMap((action) => {
+    const each = selected
+      .filter(({ actions }) => actions.includes(action))
+      .map(({ id, namespace }): Ask => ({ do: action, namespace, job: id }));
+    if (each.length === 0) return [];
+    const [verb, done, effect] = ON_SELECTION[action];
+    const others = selected.length - each.length;
+    const now = action === 'run-now' ? ' now' : '';
+    return {
+      label: `${verb} ${whole(each.length)}${now}`,
+      title: `${verb} ${counted(each.length, 'selected job')}${now}`,
+      consequence:
+        others > 0 ? `${effect} This does not apply to ${counted(others, 'other selected job')}.` : effect,
+      destroys: action === 'cancel' || action === 'delete',
+      // Jobs are listed newest first, and should be queued oldest first. A cancellation must not free a key for a newer job.
+      each: action === 'cancel' ? each : [...each].reverse(),
+      ask: each[0]!,
+      check: href('jobs'),
+      bulk: { jobs: each.length, done },
+    };
+  });
 }
 
 /** The actions select the unacknowledged jobs, because somebody has dealt with the others. Without any, they select all. */
@@ -171,7 +211,7 @@ export function groupActions({ id, namespace, counts, asOf, actions }: GroupDeta
     consequence:
       'The current steps will be cancelled, which counts as their failure. Steps that wait for a failure or for any end still run, and so do the steps after those.',
     ask: { do: 'wind-down-group', namespace, group: id },
-    command: { ...cancel.command, flags: { 'clean-up': true, ...cancel.command.flags } },
+    command: { name: 'groups cancel', args: [id], flags: { 'clean-up': true, yes: true, namespace } },
   };
   return actions.map(
     (action) => ({ 'retry-members': retry, 'cancel-group': cancel, 'wind-down-group': windDown })[action],
@@ -186,7 +226,7 @@ export function backoffActions(backoffs: readonly Backoff[]): Action[] {
       'The jobs that wait after a failed attempt will be queued. Each uses its next attempt, so correct the cause first. Delayed jobs keep their time.',
     ask: { do: 'end-backoff', ...scope, ...asOf, after: 0, changed: 0, skipped: 0 },
     command: { name: 'jobs retry', flags: { state: 'scheduled', ...scope } },
-    check: href('jobs', { ...scope, state: 'scheduled' }),
+    check: href('jobs', { ...scope, state: 'retrying' }),
     bulk: { jobs, done: 'queued' },
   }));
 }

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { capitalized, counted, jobsAre, whole } from '../../base/text/phrases.js';
-import type { BulkAsk, BulkProgress, Done, Failure } from '../../live/protocol.js';
+import { type Ask, type BulkAsk, type BulkProgress, type Done, type Failure, LIMITS } from '../../live/protocol.js';
 import { connection } from '../connection.js';
 import { jobHref } from '../links.js';
 import { CommandLine } from '../parts/copy.js';
@@ -15,7 +15,7 @@ interface Outcome {
   readonly done?: Done;
   readonly error?: Failure;
   /** Of an action on many jobs: what the node has confirmed, and whether the user has asked to stop. */
-  readonly progress?: BulkProgress;
+  readonly progress?: Pick<BulkProgress, 'changed'>;
   readonly isStopped?: boolean;
 }
 
@@ -25,7 +25,7 @@ function keep(test: (outcome: Outcome) => boolean): void {
   outcomes.set(outcomes.value.filter(test));
 }
 
-const keyOf = (action: Action): string => JSON.stringify(action.ask);
+const keyOf = (action: Action): string => JSON.stringify(action.each ?? action.ask);
 const isPending = (outcome: Outcome): boolean => !outcome.done && !outcome.error;
 /** Such an outcome stays until the user dismisses it. The others also end with the next action or page. */
 const isUncertain = (outcome: Outcome): boolean => isPending(outcome) || outcome.error?.outcome === 'UNKNOWN';
@@ -38,7 +38,8 @@ export async function perform(action: Action): Promise<void> {
   const isSame = (outcome: Outcome): boolean => keyOf(outcome.action) === keyOf(action);
   if (outcomes.value.some((one) => isSame(one) && isPending(one))) return;
   outcomes.set([...outcomes.value.filter((one) => isUncertain(one) && !isSame(one)), { action }]);
-  if ('after' in action.ask) await performSteps(action, action.ask);
+  if (action.each) await performEach(action, action.each);
+  else if ('after' in action.ask) await performSteps(action, action.ask);
   else update(action, await connection.ask(action.ask));
 }
 
@@ -59,7 +60,6 @@ const WHY_LEFT: Readonly<Record<BulkAsk['do'], string>> = {
 };
 
 async function performSteps(action: Action, ask: BulkAsk): Promise<void> {
-  const { jobs, done } = action.bulk!;
   let progress: BulkProgress = ask;
   let isDone = false;
   while (!isDone) {
@@ -71,15 +71,39 @@ async function performSteps(action: Action, ask: BulkAsk): Promise<void> {
     progress = answer.done.bulk!;
     isDone = answer.done.bulk!.isDone;
   }
-  const left = jobs - progress.changed;
-  const why = WHY_LEFT[ask.do];
+  finish(action, progress.changed, isDone, WHY_LEFT[ask.do]);
+}
+
+/** Pause between two requests, ms. It keeps the page below the node's limit of messages. */
+const PAUSE_MS = 3_000 / LIMITS.messagesPerSecond;
+
+/** Leaves out each job whose state no longer allows the action. Any other error ends the action. */
+async function performEach(action: Action, asks: readonly Ask[]): Promise<void> {
+  let changed = 0;
+  let why = '';
+  for (const ask of asks) {
+    const outcome = update(action, { progress: { changed } });
+    if (outcome === undefined || outcome.isStopped) return finish(action, changed, false, why);
+    const answer = await connection.ask(ask);
+    if (!('error' in answer)) changed++;
+    else if (['WRONG_STATE', 'NOT_FOUND'].includes(answer.error.reason))
+      why ||= `for example, ${answer.error.message}`;
+    else return void update(action, answer);
+    await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
+  }
+  finish(action, changed, true, why);
+}
+
+function finish(action: Action, changed: number, isDone: boolean, why: string): void {
+  const { jobs, done } = action.bulk!;
+  const left = jobs - changed;
   const rest =
     left <= 0
       ? ''
       : isDone
         ? ` ${whole(left)} left out: ${why}.`
         : ` Stopped before the other ${whole(left)}.`;
-  update(action, { progress, done: { text: `${jobsAre(progress.changed)} ${done}.${rest}` } });
+  update(action, { progress: { changed }, done: { text: `${jobsAre(changed)} ${done}.${rest}` } });
 }
 
 export function Outcomes(): VNode {
@@ -157,7 +181,7 @@ function Report({ outcome }: { outcome: Outcome }): VNode {
         </a>
       )}
       {done?.job && <a href={jobHref(done.job)}>View the job</a>}
-      {action.consequence === undefined && !isUncertain(outcome) && (
+      {action.command && action.consequence === undefined && !isUncertain(outcome) && (
         <CommandLine label="The same as a command" of={action.command} />
       )}
     </div>

@@ -1,11 +1,11 @@
 import type { VNode } from 'preact';
-import { useLayoutEffect, useRef } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { capitalized, counted, labelOf } from '../../base/text/phrases.js';
 import type { JobList, JobRow, JobStateName } from '../../live/view-types.js';
 import { ActionButtons } from '../actions/buttons.js';
-import { jobActions } from '../actions/catalog.js';
+import { jobActions, selectionActions } from '../actions/catalog.js';
 import { connection } from '../connection.js';
-import { duration, localInput, NONE, number, shortId } from '../format.js';
+import { bytes, duration, localInput, NONE, number, shortId } from '../format.js';
 import { jobHref } from '../links.js';
 import { FirstSteps } from '../parts/first-steps.js';
 import { JOB_STATES, JobState } from '../parts/job-state.js';
@@ -36,15 +36,6 @@ const timeParam = (ms: number): string => (ms > 0 ? new Date(ms).toISOString() :
 const timeOf = (param = ''): number | undefined => Math.max(0, Date.parse(param)) || undefined;
 
 const COLUMNS: readonly Column<JobRow>[] = [
-  {
-    title: 'Job',
-    width: 7,
-    cell: (job) => (
-      <a href={jobHref(job.id, job.namespace)} title={job.id}>
-        <code>{shortId(job.id)}</code>
-      </a>
-    ),
-  },
   {
     title: 'Function and key',
     width: 10,
@@ -101,6 +92,25 @@ const COLUMNS: readonly Column<JobRow>[] = [
   },
 ];
 
+const PAYLOAD: Column<JobRow> = {
+  title: 'Payload',
+  kind: 'wide',
+  cell: ({ preview }) =>
+    preview &&
+    (preview.text === '' ? (
+      <span class="muted">{bytes(preview.bytes)}</span>
+    ) : (
+      <code class="two-lines preview" title={preview.text}>
+        {preview.text}
+      </code>
+    )),
+};
+
+/** The payload takes the room of the worker and the run time. */
+const PREVIEW_COLUMNS = COLUMNS.flatMap((column) =>
+  column.title === 'Worker' ? PAYLOAD : column.title === 'Run time' ? [] : column,
+);
+
 export function attemptsOf({ attempt, maxAttempts }: JobRow): string {
   return maxAttempts === 0 ? number(attempt) : `${number(attempt)} of ${number(maxAttempts)}`;
 }
@@ -125,6 +135,8 @@ export function JobsPage({ params }: { params: Params }): VNode {
     signature: params.signature,
     unacknowledged: params.state === 'unacknowledged',
     countsAsFailed: params.state === 'unsuccessful',
+    inBackoff: params.state === 'retrying',
+    previews: params.payloads === 'shown',
     key: params.key,
     group: params.group,
     meta: params.meta,
@@ -133,6 +145,7 @@ export function JobsPage({ params }: { params: Params }): VNode {
     until,
   });
   const { data } = view;
+  const { payloads } = useWelcome();
   const isSearching = data?.search?.done === false && data.rows.length === 0;
   const setPeriod = (name: string): void => {
     const [start, end] = PERIODS[name]!(connection.now);
@@ -142,17 +155,22 @@ export function JobsPage({ params }: { params: Params }): VNode {
     <>
       <Heading title="Jobs" lead={data && summaryOf(data)}>
         <LinkFilters names={['namespace', 'code', 'signature']} />
+        {payloads && (
+          <button type="button" onClick={() => setParams({ payloads: params.payloads === 'shown' ? '' : 'shown' })}>
+            {params.payloads === 'shown' ? 'Hide payloads' : 'Show payloads'}
+          </button>
+        )}
       </Heading>
       <div class="filters">
         <TextFilter
           name="find"
           label="Search"
-          hint={`ID, key, worker, ${useWelcome().payloads ? 'payload' : 'metadata'}`}
+          hint={`ID, key, worker, ${payloads ? 'payload' : 'metadata'}`}
         />
         <label>
           <small>State</small>
           <select
-            value={state || params.state === 'unsuccessful' ? params.state : ''}
+            value={state || params.state === 'unsuccessful' || params.state === 'retrying' ? params.state : ''}
             onChange={(event) => setFilter('state', event.currentTarget.value)}
           >
             <option value="">Any state</option>
@@ -161,6 +179,7 @@ export function JobsPage({ params }: { params: Params }): VNode {
                 {capitalized(one)}
               </option>
             ))}
+            <option value="retrying">Retrying, in backoff</option>
             <option value="unacknowledged">Failed, unacknowledged</option>
             <option value="unsuccessful">Failed, expired or cancelled</option>
           </select>
@@ -230,15 +249,57 @@ function summaryOf({ total, search }: JobList): string {
   return `${total === null ? 'Matching jobs' : counted(total, 'job')}${(total ?? 2) > 1 ? ', newest first' : ''}${skipped}`;
 }
 
-export function JobTable(props: { rows: readonly JobRow[]; query?: string }): VNode {
+export function JobTable({ rows, query }: { rows: readonly JobRow[]; query?: string }): VNode {
+  const [chosen, setChosen] = useState({ query, ids: [] as readonly string[] });
+  const selectable = rows.filter(({ actions }) => actions.length > 0);
+  // A job that has left the list is not selected, so that no action affects a job that the user cannot see.
+  const selected = selectable.filter(({ id }) => chosen.query === query && chosen.ids.includes(id));
+  const ids = selected.map(({ id }) => id);
+  const choose = (next: readonly string[]): void => setChosen({ query, ids: next });
+  const first: Column<JobRow> = {
+    title: 'Job',
+    width: selectable.length > 0 ? 9 : 7,
+    cell: ({ id, namespace }) => (
+      <span class="choice">
+        {selectable.length > 0 && (
+          <input
+            type="checkbox"
+            aria-label={`Select job ${shortId(id)}`}
+            disabled={!selectable.some((job) => job.id === id)}
+            checked={ids.includes(id)}
+            onChange={() => choose(ids.includes(id) ? ids.filter((other) => other !== id) : [...ids, id])}
+          />
+        )}
+        <a href={jobHref(id, namespace)} title={id}>
+          <code>{shortId(id)}</code>
+        </a>
+      </span>
+    ),
+  };
   return (
-    <Table
-      label="Jobs"
-      noun="job"
-      phone="blocks unlabelled"
-      columns={COLUMNS}
-      keyOf={(job) => job.id}
-      {...props}
-    />
+    <>
+      {selectable.length > 0 && (
+        <div class="selection row spread">
+          <label class="choice">
+            <input
+              type="checkbox"
+              checked={selected.length === selectable.length}
+              onChange={(event) => choose(event.currentTarget.checked ? selectable.map(({ id }) => id) : [])}
+            />
+            <small>Select all shown{ids.length > 0 && ` (${number(ids.length)} selected)`}</small>
+          </label>
+          <ActionButtons actions={selectionActions(selected)} />
+        </div>
+      )}
+      <Table
+        label="Jobs"
+        noun="job"
+        phone="blocks unlabelled"
+        columns={[first, ...(rows.some(({ preview }) => preview) ? PREVIEW_COLUMNS : COLUMNS)]}
+        keyOf={(job) => job.id}
+        rows={rows}
+        query={query}
+      />
+    </>
   );
 }

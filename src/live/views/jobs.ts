@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer';
 import type { Exhaustive } from '../../base/fields.js';
 import { characterStart, cutBytes } from '../../base/text/cut-text.js';
 import { cut } from '../../base/text/phrases.js';
@@ -33,6 +34,7 @@ import { accepts, DEFAULT_ROWS, fitting, ROW_BYTES_MAX } from './lists.js';
 /** Length of an error message in a list, and of all messages of one job together. */
 const LISTED_MESSAGE_LENGTH = 200;
 const MESSAGES_LENGTH = 24_000;
+const PREVIEW_BYTES = 160;
 /** Size of the end of a log that the page gets without asking. */
 const LOG_BYTES = 12_288;
 /** While a job does not fit into a message, its texts are halved, down to this share of their usual lengths. */
@@ -47,7 +49,7 @@ export function* jobs(context: ViewContext, query: JobsQuery): Steps<JobList, Jo
   const scan = core.inspector.scan({
     among: (ns, name) => accepts(namespace, ns) && accepts(fn, name) && isVisible(ns, name),
     only: namespace && fn ? { namespace, function: fn } : null,
-    state: query.state ?? null,
+    state: query.inBackoff ? 'scheduled' : (query.state ?? null),
     find: query.find?.trim() ?? '',
     error: query.error?.trim() ?? '',
     inPayloads: payloads,
@@ -55,6 +57,7 @@ export function* jobs(context: ViewContext, query: JobsQuery): Steps<JobList, Jo
       key,
       groupId: query.group,
       countsAsFailed: query.countsAsFailed ?? false,
+      onlyBackoff: query.inBackoff ?? false,
       errorCode: code,
       errorSignature: signature,
       unacknowledged,
@@ -80,11 +83,21 @@ export function* jobs(context: ViewContext, query: JobsQuery): Steps<JobList, Jo
   for (const job of scan.jobs()) {
     if (job !== undefined && ++matches > from) {
       if (found.length === most) break;
-      found.push(jobRow(context, job));
+      const hasPreview = query.previews && payloads && audience.may('readPayload', job);
+      found.push({ ...jobRow(context, job), preview: hasPreview ? previewOf(job) : undefined });
     }
     yield list;
   }
   return list(true);
+}
+
+/** Uses only the bytes that the view of the job already has, so it opens no payload file. */
+function previewOf({ payload, payloadBlob }: JobView): JobRow['preview'] {
+  const isCut = payload.length > PREVIEW_BYTES;
+  const start = isCut ? payload.subarray(0, characterStart(payload, PREVIEW_BYTES, -1)) : payload;
+  const text = isUtf8(start) ? Buffer.from(start).toString().replace(/\s+/g, ' ') : '';
+  const isText = text !== '' && !/\p{Cc}/u.test(text);
+  return { bytes: payloadBlob?.size ?? payload.length, text: isText ? `${text}${isCut ? '…' : ''}` : '' };
 }
 
 function errorText(error: JobError | null, length: number): ErrorText | null {

@@ -19,6 +19,7 @@ export interface JobSearch {
     | 'key'
     | 'groupId'
     | 'countsAsFailed'
+    | 'onlyBackoff'
     | 'errorCode'
     | 'errorSignature'
     | 'unacknowledged'
