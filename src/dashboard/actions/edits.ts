@@ -34,7 +34,7 @@ export interface Edit extends Pick<Action, 'label' | 'title' | 'check'> {
   /** Rejects with a message for the user. */
   fields(): Promise<readonly Field[]>;
   /** Gets only the values that the user has changed. Throws a message for the user if one is invalid. */
-  change(values: Values): Pick<Action, 'ask' | 'command'> & { readonly effect?: string };
+  change(values: Values): Required<Pick<Action, 'ask' | 'command'>> & { readonly effect?: string };
 }
 
 /** Largest payload that can be edited, bytes. With its escapes, it must fit into one message. */

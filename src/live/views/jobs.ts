@@ -1,4 +1,3 @@
-import { isUtf8 } from 'node:buffer';
 import type { Exhaustive } from '../../base/fields.js';
 import { characterStart, cutBytes } from '../../base/text/cut-text.js';
 import { cut } from '../../base/text/phrases.js';
@@ -95,8 +94,9 @@ export function* jobs(context: ViewContext, query: JobsQuery): Steps<JobList, Jo
 function previewOf({ payload, payloadBlob }: JobView): JobRow['preview'] {
   const isCut = payload.length > PREVIEW_BYTES;
   const start = isCut ? payload.subarray(0, characterStart(payload, PREVIEW_BYTES, -1)) : payload;
-  const text = isUtf8(start) ? Buffer.from(start).toString().replace(/\s+/g, ' ') : '';
-  const isText = text !== '' && !/\p{Cc}/u.test(text);
+  const text = Buffer.from(start).toString().replace(/\s+/g, ' ');
+  // U+FFFD replaces bytes that are not UTF-8.
+  const isText = text !== '' && !/[\p{Cc}\uFFFD]/u.test(text);
   return { bytes: payloadBlob?.size ?? payload.length, text: isText ? `${text}${isCut ? '…' : ''}` : '' };
 }
 
