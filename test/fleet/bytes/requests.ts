@@ -199,7 +199,7 @@ export const REQUEST_CELLS: readonly Cell[] = [
   },
   {
     name: 'Gearman uploads',
-    prepare() {
+    prepare(stage) {
       const request = {
         via: 'gearman',
         parts: [gearman('SUBMIT_JOB_BG', BIG, '', FILE.subarray(0, 1 << 20))],
