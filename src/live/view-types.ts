@@ -1,12 +1,13 @@
 import type { DefaultName, QueueDefaults } from '../state/failure-types.js';
 import type { ConditionRow, GroupDetail, GroupList, GroupsQuery, JobStateName } from './group-types.js';
+import type { NodeRow } from './node-row.js';
 
 /*
  * The queries of the dashboard and the content of their views. Times (`…At`, `since`) are milliseconds since 1970; 0: none. Long
  * texts are cut and end with "…". `actions` lists what the caller may do with an object in its present state.
  */
 
-export type { DefaultName, JobStateName, QueueDefaults };
+export type { DefaultName, JobStateName, NodeRow, QueueDefaults };
 
 export type JobAction = 'retry' | 'cancel' | 'delete' | 'acknowledge' | 'run-now';
 /** Actions for which the user enters values. */
@@ -434,35 +435,6 @@ export interface ScheduleRow extends FunctionName {
   readonly skipped: number;
   readonly skippedBy: string;
   readonly actions: readonly ScheduleAction[];
-}
-
-export interface NodeRow {
-  readonly name: string;
-  readonly role: 'leader' | 'follower' | 'candidate' | 'learner' | 'unknown';
-  readonly condition:
-    | 'serving'
-    | 'stalled'
-    | 'draining'
-    | 'starting'
-    | 'catching-up'
-    | 'empty'
-    | 'unreachable';
-  /** The condition for people, which also shows a sickness, a hanging disk or a missing leader. */
-  readonly conditionText: string;
-  readonly version: string;
-  readonly grpc: string;
-  readonly http: string;
-  /** Committed log entries that the node has not applied; null while it is unreachable. */
-  readonly lag: number | null;
-  readonly logBytes: number;
-  readonly diskLow: boolean;
-  /** Null: unknown. */
-  readonly diskFreeBytes: number | null;
-  readonly certificateExpiresAt: number;
-  /** Whether the cluster accepts jobs while this node restarts. */
-  readonly restart: { readonly ok: boolean; readonly reason: string };
-  /** `transfer`: make this node the leader. */
-  readonly actions: readonly 'transfer'[];
 }
 
 export interface ClusterDetail {

@@ -66,9 +66,9 @@ export function ActionDialog(): VNode | null {
   if ('confirm' in dialog) return <Confirmation action={dialog.confirm} />;
   return (
     <Dialog title="Actions as commands" onClose={close} withCloseButton>
-      {dialog.commands.map(({ title, command }) => (
-        command && <CommandLine key={title} label={title} of={command} />
-      ))}
+      {dialog.commands.map(
+        ({ title, command }) => command && <CommandLine key={title} label={title} of={command} />,
+      )}
     </Dialog>
   );
 }

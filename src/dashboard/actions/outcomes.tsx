@@ -1,6 +1,13 @@
 import type { VNode } from 'preact';
 import { capitalized, counted, jobsAre, whole } from '../../base/text/phrases.js';
-import { type Ask, type BulkAsk, type BulkProgress, type Done, type Failure, LIMITS } from '../../live/protocol.js';
+import {
+  type Ask,
+  type BulkAsk,
+  type BulkProgress,
+  type Done,
+  type Failure,
+  LIMITS,
+} from '../../live/protocol.js';
 import { connection } from '../connection.js';
 import { jobHref } from '../links.js';
 import { CommandLine } from '../parts/copy.js';

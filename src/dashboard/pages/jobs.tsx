@@ -156,7 +156,10 @@ export function JobsPage({ params }: { params: Params }): VNode {
       <Heading title="Jobs" lead={data && summaryOf(data)}>
         <LinkFilters names={['namespace', 'code', 'signature']} />
         {payloads && (
-          <button type="button" onClick={() => setParams({ payloads: params.payloads === 'shown' ? '' : 'shown' })}>
+          <button
+            type="button"
+            onClick={() => setParams({ payloads: params.payloads === 'shown' ? '' : 'shown' })}
+          >
             {params.payloads === 'shown' ? 'Hide payloads' : 'Show payloads'}
           </button>
         )}
@@ -170,7 +173,9 @@ export function JobsPage({ params }: { params: Params }): VNode {
         <label>
           <small>State</small>
           <select
-            value={state || params.state === 'unsuccessful' || params.state === 'retrying' ? params.state : ''}
+            value={
+              state || params.state === 'unsuccessful' || params.state === 'retrying' ? params.state : ''
+            }
             onChange={(event) => setFilter('state', event.currentTarget.value)}
           >
             <option value="">Any state</option>
