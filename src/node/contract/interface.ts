@@ -362,7 +362,7 @@ export interface Assignment {
   readonly job: AssignedJob;
 }
 
-/** The slots of workers whose handlers still run after the end of their leases, as far as this node knows them. */
+/** The slots of workers whose handlers still run after the end of their leases, by the reports that this node has received. */
 export interface StuckReader {
   /** Returns the number of stuck slots of each session that has some. */
   bySession(): ReadonlyMap<number, number>;

@@ -69,7 +69,11 @@ export class Undelivered {
     const isDue = (token: number): boolean => (core.lease(token)?.dueUs || Infinity) < soonUs;
     const due = tokens.filter((token) => !this.#kept.has(token) && isDue(token));
     for (const token of due) this.#kept.add(token);
-    this.#propose(due, true, (token) => this.#clock.setTimer(RENEW_MS, () => this.#kept.delete(token)));
+    this.#propose(due, true, (batch) =>
+      this.#clock.setTimer(RENEW_MS, () => {
+        for (const token of batch) this.#kept.delete(token);
+      }),
+    );
   }
 
   #checkSoon(): void {
@@ -90,14 +94,16 @@ export class Undelivered {
       wait.dueMs = Infinity;
       due.push(token);
     }
-    this.#propose(due, false, (token) => {
-      const wait = this.#waits.get(token);
-      if (wait) wait.dueMs = nowMs + RENEW_MS;
+    this.#propose(due, false, (batch) => {
+      for (const token of batch) {
+        const wait = this.#waits.get(token);
+        if (wait) wait.dueMs = nowMs + RENEW_MS;
+      }
     });
   }
 
   /** The next postponement of a lease waits for `done`, so that they do not pile up while there is no leader. */
-  #propose(due: number[], isDelivered: boolean, done: (token: number) => void): void {
+  #propose(due: number[], isDelivered: boolean, done: (batch: readonly number[]) => void): void {
     while (due.length > 0) {
       const tokens = due.splice(0, TOKENS_MAX);
       const command = postponeLeases({
@@ -106,9 +112,7 @@ export class Undelivered {
         tokens,
       });
       const options = { repeatable: true, hasCaller: false, isAlwaysAccepted: true } as const;
-      void proposeCommand(this.#proposals, command, options).then(() => {
-        for (const token of tokens) done(token);
-      });
+      void proposeCommand(this.#proposals, command, options).then(() => done(tokens));
     }
   }
 }
