@@ -149,6 +149,8 @@ const BEHAVIOURS = {
   absentFunctionFirst: 9,
   /** The start of a job that returns to its place does not count for rate limits. `meta` has `limitsChangedUs`. */
   returnedStartsFree: 9,
+  /** The command `leaseReturn`. A repeated long poll starts a new epoch, and the jobs of a withdrawn one return to their places. */
+  unsentJobsReturn: 9,
 };
 
 /** The first level with each behaviour. `INTRODUCED` in settings.ts has the levels of the settings. */

@@ -19,6 +19,7 @@ import { InvariantChecker } from './invariant-checker.js';
 import { AheadScribe } from './journal/ahead-scribe.js';
 import { RunJournal } from './journal/index.js';
 import { keepJournal } from './journal/journal.js';
+import { NeighbourScribe } from './journal/neighbour-scribe.js';
 import { ACCESS_FAULTS, type SimPlan } from './plan.js';
 import type { RunReport, SimViolation } from './report.js';
 import { checkAtRest, whyNotAtRest } from './rest.js';
@@ -50,6 +51,7 @@ export interface RunOptions extends Partial<Omit<SimClusterOptions, 'nodes'>> {
 }
 
 const SMALL_MEMORY_BYTES = 128 * 1024;
+const FEW_ENDED_JOBS = 20;
 
 /**
  * Runs one simulated cluster: load with faults, then a phase without faults in which all accepted work must end on every node.
@@ -60,9 +62,12 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
   const world = new World(plan.seed, onLine ?? null);
   // Some runs keep so little log that a node needs a snapshot from another one after a short absence.
   const logBytes = world.random.pick([256, 1024, 8192]) * 1024;
+  // The scenarios of the loads need their ended jobs, and lower feature levels do not count evictions.
+  const evicts =
+    plan.seed % 4 === 0 && plan.loads.length === 0 && !plan.level && !plan.faults.includes('upgrade');
   const settings: Partial<Settings> = {
     retentionMs: 86_400_000,
-    retainedJobsMax: 1_000_000,
+    retainedJobsMax: evicts ? FEW_ENDED_JOBS : 1_000_000,
     ...options.settings,
   };
   const cluster = new SimCluster(world, {
@@ -95,9 +100,18 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
     if (what === 'jobsReturnedAhead')
       recorder.note({ type: 'interrupted', at: world.now, worker: '', node: '' });
   });
-  const watchAhead = keepJournal(cluster, [ahead], () => {});
+  const neighbours = new NeighbourScribe({
+    evicted: (job, isFailed) => {
+      coverage.reached(isFailed ? 'failedJobsEvicted' : 'resultsEvicted');
+      const call = { by: `eviction ${recorder.events.length}`, node: '', begin: world.now, end: null };
+      recorder.note({ type: 'delete', job, ...call, fate: 'unknown', error: '' });
+    },
+    shared: () => coverage.reached('slotsShared'),
+    violated: (rule, text) => invariants.report(rule, text),
+  });
+  const watchEffects = keepJournal(cluster, [ahead, neighbours], () => {});
   world.afterEvent = () => {
-    watchAhead();
+    watchEffects();
     journal?.watchNodes();
     invariants.watchNodes();
     coverageRecorder.observeLeader(cluster.leader);

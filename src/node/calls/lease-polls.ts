@@ -1,8 +1,15 @@
 import type { Clock } from '../../base/time/clock.js';
-import { leaseRequest, leaseStop, leaseWithdraw, leaseWithin } from '../../state/commands/leases.js';
+import {
+  leaseRequest,
+  leaseReturn,
+  leaseStop,
+  leaseWithdraw,
+  leaseWithin,
+} from '../../state/commands/leases.js';
 import { outcomesBytes } from '../../state/encoding/batch-outcome.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
+import { SINCE } from '../../state/levels.js';
 import type { FunctionSpec } from '../../state/types.js';
 import type { Assignment, CallOptions, LeaseRequest } from '../contract/interface.js';
 import { inDoubt } from '../operations/in-doubt.js';
@@ -106,19 +113,22 @@ export class LeasePolls {
     const fields = { ...o, functions, name: o.worker, max: o.maxJobs };
     const within = leaseWithin(fields);
     const command = o.bytesMax > 0 && core.level >= within.level ? within : leaseRequest(fields);
+    // Below this level, the epoch does not show whether another call has the same jobs.
+    const mayReturn = core.level >= SINCE.unsentJobsReturn;
     const session = await proposeForAnswer(proposals, command, {
       signal: call.signal,
       repeatable: 'same effect',
       result: ({ value }) => value,
       // The caller has given up, so its session must not take jobs that arrive later.
       onAbandoned: (opened) => {
-        if (!this.#waiting.has(opened) && this.#isPermitted(opened, o, call)) void this.#stop(opened);
+        if (this.#waiting.has(opened) || !this.#isPermitted(opened, o, call)) return;
+        void this.#stop(opened).then(() => this.#returnUnsent(opened, o, mayReturn));
       },
     });
     // The replica may not have had the session at the first check.
     this.#requirePermitted(session, o, call);
     const hasJobs = (): boolean => core.heldTokens(session).length > 0;
-    if (hasJobs()) return this.#answer(session, o, call);
+    if (hasJobs()) return this.#answer(session, o, call, mayReturn);
     if (o.waitMs > 0 && !this.#closed && call.signal?.aborted !== true) {
       await new Promise<void>((resolve) => {
         const finish = (): void => {
@@ -135,18 +145,20 @@ export class LeasePolls {
     }
     // A job may be assigned before the stop takes effect.
     const stopped = hasJobs() || this.#waiting.has(session) || (await this.#stop(session));
-    // A granted lease is always returned, even after the deadline. Reporting NOT_APPLIED for it would be wrong.
-    if (hasJobs() || call.signal?.aborted !== true) return this.#answer(session, o, call);
+    if (hasJobs() || call.signal?.aborted !== true) return this.#answer(session, o, call, mayReturn);
     throw new GearmeshError('CANCELLED', { outcome: stopped ? 'NOT_APPLIED' : 'UNKNOWN' });
   }
 
-  /** Loads the jobs of the session as soon as the answer has room. */
+  /** Loads the jobs of the session as soon as the answer has room. If the caller has left, they return to their queues instead. */
   #answer(
     session: number,
     o: Request,
-    { room }: CallOptions,
+    { room, signal }: CallOptions,
+    mayReturn: boolean,
   ): readonly Assignment[] | Promise<readonly Assignment[]> {
     const { core, undelivered } = this.#parts;
+    const unsent = (): GearmeshError => new GearmeshError('CANCELLED', { outcome: 'UNKNOWN' });
+    if (signal?.aborted && this.#returnUnsent(session, o, mayReturn)) throw unsent();
     const tokens = core.heldTokens(session);
     let bytes = 0;
     for (const token of room ? tokens : []) bytes += core.assignmentBytes(core.seqOfToken(token));
@@ -156,8 +168,8 @@ export class LeasePolls {
     return turn.then((hasRoom) => {
       const timeouts = new Map(tokens.map((token) => [token, undelivered.delete(token)]));
       if (!hasRoom) {
-        if (!o.isRepeatable) void this.#release(session, tokens, undeliveredReason(core));
-        throw new GearmeshError('CANCELLED', { outcome: 'UNKNOWN' });
+        this.#returnUnsent(session, o, mayReturn);
+        throw unsent();
       }
       const jobs = this.#assignments(session).map((one) => {
         const runTimeoutMs = timeouts.get(one.token) ?? one.job.runTimeoutMs;
@@ -165,6 +177,17 @@ export class LeasePolls {
       });
       return this.#limitBytes(session, jobs, o.bytesMax);
     });
+  }
+
+  /** Returns the jobs of an answer that is not sent, at no cost. False if there are none, or if their leases must expire. */
+  #returnUnsent(session: number, o: Request, mayReturn: boolean): boolean {
+    const { core, proposals } = this.#parts;
+    const tokens = core.heldTokens(session);
+    if (tokens.length === 0 || (o.isRepeatable && !mayReturn)) return false;
+    if (o.isRepeatable)
+      void proposeCommand(proposals, leaseReturn({ session }), { repeatable: true, isAlwaysAccepted: true });
+    else void this.#release(session, tokens, undeliveredReason(core));
+    return true;
   }
 
   /** True while a call waits for jobs. */

@@ -1,13 +1,14 @@
 import { bool, count, f64, list, type ReadOf, text } from '../encoding/format.js';
 import { record } from '../encoding/record-format.js';
 import { FUNCTION_SPECS } from '../encoding/shared-formats.js';
-import { loseUnacknowledged, returnUnstarted, revokeLease } from '../jobs/attempts.js';
+import { loseLease, loseUnacknowledged, returnUnstarted, revokeLease } from '../jobs/attempts.js';
 import { setTimer } from '../jobs/due.js';
 import { acknowledge, assign, runTimeoutOf, start } from '../jobs/leases.js';
 import { findRecord, recordOf } from '../jobs/record.js';
 import { SINCE } from '../levels.js';
 import { emptyAhead, fillAhead } from '../matching/ahead.js';
 import { matchLater, stopPoll, updateAvailability } from '../matching/availability.js';
+import type { Session } from '../matching/class.js';
 import { joinClass, removeIfDone } from '../matching/classes.js';
 import type { State } from '../state.js';
 import { close } from '../workers/sessions-end.js';
@@ -237,6 +238,7 @@ function openPoll(state: State, poll: ReadOf<typeof POLL>, bytesMax: number): vo
   let session = state.sessions.byRequest(namespace, requestId);
   if (session !== null) {
     state.pages.touch(session.page);
+    if (state.level >= SINCE.unsentJobsReturn) session.epoch++;
     attachToOrigin(state, session);
     answer(state, { value: session.id, epoch: session.epoch });
     matchLater(state, session);
@@ -277,7 +279,28 @@ export const leaseWithdraw = declare({
   apply(state, { namespace, requestId }) {
     const session = state.sessions.byRequest(namespace, requestId);
     if (session === null) return;
-    stopPoll(state, session);
-    close(state, session);
+    if (state.level >= SINCE.unsentJobsReturn) returnUnsent(state, session);
+    else {
+      stopPoll(state, session);
+      close(state, session);
+    }
   },
 });
+
+/** Like `leaseWithdraw`, for a poll that its caller can repeat. Ignored after a repetition, which may have received the jobs. */
+export const leaseReturn = declare({
+  number: 107,
+  level: SINCE.unsentJobsReturn,
+  fields: record({ session: count }),
+  answers: 0,
+  apply(state, { session: id }) {
+    const session = state.sessions.get(id);
+    if (session?.isPoll && session.epoch === 1) returnUnsent(state, session);
+  },
+});
+
+function returnUnsent(state: State, session: Session): void {
+  stopPoll(state, session);
+  while (session.held.size > 0) loseLease(state, session.held.head, 'released', null, true);
+  removeIfDone(state, session);
+}

@@ -61,7 +61,8 @@ export function outcomes(state: State, reader: ByteReader): void {
   const epoch = readCount(reader);
   const credit = readCount(reader);
   const begins = reader.u8() === 1;
-  const current = session === null || session.epoch === epoch;
+  // A repeated long poll keeps its leases, and a node that lags may not know its epoch.
+  const current = session === null || session.epoch === epoch || (session.isPoll && session.epoch > 1);
   const hasManyKeys = state.keys.rows.size > CACHED_KEYS;
   for (let left = reader.u32(); left > 0; left--) {
     let kind = reader.u8();

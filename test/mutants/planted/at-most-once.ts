@@ -9,6 +9,21 @@ export const AT_MOST_ONCE: readonly Mutant[] = [
     foundBy: 'started-twice',
     edits: [{ text: 'isAtMostOnce(job) && !keepsPlace && !isUnstarted', replacement: 'false' }],
   },
+  ...shownBy('test/unit/node/unsent-leases.test.ts', [
+    ['a repeated poll loses its jobs', 'unsent - a repetition', ' && session.epoch === 1', ''],
+    [
+      'a cancelled poll keeps its jobs',
+      'unsent - the request id',
+      'signal?.aborted && this.#returnUnsent(',
+      'false && this.#returnUnsent(',
+    ],
+    [
+      'an abandoned poll keeps its jobs',
+      'unsent - the request id',
+      '.then(() => this.#returnUnsent(opened, o, mayReturn))',
+      '',
+    ],
+  ]),
   ...shownBy('test/unit/node/at-most-once.test.ts', [
     [
       'at-most-once jobs are reserved',

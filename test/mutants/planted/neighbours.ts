@@ -13,6 +13,18 @@ export const NEIGHBOURS: readonly Mutant[] = [
     text: 'const largest = others.largest(functions)!;',
     replacement: 'const largest = byJobs.largest(functions)!;',
   }),
+  {
+    name: 'failed jobs are evicted first',
+    rule: 'failed jobs are evicted last',
+    foundBy: 'eviction',
+    edits: [{ text: 'if (failed.total > max) return', replacement: 'if (failed.total > 0) return' }],
+  },
+  {
+    name: 'a worker ignores the functions that it holds',
+    rule: 'a backlog leaves a slot to another function',
+    foundBy: 'function-turns',
+    edits: [{ text: 'state.level < SINCE.absentFunctionFirst\n', replacement: 'true\n' }],
+  },
   shownBy(EVICTION, 'fresh results evicted first', 'old results are evicted before fresh ones', {
     text: 'if (isFetched(state, largest)) return largest;',
     replacement: 'return largest;',

@@ -130,7 +130,7 @@ describe('a call that leases jobs without a stream', () => {
     expect(answers).toEqual(['first CANCELLED NOT_APPLIED', 'again 7']);
   });
 
-  it('returns a job that was assigned just before the abort', async () => {
+  it('below feature level 9, returns a job that was assigned just before the abort', async () => {
     const call = new AbortController();
     lease('a', 1_000, call.signal);
     await pass(world, 1);

@@ -145,7 +145,7 @@ it('rule: room - the jobs behind one that a silent worker does not acknowledge r
 it.each([
   [true, '', { state: 'running', attempt: 1 }],
   [false, '', { state: 'queued', attempt: 0 }],
-  [false, 'known', { state: 'running', attempt: 1 }],
+  [false, 'known', { state: 'queued', attempt: 0 }],
 ])(
   'rule: room - a poll whose wait ends with %s and the request id "%s" keeps the job whole',
   async (hasRoom, requestId, expected) => {

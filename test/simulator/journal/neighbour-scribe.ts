@@ -1,0 +1,76 @@
+import type { Core } from '../../../src/state/interface.js';
+import { SINCE } from '../../../src/state/levels.js';
+import type { Effects } from '../../../src/state/types.js';
+import type { Scribe } from './journal.js';
+
+export interface NeighbourReports {
+  /** No client sees an eviction, so the history needs it as a deletion. */
+  evicted(job: string, isFailed: boolean): void;
+  /** A worker with a running job got one of a function of which it held none. */
+  shared(): void;
+  violated(rule: 'eviction' | 'function-turns', text: string): void;
+}
+
+/** Checks that the jobs of one function take neither all slots of a worker, nor the room of failed jobs. */
+export class NeighbourScribe implements Scribe<never> {
+  readonly entries = [];
+  /** The key is the lease token. Ended leases are removed at the next assignment. */
+  readonly #leases = new Map<number, { readonly name: string; readonly session: number }>();
+
+  constructor(readonly reports: NeighbourReports) {}
+
+  listen(core: Core): Partial<Effects> {
+    this.entries.length = 0;
+    let evictions = evictionCount(core);
+    return {
+      assigned: (session, _epoch, seq, token) => {
+        if (core.level >= SINCE.absentFunctionFirst) this.#checkTurn(core, session, seq, token);
+      },
+      job: (seq, kind) => {
+        if (kind !== 'deleted' || evictionCount(core) === evictions) return;
+        evictions++;
+        this.#checkEviction(core, seq);
+      },
+    };
+  }
+
+  #checkEviction(core: Core, seq: number): void {
+    const { id, state } = core.endedJob(seq)!;
+    this.reports.evicted(id, state === 'failed');
+    let [failed, others] = [0, 0];
+    for (const queue of core.queues(null)) {
+      failed += queue.failed;
+      others += queue.succeeded + queue.cancelled + queue.expired;
+    }
+    const max = core.settings.retainedJobsMax;
+    if (state === 'failed' ? failed > max : failed + others > max && others > max / 10) return;
+    const counts = `${failed} failed and ${others} other ended jobs, at a limit of ${max}`;
+    this.reports.violated('eviction', `the ${state} job ${id} was evicted with ${counts}`);
+  }
+
+  #checkTurn(core: Core, session: number, seq: number, token: number): void {
+    for (const old of this.#leases.keys()) if (core.seqOfToken(old) === 0) this.#leases.delete(old);
+    const leases = [...this.#leases.values()];
+    const { function: name, id, priority } = core.job(seq, false)!;
+    this.#leases.set(token, { name, session });
+    const { namespace, resumable, reserves, functions } = core.session(session)!;
+    const held = new Set(leases.filter((one) => one.session === session).map((one) => one.name));
+    if (!resumable || reserves || core.isAhead(seq) || core.queue(namespace, name)!.flow !== undefined)
+      return;
+    if (held.size > 0 && !held.has(name)) this.reports.shared();
+    for (const { name: other } of held.has(name) ? functions : []) {
+      const queue = core.queue(namespace, other)!;
+      if (held.has(other) || queue.paused || queue.flow !== undefined) continue;
+      // Reserved jobs count as waiting.
+      if (queue.waiting[priority] > leases.filter((one) => one.name === other).length)
+        this.reports.violated(
+          'function-turns',
+          `${id} of ${name} took a further slot while ${other} had none`,
+        );
+    }
+  }
+}
+
+function evictionCount(core: Core): number {
+  return core.evictions.reduce((sum, { jobs }) => sum + jobs, 0);
+}
