@@ -35,7 +35,7 @@ export class NeighbourScribe implements Scribe<never> {
   }
 
   #checkEviction(core: Core, seq: number): void {
-    const { id, state } = core.endedJob(seq)!;
+    const { id, state } = core.job(seq, false)!;
     this.reports.evicted(id, state === 'failed');
     let [failed, others] = [0, 0];
     for (const queue of core.queues(null)) {
