@@ -84,7 +84,7 @@ export class Archive implements BackupApi {
     }
   }
 
-  async *readLog(from: number, { signal, storedIndex = 0 }: LogCall): AsyncIterable<LogPart> {
+  async *readLog(from: number, { signal, room, storedIndex = 0 }: LogCall): AsyncIterable<LogPart> {
     const { core } = this.#parts;
     const hold = this.holds.begin(from);
     try {
@@ -96,6 +96,8 @@ export class Archive implements BackupApi {
           throw new GearmeshError('WRONG_STATE', { message });
         }
         while (hold.from <= last) {
+          if ((await room?.reserve(PART_BYTES)) === false) throw new GearmeshError('CANCELLED');
+          this.#checkRunning(signal);
           const entries = this.#entries(hold.from, last, storedIndex);
           hold.from += entries.length;
           yield { entries, completeWall: 0 };

@@ -1,4 +1,5 @@
 /** The cells with large answers. Each call is in one of them or in `SMALL_ANSWERS`, which a test checks. */
+
 import { BackupServiceService as Backups } from '../../../proto/gen/gearmesh/v1/backup.js';
 import { JobView } from '../../../proto/gen/gearmesh/v1/common.js';
 import {
@@ -29,6 +30,7 @@ import {
   WorkerServiceService as Workers,
   WorkFrame,
 } from '../../../proto/gen/gearmesh/v1/worker.js';
+import { parseRevision } from '../../../src/edges/api/convert/revision.js';
 import { until } from '../../support/real-cluster.js';
 import { PACKETS } from './calls.js';
 import { type Cell, type Scene, times } from './cell.js';
@@ -351,7 +353,7 @@ export const ANSWER_CELLS: readonly Cell[] = [
   },
   {
     name: 'ReadState',
-    answersOf: ['ReadState', 'ReadLog'],
+    answersOf: ['ReadState'],
     async prepare(stage) {
       await stage.submit(16, DOCUMENT);
       // The readers take turns, and each turn has a snapshot of its own.
@@ -360,6 +362,19 @@ export const ANSWER_CELLS: readonly Cell[] = [
         requests: (client) => [client < 500 ? rpc(Backups.readState, {}) : others],
         mayFail: true,
       };
+    },
+  },
+  {
+    name: 'ReadLog',
+    answersOf: ['ReadLog'],
+    async prepare(stage) {
+      const { id: clusterId } = await stage.client.cluster.get();
+      const { revision } = await stage.client.queues.pause('other');
+      for (let i = 0; i < 4; i++) await stage.submit(1, DOCUMENT);
+      return all(
+        rpc(Backups.readLog, { clusterId, fromIndex: parseRevision(revision)!, storedIndex: 0 }),
+        4 * SIZE,
+      );
     },
   },
 ];

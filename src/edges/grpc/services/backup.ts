@@ -69,7 +69,12 @@ const OTHER_HANDLERS: Omit<Handlers<typeof BackupServiceService>, 'readState'> =
         message: `this node belongs to another cluster: ${api.clusterId}`,
       });
     }
-    return send(deps, out, api.backup.readLog(fromIndex, { signal: out.signal, storedIndex }), toLog);
+    return send(
+      deps,
+      out,
+      api.backup.readLog(fromIndex, { signal: out.signal, room: out, storedIndex }),
+      toLog,
+    );
   },
   readBlob(deps, { blob }, out) {
     if (blob === undefined) throw invalid('blob', 'is required');

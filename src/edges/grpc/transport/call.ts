@@ -93,7 +93,7 @@ export class Call implements AnswerRoom {
     return this;
   }
 
-  /** The wait lasts until the end of the call, because a lease that is granted must be returned even shortly before the deadline. */
+  /** The wait lasts until the end of the call, because an answer that gets room shortly before the deadline can still arrive. */
   reserve(bytes: number): Promise<boolean> | null {
     return this.link.isFree(bytes) ? null : this.link.outflow.reserve(bytes);
   }
