@@ -65,7 +65,11 @@ const RULES: Rules = {
       'readQueues',
       read,
       () => guard.node.getQueue(namespace, fn, read),
-      (queue) => readable(guard, 'readQueues', queue, notFound('function', fn)),
+      (queue) => {
+        const shown = readable(guard, 'readQueues', queue, notFound('function', fn));
+        const isHidden = shown.stuckWorkers && !guard.judge.effective.allows('readWorkers', namespace, fn);
+        return isHidden ? { ...shown, stuckWorkers: [] } : shown;
+      },
     ),
 
   // Workers.

@@ -1,7 +1,7 @@
 /** Checks of a node as a member of its cluster: its connections, its data, and the limits that it applies. */
 
 import { counted, roughly, whole } from '../base/text/phrases.js';
-import { isLimitNear } from '../health/rules.js';
+import { isLimitNear, stuckProblem } from '../health/rules.js';
 import type { LimitReading } from '../obs/index.js';
 import type { PeerCheck } from '../peer/index.js';
 import { causeText, type Evictions } from '../state/jobs/evictions.js';
@@ -112,8 +112,11 @@ export function checkRestore(paused: number): Finding[] {
   ];
 }
 
-/** The findings concern the whole cluster. */
-export function checkLimits(limits: readonly LimitReading[]): Finding[] {
+/** The findings concern the whole cluster. `retained`: usage of the limits on ended jobs, by name. */
+export function checkLimits(
+  limits: readonly LimitReading[],
+  retained: Readonly<Record<string, number>> = {},
+): Finding[] {
   const { ok, warning, error } = findingsOf('limits');
   const problems = limits.flatMap(({ name, value, used }) => {
     if (used === null || !isLimitNear(name, value, used, LIMIT_SHARE)) return [];
@@ -124,16 +127,35 @@ export function checkLimits(limits: readonly LimitReading[]): Finding[] {
       `remove the cause, or raise the limit with "gearmesh cluster settings set ${name}=…"`,
     );
   });
-  return orElse(problems, ok('none is nearly reached'));
+  const full = limits
+    .filter(({ name, value }) => isLimitNear(name, value, retained[name] ?? 0, LIMIT_SHARE))
+    .map(({ name, value }) =>
+      ok(
+        `${name}: ${whole(retained[name]!)} of ${whole(value)} in use, and at this limit ended jobs are evicted`,
+      ),
+    );
+  return [...full, ...orElse(problems, ok(`${full.length > 0 ? 'no other' : 'none'} is nearly reached`))];
 }
 
-export function checkRetention(evictions: readonly Evictions[], level: number, nowWall: number): Finding[] {
+/** The finding concerns the whole cluster. Only a node knows the names of the workers. */
+export function checkWorkers(slots: number, workers: readonly string[]): Finding[] {
+  if (workers.length === 0) return [];
+  const { text, action } = stuckProblem(slots, workers);
+  return [findingsOf('workers').warning(text, action)];
+}
+
+/** `functions`: those that have recently lost the most jobs, as far as this node has seen the evictions. */
+export function checkRetention(
+  evictions: readonly (Evictions & { readonly functions?: readonly string[] })[],
+  level: number,
+  nowWall: number,
+): Finding[] {
   const { ok, unknown, warning } = findingsOf('retention');
   if (level < SINCE.failedEvictedLast) {
     const text = `evictions are recorded from feature level ${SINCE.failedEvictedLast} on`;
     return [unknown(text, 'see the evicted failed jobs in "gearmesh queues get FUNCTION"')];
   }
-  const problems = evictions.flatMap(({ cause, isFailed, jobs, lastWall, lastKeptMs }) => {
+  const problems = evictions.flatMap(({ cause, isFailed, jobs, lastWall, lastKeptMs, functions = [] }) => {
     const agoMs = Math.max(0, nowWall - lastWall);
     if (jobs === 0 || agoMs > REPORTED_MS[isFailed ? 'failed' : 'other']) return [];
     const raise =
@@ -142,7 +164,8 @@ export function checkRetention(evictions: readonly Evictions[], level: number, n
         : `raise the limit with "gearmesh cluster settings set ${cause}=…"`;
     return warning(
       `${causeText(cause)} has evicted ${counted(jobs, isFailed ? 'failed job' : 'ended job')} in total; ` +
-        `the latest ${roughly(agoMs)} ago, ${roughly(lastKeptMs)} after its end`,
+        `the latest ${roughly(agoMs)} ago, ${roughly(lastKeptMs)} after its end` +
+        (functions.length === 0 ? '' : `; recently from ${functions.join(', ')}`),
       `${raise}, or ${isFailed ? 'retry or delete failed jobs: "gearmesh jobs failures"' : 'shorten the retention'}`,
     );
   });

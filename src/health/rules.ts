@@ -84,17 +84,7 @@ const CLUSTER_RULES: readonly ((cluster: ClusterFacts) => Found)[] = [
     },
   ({ nodes }) => {
     const slots = nodes.reduce((sum, { stuckSlots = 0 }) => sum + stuckSlots, 0);
-    const text = `${counted(slots, 'worker slot is', 'worker slots are')} stuck: handlers still run after the end of their attempts`;
-    return (
-      slots > 0 && {
-        kind: 'stuck-slots',
-        severity: 'warning',
-        check: 'workers',
-        text,
-        action: 'restart these workers: docs/operating/troubleshooting.md#worker-slots-are-stuck',
-        headline: `${text}.`,
-      }
-    );
+    return slots > 0 && stuckProblem(slots, []);
   },
 ];
 
@@ -226,4 +216,19 @@ export function isLimitNear(name: string, value: number, used: number, usual: nu
 /** As in the alert: true in the last 14 days of a certificate, but only in the last fifth of its time, because it may be short-lived. */
 export function expiresSoon(fromWall: number, untilWall: number, nowWall: number): boolean {
   return untilWall - nowWall < Math.min(14 * 86_400_000, (untilWall - fromWall) / 5);
+}
+
+/** `workers`: the names of some of the workers, if they are known. */
+export function stuckProblem(slots: number, workers: readonly string[]) {
+  const text = `${counted(slots, 'worker slot is', 'worker slots are')} stuck: handlers still run after the end of their attempts`;
+  const names = workers.length === 0 ? '' : `, beginning with ${workers.join(', ')}`;
+  const action = `restart these workers${names}: docs/operating/troubleshooting.md#worker-slots-are-stuck`;
+  return {
+    kind: 'stuck-slots',
+    severity: 'warning',
+    check: 'workers',
+    text,
+    action,
+    headline: `${text}.`,
+  } as const;
 }

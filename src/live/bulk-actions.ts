@@ -1,3 +1,4 @@
+import { exactSignature } from '../base/text/exact-signature.js';
 import type { Clock } from '../base/time/clock.js';
 import type { BulkPosition, BulkRequest } from '../node/contract/bulk.js';
 import type { CallOptions, NodeApi } from '../node/contract/interface.js';
@@ -20,7 +21,8 @@ function filterOf(ask: BulkAsk): BulkRequest['filter'] {
   if (ask.do === 'end-backoff') return { ...all, states: ['scheduled'], function: ask.function ?? '' };
   if (ask.do === 'retry-members')
     return { ...all, states: ['failed', 'cancelled', 'expired'], groupId: ask.group, countsAsFailed: true };
-  const { function: fn, signature: errorSignature = '', unacknowledged, since: sinceWall } = ask;
+  const { function: fn, signature = '', unacknowledged, since: sinceWall } = ask;
+  const errorSignature = exactSignature(signature);
   return { ...all, states: ['failed'], function: fn, errorSignature, unacknowledged, sinceWall };
 }
 

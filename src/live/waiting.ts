@@ -37,13 +37,18 @@ type WaitingJob = Owner &
   };
 /** `jobsMax` is the limit for the priority of the job. */
 type Queue = Pick<QueueView, 'paused' | 'pausedByRestore' | 'workers' | 'credits' | 'running' | 'scheduled'> &
-  Record<'queued' | 'jobsMax', number> & { readonly stuckSlots?: number | undefined };
+  Record<'queued' | 'jobsMax', number> & {
+    readonly stuckSlots?: number | undefined;
+    readonly stuckWorkers?: readonly string[] | undefined;
+  };
+/** `otherJobs`: queued jobs of `otherFunctions` with the same or a higher priority. Absent: unknown. */
+type Place = PlaceInLine & { readonly otherJobs?: number | undefined };
 
 /** Returns the reasons why a queued or scheduled job has not started, the most important first. */
 export function waitReasons(
   job: WaitingJob,
   queue: Queue | null,
-  place: PlaceInLine | null,
+  place: Place | null,
   wording: Wording,
 ): WaitReason[] {
   const reasons: WaitReason[] = [];
@@ -88,7 +93,7 @@ export function heldText(owner: Owner, held: Hold, { counted, when, advice }: Wo
 }
 
 function* queueReasons(job: WaitingJob, queue: Queue, { counted, advice }: Wording): Generator<WaitReason> {
-  const { paused, workers, credits, running, queued, jobsMax, stuckSlots = 0 } = queue;
+  const { paused, workers, credits, running, queued, jobsMax, stuckSlots = 0, stuckWorkers = [] } = queue;
   const fn = job.function;
   if (queue.pausedByRestore === true) {
     yield {
@@ -98,7 +103,8 @@ function* queueReasons(job: WaitingJob, queue: Queue, { counted, advice }: Wordi
   } else if (paused)
     yield { code: 'QUEUE_PAUSED', text: `the queue is paused${advice?.['queue-paused'] ?? ''}` };
   if (stuckSlots > 0) {
-    const text = `the workers that offer ${fn} have ${counted(stuckSlots, 'stuck slot')}: handlers still run after the end of their attempts; restart these workers`;
+    const names = stuckWorkers.length === 0 ? '' : `, beginning with ${stuckWorkers.join(', ')}`;
+    const text = `the workers that offer ${fn} have ${counted(stuckSlots, 'stuck slot')}: handlers still run after the end of their attempts; restart these workers${names}`;
     yield { code: 'SLOTS_STUCK', text };
   }
   const step = job.journal?.findLast(({ kind }) => !['signal', 'message', 'cancel'].includes(kind));
@@ -107,7 +113,9 @@ function* queueReasons(job: WaitingJob, queue: Queue, { counted, advice }: Wordi
   if (workers === 0 && running === 0) yield { code: 'NO_WORKER', text: `no worker offers ${fn}${durable}` };
   else if (credits === 0) {
     const count = workers === 0 ? '' : ` (workers: ${workers})`;
-    const text = `no worker that offers ${fn} has free capacity${count}; ${counted(running, 'job is', 'jobs are')} running, ${counted(queued, 'is', 'are')} queued`;
+    // Other work takes the slots, so the count of running jobs is not that of the workers.
+    const jobs = running === 0 ? `no job of ${fn} is` : counted(running, 'job is', 'jobs are');
+    const text = `no worker that offers ${fn} has free capacity${count}; ${jobs} running, ${counted(queued, 'is', 'are')} queued`;
     yield { code: 'WORKERS_BUSY', text };
   } else if (job.state === 'queued' && !paused && job.held === undefined) {
     const text = `the job is waiting for its turn; workers accept jobs of ${fn}, and ${counted(queued, 'job is', 'jobs are')} queued`;
@@ -120,8 +128,12 @@ function* queueReasons(job: WaitingJob, queue: Queue, { counted, advice }: Wordi
   }
 }
 
-function placeText(job: Owner, { ahead, isExact, otherKeys }: PlaceInLine, { counted }: Wording): string {
+function placeText(job: Owner, place: Place, { counted }: Wording): string {
+  const { ahead, isExact, otherKeys, otherFunctions, otherJobs } = place;
   const line = job.key ? `the key "${job.key}"` : otherKeys > 0 ? 'the jobs without a key' : job.function;
   const turns = otherKeys === 0 ? '' : `; this line takes turns with ${counted(otherKeys, 'other key')}`;
-  return `the job is number ${ahead + 1}${isExact ? '' : ' or later'} in the line of ${line}${turns}`;
+  const own = `is number ${ahead + 1}${isExact ? '' : ' or later'} in the line of ${line}${turns}`;
+  if (otherFunctions.length === 0) return `the job ${own}`;
+  const jobs = otherJobs ? `up to ${counted(otherJobs, 'queued job')}` : 'queued jobs';
+  return `${jobs} of ${otherFunctions.join(', ')} may start before this job, which ${own}`;
 }

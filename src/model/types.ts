@@ -296,6 +296,8 @@ export interface QueueInfo {
   readonly credits: number;
   /** Slots of these workers whose handlers still run after the end of their attempts. Only `queues.get` sets it, if there are any. */
   readonly stuckSlots?: number;
+  /** Names of up to five of the workers with `stuckSlots`. Empty if you may not read workers. */
+  readonly stuckWorkers?: readonly string[];
   readonly paused: boolean;
   /** True if the queue is paused because the cluster was restored from a backup: see `queues.resumeRestored`. */
   readonly pausedByRestore: boolean;

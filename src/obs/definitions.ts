@@ -13,7 +13,7 @@ import {
   traffic,
 } from './scraped-metric.js';
 import { SECURITY_METRICS } from './security-metrics.js';
-import type { PeerReading } from './source.js';
+import { type PeerReading, retentionUsed } from './source.js';
 
 const PHASES = ['starting', 'forming', 'catching-up', 'ready', 'draining', 'stopped'];
 const SICKNESSES = ['disk', 'cpu', 'network', 'log'];
@@ -48,9 +48,15 @@ const about: readonly ScrapedMetric[] = [
   ),
   labelled(
     'gearmesh_limit_used',
-    'Current usage of each limit, in the unit of gearmesh_limit. Absent for limits whose usage is not counted.',
+    'Current usage of each limit, in the unit of gearmesh_limit. Absent for limits whose usage is not counted, and for those in gearmesh_retention_used.',
     'limit',
     ({ source }) => source.limits().map((one) => [one.name, one.used]),
+  ),
+  labelled(
+    'gearmesh_retention_used',
+    'Current usage of the two limits on ended jobs, in the unit of gearmesh_limit. They evict jobs and reject nothing, so a busy cluster stays at them.',
+    'limit',
+    ({ state }) => (state === null ? [] : Object.entries(retentionUsed(state.counts))),
   ),
 ];
 

@@ -137,3 +137,8 @@ export interface LimitReading {
   /** Amount that currently counts towards the limit; null if it is not measured. */
   readonly used: number | null;
 }
+
+/** Usage of the limits on ended jobs, by name. It is not in `LimitReading.used`, because alerts treat that usage as a problem. */
+export function retentionUsed({ endedJobs, endedBytes }: StateReading['counts']): Record<string, number> {
+  return { 'limits.retained-jobs-max': endedJobs, 'limits.retained-bytes-max': endedBytes };
+}

@@ -23,12 +23,13 @@ import {
   checkPeers,
   checkRestore,
   checkRetention,
+  checkWorkers,
 } from '../doctor/member-checks.js';
 import { checkAccess, checkCertificates, checkMounts } from '../doctor/security-checks.js';
 import { toCluster } from '../edges/grpc/services/cluster.js';
 import type { Front } from '../front/types.js';
 import type { GearmeshNode, NodeObserver } from '../node/index.js';
-import type { LimitReading, MetricsSource } from '../obs/index.js';
+import { type LimitReading, type MetricsSource, retentionUsed } from '../obs/index.js';
 import type { NetworkTransport } from '../peer/index.js';
 import { SET_ASIDE_PREFIX } from '../storage/data-directory.js';
 import type { Disk } from '../storage/index.js';
@@ -162,6 +163,7 @@ async function report(parts: DiagnosisParts): Promise<NodeReport> {
     }),
   ]);
   const view = await node.cluster({ consistency: 'eventual', minRevision: 0 }).catch(() => undefined);
+  const stuckSlots = (view?.members ?? []).reduce((sum, member) => sum + (member.stuckSlots ?? 0), 0);
   const findings = [
     ...slow.flat(),
     ...checkPeerList(name, listed, members ?? []),
@@ -181,8 +183,17 @@ async function report(parts: DiagnosisParts): Promise<NodeReport> {
     }),
     ...checkCertificates(name, front.certificates(), clock.wallMs()),
     ...checkAccess(name, gate.mode, values.insecure),
-    ...(view === undefined ? [] : checkLimits(parts.limits())),
-    ...(state === null ? [] : checkRetention(state.evictions, state.featureLevel.cluster, source.wallMs())),
+    ...(view === undefined
+      ? []
+      : checkLimits(parts.limits(), state === null ? {} : retentionUsed(state.counts))),
+    ...checkWorkers(stuckSlots, stuckSlots === 0 ? [] : (engine?.stuck.among(() => true).workers ?? [])),
+    ...(state === null
+      ? []
+      : checkRetention(
+          engine?.evictionLog.evictions() ?? state.evictions,
+          state.featureLevel.cluster,
+          source.wallMs(),
+        )),
   ];
   return { node: name, cluster: view && toCluster(view, name), findings };
 }

@@ -29,6 +29,7 @@ import type {
   ScheduleQuery,
   SnapshotCursor,
 } from './interface.js';
+import { endedCount } from './jobs/eviction-order.js';
 import { holderOf } from './jobs/leases.js';
 import { findRecord, recordOf } from './jobs/record.js';
 import { FIRST_LEVEL, SINCE } from './levels.js';
@@ -215,6 +216,10 @@ class StateMachine implements Core {
 
   idOf(seq: number): string {
     return (findRecord(this.#state, seq) ?? this.endedJob(seq))?.id ?? '';
+  }
+
+  functionOf(seq: number): ReturnType<Core['functionOf']> {
+    return findRecord(this.#state, seq)?.fn ?? null;
   }
 
   assignmentBytes(seq: number, withOutcome = false): number {
@@ -423,6 +428,7 @@ class StateMachine implements Core {
     return {
       jobs: state.jobs.size,
       liveJobs: liveJobs(state),
+      endedJobs: endedCount(state),
       endedBytes: state.retained.byBytes.total,
       waiting: state.byState[1]!,
       running: state.byState[2]!,

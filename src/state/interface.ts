@@ -243,6 +243,8 @@ export interface Core {
   assignedJob(seq: number, withPayload?: boolean): AssignedJob | null;
   /** Id of a job, also of one that `endedJob` returns; '' for others. */
   idOf(seq: number): string;
+  /** The function of a job, as the same object for all its jobs. Null if there is no such job. */
+  functionOf(seq: number): { readonly namespace: string; readonly name: string } | null;
   /** Upper limit for the bytes that the job takes in an answer to a worker; 0 if its record is gone. `withOutcome` adds its result and history. */
   assignmentBytes(seq: number, withOutcome?: boolean): number;
   /**
@@ -333,6 +335,8 @@ export interface Core {
     readonly jobs: number;
     /** Jobs that have not ended. `jobsMax` limits them. */
     readonly liveJobs: number;
+    /** What `retainedJobsMax` limits. */
+    readonly endedJobs: number;
     /** Size of the payloads, results, stacks, logs and checkpoints of ended jobs. */
     readonly endedBytes: number;
     readonly waiting: number;

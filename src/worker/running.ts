@@ -386,7 +386,12 @@ export class Running implements JobContext {
   }
 
   async #readStream(stream: PayloadStream, contentType: string): Promise<EncodedPayload | LargeResult> {
-    const content = await toBytesOrSource(withReadableErrors(stream), this.#host.payloadBytesMax, {
+    const readable = withReadableErrors(stream, (stopped) => {
+      const { endWork } = this;
+      // A stream that hangs is a part of the handler, and keeps its slot.
+      this.endWork = () => Promise.allSettled([endWork?.(), stopped]);
+    });
+    const content = await toBytesOrSource(readable, this.#host.payloadBytesMax, {
       signal: this.#inactiveSignal(),
     });
     return content instanceof Uint8Array ? { bytes: content, contentType } : { source: content, contentType };

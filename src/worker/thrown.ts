@@ -91,25 +91,35 @@ export function asError(thrown: unknown): Error {
 type Chunks = AsyncIterable<Uint8Array | string>;
 
 /** Wraps a stream so that it throws only errors with a readable message. */
-export function withReadableErrors(stream: PayloadStream): PayloadStream {
-  return typeof stream === 'function' ? () => wrapped(stream()) : wrapped(stream);
+export function withReadableErrors(stream: PayloadStream, onClose: OnClose): PayloadStream {
+  return typeof stream === 'function' ? () => wrapped(stream(), onClose) : wrapped(stream, onClose);
 }
 
-function wrapped(stream: Chunks): Chunks {
+/** Called if a stream is closed before its end. `stopped` settles when the code of the stream no longer runs. */
+type OnClose = (stopped: Promise<unknown>) => void;
+
+function wrapped(stream: Chunks, onClose: OnClose): Chunks {
   if (typeof stream?.[Symbol.asyncIterator] !== 'function')
     throw invalidResult('it is a function that does not return a stream');
   const chunks = stream[Symbol.asyncIterator]();
+  let reading: ReturnType<typeof chunks.next> | undefined;
   const iterator: AsyncIterator<Uint8Array | string> = {
     next: async () => {
       try {
-        const next = await chunks.next();
+        reading = chunks.next();
+        const next = await reading;
         if (next.done || typeof next.value === 'string' || bytesOf(next.value) !== null) return next;
         throw invalidResult('its stream must yield bytes or text');
       } catch (error) {
         throw asError(error);
       }
     },
-    return: async () => (await chunks.return?.()) ?? { done: true, value: undefined },
+    return: async () => {
+      const stopped = Promise.resolve(chunks.return ? chunks.return() : reading);
+      onClose(stopped);
+      await stopped;
+      return { done: true, value: undefined };
+    },
   };
   const { destroy } = stream as { destroy?: unknown };
   return {

@@ -3,7 +3,8 @@ import { execFileSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { run } from '../../src/cli/main.js';
 import { type Client, defineJob, type JobOptions } from '../../src/client/index.js';
-import { type Handler, Snooze, Worker } from '../../src/worker/index.js';
+import { type Handler, NonRetryableError, Snooze, Worker } from '../../src/worker/index.js';
+import { Gate } from '../support/gate.js';
 import { RealCluster } from '../support/real-cluster.js';
 import { gearmesh, testContext } from '../unit/cli/context.js';
 
@@ -194,6 +195,41 @@ it('the deletion of the group of one HTTP status leaves the other statuses, unle
   expect(await groups()).toEqual([]);
 });
 
+it('the command for a group with a * leaves the group of a status', async () => {
+  await serve('gateway', throwsPayload);
+  for (const number of [7, 8, 503]) await failed('gateway', `returned ${number}`);
+  const text = await cli('jobs failures --function gateway');
+  expect(await follow(text, 'delete', '--yes')).toContain('2 jobs deleted');
+  const { groups } = await client.failures({ function: 'gateway' });
+  expect(groups).toMatchObject([{ errorSignature: 'Error: returned 503', jobs: 1 }]);
+  expect(await cli('status')).toMatch(
+    / failed so far [\s\S]* gateway( +0){4} +3 .* 1 unacknowledged failure/,
+  );
+});
+
+it('jobs get announces no further attempts of a job that has failed before its last one', async () => {
+  await serve('hopeless', () => Promise.reject(new NonRetryableError('no')));
+  const id = await failed('hopeless', '', { retry: { maxAttempts: 585 } });
+  expect(await cli('jobs get', id)).toMatch(/^attempt +1; no further attempt follows$/m);
+});
+
+it('jobs explain counts the jobs of other functions that may start earlier', async () => {
+  const worker = new Worker({ endpoints: cluster.endpoints, concurrency: 1 });
+  const released = new Gate();
+  onTestFinished(() => worker.stop());
+  onTestFinished(() => released.open());
+  await client.submitMany(Array.from({ length: 30 }, () => ({ function: 'photo', payload: '' })));
+  await client.submit('photo', '', { priority: 'low' });
+  await worker
+    .handle('photo', () => released.passed)
+    .handle('reset', () => {})
+    .start();
+  await expect.poll(() => worker.active, POLL).toBe(1);
+  expect(await cli('jobs explain', (await client.submit('reset', '')).jobId)).toContain(
+    '- up to 29 queued jobs of photo may start before this job, which is number 1 in the line of reset',
+  );
+});
+
 it('queues defaults computes the attempts from the backoff in force, and removes values', async () => {
   const { jobId } = await client.submit('patient', 'x');
   expect(await cli('queues defaults patient')).toMatch(
@@ -265,4 +301,15 @@ it.each([
   const { code, err } = await attempt(line);
   expect(err).toContain(message);
   expect(code).not.toBe(0);
+});
+
+it('doctor names a full limit on ended jobs, and the function that has lost results', async () => {
+  await serve('flood', () => {});
+  const before = (await client.cluster.getSettings()).retainedJobsMax;
+  onTestFinished(async () => void (await client.cluster.changeSettings({ retainedJobsMax: before })));
+  await client.cluster.changeSettings({ retainedJobsMax: 100 });
+  await client.submitMany(Array.from({ length: 300 }, () => ({ function: 'flood', payload: '' })));
+  const doctor = async () => (await attempt('doctor')).out;
+  await expect.poll(doctor, POLL).toMatch(/retention .*; recently from .*flood/);
+  expect(await doctor()).toMatch(/limits +limits.retained-jobs-max: \d+ of 100 in use.*; no other is nearly/);
 });

@@ -110,6 +110,13 @@ describe('the JSON of a job', () => {
 });
 
 describe('options', () => {
+  it('with an ambiguous day apply, and the response names the day', async () => {
+    const { json, headers } = await http.call('POST submit/day?at=04/03/2090+12:00+UTC', 'x');
+    expect(headers.warning).toBe('299 - "at means 3 April, not 4 March; write a day as YEAR-MONTH-DAY"');
+    expect((await client.get(json.id as string)).dueAt).toEqual(new Date('2090-04-03T12:00Z'));
+    expect((await http.call('POST submit/day?at=2090-04-03T12:00Z', 'x')).headers.warning).toBeUndefined();
+  });
+
   it('reach the job', async () => {
     const traceparent = `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01`;
     const query =

@@ -16,7 +16,7 @@ it('a hanging job takes two slots, which other nodes show until their worker has
   const [home, other] = [cluster.node('n1'), cluster.node('n2')];
   const client = cluster.client({ only: other.name });
   const [released, busy] = [new Gate(), new Gate()];
-  const worker = new Worker({ endpoints: home.grpc, concurrency: 3, printFailures: false });
+  const worker = new Worker({ endpoints: home.grpc, name: 'printer', concurrency: 3, printFailures: false });
   onTestFinished(async () => {
     await worker.stop({ timeoutMs: 0 });
     await client.close();
@@ -43,8 +43,10 @@ it('a hanging job takes two slots, which other nodes show until their worker has
   expect(await home.text('/metrics')).toMatch(/^gearmesh_node_stuck_slots 2$/m);
   const printed = async (...words: string[]) => (await gearmesh([...words, '--endpoint', other.grpc])).stdout;
   expect(await printed('status')).toContain('warning: 2 worker slots are stuck');
-  expect(await printed('doctor')).toContain('2 worker slots are stuck');
-  expect(await printed('jobs', 'explain', jobId)).toContain('the workers that offer sms have 2 stuck slots');
+  expect(await printed('doctor')).toMatch(/2 worker slots are stuck.*\n.*beginning with printer/);
+  expect(await printed('jobs', 'explain', jobId)).toMatch(
+    /the workers that offer sms have 2 stuck slots.*beginning with printer/,
+  );
 
   busy.open();
   await running.result;

@@ -98,7 +98,11 @@ function judge(answers: readonly Answer[]): Finding[] {
     });
   if (best !== undefined && first === undefined)
     unchecked.push(findingsOf('limits').unknown('not checked', 'rely on the alert GearmeshLimitNear'));
-  return [...checkCluster(views, Date.now()), ...ofNodes, ...unchecked];
+  // The finding of a node also names the workers.
+  const ofCluster = checkCluster(views, Date.now()).filter(
+    ({ check }) => check !== 'workers' || !ofNodes.some((one) => one.check === check),
+  );
+  return [...ofCluster, ...ofNodes, ...unchecked];
 }
 
 /** Makes each call once: a node that cannot answer at once is a finding. */

@@ -42,9 +42,13 @@ export function explainCommand(context: CliContext): CliCommand {
             if (error.reason === 'NOT_FOUND') return null;
             throw error;
           });
+        // Not every caller may read the other queues.
+        const rivals = await Promise.all(
+          (job.place?.otherFunctions ?? []).map((fn) => client.queues.get(fn, read)),
+        ).catch(() => []);
         const formats = formatsOf(context, flags);
         const conditions = await conditionReasons(job, { client, read, command: formats.command });
-        const reasons: Reason[] = explainJob(job, queue, formats, conditions);
+        const reasons: Reason[] = explainJob(job, queue, formats, conditions, rivals);
         if (leaderless !== null) {
           const text = `the cluster has no leader (${leaderless}): no jobs start`;
           reasons.unshift({ code: 'NO_LEADER', text });

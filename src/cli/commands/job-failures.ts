@@ -1,7 +1,9 @@
 import type { Flags } from '../../base/text/command-line.js';
+import { exactSignature } from '../../base/text/exact-signature.js';
 import { printable } from '../../base/text/printable.js';
 import type { FailureGroup } from '../../client/index.js';
 import { failuresJson } from '../../model/json-shapes.js';
+import { errorSignature, errorTest } from '../../state/jobs/error-signature.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, fieldsText, indented, print, printJson, printNotice } from '../context.js';
@@ -47,17 +49,32 @@ export function failuresCommand(context: CliContext): CliCommand {
         if (flags.json) return printJson(context, failuresJson({ groups, omitted }));
         const formats = formatsOf(context, flags);
         const none = `no ${flags.unacknowledged ? 'unacknowledged ' : ''}failed jobs`;
-        print(context, groups.map((group) => groupText(group, formats)).join('\n\n') || none);
+        print(context, groups.map((group) => groupText(group, found.groups, formats)).join('\n\n') || none);
         if (omitted > 0)
           printNotice(context, `${counted(omitted, 'further group')}: raise --limit, or add --function`);
       }),
     );
 }
 
-function groupText(group: FailureGroup, { time, command }: Formats): string {
+/** Returns the filter for the jobs of a group. Releases up to 0.6.0 do not know exact signatures, so it is one only where needed. */
+function filterOf(group: FailureGroup, all: readonly FailureGroup[]): string {
+  const { errorSignature: signature, errorCode: code } = group;
+  const selects = errorTest('', signature);
+  const isForeign = (message: string): boolean =>
+    selects({ code, message }) && errorSignature({ code, message }) !== signature;
+  // Such a release has put all statuses into this group.
+  if (isForeign(group.errorMessage)) return signature;
+  const others = all.filter((one) => one.function === group.function && one.errorCode === code);
+  // A job can fail with a status before the command runs.
+  const withStatus = signature.slice(code.length + 1).replaceAll('*', '503');
+  const isAmbiguous = [withStatus, ...others.map(({ errorMessage }) => errorMessage)].some(isForeign);
+  return isAmbiguous ? exactSignature(signature) : signature;
+}
+
+function groupText(group: FailureGroup, all: readonly FailureGroup[], { time, command }: Formats): string {
   const { errorSignature: signature, unacknowledged, exampleJobId } = group;
   const latest = errorLine({ code: group.errorCode, message: group.errorMessage });
-  const selection: Flags = { function: group.function, state: 'failed', signature };
+  const selection: Flags = { function: group.function, state: 'failed', signature: filterOf(group, all) };
   // Without a signature, the filter would also select the jobs of the function's other groups.
   const change = (name: string): string =>
     signature === '' ? '' : command({ name: `jobs ${name}`, flags: selection });

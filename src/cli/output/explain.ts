@@ -30,17 +30,21 @@ export interface Reason {
   readonly text: string;
 }
 
-/** Returns the reasons why a job has not ended, or how it ended; the most important first. `conditions`: from `conditionReasons`. */
+/**
+ * Returns the reasons why a job has not ended, or how it ended; the most important first. `conditions`: from `conditionReasons`.
+ * `rivals`: the queues of all `place.otherFunctions`, or none.
+ */
 export function explainJob(
   job: JobInfo,
   queue: QueueInfo | null,
   formats: Formats,
   conditions: readonly Reason[] = [],
+  rivals: readonly QueueInfo[] = [],
 ): Reason[] {
   const { time, command } = formats;
   const reasons = [...ownReasons(job, formats), ...conditions, ...whereFailed(job, formats)];
   const isWaiting = job.state === 'queued' || job.state === 'scheduled';
-  if (isWaiting) reasons.push(...whyWaiting(job, queue, formats));
+  if (isWaiting) reasons.push(...whyWaiting(job, queue, rivals, formats));
   if (isWaiting && job.startDeadline !== undefined && job.attempt === 0) {
     const text = `the job expires if no attempt has started by ${time(job.startDeadline)}`;
     reasons.push({ code: 'START_DEADLINE', text });
@@ -62,13 +66,26 @@ export function explainJob(
   return reasons;
 }
 
-function whyWaiting(job: JobInfo, queue: QueueInfo | null, { time, command }: Formats): WaitReason[] {
-  const { held, place } = job;
+function whyWaiting(
+  job: JobInfo,
+  queue: QueueInfo | null,
+  rivals: readonly QueueInfo[],
+  { time, command }: Formats,
+): WaitReason[] {
+  const { held, place, priority } = job;
+  const otherJobs = rivals.reduce(
+    (sum, { waiting }) =>
+      sum +
+      waiting.high +
+      (priority === 'high' ? 0 : waiting.normal) +
+      (priority === 'low' ? waiting.low : 0),
+    0,
+  );
   const queued = queue === null ? 0 : queue.waiting.high + queue.waiting.normal + queue.waiting.low;
   return waitReasons(
     { ...job, held: held && { ...held, untilWall: held.until?.getTime() ?? 0 } },
     queue && { ...queue, queued, jobsMax: queue.jobsMax[job.priority] },
-    place === undefined ? null : { ...place, isExact: place.exact },
+    place === undefined ? null : { ...place, isExact: place.exact, otherJobs },
     {
       counted,
       when: (preposition, wall) => `${preposition} ${time(new Date(wall))}`,

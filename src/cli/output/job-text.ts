@@ -59,7 +59,6 @@ export function section(title: string, body: string): string {
 
 function fieldsOf(job: JobInfo, formats: Formats): Record<string, string> {
   const { state, progress, held, runTimeoutMs, resultRetentionMs } = job;
-  const { maxAttempts = 0 } = job.retry;
   const time = (moment: Date | undefined): string | undefined => moment && formats.time(moment);
   const end = endByRule(state, job.error?.code);
   const fields = {
@@ -77,7 +76,7 @@ function fieldsOf(job: JobInfo, formats: Formats): Record<string, string> {
     cancellation: job.cancelReason || (job.cancelRequested && 'requested'),
     [state === 'failed' ? 'error' : 'latest error']: end === undefined && errorLine(job.error),
     signature: end === undefined && job.errorSignature !== errorLine(job.error) && job.errorSignature,
-    attempt: `${job.attempt}${maxAttempts > ATTEMPTS_MAX ? '' : ` of ${maxAttempts}`}`,
+    attempt: attemptText(job),
     snoozes: job.snoozes,
     progress:
       progress &&
@@ -103,6 +102,13 @@ function fieldsOf(job: JobInfo, formats: Formats): Record<string, string> {
   return Object.fromEntries(
     Object.entries(fields).map(([name, value]) => [name, value ? printable(String(value)) : '']),
   );
+}
+
+/** A job can end before its last attempt, for example with an error that is not retried. */
+function attemptText({ state, attempt, retry: { maxAttempts = 0 } }: JobInfo): string {
+  const isCutShort = ['failed', 'cancelled', 'expired'].includes(state) && attempt < maxAttempts;
+  if (isCutShort) return `${attempt}; no further attempt follows`;
+  return `${attempt}${maxAttempts > ATTEMPTS_MAX ? '' : ` of ${maxAttempts}`}`;
 }
 
 /** Returns '' without content. Only the size is shown of a blob, and of bytes that are not text. */

@@ -1,6 +1,7 @@
 /** All actions: the request, the confirmation, and the command that does the same. */
 
 import type { Command } from '../../base/text/command-line.js';
+import { exactSignature } from '../../base/text/exact-signature.js';
 import { counted, cut, labelOf, whole } from '../../base/text/phrases.js';
 import type { GroupDetail } from '../../live/group-types.js';
 import type { Ask } from '../../live/protocol.js';
@@ -169,7 +170,7 @@ export function failureActions(group: FailureRow, { asOf }: FailureList): Action
         flags: {
           function: fn,
           state: 'failed',
-          signature,
+          signature: signature && exactSignature(signature),
           unacknowledged,
           until: signature && new Date(group.lastAt + 1).toISOString(),
           yes: action === 'delete-failures',

@@ -1,5 +1,6 @@
 import type { Exhaustive } from '../../base/fields.js';
 import { characterStart, cutBytes } from '../../base/text/cut-text.js';
+import { exactSignature } from '../../base/text/exact-signature.js';
 import { cut } from '../../base/text/phrases.js';
 import { GearmeshError } from '../../state/errors.js';
 import { missingJob } from '../../state/jobs/evictions.js';
@@ -58,7 +59,7 @@ export function* jobs(context: ViewContext, query: JobsQuery): Steps<JobList, Jo
       countsAsFailed: query.countsAsFailed ?? false,
       onlyBackoff: query.inBackoff ?? false,
       errorCode: code,
-      errorSignature: signature,
+      errorSignature: signature && exactSignature(signature),
       unacknowledged,
       metadata: meta === undefined ? [] : [[meta.slice(0, at), meta.slice(at + 1)]],
       sinceWall: since,
@@ -303,11 +304,22 @@ function whyWaiting({ source, core, board, audience }: ViewContext, job: JobView
   if (job.token !== 0) return ['The job is reserved for a worker that has not started it yet.'];
   const queue = core.queue(job.namespace, job.function)!;
   const [high, normal, low] = queue.waiting;
-  const stuckSlots = source.stuck()?.ofFunction(job.namespace, job.function);
-  const figures = { ...queue, queued: high + normal + low, jobsMax: queue.jobsMax[job.priority], stuckSlots };
+  const stuck = source.stuck()?.ofFunction(job.namespace, job.function);
+  const stuckWorkers = audience.may('readWorkers', job) ? stuck?.workers : [];
+  const figures = {
+    ...queue,
+    queued: high + normal + low,
+    jobsMax: queue.jobsMax[job.priority],
+    stuckSlots: stuck?.slots,
+    stuckWorkers,
+  };
   const place = core.placeInLine(job.seq);
   const isVisible = (fn: string): boolean =>
     audience.may('readJobs', { namespace: job.namespace, function: fn });
-  const shown = place && { ...place, otherFunctions: place.otherFunctions.filter(isVisible) };
+  const otherFunctions = place?.otherFunctions.filter(isVisible) ?? [];
+  const otherJobs = otherFunctions
+    .flatMap((fn) => core.queue(job.namespace, fn)?.waiting.slice(0, job.priority + 1) ?? [])
+    .reduce((sum, jobs) => sum + jobs, 0);
+  const shown = place && { ...place, otherFunctions, otherJobs };
   return waitReasons(job, figures, shown, wordingAt(board.now)).map(({ text }) => sentence(text));
 }

@@ -74,7 +74,7 @@ export function fromQueue(queue: WireQueue): QueueInfo {
     oldestWaitingSince: fromTimestamp(queue.oldestWaitingSince),
     workers: queue.workers,
     credits: queue.credits,
-    ...(queue.stuckSlots !== undefined && { stuckSlots: queue.stuckSlots }),
+    ...(queue.stuckSlots !== undefined && { stuckSlots: queue.stuckSlots, stuckWorkers: queue.stuckWorkers }),
     demand: queue.demand,
     sharedLimit: queue.sharedLimit && fromSharedLimit(queue.sharedLimit),
     paused: queue.paused,

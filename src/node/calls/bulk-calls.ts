@@ -1,3 +1,4 @@
+import { plainSignature } from '../../base/text/exact-signature.js';
 import type { Clock } from '../../base/time/clock.js';
 import { changeJobs } from '../../state/commands/change-jobs.js';
 import type { JobFilter } from '../../state/inspect/job-filter.js';
@@ -81,7 +82,7 @@ async function takeStep(running: () => Running, request: BulkRequest, call: Call
   if (seqs.length === 0) return { ...scanned, deferred: stillDeferred, skipped };
 
   const { states, errorCode = '', errorSignature = '' } = filter;
-  const conditions = { states, revisionMax, errorCode, errorSignature };
+  const conditions = { states, revisionMax, errorCode, errorSignature: plainSignature(errorSignature) };
   const command = changeJobs({ action, seqs, ...conditions, reason, graceMs, sparesHolders });
   const isFirst = before.changed + before.skipped + before.deferred.length === 0;
   const audited = isFirst

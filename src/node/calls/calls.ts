@@ -305,7 +305,8 @@ export abstract class NodeCalls implements NodeApi {
     const find = (core: Core, { engine }: Running): QueueDetail => {
       const queue = core.queue(namespace, fn);
       if (queue === null) throw queueError(new GearmeshError('NOT_FOUND'), fn);
-      return { ...queue, stuckSlots: engine.stuck.ofFunction(namespace, fn) || undefined };
+      const { slots, workers } = engine.stuck.ofFunction(namespace, fn);
+      return slots === 0 ? queue : { ...queue, stuckSlots: slots, stuckWorkers: workers };
     };
     return this.#read(read, find, small);
   }

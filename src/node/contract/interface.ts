@@ -367,12 +367,19 @@ export interface StuckReader {
   /** Returns the number of stuck slots of each session that has some. */
   bySession(): ReadonlyMap<number, number>;
   /** Returns the stuck slots of the workers that offer a function, whichever of their functions has caused them. */
-  ofFunction(namespace: string, fn: string): number;
+  ofFunction(namespace: string, fn: string): StuckWorkers;
+}
+
+export interface StuckWorkers {
+  readonly slots: number;
+  /** Names of a few of the workers, those with the most stuck slots first. */
+  readonly workers: readonly string[];
 }
 
 export interface QueueDetail extends QueueView {
   /** See `StuckReader.ofFunction`. Absent: none. */
   readonly stuckSlots?: number | undefined;
+  readonly stuckWorkers?: readonly string[];
 }
 
 export interface OutcomeResult {

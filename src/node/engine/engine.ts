@@ -26,6 +26,7 @@ import { Snapshots } from '../snapshots/snapshots.js';
 import { Applier } from './applier.js';
 import { NO_MEMBERS } from './boot.js';
 import type { EngineParts } from './engine-parts.js';
+import { EvictionLog } from './eviction-log.js';
 import { type Receivers, receive } from './incoming.js';
 import { LeaderDuties } from './leader-duties.js';
 import { LocalClients } from './local-clients.js';
@@ -62,6 +63,7 @@ export class Engine {
   readonly snapshots: Snapshots;
   readonly board: StatusBoard;
   readonly stuck: StuckSlots;
+  readonly evictionLog: EvictionLog;
   readonly hashes: StateHashes;
   readonly blobs: Blobs;
   readonly archive: Archive;
@@ -98,6 +100,7 @@ export class Engine {
     const board = new StatusBoard({ ...common, limitMs: options.timings.clockSkewMaxMs });
     this.board = board;
     this.stuck = new StuckSlots(core, board);
+    this.evictionLog = new EvictionLog(core, clock, log);
     const memory = new MemoryRoom({ options, core, cluster, board });
     this.memory = memory;
     this.sickness = new Sickness({
@@ -138,6 +141,7 @@ export class Engine {
       engine: parts,
       memory,
       stuck: this.stuck,
+      evictionLog: this.evictionLog,
       blobs: this.blobs,
       router: () => this.#router,
       isStopped: () => this.#stopped,
@@ -188,6 +192,7 @@ export class Engine {
       memory,
       sessions: this.sessions,
       stuck: this.stuck,
+      evictionLog: this.evictionLog,
       leaderlessMs: () => this.leaderlessMs,
       transferTo: (name) => this.transferTo(name),
       attached: () => this.sessions.size + this.jobWatchers.size > 0 || parts.hasWaitingPolls(),

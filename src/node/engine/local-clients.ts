@@ -16,6 +16,7 @@ import { Sessions } from '../serving/sessions.js';
 import { Undelivered } from '../serving/undelivered.js';
 import { WaitingClients } from '../serving/waiting-clients.js';
 import type { EngineParts } from './engine-parts.js';
+import type { EvictionLog } from './eviction-log.js';
 
 export interface LocalClientsParts {
   readonly engine: EngineParts;
@@ -23,6 +24,7 @@ export interface LocalClientsParts {
   readonly blobs: Blobs;
   readonly memory: MemoryRoom;
   readonly stuck: StuckSlots;
+  readonly evictionLog: EvictionLog;
   readonly router: () => Pick<BatchRouter, 'deliver' | 'leaderInReach'>;
   readonly isStopped: () => boolean;
   readonly scheduleTurn: () => void;
@@ -40,7 +42,17 @@ export class LocalClients {
   readonly waiters: WaitingClients;
   readonly effects: LocalEffects;
 
-  constructor({ engine, cluster, blobs, memory, stuck, router, isStopped, scheduleTurn }: LocalClientsParts) {
+  constructor({
+    engine,
+    cluster,
+    blobs,
+    memory,
+    stuck,
+    evictionLog,
+    router,
+    isStopped,
+    scheduleTurn,
+  }: LocalClientsParts) {
     this.#engine = engine;
     const { options, core } = engine;
     const { clock, log, observer, transport } = options;
@@ -104,6 +116,7 @@ export class LocalClients {
       jobWatchers: this.jobWatchers,
       liveData,
       blobs,
+      deleting: (seq) => evictionLog.deleting(seq),
       sessionChanged: engine.sessionChanged,
       nodeUp: (name, nonce, incarnation) => this.registration.nodeUpApplied(name, nonce, incarnation),
       nodeRetired: (incarnation) => this.#nodeRetired(incarnation),

@@ -23,7 +23,7 @@ import type { Disagreement, StateHashes } from '../replication/state-hashes.js';
 import type { Sessions } from '../serving/sessions.js';
 import type { Sickness } from '../sickness/sickness.js';
 import { SnapshotTurns } from '../snapshots/snapshot-turns.js';
-import { EvictionLog } from './eviction-log.js';
+import type { EvictionLog } from './eviction-log.js';
 
 /** Interval between two runs of the periodic work. */
 export const STATUS_INTERVAL_MS = 200;
@@ -44,6 +44,7 @@ export interface StatusLoopParts {
   readonly sessions: Sessions;
   readonly sickness: Sickness;
   readonly stuck: StuckSlots;
+  readonly evictionLog: EvictionLog;
   readonly memory: MemoryRoom;
   readonly raftId: number;
   readonly cluster: KnownCluster;
@@ -67,7 +68,6 @@ export interface StatusLoopParts {
 export class StatusLoop {
   readonly #parts: StatusLoopParts;
   readonly #clockWatch: ClockWatch;
-  readonly #evictionLog: EvictionLog;
   /** Decides when this node may take a snapshot. Each change of its stage is sent to the other nodes at once. */
   readonly snapshotTurns: SnapshotTurns;
   #lastAppliedIndex = 0;
@@ -76,7 +76,6 @@ export class StatusLoop {
     this.#parts = parts;
     const { options, board, cluster } = parts;
     this.snapshotTurns = new SnapshotTurns({ cluster, board, changed: () => this.send() });
-    this.#evictionLog = new EvictionLog(parts.core, options.clock, options.log);
     this.#clockWatch = new ClockWatch({
       clock: options.clock,
       clocks: board.clocks,
@@ -99,7 +98,7 @@ export class StatusLoop {
     this.send();
     this.#parts.commitBroadcast.chooseFollowers(status);
     this.#clockWatch.check(status.role === 'leader');
-    this.#evictionLog.check();
+    this.#parts.evictionLog.check();
     if (status.role === 'leader' && !status.membership.voters.includes(raftId)) {
       // A leader that removed itself from the voters must step down explicitly: the Raft library lets it continue, as in etcd.
       if (!status.membership.outgoing.includes(raftId)) consensus.stepDown();

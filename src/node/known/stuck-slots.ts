@@ -1,9 +1,11 @@
 import type { Core } from '../../state/interface.js';
-import type { StuckReader } from '../contract/interface.js';
+import type { SessionView } from '../../state/types.js';
+import type { StuckReader, StuckWorkers } from '../contract/interface.js';
 import type { StatusBoard, StuckStatus } from './status.js';
 
 /** Bounds the size of a status. Further sessions count only in its sum. */
 const SESSIONS_LISTED_MAX = 1_000;
+const WORKERS_NAMED_MAX = 5;
 
 /**
  * Slots whose handlers still run after the end of their leases. Workers report them to their nodes, which pass them on in their
@@ -46,12 +48,20 @@ export class StuckSlots implements StuckReader {
     return new Map([...others, ...this.#own]);
   }
 
-  ofFunction(namespace: string, fn: string): number {
-    let sum = 0;
-    for (const [id, slots] of this.bySession()) {
-      const session = this.#core.session(id);
-      if (session?.namespace === namespace && session.functions.some(({ name }) => name === fn)) sum += slots;
-    }
-    return sum;
+  ofFunction(namespace: string, fn: string): StuckWorkers {
+    return this.among((one) => one.namespace === namespace && one.functions.some(({ name }) => name === fn));
+  }
+
+  among(accepts: (session: SessionView) => boolean): StuckWorkers {
+    const found = [...this.bySession()]
+      .flatMap(([id, slots]) => {
+        const session = this.#core.session(id);
+        return session && accepts(session) ? [{ name: session.name || `session ${id}`, slots }] : [];
+      })
+      .sort((a, b) => b.slots - a.slots);
+    return {
+      slots: found.reduce((sum, { slots }) => sum + slots, 0),
+      workers: [...new Set(found.map(({ name }) => name))].slice(0, WORKERS_NAMED_MAX),
+    };
   }
 }

@@ -22,6 +22,8 @@ export interface LocalEffectsParts {
   readonly jobWatchers: JobWatchers;
   readonly liveData: LiveData;
   readonly blobs: Pick<Blobs, 'taken' | 'released'>;
+  /** Called just before an ended job is deleted. */
+  readonly deleting: (seq: number) => void;
   /** Called when a session has got a job or was removed: a `leaseJobs` call may be waiting for it. */
   readonly sessionChanged: (session: number) => void;
   readonly nodeUp: (name: string, nonce: number, incarnation: number) => void;
@@ -97,6 +99,7 @@ export class LocalEffects implements Effects {
   job(seq: number, kind: JobEventKind): void {
     if (kind === 'ended') this.#parts.liveData.jobEnded(seq);
     else if (kind === 'attempt-failed' || kind === 'queued') this.#parts.liveData.leaseEnded(seq);
+    else if (kind === 'deleted') this.#parts.deleting(seq);
     this.#parts.jobWatchers.job(seq, kind);
   }
 

@@ -1,3 +1,4 @@
+import { plainSignature } from '../../base/text/exact-signature.js';
 import type { JobError } from '../types.js';
 
 /*
@@ -24,6 +25,12 @@ const STATUS = [
   /(?:[a-z_.]{0,20}status(?:[ _-]?code)?|http(?:\/\d(?:\.\d)?)?(?: ?error| code)?|(?:error|response)[ _]?code)(?: of)?["']?[ :=("']{1,4}\d+/,
   // After these words, other numbers are usually counts or ids.
   /(?:returned|responded|response|answered|replied|received|got|failed|error|code)(?: with)?(?: an?)?[ :=(]{1,3}[45]\d\d(?! (?!from|for|with|on|at|in|error|response|-)[a-z])/,
+  // "POST /orders -> 403"
+  /(?<= (?:[-=]>|→) )[45]\d\d(?! (?!from|for|with|on|at|in|after|error|response|-)[a-z])/,
+  // "502 Bad Gateway", "504 Server Error: …"
+  /[45]\d\d(?=[ :()-]{1,3}(?:bad (?:gateway|request)|gateway time-?out|service (?:temporarily )?unavailable|(?:internal server|server|client) error|too many requests|request time-?out|unprocessable (?:entity|content)|method not allowed|payment required)(?![.:]*[^ "'`<>()[\]{},;=.:!?]))/,
+  // After a word, the number before these phrases is usually an id: "order 404 not found".
+  /(?<![a-z] )[45]\d\d(?=[ :()-]{1,3}(?:not found|forbidden|unauthorized|conflict|gone)(?![.:]*[^ "'`<>()[\]{},;=.:!?]))/,
   // "429 {…}", "429 status code"
   /^[45]\d\d(?= (?:\{|status))/,
 ].map(({ source }) => source);
@@ -50,15 +57,16 @@ type ErrorTest = (error: Failure | null) => boolean;
 
 /**
  * Returns a test for errors with this code and this signature; '' stands for any. The signature need not be masked yet. If all its
- * statuses are masked, it selects the errors with any status.
+ * statuses are masked, it selects the errors with any status, unless it comes from `exactSignature`.
  */
 export function errorTest(code: string, signature: string): ErrorTest {
-  return testWith(code, signature, (message) =>
-    masked(message, STATUS_OR_TERM) === masked(message, TERM) ? TERM : STATUS_OR_TERM,
+  const plain = plainSignature(signature);
+  return testWith(code, plain, (message) =>
+    plain === signature && masked(message, STATUS_OR_TERM) === masked(message, TERM) ? TERM : STATUS_OR_TERM,
   );
 }
 
-/** As `errorTest`, but ignores the statuses. */
+/** As `errorTest`, but ignores the statuses, and accepts only a `plainSignature`. */
 export function broadErrorTest(code: string, signature: string): ErrorTest {
   return testWith(code, signature, () => TERM);
 }

@@ -27,9 +27,9 @@ const HANDLER_BYTES = 1 << 20;
 
 const STALLED = 'the attempt has stalled outside the steps for a minute.';
 const LOCK_AT_WAIT = `${STALLED} A lock around a wait is never released: take locks inside an action`;
-const LOCK_AT_FAILURE = `${STALLED} The handler of a failed attempt may hold a lock: take locks inside an action, or set the option unwind`;
-const UNWOUND =
-  'an attempt stalls outside the steps, so an abandoned handler of this job now runs catch and finally, and the attempt is repeated: take locks inside the action, or set the option unwind';
+const REMEDY = 'take locks inside an action, or pass unwind: true to worker.durable';
+const LOCK_AT_FAILURE = `${STALLED} The handler of a failed attempt may hold a lock or a place of a limiter: ${REMEDY}`;
+const UNWOUND = `an attempt stalls outside the steps, so an abandoned handler of this job now runs catch and finally, and the attempt is repeated: ${REMEDY}`;
 
 export interface Attempt {
   readonly ctx: Running;

@@ -300,6 +300,19 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
       expect([size, (await app.jobs()).length, front.requests.length]).toEqual(['1', 151, 5]);
     });
 
+    it('queues the jobs of a commit up to a listener that throws, as Redis does', async (test) => {
+      const { app } = await open(test);
+      await expect(
+        app.eval(`
+          $seen = 0;
+          app('events')->listen(Illuminate\\Queue\\Events\\JobQueued::class, function () use (&$seen) {
+            if (++$seen === 3) throw new Exception('the listener is broken');
+          });
+          DB::transaction(fn () => Queue::bulk(array_map(fn () => (new Task('a'))->afterCommit(), range(1, 5))));`),
+      ).rejects.toThrow('the listener is broken');
+      expect(await states(app)).toEqual(Array(3).fill('queued 0'));
+    });
+
     it('leaves no job of a bulk dispatch that fails late', async (test) => {
       const { app } = await open(test);
       const bulk = (last: string) =>

@@ -141,6 +141,22 @@ it('the place in line names only visible functions', async () => {
   expect(place?.otherFunctions).toEqual(['sms']);
 });
 
+it('a queue names its stuck workers only to a caller that may list workers', async () => {
+  const worker = (await f.caller('worker', ['worker', '*'])).api;
+  const terms = { namespace: 'default', name: 'w', resumable: false, credit: 0 };
+  (await f.settled(worker.openSession({ ...terms, functions: offer('mail') }, new Recorder()))).stuck(2);
+  for (const [role, stuckWorkers] of [
+    ['viewer', ['w']],
+    ['submitter', []],
+  ] as const) {
+    const { api } = await f.caller(role, [role, 'mail']);
+    expect(await f.settled(api.getQueue('default', 'mail', LATEST))).toMatchObject({
+      stuckSlots: 2,
+      stuckWorkers,
+    });
+  }
+});
+
 it('lists and searches contain only visible jobs, schedules and workers', async () => {
   const { api } = await f.caller('view', ['viewer', 'mail']);
   const node = f.leader.node!;

@@ -11,10 +11,24 @@ it('logs the evictions since the start of the node, at most once a minute for ea
     void lines.push(`${level} ${event} ${Object.values(fields!).join(' ')}`);
   const log: Log = { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') };
   const evictions = noEvictions();
-  const watch = new EvictionLog({ evictions }, { wallMs: () => now, monotonicMs: () => now } as Clock, log);
+  const functions = [
+    { namespace: 'default', name: 'mail' },
+    { namespace: 'shop', name: 'pay' },
+    { namespace: 'default', name: 'expired' },
+  ];
+  const watch = new EvictionLog(
+    { evictions, functionOf: (seq) => functions[seq]! },
+    { wallMs: () => now, monotonicMs: () => now } as Clock,
+    log,
+  );
   const evict = (isFailed: boolean, jobs: number, lastWall = now): void => {
     const one = evictionsOf(evictions, 'limits.retained-jobs-max', isFailed);
-    Object.assign(one, { jobs: one.jobs + jobs, lastWall, lastKeptMs: 9 });
+    for (let i = 0; i < jobs; i++) {
+      Object.assign(one, { jobs: one.jobs + 1, lastWall, lastKeptMs: 9 });
+      watch.deleting(i === 0 ? 0 : 1);
+      // This deletion is no eviction.
+      watch.deleting(2);
+    }
     watch.check();
   };
   evict(true, 100, now - 1);
@@ -25,10 +39,10 @@ it('logs the evictions since the start of the node, at most once a minute for ea
   evict(false, 4);
   evict(false, 1);
   expect(lines.splice(0)).toEqual([
-    'info jobs.evicted limits.retained-jobs-max 3 9',
-    'warn jobs.failed_evicted limits.retained-jobs-max 2 9',
+    'info jobs.evicted limits.retained-jobs-max 3 9 pay in shop, mail',
+    'warn jobs.failed_evicted limits.retained-jobs-max 2 9 mail, pay in shop',
   ]);
   now++;
   watch.check();
-  expect(lines).toEqual(['info jobs.evicted limits.retained-jobs-max 5 9']);
+  expect(lines).toEqual(['info jobs.evicted limits.retained-jobs-max 5 9 pay in shop, mail']);
 });

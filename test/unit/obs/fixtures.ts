@@ -44,6 +44,7 @@ export function stateOf(): StateReading {
     counts: {
       jobs: 1,
       liveJobs: 0,
+      endedJobs: 12,
       endedBytes: 0,
       keys: 0,
       blobs: 0,

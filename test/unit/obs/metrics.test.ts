@@ -73,6 +73,7 @@ describe('a scrape', () => {
     expect(of(`gearmesh_jobs_succeeded_total${resize}`)).toBe(13);
     expect(of(`gearmesh_queue_unacknowledged_jobs${resize}`)).toBe(8);
     expect(of(`gearmesh_jobs_failed_evicted_total${resize}`)).toBe(20);
+    expect(of('gearmesh_retention_used{limit="limits.retained-jobs-max"}')).toBe(12);
     expect(of('gearmesh_jobs_evicted_total{cause="limits.retained-bytes-max",state="failed"}')).toBe(43);
     expect(of(`gearmesh_attempts_failed_total${resize}`)).toBe(14);
     expect(of(`gearmesh_jobs_failed_total${resize}`)).toBe(15);

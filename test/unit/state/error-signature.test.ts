@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { exactSignature } from '../../../src/base/text/exact-signature.js';
 import { broadErrorTest, errorSignature, errorTest } from '../../../src/state/jobs/error-signature.js';
 import { SeededRandom } from '../../simulator/random.js';
 
@@ -17,6 +18,9 @@ it.each([
   [' two\r\n\tlines\u2028\u202e\u001b', 'two lines'],
   ['HTTP/1.1 503 from 10.0.0.7', 'HTTP/1.1 503 from *'],
   ['order 404 has 500 lines', 'order * has * lines'],
+  ['order 404 not found', 'order * not found'],
+  ['resize -> 500 pixels', 'resize -> * pixels'],
+  ['504 Gateway Time-out', '504 Gateway Time-out'],
   ['query returned 404 rows', 'query returned * rows'],
   ['status 404.5, status 4a', 'status *, status *'],
   ['Größe überschritten', 'Größe überschritten'],
@@ -39,6 +43,11 @@ it.each([
   'server responded with a status of N',
   'webhook 7 failed: N',
   'got N from 10.0.0.7',
+  'POST /x -> N',
+  'GET https://example.org/7 => N (retry later)',
+  'N Server Error: see https://example.org/7',
+  'upstream sent N Bad Gateway',
+  'N Not Found',
 ])('the statuses of %j have separate signatures, and * selects all', (text) => {
   const errors = ['404', '503'].map((status) => ({ code: 'Error', message: text.replace('N', status) }));
   const signature = errorSignature(errors[0]!);
@@ -79,7 +88,18 @@ it('every error is selected by its signature and by its own text, and by no othe
     'http://',
     '.com',
     'deadbeef',
-    ...['status', 'status ', ' status 404 ', 'HTTP/1.1 ', 'got ', '404', '503'],
+    ...[
+      'status',
+      'status ',
+      ' status 404 ',
+      'HTTP/1.1 ',
+      'got ',
+      '404',
+      '503',
+      ' -> ',
+      ' Bad Gateway',
+      ' gone',
+    ],
     '\u{1f600}',
   ];
   const draw = () => ({
@@ -93,6 +113,8 @@ it('every error is selected by its signature and by its own text, and by no othe
     expect(selects(error), error.message).toBe(true);
     expect(errorTest('', `Error: ${error.message}`)(error)).toBe(true);
     expect(broadErrorTest('', signature)(error)).toBe(true);
+    const exact = errorTest('', exactSignature(signature));
+    expect([exact(error), exact(other)]).toEqual([true, errorSignature(other) === signature]);
     if (!/\d/.test(errorSignature(other))) expect(selects(other)).toBe(errorSignature(other) === signature);
   }
 });

@@ -118,7 +118,7 @@ it.each([1, 2])('frees all %i places of a limiter when the same job stalls', asy
   expect(await ended(start('job'))).toMatchObject({
     outcome: 'snoozed',
     retryAfterMs: 0,
-    logs: [expect.stringContaining('set the option unwind')],
+    logs: [expect.stringContaining('pass unwind: true')],
   });
   expect([state.free, action.mock.calls.length]).toEqual([places, places]);
 });
@@ -151,7 +151,17 @@ it.each([0, 2])('unwinds no handler because of another job that stalls (own fail
   await vi.advanceTimersByTimeAsync(600_000);
   expect(caught).not.toContain('other');
   if (count > 0) expect(caught).toContain('slow');
-  else expect(vi.mocked(process.emitWarning).mock.calls.join()).toContain('may hold a lock');
+  else expect(vi.mocked(process.emitWarning).mock.calls.join()).toMatch(/may hold a lock.*pass unwind: true/);
+});
+
+it('with the option, the failures of other jobs do not fill a limiter', async () => {
+  const { limit, state } = limiter(2);
+  const ship = vi.fn(() => 1);
+  for (let i = 0; i < 3; i++) ship.mockImplementationOnce(down as never);
+  const start = workerOf((step) => limit(() => step.run('ship', ship)), true);
+  const outcomes: string[] = [];
+  for (const id of ['a', 'b', 'c', 'd']) outcomes.push((await ended(start(id))).outcome);
+  expect([outcomes, state.free]).toEqual([['failed', 'failed', 'failed', 'succeeded'], 2]);
 });
 
 it.each(['takes a step', 'returns', 'throws'])(

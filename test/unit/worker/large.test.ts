@@ -10,6 +10,7 @@ import {
   OutcomeKind,
 } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { NonRetryableError, Worker, type WorkerOptions } from '../../../src/worker/index.js';
+import { Gate } from '../../support/gate.js';
 import { useSteadyTime } from '../../support/steady-time.js';
 import { noLeader, refusal, ScriptedNode } from '../client/scripted-node.js';
 import { assignment, WorkSession } from './work-session.js';
@@ -199,6 +200,28 @@ describe('a large result', () => {
     expect(frame.outcomes[0]!.error).toMatchObject({ code: 'BROKEN', message: 'no more' });
     await upload.cancelled;
     expect(completed).toEqual([]);
+  });
+
+  test.each([0, 2])('whose stream hangs after %i chunks keeps its slot until it continues', async (count) => {
+    const [hangs, released] = [new Gate(), new Gate()];
+    async function* hanging(): AsyncGenerator<Buffer, void, undefined> {
+      for (let i = 0; i < count; i++) yield result;
+      hangs.open();
+      await released.passed;
+    }
+    const node = await attached({ concurrency: 2 }, (job) => (job.text() === 'short' ? '' : hanging()));
+    node.send({ assignments: [assignment(1)] });
+    if (count > 0) await a.uploads.next();
+    await hangs.passed;
+    const lost = ended('lost');
+    node.send({ leasesLost: [{ leaseToken: 1, reason: LeaseLostReason.TIMEOUT }] });
+    await lost;
+    node.send({ assignments: [assignment(2, { payload: Buffer.from('short') })] });
+    let frame = await node.next();
+    while (frame.outcomes.length === 0) frame = await node.next();
+    expect(worker.active).toBe(1);
+    released.open();
+    await expect.poll(() => worker.active, { timeout: 30_000 }).toBe(0);
   });
 
   test('is not uploaded further after the lease was lost', async () => {

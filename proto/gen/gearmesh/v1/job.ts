@@ -500,7 +500,10 @@ export interface JobFilter {
   errorCode?:
     | string
     | undefined;
-  /** The job's `error_signature`. `CODE: message` of an error selects all errors with its signature. */
+  /**
+   * The job's `error_signature`. `CODE: message` of an error selects all errors with its signature.
+   * A `*` also stands for an HTTP status, unless the text begins with `=`.
+   */
   errorSignature?:
     | string
     | undefined;

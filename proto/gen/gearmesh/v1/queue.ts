@@ -126,7 +126,11 @@ export interface Queue {
     | SharedLimit
     | undefined;
   /** Sum of `WorkFrame.stuck_slots` over the workers that offer the function. Only GetQueue sets it. Absent if it is 0. */
-  stuckSlots?: number | undefined;
+  stuckSlots?:
+    | number
+    | undefined;
+  /** Names of up to five of these workers, those with the most stuck slots first. Empty if the caller may not read workers. */
+  stuckWorkers: string[];
 }
 
 /** Defaults of a function. For an absent field, the setting of the cluster applies. */
@@ -635,6 +639,7 @@ function createBaseQueue(): Queue {
     inBackoff: 0,
     sharedLimit: undefined,
     stuckSlots: undefined,
+    stuckWorkers: [],
   };
 }
 
@@ -726,6 +731,9 @@ export const Queue: MessageFns<Queue> = {
     }
     if (message.stuckSlots !== undefined) {
       writer.uint32(232).uint64(message.stuckSlots);
+    }
+    for (const v of message.stuckWorkers) {
+      writer.uint32(242).string(v!);
     }
     return writer;
   },
@@ -975,6 +983,14 @@ export const Queue: MessageFns<Queue> = {
             message.stuckSlots = longToNumber(reader.uint64());
             continue;
           }
+          case 30: {
+            if (tag !== 242) {
+              break;
+            }
+
+            message.stuckWorkers.push(reader.string(true));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1029,6 +1045,7 @@ export const Queue: MessageFns<Queue> = {
       ? SharedLimit.fromPartial(object.sharedLimit)
       : undefined;
     message.stuckSlots = object.stuckSlots ?? undefined;
+    message.stuckWorkers = object.stuckWorkers?.map((e) => e) || [];
     return message;
   },
 };

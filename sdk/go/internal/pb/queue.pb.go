@@ -106,6 +106,7 @@ type Queue struct {
 	InBackoff          uint64                 `protobuf:"varint,27,opt,name=in_backoff,json=inBackoff,proto3" json:"in_backoff,omitempty"`
 	SharedLimit        *SharedLimit           `protobuf:"bytes,28,opt,name=shared_limit,json=sharedLimit,proto3" json:"shared_limit,omitempty"`
 	StuckSlots         *uint64                `protobuf:"varint,29,opt,name=stuck_slots,json=stuckSlots,proto3,oneof" json:"stuck_slots,omitempty"`
+	StuckWorkers       []string               `protobuf:"bytes,30,rep,name=stuck_workers,json=stuckWorkers,proto3" json:"stuck_workers,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -341,6 +342,13 @@ func (x *Queue) GetStuckSlots() uint64 {
 		return *x.StuckSlots
 	}
 	return 0
+}
+
+func (x *Queue) GetStuckWorkers() []string {
+	if x != nil {
+		return x.StuckWorkers
+	}
+	return nil
 }
 
 type QueueDefaults struct {
@@ -1459,7 +1467,7 @@ var File_gearmesh_sdk_queue_proto protoreflect.FileDescriptor
 
 const file_gearmesh_sdk_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x18gearmesh/sdk/queue.proto\x12\fgearmesh.sdk\x1a\x19gearmesh/sdk/common.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xaa\b\n" +
+	"\x18gearmesh/sdk/queue.proto\x12\fgearmesh.sdk\x1a\x19gearmesh/sdk/common.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xcf\b\n" +
 	"\x05Queue\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1a\n" +
 	"\bfunction\x18\x02 \x01(\tR\bfunction\x12!\n" +
@@ -1494,7 +1502,8 @@ const file_gearmesh_sdk_queue_proto_rawDesc = "" +
 	"in_backoff\x18\x1b \x01(\x04R\tinBackoff\x12<\n" +
 	"\fshared_limit\x18\x1c \x01(\v2\x19.gearmesh.sdk.SharedLimitR\vsharedLimit\x12$\n" +
 	"\vstuck_slots\x18\x1d \x01(\x04H\x01R\n" +
-	"stuckSlots\x88\x01\x01B\t\n" +
+	"stuckSlots\x88\x01\x01\x12#\n" +
+	"\rstuck_workers\x18\x1e \x03(\tR\fstuckWorkersB\t\n" +
 	"\a_demandB\x0e\n" +
 	"\f_stuck_slots\"\xdf\x03\n" +
 	"\rQueueDefaults\x12&\n" +

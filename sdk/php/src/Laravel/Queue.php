@@ -30,6 +30,8 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
     private readonly Queues $queues;
     /** Collects the jobs during `bulk`. */
     private ?Bulk $bulk = null;
+    /** The latest bulk dispatch that has collected a job after a commit. */
+    private ?Bulk $committed = null;
     /** @var list<string> the worker's `--queue`, from the start of a round until its last request */
     private array $round = [];
     /** @var array<string, string> Laravel's names of the queues that were requested in this round, by function */
@@ -234,6 +236,32 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
         }
     }
 
+    protected function raiseJobQueueingEvent(mixed ...$arguments): void
+    {
+        $this->raise(__FUNCTION__, $arguments);
+    }
+
+    protected function raiseJobQueuedEvent(mixed ...$arguments): void
+    {
+        $this->raise(__FUNCTION__, $arguments);
+    }
+
+    /**
+     * A listener that throws ends the callbacks of a commit, including the one that sends the jobs. As with Redis, the jobs up to that
+     * listener are queued nevertheless.
+     *
+     * @param array<mixed> $arguments they differ between versions of Laravel
+     */
+    private function raise(string $method, array $arguments): void
+    {
+        try {
+            (new \ReflectionMethod(parent::class, $method))->invokeArgs($this, $arguments);
+        } catch (\Throwable $error) {
+            $this->committed?->send();
+            throw $error;
+        }
+    }
+
     /** @param Options $options */
     private function submit(string $payload, mixed $queue, array $options, int $delayMs, ?Bulk $bulk): string
     {
@@ -243,6 +271,9 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
         $options['meta.uuid'] = $fields['uuid'] ?? null;
         $options['meta.dispatched-by'] = $this->application;
         $function = $this->getQueue($queue);
+        if ($bulk !== null && $bulk !== $this->bulk) {
+            $this->committed = $bulk;
+        }
         return $bulk?->add($function, $payload, $options) ?? $this->queues->submit($function, $payload, $options, self::TYPE);
     }
 }

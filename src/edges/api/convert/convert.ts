@@ -342,5 +342,6 @@ export function toQueue(queue: QueueView): Queue {
     keys: queue.flow?.keys ?? 0,
     defaults: queue.defaults && toDefaults(queue.defaults),
     unacknowledged: queue.unacknowledged,
+    stuckWorkers: [],
   };
 }

@@ -107,7 +107,7 @@ async function getQueue(deps: Deps, request: GetQueueRequest, call: Call): Promi
   const read = readOptions(checker, request, call);
   checker.throwIfInvalid();
   const queue = await deps.api.getQueue(namespace, fn, read);
-  return { ...toQueue(queue), stuckSlots: queue.stuckSlots };
+  return { ...toQueue(queue), stuckSlots: queue.stuckSlots, stuckWorkers: [...(queue.stuckWorkers ?? [])] };
 }
 
 async function setPaused(

@@ -55,7 +55,7 @@ function specOf(call: Call, item: Readonly<Record<string, unknown>>): JobSpec {
     const message = `payload: is longer than ${payloadBytesMax} bytes: submit this job alone`;
     throw new GearmeshError('PAYLOAD_TOO_LARGE', { message });
   }
-  const options = new Options(query.toString(), JOB_OPTIONS);
+  const options = new Options(query.toString(), JOB_OPTIONS, call.options.warn);
   const contentType = options.optionalName('content_type', stringOf('content_type', type));
   return { ...readSpec({ ...call, options }, false), payload, contentType };
 }

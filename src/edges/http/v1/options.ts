@@ -1,6 +1,6 @@
 import type { Duration } from '../../../../proto/gen/google/protobuf/duration.js';
 import type { Timestamp } from '../../../../proto/gen/google/protobuf/timestamp.js';
-import { parseTime } from '../../../base/time/date-time.js';
+import { ambiguityOf, parseTime } from '../../../base/time/date-time.js';
 import { parseMs } from '../../../base/time/durations.js';
 import { GearmeshError } from '../../../state/errors.js';
 import { Checker, invalid } from '../../api/checks/validate.js';
@@ -86,10 +86,15 @@ export function throwWithOptionNames(error: unknown): never {
 export class Options extends Checker {
   readonly #values = new Map<string, string[]>();
   readonly #known: readonly string[];
+  readonly warn: (text: string) => void;
 
-  /** Throws for an option that is not in `known`. There, `meta.NAME` stands for all options that begin with `meta.`. */
-  constructor(query: string, known: readonly string[]) {
+  /**
+   * Throws for an option that is not in `known`. There, `meta.NAME` stands for all options that begin with `meta.`. `warn` is called
+   * for a valid value that may be meant otherwise. Its text quotes nothing from the request.
+   */
+  constructor(query: string, known: readonly string[], warn: (text: string) => void) {
     super();
+    this.warn = warn;
     this.#known = known;
     for (const pair of query.replaceAll('+', ' ').split('&')) {
       if (pair === '') continue;
@@ -191,15 +196,22 @@ export class Options extends Checker {
   }
 
   readTime(name: string): Timestamp | undefined {
-    return this.#parse(name, TIME, absoluteTime);
+    return this.#parse(name, TIME, (text) => this.#time(name, text));
   }
 
   /** Reads a time, or a duration that is counted back from `nowMs`. */
   readPastTime(name: string, nowMs: number): Timestamp | undefined {
     return this.#parse(name, `${TIME}, or a duration with its unit, for example 2h`, (text) => {
       const agoMs = /[a-z]$/.test(text) ? parseMs(text) : undefined;
-      return agoMs === undefined ? absoluteTime(text) : toTimestamp(Math.max(0, nowMs - agoMs));
+      return agoMs === undefined ? this.#time(name, text) : toTimestamp(Math.max(0, nowMs - agoMs));
     });
+  }
+
+  #time(name: string, text: string): Timestamp | undefined {
+    const time = absoluteTime(text);
+    const ambiguity = time && ambiguityOf(text);
+    if (ambiguity !== undefined) this.warn(`${name} ${ambiguity}`);
+    return time;
   }
 
   #parse<T>(name: string, expected: string, parse: (text: string) => T | undefined): T | undefined {

@@ -155,7 +155,10 @@ export class PlainApi {
     const refusal = exchange.bodySize === 0 ? null : codingRefusal(request);
     if (refusal !== null) return refusal;
     const caller = await this.#parts.access.caller(request);
-    const options = new Options(query, route.options);
+    const options = new Options(query, route.options, (text) => {
+      // A bulk submission can have a warning for each of its jobs, so only the last one is sent.
+      exchange.response.setHeader('Warning', `299 - "${text}"`);
+    });
     const namespace = options.namespace('namespace', options.read('namespace') ?? '');
     const target = percentDecode('path', route.pattern.exec(path)![1] ?? '');
     const scope = route.path.includes('FUNCTION')

@@ -24,7 +24,7 @@ KEY_ORDER_RUNNING: KeyOrder
 KEY_ORDER_OLDEST: KeyOrder
 
 class Queue(_message.Message):
-    __slots__ = ("namespace", "function", "waiting_high", "waiting_normal", "waiting_low", "scheduled", "running", "succeeded", "failed", "cancelled", "expired", "oldest_waiting_since", "workers", "credits", "paused", "totals", "jobs_max_high", "jobs_max_normal", "jobs_max_low", "flow", "held", "keys", "defaults", "unacknowledged", "paused_by_restore", "demand", "in_backoff", "shared_limit", "stuck_slots")
+    __slots__ = ("namespace", "function", "waiting_high", "waiting_normal", "waiting_low", "scheduled", "running", "succeeded", "failed", "cancelled", "expired", "oldest_waiting_since", "workers", "credits", "paused", "totals", "jobs_max_high", "jobs_max_normal", "jobs_max_low", "flow", "held", "keys", "defaults", "unacknowledged", "paused_by_restore", "demand", "in_backoff", "shared_limit", "stuck_slots", "stuck_workers")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     FUNCTION_FIELD_NUMBER: _ClassVar[int]
     WAITING_HIGH_FIELD_NUMBER: _ClassVar[int]
@@ -54,6 +54,7 @@ class Queue(_message.Message):
     IN_BACKOFF_FIELD_NUMBER: _ClassVar[int]
     SHARED_LIMIT_FIELD_NUMBER: _ClassVar[int]
     STUCK_SLOTS_FIELD_NUMBER: _ClassVar[int]
+    STUCK_WORKERS_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     function: str
     waiting_high: int
@@ -83,7 +84,8 @@ class Queue(_message.Message):
     in_backoff: int
     shared_limit: SharedLimit
     stuck_slots: int
-    def __init__(self, namespace: _Optional[str] = ..., function: _Optional[str] = ..., waiting_high: _Optional[int] = ..., waiting_normal: _Optional[int] = ..., waiting_low: _Optional[int] = ..., scheduled: _Optional[int] = ..., running: _Optional[int] = ..., succeeded: _Optional[int] = ..., failed: _Optional[int] = ..., cancelled: _Optional[int] = ..., expired: _Optional[int] = ..., oldest_waiting_since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., workers: _Optional[int] = ..., credits: _Optional[int] = ..., paused: bool = ..., totals: _Optional[_Union[QueueTotals, _Mapping]] = ..., jobs_max_high: _Optional[int] = ..., jobs_max_normal: _Optional[int] = ..., jobs_max_low: _Optional[int] = ..., flow: _Optional[_Union[QueueFlow, _Mapping]] = ..., held: _Optional[int] = ..., keys: _Optional[int] = ..., defaults: _Optional[_Union[QueueDefaults, _Mapping]] = ..., unacknowledged: _Optional[int] = ..., paused_by_restore: bool = ..., demand: _Optional[int] = ..., in_backoff: _Optional[int] = ..., shared_limit: _Optional[_Union[SharedLimit, _Mapping]] = ..., stuck_slots: _Optional[int] = ...) -> None: ...
+    stuck_workers: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, namespace: _Optional[str] = ..., function: _Optional[str] = ..., waiting_high: _Optional[int] = ..., waiting_normal: _Optional[int] = ..., waiting_low: _Optional[int] = ..., scheduled: _Optional[int] = ..., running: _Optional[int] = ..., succeeded: _Optional[int] = ..., failed: _Optional[int] = ..., cancelled: _Optional[int] = ..., expired: _Optional[int] = ..., oldest_waiting_since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., workers: _Optional[int] = ..., credits: _Optional[int] = ..., paused: bool = ..., totals: _Optional[_Union[QueueTotals, _Mapping]] = ..., jobs_max_high: _Optional[int] = ..., jobs_max_normal: _Optional[int] = ..., jobs_max_low: _Optional[int] = ..., flow: _Optional[_Union[QueueFlow, _Mapping]] = ..., held: _Optional[int] = ..., keys: _Optional[int] = ..., defaults: _Optional[_Union[QueueDefaults, _Mapping]] = ..., unacknowledged: _Optional[int] = ..., paused_by_restore: bool = ..., demand: _Optional[int] = ..., in_backoff: _Optional[int] = ..., shared_limit: _Optional[_Union[SharedLimit, _Mapping]] = ..., stuck_slots: _Optional[int] = ..., stuck_workers: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class QueueDefaults(_message.Message):
     __slots__ = ("max_attempts", "initial_backoff", "max_backoff", "multiplier", "jitter", "run_timeout", "retention", "failed_retention")
