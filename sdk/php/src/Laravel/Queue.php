@@ -236,14 +236,14 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
         }
     }
 
-    protected function raiseJobQueueingEvent(mixed ...$arguments): void
+    protected function raiseJobQueueingEvent(mixed $queue, mixed $job, mixed $payload = null, mixed $delay = null): void
     {
-        $this->raise(__FUNCTION__, $arguments);
+        $this->raise(__FUNCTION__, func_get_args());
     }
 
-    protected function raiseJobQueuedEvent(mixed ...$arguments): void
+    protected function raiseJobQueuedEvent(mixed $queue, mixed $jobId, mixed $job = null, mixed $payload = null, mixed $delay = null): void
     {
-        $this->raise(__FUNCTION__, $arguments);
+        $this->raise(__FUNCTION__, func_get_args());
     }
 
     /**
