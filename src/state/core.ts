@@ -3,13 +3,13 @@ import type { AccessCopy, AccessView } from './access/access-state.js';
 import type { Scope } from './access/types.js';
 import { advanceTo, applyEntry } from './apply.js';
 import { findJob, findTombstone } from './commands/job-id.js';
-import { liveJobs } from './commands/submit.js';
 import { placeInLine } from './flow/place-in-line.js';
 import type { KeyPage, KeyQuery, KeyView, PlaceInLine } from './flow/types.js';
 import { findKeyView, listKeys } from './flow/views.js';
 import { listInputs } from './groups/inputs.js';
 import { groupView, listGroups } from './groups/views.js';
 import { jobId } from './inspect/by-id.js';
+import { countsOf } from './inspect/counts.js';
 import { inspectorOf } from './inspect/inspector.js';
 import { type JobFilter, matchingJobs, type SeqPage, selectJobs } from './inspect/job-filter.js';
 import { listQueues, queueView, queueViews, tally } from './inspect/queue-views.js';
@@ -29,7 +29,6 @@ import type {
   ScheduleQuery,
   SnapshotCursor,
 } from './interface.js';
-import { endedCount } from './jobs/eviction-order.js';
 import { holderOf } from './jobs/leases.js';
 import { findRecord, recordOf } from './jobs/record.js';
 import { FIRST_LEVEL, SINCE } from './levels.js';
@@ -424,40 +423,7 @@ class StateMachine implements Core {
   }
 
   counts(): ReturnType<Core['counts']> {
-    const state = this.#state;
-    return {
-      jobs: state.jobs.size,
-      liveJobs: liveJobs(state),
-      endedJobs: endedCount(state),
-      endedBytes: state.retained.byBytes.total,
-      waiting: state.byState[1]!,
-      running: state.byState[2]!,
-      sessions: state.sessions.size,
-      functions: state.functions.size,
-      keys: state.keys.inUse,
-      groups: { ...state.groups.byState },
-      groupsOfParents: state.groups.uncountedAt(state.level),
-      keptJobs: state.groups.keptJobs,
-      cohorts: state.cohorts.liveWeight,
-      blockedJobs: state.cohorts.blockedJobs,
-      windows: state.windows.size,
-      jobsSkipped: state.jobsSkipped,
-      jobsNotNeeded: state.jobsNotNeeded,
-      jobsSuperseded: state.jobsSuperseded,
-      jobsReplaced: state.jobsReplaced,
-      dedupeEntries: state.dedupe.count,
-      payloadBytes: state.payloads.bytes,
-      spilledJobs: state.jobs.spill.jobs,
-      spillLoads: state.jobs.spill.loads,
-      schedules: state.schedules.size,
-      firings: {
-        created: state.firingsCreated,
-        coalesced: state.firingsCoalesced,
-        skipped: state.firingsSkipped,
-      },
-      blobs: state.blobs.size,
-      blobBytes: state.blobs.bytes,
-    };
+    return countsOf(this.#state);
   }
 
   stateHash(): string {
