@@ -575,8 +575,9 @@ export interface LeaseJobsRequest {
     | undefined;
   /**
    * Id chosen by the caller, for example a UUID, which makes repeated calls safe: a call with the same id returns the
-   * same leases. Up to 255 bytes. Empty: a repeated call leases other jobs, and if the caller disconnects before the
-   * response, the leased jobs return to their queues.
+   * same leases. Up to 255 bytes. Empty: a repeated call leases other jobs. If the caller cancels or disconnects before
+   * the response is sent, and has not repeated the call, the jobs return to their queues at no cost. With an id, that
+   * needs feature level 9.
    */
   requestId: string;
   /**
