@@ -29,7 +29,8 @@ export interface ArchivedEntry extends LogEntry {
 }
 
 export interface LogPart {
-  readonly entries: readonly ArchivedEntry[];
+  /** The reader may take them out. A suspended generator would keep them in memory until its next part. */
+  readonly entries: ArchivedEntry[];
   /** The entries so far contain all changes that were acknowledged before this wall ms; 0: no such statement. */
   readonly completeWall: number;
 }

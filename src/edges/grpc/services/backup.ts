@@ -149,7 +149,7 @@ function toState({ clusterId, clusterName }: NodeApi, { head, pages, blobs }: St
 
 function toLog({ entries, completeWall }: LogPart): ReadLogResponse {
   return {
-    entries: entries.map(({ index, term, kind, data, blobs, hash }) => ({
+    entries: entries.splice(0).map(({ index, term, kind, data, blobs, hash }) => ({
       index,
       term,
       membership: kind === 'membership',
