@@ -321,6 +321,25 @@ describe('leases', () => {
     );
   });
 
+  it.each(['', '&once=a'])(
+    'reach the next worker if a poll closes its side around a submission%s',
+    async (once) => {
+      for (let ms = 0; ms < 12; ms++) {
+        const fn = `halved${once.length}-${ms}`;
+        const worker = http.open(`POST lease?function=${fn}&wait=5m${once && once + ms}`).end();
+        const isAnswered = new Promise((resolve) =>
+          worker.on('response', () => resolve(true)).on('error', () => resolve(false)),
+        );
+        await hasCredits(fn, 1);
+        setTimeout(() => worker.socket!.end(), ms);
+        await http.submit(fn);
+        if (await isAnswered) continue;
+        const next = await http.call(`POST lease?function=${fn}&wait=30s`);
+        expect(next.headers['gearmesh-attempt']).toBe('1');
+      }
+    },
+  );
+
   it('do not go to a worker that has disconnected, and the job of a disconnected client stays', async () => {
     const worker = http.open('POST lease?function=gone&wait=5m').end();
     await hasCredits('gone', 1);

@@ -81,6 +81,12 @@ function readNext(call: Call): LeaseRequest | null {
 
 export function lease(call: Call): Promise<Reply | null> {
   const request = { ...readLeaseRequest(call, 'function'), waitMs: admitWait(call, 0) };
+  const { exchange } = call;
+  const { socket } = exchange.request;
+  // Node.js sends nothing after the client has closed its side, but reports the close only later.
+  const leave = (): void => exchange.abort(new GearmeshError('CANCELLED'));
+  socket.once('end', leave);
+  exchange.cleanUps.push(() => socket.off('end', leave));
   return sendJob(call, request, (step) => call.api.leaseJobs(request, step));
 }
 
@@ -97,7 +103,7 @@ async function sendJob(
   };
   const [assignment] = await exchange.step(async (step) => {
     const jobs = await take(step);
-    if (request === null || !exchange.signal.aborted) return jobs;
+    if (request === null || (!exchange.signal.aborted && exchange.request.socket.writable)) return jobs;
     giveBack(jobs);
     throw new GearmeshError('OUTCOME_UNKNOWN', { outcome: 'UNKNOWN' });
   }, request?.waitMs);
