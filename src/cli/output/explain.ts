@@ -151,7 +151,15 @@ function ownReasons(job: JobInfo, { time, command }: Formats): Reason[] {
         return [{ code: 'SNOOZED', text }];
       }
       if (attempt === 0) return [{ code: 'NOT_DUE', text: `the job is scheduled for ${due}` }];
-      const text = `attempt ${attempt} of ${job.retry.maxAttempts} failed${why}; the next attempt is due at ${due}`;
+      const { maxAttempts = 0 } = job.retry;
+      // The limit was lowered during the backoff.
+      const [limit, next] = attempt < maxAttempts ? [` of ${maxAttempts}`, 'next'] : ['', 'last'];
+      const cancel = command({ name: 'jobs cancel', args: [job.id] });
+      const when =
+        job.error?.code === 'HANDLER_STUCK'
+          ? `${time(job.dueAt)}; it may hang again after a restart of the worker; to prevent that: ${cancel}`
+          : due;
+      const text = `attempt ${attempt}${limit} failed${why}; the ${next} attempt is due at ${when}`;
       return [{ code: 'BACKOFF', text }];
     }
     case 'running': {

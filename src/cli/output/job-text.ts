@@ -108,6 +108,10 @@ function fieldsOf(job: JobInfo, formats: Formats): Record<string, string> {
 function attemptText({ state, attempt, retry: { maxAttempts = 0 } }: JobInfo): string {
   const isCutShort = ['failed', 'cancelled', 'expired'].includes(state) && attempt < maxAttempts;
   if (isCutShort) return `${attempt}; no further attempt follows`;
+  const isWaiting = state === 'scheduled' || state === 'queued';
+  if (isWaiting && attempt >= maxAttempts)
+    return `${attempt}; the limit is now ${maxAttempts}, and one last attempt follows`;
+  if (attempt > maxAttempts) return `${attempt}; the limit is now ${maxAttempts}`;
   return `${attempt}${maxAttempts > ATTEMPTS_MAX ? '' : ` of ${maxAttempts}`}`;
 }
 
@@ -176,12 +180,14 @@ function nextSteps(job: JobInfo, { command }: Formats): string {
   const on = (name: string, flags?: Command['flags']): string =>
     command({ name: `jobs ${name}`, args: [job.id], flags });
   const isBlocked = job.after.some((one) => one.state === 'open') || awaitedSteps(job).length > 0;
+  const isStuck = job.error?.code === 'HANDLER_STUCK';
   const end = endByRule(state, job.error?.code);
   const steps = {
     'whole payload': isShortened(job.payload, job.payloadSize) && on('get', { payload: true }),
     'whole result': isShortened(job.result, job.resultSize) && on('get', { result: true }),
-    'run it now': state === 'scheduled' && !isBlocked && on('update', { now: true }),
-    'why it waits': (state === 'queued' || (state === 'scheduled' && isBlocked)) && on('explain'),
+    'run it now': state === 'scheduled' && !isBlocked && !isStuck && on('update', { now: true }),
+    'why it waits':
+      (state === 'queued' || (state === 'scheduled' && (isBlocked || isStuck))) && on('explain'),
     'why it was skipped': end === 'skipped' && on('explain'),
     'wait for it': state === 'running' && on('watch'),
     retry:

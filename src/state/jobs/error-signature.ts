@@ -39,6 +39,9 @@ const STATUS_OR_TERM = new RegExp(
   'gi',
 );
 
+/** The first digits of a status, with a wildcard for the others. */
+const PARTIAL_STATUS = /\b([1-5]\d?)(?:\*{1,2}|x{1,2})(?![\w*])/i;
+
 /** Replaces numbers, ids and addresses by `*`, except for statuses if `terms` is `STATUS_OR_TERM`. A second call changes nothing. */
 function masked(message: string, terms: RegExp): string {
   const words = message.split(SPACES).filter((word) => word !== '');
@@ -57,13 +60,27 @@ type ErrorTest = (error: Failure | null) => boolean;
 
 /**
  * Returns a test for errors with this code and this signature; '' stands for any. The signature need not be masked yet. If all its
- * statuses are masked, it selects the errors with any status, unless it comes from `exactSignature`.
+ * statuses are masked, it selects the errors with any status, unless it comes from `exactSignature`. `4xx` and `50*` select those statuses.
  */
 export function errorTest(code: string, signature: string): ErrorTest {
   const plain = plainSignature(signature);
-  return testWith(code, plain, (message) =>
-    plain === signature && masked(message, STATUS_OR_TERM) === masked(message, TERM) ? TERM : STATUS_OR_TERM,
-  );
+  const [partial, prefix = ''] = PARTIAL_STATUS.exec(plain) ?? [];
+  const first = prefix.padEnd(3, '0');
+  const lowest = plain.replace(PARTIAL_STATUS, first);
+  if (partial === undefined || masked(lowest, STATUS_OR_TERM) === masked(plain, STATUS_OR_TERM)) {
+    return testWith(code, plain, (message) =>
+      plain === signature && masked(message, STATUS_OR_TERM) === masked(message, TERM)
+        ? TERM
+        : STATUS_OR_TERM,
+    );
+  }
+  const [isLowest, isLiteral] = [lowest, plain].map((text) => testWith(code, text, () => STATUS_OR_TERM));
+  const lowered = (message: string): string =>
+    message.replace(/\b\d{3}\b/g, (status) => (status.startsWith(prefix) ? first : status));
+  return (error) =>
+    error !== null &&
+    (isLowest!({ code: error.code, message: lowered(error.message) }) ||
+      (error.message.includes(partial) && isLiteral!(error)));
 }
 
 /** As `errorTest`, but ignores the statuses, and accepts only a `plainSignature`. */

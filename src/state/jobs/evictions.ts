@@ -49,5 +49,5 @@ export function missingJob(
   );
   if (!recent?.length) return `job ${id} not found`;
   const causes = [...new Set(recent.map(({ cause }) => causeText(cause)))].join(' and ');
-  return `job ${id} not found; if it had ended, it may have been evicted before the end of its retention, because of ${causes}`;
+  return `job ${id} not found; if it had ended, it may have been deleted, or evicted before the end of its retention, because of ${causes}`;
 }

@@ -57,6 +57,22 @@ it.each([
   expect(errors.map(errorTest('', `Error: ${any}`))).toEqual([true, true]);
 });
 
+it.each([
+  ['4xx', '403 404'],
+  ['4*', '403 404'],
+  ['50*', '502 503'],
+  ['50X', '502 503'],
+  ['5xx', '502 503 524 5xx'],
+  ['*', '403 404 502 503 524 5xx'],
+])('the status %s selects %s', (pattern, expected) => {
+  const selects = errorTest('', `Error: order * failed with status code ${pattern}`);
+  const all = ['403', '404', '502', '503', '524', '5xx'];
+  const found = all.filter((one) =>
+    selects({ code: 'Error', message: `order 412 failed with status code ${one}` }),
+  );
+  expect(found.join(' ')).toBe(expected);
+});
+
 it('a long traceback keeps its last line', () => {
   const frames = 'File "app.py", line 7, in run\n'.repeat(100);
   expect(signatureOf(`Traceback:\n${frames}KeyError: 'name'`)).toMatch(
