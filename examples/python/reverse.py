@@ -33,6 +33,8 @@ CALL_SECONDS = 10
 # The default duration of a lease. Older nodes do not report the remaining time.
 LEASE_SECONDS = 60
 EXTEND_SECONDS = 5
+# Time for which a job may continue after SIGTERM.
+FINISH_SECONDS = 10
 # A larger payload or result is uploaded in chunks of this size.
 CHUNK_BYTES = 128 * 1024
 
@@ -68,13 +70,20 @@ def connect() -> grpc.Channel:
     return grpc.secure_channel(target, credentials, options)
 
 
+def is_temporary(error: grpc.RpcError) -> bool:
+    """RESOURCE_EXHAUSTED has a RetryInfo if a limit is reached for now, and none if the request is too large."""
+    if error.code().name != "RESOURCE_EXHAUSTED":
+        return error.code().name in TEMPORARY
+    return b"google.rpc.RetryInfo" in dict(error.trailing_metadata() or ()).get("grpc-status-details-bin", b"")
+
+
 def call(send: Callable[[], Any], until: float = math.inf) -> Any:
     """Repeats a call until a node answers, or the monotonic time `until`. All calls of this program are safe to repeat."""
     while True:
         try:
             return send()
         except grpc.RpcError as error:
-            if error.code().name not in TEMPORARY or time.monotonic() > until:
+            if not is_temporary(error) or time.monotonic() > until:
                 raise
             print(f"trying again: {error.details()}", file=sys.stderr)
         time.sleep(random.uniform(0.1, 0.5))
@@ -168,7 +177,7 @@ def supervise(channel: grpc.Channel, job: Any, handle: Handler, stopping: thread
             return []
         if "error" not in outcome:
             try:
-                request = worker_pb.CompleteJobRequest(**outcome, **lease, next=poll)
+                request = worker_pb.CompleteJobRequest(**outcome, **lease, next=None if stopping.is_set() else poll)
                 return report(workers.CompleteJob, request).next.assignments
             except grpc.RpcError as error:
                 outcome["error"] = describe(error)
@@ -179,10 +188,11 @@ def supervise(channel: grpc.Channel, job: Any, handle: Handler, stopping: thread
 
 
 def run_with_lease(workers: Any, job: Any, thread: threading.Thread, stopping: threading.Event) -> bool:
-    """Extends the lease while the thread runs. Returns False at a cancellation, a lost lease or the stop of the worker."""
+    """Extends the lease while the thread runs. Returns False at a cancellation, a lost lease or FINISH_SECONDS after the stop."""
     thread.start()
     request = worker_pb.ExtendLeasesRequest(lease_tokens=[job.lease_token])
     status, asked = job.lease, time.monotonic()
+    finish_by = math.inf
     while True:
         ends = asked + (
             status.remaining.ToMilliseconds() / 1000 if status.HasField("remaining") else LEASE_SECONDS
@@ -192,6 +202,8 @@ def run_with_lease(workers: Any, job: Any, thread: threading.Thread, stopping: t
             if not thread.is_alive():
                 return True
             if stopping.is_set():
+                finish_by = min(finish_by, time.monotonic() + FINISH_SECONDS)
+            if time.monotonic() > finish_by:
                 return False
         if status.cancel_requested:
             return False
@@ -222,7 +234,7 @@ def main(command: str = "", *texts: str) -> None:
 
         def stop(*_: object) -> None:
             stopping.set()
-            signal.alarm(20)  # Ends the process if no node answers.
+            signal.alarm(25)  # Ends the process if no node answers.
 
         signal.signal(signal.SIGTERM, stop)
         signal.signal(signal.SIGINT, stop)

@@ -28,13 +28,20 @@ module Cluster
     channel = @channels.first
     stub = service::Stub.new('', :this_channel_is_insecure, channel_override: channel)
     yield stub, { metadata: METADATA.dup, deadline: seconds && (Time.now + seconds) }
-  rescue *TEMPORARY => e
-    raise if now > limit
+  rescue GRPC::BadStatus => e
+    raise if !temporary?(e) || now > limit
 
     warn "trying again: #{e.details}"
     @channels = @channels.rotate if @channels.first.equal?(channel)
     sleep rand(0.1..0.5)
     retry
+  end
+
+  # RESOURCE_EXHAUSTED has a RetryInfo if a limit is reached for now, and none if the request is too large.
+  def self.temporary?(error)
+    return TEMPORARY.include?(error.class) unless error.is_a?(GRPC::ResourceExhausted)
+
+    error.metadata.to_h['grpc-status-details-bin'].to_s.b.include?('google.rpc.RetryInfo')
   end
 end
 
@@ -52,6 +59,8 @@ CHUNK_BYTES = 128 * 1024
 # The default duration of a lease. Older nodes do not report the remaining time.
 LEASE = { remaining: { seconds: 60 } }.freeze
 EXTEND_SECONDS = 5
+# Time for which a job may continue after SIGTERM.
+FINISH_SECONDS = 10
 
 # Returns the field for a payload or result. More than one chunk is uploaded first.
 def content(field, bytes)
@@ -103,14 +112,14 @@ end
 def run(job, lease, poll)
   payload = job[:payload_blob] ? download(job[:payload_blob], **lease, part: :PAYLOAD_PART_PAYLOAD) : job[:payload].to_s.dup
   result = content(:result, handle(payload.force_encoding('UTF-8')))
-  workers(:complete_job, V1::CompleteJobRequest.new(**lease, **result, next: poll)).dig(:next, :assignments, 0)
+  workers(:complete_job, V1::CompleteJobRequest.new(**lease, **result, next: $stopped_at ? nil : poll)).dig(:next, :assignments, 0)
 rescue Exception => e # StandardError lacks LoadError, SystemStackError and the exception of `exit`.
   error = { code: e.class.to_s, message: utf8(e.message), stack: utf8(e.backtrace&.join("\n")) }
   report(:fail_job, V1::FailJobRequest.new(**lease, retryable: true, error: error))
   nil
 end
 
-# Extends the lease until the thread ends. Returns false earlier at a cancellation, a lost lease or the stop of the worker.
+# Extends the lease until the thread ends. Returns false earlier at a cancellation, a lost lease or FINISH_SECONDS after the stop.
 def keep_lease(job, thread)
   request = V1::ExtendLeasesRequest.new(lease_tokens: [job[:lease_token]])
   status = job[:lease] || LEASE
@@ -119,7 +128,7 @@ def keep_lease(job, thread)
     ends = asked + status.dig(:remaining, :seconds).to_i + (status.dig(:remaining, :nanos).to_i / 1e9)
     loop do
       return true if thread.join(0.2)
-      return false if $stopping
+      return false if $stopped_at && now > $stopped_at + FINISH_SECONDS
       break if now > [asked + EXTEND_SECONDS, ends].min
     end
     asked = now
@@ -136,7 +145,7 @@ end
 # Runs the job in a thread. A job that is stopped early is returned, which uses no attempt.
 def supervise(job, poll)
   lease = job.slice(:job_id, :lease_token)
-  thread = Thread.new { run(job, lease, poll) } unless $stopping
+  thread = Thread.new { run(job, lease, poll) } unless $stopped_at
   return thread.value if thread && keep_lease(job, thread)
 
   thread&.kill&.join(5)
@@ -146,7 +155,7 @@ end
 
 def work
   poll = V1::LeaseJobsRequest.new(worker_name: 'ruby', functions: ['reverse'], wait: { seconds: 3 }, request_id: SecureRandom.uuid)
-  until $stopping
+  until $stopped_at
     job = workers(:lease_jobs, poll).dig(:assignments, 0)
     while job
       # The request_id changes only after a job was received. Until then, each call returns the same lease.
@@ -162,8 +171,8 @@ when 'work'
   begin
     worker.join
   rescue SignalException
-    $stopping = true
-    worker.join(20)
+    $stopped_at = now
+    worker.join(25)
   end
 when 'submit' then (ARGV.empty? ? $stdin.each_line(chomp: true) : ARGV).each { |text| puts submit(text) }
 else abort 'usage: reverse.rb work | submit [TEXT...]'

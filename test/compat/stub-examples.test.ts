@@ -4,16 +4,26 @@
  */
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { appendFileSync, cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:http2';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, createServer as createTcpServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { PassThrough } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, it, type TestContext } from 'vitest';
 import { gearmesh } from '../support/cli.js';
 import { stubsPython } from '../support/python.js';
-import { type RealCluster, type RealNode, until, WAIT_MS } from '../support/real-cluster.js';
+import { RealCluster, type RealNode, until, WAIT_MS } from '../support/real-cluster.js';
 import { REQUIRED } from '../support/required.js';
 import { ROOT } from '../support/root.js';
 import { ShellLine } from '../support/shell.js';
@@ -27,7 +37,7 @@ const BUILD_MS = 1_200_000;
 
 /**
  * `handler` gets the lines of `misbehaviour`. With them, the payload "odd" fails with a huge invalid text, and "deep" overflows
- * the stack or panics. A payload that begins with "/" names a file: the handler creates FILE.begun, and waits until FILE exists.
+ * the stack or panics. A payload that begins with "/" names a file, up to its first space: the handler creates FILE.begun, and waits until FILE exists.
  */
 const EXAMPLES = {
   python: {
@@ -37,6 +47,7 @@ const EXAMPLES = {
     misbehaviour: `    text = job.payload.decode()
     if text == "deep": return reverse(job, stop)
     if text == "odd": raise SystemExit("M\\ud800" * 3_000_000)
+    text = text.split(" ")[0]
     if text[0] == "/": Path(text + ".begun").touch()
     while text[0] == "/" and not Path(text).exists() and not stop.wait(0.05): pass`,
   },
@@ -46,8 +57,9 @@ const EXAMPLES = {
     handler: /String handle\(.*\n/,
     misbehaviour: `if (text.equals("deep")) return handle(text);
     if (text.equals("odd")) { Thread.currentThread().interrupt(); throw new Error("M\\ud800".repeat(3000000)) {}; }
-    if (text.startsWith("/")) new File(text + ".begun").createNewFile();
-    while (text.startsWith("/") && !new File(text).exists()) Thread.sleep(50);`,
+    String path = text.split(" ")[0];
+    if (text.startsWith("/")) new File(path + ".begun").createNewFile();
+    while (text.startsWith("/") && !new File(path).exists()) Thread.sleep(50);`,
   },
   ruby: {
     probe: 'ruby -r grpc -e 1',
@@ -55,8 +67,9 @@ const EXAMPLES = {
     handler: /def handle\(.*\n/,
     misbehaviour: `handle(text) if text == 'deep'
     raise Class.new(Exception), "M\\xFC".b * 3_000_000 if text == 'odd'
-    File.write("#{text}.begun", '') if text[0] == '/'
-    sleep 0.05 while text[0] == '/' && !File.exist?(text)`,
+    path = text.split.first
+    File.write("#{path}.begun", '') if text[0] == '/'
+    sleep 0.05 while text[0] == '/' && !File.exist?(path)`,
   },
   rust: {
     probe: 'cargo -V',
@@ -64,8 +77,9 @@ const EXAMPLES = {
     handler: /fn handle\(.*\n/,
     misbehaviour: `if text == "deep" { panic!("Stack"); }
     if text == "odd" { return Err("M\\0".repeat(3_000_000).into()); }
-    if text.starts_with('/') { std::fs::write(format!("{text}.begun"), "")?; }
-    while text.starts_with('/') && !std::fs::exists(&text)? { sleep(Duration::from_millis(50)).await; }`,
+    let path = text.split(' ').next().unwrap_or_default();
+    if text.starts_with('/') { std::fs::write(format!("{path}.begun"), "")?; }
+    while text.starts_with('/') && !std::fs::exists(path)? { sleep(Duration::from_millis(50)).await; }`,
   },
 };
 type Language = keyof typeof EXAMPLES;
@@ -250,6 +264,86 @@ describe.for(byTier<Language[]>(['python'], ['python', 'java', 'ruby', 'rust']))
         const submitter = new ShellLine(submit, { cwd, environment });
         context.onTestFinished(async () => void (await submitter.stop('SIGKILL')));
         await submitter.printed(/trying again/);
+      },
+    );
+
+    /** Starts a node and a worker, and an at-most-once job that waits for the file `path`. Its result is an upload. */
+    async function beginJob({ onTestFinished }: TestContext, flags: string[] = []) {
+      const cluster = await RealCluster.start({ nodes: 1, flags });
+      const client = cluster.client();
+      const environment = { ...common, GEARMESH_ENDPOINT: cluster.endpoints.join() };
+      const worker = new ShellLine(work.replace(' &', ''), { cwd, environment });
+      onTestFinished(async () => {
+        await Promise.all([worker.stop('SIGKILL'), client.close()]);
+        await cluster.remove();
+      });
+      const path = join(cluster.directory, 'job');
+      const { jobId } = await client.submit('reverse', `${path} ${'x'.repeat(200_000)}`, {
+        retry: { atMostOnce: true },
+      });
+      await until(WAIT_MS, () => existsSync(`${path}.begun`));
+      return { cluster, client, worker, jobId, finish: () => writeFileSync(path, '') };
+    }
+
+    it.skipIf(isMissing).concurrent(
+      `keeps a result while the node accepts no upload${skipped}`,
+      async (context) => {
+        const { cluster, client, worker, jobId, finish } = await beginJob(context, [
+          '--blob-uploads-max',
+          '1',
+        ]);
+        const other = new PassThrough();
+        other.write(Buffer.alloc(1 << 20));
+        const uploaded = client.submit('other', other);
+        await until(WAIT_MS, async () =>
+          /^gearmesh_blob_uploads 1$/m.test(await cluster.node('n1').text('/metrics')),
+        );
+        finish();
+        const { result } = client.watch(jobId);
+        await Promise.race([worker.printed(/trying again: .*uploads/), result]);
+        context.expect((await client.get(jobId)).state).toBe('running');
+        other.end();
+        await Promise.all([uploaded, result]);
+      },
+    );
+
+    it.skipIf(isMissing).concurrent(`fails a job whose result is too large${skipped}`, async (context) => {
+      const { client, jobId, finish } = await beginJob(context);
+      await client.cluster.changeSettings({ payloadBytesMax: 1_024, blobBytesMax: 2_048 });
+      finish();
+      await context.expect(client.watch(jobId).result).rejects.toThrow(/blob-bytes-max/);
+    });
+
+    it.skipIf(isMissing).concurrent(`reports work that finishes after SIGTERM${skipped}`, async (context) => {
+      const { client, worker, jobId, finish } = await beginJob(context);
+      const waiting = await client.submit('reverse', 'waiting');
+      const stopped = worker.stop('SIGTERM');
+      await sleep(1_000);
+      finish();
+      const { stderr } = await stopped;
+      context.expect((await client.get(jobId)).state, stderr).toBe('succeeded');
+      context.expect(await client.get(waiting.jobId)).toMatchObject({ state: 'queued', attempt: 0 });
+    });
+
+    // With the default backoff of gRPC, these connections take 5 minutes.
+    it.skipIf(isMissing || byTier(true, false)).concurrent(
+      `keeps connecting during a long outage${skipped}`,
+      async (context) => {
+        let connections = 0;
+        const server = createTcpServer((socket) => {
+          connections++;
+          socket.destroy();
+        });
+        await once(server.listen(0, '127.0.0.1').unref(), 'listening');
+        const GEARMESH_ENDPOINT = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+        const worker = new ShellLine(work.replace(' &', ''), {
+          cwd,
+          environment: { ...common, GEARMESH_ENDPOINT },
+        });
+        context.onTestFinished(
+          async () => void (await Promise.all([worker.stop('SIGKILL'), server.close()])),
+        );
+        await until(WAIT_MS, () => connections >= 12);
       },
     );
 

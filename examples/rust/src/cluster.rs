@@ -61,7 +61,7 @@ impl Cluster {
         loop {
             let at = self.current.load(Relaxed);
             match send(self.nodes[at].clone()).await {
-                Err(status) if TEMPORARY.contains(&status.code()) => eprintln!("trying again: {}", status.message()),
+                Err(status) if is_temporary(&status) => eprintln!("trying again: {}", status.message()),
                 answer => return answer,
             }
             // Another task may have left this node already.
@@ -69,6 +69,14 @@ impl Cluster {
             let pause_ms = 100 + (Ulid::new().random() % 400) as u64;
             tokio::time::sleep(Duration::from_millis(pause_ms)).await;
         }
+    }
+}
+
+/// RESOURCE_EXHAUSTED has a RetryInfo if a limit is reached for now, and none if the request is too large.
+fn is_temporary(status: &Status) -> bool {
+    match status.code() {
+        Code::ResourceExhausted => String::from_utf8_lossy(status.details()).contains("google.rpc.RetryInfo"),
+        code => TEMPORARY.contains(&code),
     }
 }
 

@@ -33,6 +33,8 @@ const CHUNK_BYTES: usize = 128 * 1024;
 /// The default duration of a lease. Older nodes do not report the remaining time.
 const LEASE: Duration = Duration::from_secs(60);
 const EXTEND_EVERY: Duration = Duration::from_secs(5);
+/// Time for which a job may continue after SIGTERM.
+const FINISH: Duration = Duration::from_secs(10);
 
 #[tokio::main]
 async fn main() -> Fallible<()> {
@@ -81,7 +83,7 @@ async fn work_until_signal(cluster: &Arc<Cluster>) -> Fallible<()> {
     let limit = async {
         tokio::select! { _ = terminate.recv() => {}, _ = interrupt.recv() => {} }
         stop.send_replace(true);
-        sleep(Duration::from_secs(20)).await;
+        sleep(Duration::from_secs(25)).await;
     };
     tokio::select! { ended = work(cluster, stopping) => ended, () = limit => Err("no node has answered".into()) }
 }
@@ -128,11 +130,15 @@ async fn supervise(
         return release(cluster, job, "NOT_STARTED").await;
     }
     let (job_id, lease_token) = (job.job_id.clone(), job.lease_token);
-    let mut task = tokio::spawn(run(cluster.clone(), job.clone(), poll.clone()));
+    let mut task = tokio::spawn(run(cluster.clone(), job.clone(), poll.clone(), stopping.clone()));
+    let out_of_time = async {
+        let _ = stopping.wait_for(|stopping| *stopping).await;
+        sleep(FINISH).await;
+    };
     let ended = tokio::select! {
         ended = &mut task => Some(ended),
         () = keep_lease(cluster, job) => None,
-        _ = stopping.wait_for(|stopping| *stopping) => None,
+        () = out_of_time => None,
     };
     let error = match ended {
         Some(Ok(Ok(next))) => return Ok(next),
@@ -149,13 +155,19 @@ async fn supervise(
     Ok(Vec::new())
 }
 
-async fn run(cluster: Arc<Cluster>, job: Assignment, poll: LeaseJobsRequest) -> Fallible<Vec<Assignment>> {
+async fn run(
+    cluster: Arc<Cluster>,
+    job: Assignment,
+    poll: LeaseJobsRequest,
+    stopping: watch::Receiver<bool>,
+) -> Fallible<Vec<Assignment>> {
     let Assignment { job_id, lease_token, payload, payload_blob, .. } = job;
     let part = PayloadPart::Payload.into();
     let input = DownloadPayloadRequest { job_id: job_id.clone(), lease_token, part, ..Default::default() };
     let payload = download_if_large(&cluster, (payload, payload_blob), &input).await?;
     let (result, result_blob) = upload_if_large(&cluster, handle(String::from_utf8(payload)?).await?.into()).await?;
-    let request = &CompleteJobRequest { job_id, lease_token, result, result_blob, next: Some(poll), ..Default::default() };
+    let next = (!*stopping.borrow()).then_some(poll);
+    let request = &CompleteJobRequest { job_id, lease_token, result, result_blob, next, ..Default::default() };
     let answer = cluster.call(|node| async { Workers::new(node).complete_job(with_deadline(request)).await }).await?;
     Ok(answer.into_inner().next.unwrap_or_default().assignments)
 }

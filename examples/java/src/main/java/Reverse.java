@@ -2,10 +2,9 @@ import com.github.f4b6a3.ulid.UlidCreator;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Duration;
 import gearmesh.v1.*;
-import io.grpc.Channel;
-import io.grpc.ClientInterceptors;
 import io.grpc.Grpc;
 import io.grpc.InsecureChannelCredentials;
+import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.Status;
 import io.grpc.Status.Code;
@@ -18,6 +17,7 @@ import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.PrintWriter;
 import java.io.StringWriter;
+import java.nio.charset.StandardCharsets;
 import java.security.GeneralSecurityException;
 import java.security.MessageDigest;
 import java.util.ArrayList;
@@ -42,10 +42,14 @@ public class Reverse {
   /** The default duration of a lease. Older nodes do not report the remaining time. */
   static final Duration LEASE = Duration.newBuilder().setSeconds(60).build();
   static final long EXTEND_MS = 5_000;
-  static final List<Channel> nodes = new ArrayList<>();
+  /** Time for which a job may continue after SIGTERM. */
+  static final long FINISH_MS = 10_000;
+  static final Metadata.Key<byte[]> DETAILS = Metadata.Key.of("grpc-status-details-bin", Metadata.BINARY_BYTE_MARSHALLER);
+  static final List<ManagedChannel> nodes = new ArrayList<>();
   /** Position of the node that gets the calls. */
   static volatile int current;
   static volatile boolean stopping;
+  static volatile long finishByMs = Long.MAX_VALUE;
 
   public static void main(String[] args) throws Exception {
     for (String endpoint : System.getenv().getOrDefault("GEARMESH_ENDPOINT", "127.0.0.1:7730").split(",")) nodes.add(connect(endpoint));
@@ -59,15 +63,15 @@ public class Reverse {
     }
   }
 
-  static Channel connect(String endpoint) throws IOException {
+  static ManagedChannel connect(String endpoint) throws IOException {
     String ca = System.getenv("GEARMESH_TLS_CA");
     String token = System.getenv("GEARMESH_TOKEN");
     var credentials = ca == null ? InsecureChannelCredentials.create() : TlsChannelCredentials.newBuilder().trustManager(new File(ca)).build();
-    var channel = Grpc.newChannelBuilder(endpoint, credentials).proxyDetector(address -> null)
-        .keepAliveTime(10, TimeUnit.SECONDS).keepAliveTimeout(5, TimeUnit.SECONDS).build();
     var headers = new Metadata();
     if (ca != null && token != null) headers.put(Metadata.Key.of("authorization", Metadata.ASCII_STRING_MARSHALLER), "Bearer " + token);
-    return ClientInterceptors.intercept(channel, MetadataUtils.newAttachHeadersInterceptor(headers));
+    return Grpc.newChannelBuilder(endpoint, credentials).proxyDetector(address -> null)
+        .keepAliveTime(10, TimeUnit.SECONDS).keepAliveTimeout(5, TimeUnit.SECONDS)
+        .intercept(MetadataUtils.newAttachHeadersInterceptor(headers)).build();
   }
 
   static String submit(String text) throws Exception {
@@ -97,7 +101,8 @@ public class Reverse {
     var stopped = new CompletableFuture<Void>();
     Runtime.getRuntime().addShutdownHook(new Thread(() -> {
       stopping = true;
-      stopped.completeOnTimeout(null, 20, TimeUnit.SECONDS).join();
+      finishByMs = nowMs() + FINISH_MS;
+      stopped.completeOnTimeout(null, 25, TimeUnit.SECONDS).join();
     }));
     try {
       var poll = LeaseJobsRequest.newBuilder().setWorkerName("java").addFunctions("reverse")
@@ -131,7 +136,7 @@ public class Reverse {
     return next.getNow(List.of());
   }
 
-  /** Extends the lease until the thread ends. Returns false earlier at a cancellation, a lost lease or the stop of the worker. */
+  /** Extends the lease until the thread ends. Returns false earlier at a cancellation, a lost lease or FINISH_MS after the stop. */
   static boolean keepLease(Assignment job, Thread thread) throws InterruptedException {
     var request = ExtendLeasesRequest.newBuilder().addLeaseTokens(job.getLeaseToken()).build();
     LeaseStatus status = job.getLease();
@@ -142,7 +147,7 @@ public class Reverse {
       do {
         thread.join(200);
         if (!thread.isAlive()) return true;
-        if (stopping) return false;
+        if (nowMs() > finishByMs) return false;
       } while (nowMs() < Math.min(asked + EXTEND_MS, ends));
       asked = nowMs();
       try {
@@ -163,9 +168,10 @@ public class Reverse {
       ByteString payload = job.hasPayloadBlob() ? download(job.getPayloadBlob(), input) : job.getPayload();
       ByteString result = ByteString.copyFromUtf8(handle(payload.toStringUtf8()));
       if (stopped.get()) return List.of();
-      var request = CompleteJobRequest.newBuilder().setJobId(job.getJobId()).setLeaseToken(job.getLeaseToken()).setNext(poll);
+      var request = CompleteJobRequest.newBuilder().setJobId(job.getJobId()).setLeaseToken(job.getLeaseToken());
       if (result.size() > CHUNK_BYTES) request.setResultBlob(upload(result));
       else request.setResult(result);
+      if (!stopping) request.setNext(poll);
       return call(() -> workers().completeJob(request.build())).getNext().getAssignmentsList();
     } catch (Throwable e) { // Exception lacks StackOverflowError, AssertionError and NoClassDefFoundError.
       if (stopped.get()) return List.of();
@@ -224,14 +230,24 @@ public class Reverse {
       try {
         return send.call();
       } catch (Exception e) {
-        Status status = Status.fromThrowable(e);
-        if (!TEMPORARY.contains(status.getCode()) || nowMs() > untilMs) throw status.asRuntimeException();
+        if (!isTemporary(e) || nowMs() > untilMs) throw Status.fromThrowable(e).asRuntimeException();
         System.err.println("trying again: " + e.getMessage());
+        // The backoff of the channel grows to 2 minutes during an outage, and has no setting.
+        nodes.get(node).resetConnectBackoff();
         // Another thread may have left this node already.
         if (current == node) current = (node + 1) % nodes.size();
         LockSupport.parkNanos(ThreadLocalRandom.current().nextLong(100, 500) * 1_000_000);
       }
     }
+  }
+
+  /** RESOURCE_EXHAUSTED has a RetryInfo if a limit is reached for now, and none if the request is too large. */
+  static boolean isTemporary(Exception e) {
+    Code code = Status.fromThrowable(e).getCode();
+    if (code != Code.RESOURCE_EXHAUSTED) return TEMPORARY.contains(code);
+    Metadata trailers = Status.trailersFromThrowable(e);
+    byte[] details = trailers == null ? null : trailers.get(DETAILS);
+    return details != null && new String(details, StandardCharsets.ISO_8859_1).contains("google.rpc.RetryInfo");
   }
 
   static long nowMs() {
