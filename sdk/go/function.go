@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 )
 
@@ -34,8 +35,14 @@ func (d *Definition[In, Out]) With(derive func(input In) Option) *Definition[In,
 	return &Definition[In, Out]{d.name, d.defaults, append(slices.Clip(d.derived), derive)}
 }
 
+func (d *Definition[In, Out]) warnOfDurations(log *slog.Logger) {
+	warnOfDuration[In](log, d.name)
+	warnOfDuration[Out](log, d.name)
+}
+
 // Submission prepares a job for [Client.SubmitMany], [Client.SubmitAll] or a [Schedule]. These report an invalid input or option.
 func (d *Definition[In, Out]) Submission(input In, options ...Option) *Submission {
+	d.warnOfDurations(slog.Default())
 	s := &Submission{Function: d.name}
 	var err error
 	if s.Payload, s.lost, err = encodeValid(input); err == nil && s.lost.isGone() {
@@ -132,6 +139,7 @@ func (d *Definition[In, Out]) Handle(worker *Worker, handler func(ctx context.Co
 	if handler == nil {
 		panic("gearmesh: the handler of " + d.name + " is nil")
 	}
+	d.warnOfDurations(worker.log)
 	worker.handle(d.name, options, func(ctx context.Context, a *Assignment) error {
 		job := &Job[In]{Assignment: a}
 		if err := decodeValid(worker.client.values, a.Payload, &job.Input); err != nil {

@@ -163,27 +163,56 @@ export function readJson(
     }
   };
   if (schema === undefined) return exact(value);
-  const validated = schema['~standard'].validate(value);
-  const output = ({ value: parsed, issues }: Validated): unknown => {
+  return andThen(validate(schema, value), ({ value: parsed, issues }) => {
     if (!issues) return exact(parsed);
-    throw new MismatchError(
-      fn,
-      issues.map((issue) => violationOf(part, issue, original)),
-    );
-  };
-  // The promise of a schema may belong to another realm, as in Jest.
-  return 'then' in validated ? Promise.resolve(validated).then(output) : output(validated);
+    const withLists = text && original === undefined ? readNullsAsLists(schema, text, issues) : undefined;
+    return andThen(withLists, (lists) => {
+      if (lists !== undefined) return exact(lists);
+      throw new MismatchError(
+        fn,
+        issues.map((issue) => violationOf(part, issue, original)),
+      );
+    });
+  });
 }
 
-function violationOf(part: Part, { message, path = [] }: Issue, original: unknown): FieldViolation {
-  let field: string = part;
-  let given = original;
-  for (const segment of path) {
-    const key = typeof segment === 'object' ? segment.key : segment;
-    field += typeof key === 'number' ? `[${key}]` : `.${String(key)}`;
-    given = (given as Record<PropertyKey, unknown> | undefined)?.[key];
-  }
+function validate(schema: Schema, value: unknown): Eventual<Validated> {
+  const validated = schema['~standard'].validate(value);
+  // The promise of a schema may belong to another realm, as in Jest.
+  return 'then' in validated ? Promise.resolve(validated) : validated;
+}
+
+function keysOf({ path = [] }: Issue): PropertyKey[] {
+  return path.map((segment) => (typeof segment === 'object' ? segment.key : segment));
+}
+
+function partAt(value: unknown, keys: readonly PropertyKey[]): unknown {
+  return keys.reduce<unknown>(
+    (part, key) => (part && Object.hasOwn(part, key) ? Reflect.get(Object(part), key) : undefined),
+    value,
+  );
+}
+
+/** Go writes a nil slice as null. Returns the output of the schema if each issue is such a null in place of a list, or else undefined. */
+function readNullsAsLists(schema: Schema, text: string, issues: readonly Issue[]): Eventual<unknown> {
+  const root = [JSON.parse(text)];
+  const paths = issues.map((issue) => [0, ...keysOf(issue)]);
+  if (!paths.every((keys) => partAt(root, keys) === null)) return undefined;
+  for (const keys of paths)
+    Object.defineProperty(partAt(root, keys.slice(0, -1)), keys.at(-1)!, { value: [] });
+  return andThen(validate(schema, root[0]), (second) =>
+    !second.issues && paths.every((keys) => Array.isArray(partAt([second.value], keys)))
+      ? second.value
+      : undefined,
+  );
+}
+
+function violationOf(part: Part, issue: Issue, original: unknown): FieldViolation {
+  const keys = keysOf(issue);
+  const field = part + keys.map((key) => (typeof key === 'number' ? `[${key}]` : `.${String(key)}`)).join('');
   const hint =
-    given instanceof Date ? ' (JSON turns a Date into a string, which the schema must accept)' : '';
-  return { field, description: message + hint };
+    partAt(original, keys) instanceof Date
+      ? ' (JSON turns a Date into a string, which the schema must accept)'
+      : '';
+  return { field, description: issue.message + hint };
 }

@@ -21,6 +21,7 @@ from gearmesh._group import Group, GroupInfo
 from gearmesh._job import Attempt, Event, Job, JobInfo, Progress, StepInfo
 from gearmesh._limits import LimitInfo
 from gearmesh._options import After, Backoff, Debounce, Options, Unique
+from gearmesh._portable import BigInt, Bytes
 from gearmesh._schedules import Schedule, ScheduleChanges
 from gearmesh._settings import TLS
 from gearmesh._steps.signals import Signal
@@ -36,6 +37,8 @@ __all__ = [
     "Attempt",
     "Backoff",
     "BatchError",
+    "BigInt",
+    "Bytes",
     "Context",
     "Debounce",
     "Event",

@@ -16,6 +16,7 @@ import pydantic_core
 from gearmesh import _unset
 from gearmesh._compare import Comparison, Loss, leaves, losses, unwritable
 from gearmesh._errors import InvalidPayload
+from gearmesh._portable import misleading, without_nulls
 from gearmesh._schema import Schema
 
 JSON = "application/json"
@@ -70,6 +71,8 @@ class Codec:
         self._type = annotation
         self._is_none = annotation is None or annotation is type(None)
         self._adapter: pydantic.TypeAdapter[Any] = pydantic.TypeAdapter(annotation)
+        #: The misleading encodings that were logged.
+        self._logged: set[str] = set()
 
     def encode(
         self, value: Any, subject: str, strict: bool = False, room: float = math.inf
@@ -113,6 +116,7 @@ class Codec:
             else:
                 if draft.change is None:
                     draft = self._with_defaults(value, draft, subject)
+                    self._log_misleading(draft.received, draft.data, subject)
                     return draft.data, JSON, draft.received
                 rejection = rejection or InvalidPayload(f"{subject}: {draft.change}", "INVALID_FIELD")
                 if all(draft.data != other.data for other in drafts):
@@ -128,6 +132,7 @@ class Codec:
             raise rejection
         draft = min((self._with_defaults(value, one, subject) for one in drafts), key=lambda d: len(d.losses))
         self._report(draft, subject)
+        self._log_misleading(draft.received, draft.data, subject)
         return draft.data, JSON, draft.received
 
     @cached_property
@@ -161,12 +166,12 @@ class Codec:
             # Unlike the serializer, the validator names the field.
             with contextlib.suppress(pydantic_core.PydanticSerializationError, RecursionError):
                 data = self._adapter.dump_json(value, by_alias=True, warnings=False)
-                problem = self._comparison.change(value, self.decode(data, JSON, subject))
+                problem = self._comparison.change(value, self._decode(data, JSON, subject))
         raise InvalidPayload(f"{subject}: {problem or detail}", "INVALID_FIELD")
 
     def _draft(self, value: Any, form: _Form, data: bytes, subject: str) -> _Draft:
         try:
-            received = got = self.decode(data, JSON, subject, takes_unset=True)
+            received = got = self._decode(data, JSON, subject, takes_unset=True)
             comparison = self._comparison
         except Exception:
             if not self._is_result:
@@ -194,7 +199,7 @@ class Codec:
                 draft = self._draft(value, sparse.form, _unset.marked(full, sparse.data), subject)
                 is_intact = (sparse.change or not draft.change) and lost >= {one.path for one in draft.losses}
                 # `decode` forgives an invalid default, but the workers of earlier releases do not.
-                self.decode(full, JSON, subject)
+                self._decode(full, JSON, subject)
                 if is_intact and unset == [*_unset.unset_fields(draft.received)]:
                     return draft
             return None
@@ -213,12 +218,39 @@ class Codec:
             if loss.kind != "changed" or not is_formatted:
                 warn(subject, str(loss), loss.problem)
 
-    def decode(self, data: bytes, content_type: str, subject: str, *, takes_unset: bool = False) -> Any:
-        """`takes_unset` validates the values of all unset fields, as a receiver with other defaults does."""
-        if self._is_none:
-            return None
+    def _log_misleading(self, value: Any, data: bytes, subject: str) -> None:
+        """Logs each problem once for this type. The subject of a result differs for each job."""
+        if not self._schema.may_mislead or not data:
+            return
+        for path, problem in misleading(value, data):
+            if problem not in self._logged:
+                self._logged.add(problem)
+                field = f"{path.removeprefix('.')}: " if path else ""
+                logging.getLogger("gearmesh.values").warning("%s: %s%s", subject, field, problem)
+
+    def decode(self, data: bytes, content_type: str, subject: str) -> Any:
+        """Reads what any language has sent."""
         if self._type is bytes or (self._may_be_bytes and content_type == _BYTES):
             return data
+        value = self._decode(data, content_type, subject, takes_nil=True)
+        self._log_misleading(value, data, subject)
+        return value
+
+    def _decode(
+        self,
+        data: bytes,
+        content_type: str,
+        subject: str,
+        *,
+        takes_unset: bool = False,
+        takes_nil: bool = False,
+    ) -> Any:
+        """`takes_unset` validates the values of all unset fields, as a receiver with other defaults does.
+
+        `takes_nil` reads null as an empty list, dict or bytes where the type rejects it.
+        """
+        if self._is_none:
+            return None
         try:
             if self._type is Any or self._type is str:
                 media = content_type.partition(";")[0].strip().lower()
@@ -231,7 +263,9 @@ class Codec:
             # A deploy may have removed or retyped a field that the sender has not set.
             rest = _unset.without_unset(data, {name for one in error.errors() for name in one["loc"]})
             if rest.count(_unset.MARK) < data.count(_unset.MARK):
-                return self.decode(rest, content_type, subject, takes_unset=takes_unset)
+                return self._decode(rest, content_type, subject, takes_unset=takes_unset, takes_nil=takes_nil)
+            if takes_nil and (filled := without_nulls(data, error.errors())):
+                return self._decode(filled, content_type, subject)
             problems = [
                 f"{'.'.join(map(str, problem['loc']))}: {problem['msg']}".removeprefix(": ")
                 for problem in error.errors()[:_LISTED_MAX]

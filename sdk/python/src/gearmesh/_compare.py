@@ -52,8 +52,7 @@ def unwritable(value: Any) -> str | None:
             pydantic_core.to_json(leaf)
         except ValueError:
             if isinstance(leaf, bytes | bytearray):
-                advice = 'set ser_json_bytes and val_json_bytes to "base64" in the config of its class'
-                return _at(path, f"binary data cannot be written as JSON; {advice}")
+                return _at(path, "binary data cannot be written as JSON; give it the type gearmesh.Bytes")
             return _at(path, f"this {type(leaf).__name__} cannot be written as JSON")
     return None
 

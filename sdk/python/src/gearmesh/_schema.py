@@ -15,6 +15,8 @@ class Schema:
         self._definitions = {node["ref"]: node for node in nodes if "ref" in node}
         self.has_models = any(node["type"] == "model" for node in nodes)
         self.has_untyped = any(node["type"] == "any" for node in nodes)
+        #: True if a part has a JSON form that other languages can mean otherwise.
+        self.may_mislead = any(node["type"] in ("bytes", "timedelta") for node in nodes)
         #: True if the application has chosen the JSON form of a part.
         self.has_serializers = any(map(_has_own_serializer, nodes))
         #: True if a field is written under a name that Pydantic does not read.
