@@ -57,11 +57,13 @@ const FIELDS: Readonly<Record<string, string>> = {
   meta: 'job.metadata',
 };
 
+export const SCHEDULE_KEYS = Object.keys(FIELDS);
+
 /** Returns the place in the file of a field of `ApplySchedulesRequest`, such as `schedules[2].timing.time_zone`. */
 export function pathOfField(field: string): Path {
   const [, position, inner] = /^schedules\[(\d+)\]\.(.*)$/.exec(field) ?? [];
   if (position === undefined) return [field];
-  return ['schedules', Number(position), ...Object.keys(FIELDS).filter((key) => FIELDS[key] === inner)];
+  return ['schedules', Number(position), ...SCHEDULE_KEYS.filter((key) => FIELDS[key] === inner)];
 }
 
 export function pathText(path: Path): string {
@@ -159,7 +161,7 @@ export function readDeclaration(content: unknown, report: Report, warn: Report =
 }
 
 function readSchedule(value: unknown, path: Path, report: Report, warn: Report): Complete<DeclaredSchedule> {
-  const section = new Section(value, path, report, Object.keys(FIELDS), ['name', 'function']);
+  const section = new Section(value, path, report, SCHEDULE_KEYS, ['name', 'function']);
   const timeZone = section.text('zone');
   const moment = (key: 'start' | 'end'): Date | undefined => {
     const time = section.parsed(

@@ -40,7 +40,14 @@ function get(path: string, options: Parameters<typeof httpRequest>[1] = {}, sche
 
 it('each route that the node lists has a table', async () => {
   const listed = (await get('/unknown')).body.match(/(?<=^ +)\/\S*/gm);
-  expect(listed).toEqual([...Object.keys(ROUTES), '/', '/live', '/v1']);
+  expect(listed).toEqual([...Object.keys(ROUTES), '/openapi.json', '/', '/live', '/v1']);
+});
+
+it('every caller gets the same OpenAPI document', async () => {
+  const { status, body } = await get('/openapi.json');
+  expect([status, JSON.parse(body).openapi]).toEqual([200, '3.1.0']);
+  for (const token of [secure.adminToken, 'wrong'])
+    expect((await get('/openapi.json', { token })).body === body).toBe(true);
 });
 
 describe.each(Object.keys(PAGE_FILES))('the file %s of the dashboard', (path) => {

@@ -3,6 +3,7 @@ import { type ClientRequest, type IncomingMessage, request as plainRequest } fro
 import { type RequestOptions, request as tlsRequest } from 'node:https';
 import { text } from 'node:stream/consumers';
 import type { HttpAnswer } from './http-request.js';
+import { checkAgainstOpenApi } from './openapi.js';
 
 export interface PlainAnswer extends HttpAnswer {
   /** Empty unless the body is JSON. */
@@ -62,11 +63,13 @@ export class PlainHttp {
   }
 }
 
+/** Rejects if the answer differs from the OpenAPI document. */
 export async function answerOf(request: ClientRequest): Promise<PlainAnswer> {
   const [response] = (await once(request, 'response')) as [IncomingMessage];
   const { statusCode, headers } = response;
   const body = await text(response);
   if (!request.writableEnded) request.destroy();
+  checkAgainstOpenApi(request.method, request.path, { status: statusCode!, headers, body });
   return {
     status: statusCode!,
     headers,

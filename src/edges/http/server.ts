@@ -20,7 +20,7 @@ import { PAGE_FILES, PageFiles } from './page-files.js';
 import { Probes, type ReadinessObstacle, type Verdict } from './probes.js';
 import { RequestAccess, TLS_REQUIRED } from './request-access.js';
 import { HttpRequest, hasBody, normalizeTarget, pathOf, refuseUpgrade } from './upgrades.js';
-import { PlainApi, type PlainMetrics, sendError, waitingCallsMax } from './v1/index.js';
+import { openApiDocument, PlainApi, type PlainMetrics, sendError, waitingCallsMax } from './v1/index.js';
 
 export interface HttpOptions {
   /** The node without access checks, for the probes only. */
@@ -145,6 +145,7 @@ class NodeHttpServer implements HttpServer {
       ['/livez', this.#probeRoute('whether the process is running', () => this.#probes.live())],
       ['/readyz', this.#probeRoute('whether the node should receive traffic', () => this.#readyz())],
       ['/startupz', this.#probeRoute('whether the node has started', () => this.#probes.started())],
+      ['/openapi.json', { help: 'the description of the HTTP API', rule: 'open', answer: openApiAnswer }],
     ]);
     const limits = this.#limits;
     this.#server = createServer(
@@ -358,7 +359,7 @@ class NodeHttpServer implements HttpServer {
   #notFound(): Answer {
     const lines = [...this.#routes, ['/v1', { help: 'the HTTP API for jobs' }] as const]
       .filter(([, { help }]) => help !== '')
-      .map(([path, { help }]) => `  ${path.padEnd(10)} ${help}\n`);
+      .map(([path, { help }]) => `  ${path.padEnd(13)} ${help}\n`);
     return textAnswer(404, `not found; available paths:\n${lines.join('')}`);
   }
 
@@ -390,6 +391,11 @@ class NodeHttpServer implements HttpServer {
     }
     return verdict;
   }
+}
+
+/** The document is the same in every cluster, so it needs no credential. */
+async function openApiAnswer(): Promise<Answer> {
+  return { status: 200, contentType: 'application/json', body: await openApiDocument() };
 }
 
 /** True for `?format=json`, or if the Accept header names JSON before text. */

@@ -3,6 +3,7 @@ import type { Client } from '../../../src/client/index.js';
 import { errorReply } from '../../../src/edges/http/v1/responses.js';
 import { ROUTES } from '../../../src/edges/http/v1/routes.js';
 import { ERRORS, type ErrorCode, GearmeshError } from '../../../src/state/errors.js';
+import { checkAgainstOpenApi } from '../../support/openapi.js';
 import { type Fields, fieldsOf } from './fields.js';
 
 export interface RouteSurface {
@@ -49,6 +50,11 @@ class Responses {
     const url = `http://${this.#address}${path.replace(/FUNCTION|GROUP|ID/, target)}?${query}`;
     const response = await fetch(url, { method, body, headers });
     const text = await response.text();
+    checkAgainstOpenApi(method, url, {
+      status: response.status,
+      headers: Object.fromEntries(response.headers),
+      body: text,
+    });
     const name = `${route} ${response.status}`;
     const samples = this.#samples.get(name) ?? { headers: new Set<string>(), bodies: [] };
     this.#samples.set(name, samples);

@@ -9,7 +9,7 @@ import { readRetry } from './job-fields.js';
 import { changed, json, type Reply } from './responses.js';
 
 /** Names of the defaults in gRPC, by their options. */
-const FIELDS = {
+export const DEFAULT_FIELDS = {
   attempts: 'max_attempts',
   backoff: 'initial_backoff',
   'backoff-max': 'max_backoff',
@@ -20,7 +20,7 @@ const FIELDS = {
   'keep-failed': 'failed_retention',
 };
 
-export const DEFAULTS_OPTIONS = [...Object.keys(FIELDS), 'clear'];
+export const DEFAULTS_OPTIONS = [...Object.keys(DEFAULT_FIELDS), 'clear'];
 
 export async function getDefaults({ exchange, api, namespace, target }: Call): Promise<Reply> {
   const queue = await exchange.step((step) => api.getQueue(namespace, target, { ...LATEST, ...step }));
@@ -34,7 +34,12 @@ export async function setDefaults({ exchange, api, options, namespace, target }:
     retention: options.readDuration('keep'),
     failedRetention: options.readDuration('keep-failed'),
   };
-  const request = { namespace, function: target, defaults, clear: options.readChoices('clear', FIELDS) };
+  const request = {
+    namespace,
+    function: target,
+    defaults,
+    clear: options.readChoices('clear', DEFAULT_FIELDS),
+  };
   options.throwIfInvalid();
   return changed(await exchange.step((step) => setQueueDefaults(api, options, request, step)));
 }

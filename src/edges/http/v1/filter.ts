@@ -19,7 +19,7 @@ export const FILTER_OPTIONS = [
   'unacknowledged',
 ];
 
-const STATES = {
+export const JOB_STATES = {
   scheduled: JobState.SCHEDULED,
   queued: JobState.QUEUED,
   running: JobState.RUNNING,
@@ -46,7 +46,7 @@ export function readSelection({ options, api }: Call): Selection {
   return {
     filter: {
       function: options.read('function'),
-      states: options.readChoices('state', STATES),
+      states: options.readChoices('state', JOB_STATES),
       key: options.read('key'),
       uniqueKey: options.read('unique'),
       scheduleId: options.read('schedule'),

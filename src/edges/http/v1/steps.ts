@@ -21,7 +21,7 @@ import { RULE_OPTIONS } from './job-rules.js';
 import { leasedJob, leaseHeaders, readToken } from './leases.js';
 import { json, noContent, type Reply } from './responses.js';
 
-const KINDS = {
+export const STEP_KINDS = {
   run: EntryKind.RUN,
   sleep: EntryKind.SLEEP,
   wait: EntryKind.WAIT,
@@ -47,7 +47,7 @@ export async function getSteps(call: Call): Promise<Reply | null> {
 export async function addStep(call: Call): Promise<Reply> {
   const { exchange, api, options } = call;
   const record = {
-    kind: options.readChoice('kind', KINDS) ?? EntryKind.RUN,
+    kind: options.readChoice('kind', STEP_KINDS) ?? EntryKind.RUN,
     name: options.read('name') ?? '',
     duration: options.readDuration('duration'),
     timeout: options.readDuration('timeout'),
