@@ -311,7 +311,7 @@ describe.for(byTier<Language[]>(['python'], ['python', 'java', 'ruby', 'rust']))
       const { client, jobId, finish } = await beginJob(context);
       await client.cluster.changeSettings({ payloadBytesMax: 1_024, blobBytesMax: 2_048 });
       finish();
-      await context.expect(client.watch(jobId).result).rejects.toThrow(/blob-bytes-max/);
+      await context.expect(client.watch(jobId).result).rejects.toThrow('the limit is 2048');
     });
 
     it.skipIf(isMissing).concurrent(`reports work that finishes after SIGTERM${skipped}`, async (context) => {
