@@ -9,7 +9,7 @@ jobs:
     uses: ./.github/workflows/ci.yml
   publish:
     needs: checks
-    # This runner has Docker, Helm, Python and gh.
+    # This runner has Docker, Helm, Maven with Java 17, Python and gh.
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:

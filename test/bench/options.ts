@@ -60,7 +60,7 @@ size is given. Other installed systems run the same workloads in turn.
   W23  outbox, if PostgreSQL is installed: rate of the relay with a quarter of --scale rows, relative to inserts; commit to start
   W24  backup and restore of --scale waiting jobs: time, peak memory, and p99 of other submissions relative to no backup
   W25  CPU of an idle node
-  W26  workers of the SDKs with empty jobs: Python relative to Celery, Go relative to TypeScript; memory after ten times the jobs
+  W26  workers of the SDKs with empty jobs: Python relative to Celery, Go to TypeScript, Java to Go; memory after ten times the jobs
   W27  one sick node: longest pause of accepts and starts for each condition; a hung disk also for RabbitMQ, if installed
   W35  handlers of ten steps, 64 at a time: rate relative to DBOS on PostgreSQL, if installed; CPU per step relative to a plain job
   W36  peak memory of a node, and p99 of other submissions, while --scale durable jobs sleep and wake in random order

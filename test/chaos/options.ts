@@ -9,6 +9,7 @@ export const HELP = `Runs a cluster of real processes under load and faults, and
     npm run chaos -- --seed 7                            the same faults in the same order
     npm run chaos -- --network proxy                     inject network faults by proxies, not by packet filters
     npm run chaos -- --plain                             without TLS and access control, and without the group security
+    npm run chaos -- --java                              also with a client and a worker of the Java library; needs Maven
     npm run chaos -- --json                              print the summary as one line of JSON
     npm run chaos -- --keep                              keep data, logs and history, and print their path
     npm run chaos -- --judge DIR/history.jsonl           only check a history that was kept
@@ -43,6 +44,8 @@ export type NetworkMode = 'auto' | 'packets' | 'proxy';
 
 export interface Options {
   readonly help: boolean;
+  /** True to add a client and a worker of the Java library to the load. */
+  readonly java: boolean;
   readonly json: boolean;
   readonly keep: boolean;
   /** True to run without TLS and access control. */
@@ -89,6 +92,7 @@ export function readOptions(args: readonly string[], drawSeed: () => number): Op
     throw new UsageError(`--faults ${conflict}: needs TLS and access control; remove --plain`);
   return {
     help: values.help,
+    java: values.java,
     json: values.json,
     keep: values.keep,
     plain: values.plain,
@@ -109,6 +113,7 @@ function parsed(args: readonly string[]) {
       args: [...args],
       options: {
         help: { type: 'boolean', short: 'h', default: false },
+        java: { type: 'boolean', default: false },
         json: { type: 'boolean', default: false },
         keep: { type: 'boolean', default: false },
         plain: { type: 'boolean', default: false },

@@ -1,4 +1,5 @@
 import { SeededRandom } from '../simulator/random.js';
+import { javaClassPath } from '../support/java.js';
 import { until } from '../support/real-cluster.js';
 import { FaultSchedule } from './faults/schedule.js';
 import { Load } from './load/index.js';
@@ -27,6 +28,7 @@ export async function run(
   log: (line: string) => void,
   stop: AbortSignal,
 ): Promise<Outcome> {
+  if (options.java) await javaClassPath();
   const random = new SeededRandom(options.seed);
   const origin = performance.now();
   const now = (): number => performance.now() - origin;
@@ -58,6 +60,7 @@ export async function run(
     const load = new Load(stage.cluster, observations, random.fork(), {
       rate: options.rate,
       hasGearman: machine.gearman,
+      hasJava: options.java,
       security: stage.security,
     });
     let failed: Error | null = null;

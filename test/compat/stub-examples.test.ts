@@ -12,6 +12,7 @@ import { dirname, join } from 'node:path';
 import { status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, it, type TestContext } from 'vitest';
 import { gearmesh } from '../support/cli.js';
+import { javaProgram } from '../support/java.js';
 import { stubsPython } from '../support/python.js';
 import { type RealCluster, type RealNode, until, WAIT_MS } from '../support/real-cluster.js';
 import { REQUIRED } from '../support/required.js';
@@ -30,6 +31,8 @@ const BUILD_MS = 1_200_000;
  * the stack or panics. A payload that begins with "/" names a file: the handler creates FILE.begun, and waits until FILE exists.
  */
 const EXAMPLES = {
+  // The program of the library's tests has its misbehaviour already.
+  'the Java library': { probe: 'mvn -v' },
   python: {
     probe: 'python3 -c "import venv"',
     source: 'reverse.py',
@@ -124,12 +127,12 @@ async function startRefusingServer(): Promise<string> {
       if (path!.endsWith('/WatchJob')) {
         stream.session!.goaway(0, stream.id! - 2);
         server.close();
-      } else if (path!.endsWith('/SubmitJob')) {
+      } else if (path!.includes('/SubmitJob')) {
         stream.respond(type, { waitForTrailers: true });
-        // The five bytes are an empty message.
+        // The message has an empty field 1: the id for SubmitJob, and the one result for SubmitJobs.
         stream
           .on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': status.OK }))
-          .end(Buffer.alloc(5));
+          .end(Buffer.from([0, 0, 0, 0, 2, 10, 0]));
       } else stream.respond({ ...type, 'grpc-status': status.UNIMPLEMENTED }, { endStream: true });
     });
   });
@@ -137,15 +140,16 @@ async function startRefusingServer(): Promise<string> {
   return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-describe.for(byTier<Language[]>(['python'], ['python', 'java', 'ruby', 'rust']))(
+describe.for(byTier<Language[]>(['python'], ['python', 'java', 'ruby', 'rust', 'the Java library']))(
   'the example in %s',
   (language) => {
     const example = EXAMPLES[language];
     const isMissing = !REQUIRED && spawnSync(example.probe, { shell: true }).status !== 0;
     const skipped = isMissing ? ` (skipped: the tools of ${language} are missing)` : '';
-    const block = codeBlocks(page('using/grpc.md'), 'sh').find((one) =>
-      one.startsWith(`cd examples/${language}\n`),
-    )!;
+    const block =
+      'source' in example
+        ? codeBlocks(page('using/grpc.md'), 'sh').find((one) => one.startsWith(`cd examples/${language}\n`))!
+        : '\n\n$REVERSE work &\n$REVERSE submit Hello';
     const [, build, work, submit] = block.split('\n') as [string, string, string, string];
     let root: string;
     let cwd: string;
@@ -154,6 +158,11 @@ describe.for(byTier<Language[]>(['python'], ['python', 'java', 'ruby', 'rust']))
     beforeAll(async () => {
       root = mkdtempSync(join(tmpdir(), 'gearmesh-example-'));
       if (isMissing) return;
+      if (!('source' in example)) {
+        cwd = root;
+        common.REVERSE = (await javaProgram('Reverse')).join(' ');
+        return;
+      }
       cwd = join(root, 'examples', language);
       for (const folder of ['proto', `examples/${language}`])
         cpSync(join(ROOT, folder), join(root, folder), {

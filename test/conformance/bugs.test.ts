@@ -35,7 +35,7 @@ it('each rule that applies to the TypeScript SDK has a planted bug', () => {
 });
 
 it.for(SDKS.map((sdk) => [sdk.name, sdk] as const))('%s has the texts of its planted bugs', ([, sdk]) => {
-  expect(RULES).toEqual(expect.arrayContaining(Object.keys(sdk.bugs)));
+  expect(RULES).toEqual(expect.arrayContaining([...Object.keys(sdk.bugs), ...(sdk.only ?? [])]));
   for (const rule of Object.keys(sdk.bugs)) expect(planted(sdk, rule).size).toBeGreaterThan(0);
 });
 

@@ -19,6 +19,8 @@ export interface Sdk {
   build(root: string, out: string): Promise<Program>;
   /** Scenarios that do not apply to the SDK, with the reason. */
   readonly skips?: Readonly<Partial<Record<'fork' | 'functions' | 'hanging-job' | 'stuck-slots', string>>>;
+  /** For an SDK without the `Work` stream: the scenarios that apply to it. Absent: all. */
+  readonly only?: readonly string[];
   /** Edits that break a rule, by the name of the rule. */
   readonly bugs: Readonly<Record<string, readonly Edit[]>>;
   /** Rules whose bugs are planted in every run. The long tier plants all. */

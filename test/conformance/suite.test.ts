@@ -24,7 +24,9 @@ for (const sdk of MISSING) it.skip(`${sdk.name}: its tools are not installed`);
 
 describe.concurrent('conformance:', () => {
   for (const [rule, scenario] of Object.entries(SCENARIOS)) {
-    for (const sdk of TESTED.filter(({ skips = {} }) => !(rule in skips)))
+    for (const sdk of TESTED.filter(
+      ({ skips = {}, only = [rule] }) => !(rule in skips) && only.includes(rule),
+    ))
       it(`${sdk.name} ${rule}`, async () => play(scenario, await stageOf(sdk)));
   }
 

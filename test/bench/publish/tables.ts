@@ -40,6 +40,7 @@ const GEARMAN = {
 const WORKERS = {
   typescript: 'TypeScript',
   go: 'Go',
+  java: 'Java',
   python: 'Python, one process',
   celery: 'Celery on Redis, one process',
   'python-processes': 'Python, two child processes',

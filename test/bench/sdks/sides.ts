@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Client } from '../../../src/client/index.js';
+import { hasMaven, javaProgram } from '../../support/java.js';
 import type { RealCluster } from '../../support/real-cluster.js';
 import { ROOT } from '../../support/root.js';
 import { fillQueue, succeeded } from '../bench-cluster.js';
@@ -15,9 +16,10 @@ const run = promisify(execFile);
 const SOURCES = join(ROOT, 'test/bench/sdks');
 const PYTHON = join(PEERS_FOLDER, 'python/bin/python');
 const PYTHON_ENVIRONMENT = { PYTHONPATH: SOURCES, PYTHONDONTWRITEBYTECODE: '1' };
-/** Number of jobs that a worker holds at a time. Python and Celery need a thread or a prefetched task for each. */
+/** Number of jobs that a worker holds at a time. Python, Java and Celery need a thread or a prefetched task for each. */
 const SLOTS = 512;
 const PYTHON_SLOTS = 64;
+const JAVA_SLOTS = 128;
 
 /** A running worker with a queue of its own. */
 export interface Side {
@@ -33,6 +35,7 @@ export interface Side {
 /** Returns why a side cannot run, or null. */
 export const MISSING = {
   go: (): string | null => (spawnSync('go', ['version']).status === 0 ? null : 'Go is not installed'),
+  java: (): string | null => (hasMaven() ? null : 'Maven is not installed'),
   python: (module = 'gearmesh'): string | null =>
     spawnSync(PYTHON, ['-c', `import ${module}`]).status === 0
       ? null
@@ -82,6 +85,12 @@ export class Sides {
     const program = join(this.#cluster.directory, 'empty');
     await run('go', ['build', '-o', program, join(SOURCES, 'empty.go')], { cwd: join(ROOT, 'sdk/go') });
     return this.#gearmesh(name, [program, name, `${SLOTS}`]);
+  }
+
+  /** The heap has a fixed size, so that the resident memory shows a leak and not the growth of the heap. */
+  async java(name: string): Promise<Side> {
+    const flags = ['-Xms128m', '-Xmx128m', '-XX:+AlwaysPreTouch', '-XX:+UseSerialGC'];
+    return this.#gearmesh(name, [...(await javaProgram('Empty', flags)), name, `${JAVA_SLOTS}`]);
   }
 
   /** `children`: number of processes that run the handlers; 0: the worker itself. */

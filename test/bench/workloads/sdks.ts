@@ -33,6 +33,7 @@ const RATIOS = [
   ['pythonRatio', 'python', 'celery'],
   ['pythonProcessesRatio', 'python-processes', 'celery-prefork'],
   ['goRatio', 'go', 'typescript'],
+  ['javaRatio', 'java', 'go'],
 ] as const;
 
 function plans(withCelery: boolean): Plan[] {
@@ -45,6 +46,7 @@ function plans(withCelery: boolean): Plan[] {
   return [
     { name: 'typescript', share: 1 / 10, missing: null, start: (sides, name) => sides.typescript(name) },
     { name: 'go', share: 1 / 10, missing: MISSING.go(), start: (sides, name) => sides.go(name) },
+    { name: 'java', share: 1 / 50, missing: MISSING.java(), start: (sides, name) => sides.java(name) },
     { name: 'python', ...python, start: (sides, name) => sides.python(name, 0) },
     { name: 'celery', ...celery, start: (sides, name) => sides.celery(name, 0) },
     { name: 'python-processes', ...python, start: (sides, name) => sides.python(name, CHILDREN) },

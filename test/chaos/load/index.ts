@@ -3,6 +3,7 @@ import type { RealCluster } from '../../support/real-cluster.js';
 import type { CredentialSource, Security } from '../security.js';
 import { LoadClient } from './client.js';
 import { GearmanClient, GearmanWorker } from './gearman.js';
+import { JavaLoad } from './java.js';
 import type { Observations } from './observations.js';
 import { LoadWorker } from './worker.js';
 
@@ -21,6 +22,7 @@ export class Load {
   readonly #workers: LoadWorker[];
   readonly #gearmanClients: GearmanClient[];
   readonly #gearmanWorkers: GearmanWorker[];
+  readonly #java: JavaLoad | null;
   /** Largest number of calls per second, of all clients together. */
   readonly #rate: number;
   #calling: Promise<unknown> = Promise.resolve();
@@ -30,7 +32,7 @@ export class Load {
     cluster: RealCluster,
     observations: Observations,
     random: SeededRandom,
-    o: { rate: number; hasGearman: boolean; security?: Security | null },
+    o: { rate: number; hasGearman: boolean; hasJava?: boolean; security?: Security | null },
   ) {
     this.#rate = o.rate;
     const { nodes } = cluster;
@@ -58,6 +60,7 @@ export class Load {
       { length: GEARMAN_WORKERS },
       (_, i) => new GearmanWorker(`gearman-worker-${i + 1}`, nodes, observations, random.fork()),
     );
+    this.#java = o.hasJava ? new JavaLoad(cluster, o.security ?? null, observations, random.fork()) : null;
   }
 
   /** Starts the load. Rejects if the load itself fails, which is a defect of this program. */
@@ -67,8 +70,12 @@ export class Load {
     this.#calling = Promise.all([
       ...this.#clients.map((one) => one.run((1_000 * this.#clients.length) / grpc)),
       ...this.#gearmanClients.map((one) => one.run((1_000 * this.#gearmanClients.length) / gearman)),
+      this.#java?.submit(),
     ]);
-    this.#working = Promise.all([...this.#workers, ...this.#gearmanWorkers].map((one) => one.run()));
+    this.#working = Promise.all([
+      ...[...this.#workers, ...this.#gearmanWorkers].map((one) => one.run()),
+      this.#java?.work(),
+    ]);
     return Promise.all([this.#calling, this.#working]);
   }
 
@@ -76,11 +83,13 @@ export class Load {
   async quiesce(): Promise<void> {
     for (const worker of [...this.#workers, ...this.#gearmanWorkers]) worker.stopFailing();
     for (const client of [...this.#clients, ...this.#gearmanClients]) client.end();
+    this.#java?.quiesce();
     await this.#calling;
   }
 
   async stop(): Promise<void> {
     for (const worker of [...this.#workers, ...this.#gearmanWorkers]) worker.end();
+    this.#java?.end();
     await this.#working;
     await Promise.all(this.#clients.map((client) => client.close()));
   }

@@ -103,6 +103,8 @@ describe('the version', () => {
     expect(lock.version).toBe(manifest.version);
     expect(lock.packages['']?.version).toBe(manifest.version);
     expect(text('README.md')).toContain(`gearmesh-${manifest.version}.tgz`);
+    for (const path of ['sdk/java/pom.xml', 'docs/using/java.md'])
+      expect(text(path)).toContain(`gearmesh</artifactId>\n  <version>${manifest.version}</version>`);
     expect(text('deploy/compose.yaml')).toContain(`image: gearmesh:${manifest.version}\n`);
     expect(text('k8s/overlays/example/kustomization.yaml')).toContain(`newTag: ${manifest.version}\n`);
     expect(text('k8s/chart/Chart.yaml')).toContain(

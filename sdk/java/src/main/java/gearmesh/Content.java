@@ -1,0 +1,39 @@
+package gearmesh;
+
+import com.google.protobuf.ByteString;
+import java.io.IOException;
+import java.lang.reflect.Type;
+import org.jspecify.annotations.Nullable;
+
+/** An encoded input or result, with its media type. The encodings are those of the other SDKs. */
+record Content(ByteString bytes, String type) {
+  static final Content NONE = new Content(ByteString.EMPTY, "");
+
+  /** Throws an IllegalArgumentException that begins with {@code what} if the value has no JSON. */
+  static Content of(Json json, Type type, @Nullable Object value, String what) {
+    if (type.equals(Void.class)) return NONE;
+    if (type.equals(byte[].class)) {
+      return value instanceof byte[] raw && raw.length > 0 ? new Content(ByteString.copyFrom(raw), "application/octet-stream") : NONE;
+    }
+    try {
+      return new Content(ByteString.copyFrom(json.write(value)), "application/json");
+    } catch (IOException | RuntimeException e) {
+      throw new IllegalArgumentException(what + " cannot be encoded: " + e.getMessage(), e);
+    }
+  }
+
+  /** Decodes the content. Only a string depends on the media type, because curl and Gearman clients rarely set it. */
+  @Nullable Object as(Json json, Type wanted, String what) {
+    if (wanted.equals(Void.class)) return null;
+    if (wanted.equals(byte[].class)) return bytes.toByteArray();
+    if (wanted.equals(String.class) && !type.contains("json")) {
+      if (!bytes.isValidUtf8()) throw new IllegalArgumentException(what + " is not UTF-8: declare it as byte[]");
+      return bytes.toStringUtf8();
+    }
+    try {
+      return bytes.isEmpty() ? null : json.read(bytes.newInput(), wanted);
+    } catch (IOException | RuntimeException e) {
+      throw new IllegalArgumentException(what + " is no " + wanted.getTypeName() + ": " + e.getMessage(), e);
+    }
+  }
+}

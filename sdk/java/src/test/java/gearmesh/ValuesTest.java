@@ -1,0 +1,86 @@
+package gearmesh;
+
+import static org.junit.jupiter.api.Assertions.*;
+
+import com.fasterxml.jackson.core.type.TypeReference;
+import com.google.protobuf.ByteString;
+import java.math.BigDecimal;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
+import tools.jackson.databind.PropertyNamingStrategies;
+import tools.jackson.databind.json.JsonMapper;
+
+class ValuesTest {
+  record Row(byte[] bytes, long large, BigDecimal decimal, Instant instant, Duration duration, List<String> list, Optional<String> none) {}
+
+  record Mail(String sentTo) {}
+
+  private static final Json JSON = Jackson2.portable();
+  private static final JobType<Mail, String> SEND = JobType.of("send", Mail.class, String.class);
+
+  private static Row read(String json) {
+    return JobType.of("f", Row.class, Void.class).decodeInput(JSON, new Content(ByteString.copyFromUtf8(json), ""));
+  }
+
+  @Test
+  void writesPortableJsonAndReadsIt() {
+    var row = new Row(new byte[] {-5, -1}, 9007199254740993L, new BigDecimal("0.10"), Instant.parse("2030-01-02T03:04:05.678Z"),
+        Duration.ofSeconds(5), List.of(), Optional.empty());
+    String json = """
+        {"bytes":"+/8=","large":9007199254740993,"decimal":"0.10","instant":"2030-01-02T03:04:05.678Z","duration":"PT5S","list":[],"none":null}""";
+    assertEquals(new Content(ByteString.copyFromUtf8(json), "application/json"), Content.of(JSON, Row.class, row, "it"));
+    assertEquals(json, Content.of(JSON, Row.class, read(json), "it").bytes().toStringUtf8());
+  }
+
+  @Test
+  void readsWhatOtherLanguagesWrite() {
+    Row row = read("""
+        {"unknown":1,"large":"9007199254740993","decimal":0.10,"instant":"2030-01-02T04:04:05.123456+01:00","list":null}""");
+    assertEquals(List.of(9007199254740993L, new BigDecimal("0.10"), Instant.parse("2030-01-02T03:04:05.123456Z"), Optional.empty()),
+        List.of(row.large(), row.decimal(), row.instant(), row.none()));
+    assertNull(row.list());
+  }
+
+  @Test
+  void rejectsWhatItWouldMisread() {
+    for (String json : List.of("{\"duration\":5000000000}", "{\"instant\":1893553445678}", "{\"instant\":\"1893553445678\"}",
+        "{\"large\":1.5}", "{\"bytes\":\"-_8=\"}", "{} {}", "null", "")) {
+      assertThrows(IllegalArgumentException.class, () -> read(json), json);
+    }
+    for (Object value : List.of(Double.NaN, List.of(Float.POSITIVE_INFINITY), new double[] {Double.NaN}, new Object())) {
+      assertThrows(IllegalArgumentException.class, () -> Content.of(JSON, Object.class, value, "it"));
+    }
+  }
+
+  @Test
+  void theFakeRecordsJobsOfAnySizeWithTheApplicationsMapper() {
+    var mapper = JsonMapper.builder().propertyNamingStrategy(PropertyNamingStrategies.SNAKE_CASE).build();
+    try (var fake = new FakeGearmesh(Gearmesh.builder().jackson3(mapper))) {
+      fake.client().worker(1).handle(SEND, (mail, job) -> fail("the fake runs no job")).start();
+      var large = new Mail("x".repeat(600_000));
+      fake.client().submit(SEND, new Mail("ada"), new JobOptions().key("acme").idempotencyKey("once"));
+      fake.client().submit(SEND, large);
+      assertEquals(List.of(new Mail("ada"), large), fake.inputs(SEND));
+      assertEquals("{\"sent_to\":\"ada\"}", fake.specs(SEND).get(0).getPayload().toStringUtf8());
+    }
+  }
+
+  @Test
+  void theFakeRunsAHandler() {
+    var first = JobType.of("first", new TypeReference<List<Mail>>() {}, new TypeReference<Mail>() {});
+    try (var fake = new FakeGearmesh()) {
+      var outcome = fake.run(first, List.of(new Mail("ada")), (mails, job) -> {
+        job.progress(1, 2, "");
+        return mails.get(0);
+      });
+      assertEquals(List.of(new Mail("ada"), 2L), List.of(outcome.result(), outcome.progress().getDenominator()));
+      assertTrue(fake.run(first, List.of(), (mails, job) -> mails.get(0)).retryable());
+      assertEquals(Duration.ofDays(1), fake.run(first, List.of(), (mails, job) -> {
+        throw JobFailure.snooze(Duration.ofDays(1));
+      }).delay());
+    }
+  }
+}

@@ -1,0 +1,131 @@
+/**
+ * Goal: the Java library passes its lint and its own tests, and docs/using/java.md works as printed in projects outside the checkout.
+ * The long tier installs the jar, and runs the service of that page with each major version of Spring Boot.
+ */
+import { execFile } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { buildJava, hasMaven, javaClassPath, maven, QUICK_JVM } from '../../support/java.js';
+import { freePorts } from '../../support/ports.js';
+import { RealCluster, until, WAIT_MS } from '../../support/real-cluster.js';
+import { ROOT } from '../../support/root.js';
+import { ShellLine } from '../../support/shell.js';
+import { codeBlocks } from '../../support/shell-examples.js';
+import { byTier } from '../../support/tier.js';
+
+const PAGE = readFileSync(join(ROOT, 'docs/using/java.md'), 'utf8');
+const [SERVICE = '', MAIN = '', ...STEPS] = codeBlocks(PAGE, 'java');
+const BUILD_MS = 1_200_000;
+/** Jars that an application does not get with the library. */
+const OPTIONAL = /tools[\\/]jackson|opentelemetry|junit/;
+const SPRING = [
+  { version: '3.5.16', mapper: 'com.fasterxml.jackson.databind.ObjectMapper', option: 'jackson2' },
+  { version: '4.2.0', mapper: 'tools.jackson.databind.ObjectMapper', option: 'jackson3' },
+];
+
+const folder = mkdtempSync(join(tmpdir(), 'gearmesh-java-'));
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+function write(path: string, text: string): string {
+  mkdirSync(dirname(join(folder, path)), { recursive: true });
+  writeFileSync(join(folder, path), text);
+  return join(folder, path);
+}
+
+const pom = (version: string): string => `<project>
+  <modelVersion>4.0.0</modelVersion>
+  <parent><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-parent</artifactId><version>${version}</version></parent>
+  <groupId>shop</groupId><artifactId>shop</artifactId><version>1</version>
+  <dependencies>
+    <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-web</artifactId></dependency>
+    ${codeBlocks(PAGE, 'xml').join('\n')}
+  </dependencies>
+  <build><plugins><plugin><groupId>org.springframework.boot</groupId><artifactId>spring-boot-maven-plugin</artifactId></plugin></plugins></build>
+</project>`;
+
+/** A mail to "/FILE" creates FILE.begun, and waits until FILE exists. */
+const SLOW_MAILER = `if (mail.to().startsWith("/")) new java.io.File(mail.to() + ".begun").createNewFile();
+  while (mail.to().startsWith("/") && !new java.io.File(mail.to()).exists()) Thread.sleep(50);`;
+
+/** A route that submits and works with the mapper of Spring. */
+const withMapper = ({ mapper, option }: (typeof SPRING)[number]): string => `package shop;
+  @org.springframework.web.bind.annotation.RestController
+  record Mapped(${mapper} mapper) {
+    @org.springframework.web.bind.annotation.PostMapping("/mapped") String post() {
+      var echo = gearmesh.JobType.of("echo", Shop.Mail.class, Shop.Mail.class);
+      try (var client = gearmesh.Gearmesh.builder().${option}(mapper).build()) {
+        client.worker(1).handle(echo, (mail, job) -> mail).start();
+        return client.submit(echo, new Shop.Mail("Zoe")).result(java.time.Duration.ofMinutes(1)).to();
+      }
+    }
+  }`;
+
+const isMissing = !hasMaven();
+
+describe.skipIf(isMissing)(`the Java library${isMissing ? ' (skipped: Maven is not installed)' : ''}`, () => {
+  let cluster: RealCluster;
+  beforeAll(async () => {
+    cluster = await RealCluster.start({ nodes: 1 });
+  });
+  afterAll(() => cluster.remove());
+
+  it('passes its lint and its own tests', { timeout: BUILD_MS }, () => buildJava('-Plint', 'test'));
+
+  it('runs the examples of its page', async () => {
+    expect(new Set(PAGE.match(/^```\w+/gm))).toEqual(new Set(['```java', '```sh', '```xml']));
+    const source = MAIN.replace(/^ {4}\}$/m, (end) => `${STEPS.join('\n')}\n${end}`);
+    const jars = (await javaClassPath()).split(delimiter).filter((jar) => !OPTIONAL.test(jar));
+    const env = { ...process.env, GEARMESH_ENDPOINT: cluster.endpoints.join(), GEARMESH_NAMESPACE: 'page' };
+    const args = [...QUICK_JVM, '-cp', jars.join(delimiter), write('Main.java', source)];
+    const { stdout } = await promisify(execFile)('java', args, { env });
+    const expected = [...source.matchAll(/System\.out\.println\(.*\); \/\/ (.*)/g)].map((match) => match[1]);
+    expect(expected.length).toBeGreaterThan(STEPS.length);
+    expect(stdout.trimEnd().split('\n')).toEqual(expected);
+  });
+
+  for (const spring of byTier([], SPRING))
+    it(`runs the service of its page with Spring Boot ${spring.version}`, {
+      timeout: BUILD_MS,
+    }, async (context) => {
+      if (spring === SPRING[0]) await maven(ROOT, codeBlocks(PAGE, 'sh')[0]!.split(' ').slice(2));
+      const cwd = dirname(write(`${spring.option}/pom.xml`, pom(spring.version)));
+      const sources = `${spring.option}/src/main/java/shop`;
+      write(`${sources}/Shop.java`, SERVICE.replace('throws Exception {', `$& ${SLOW_MAILER}`));
+      write(`${sources}/Mapped.java`, withMapper(spring));
+      await maven(cwd, ['package', '-Dmaven.test.skip']);
+
+      const [port] = await freePorts(1);
+      const flags = `--server.address=127.0.0.1 --server.port=${port}`;
+      const service = new ShellLine(`exec java ${QUICK_JVM.join(' ')} -jar target/shop-1.jar ${flags}`, {
+        cwd,
+        environment: { GEARMESH_ENDPOINT: cluster.endpoints.join() },
+      });
+      const client = cluster.client();
+      context.onTestFinished(async () => void (await Promise.all([service.stop('SIGKILL'), client.close()])));
+      await service.printed(/Started Shop/);
+      const post = async (path: string, to: string): Promise<string> => {
+        const request = { method: 'POST', headers: { 'content-type': 'application/json' } };
+        return (
+          await fetch(`http://127.0.0.1:${port}${path}`, { ...request, body: JSON.stringify({ to }) })
+        ).text();
+      };
+      const { result } = client.watch(await post('/mail', 'ada@example.com'));
+      expect(await (await result).json()).toBe('sent to ada@example.com');
+      expect(await post('/mapped', '')).toBe('Zoe');
+
+      const file = join(cwd, 'slow');
+      const slow = await post('/mail', file);
+      await until(WAIT_MS, () => existsSync(`${file}.begun`));
+      const stopped = service.stop('SIGTERM');
+      await service.printed(/waiting for 1 running job/);
+      const late = await client.submit('mail/send', { to: 'late@example.com' });
+      writeFileSync(file, '');
+      const { stdout } = await stopped;
+      expect(await client.get(slow), stdout).toMatchObject({ state: 'succeeded', attempt: 1 });
+      expect(await client.get(late.jobId)).toMatchObject({ state: 'queued', attempt: 0 });
+      await client.cancel(late.jobId);
+    });
+});
