@@ -24,9 +24,7 @@ for (const sdk of MISSING) it.skip(`${sdk.name}: its tools are not installed`);
 
 describe.concurrent('conformance:', () => {
   for (const [rule, scenario] of Object.entries(SCENARIOS)) {
-    for (const sdk of TESTED.filter(
-      ({ skips = {}, only = [rule] }) => !(rule in skips) && only.includes(rule),
-    ))
+    for (const sdk of TESTED.filter(({ skips = {}, only }) => !(rule in skips) && only === undefined))
       it(`${sdk.name} ${rule}`, async () => play(scenario, await stageOf(sdk)));
   }
 
@@ -53,3 +51,8 @@ describe.concurrent('conformance:', () => {
       });
     });
 });
+
+// These run one at a time, because a crowd of JVMs that start together would miss the deadlines of their first calls.
+for (const sdk of TESTED)
+  for (const rule of sdk.only ?? [])
+    it(`conformance: ${sdk.name} ${rule}`, async () => play(SCENARIOS[rule]!, await stageOf(sdk)));

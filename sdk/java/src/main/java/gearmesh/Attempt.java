@@ -28,6 +28,7 @@ final class Attempt {
   private boolean hasOutcome;
   private @Nullable Stop stop;
   private long stoppedAt;
+  private long latestAskedAt;
   private long endsAt;
   private long extendAt;
   /** True if the run timeout ends the lease before its duration does. */
@@ -40,14 +41,16 @@ final class Attempt {
     extendAt = endsAt - LEASE_MS + EXTEND_MS;
   }
 
-  /** Applies the answer to a request that was sent at {@code askedAt}. Older nodes report no status. */
+  /** Applies the answer to a request that was sent at {@code askedAt}. Answers can overtake each other. Older nodes report no status. */
   synchronized void update(LeaseStatus status, long askedAt, long toleranceMs) {
+    if (status.getCancelRequested()) stop(Stop.CANCELLED);
+    if (askedAt < latestAskedAt) return;
+    latestAskedAt = askedAt;
     long remaining = status.hasRemaining() ? Times.millis(status.getRemaining()) : LEASE_MS;
     isCapped = remaining < LEASE_MS - toleranceMs;
     // A handler gets its whole run timeout, but never outlasts a lease that another worker may get.
     endsAt = (isCapped ? Times.now() : askedAt) + remaining;
     extendAt = askedAt + EXTEND_MS;
-    if (status.getCancelRequested()) stop(Stop.CANCELLED);
   }
 
   /** The lease of a handler that ignores its loss must end, so that the job returns to its queue. */

@@ -34,6 +34,7 @@ final class Call {
   private long patienceMs = 5_000;
   private Predicate<GearmeshException> repeats = Call::isTemporary;
   private boolean isUnknown;
+  private int timeouts;
 
   Call(Nodes nodes, long limitMs) {
     this.nodes = nodes;
@@ -45,6 +46,11 @@ final class Call {
   Call patience(long ms) {
     patienceMs = ms;
     return this;
+  }
+
+  /** Returns the time after which the present try counts as lost. */
+  long patienceMs() {
+    return patienceMs << Math.min(timeouts, 3);
   }
 
   /** Sets the errors after which the request is repeated. */
@@ -70,9 +76,8 @@ final class Call {
 
   /** Returns the answer. Throws the error of the last try, whose outcome is unknown if that of any try is. */
   <T> T run(Send<T> send) {
-    int timeouts = 0;
     for (int failures = 0; ; failures++) {
-      var attempt = new Try(nodes.current(), Math.min(patienceMs << Math.min(timeouts, 3), endsAt - Times.now()));
+      var attempt = new Try(nodes.current(), Math.min(patienceMs(), endsAt - Times.now()));
       GearmeshException error;
       try {
         throwIfEnded();
@@ -88,7 +93,7 @@ final class Call {
       boolean isOwnLimit = error.code == Code.DEADLINE_EXCEEDED && attempt.deadlineMs < FAIR_MS;
       // A renewed client certificate needs a new connection.
       if ((TEMPORARY.contains(error.code) && !isOwnLimit) || error.code == Code.UNAUTHENTICATED) {
-        nodes.leave(attempt.channel, String.valueOf(error.getMessage()));
+        nodes.leave(attempt.channel, error.reason() + ": " + error.text);
       }
       long pauseMs = pauseAfter(error, failures);
       if (error.code == Code.UNAUTHENTICATED && failures < 3 && hasOtherToken(attempt.token)) pauseMs = 0;
@@ -124,7 +129,7 @@ final class Call {
     }
   }
 
-  /** Gives calls the token, gives unary calls a deadline, and notices whether a request may have left the process. */
+  /** Gives calls the token, gives unary calls a default deadline, and notices whether a request may have left the process. */
   private static final class Try extends Channel {
     final ManagedChannel channel;
     final long deadlineMs;
@@ -149,7 +154,9 @@ final class Call {
           };
         }
       });
-      if (method.getType() == MethodDescriptor.MethodType.UNARY) options = options.withDeadlineAfter(deadlineMs, TimeUnit.MILLISECONDS);
+      if (method.getType() == MethodDescriptor.MethodType.UNARY && options.getDeadline() == null) {
+        options = options.withDeadlineAfter(deadlineMs, TimeUnit.MILLISECONDS);
+      }
       return Nodes.withToken(channel.newCall(method, options), token);
     }
 

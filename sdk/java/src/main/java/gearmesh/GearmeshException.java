@@ -6,6 +6,7 @@ import com.google.rpc.ErrorInfo;
 import com.google.rpc.RetryInfo;
 import io.grpc.Status;
 import io.grpc.protobuf.StatusProto;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
 import org.jspecify.annotations.Nullable;
 
@@ -25,8 +26,9 @@ public class GearmeshException extends RuntimeException {
   final @Nullable ErrorInfo info;
   /** Pause that the node has asked for, milliseconds. 0: none. */
   final long retryMs;
+  /** The message without the reason and the outcome. */
+  final String text;
   private final String reason;
-  private final String text;
   private final Outcome outcome;
   private final @Nullable String jobId;
 
@@ -86,6 +88,7 @@ public class GearmeshException extends RuntimeException {
   /** Converts the exception of a stub. */
   static GearmeshException of(Exception thrown) {
     if (thrown instanceof GearmeshException own) return own;
+    if (thrown instanceof ExecutionException && thrown.getCause() instanceof Exception cause) return of(cause);
     Status status = thrown instanceof TimeoutException ? Status.DEADLINE_EXCEEDED : Status.fromThrowable(thrown);
     com.google.rpc.Status details;
     try {
@@ -94,6 +97,8 @@ public class GearmeshException extends RuntimeException {
       // A proxy has changed the status, and has kept its details.
       details = StatusProto.fromStatusAndTrailers(status, null);
     }
+    // The description of a failed connection is only "io exception".
+    if (status.getCause() != null) details = details.toBuilder().setMessage((details.getMessage() + " " + status.getCause()).strip()).build();
     return of(details, thrown);
   }
 

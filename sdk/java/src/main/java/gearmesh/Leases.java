@@ -1,12 +1,18 @@
 package gearmesh;
 
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
+
 import gearmesh.v1.ExtendLeasesRequest;
+import gearmesh.v1.ExtendLeasesResponse;
 import gearmesh.v1.LeaseExtension;
 import gearmesh.v1.Progress;
 import gearmesh.v1.ReportProgressRequest;
 import gearmesh.v1.WorkerServiceGrpc;
 import io.grpc.Channel;
+import io.grpc.stub.StreamObserver;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 
 /** The calls that keep the leases of a worker, and report the progress of its jobs. */
 final class Leases {
@@ -19,19 +25,41 @@ final class Leases {
   /** Extends the leases that are due, and with them those that are due soon. Returns when a node has answered. */
   static void extend(Nodes nodes, Slots slots) {
     if (slots.held().stream().noneMatch(attempt -> attempt.needsExtension(Times.now()))) return;
-    new Call(nodes, Call.UNLIMITED).patience(PATIENCE_MS).repeating(error -> true).run(channel -> {
+    var call = new Call(nodes, Call.UNLIMITED).patience(PATIENCE_MS).repeating(error -> true);
+    call.run(channel -> {
       long soon = Times.now() + Attempt.EXTEND_MS / 2;
       List<Attempt> due = slots.held().stream().filter(attempt -> attempt.needsExtension(soon)).toList();
-      for (int from = 0; from < due.size(); from += BATCH_MAX) extend(channel, due.subList(from, Math.min(from + BATCH_MAX, due.size())));
+      var answers = new ArrayList<CompletableFuture<?>>();
+      for (int from = 0; from < due.size(); from += BATCH_MAX) answers.add(send(channel, due.subList(from, Math.min(from + BATCH_MAX, due.size()))));
+      for (var answer : answers) answer.get(call.patienceMs(), MILLISECONDS);
       return due;
     });
   }
 
-  private static void extend(Channel channel, List<Attempt> attempts) {
+  /** The request continues beside the next try, so that the late answer of a slow cluster still keeps the handlers running. */
+  private static CompletableFuture<?> send(Channel channel, List<Attempt> attempts) {
     var request = ExtendLeasesRequest.newBuilder().setLeaseDuration(Times.proto(Attempt.LEASE_MS));
     for (Attempt attempt : attempts) request.addLeaseTokens(attempt.job.getLeaseToken());
     long askedAt = Times.now();
-    var response = WorkerServiceGrpc.newBlockingStub(channel).extendLeases(request.build());
+    var answer = new CompletableFuture<ExtendLeasesResponse>();
+    WorkerServiceGrpc.newStub(channel).withDeadlineAfter(Attempt.LEASE_MS, MILLISECONDS).extendLeases(request.build(), new StreamObserver<>() {
+      @Override
+      public void onNext(ExtendLeasesResponse response) {
+        answer.complete(response);
+      }
+
+      @Override
+      public void onError(Throwable error) {
+        answer.completeExceptionally(error);
+      }
+
+      @Override
+      public void onCompleted() {}
+    });
+    return answer.thenAccept(response -> apply(response, attempts, askedAt));
+  }
+
+  private static void apply(ExtendLeasesResponse response, List<Attempt> attempts, long askedAt) {
     GearmeshException other = null;
     for (int i = 0; i < attempts.size(); i++) {
       LeaseExtension extension = response.getExtensions(i);

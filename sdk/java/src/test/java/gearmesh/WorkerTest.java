@@ -160,6 +160,19 @@ class WorkerTest {
   }
 
   @Test
+  void usesTheLateAnswerToAnExtension() throws Exception {
+    var isFirst = new AtomicBoolean(true);
+    node.extension = token -> LeaseExtension.newBuilder().setLease(remaining(15_000).toBuilder().setCancelRequested(isFirst.getAndSet(false))).build();
+    node.hook = request -> {
+      while (request instanceof ExtendLeasesRequest && node.all(ExtendLeasesRequest.class).size() < 2) LockSupport.parkNanos(1_000_000);
+    };
+    node.add("a");
+    client.worker(1).handle(F, this::swallowing).start();
+    node.await(ReleaseJobRequest.class, 1);
+    assertEquals(JobContext.Stop.CANCELLED, stops.take());
+  }
+
+  @Test
   void countsARunTimeoutAsAnAttempt() throws Exception {
     node.add("a");
     client.worker(1).handle(F, this::swallowing).start();
