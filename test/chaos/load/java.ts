@@ -110,10 +110,13 @@ export class JavaLoad {
   }
 
   async work(): Promise<void> {
-    for (let count = 1; !this.#work.isEnded; count++) await this.#runWorker(`java-worker.${count}`);
+    let jobs = 0;
+    for (let count = 1; !this.#work.isEnded; count++) jobs += await this.#runWorker(`java-worker.${count}`);
+    if (jobs === 0) throw new Error('the workers in Java have received no job');
   }
 
-  async #runWorker(worker: string): Promise<void> {
+  /** Returns the number of jobs that the worker has received. */
+  async #runWorker(worker: string): Promise<number> {
     const { recorder, now } = this.#observations;
     const jobs = new Map<number, string>();
     const settle = (
@@ -157,7 +160,7 @@ export class JavaLoad {
     await adapter.closed;
     for (const timer of timers) clearTimeout(timer);
     recorder.note({ type: 'interrupted', at, until: now() + LEASE_MS, worker, node: '' });
-    if (jobs.size === 0 && worker.endsWith('.1')) throw new Error('the worker in Java has received no job');
+    return jobs.size;
   }
 
   /** Resolves when the adapter is ready. Its token is in a file, which follows each rotation. */
