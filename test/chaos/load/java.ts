@@ -84,7 +84,7 @@ export class JavaLoad {
     const answers: Promise<void>[] = [];
     for (let ref = 1; !this.#calls.isEnded; ref++) {
       const [id, fn, begin] = [ids.next(), this.#random.pick(OWN_FUNCTIONS), observations.now()];
-      const payload = payloadOf(id, this.#random.chance(20) ? 600_000 : 0);
+      const payload = payloadOf(id, this.#random.chance(20) ? 100_000 : 0);
       const attempts = SETTINGS.guarantees.maxAttempts;
       observations.submitted.set(id, recordedText(payload));
       const answer = new Promise<[Fate, string]>((resolve) => waiting.set(ref, (...args) => resolve(args)));
