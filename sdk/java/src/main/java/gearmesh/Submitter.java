@@ -129,7 +129,8 @@ final class Submitter {
             continue;
           }
           var error = GearmeshException.of(response.getResults(i).getError(), null);
-          item.isUnknown |= call.isUnknown() || error.isUnknown();
+          // A node cannot know whether an id that is too old was accepted before. For an id from here, only a lost answer allows that.
+          item.isUnknown |= call.isUnknown() || (error.isUnknown() && (item.hasOwnId || !error.is("ID_TOO_OLD")));
           if (Call.isTemporary(error)) {
             temporary = error;
             unanswered.add(item);
