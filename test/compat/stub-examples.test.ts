@@ -287,7 +287,7 @@ describe.for(byTier<Language[]>(['python'], ['python', 'java', 'ruby', 'rust', '
         await cluster.remove();
       });
       const path = join(cluster.directory, 'job');
-      const { jobId } = await client.submit('reverse', `${path} ${'x'.repeat(200_000)}`, {
+      const { jobId } = await client.submit('reverse', `${path} ${'x'.repeat(300_000)}`, {
         retry: { atMostOnce: true },
       });
       await until(WAIT_MS, () => existsSync(`${path}.begun`));

@@ -1,12 +1,13 @@
 /**
  * Goal: each row of the table of values in docs/using/languages.md arrives equal between all pairs of SDKs, as input and as result.
  *
- * A language has an entry in `LANGUAGES` and a program in values/. Its arguments are the names of all languages. For each row, the
+ * A language has an entry in `LANGUAGES` and a program in values/, or in the tests of sdk/java. Its arguments are the names of all languages. For each row, the
  * program has its own copy of the example, in a field `value` of the portable type.
  * - It serves the function `ROW/LANGUAGE`, which returns that copy, or fails for good if the input differs from it.
  * - It runs that function of each language, and prints a line `{"row", "to", "problem"}`. The problem is '' if the result equals the copy.
  * - It keeps serving until it is killed.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,15 +15,22 @@ import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/index.js';
 import { go, hasGo } from '../support/go.js';
+import { hasMaven, javaProgram } from '../support/java.js';
 import { HAS_PYTHONS, KEEP_BYTECODE, PYTHONS } from '../support/python.js';
 import { RealCluster } from '../support/real-cluster.js';
 import { REQUIRED } from '../support/required.js';
 import { ROOT } from '../support/root.js';
+import { byTier } from '../support/tier.js';
 
 const PROGRAMS = join(ROOT, 'test/compat/values');
 
-/** `prepare` builds the program in a folder, and returns its command. */
-const LANGUAGES: Record<string, { isInstalled: boolean; prepare(folder: string): Promise<string[]> }> = {
+interface Language {
+  readonly isInstalled: boolean;
+  /** Builds the program in a folder, and returns its command. */
+  prepare(folder: string): Promise<string[]>;
+}
+
+const LANGUAGES: Record<string, Language> = {
   typescript: {
     isInstalled: true,
     prepare: async () => [process.execPath, join(ROOT, 'dist/test/compat/values/program.js')],
@@ -36,6 +44,11 @@ const LANGUAGES: Record<string, { isInstalled: boolean; prepare(folder: string):
       return [program];
     },
   },
+  // Its build takes a minute.
+  ...byTier<Record<string, Language>>(
+    {},
+    { java: { isInstalled: hasMaven(), prepare: () => javaProgram('Values') } },
+  ),
 };
 const INSTALLED = Object.keys(LANGUAGES).filter((name) => REQUIRED || LANGUAGES[name]!.isInstalled);
 

@@ -112,7 +112,9 @@ const PREVIEW_COLUMNS = COLUMNS.flatMap((column) =>
 );
 
 export function attemptsOf({ attempt, maxAttempts }: JobRow): string {
-  return maxAttempts === 0 || attempt > maxAttempts ? number(attempt) : `${number(attempt)} of ${number(maxAttempts)}`;
+  return maxAttempts === 0 || attempt > maxAttempts
+    ? number(attempt)
+    : `${number(attempt)} of ${number(maxAttempts)}`;
 }
 
 function runTimeOf({ state, startedAt, endedAt }: JobRow): string {
