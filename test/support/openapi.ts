@@ -96,7 +96,9 @@ export function checkAgainstOpenApi(method: string, target: string, answer: Http
     responses[answer.status] ?? (answer.status >= 400 ? components.responses.Error : undefined);
   const problems = response ? responseProblems(response, answer) : ['the status is not described'];
   const options = new URLSearchParams(query.join('?'));
-  for (const one of answer.status < 300 ? parameters : [])
+  // The document offers no form that causes a warning.
+  const isPlainSuccess = answer.status < 300 && answer.headers.warning === undefined;
+  for (const one of isPlainSuccess ? parameters : [])
     if (one.in === 'query') problems.push(...parameterProblems(one.name, one, options.getAll(one.name)));
   if (problems.length > 0)
     throw new Error(
