@@ -122,7 +122,8 @@ export class LeasePolls {
       // The caller has given up, so its session must not take jobs that arrive later.
       onAbandoned: (opened) => {
         if (this.#waiting.has(opened) || !this.#isPermitted(opened, o, call)) return;
-        void this.#stop(opened).then(() => this.#returnUnsent(opened, o, mayReturn));
+        // After a failure, the node may have closed its state.
+        void this.#stop(opened).then((isStopped) => isStopped && this.#returnUnsent(opened, o, mayReturn));
       },
     });
     // The replica may not have had the session at the first check.

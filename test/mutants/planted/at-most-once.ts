@@ -20,8 +20,8 @@ export const AT_MOST_ONCE: readonly Mutant[] = [
     [
       'an abandoned poll keeps its jobs',
       'unsent - the request id',
-      '.then(() => this.#returnUnsent(opened, o, mayReturn))',
-      '',
+      'isStopped && this.#returnUnsent(opened, o, mayReturn)',
+      'isStopped',
     ],
   ]),
   ...shownBy('test/unit/node/at-most-once.test.ts', [
