@@ -126,7 +126,8 @@ export class FlowScribe implements Scribe<FlowEvent> {
       case 'attempt-failed':
       case 'queued':
         // The repair of a predecessor takes a job out of its queue.
-        if (job.lastStep === 'queued' && core.stateOf(seq) === 'scheduled') this.#step('withdrawn', job);
+        if ((job.lastStep === 'queued' || job.lastStep === 'returned') && core.stateOf(seq) === 'scheduled')
+          this.#step('withdrawn', job);
         if (core.stateOf(seq) === 'scheduled') job.isScheduled = true;
         else if (job.mayReturn && core.assignedJob(seq)!.startedWall === 0) this.#step('returned', job);
         else if (job.token === 0) this.#queue(job);
