@@ -137,7 +137,7 @@ export function checkLimits(
   return [...full, ...orElse(problems, ok(`${full.length > 0 ? 'no other' : 'none'} is nearly reached`))];
 }
 
-/** The finding concerns the whole cluster. Only a node knows the names of the workers. */
+/** The finding concerns the whole cluster. `workers` are the names of the workers with stuck slots. */
 export function checkWorkers(slots: number, workers: readonly string[]): Finding[] {
   if (workers.length === 0) return [];
   const { text, action } = stuckProblem(slots, workers);

@@ -40,7 +40,7 @@ const STATUS_OR_TERM = new RegExp(
 );
 
 /** The first digits of a status, with a wildcard for the others. */
-const PARTIAL_STATUS = /\b([1-5]\d?)(?:\*{1,2}|x{1,2})(?![\w*])/i;
+const PARTIAL_STATUS = /\b([1-5]\d?)(?:\*{1,2}|x{1,2})(?![\w*])/gi;
 
 /** Replaces numbers, ids and addresses by `*`, except for statuses if `terms` is `STATUS_OR_TERM`. A second call changes nothing. */
 function masked(message: string, terms: RegExp): string {
@@ -64,16 +64,15 @@ type ErrorTest = (error: Failure | null) => boolean;
  */
 export function errorTest(code: string, signature: string): ErrorTest {
   const plain = plainSignature(signature);
-  const [partial, prefix = ''] = PARTIAL_STATUS.exec(plain) ?? [];
-  const first = prefix.padEnd(3, '0');
-  const lowest = plain.replace(PARTIAL_STATUS, first);
-  if (partial === undefined || masked(lowest, STATUS_OR_TERM) === masked(plain, STATUS_OR_TERM)) {
+  const found = partialStatusIn(plain);
+  if (found === null) {
     return testWith(code, plain, (message) =>
       plain === signature && masked(message, STATUS_OR_TERM) === masked(message, TERM)
         ? TERM
         : STATUS_OR_TERM,
     );
   }
+  const { partial, prefix, first, lowest } = found;
   const [isLowest, isLiteral] = [lowest, plain].map((text) => testWith(code, text, () => STATUS_OR_TERM));
   const lowered = (message: string): string =>
     message.replace(/\b\d{3}\b/g, (status) => (status.startsWith(prefix) ? first : status));
@@ -81,6 +80,33 @@ export function errorTest(code: string, signature: string): ErrorTest {
     error !== null &&
     (isLowest!({ code: error.code, message: lowered(error.message) }) ||
       (error.message.includes(partial) && isLiteral!(error)));
+}
+
+/**
+ * Finds the first pattern that stands in the place of a status, unlike `3x` in "retried 3x". `first` is the lowest status of the
+ * pattern, and `lowest` is the signature with that status.
+ */
+function partialStatusIn(
+  signature: string,
+): Record<'partial' | 'prefix' | 'first' | 'lowest', string> | null {
+  // The message follows the code, which may contain colons.
+  const start = (signature.includes(': ') ? signature.indexOf(': ') + 1 : signature.indexOf(':')) + 1;
+  const message = signature.slice(start).split(SPACES).join(' ');
+  const firstOf = (prefix: string): string => prefix.padEnd(3, '0');
+  const completed = message.replace(PARTIAL_STATUS, (_, prefix: string) => firstOf(prefix));
+  const statusEnds = new Set<number>();
+  for (const { 1: status, index } of completed.matchAll(STATUS_OR_TERM))
+    if (status !== undefined) statusEnds.add(index + status.length);
+  // How much longer `completed` is than `message`, up to the end of the pattern.
+  let growth = 0;
+  for (const { 0: partial, 1: prefix = '', index } of message.matchAll(PARTIAL_STATUS)) {
+    const [first, end] = [firstOf(prefix), index + partial.length];
+    growth += first.length - partial.length;
+    if (!statusEnds.has(end + growth)) continue;
+    const lowest = signature.slice(0, start) + message.slice(0, index) + first + message.slice(end);
+    return { partial, prefix, first, lowest };
+  }
+  return null;
 }
 
 /** As `errorTest`, but ignores the statuses, and accepts only a `plainSignature`. */

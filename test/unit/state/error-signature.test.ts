@@ -65,12 +65,20 @@ it.each([
   ['5xx', '502 503 524 5xx'],
   ['*', '403 404 502 503 524 5xx'],
 ])('the status %s selects %s', (pattern, expected) => {
-  const selects = errorTest('', `Error: order * failed with status code ${pattern}`);
+  const selects = errorTest('', `Error: order * failed 3x with status code ${pattern}`);
   const all = ['403', '404', '502', '503', '524', '5xx'];
   const found = all.filter((one) =>
-    selects({ code: 'Error', message: `order 412 failed with status code ${one}` }),
+    selects({ code: 'Error', message: `order 412 failed 2x with status code ${one}` }),
   );
   expect(found.join(' ')).toBe(expected);
+});
+
+it('a pattern at the start of the message selects only its statuses', () => {
+  const selects = errorTest('', 'Api::Fault: 4xx status code (no body)');
+  const found = ['429', '503'].filter((one) =>
+    selects({ code: 'Api::Fault', message: `${one} status code (no body)` }),
+  );
+  expect(found).toEqual(['429']);
 });
 
 it('a long traceback keeps its last line', () => {

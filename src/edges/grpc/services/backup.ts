@@ -147,6 +147,7 @@ function toState({ clusterId, clusterName }: NodeApi, { head, pages, blobs }: St
   };
 }
 
+/** Empties the part, which its generator would otherwise keep while the call waits for its reader. */
 function toLog({ entries, completeWall }: LogPart): ReadLogResponse {
   return {
     entries: entries.splice(0).map(({ index, term, kind, data, blobs, hash }) => ({
