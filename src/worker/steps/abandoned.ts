@@ -3,6 +3,8 @@
  * one. But a lock around such a step then stays taken, and JavaScript cannot run a `finally` without the `catch` beside it. To *unwind*
  * the handler runs both. By default, that is the last resort for a later attempt of the same job that *stalls* outside the steps, before
  * the abandoned one. That attempt is then *disturbed*: a `finally` may have removed what it uses, so it does not count.
+ * The retry may never start here, because other jobs wait for the lock in all slots. A function that is *blocked* in this way is the only
+ * reason to unwind the handler of another job.
  */
 // Deno has no `promiseHooks`, and would reject a named import.
 import * as v8 from 'node:v8';
@@ -14,8 +16,8 @@ import { type Scope, scope } from './scope.js';
 const TICK_MS = 1_000;
 /** Length of a stall that causes the unwinding, in addition to twice the time of the abandoned attempt. */
 const STALL_MS = 4_000;
-/** Length of a stall that causes a warning about the handlers of other jobs. */
-const WARNING_MS = 60_000;
+/** The same for the handlers of other jobs, whose way may be faster. A stall of this length also causes a warning. */
+const LONG_STALL_MS = 60_000;
 /** A stall that ends within this time after the unwinding was a wait for a lock. */
 const PROOF_MS = 100;
 /** Longest wait for the end of unwound handlers. */
@@ -30,6 +32,7 @@ const LOCK_AT_WAIT = `${STALLED} A lock around a wait is never released: take lo
 const REMEDY = 'take locks inside an action, or pass unwind: true to worker.durable';
 const LOCK_AT_FAILURE = `${STALLED} The handler of a failed attempt may hold a lock or a place of a limiter: ${REMEDY}`;
 const UNWOUND = `an attempt stalls outside the steps, so an abandoned handler of this job now runs catch and finally, and the attempt is repeated: ${REMEDY}`;
+const UNBLOCKED = `no attempt of this function passes, so an abandoned handler of another job now runs catch and finally: ${REMEDY}`;
 
 export interface Attempt {
   readonly ctx: Running;
@@ -54,10 +57,12 @@ interface Handler {
 /** The abandoned handlers of one function. */
 export class Abandoned {
   /** See `DurableOptions.unwind`. */
-  readonly #unwinds: boolean | undefined;
-  #handlers: (Handler & { readonly tookMs: number })[] = [];
+  #unwinds: boolean | undefined;
+  #handlers: (Handler & { readonly tookMs: number; readonly atMs: number })[] = [];
   /** Ticks measure a stall, so that a blocked event loop is none. `count`: number of steps at its start. */
   readonly #stalls = new Map<Attempt, { ms: number; count: number }>();
+  /** The latest start of an attempt that has since ended in time. No lock has blocked it. */
+  #passedMs = -1;
   #timer: NodeJS.Timeout | undefined;
   /** The warning for a long stall. Undefined until a handler was left, which may hold a lock. */
   #warning: string | undefined;
@@ -79,7 +84,8 @@ export class Abandoned {
       );
       this.#warning = LOCK_AT_FAILURE;
       const handlers = this.#handlers;
-      handlers.push({ ...handler, tookMs: performance.now() - startMs });
+      const atMs = performance.now();
+      handlers.push({ ...handler, tookMs: atMs - startMs, atMs });
       const total = () => handlers.reduce((sum, { bytes }) => sum + bytes + HANDLER_BYTES, 0);
       while (handlers.length > 1 && total() > BYTES_MAX) handlers.shift();
       this.#review();
@@ -97,6 +103,7 @@ export class Abandoned {
     this.#review();
     return () => {
       this.#stalls.delete(attempt);
+      if (attempt.ctx.live) this.#passedMs = Math.max(this.#passedMs, attempt.startMs);
       this.#review();
     };
   }
@@ -141,7 +148,8 @@ export class Abandoned {
       stall.count = seen.size;
       if (!ctx.live) this.#stalls.delete(attempt);
       else if (stall.ms >= STALL_MS && this.#disturb(attempt, stall.ms)) stall.ms = 0;
-      else if (stall.ms === WARNING_MS) notify(ctx, [...seen].at(-1) ?? '', this.#warning!);
+      else if (stall.ms === LONG_STALL_MS) notify(ctx, [...seen].at(-1) ?? '', this.#warning!);
+      else if (stall.ms > LONG_STALL_MS) this.#unblock(attempt, stall.ms);
     }
     this.#review();
   }
@@ -160,6 +168,41 @@ export class Abandoned {
     const handlers = [...(stalled.disturbance?.handlers ?? []), unwind(handler)];
     stalled.disturbance = { handlers, atMs: performance.now() };
     return true;
+  }
+
+  /**
+   * Unwinds the latest handler of another job if the function is blocked: no attempt has passed since that handler was abandoned, or
+   * several stall and none has passed meanwhile. If a stall then ends at once, the handlers hold locks, and all are unwound from now on.
+   */
+  #unblock(stalled: Attempt, ms: number): void {
+    const stalls = [...this.#stalls].filter(([, stall]) => stall.ms >= STALL_MS);
+    const areAllBlocked = stalls.length > 1 && this.#passedMs < performance.now() - ms;
+    const handler = this.#withoutAttempt().findLast(
+      ({ steps, tookMs, atMs }) =>
+        (areAllBlocked || this.#passedMs <= atMs) &&
+        ms >= LONG_STALL_MS + 2 * tookMs &&
+        steps.some(({ name }) => !stalled.seen.has(name)),
+    );
+    if (handler === undefined) return;
+    notify(stalled.ctx, handler.steps[0]!.name, UNBLOCKED);
+    this.#unwindAll([handler]);
+    for (const [, stall] of stalls) stall.ms = 0;
+    setTimeout(() => {
+      if (stalls.every(([{ seen }, { count }]) => seen.size === count)) return;
+      this.#unwinds = true;
+      this.#unwindAll(this.#withoutAttempt());
+    }, PROOF_MS);
+  }
+
+  /** The handlers whose jobs do not run here, so that their `finally` disturbs no attempt. */
+  #withoutAttempt() {
+    const running = new Set([...this.#stalls.keys()].map(({ ctx }) => ctx.job.id));
+    return this.#handlers.filter(({ attempt }) => !running.has(attempt.ctx.job.id));
+  }
+
+  #unwindAll(handlers: readonly Handler[]): void {
+    this.#handlers = this.#handlers.filter((one) => !handlers.includes(one));
+    for (const handler of handlers) unwind(handler);
   }
 }
 

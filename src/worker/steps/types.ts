@@ -22,7 +22,7 @@ export interface DurableOptions extends HandleOptions {
   /**
    * True: after a failed attempt, the open steps reject with an error that is no StepError, so that `finally` releases locks. `catch` must
    * rethrow it. False: they never settle. Default: as false, with a warning, until a later attempt of the same job stalls for
-   * seconds outside the steps.
+   * seconds outside the steps, or the whole function for a minute.
    */
   readonly unwind?: boolean;
 }

@@ -137,21 +137,75 @@ it('frees a lock that is followed by slow work', async () => {
   expect([outcomes, state.free]).toEqual([['failed', 'snoozed', 'snoozed', 'succeeded'], 1]);
 });
 
-it.each([0, 2])('unwinds no handler because of another job that stalls (own failures: %i)', async (count) => {
-  const { limit } = limiter(1 + count);
-  const caught: string[] = [];
-  let id = '';
+/** Orders whose id begins with "bad" fail. `around` stands before the step, and gets the id. */
+function ordersWith(
+  around: (id: string, ship: () => Promise<unknown>) => Promise<unknown>,
+  unwind?: boolean,
+) {
+  const refunded: string[] = [];
+  const ids: string[] = [];
   const start = workerOf((step) => {
-    const own = id;
-    return limit(() => step.run('ship', down).catch(() => caught.push(own)));
-  });
-  for (id of ['other', ...Array<string>(count).fill('slow')]) await start(id);
-  id = 'slow';
-  void start(id);
-  await vi.advanceTimersByTimeAsync(600_000);
-  expect(caught).not.toContain('other');
-  if (count > 0) expect(caught).toContain('slow');
-  else expect(vi.mocked(process.emitWarning).mock.calls.join()).toMatch(/may hold a lock.*pass unwind: true/);
+    const id = ids.shift()!;
+    const ship = () => step.run('ship', () => (id.startsWith('bad') ? down() : 1));
+    return around(id, () => ship().catch(() => refunded.push(id)));
+  }, unwind);
+  const order = (id: string) => {
+    ids.push(id);
+    return start(id);
+  };
+  return { refunded, order };
+}
+
+const slowly = async (id: string, ship: () => Promise<unknown>) => {
+  await work(id.startsWith('slow') ? 600_000 : 0);
+  return ship();
+};
+
+it('only warns if a job is slow after another one has passed', async () => {
+  const { order, refunded } = ordersWith(slowly);
+  for (const id of ['bad', 'good', 'slow']) await ended(order(id));
+  expect(refunded).toEqual([]);
+  expect(vi.mocked(process.emitWarning).mock.calls.join()).toMatch(/may hold a lock.*pass unwind: true/);
+});
+
+it('unwinds no handler of another job while several are slow, if others pass', async () => {
+  const { order, refunded } = ordersWith(slowly);
+  await order('bad');
+  for (const id of ['slow 1', 'slow 2']) void order(id);
+  for (let i = 0; i < 15; i++) {
+    await vi.advanceTimersByTimeAsync(30_000);
+    await ended(order(`good ${i}`));
+  }
+  expect(refunded).toEqual([]);
+});
+
+it('with unwind: false, a blocked function unwinds nothing', async () => {
+  const { order, refunded } = ordersWith(slowly, false);
+  for (const id of ['bad', 'slow']) await ended(order(id));
+  expect(refunded).toEqual([]);
+});
+
+it.each([1, 2])('frees a limiter of %i that other jobs have filled, and keeps it free', async (places) => {
+  const { limit, state } = limiter(places);
+  const { order } = ordersWith((_, ship) => limit(ship));
+  for (let i = 0; i < places; i++) await order(`bad ${i}`);
+  expect((await ended(order('good'))).outcome).toBe('succeeded');
+  await vi.advanceTimersByTimeAsync(1_000);
+  expect(state.free).toBe(places);
+  await order('bad again');
+  await new Promise(setImmediate);
+  expect(state.free).toBe(places);
+});
+
+it('frees the lock of one key if all attempts wait for it', async () => {
+  const { limit } = limiter(1);
+  const { order } = ordersWith((id, ship) => (id.endsWith('acme') ? limit(ship) : ship()));
+  await order('bad of acme');
+  await vi.advanceTimersByTimeAsync(1_000);
+  await order('good of another key');
+  await vi.advanceTimersByTimeAsync(1_000);
+  const reports = await ended(Promise.all([order('first of acme'), order('second of acme')]));
+  expect(reports.map(({ outcome }) => outcome)).toEqual(['succeeded', 'succeeded']);
 });
 
 it('with the option, the failures of other jobs do not fill a limiter', async () => {

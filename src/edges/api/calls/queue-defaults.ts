@@ -65,22 +65,8 @@ export async function setQueueDefaults(
   } catch (error) {
     // Only the state machine has both backoffs. All other values are valid.
     if (!(error instanceof GearmeshError && error.code === 'INVALID_FIELD')) throw error;
-    if (defaults.maxBackoffMs === undefined && (await repeatsCluster(api, namespace, fn, call)))
-      return api.change(
-        'setQueueDefaults',
-        { namespace, fn, defaults, clear: [...clear, 'maxBackoffMs'] },
-        call,
-      );
     checker.within('defaults');
     checker.add('max_backoff', 'would be shorter than initial_backoff');
     throw checker.takeError();
   }
-}
-
-/** True if the longest backoff of the function is that of the cluster. `--retry-for` stores it so, and it must not limit a later first backoff. */
-function repeatsCluster(api: NodeApi, namespace: string, fn: string, call: CallOptions): Promise<boolean> {
-  return api.getQueue(namespace, fn, { ...call, consistency: 'eventual', minRevision: 0 }).then(
-    ({ defaults }) => defaults?.maxBackoffMs === api.settings().maxBackoffMs,
-    () => false,
-  );
 }
