@@ -251,18 +251,19 @@ it('queues defaults computes the attempts from the backoff in force, and removes
   expect(await cli('queues get patient')).toMatch(/^defaults +attempts 1$/m);
 });
 
-it('after --retry-for, the jobs of a definition have the same backoff as others, which a longer first backoff can still raise', async () => {
+it('--retry-for fits the backoff that the jobs have, stores only the attempts, and warns if others would differ', async () => {
   const { jobId } = await client.submit(defineJob<object>('hook'), {});
-  expect(JSON.parse(await cli('queues defaults hook --retry-for 1h --json'))).toMatchObject({
-    retried_for_ms: 3_811_000,
-    definitions: { max_attempts: 21, retried_for_ms: 3_811_000 },
-  });
-  expect((await client.get(jobId)).retry).toMatchObject({ maxAttempts: 21, maxBackoffMs: 300_000 });
-  await client.queues.setDefaults('hook', { initialBackoffMs: HOUR_MS });
-  expect((await client.get(jobId)).retry).toMatchObject({ initialBackoffMs: HOUR_MS, maxBackoffMs: HOUR_MS });
-  await cli('queues defaults hook --backoff 1s --backoff-max 30s');
-  expect(await attempt('queues defaults hook --backoff 5m')).toMatchObject({ code: 2 });
-  const { defaults } = JSON.parse(await cli('queues defaults hook --retry-for 1h --backoff-max none --json'));
+  const { out, err } = await attempt('queues defaults hook --retry-for 1h --json');
+  expect(JSON.parse(out)).toMatchObject({ definitions: { max_attempts: 13, retried_for_ms: 4_095_000 } });
+  expect(err).toMatch(
+    /^warning: .*Other jobs have 13 attempts, and are retried for about 23m.*--backoff-max/,
+  );
+  expect((await client.get(jobId)).retry).toMatchObject({ maxAttempts: 13, maxBackoffMs: HOUR_MS });
+  expect((await attempt('queues defaults hook --retry-for 1h --backoff-max 5m')).err).toBe('');
+  await cli('queues defaults hook --reset');
+  await client.submit('hook', 'without a definition');
+  const { defaults } = JSON.parse(await cli('queues defaults hook --retry-for 1h --json'));
+  expect(defaults.max_attempts).toBe(21);
   expect(defaults.max_backoff_ms).toBeNull();
 });
 

@@ -10,13 +10,13 @@ import {
   type SomeRetryValues,
   waitedMs,
 } from '../../base/time/retries.js';
-import type { DefaultsChanges, GearmeshError, QueueDefaults } from '../../client/index.js';
+import type { Client, DefaultsChanges, GearmeshError, QueueDefaults } from '../../client/index.js';
 import { defaultsJson } from '../../model/json-shapes.js';
 import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { mayReadCluster } from '../cluster/cluster-status.js';
 import { type CliCommand, command } from '../command.js';
-import { type CliContext, print, printJson, table } from '../context.js';
+import { type CliContext, print, printJson, printNotice, table } from '../context.js';
 import { addRetryFlags, type RetryFlags, retryOfFlags } from '../flags/retry-flags.js';
 import { durationWithUnit, ifAnyGiven, orNone, positiveDuration } from '../flags/values.js';
 import { changeQueue } from '../new-queue.js';
@@ -47,6 +47,10 @@ const LABELS: Readonly<Record<Name, string>> = {
 };
 const NAMES = Object.keys(LABELS) as Name[];
 
+/** Number of the newest jobs that show which backoff the jobs of a function have. */
+const SAMPLE_JOBS = 100;
+const SAME_BACKOFF = 'Add --backoff and --backoff-max to give all the same.';
+
 const NOTES = `A default applies wherever the submission of a job has set no value, also to jobs that already wait. The value "none"
 removes a default. The background jobs of an SDK's definition then have their own retries, which the column "definitions" shows. For
 other jobs, the setting of the cluster applies. Without a default for --attempts, the Gearman port sets the attempts of its jobs
@@ -65,7 +69,7 @@ export function defaultsCommand(context: CliContext): CliCommand {
     .addOption(
       new Option(
         '--retry-for <DURATION>',
-        'Set as many attempts as the backoff needs to span this time, e.g. 2d. Also sets those values of the backoff that differ between jobs.',
+        'Set as many attempts as the backoff needs to span this time, e.g. 2d.',
       )
         .argParser(positiveDuration)
         .conflicts('attempts'),
@@ -101,11 +105,9 @@ export function defaultsCommand(context: CliContext): CliCommand {
             if (error.reason !== 'NOT_FOUND') throw error;
             return null;
           });
+          const kind = await kindOfJobs(client, fn, retriesOf(before?.defaults ?? {}, cluster), signal);
           const after = changed(before?.defaults ?? {}, changes);
-          const computed = spanning(flags.retryFor, after, cluster);
-          // A value that the user removes stays removed.
-          for (const name of NAMES) if (changes[name] === undefined) changes[name] = computed[name];
-          changes.maxAttempts = computed.maxAttempts;
+          changes.maxAttempts = attemptsSpanning(flags.retryFor, retriesOf(after, cluster)[kind]);
         }
         const change =
           ifAnyGiven(changes) &&
@@ -113,8 +115,15 @@ export function defaultsCommand(context: CliContext): CliCommand {
             client.queues.setDefaults(fn, changes, { signal }),
           ));
         const own = (await client.queues.get(fn, { signal })).defaults;
-        if (!flags.json) return print(context, defaultsReport(own, cluster));
         const { definitions, others } = retriesOf(own, cluster);
+        if (flags.retryFor !== undefined && retriedForMs(definitions) !== retriedForMs(others)) {
+          const spans = retriesText({ definitions, others }, roughDuration).join(' ');
+          printNotice(
+            context,
+            `warning: --retry-for cannot fit all jobs, because their backoffs differ. ${spans} ${SAME_BACKOFF}`,
+          );
+        }
+        if (!flags.json) return print(context, defaultsReport(own, cluster));
         printJson(context, {
           function: fn,
           defaults: defaultsJson(own),
@@ -147,7 +156,7 @@ function changed(before: QueueDefaults, changes: DefaultsChanges): QueueDefaults
   );
 }
 
-function retriesOf(own: QueueDefaults, cluster: QueueDefaults): FunctionRetries {
+export function retriesOf(own: QueueDefaults, cluster: QueueDefaults): FunctionRetries {
   const permille = (value: number | undefined): number | undefined => value && Math.round(value * 1_000);
   const [defaults, settings] = [own, cluster].map((values) => ({
     ...values,
@@ -165,10 +174,28 @@ function asDefaults({ multiplierPermille, jitterPermille, ...same }: SomeRetryVa
   };
 }
 
-/** The further defaults with which all jobs are retried for this time. One number of attempts fits all only if their backoffs are equal. */
-export function spanning(ms: number, own: QueueDefaults, cluster: QueueDefaults): Changes {
-  const { definitions, others } = retriesOf(own, cluster);
-  const backoff = backoffOf(others);
+/** `definitions` if some of the newest jobs have the backoff of a definition, and none has that of other jobs. */
+async function kindOfJobs(
+  client: Client,
+  fn: string,
+  { definitions, others }: FunctionRetries,
+  signal: AbortSignal,
+): Promise<keyof FunctionRetries> {
+  const longest: (number | undefined)[] = [];
+  try {
+    for await (const { retry } of client.list({ function: fn, order: 'newest-first', signal }))
+      if (longest.push(retry.maxBackoffMs) === SAMPLE_JOBS) break;
+  } catch (error) {
+    if ((error as GearmeshError).reason !== 'PERMISSION_DENIED') throw error;
+  }
+  return longest.includes(definitions.maxBackoffMs) && !longest.includes(others.maxBackoffMs)
+    ? 'definitions'
+    : 'others';
+}
+
+/** The least number of attempts whose backoffs span this time. */
+export function attemptsSpanning(ms: number, retry: SomeRetryValues): number {
+  const backoff = backoffOf(retry);
   if (backoff === undefined) {
     throw new CliError(
       'PERMISSION',
@@ -177,20 +204,13 @@ export function spanning(ms: number, own: QueueDefaults, cluster: QueueDefaults)
     );
   }
   const waited = waitedMs(backoff, ATTEMPTS_MAX);
-  const changes: Changes = { maxAttempts: waited.findIndex((sum) => sum >= ms) + 1 };
-  if (changes.maxAttempts === 0) {
-    throw new CliError(
-      'USAGE',
-      `--retry-for ${showMs(ms)}: the maximum of ${ATTEMPTS_MAX} attempts spans only ${roughDuration(waited.at(-1)!)}`,
-      'lengthen the backoff with --backoff-max, --backoff or --backoff-multiplier',
-    );
-  }
-  const { initialBackoffMs, maxBackoffMs, multiplierPermille } = backoff;
-  if (definitions.initialBackoffMs !== initialBackoffMs)
-    changes.initialBackoffMs = Math.min(initialBackoffMs, maxBackoffMs);
-  if (definitions.maxBackoffMs !== maxBackoffMs) changes.maxBackoffMs = maxBackoffMs;
-  if (definitions.multiplierPermille !== multiplierPermille) changes.multiplier = multiplierPermille / 1_000;
-  return changes;
+  const attempts = waited.findIndex((sum) => sum >= ms) + 1;
+  if (attempts > 0) return attempts;
+  throw new CliError(
+    'USAGE',
+    `--retry-for ${showMs(ms)}: the maximum of ${ATTEMPTS_MAX} attempts spans only ${roughDuration(waited.at(-1)!)}`,
+    'lengthen the backoff with --backoff-max, --backoff or --backoff-multiplier',
+  );
 }
 
 function valueText(name: Name, value: number): string {

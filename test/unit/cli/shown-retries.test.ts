@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { showMs } from '../../../src/base/time/durations.js';
 import { retriesOfFunction, retriesText } from '../../../src/base/time/retries.js';
-import { defaultsReport, spanning } from '../../../src/cli/commands/queue-defaults.js';
+import { attemptsSpanning, defaultsReport, retriesOf } from '../../../src/cli/commands/queue-defaults.js';
 import { roughDuration } from '../../../src/cli/output/retry-text.js';
 import { defineJob, type QueueDefaults } from '../../../src/client/index.js';
 import { Checker } from '../../../src/edges/api/checks/validate.js';
@@ -117,8 +117,8 @@ it.each(SEEDS)(
     const cluster = draw(random, true);
     const own = { ...draw(random, false), jitter: 0 };
     const ms = (own.multiplier ?? cluster.multiplier) === 1 ? 200 : 4_000_000;
-    const after = { ...own, ...spanning(ms, own, cluster) } as QueueDefaults;
     for (const kind of KINDS) {
+      const after = { ...own, maxAttempts: attemptsSpanning(ms, retriesOf(own, cluster)[kind]) };
       const { backoffs } = await observe(kind, after, cluster);
       expect([sum(backoffs.slice(0, -1)) < ms, sum(backoffs) >= ms], kind).toEqual([true, true]);
     }
