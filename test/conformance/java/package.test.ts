@@ -20,7 +20,7 @@ const PAGE = readFileSync(join(ROOT, 'docs/using/java.md'), 'utf8');
 const [SERVICE = '', MAIN = '', ...STEPS] = codeBlocks(PAGE, 'java');
 const BUILD_MS = 1_200_000;
 /** Jars that an application does not get with the library. */
-const OPTIONAL = /tools[\\/]jackson|opentelemetry|junit/;
+const OPTIONAL = /tools[\\/]jackson|opentelemetry|springframework|junit/;
 const SPRING = [
   { version: '3.5.16', mapper: 'com.fasterxml.jackson.databind.ObjectMapper', option: 'jackson2' },
   { version: '4.2.0', mapper: 'tools.jackson.databind.ObjectMapper', option: 'jackson3' },

@@ -98,7 +98,9 @@ public class GearmeshException extends RuntimeException {
       details = StatusProto.fromStatusAndTrailers(status, null);
     }
     // The description of a failed connection is only "io exception".
-    if (status.getCause() != null) details = details.toBuilder().setMessage((details.getMessage() + " " + status.getCause()).strip()).build();
+    String cause = status.getCause() == null ? "" : status.getCause().toString();
+    if (cause.contains("First received frame was not SETTINGS")) cause = "(the endpoint is no gRPC port of a node)";
+    details = details.toBuilder().setMessage((details.getMessage() + " " + cause).strip()).build();
     return of(details, thrown);
   }
 

@@ -10,7 +10,7 @@ public final class JobFailedException extends RuntimeException {
   private final JobError error;
 
   JobFailedException(String id, JobState state, JobError error) {
-    super("job %s has ended with %s: %s".formatted(id, error.getCode(), error.getMessage()));
+    super("job " + id + " has ended with " + error.getCode() + (error.getMessage().isEmpty() ? "" : ": " + error.getMessage()));
     this.state = state;
     this.error = error;
   }

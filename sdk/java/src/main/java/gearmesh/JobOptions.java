@@ -1,5 +1,6 @@
 package gearmesh;
 
+import com.google.errorprone.annotations.CheckReturnValue;
 import gearmesh.v1.Attempts;
 import gearmesh.v1.JobSpec;
 import gearmesh.v1.Priority;
@@ -10,6 +11,7 @@ import java.time.Instant;
 import java.util.function.Consumer;
 
 /** Options of a job. Immutable: each method returns a copy, in which its option overrides an earlier one. */
+@CheckReturnValue
 public final class JobOptions {
   final Consumer<JobSpec.Builder> change;
 

@@ -1,5 +1,8 @@
 package gearmesh;
 
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
 import org.jspecify.annotations.Nullable;
 
 /** A handler with its types. */
@@ -12,7 +15,7 @@ record Route<I extends @Nullable Object, R extends @Nullable Object>(JobType<I, 
     } catch (IllegalArgumentException e) {
       throw JobFailure.permanent("INVALID_INPUT", String.valueOf(e.getMessage()), e.getCause());
     }
-    R result = handler.handle(input, job);
+    Object result = awaited(handler.handle(input, job));
     if (Thread.currentThread().isInterrupted()) {
       throw new InterruptedException("the handler has returned on an interrupted thread, so its work may be incomplete");
     }
@@ -20,6 +23,19 @@ record Route<I extends @Nullable Object, R extends @Nullable Object>(JobType<I, 
       return new Ending.Complete(Content.of(json, type.result, result, "the result of " + type.name()));
     } catch (IllegalArgumentException e) {
       throw JobFailure.permanent("INVALID_RESULT", String.valueOf(e.getMessage()), e.getCause());
+    }
+  }
+
+  /** A future is no result: its work has not ended, or has failed. */
+  private static @Nullable Object awaited(@Nullable Object value) throws Exception {
+    if (!((value instanceof CompletionStage<?> stage ? stage.toCompletableFuture() : value) instanceof Future<?> future)) return value;
+    try {
+      return future.get();
+    } catch (ExecutionException e) {
+      throw e.getCause() instanceof Exception cause ? cause : e;
+    } catch (InterruptedException e) {
+      future.cancel(true);
+      throw e;
     }
   }
 }

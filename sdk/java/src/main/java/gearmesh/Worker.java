@@ -28,7 +28,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 
 /** Leases jobs and runs their handlers. It waits for the cluster for as long as necessary, and keeps the JVM alive until it is closed. */
-public final class Worker implements AutoCloseable {
+public class Worker implements AutoCloseable {
   /** Wait of a poll. With PATIENCE_MS, it is short enough to fetch a job from a frozen node's poll before its lease ends. */
   private static final long WAIT_MS = 4_000;
   private static final long PATIENCE_MS = 3_000;
@@ -52,7 +52,7 @@ public final class Worker implements AutoCloseable {
   private final Set<Attempt> stuck = ConcurrentHashMap.newKeySet();
   private volatile long closingSince = -1;
 
-  private Worker(Builder builder) {
+  Worker(Builder builder) {
     client = builder.client;
     routes = Map.copyOf(builder.routes);
     closeMs = builder.closeMs;
@@ -105,8 +105,9 @@ public final class Worker implements AutoCloseable {
     }
   }
 
-  private void start() {
-    client.workers.add(this);
+  /** Does nothing if the worker has already begun, or closes. */
+  final synchronized void begin() {
+    if (closingSince >= 0 || poller.getState() != Thread.State.NEW) return;
     every(100, this::supervise);
     every(200, () -> Leases.extend(client.nodes, slots));
     every(1_000, () -> slots.busy().forEach(attempt -> Leases.sendProgress(client.nodes, attempt)));
@@ -222,8 +223,9 @@ public final class Worker implements AutoCloseable {
       return route.run(client.json, new Content(payload, job.getContentType()), new JobContext(attempt));
     } catch (Throwable e) {
       Ending ending = Ending.of(e);
-      if (attempt.stopReason() == null && ending instanceof Ending.Fail) {
-        LOG.warn("attempt {} of job {} ({}) has failed", job.getAttempt(), job.getJobId(), job.getFunction(), e);
+      if (attempt.stopReason() == null && ending instanceof Ending.Fail fail) {
+        boolean isFinal = !fail.retryable() || (job.getMaxAttempts() > 0 && job.getAttempt() >= job.getMaxAttempts());
+        LOG.warn("attempt {} of job {} ({}) has failed{}", job.getAttempt(), job.getJobId(), job.getFunction(), isFinal ? " for good" : "", e);
       }
       return ending;
     } finally {
@@ -307,13 +309,24 @@ public final class Worker implements AutoCloseable {
       return this;
     }
 
-    /** Starts the worker, without waiting for a connection. */
+    /** Starts the worker, without waiting for a connection. A worker that a {@code @Bean} method returns waits for the other beans. */
     public Worker start() {
       if (routes.isEmpty()) throw new IllegalStateException("the worker has no handler: call handle before start");
       if (client.nodes.isClosed()) throw new IllegalStateException("the client is closed");
-      var worker = new Worker(this);
-      worker.start();
+      boolean isBean = hasSpring() && SpringWorker.isInBeanMethod();
+      Worker worker = isBean ? SpringWorker.of(this) : new Worker(this);
+      client.workers.add(worker);
+      if (!isBean) worker.begin();
       return worker;
+    }
+
+    private static boolean hasSpring() {
+      try {
+        Class.forName("org.springframework.context.ApplicationContextAware", false, Worker.class.getClassLoader());
+        return true;
+      } catch (ClassNotFoundException e) {
+        return false;
+      }
     }
   }
 }

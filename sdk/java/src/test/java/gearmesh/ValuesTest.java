@@ -4,11 +4,13 @@ import static org.junit.jupiter.api.Assertions.*;
 
 import com.fasterxml.jackson.core.type.TypeReference;
 import com.google.protobuf.ByteString;
+import java.io.IOException;
 import java.math.BigDecimal;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 import tools.jackson.databind.PropertyNamingStrategies;
 import tools.jackson.databind.json.JsonMapper;
@@ -47,7 +49,7 @@ class ValuesTest {
   @Test
   void rejectsWhatItWouldMisread() {
     for (String json : List.of("{\"duration\":5000000000}", "{\"instant\":1893553445678}", "{\"instant\":\"1893553445678\"}",
-        "{\"large\":1.5}", "{\"bytes\":\"-_8=\"}", "{} {}", "null", "")) {
+        "{\"large\":1.5}", "{\"large\":\"\"}", "{\"bytes\":\"-_8=\"}", "{} {}", "null", "")) {
       assertThrows(IllegalArgumentException.class, () -> read(json), json);
     }
     for (Object value : List.of(Double.NaN, List.of(Float.POSITIVE_INFINITY), new double[] {Double.NaN}, new Object())) {
@@ -65,6 +67,21 @@ class ValuesTest {
       fake.client().submit(SEND, large);
       assertEquals(List.of(new Mail("ada"), large), fake.inputs(SEND));
       assertEquals("{\"sent_to\":\"ada\"}", fake.specs(SEND).get(0).getPayload().toStringUtf8());
+    }
+  }
+
+  @Test
+  void readsEmptyTextAndEmptyBytes() {
+    Row row = read("{\"bytes\":\"\",\"list\":[\"\"],\"none\":\"\"}");
+    assertEquals(List.of(0, List.of(""), Optional.of("")), List.of(row.bytes().length, row.list(), row.none()));
+  }
+
+  @Test
+  void waitsForAFutureThatAHandlerReturns() {
+    var any = JobType.of("any", String.class, Object.class);
+    try (var fake = new FakeGearmesh()) {
+      assertEquals(List.of("a"), fake.run(any, "a", (text, job) -> CompletableFuture.supplyAsync(() -> List.of(text))).result());
+      assertEquals("IOException", fake.run(any, "a", (text, job) -> CompletableFuture.failedStage(new IOException())).error().getCode());
     }
   }
 
