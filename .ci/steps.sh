@@ -7,7 +7,9 @@ steps=$logs/steps
 export TEST_RESULTS=$logs/files
 # One line for each test and for each omitted check, in the format of reporter.mjs.
 export TEST_STATES=$logs/states
-touch "$steps" "$TEST_RESULTS" "$TEST_STATES"
+# One line for each failed step: the file with its output, and its name.
+failures=$logs/failures
+touch "$steps" "$failures" "$TEST_RESULTS" "$TEST_STATES"
 # Flags of vitest with which its results are counted.
 counted=(--reporter default --reporter ./.ci/reporter.mjs)
 # Process ids of the background jobs, by name.
@@ -22,11 +24,15 @@ trap clean_up EXIT
 
 # step NAME COMMAND…: runs the command, prints and records its result and its time, and returns its status.
 step() {
-  local name=$1 begin=$SECONDS status
+  local name=$1 begin=$SECONDS status output tries
   shift
+  output=$(mktemp "$logs/step.XXXXXX")
   printf '\n=== %s: %s\n' "$name" "$*"
-  "$@" 2>&1
+  # In a pipeline, `wait` would not know the jobs of this shell, and a process that outlives the command would block the step.
+  "$@" > >(tee "$output"; : >"$output.end") 2>&1
   status=$?
+  for ((tries = 0; tries < 500; tries++)); do [ -e "$output.end" ] && break || sleep 0.01; done
+  [ $status -eq 0 ] || printf '%s\t%s\n' "$output" "$name" >>"$failures"
   printf -- '--- %s: %s in %d s\n' "$name" "$([ $status -eq 0 ] && echo ok || echo "FAILED ($status)")" $((SECONDS - begin))
   echo "$((SECONDS - begin)) $status $name" >>"$steps"
   return $status
@@ -113,6 +119,35 @@ skipped() {
   ' "$TEST_STATES" "$TEST_STATES"
 }
 
+# excerpt FILE LINES: prints at most LINES lines of the output of a step: the beginning of each error of vitest, or else the end.
+excerpt() {
+  awk -v most="$2" '
+    /^[[:space:]]*$/ || / s elapsed$/ { next }
+    { line[++n] = substr($0, 1, 400) }
+    /^ FAIL  / || / (Unhandled Error|Unhandled Rejection|Uncaught Exception) / { error[++errors] = n }
+    END {
+      if (errors == 0) for (i = n > most ? n - most + 1 : 1; i <= n; i++) print line[i]
+      error[errors + 1] = n + 1
+      for (e = 1; e <= errors && most > 0; e++) {
+        share = int(most / (errors - e + 1))
+        if (share < 2) share = 2
+        for (i = error[e]; i < error[e + 1] && i < error[e] + share && most > 0; i++) { print line[i]; most-- }
+      }
+    }
+  ' "$1"
+}
+
+# failed_steps: repeats why steps failed, in about 120 lines for all of them, because a runner may keep only the end of the output.
+failed_steps() {
+  local output name count
+  count=$(wc -l <"$failures")
+  while IFS=$'\t' read -r output name; do
+    printf '=== output of the failed step "%s"\n' "$name"
+    excerpt "$output" $((count > 24 ? 3 : 120 / count - 2))
+    echo
+  done <"$failures"
+}
+
 # summary: prints the times, the failed steps, what was skipped and the numbers of tests, and exits with the status of the whole run.
 summary() {
   printf '\n=== slowest test files\n'
@@ -120,6 +155,7 @@ summary() {
   printf '\n=== steps (those in the background overlap others)\n'
   awk '{ seconds = $1; status = $2; $1 = $2 = ""; printf "%6d s%s%s\n", seconds, $0, status ? ": FAILED" : "" }' "$steps"
   printf '%6d s  in all\n\n' "$SECONDS"
+  failed_steps
   skipped
   echo
   # A failure without a failed test, such as a lint error or a file that cannot be loaded, counts as one failed test.
