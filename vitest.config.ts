@@ -119,7 +119,7 @@ const PROCESSES = {
 
 /**
  * By default, a new node writes 192 MiB of zeros for its log, which takes a third of the CPU time of its start. The projects `smoke`,
- * `install`, `timed` and `long` keep that default.
+ * `timed` and `long` keep that default.
  */
 const SMALL_LOG = { GEARMESH_SEGMENT_BYTES: '8MiB' };
 
@@ -159,7 +159,7 @@ export default defineConfig({
           maxWorkers: OVERLAPPING,
         }),
       ),
-      project('install', 3, INSTALL, { ...PROCESSES, maxWorkers: OVERLAPPING }),
+      project('install', 3, INSTALL, { ...PROCESSES, env: SMALL_LOG, maxWorkers: OVERLAPPING }),
       // The scenarios of one file mostly wait, so many run at once. Some wait for the cluster of another one.
       project('conformance', 6, below('conformance'), {
         ...PROCESSES,

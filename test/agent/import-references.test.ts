@@ -59,8 +59,7 @@ describe.skipIf(lacks() || isMissing)(
     };
     const ZONES = [
       'Europe/Berlin',
-      'America/Santiago',
-      ...byTier([], ['America/New_York', 'Australia/Sydney', 'UTC']),
+      ...byTier([], ['America/Santiago', 'America/New_York', 'Australia/Sydney', 'UTC']),
     ];
 
     async function timesOf(scheduleId: string, after: number, until: number): Promise<number[]> {

@@ -1,5 +1,6 @@
 /** The tests that each action must pass. */
 import { beforeAll, describe, expect, test } from 'vitest';
+import { everyNth } from '../support/tier.js';
 import { PATIENT, paste, type Stage } from './stage.js';
 import { DESKTOP, LOOKS } from './tab.js';
 
@@ -14,9 +15,11 @@ export interface Case {
 /** The themes and widths are the outer loop, because each change of them lays out and paints the whole page. */
 export function testActions(stage: Stage, cases: readonly Case[]): void {
   describe.each(LOOKS)('at $width px, $theme', (look) => {
+    // Outside the long tier, each action has one of the looks, and each look at least one action.
+    const share = everyNth(cases, Math.min(LOOKS.length, cases.length), LOOKS.indexOf(look));
     beforeAll(() => stage.tab.look(look));
 
-    test.each(cases)('$name works', async ({ name, button, confirmation, prepare }) => {
+    test.each(share)('$name works', async ({ name, button, confirmation, prepare }) => {
       const { tab } = stage;
       const fn = `${name}-${look.width}-${look.theme}`;
       const isApplied = await prepare(fn);

@@ -17,15 +17,15 @@ export interface Look {
 }
 
 export const DESKTOP: Look = { theme: 'light', width: 1280 };
-/** Each width and each theme; in the long tier, each combination. Ends with `DESKTOP`, the look of all other tests. */
+/** Each theme, on a phone and a desktop; in the long tier, each combination with each width. Ends with `DESKTOP`, the look of all other tests. */
 export const LOOKS: readonly Look[] = [
-  { theme: 'dark', width: 1920 },
   { theme: 'dark', width: 375 },
   ...byTier<Look[]>(
     [],
     [
       { theme: 'light', width: 375 },
       { theme: 'light', width: 1920 },
+      { theme: 'dark', width: 1920 },
       { theme: 'dark', width: 1280 },
     ],
   ),

@@ -9,6 +9,7 @@ import { gearmanTools } from '../support/gearman-clients.js';
 import { Gearmand, gearmandMissing } from '../support/gearmand.js';
 import { RealCluster, until } from '../support/real-cluster.js';
 import { REQUIRED } from '../support/required.js';
+import { byTier } from '../support/tier.js';
 
 /** Goal: `gearmesh import gearmand` imports the jobs of a real gearmand unchanged, without losing or duplicating any. */
 const missing = gearmandMissing();
@@ -120,36 +121,44 @@ it.runIf(REQUIRED)('gearmand is installed in CI', () => {
 });
 
 describe(`gearmesh import gearmand${missing === '' ? '' : ` (skipped: ${missing})`}`, () => {
-  it.runIf(missing === '')('imports 10,000 jobs unchanged, in the order of their priorities', async () => {
-    const jobs = someJobs(JOBS);
-    await submitToGearmand(jobs);
-    const dry = await gearmesh(importing('--dry-run', '--json'));
-    expect(
-      JSON.parse(dry.stdout).functions.reduce((sum: number, one: { total: number }) => sum + one.total, 0),
-    ).toBe(JOBS);
-    expect(await countLeft()).toBe(JOBS);
+  it.runIf(missing === '')(
+    'imports thousands of jobs unchanged, in the order of their priorities',
+    async () => {
+      const jobs = someJobs(byTier(2_000, JOBS));
+      await submitToGearmand(jobs);
+      const dry = await gearmesh(importing('--dry-run', '--json'));
+      expect(
+        JSON.parse(dry.stdout).functions.reduce((sum: number, one: { total: number }) => sum + one.total, 0),
+      ).toBe(jobs.length);
+      expect(await countLeft()).toBe(jobs.length);
 
-    const done = await gearmesh(importing('--json'));
-    expect(done.code, done.stderr).toBe(0);
-    expect(JSON.parse(done.stdout)).toMatchObject({ imported: JOBS, repeated: 0, foreground: 0, refused: 0 });
-    expect(await countLeft()).toBe(0);
-    expect(await found(jobs)).toEqual(wanted(jobs));
+      const done = await gearmesh(importing('--json'));
+      expect(done.code, done.stderr).toBe(0);
+      expect(JSON.parse(done.stdout)).toMatchObject({
+        imported: jobs.length,
+        repeated: 0,
+        foreground: 0,
+        refused: 0,
+      });
+      expect(await countLeft()).toBe(0);
+      expect(await found(jobs)).toEqual(wanted(jobs));
 
-    // gearmand hands out high before normal before low priority, each in order. The imported jobs must have the same
-    // order.
-    const fn = jobs[0]!.fn;
-    const rank = { SUBMIT_JOB_HIGH_BG: 0, SUBMIT_JOB_LOW_BG: 2 } as Record<string, number>;
-    const order = jobs
-      .filter((one) => one.fn === fn)
-      .sort((a, b) => (rank[a.form] ?? 1) - (rank[b.form] ?? 1));
-    const worker = (await RawGearman.open(cluster.node('n2').gearman)).send('CAN_DO', fn);
-    for (const { payload } of order.slice(0, 50)) {
-      const { handle, payload: received } = await worker.work();
-      expect(received.split('\0')[0]).toBe(payload.toString('latin1').split('\0')[0]);
-      worker.send('WORK_COMPLETE', handle, '');
-    }
-    worker.end();
-  });
+      // gearmand hands out high before normal before low priority, each in order. The imported jobs must have the same
+      // order.
+      const fn = jobs[0]!.fn;
+      const rank = { SUBMIT_JOB_HIGH_BG: 0, SUBMIT_JOB_LOW_BG: 2 } as Record<string, number>;
+      const order = jobs
+        .filter((one) => one.fn === fn)
+        .sort((a, b) => (rank[a.form] ?? 1) - (rank[b.form] ?? 1));
+      const worker = (await RawGearman.open(cluster.node('n2').gearman)).send('CAN_DO', fn);
+      for (const { payload } of order.slice(0, 50)) {
+        const { handle, payload: received } = await worker.work();
+        expect(received.split('\0')[0]).toBe(payload.toString('latin1').split('\0')[0]);
+        worker.send('WORK_COMPLETE', handle, '');
+      }
+      worker.end();
+    },
+  );
 
   it.runIf(missing === '')(
     'neither loses nor duplicates a job if it is killed, stopped and started again',

@@ -17,6 +17,8 @@ const PACKAGES: Record<string, (keyof typeof PYTHONS)[]> = {
   'test_outbox.py': ['newest'],
   'test_values.py': ['oldest', 'newest'],
 };
+/** Flags of pytest. The installation from git builds a wheel too. */
+const SELECTION: Record<string, string> = byTier({ 'test_install.py': "-k 'not whl'" }, {});
 const FILES = readdirSync(join(SDK, 'tests')).filter((name) => /^test_.*\.py$/.test(name));
 const RUNS = FILES.flatMap((file) =>
   (PACKAGES[file] ?? ['oldest' as const]).map((packages) => [file, packages] as const),
@@ -37,10 +39,13 @@ it.runIf(HAS_PYTHONS || REQUIRED).each(RUNS)(
   async (file, packages) => {
     const python = PYTHONS[packages];
     const environment = { ...KEEP_BYTECODE, PYTHONPATH: '', TEST_DATABASE_URL: postgres?.url ?? '' };
-    const pytest = new ShellLine(`'${python}' -m pytest -q --tb=short tests/${file}`, {
-      cwd: SDK,
-      environment,
-    });
+    const pytest = new ShellLine(
+      `'${python}' -m pytest -q --tb=short tests/${file} ${SELECTION[file] ?? ''}`,
+      {
+        cwd: SDK,
+        environment,
+      },
+    );
     onTestFinished(async () => void (await pytest.stop()));
     const { code, stdout, stderr } = await pytest.ended;
     expect(code, stdout + stderr).toBe(0);

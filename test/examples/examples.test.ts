@@ -24,6 +24,7 @@ import { ENTRY, ROOT } from '../support/root.js';
 import { SecureCluster } from '../support/secure-cluster.js';
 import { ShellLine, type ShellResult } from '../support/shell.js';
 import { codeBlocks, commandExamples, section, shellCommands } from '../support/shell-examples.js';
+import { byTier } from '../support/tier.js';
 
 /**
  * Goal: every published example works as printed. This test runs the examples of `--help` and docs/reference/cli.md, all commands
@@ -33,6 +34,7 @@ import { codeBlocks, commandExamples, section, shellCommands } from '../support/
 const SHOWN_ID = '01JZ0000000000000000000000';
 const SHOWN_ADDRESSES = ['127.0.0.1:7730', '127.0.0.1:7740', '127.0.0.1:7750'];
 const ULID = /^[0-9A-HJKMNP-TV-Z]{26}$/;
+const BENCH_DIVISOR = byTier(10, 1);
 const README = readFileSync(join(ROOT, 'README.md'), 'utf8');
 
 /** Commands that cannot run here as printed: a pattern, the command that runs instead ('': none), and the reason. */
@@ -68,6 +70,11 @@ const REPLACEMENTS: readonly (readonly [line: RegExp, instead: (line: string) =>
   ],
   [/^gearmesh outbox (relay|status)/, () => '', 'test/integration/outbox.test.ts runs them with a database'],
   [/&& systemctl/, (line) => line.replace(/ && systemctl.*/, ''), 'the test has no service manager'],
+  [
+    /^gearmesh bench/,
+    (line) => line.replace(/--jobs (\d+)/, (_, jobs) => `--jobs ${jobs / BENCH_DIVISOR}`),
+    'only the long tier has the time for all jobs',
+  ],
   [/completion zsh/, () => 'gearmesh completion zsh', 'zsh may not be installed'],
 ];
 
@@ -383,8 +390,12 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   'gearmesh import crontab /etc/crontab /etc/cron.d --dry-run': {},
   'crontab -l -u www-data | gearmesh import crontab - --user www-data': {},
   'gearmesh import supervisord /etc/supervisor/supervisord.conf --dry-run': {},
-  'gearmesh bench --jobs 10000': { stdout: /10000 jobs accepted[\s\S]*p50/ },
-  'gearmesh bench --jobs 1000 --in-flight 1 --json': { stdout: /^\{"jobs":1000,.*"latency_ms":\{"p50"/ },
+  'gearmesh bench --jobs 10000': {
+    stdout: new RegExp(`${10_000 / BENCH_DIVISOR} jobs accepted[\\s\\S]*p50`),
+  },
+  'gearmesh bench --jobs 1000 --in-flight 1 --json': {
+    stdout: new RegExp(`^\\{"jobs":${1_000 / BENCH_DIVISOR},.*"latency_ms":\\{"p50"`),
+  },
   'source <(gearmesh completion bash)': {},
   'source <(gearmesh completion zsh)': { stdout: /bashcompinit/ },
   'gearmesh completion fish > ~/.config/fish/completions/gearmesh.fish': {},

@@ -5,7 +5,7 @@ import { startWorker } from '../support/jobs.js';
 import { Load } from '../support/load.js';
 import { parseMetrics } from '../support/prometheus.js';
 import { RealCluster, until } from '../support/real-cluster.js';
-import { byTier } from '../support/tier.js';
+import { IS_LONG } from '../support/tier.js';
 
 /**
  * Goal: invalid input uses no lasting resources and does not affect accepted jobs (docs/using/guarantees.md, promise 8). The gRPC,
@@ -14,7 +14,7 @@ import { byTier } from '../support/tier.js';
  * closes its flow-control window. Some connections stay open until the node closes them. Meanwhile, a normal client submits jobs
  * through the same node without errors. Afterwards the memory use returns to its earlier level.
  */
-const CONNECTIONS_PER_PORT = byTier(3_000, 10_000);
+const CONNECTIONS_PER_PORT = 10_000;
 /** Number of connections before memory is first measured, so that one-time allocations do not count as a leak. */
 const WARM_UP = 1_500;
 const CONCURRENT_CONNECTIONS = 150;
@@ -116,7 +116,7 @@ async function keepOpen(addresses: Record<Port, string>): Promise<number> {
   return left;
 }
 
-describe('bad frames at the gRPC, peer and HTTP ports', () => {
+describe.runIf(IS_LONG)('bad frames at the gRPC, peer and HTTP ports', () => {
   let cluster: RealCluster;
   afterEach(async () => {
     await cluster.remove();

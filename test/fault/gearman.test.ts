@@ -14,7 +14,7 @@ const MIB = 2 ** 20;
 /** Allowed growth of live and resident memory. The process's allocator keeps some memory after a peak. */
 const LIVE_SLACK = 16 * MIB;
 const RESIDENT_SLACK = 128 * MIB;
-const PACKETS = byTier(50_000, 100_000);
+const PACKETS = byTier(20_000, 100_000);
 /** A small number, because an invalid header ends the connection, and the packets after it are not read. */
 const PACKETS_PER_CONNECTION = 5;
 const CONCURRENT_CONNECTIONS = 50;

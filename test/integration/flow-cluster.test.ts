@@ -7,6 +7,7 @@ import { RawGearman } from '../support/gearman.js';
 import { submitMany } from '../support/jobs.js';
 import { PlainHttp } from '../support/plain-http.js';
 import { RealCluster, until } from '../support/real-cluster.js';
+import { byTier } from '../support/tier.js';
 
 const WAIT_MS = 60_000;
 /** Start times are on the wall clock, and windows on the elapsed clock. A leader reads the two one after the other. */
@@ -109,7 +110,7 @@ it('limits of a function and of its keys are exact over workers at three nodes a
   expect(most).toEqual({ all: 5, perKey: 2 });
 });
 
-it('no window contains more than N starts while ten leaders fail', async () => {
+it('no window contains more than N starts while several leaders fail', async () => {
   // The window is longer than an election, so a leader that forgot earlier starts would exceed the limit.
   const rate = { starts: 4, perMs: 2_000 };
   await client.queues.limit('rated', { all: rate });
@@ -118,7 +119,7 @@ it('no window contains more than N starts while ten leaders fail', async () => {
     handled++;
   });
   await submitMany(client, 'rated', 1_000, String);
-  for (let i = 0; i < 10; i++) await killLeader();
+  for (let i = 0; i < byTier(3, 10); i++) await killLeader();
   const enough = Math.max(handled + 1, 3 * rate.starts);
   await until(WAIT_MS, () => handled >= enough);
   await client.queues.pause('rated');

@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { AWAIT_ROLLOUT, START_UPGRADE, UPGRADE, useCluster } from '../support/kubernetes/cluster.js';
 import { NO_KUBERNETES, until } from '../support/kubernetes/control-plane.js';
+import { IS_LONG } from '../support/tier.js';
 
 describe.skipIf(NO_KUBERNETES)('the value replicas', () => {
   const cluster = useCluster();
@@ -42,6 +43,8 @@ describe.skipIf(NO_KUBERNETES)('the value replicas', () => {
     expect(await cluster.voters()).toBe('0 1 2');
     await cluster.expectIntact();
   });
+
+  if (!IS_LONG) return;
 
   it('grows again with the old claims', async () => {
     await cluster.run('kubectl -n $ns get pvc data-gearmesh-3 data-gearmesh-4');

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { createConsensus, messageFromWire, messageToWire } from '../../src/consensus/index.js';
-import { seeds } from '../support/tier.js';
+import { byTier, seeds } from '../support/tier.js';
 import { type FuzzReport, fuzz } from '../unit/consensus/fuzz.js';
 
 const codec = { toWire: messageToWire, fromWire: messageFromWire };
 const steps = Number(process.env.CONSENSUS_FUZZ_STEPS ?? 5_000);
-const SEEDS = seeds(25, 300);
+const SEEDS = seeds(byTier(10, 25), 300);
 
 const kinds = [
   { name: 'three nodes', voters: [1, 2, 3], membership: false },

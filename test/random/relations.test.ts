@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
-import { ONLY_SEED, seeds } from '../support/tier.js';
+import { byTier, ONLY_SEED, seeds } from '../support/tier.js';
 import { RelationHistory } from './relation-history.js';
 
 const seen = new Set<string>();
 
-it.each(seeds(4, 24))(
+it.each(seeds(byTier(2, 4), 24))(
   'groups, conditions and unique keys follow their model, also on a restored replica (seed %i)',
   (seed) => {
     const history = new RelationHistory(seed);

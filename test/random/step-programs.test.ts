@@ -107,7 +107,7 @@ async function run(program: Program, dies: () => boolean) {
   }
 }
 
-it.each(seeds(byTier(50, 150), 3_000))('program %i has the same effects with crashes', async (seed) => {
+it.each(seeds(byTier(25, 150), 3_000))('program %i has the same effects with crashes', async (seed) => {
   const random = new SeededRandom(seed);
   const program = programOf(random, 's', 3);
   const calm = await run(program, () => false);
@@ -117,7 +117,7 @@ it.each(seeds(byTier(50, 150), 3_000))('program %i has the same effects with cra
 });
 
 // A crash can cost an action its lead, so two runs can have different winners.
-it.each(seeds(byTier(50, 100), 3_000))(
+it.each(seeds(byTier(25, 100), 3_000))(
   'program %i keeps the winners of step.race through crashes',
   async (seed) => {
     const random = new SeededRandom(seed);

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { SimNode } from '../simulator/cluster.js';
+import { byTier } from '../support/tier.js';
 import { SimFixture } from '../unit/node/sim-fixture.js';
 
 const CHANGES = ['open', 'makeDirectory', 'rename', 'remove', 'syncDirectory', 'write', 'sync', 'truncate'];
@@ -19,7 +20,7 @@ describe('an interrupted recovery', () => {
     await first.until(() => first.cluster.nodes.every((node) => !node.disk.hasUnsynced));
     for (const node of first.cluster.nodes) node.kill();
     const { disk } = first.cluster.nodes[0]!;
-    for (let at = 1, isDone = false; !isDone; at++) {
+    for (let at = 1, isDone = false; !isDone; at += byTier(3, 1)) {
       const fixture = new SimFixture(100 + at);
       const [n1] = fixture.cluster.nodes as [SimNode];
       n1.disk = disk.copy();

@@ -9,7 +9,7 @@ import { byTier } from '../support/tier.js';
  */
 
 /** Approximate number of moments, spread evenly over a replacement, at which a node is killed. */
-const POINTS = 30;
+const POINTS = byTier(10, 30);
 
 interface Fixture {
   readonly world: World;

@@ -4,6 +4,7 @@ import { CONDITION_NAMES, type ConditionName, sicken } from '../simulator/faults
 import { jobSpec } from '../simulator/job-spec.js';
 import { ProgressProbe } from '../simulator/progress-probe.js';
 import { checkProgress } from '../simulator/sick-minority.js';
+import { everyNth } from '../support/tier.js';
 import { SimFixture } from '../unit/node/sim-fixture.js';
 import { MembersFixture } from './members-fixture.js';
 import { RuleFixture } from './rules/fixture.js';
@@ -50,14 +51,18 @@ describe.each(['leader', 'follower', 'learner'] as const)(
   'a healthy majority makes progress while the %s has',
   (role) => {
     // The probe alone reads nothing, and causes no snapshots or spilled jobs. Simulated runs do.
-    it.each(CONDITION_NAMES.filter((name) => !/reads|snapshots|spilled/.test(name)))('%s', async (name) => {
-      const { fixture, node } = await withNodeAs(role);
-      expect(await checkProgress(fixture.cluster, { sick: new Map([[node, name]]) })).toEqual([]);
-      const others = fixture.lines
-        .filter((line) => line.includes(' node.sick '))
-        .map((line) => line.split(' ')[1]);
-      expect(new Set(others).size).toBeLessThanOrEqual(1);
-    });
+    const names = CONDITION_NAMES.filter((name) => !/reads|snapshots|spilled/.test(name));
+    it.each(role === 'leader' ? names : everyNth(names, 3, role === 'follower' ? 0 : 1))(
+      '%s',
+      async (name) => {
+        const { fixture, node } = await withNodeAs(role);
+        expect(await checkProgress(fixture.cluster, { sick: new Map([[node, name]]) })).toEqual([]);
+        const others = fixture.lines
+          .filter((line) => line.includes(' node.sick '))
+          .map((line) => line.split(' ')[1]);
+        expect(new Set(others).size).toBeLessThanOrEqual(1);
+      },
+    );
   },
 );
 

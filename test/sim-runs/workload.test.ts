@@ -4,6 +4,7 @@ import { check, type HistoryEvent, Recorder } from '../checker/index.js';
 import { SimCluster } from '../simulator/cluster.js';
 import { Workload } from '../simulator/workload/index.js';
 import { World } from '../simulator/world.js';
+import { IS_LONG } from '../support/tier.js';
 
 const BUSY_MS = 60_000;
 const REST_MS = 120_000;
@@ -80,7 +81,7 @@ function kindOf(event: HistoryEvent): string {
   }
 }
 
-describe('the workload of a simulated cluster', () => {
+describe.runIf(IS_LONG)('the workload of a simulated cluster', () => {
   const runs: Run[] = [];
 
   beforeAll(async () => {

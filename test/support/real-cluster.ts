@@ -9,6 +9,9 @@ import {
   type EndpointOrder,
   type SecurityOptions,
 } from '../../src/client/index.js';
+import { engineFlags } from '../../src/server/engine-flags.js';
+import { containerLimit } from '../../src/server/memory/container-limit.js';
+import { planMemory } from '../../src/server/memory/memory-plan.js';
 import { httpGet, type TestCredentials } from './http-get.js';
 import { freePorts } from './ports.js';
 import { ENTRY } from './root.js';
@@ -116,11 +119,11 @@ export class RealNode {
   start(): void {
     if (this.running) throw new Error(`${this.name} is already running`);
     const log = openSync(this.logFile, 'a');
-    const [program, ...args] = this.#command(this.program);
-    this.#process = spawn(program!, [...args, ...this.flags], {
-      stdio: ['ignore', log, log],
-      env: { ...process.env, ...this.#environment },
+    const { words, env } = asRestarted([...this.#command(this.program), ...this.flags], {
+      ...process.env,
+      ...this.#environment,
     });
+    this.#process = spawn(words[0]!, words.slice(1), { stdio: ['ignore', log, log], env });
     closeSync(log);
   }
 
@@ -189,6 +192,21 @@ export class RealNode {
   async text(path: string): Promise<string> {
     return (await httpGet(this.http, path, this.credentials)).body;
   }
+}
+
+/**
+ * A node restarts itself with flags of Node.js, which takes a fifth of the CPU time of its start. Under Vitest, this function adds
+ * these flags in advance, unless the node has a prefix, a memory limit or a heap size of its own.
+ */
+function asRestarted(words: readonly string[], env: NodeJS.ProcessEnv) {
+  const isPlain =
+    words[0] === process.execPath &&
+    words.includes(ENTRY) &&
+    !/memory.limit|space.size|--config|GEARMESH_CONFIG/i.test(JSON.stringify([words, env]));
+  if (!isPlain || env.VITEST === undefined || !('execve' in process)) return { words, env };
+  const limit = containerLimit('/');
+  const plan = limit === null ? null : planMemory(limit.bytes);
+  return { words: words.toSpliced(1, 0, ...engineFlags(plan)), env: { ...plan?.allocator, ...env } };
 }
 
 /** A cluster of real processes with real sockets and real disks. */

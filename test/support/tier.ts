@@ -13,6 +13,9 @@ function numberIn(variable: string): number | undefined {
 /** First additional seed of the long tier; undefined in the other tiers. */
 export const FRESH_SEED = numberIn('TEST_LONG');
 
+/** True in the long tier. A test that needs it must be selected by a part of `.ci/run long`. */
+export const IS_LONG = FRESH_SEED !== undefined;
+
 /** The only seed to run; undefined: all. */
 export const ONLY_SEED = numberIn('TEST_SEED');
 
@@ -21,7 +24,12 @@ export const PROPERTY_SEED = ONLY_SEED ?? FRESH_SEED ?? 1;
 
 /** Returns `long` in the long tier, otherwise `usual`. Both must reach the limit or state that the test is about. */
 export function byTier<T>(usual: T, long: T): T {
-  return FRESH_SEED === undefined ? usual : long;
+  return IS_LONG ? long : usual;
+}
+
+/** Returns every `n`th of the cases, beginning at `offset`, and in the long tier all. Different offsets share out a matrix. */
+export function everyNth<T>(cases: readonly T[], n: number, offset = 0): T[] {
+  return cases.filter((_, i) => IS_LONG || i % n === offset % n);
 }
 
 /** Returns the seeds 1 to `count`, and in the long tier `more` fresh ones after them. */

@@ -1,5 +1,6 @@
 /** Tests with a full disk and a failing disk: no acknowledged data is lost, and every failure is reported. */
 import { expect, it } from 'vitest';
+import { everyNth } from '../support/tier.js';
 import { callsOf, FAULTS, type FaultFigures, tortureByFault } from './faults.js';
 import { LIMIT_MS, report, seeds } from './seeds.js';
 
@@ -12,9 +13,10 @@ it(
       const calls = (await callsOf(seed)).length;
       expect(calls).toBeGreaterThan(200);
       for (let at = 1; at <= calls; at++) {
-        for (const [code, how] of FAULTS) await tortureByFault(seed, { at, code, how }, figures);
+        const faults = everyNth(FAULTS, 3, at);
+        for (const [code, how] of faults) await tortureByFault(seed, { at, code, how }, figures);
+        tried += faults.length;
       }
-      tried += calls * FAULTS.length;
     }
     report(`faults by call and result (${tried} in total)`, Object.fromEntries([...figures].sort()));
     // Failed writes and syncs must reach the caller as the error FAILED.

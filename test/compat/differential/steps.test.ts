@@ -153,7 +153,7 @@ for (const language of ['typescript', 'python', 'go'] as const)
     const alone: Record<string, Effects> = {};
     const isTypeScript = language === 'typescript';
     // Two tests of TypeScript are about release 0.5.0.
-    const released = sampled(WITH_STEPS, isTypeScript ? '0.5.0' : '0.4.0');
+    const released = sampled(WITH_STEPS, isTypeScript ? '0.5.0' : undefined);
     /** What a release has done right. */
     const right = (release: string, effects: Effects) =>
       isTypeScript && release === '0.5.0' ? without(effects, /^outside|^unhandled/) : effects;

@@ -187,25 +187,29 @@ describe.skipIf(!REQUIRED && (PHP_MISSING !== null || !HAS_REDIS))('compared wit
   const cases = (kind: Kind, count: number, more: number) =>
     seeds(count, more).map((seed) => [kind, seed] as const);
 
-  it.concurrent.for([...cases('blocked', 1, 6), ...cases('rough', 2, 20), ...cases('calm', 2, 30)])(
-    'Laravel, %s jobs of seed %i',
-    async ([kind, seed], test) => {
-      const { gearmesh, judge, plan } = await compareLaravel(seed, kind, test);
-      test.expect(Object.values(judge).flat()).toContain('runs');
+  it.concurrent.for([
+    ...cases('blocked', 1, 6),
+    ...cases('rough', byTier(1, 2), 20),
+    ...cases('calm', byTier(1, 2), 30),
+  ])('Laravel, %s jobs of seed %i', async ([kind, seed], test) => {
+    const { gearmesh, judge, plan } = await compareLaravel(seed, kind, test);
+    test.expect(Object.values(judge).flat()).toContain('runs');
+    test.expect(gearmesh, plan.code).toEqual(judge);
+  });
+
+  it.runIf(HAS_EXTENSION).concurrent.for(seeds(byTier(1, 2), 20))(
+    'Messenger, seed %i',
+    async (seed, test) => {
+      const plan = messengerPlan(seed);
+      const [gearmesh, judge] = await Promise.all(
+        [false, true].map(async (isRedis) =>
+          runMessenger(await open(seed, 'app/console.php', test), isRedis, plan, seed),
+        ),
+      );
+      test.expect(Object.values(judge!).flat()).toContain('runs');
       test.expect(gearmesh, plan.code).toEqual(judge);
     },
   );
-
-  it.runIf(HAS_EXTENSION).concurrent.for(seeds(2, 20))('Messenger, seed %i', async (seed, test) => {
-    const plan = messengerPlan(seed);
-    const [gearmesh, judge] = await Promise.all(
-      [false, true].map(async (isRedis) =>
-        runMessenger(await open(seed, 'app/console.php', test), isRedis, plan, seed),
-      ),
-    );
-    test.expect(Object.values(judge!).flat()).toContain('runs');
-    test.expect(gearmesh, plan.code).toEqual(judge);
-  });
 
   it.runIf(byTier(false, true))('finds the lost job and the partial batch of release 0.5.0', async (test) => {
     unpackSdk('0.5.0', 'php', join(present.directory, 'package'));

@@ -14,9 +14,14 @@ import {
   releasesWith,
 } from '../../support/releases/recorded.js';
 import { REPORTS, restoreAt, STORE_KINDS, STORES, storeFlags } from '../../support/releases/stores.js';
+import { everyNth } from '../../support/tier.js';
 
-describe.each(releasesWith('backup'))('the backups of release %s', (version) => {
-  it.each(STORE_KINDS)('are listed, verified and restored from the %s store', async (kind) => {
+const VERSIONS = releasesWith('backup');
+
+describe.each(VERSIONS)('the backups of release %s', (version) => {
+  const kinds =
+    version === VERSIONS.at(-1) ? STORE_KINDS : everyNth(STORE_KINDS, 2, VERSIONS.indexOf(version));
+  it.each(kinds)('are listed, verified and restored from the %s store', async (kind) => {
     const read = (file: string): Buffer => readFileSync(join(RELEASES, version, 'backup', file));
     const directory = mkdtempSync(join(tmpdir(), 'gearmesh-backups-'));
     onTestFinished(() => rmSync(directory, { recursive: true }));

@@ -11,6 +11,7 @@ import {
   RELEASES,
   readRecorded,
   releases,
+  sampled,
 } from '../../support/releases/recorded.js';
 
 // Each node is read by its own address, so a busy machine must not make it send its clients to the others.
@@ -22,29 +23,29 @@ vi.stubEnv('GEARMESH_NODE_SICK_MS', '0');
  * release.
  */
 describe.concurrent.each(releases())('the data of release %s', (version) => {
+  const parts = directoriesOf(version).filter(
+    (part) => part !== 'three' || sampled(releases()).includes(version),
+  );
   let cluster: RealCluster;
   afterEach(async () => {
     await cluster.remove();
   });
 
-  it.sequential.each(directoriesOf(version))(
-    'is complete after an upgrade (recording "%s")',
-    async (part) => {
-      const folder = join(RELEASES, version, part);
-      const recorded = readRecorded(version, part);
-      expect(recorded.contents.jobs.length).toBeGreaterThan(0);
-      cluster = await openRecorded(readFileSync(join(folder, DATA)), recorded);
-      for (const node of cluster.nodes) {
-        expect(differences(recorded.contents, await readContents(node.grpc))).toEqual([]);
-      }
-      for (const [secret, principal] of Object.entries(recorded.secrets ?? {}))
-        expect(await callerOf(cluster, secret)).toBe(principal);
-      const client = cluster.client();
-      const { jobId } = await client.submit('new', 'after the upgrade');
-      expect((await client.get(jobId)).state).toBe('queued');
-      await client.close();
-      await cluster.agreedHash();
-      expect(cluster.nodes.map((node) => findDivergence(node))).toEqual(cluster.nodes.map(() => null));
-    },
-  );
+  it.sequential.each(parts)('is complete after an upgrade (recording "%s")', async (part) => {
+    const folder = join(RELEASES, version, part);
+    const recorded = readRecorded(version, part);
+    expect(recorded.contents.jobs.length).toBeGreaterThan(0);
+    cluster = await openRecorded(readFileSync(join(folder, DATA)), recorded);
+    for (const node of cluster.nodes) {
+      expect(differences(recorded.contents, await readContents(node.grpc))).toEqual([]);
+    }
+    for (const [secret, principal] of Object.entries(recorded.secrets ?? {}))
+      expect(await callerOf(cluster, secret)).toBe(principal);
+    const client = cluster.client();
+    const { jobId } = await client.submit('new', 'after the upgrade');
+    expect((await client.get(jobId)).state).toBe('queued');
+    await client.close();
+    await cluster.agreedHash();
+    expect(cluster.nodes.map((node) => findDivergence(node))).toEqual(cluster.nodes.map(() => null));
+  });
 });

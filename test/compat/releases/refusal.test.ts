@@ -15,7 +15,7 @@ const ADVICE = /start the newer version that wrote it|newer version of gearmesh:
  * Goal: a rollback to an older program never damages newer data. The older program must recognise a newer format by the
  * file `identity`, exit with a message that tells the operator what to do, and change no file.
  */
-describe.concurrent.each(sampled(releases(), '0.2.0'))('release %s', (version) => {
+describe.concurrent.each(sampled(releases()))('release %s', (version) => {
   let cluster: RealCluster;
   beforeEach(async () => {
     cluster = await RealCluster.prepare({ nodes: 1, flags: ['--insecure'] });

@@ -90,8 +90,8 @@ describe.each(byTier(releases().slice(-1), releases()))('a cluster of release %s
     for (const [round, program] of [ENTRY, released, ENTRY].entries()) {
       for (const [i, node] of cluster.nodes.entries()) {
         await restart(node, 'SIGTERM', program);
-        // The first round has killed nodes in the same mixtures of programs.
-        if (round === 2) continue;
+        // The first round has killed nodes in the same mixtures of programs as the last.
+        if (round > byTier(0, 1)) continue;
         step('determine the leader');
         const victim = i % 2 === 0 ? await cluster.leader() : random.pick(cluster.nodes);
         await restart(victim, 'SIGKILL', victim.program);

@@ -24,7 +24,7 @@ import { freeDevPort } from '../../support/ports.js';
 import { ENTRY, ROOT } from '../../support/root.js';
 import { ShellLine } from '../../support/shell.js';
 import { withoutCode } from '../../support/shell-examples.js';
-import { FRESH_SEED } from '../../support/tier.js';
+import { byTier, IS_LONG } from '../../support/tier.js';
 import { describeSaas } from './saas.js';
 import { followTutorial } from './tutorial.js';
 
@@ -111,13 +111,13 @@ async function withServer(
 }
 
 /**
- * Compiles the user program with each of the module settings `node16` and `nodenext`, and runs it against the package's own
+ * Compiles the user program with the module setting `usual`, in the long tier with both, and runs it against the package's own
  * server.
  */
-async function works(folder: string): Promise<void> {
+async function works(folder: string, usual: 'node16' | 'nodenext'): Promise<void> {
   cpSync(join(ROOT, 'test/integration/install/program.ts'), join(folder, 'program.ts'));
   await withServer('npx gearmesh', folder, (endpoint) => {
-    for (const module of ['node16', 'nodenext']) {
+    for (const module of byTier([usual], ['node16', 'nodenext'])) {
       const options = { module, target: 'es2022', strict: true, types: ['node'], outDir: module };
       const settings = { compilerOptions: options, files: ['program.ts'] };
       writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(settings));
@@ -183,12 +183,12 @@ describe.skipIf(!HAS_REGISTRY)('the package (tested only if an npm registry is r
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
   it('works in a project of ES modules, from the tarball', async () => {
-    await works(project('module', 'module'));
+    await works(project('module', 'module'), 'nodenext');
     toolsWork(project('module', 'module'));
   });
 
   it('works in a project in CommonJS, from the tarball', async () => {
-    await works(project('commonjs', 'commonjs'));
+    await works(project('commonjs', 'commonjs'), 'node16');
     toolsWork(project('commonjs', 'commonjs'));
   });
 
@@ -212,7 +212,7 @@ describe.skipIf(!HAS_REGISTRY)('the package (tested only if an npm registry is r
   });
 
   for (const [program, ...args] of [['deno', 'run', '--allow-all'], ['bun']] as const)
-    it.runIf(FRESH_SEED !== undefined && spawnSync(program, ['--version']).status === 0)(
+    it.runIf(IS_LONG && spawnSync(program, ['--version']).status === 0)(
       `runs plain and durable handlers in the runtime ${program}`,
       async () => {
         const folder = project('module', 'module');
@@ -232,7 +232,7 @@ describe.skipIf(!HAS_REGISTRY)('the package (tested only if an npm registry is r
       },
     );
 
-  it.runIf(FRESH_SEED !== undefined)('works in a bundle of webpack, without warnings', async () => {
+  it.runIf(IS_LONG)('works in a bundle of webpack, without warnings', async () => {
     const folder = project('module', 'module');
     const entry = join(folder, 'bundled.js');
     buildSync({ entryPoints: [join(ROOT, 'test/integration/install/bundled.ts')], outfile: entry });
@@ -258,7 +258,7 @@ describe.skipIf(!HAS_REGISTRY)('the package (tested only if an npm registry is r
   it('works as the tutorial shows', () =>
     followTutorial(readFileSync(join(ROOT, 'docs/using/tutorial.md'), 'utf8'), project('tutorial'), tarball));
 
-  it('runs with npx in an empty folder', async () => {
+  it.runIf(IS_LONG)('runs with npx in an empty folder', async () => {
     const folder = project('empty');
     // npx installs into npm's cache folder. The test gives it a new one that shares only the downloads with the real cache.
     const cache = join(directory, 'cache');
@@ -325,37 +325,33 @@ describe.skipIf(!HAS_REGISTRY)('the package (tested only if an npm registry is r
 
   describeSaas(() => ({ folder: project('saas'), tarball }));
 
-  it.runIf(FRESH_SEED !== undefined)(
-    'has the same files if installed from a git URL',
-    { timeout: GIT_MS },
-    async () => {
-      const clone = join(directory, 'repository');
-      cpSync(ROOT, clone, {
-        recursive: true,
-        filter: (source) => !NOT_CLONED.has(relative(ROOT, source).split(sep)[0]!),
-      });
-      run('git', ['init', '--quiet'], clone);
-      run('git', ['add', '--all'], clone);
-      const author = ['-c', 'user.name=test', '-c', 'user.email=test@example.org'];
-      run('git', [...author, 'commit', '--quiet', '--message', 'All'], clone);
-      // For a URL of GitHub, npm gets only the files of an archive.
-      run(
-        'bash',
-        [
-          '-ec',
-          'git archive -o ../archive.tar HEAD; git rm -qr .; git clean -qfdx; tar -xf ../archive.tar; git add --all',
-        ],
-        clone,
-      );
-      expect(filesOf(clone).filter((file) => file.startsWith('test/'))).toEqual([]);
-      run('git', [...author, 'commit', '--quiet', '--message', 'Archive'], clone);
-      const folder = project('git', 'commonjs', `git+file://${clone}`);
-      const packed = run('tar', ['-tzf', tarball], directory).trim().split('\n');
-      const files = filesOf(join(folder, 'node_modules/gearmesh'));
-      expect(files).toEqual(packed.map((path) => path.replace('package/', '')).sort());
-      await works(folder);
-    },
-  );
+  it.runIf(IS_LONG)('has the same files if installed from a git URL', { timeout: GIT_MS }, async () => {
+    const clone = join(directory, 'repository');
+    cpSync(ROOT, clone, {
+      recursive: true,
+      filter: (source) => !NOT_CLONED.has(relative(ROOT, source).split(sep)[0]!),
+    });
+    run('git', ['init', '--quiet'], clone);
+    run('git', ['add', '--all'], clone);
+    const author = ['-c', 'user.name=test', '-c', 'user.email=test@example.org'];
+    run('git', [...author, 'commit', '--quiet', '--message', 'All'], clone);
+    // For a URL of GitHub, npm gets only the files of an archive.
+    run(
+      'bash',
+      [
+        '-ec',
+        'git archive -o ../archive.tar HEAD; git rm -qr .; git clean -qfdx; tar -xf ../archive.tar; git add --all',
+      ],
+      clone,
+    );
+    expect(filesOf(clone).filter((file) => file.startsWith('test/'))).toEqual([]);
+    run('git', [...author, 'commit', '--quiet', '--message', 'Archive'], clone);
+    const folder = project('git', 'commonjs', `git+file://${clone}`);
+    const packed = run('tar', ['-tzf', tarball], directory).trim().split('\n');
+    const files = filesOf(join(folder, 'node_modules/gearmesh'));
+    expect(files).toEqual(packed.map((path) => path.replace('package/', '')).sort());
+    await works(folder, 'node16');
+  });
 });
 
 /** Returns the links of the Markdown files whose target is missing, as `file: link`. */

@@ -74,10 +74,10 @@ export function releasesWith(part: string): string[] {
 }
 
 /**
- * Returns the `versions` that a costly test uses in this tier. The usual tier omits those between `upTo` and the last one, so that a
- * new release adds no time to it.
+ * Returns the `versions` that a costly test uses in this tier. The usual tier has the oldest and the newest, and those up to `upTo`,
+ * so that a new release adds no time to it.
  */
-export function sampled(versions: readonly string[], upTo = '0.4.0'): readonly string[] {
+export function sampled(versions: readonly string[], upTo = versions[0]!): readonly string[] {
   return byTier(
     versions.filter((version) => version <= upTo || version === versions.at(-1)),
     versions,
