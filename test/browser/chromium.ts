@@ -3,11 +3,13 @@ import { delimiter, join } from 'node:path';
 import { type Browser, chromium } from 'playwright-core';
 import { REQUIRED } from '../support/required.js';
 
+/** The headless shell has the same engine as the whole browser, and needs half of its CPU time. */
+const NAMES = ['chromium-headless-shell', 'chromium', 'chromium-browser', 'google-chrome'];
 const PROGRAM =
   process.env.CHROMIUM ??
   (process.env.PATH ?? '')
     .split(delimiter)
-    .flatMap((folder) => ['chromium', 'chromium-browser', 'google-chrome'].map((name) => join(folder, name)))
+    .flatMap((folder) => NAMES.map((name) => join(folder, name)))
     .find((path) => existsSync(path));
 
 const HAS_CHROMIUM = PROGRAM !== undefined;
