@@ -18,7 +18,7 @@ const PACKAGES: Record<string, (keyof typeof PYTHONS)[]> = {
   'test_values.py': ['oldest', 'newest'],
 };
 /** Flags of pytest. The installation from git builds a wheel too. */
-const SELECTION: Record<string, string> = byTier({ 'test_install.py': "-k 'not whl'" }, {});
+const SELECTION = byTier<Record<string, string>>({ 'test_install.py': "-k 'not whl'" }, {});
 const FILES = readdirSync(join(SDK, 'tests')).filter((name) => /^test_.*\.py$/.test(name));
 const RUNS = FILES.flatMap((file) =>
   (PACKAGES[file] ?? ['oldest' as const]).map((packages) => [file, packages] as const),

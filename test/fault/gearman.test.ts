@@ -137,7 +137,7 @@ describe('the Gearman port', () => {
     const openFiles = nodes.map((node) => node.openFiles());
     const descriptorsBack = (): Promise<void> =>
       until(RETURN_MS, () => nodes.every((node, i) => node.openFiles() <= openFiles[i]! + OPEN_FILES_SLACK));
-    await round(PACKETS / 10);
+    await round(byTier(5_000, 10_000));
     await descriptorsBack();
     const baseline: Memory[] = [];
     for (const node of nodes) baseline.push(await memoryAfterCollection(node));

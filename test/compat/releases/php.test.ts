@@ -32,7 +32,7 @@ const FRAMEWORKS = [
   },
 ];
 
-describe.skipIf(!REQUIRED && PHP_MISSING).each(sampled(releasesWithSdk('php')))(
+describe.skipIf(!REQUIRED && PHP_MISSING).each(sampled(releasesWithSdk('php'), '0.4.0'))(
   'the PHP programs of release %s',
   (version) => {
     let cluster: RealCluster;
