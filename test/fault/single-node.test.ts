@@ -8,7 +8,7 @@ import { byTier } from '../support/tier.js';
  * Goal: a single node also keeps every acknowledged submission on disk (docs/using/guarantees.md, promise 1). It is its own
  * majority, and still has all acknowledged jobs after SIGKILL.
  */
-const KILLS = byTier(2, 15);
+const KILLS = byTier(3, 15);
 
 describe('a cluster of one node', () => {
   let cluster: RealCluster;
