@@ -129,6 +129,9 @@ const CALM = { GEARMESH_ELECTION_TIMEOUT_MS: '1500', GEARMESH_HEARTBEAT_MS: '200
 /** For clusters with the default timeouts that share the cores with other tests, and so starve each other. */
 const CROWDED = { GEARMESH_NODE_SICK_MS: '0' };
 
+/** Projects whose browsers and commands can starve a node, and in which no test needs the detection of that. */
+const STARVING = ['browser', 'agent'];
+
 /** Number of files with real processes that run at once. Each keeps about half a core busy. */
 const OVERLAPPING = availableParallelism() + 2;
 
@@ -155,7 +158,7 @@ export default defineConfig({
       ...['integration', 'browser', 'examples', 'compat', 'agent'].map((name) =>
         project(name, 3, below(name), {
           ...PROCESSES,
-          env: { ...CALM, ...SMALL_LOG },
+          env: { ...CALM, ...SMALL_LOG, ...(STARVING.includes(name) && CROWDED) },
           maxWorkers: OVERLAPPING,
         }),
       ),
