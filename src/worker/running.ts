@@ -386,12 +386,7 @@ export class Running implements JobContext {
   }
 
   async #readStream(stream: PayloadStream, contentType: string): Promise<EncodedPayload | LargeResult> {
-    const readable = withReadableErrors(stream, (stopped) => {
-      const { endWork } = this;
-      // A stream that hangs is a part of the handler, and keeps its slot.
-      this.endWork = () => Promise.allSettled([endWork?.(), stopped]);
-    });
-    const content = await toBytesOrSource(readable, this.#host.payloadBytesMax, {
+    const content = await toBytesOrSource(withReadableErrors(stream), this.#host.payloadBytesMax, {
       signal: this.#inactiveSignal(),
     });
     return content instanceof Uint8Array ? { bytes: content, contentType } : { source: content, contentType };

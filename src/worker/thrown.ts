@@ -1,5 +1,5 @@
 import { isUint8Array } from 'node:util/types';
-import { PayloadStreamError } from '../client/payloads/source.js';
+import { chunksOf, PayloadStreamError } from '../client/payloads/source.js';
 import { GearmeshError } from '../model/errors.js';
 import { bytesOf, type PayloadStream } from '../model/payload.js';
 import { decisiveError, Suspension } from './errors.js';
@@ -91,35 +91,25 @@ export function asError(thrown: unknown): Error {
 type Chunks = AsyncIterable<Uint8Array | string>;
 
 /** Wraps a stream so that it throws only errors with a readable message. */
-export function withReadableErrors(stream: PayloadStream, onClose: OnClose): PayloadStream {
-  return typeof stream === 'function' ? () => wrapped(stream(), onClose) : wrapped(stream, onClose);
+export function withReadableErrors(stream: PayloadStream): PayloadStream {
+  return typeof stream === 'function' ? () => wrapped(stream()) : wrapped(stream);
 }
 
-/** Called if a stream is closed before its end. `stopped` settles when the code of the stream no longer runs. */
-type OnClose = (stopped: Promise<unknown>) => void;
-
-function wrapped(stream: Chunks, onClose: OnClose): Chunks {
+function wrapped(stream: Chunks): Chunks {
   if (typeof stream?.[Symbol.asyncIterator] !== 'function')
     throw invalidResult('it is a function that does not return a stream');
-  const chunks = stream[Symbol.asyncIterator]();
-  let reading: ReturnType<typeof chunks.next> | undefined;
+  const chunks = chunksOf(stream);
   const iterator: AsyncIterator<Uint8Array | string> = {
     next: async () => {
       try {
-        reading = chunks.next();
-        const next = await reading;
+        const next = await chunks.next();
         if (next.done || typeof next.value === 'string' || bytesOf(next.value) !== null) return next;
         throw invalidResult('its stream must yield bytes or text');
       } catch (error) {
         throw asError(error);
       }
     },
-    return: async () => {
-      const stopped = Promise.resolve(chunks.return ? chunks.return() : reading);
-      onClose(stopped);
-      await stopped;
-      return { done: true, value: undefined };
-    },
+    return: async () => (await chunks.return?.()) ?? { done: true, value: undefined },
   };
   const { destroy } = stream as { destroy?: unknown };
   return {

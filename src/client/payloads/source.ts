@@ -143,6 +143,33 @@ function withHead(head: Uint8Array[], rest: SourceReader): SourceReader {
   };
 }
 
+/** The own iterator of a web stream cancels it only after a pending read, so a stalled download would keep its connection. */
+export function chunksOf(stream: AsyncIterable<Uint8Array | string>): AsyncIterator<Uint8Array | string> {
+  if (!isWebStream(stream)) return stream[Symbol.asyncIterator]();
+  const reader = stream.getReader();
+  let isCancelled = false;
+  const done = { done: true, value: undefined } as const;
+  return {
+    async next() {
+      const read = await reader.read();
+      // A cancellation ends a pending read as if the content were complete.
+      if (isCancelled) throw new Error('the stream was closed');
+      if (!read.done) return read;
+      reader.releaseLock();
+      return done;
+    },
+    async return() {
+      isCancelled = true;
+      await reader.cancel().finally(() => reader.releaseLock());
+      return done;
+    },
+  };
+}
+
+function isWebStream(stream: object): stream is ReadableStream<Uint8Array | string> {
+  return typeof (stream as Partial<ReadableStream>).getReader === 'function';
+}
+
 /**
  * Splits and merges the chunks of a stream into chunks of similar size. It copies each chunk before it asks for the next,
  * because the stream may fill the same buffer again.
@@ -162,7 +189,7 @@ class StreamReader implements SourceReader {
 
   constructor(stream: PayloadStream) {
     this.#stream = typeof stream === 'function' ? stream() : stream;
-    this.#chunks = this.#stream[Symbol.asyncIterator]();
+    this.#chunks = chunksOf(this.#stream);
   }
 
   async next(onData?: () => void): Promise<Uint8Array | null> {

@@ -202,25 +202,23 @@ describe('a large result', () => {
     expect(completed).toEqual([]);
   });
 
-  test.each([0, 2])('whose stream hangs after %i chunks keeps its slot until it continues', async (count) => {
-    const [hangs, released] = [new Gate(), new Gate()];
-    async function* hanging(): AsyncGenerator<Buffer, void, undefined> {
-      for (let i = 0; i < count; i++) yield result;
-      hangs.open();
-      await released.passed;
-    }
-    const node = await attached({ concurrency: 2 }, (job) => (job.text() === 'short' ? '' : hanging()));
+  test.each([0, 2])('whose stream hangs after %i chunks frees its slot, and is cancelled', async (count) => {
+    const [hangs, cancelled] = [new Gate(), new Gate()];
+    let pulls = 0;
+    const source = {
+      pull: (stream: ReadableStreamDefaultController) =>
+        pulls++ < count ? stream.enqueue(result) : hangs.open(),
+      cancel: () => {
+        cancelled.open();
+        return new Promise<void>(() => {});
+      },
+    };
+    const node = await attached({}, () => new ReadableStream(source, { highWaterMark: 0 }));
     node.send({ assignments: [assignment(1)] });
     if (count > 0) await a.uploads.next();
     await hangs.passed;
-    const lost = ended('lost');
     node.send({ leasesLost: [{ leaseToken: 1, reason: LeaseLostReason.TIMEOUT }] });
-    await lost;
-    node.send({ assignments: [assignment(2, { payload: Buffer.from('short') })] });
-    let frame = await node.next();
-    while (frame.outcomes.length === 0) frame = await node.next();
-    expect(worker.active).toBe(1);
-    released.open();
+    await cancelled.passed;
     await expect.poll(() => worker.active, { timeout: 30_000 }).toBe(0);
   });
 
