@@ -122,8 +122,11 @@ describe.for(Object.keys(LANGUAGES))('%s', (language) => {
       else expect(value).toEqual(JSON.parse(json));
     });
 
-    it('reads the nil slice of Go as an empty list', async () => {
-      expect(await (await send(`empty list/${language}`, 'null')).json()).toEqual({ value: [] });
+    it('rejects the nil slice of Go with advice, unless its type accepts null', async () => {
+      const result = send(`empty list/${language}`, 'null');
+      if (language === 'go' || language === 'java')
+        expect(await (await result).json()).toEqual({ value: [] });
+      else await expect(result).rejects.toThrow('Go writes a nil slice');
     });
 
     it('detects another value, and warns of none', async () => {

@@ -1,9 +1,10 @@
 """What Go and Java send arrives, or causes a warning that names the portable type."""
 
 import json
-from dataclasses import dataclass, make_dataclass
+import warnings
+from dataclasses import dataclass, field, make_dataclass
 from datetime import timedelta
-from typing import Any
+from typing import Annotated, Any
 
 import pydantic
 import pytest
@@ -53,6 +54,7 @@ def test_a_model_keeps_its_values(caplog: pytest.LogCaptureFixture) -> None:
         (pydantic.Base64Bytes, "+//+AQ==", DATA, None),
         (timedelta, 5, timedelta(seconds=5), None),
         (timedelta, "P400D", timedelta(400), None),
+        (timedelta, "PT5000000S", timedelta(seconds=5e6), None),
     ],
 )
 def test_a_misleading_value_warns_once(
@@ -71,34 +73,68 @@ def test_the_url_alphabet_warns_its_sender(caplog: pytest.LogCaptureFixture) -> 
     assert "data: Go and Java reject the URL alphabet" in caplog.text
 
 
+def test_the_check_reads_few_parts_of_a_large_value(caplog: pytest.LogCaptureFixture) -> None:
+    reads = []
+
+    class Row(dict[str, int]):
+        def items(self) -> Any:
+            reads.append(self)
+            return super().items()
+
+    class Big(pydantic.BaseModel):
+        rows: list[list[Annotated[dict[str, int], pydantic.AfterValidator(Row)]]]
+        ttl: timedelta
+
+    data = json.dumps({"rows": [[{"a": 1}] * 100] * 100, "ttl": 5_000_000_000}).encode()
+    Codec(Big).decode(data, JSON, "the input")
+    assert 0 < len(reads) < 200
+    assert "ttl: a timedelta reads" in caplog.text
+
+
+def test_the_check_uses_no_deprecated_field(caplog: pytest.LogCaptureFixture) -> None:
+    class Old(pydantic.BaseModel):
+        ttl: timedelta = pydantic.Field(deprecated=True)
+
+    with warnings.catch_warnings(action="error"):
+        Codec(Old).decode(b'{"ttl":5000000000}', JSON, "the input")
+    assert "ttl: a timedelta reads" in caplog.text
+
+
+def test_no_error_leaves_the_check() -> None:
+    class Closed(dict[str, bytes]):
+        def items(self) -> Any:
+            raise RuntimeError
+
+    kind = Annotated[dict[str, bytes], pydantic.AfterValidator(Closed)]
+    assert read(Codec(box(kind)), {"a": "b"}) == {"a": b"b"}
+
+
 @dataclass
 class Tagged:
-    tags: list[str]
+    tags: list[str] = field(default_factory=lambda: ["a"])
 
 
 @pytest.mark.parametrize(
-    ("kind", "sent", "arrives"),
+    ("kind", "sent"),
     [
-        (list[int], None, []),
-        (set[int], None, set()),
-        (dict[str, int], None, {}),
-        (gearmesh.Bytes, None, b""),
-        (list[Tagged | int], [{"tags": None}], [Tagged([])]),
-        (list[int] | None, None, None),
+        (list[int], None),
+        (set[int], None),
+        (dict[str, int], None),
+        (gearmesh.Bytes, None),
+        (list[Tagged | int], [{"tags": None}]),
     ],
 )
-def test_nil_of_go_is_empty(kind: Any, sent: Any, arrives: Any) -> None:
-    assert read(Codec(box(kind)), sent) == arrives
+def test_the_rejection_of_nil_names_its_cause(kind: Any, sent: Any) -> None:
+    with pytest.raises(gearmesh.InvalidPayload, match="Go writes a nil slice or map as null"):
+        read(Codec(box(kind)), sent)
 
 
-@pytest.mark.parametrize("kind", [int, str, Tagged, tuple[int, int], list[int] | int])
-def test_null_is_no_other_value(kind: Any) -> None:
-    with pytest.raises(gearmesh.InvalidPayload):
-        read(Codec(box(kind)), None)
-
-
-def test_a_sender_cannot_pass_none_as_a_list() -> None:
-    with pytest.raises(gearmesh.InvalidPayload, match="tags"):
-        Codec(Tagged).encode(Tagged(None), "the input")
-    with pytest.raises(gearmesh.InvalidPayload):
-        Codec(list[int]).decode(b"", JSON, "the input")
+def test_other_rejections_do_not_name_go() -> None:
+    for convert in (
+        lambda: read(Codec(box(int)), None),
+        lambda: Codec(Tagged).encode(Tagged(None), "the input"),
+        lambda: Codec(list[int]).decode(b"", JSON, "the input"),
+    ):
+        with pytest.raises(gearmesh.InvalidPayload) as raised:
+            convert()
+        assert "Go" not in str(raised.value)

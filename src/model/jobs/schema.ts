@@ -163,56 +163,32 @@ export function readJson(
     }
   };
   if (schema === undefined) return exact(value);
-  return andThen(validate(schema, value), ({ value: parsed, issues }) => {
-    if (!issues) return exact(parsed);
-    const withLists = text && original === undefined ? readNullsAsLists(schema, text, issues) : undefined;
-    return andThen(withLists, (lists) => {
-      if (lists !== undefined) return exact(lists);
-      throw new MismatchError(
-        fn,
-        issues.map((issue) => violationOf(part, issue, original)),
-      );
-    });
-  });
-}
-
-function validate(schema: Schema, value: unknown): Eventual<Validated> {
   const validated = schema['~standard'].validate(value);
+  const output = ({ value: parsed, issues }: Validated): unknown => {
+    if (!issues) return exact(parsed);
+    throw new MismatchError(
+      fn,
+      issues.map((issue) => violationOf(part, issue, original, value)),
+    );
+  };
   // The promise of a schema may belong to another realm, as in Jest.
-  return 'then' in validated ? Promise.resolve(validated) : validated;
+  return 'then' in validated ? Promise.resolve(validated).then(output) : output(validated);
 }
 
-function keysOf({ path = [] }: Issue): PropertyKey[] {
-  return path.map((segment) => (typeof segment === 'object' ? segment.key : segment));
-}
-
-function partAt(value: unknown, keys: readonly PropertyKey[]): unknown {
-  return keys.reduce<unknown>(
-    (part, key) => (part && Object.hasOwn(part, key) ? Reflect.get(Object(part), key) : undefined),
-    value,
-  );
-}
-
-/** Go writes a nil slice as null. Returns the output of the schema if each issue is such a null in place of a list, or else undefined. */
-function readNullsAsLists(schema: Schema, text: string, issues: readonly Issue[]): Eventual<unknown> {
-  const root = [JSON.parse(text)];
-  const paths = issues.map((issue) => [0, ...keysOf(issue)]);
-  if (!paths.every((keys) => partAt(root, keys) === null)) return undefined;
-  for (const keys of paths)
-    Object.defineProperty(partAt(root, keys.slice(0, -1)), keys.at(-1)!, { value: [] });
-  return andThen(validate(schema, root[0]), (second) =>
-    !second.issues && paths.every((keys) => Array.isArray(partAt([second.value], keys)))
-      ? second.value
-      : undefined,
-  );
-}
-
-function violationOf(part: Part, issue: Issue, original: unknown): FieldViolation {
-  const keys = keysOf(issue);
+function violationOf(
+  part: Part,
+  { message, path = [] }: Issue,
+  original: unknown,
+  read: unknown,
+): FieldViolation {
+  const keys = path.map((segment) => (typeof segment === 'object' ? segment.key : segment));
   const field = part + keys.map((key) => (typeof key === 'number' ? `[${key}]` : `.${String(key)}`)).join('');
-  const hint =
-    partAt(original, keys) instanceof Date
-      ? ' (JSON turns a Date into a string, which the schema must accept)'
-      : '';
-  return { field, description: issue.message + hint };
+  const at = (root: unknown): unknown =>
+    keys.reduce((outer, key) => (outer as Record<PropertyKey, unknown> | undefined)?.[key], root);
+  let hint = '';
+  if (at(original) instanceof Date) hint = ' (JSON turns a Date into a string, which the schema must accept)';
+  // Only the message of an issue shows the expected type.
+  else if (original === undefined && at(read) === null && /array/i.test(message))
+    hint = ' (Go writes a nil slice as null: send an empty slice, or let the schema accept null)';
+  return { field, description: message + hint };
 }

@@ -1,4 +1,4 @@
-/** Goal: the null that Go writes for a nil slice arrives as an empty list, and as nothing else. */
+/** Goal: null never passes for an empty list. Its error names the nil slice of Go, which is the usual cause. */
 import * as v from 'valibot';
 import { expect, it } from 'vitest';
 import { z } from 'zod';
@@ -8,25 +8,20 @@ const read = async (schema: Schema, text: string, original?: unknown) =>
   readJson('f', 'input', schema, text, false, original);
 const tags = z.object({ tags: z.array(z.string()) });
 
-it.for<[Schema, string, unknown]>([
-  [z.array(z.int()), 'null', []],
-  [z.array(tags), '[{"tags":null},{"tags":["a"]}]', [{ tags: [] }, { tags: ['a'] }]],
-  [tags.refine(async () => true), '{"tags":null}', { tags: [] }],
-  [v.object({ tags: v.array(v.string()) }), '{"tags":null}', { tags: [] }],
-  [z.object({ tags: z.array(z.string()).nullable() }), '{"tags":null}', { tags: null }],
-])('reads null as a list: %#', async ([schema, text, expected]) => {
-  expect(await read(schema, text)).toEqual(expected);
-});
-
 it.for<[Schema, string]>([
-  [z.object({ tags: z.string() }), '{"tags":null}'],
-  [z.object({ tags: z.array(z.string()).min(1) }), '{"tags":null}'],
-  [v.object({ tags: v.object({}) }), '{"tags":null}'],
-  [tags, '{}'],
-])('rejects other nulls and absent fields with their own error: %#', async ([schema, text]) => {
-  await expect(read(schema, text)).rejects.toThrow(/input\.tags: .*(null|undefined)/);
+  [z.array(z.int()), 'null'],
+  [z.array(tags), '[{"tags":["a"]},{"tags":null}]'],
+  [tags.refine(async () => true), '{"tags":null}'],
+  [z.object({ tags: z.array(z.string()).default(['a']) }), '{"tags":null}'],
+  [v.object({ tags: v.array(v.string()) }), '{"tags":null}'],
+])('rejects null as a list, and names the cause: %#', async ([schema, text]) => {
+  await expect(read(schema, text)).rejects.toThrow('Go writes a nil slice as null: send an empty slice');
 });
 
-it('rejects null at its sender', async () => {
-  await expect(read(tags, '{"tags":null}', { tags: null })).rejects.toThrow('input.tags');
+it.for<[Schema, string, unknown?]>([
+  [z.object({ tags: z.string() }), '{"tags":null}'],
+  [tags, '{}'],
+  [tags, '{"tags":null}', { tags: null }],
+])('does not name Go for other types, absent fields and own values: %#', async ([schema, text, original]) => {
+  await expect(read(schema, text, original)).rejects.toThrow(/input\.tags: .*(null|undefined)$/);
 });

@@ -16,7 +16,7 @@ import pydantic_core
 from gearmesh import _unset
 from gearmesh._compare import Comparison, Loss, leaves, losses, unwritable
 from gearmesh._errors import InvalidPayload
-from gearmesh._portable import misleading, without_nulls
+from gearmesh._portable import advice_on_null, misleading
 from gearmesh._schema import Schema
 
 JSON = "application/json"
@@ -222,17 +222,19 @@ class Codec:
         """Logs each problem once for this type. The subject of a result differs for each job."""
         if not self._schema.may_mislead or not data:
             return
-        for path, problem in misleading(value, data):
-            if problem not in self._logged:
-                self._logged.add(problem)
-                field = f"{path.removeprefix('.')}: " if path else ""
-                logging.getLogger("gearmesh.values").warning("%s: %s%s", subject, field, problem)
+        # A warning must never fail a job, whatever the classes of the value do.
+        with contextlib.suppress(Exception):
+            for path, problem in misleading(value, data):
+                if problem not in self._logged:
+                    self._logged.add(problem)
+                    field = f"{path.removeprefix('.')}: " if path else ""
+                    logging.getLogger("gearmesh.values").warning("%s: %s%s", subject, field, problem)
 
     def decode(self, data: bytes, content_type: str, subject: str) -> Any:
         """Reads what any language has sent."""
         if self._type is bytes or (self._may_be_bytes and content_type == _BYTES):
             return data
-        value = self._decode(data, content_type, subject, takes_nil=True)
+        value = self._decode(data, content_type, subject, is_foreign=True)
         self._log_misleading(value, data, subject)
         return value
 
@@ -243,11 +245,11 @@ class Codec:
         subject: str,
         *,
         takes_unset: bool = False,
-        takes_nil: bool = False,
+        is_foreign: bool = False,
     ) -> Any:
         """`takes_unset` validates the values of all unset fields, as a receiver with other defaults does.
 
-        `takes_nil` reads null as an empty list, dict or bytes where the type rejects it.
+        `is_foreign` states that another language may have written the data.
         """
         if self._is_none:
             return None
@@ -263,14 +265,15 @@ class Codec:
             # A deploy may have removed or retyped a field that the sender has not set.
             rest = _unset.without_unset(data, {name for one in error.errors() for name in one["loc"]})
             if rest.count(_unset.MARK) < data.count(_unset.MARK):
-                return self._decode(rest, content_type, subject, takes_unset=takes_unset, takes_nil=takes_nil)
-            if takes_nil and (filled := without_nulls(data, error.errors())):
-                return self._decode(filled, content_type, subject)
+                return self._decode(
+                    rest, content_type, subject, takes_unset=takes_unset, is_foreign=is_foreign
+                )
             problems = [
                 f"{'.'.join(map(str, problem['loc']))}: {problem['msg']}".removeprefix(": ")
                 for problem in error.errors()[:_LISTED_MAX]
             ]
-            raise InvalidPayload(f"{subject}: {'; '.join(problems)}", "INVALID_FIELD") from None
+            advice = advice_on_null(error.errors()[:_LISTED_MAX]) if is_foreign and data else ""
+            raise InvalidPayload(f"{subject}: {'; '.join(problems)}{advice}", "INVALID_FIELD") from None
         except UnicodeDecodeError as error:
             raise InvalidPayload(f"{subject}: {error}", "INVALID_FIELD") from None
 

@@ -28,7 +28,8 @@ def parts(value: Any) -> Mapping[Any, Any] | None:
     if isinstance(value, _SEQUENCES):
         return dict(enumerate(value))
     if isinstance(value, pydantic.BaseModel):
-        fields = {name: getattr(value, name, None) for name in type(value).model_fields}
+        # The attribute of a deprecated field would warn.
+        fields = {name: vars(value).get(name) for name in type(value).model_fields}
         return fields | (value.model_extra or {})
     if dataclasses.is_dataclass(type(value)):
         return {field.name: getattr(value, field.name, None) for field in dataclasses.fields(value)}
