@@ -102,7 +102,7 @@ export interface PlaceInLine {
   /** Number of other keys whose jobs take turns with these jobs. */
   readonly otherKeys: number;
   /** Up to five other functions whose jobs wait for the same workers, and may start earlier. Only those that you may read. */
-  readonly otherFunctions: readonly string[];
+  readonly otherFunctions?: readonly string[];
 }
 
 export interface KeyInfo {

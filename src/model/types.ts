@@ -376,9 +376,9 @@ export interface NodeInfo {
   /** Age of the node's oldest pending disk operation; 0 if there is none, or if it is unknown. */
   readonly diskPendingMs: number;
   /** True if the node's disk is nearly full, so that it accepts no new jobs itself. */
-  readonly diskLow: boolean;
+  readonly diskLow?: boolean;
   /** Slots of the workers at this node whose handlers still run after the end of their attempts. */
-  readonly stuckSlots: number;
+  readonly stuckSlots?: number;
 }
 
 export type NodeCondition =

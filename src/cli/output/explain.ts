@@ -85,7 +85,7 @@ function whyWaiting(
   return waitReasons(
     { ...job, held: held && { ...held, untilWall: held.until?.getTime() ?? 0 } },
     queue && { ...queue, queued, jobsMax: queue.jobsMax[job.priority] },
-    place === undefined ? null : { ...place, isExact: place.exact, otherJobs },
+    place === undefined ? null : { otherFunctions: [], ...place, isExact: place.exact, otherJobs },
     {
       counted,
       when: (preposition, wall) => `${preposition} ${time(new Date(wall))}`,
