@@ -53,20 +53,30 @@ final class Client
      */
     public function submitMany(string $function, iterable $jobs, string $contentType = ''): void
     {
+        $this->submitInParts($function, $jobs, $contentType, false);
+    }
+
+    /**
+     * @internal
+     * @param iterable<array{0: string, 1: Options, 2?: string}> $jobs
+     * @param bool $keepsEarlier true if all jobs before a rejected one must be submitted
+     */
+    public function submitInParts(string $function, iterable $jobs, string $contentType, bool $keepsEarlier): void
+    {
         $part = [];
         $bytes = 0;
         foreach ($jobs as $given) {
             $job = [$given[0], $given[1], $given[2] ?? $this->ownId()];
             $size = strlen(self::json($job, $contentType));
             if ($part !== [] && (count($part) === self::BULK_JOBS || $bytes + $size > self::BULK_BYTES)) {
-                $this->submitPart($function, $part, $contentType);
+                $this->submitPart($function, $part, $contentType, $keepsEarlier);
                 [$part, $bytes] = [[], 0];
             }
             $part[] = $job;
             $bytes += $size;
         }
         if ($part !== []) {
-            $this->submitPart($function, $part, $contentType);
+            $this->submitPart($function, $part, $contentType, $keepsEarlier);
         }
     }
 
@@ -101,7 +111,7 @@ final class Client
      *
      * @param list<array{string, Options, string}> $part payload and options of each job, and its id unless the options have one
      */
-    private function submitPart(string $function, array $part, string $contentType, bool $mayRenew = true): string
+    private function submitPart(string $function, array $part, string $contentType, bool $keepsEarlier = false, bool $mayRenew = true): string
     {
         $clockLead = $this->connection->clockLead;
         try {
@@ -109,10 +119,11 @@ final class Client
         } catch (GearmeshException $error) {
             if ($mayRenew && $this->connection->clockLead !== $clockLead) {
                 $renewed = array_map(fn (array $job): array => [$job[0], $job[1], $this->ownId()], $part);
-                return $this->submitPart($function, $renewed, $contentType, false);
+                return $this->submitPart($function, $renewed, $contentType, $keepsEarlier, false);
             }
             // Only a single submission can have a payload that is stored outside the log.
-            if ($error->reason !== 'PAYLOAD_TOO_LARGE' || count($part) === 1) {
+            $isSplit = $keepsEarlier ? !in_array($error->reason, Connection::TEMPORARY, true) : $error->reason === 'PAYLOAD_TOO_LARGE';
+            if (!$isSplit || count($part) === 1) {
                 throw $error;
             }
         }

@@ -313,6 +313,28 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
       expect(await states(app)).toEqual(Array(3).fill('queued 0'));
     });
 
+    it('stores each job of a commit before its event JobQueued', async (test) => {
+      const { app } = await open(test);
+      const sizes = await app.eval(`
+        app('events')->listen(Illuminate\\Queue\\Events\\JobQueued::class, function () { echo Queue::size(); });
+        Bus::batch(array_map(fn () => (new Task('a'))->afterCommit(), range(1, 3)))->dispatch();`);
+      expect(sizes).toBe('123');
+    });
+
+    it('keeps the jobs of a commit before one that is rejected or cannot be encoded', async (test) => {
+      const { app } = await open(test);
+      const late = (values: string) => `(new Task(${values}))->afterCommit()`;
+      const bulk = (bad: string) => `Queue::bulk([new Task('now'), ${["'a'", bad, "'c'"].map(late)}])`;
+      await expect(
+        app.eval(`DB::transaction(fn () => ${bulk(`'b', [], ['priority' => 'none']`)})`),
+      ).rejects.toThrow('INVALID_FIELD');
+      expect(await states(app)).toEqual(Array(2).fill('queued 0'));
+      await app.eval(
+        `DB::transaction(function () { try { ${bulk('"M\\xFCller"')}; } catch (Exception) {} })`,
+      );
+      expect(await states(app)).toEqual(Array(3).fill('queued 0'));
+    });
+
     it('leaves no job of a bulk dispatch that fails late', async (test) => {
       const { app } = await open(test);
       const bulk = (last: string) =>

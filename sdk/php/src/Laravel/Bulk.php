@@ -21,6 +21,8 @@ final class Bulk
     /** Further jobs of a queue wait in a temporary file. */
     private const MEMORY_BYTES = 16 << 20;
 
+    /** True once `bulk` has succeeded. Further jobs belong to a commit, which no error undoes. */
+    public bool $awaitsCommit = false;
     /** @var array<string, \SplTempFileObject> one line for each job, by function */
     private array $unsent = [];
     private readonly string $id;
@@ -43,14 +45,17 @@ final class Bulk
         return $file->fwrite($line) === strlen($line) ? $id : throw new \RuntimeException('Gearmesh: cannot write to ' . sys_get_temp_dir());
     }
 
-    /** Sends the jobs since the last call. Many jobs need several requests. If one is rejected, the jobs that have not begun are cancelled. */
+    /**
+     * Sends the jobs since the last call. Many jobs need several requests. If one is rejected, the jobs that have not begun are cancelled.
+     * After a commit, the jobs before the rejected one are queued instead, as with Redis.
+     */
     public function send(): void
     {
         try {
             foreach ($this->unsent as $function => $file) {
                 $file->rewind();
                 while (!$file->eof()) {
-                    $this->client->submitMany("$function", $jobs = $this->read($file), $this->type);
+                    $this->client->submitInParts("$function", $jobs = $this->read($file), $this->type, $this->awaitsCommit);
                     $single = $jobs->getReturn();
                     if ($single !== null) {
                         $this->queues->submit("$function", $single[0], $single[1], $this->type);
@@ -59,7 +64,7 @@ final class Bulk
             }
         } catch (GearmeshException $error) {
             // A cluster that was out of reach for the whole timeout would only double the wait.
-            if (!in_array($error->reason, Connection::TEMPORARY, true)) {
+            if (!$this->awaitsCommit && !in_array($error->reason, Connection::TEMPORARY, true)) {
                 $this->cancel();
             }
             throw $error;

@@ -14,6 +14,8 @@ use Illuminate\Contracts\Queue\Queue as QueueContract;
 use Illuminate\Database\DatabaseTransactionsManager;
 use Illuminate\Queue\Attributes\Delay;
 use Illuminate\Queue\Events\JobExceptionOccurred;
+use Illuminate\Queue\Events\JobQueued;
+use Illuminate\Queue\Events\JobQueueing;
 use Illuminate\Queue\Events\WorkerStopping;
 use Illuminate\Queue\QueueManager;
 use Illuminate\Queue\Worker;
@@ -30,8 +32,6 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
     private readonly Queues $queues;
     /** Collects the jobs during `bulk`. */
     private ?Bulk $bulk = null;
-    /** The latest bulk dispatch that has collected a job after a commit. */
-    private ?Bulk $committed = null;
     /** @var list<string> the worker's `--queue`, from the start of a round until its last request */
     private array $round = [];
     /** @var array<string, string> Laravel's names of the queues that were requested in this round, by function */
@@ -161,6 +161,7 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
         if ($this->container->bound('db.transactions')) {
             /** @var DatabaseTransactionsManager $transactions */
             $transactions = $this->container->make('db.transactions');
+            $bulk->awaitsCommit = true;
             // This follows the callbacks of the jobs that wait for a commit.
             $transactions->addCallback($bulk->send(...));
         }
@@ -236,30 +237,12 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
         }
     }
 
-    protected function raiseJobQueueingEvent(mixed $queue, mixed $job, mixed $payload = null, mixed $delay = null): void
+    /** After a commit, a listener can rely on the order of Redis: each job is stored before its `JobQueued`, and an exception stops the rest. */
+    private function hasListeners(): bool
     {
-        $this->raise(__FUNCTION__, func_get_args());
-    }
-
-    protected function raiseJobQueuedEvent(mixed $queue, mixed $jobId, mixed $job = null, mixed $payload = null, mixed $delay = null): void
-    {
-        $this->raise(__FUNCTION__, func_get_args());
-    }
-
-    /**
-     * A listener that throws ends the callbacks of a commit, including the one that sends the jobs. As with Redis, the jobs up to that
-     * listener are queued nevertheless.
-     *
-     * @param array<mixed> $arguments they differ between versions of Laravel
-     */
-    private function raise(string $method, array $arguments): void
-    {
-        try {
-            (new \ReflectionMethod(parent::class, $method))->invokeArgs($this, $arguments);
-        } catch (\Throwable $error) {
-            $this->committed?->send();
-            throw $error;
-        }
+        /** @var ?Dispatcher $events */
+        $events = $this->container->bound('events') ? $this->container->make('events') : null;
+        return $events !== null && ($events->hasListeners(JobQueued::class) || $events->hasListeners(JobQueueing::class));
     }
 
     /** @param Options $options */
@@ -271,8 +254,8 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
         $options['meta.uuid'] = $fields['uuid'] ?? null;
         $options['meta.dispatched-by'] = $this->application;
         $function = $this->getQueue($queue);
-        if ($bulk !== null && $bulk !== $this->bulk) {
-            $this->committed = $bulk;
+        if ($bulk !== null && $bulk !== $this->bulk && (!$bulk->awaitsCommit || $this->hasListeners())) {
+            $bulk = null;
         }
         return $bulk?->add($function, $payload, $options) ?? $this->queues->submit($function, $payload, $options, self::TYPE);
     }
