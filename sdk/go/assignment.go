@@ -66,8 +66,9 @@ type Assignment struct {
 	// live is true until the attempt has an outcome or has lost its lease.
 	live    bool
 	started bool
-	// stuckTimer is set from the loss of the lease until the handler returns. It sets isStuck.
+	// stuckTimer is set from lostAt, the loss of the lease, until the handler returns. It sets isStuck.
 	stuckTimer *time.Timer
+	lostAt     time.Time
 	isStuck    bool
 	// lease ends when live becomes false. Few jobs need it, so it is nil until then.
 	lease    context.Context

@@ -20,13 +20,11 @@ func (w *Worker) accept(m *pb.Assignment) (a *Assignment, warning string) {
 	a = newAssignment(w, m)
 	h := w.handlers[m.Function]
 	w.lose(w.latest[m.JobId])
-	earlier := w.lost[m.JobId]
 	switch {
 	case w.phase != phaseRunning, h == nil:
 		w.report(a, a.release())
-	case earlier >= handlersPerJobMax:
-		w.report(a, refusal())
-		return a, "gearmesh: an attempt fails with " + codeStuck + ", because two earlier handlers of its job still run"
+	case w.hasTooManyHandlers(m.JobId):
+		warning = w.refuse(a)
 	default:
 		a.live, a.handler = true, h.run
 		a.ctx, a.cancel = context.WithCancelCause(w.values)
@@ -35,7 +33,7 @@ func (w *Worker) accept(m *pb.Assignment) (a *Assignment, warning string) {
 		}
 		w.running[m.LeaseToken], w.latest[m.JobId] = a, a
 		w.sendQueue.unstarted = append(w.sendQueue.unstarted, a)
-		if earlier > 0 {
+		if w.lost[m.JobId] > 0 {
 			warning = "gearmesh: a job starts again while its earlier handler still runs: end a handler when its context ends"
 		}
 	}

@@ -1,13 +1,17 @@
 import { type CancelRequest, LeaseLostReason } from '../../proto/gen/gearmesh/v1/worker.js';
-import { JobAbortedError } from './errors.js';
+import { JobAbortedError, Snooze } from './errors.js';
 import type { Reporter } from './reporter.js';
 import { LEASE_LOST_MESSAGES, lossOf } from './reports.js';
 import type { Running, RunningHost } from './running.js';
 
 /** Time after the end of its lease from which a running handler is stuck, milliseconds. */
 const STUCK_MS = 10_000;
-/** Limit on the handlers of one job. The second one lets a job succeed whose first handler hangs. */
-const HANDLERS_PER_JOB_MAX = 2;
+/** Number of handlers that one job may have in any case. The second one lets a job succeed whose first handler hangs. */
+const HANDLERS_PER_JOB = 2;
+/** Time after the latest loss of a job's handlers in which its refused attempts do not count, milliseconds. */
+const PATIENCE_MS = 600_000;
+const SNOOZE_MS_MIN = 1_000;
+const SNOOZE_MS_MAX = 30_000;
 
 /** The attempts that occupy the slots of a worker, by lease token. A handler whose lease was lost keeps its slot until it returns. */
 export class RunningJobs extends Map<number, Running> {
@@ -15,8 +19,8 @@ export class RunningJobs extends Map<number, Running> {
   readonly #reporter: Reporter;
   /** The latest attempt of each job, by job id. */
   readonly #latest = new Map<string, Running>();
-  /** The handlers without a lease, each with the timer that makes it stuck. */
-  readonly #lost = new Map<Running, NodeJS.Timeout>();
+  /** The handlers without a lease, each with the time of the loss and the timer that makes it stuck. */
+  readonly #lost = new Map<Running, { readonly atMs: number; readonly timer: NodeJS.Timeout }>();
   /** Number of the handlers in `#lost`, by job id. */
   readonly #lostOfJob = new Map<string, number>();
   readonly #stuck = new Set<Running>();
@@ -31,16 +35,14 @@ export class RunningJobs extends Map<number, Running> {
     return this.#stuck.size;
   }
 
-  /** Gives an attempt a slot, and ends the previous lease of its job. If the job has too many handlers, returns the error of the attempt. */
-  add(running: Running): Error | null {
+  /** Gives an attempt a slot, and ends the previous lease of its job. If the job has too many handlers, returns the end of the attempt. */
+  add(running: Running, concurrency: number): Error | null {
     const { job } = running;
     const earlier = this.#latest.get(job.id);
     if (earlier?.live) this.lose(earlier, 'the job was assigned again');
     const handlers = this.#lostOfJob.get(job.id) ?? 0;
-    if (handlers >= HANDLERS_PER_JOB_MAX) {
-      const message = `the handlers of ${handlers} earlier attempts still run on this worker, so it starts no further one`;
-      return Object.assign(new Error(message), { code: 'HANDLER_STUCK', stack: '' });
-    }
+    if (handlers >= HANDLERS_PER_JOB && this.#lost.size + 1 > concurrency / 2)
+      return this.#refuse(running, handlers);
     if (handlers > 0) this.#reporter.handler(job, 'starts again while its earlier handler still runs');
     this.#latest.set(job.id, running);
     this.set(running.leaseToken, running);
@@ -64,7 +66,8 @@ export class RunningJobs extends Map<number, Running> {
     running.lose(why);
     this.#host.sendQueue.forget(running.leaseToken);
     if (running.isCalled) {
-      this.#lost.set(running, setTimeout(() => this.#becomeStuck(running), STUCK_MS).unref());
+      const timer = setTimeout(() => this.#becomeStuck(running), STUCK_MS).unref();
+      this.#lost.set(running, { atMs: performance.now(), timer });
       this.#countLost(running, 1);
     }
     if (running.begun) this.#reporter.job(lossOf(running, new JobAbortedError('lease-lost', why), isTimeout));
@@ -78,14 +81,29 @@ export class RunningJobs extends Map<number, Running> {
   remove(running: Running): void {
     this.delete(running.leaseToken);
     if (this.#latest.get(running.job.id) === running) this.#latest.delete(running.job.id);
-    clearTimeout(this.#lost.get(running));
+    clearTimeout(this.#lost.get(running)?.timer);
     if (this.#lost.delete(running)) this.#countLost(running, -1);
     if (this.#stuck.delete(running)) this.#host.sendQueue.stuck(this.stuck);
   }
 
   /** Ends the watch for stuck handlers, because the worker has stopped. */
   close(): void {
-    for (const timer of this.#lost.values()) clearTimeout(timer);
+    for (const { timer } of this.#lost.values()) clearTimeout(timer);
+  }
+
+  /** Returns a snooze while the earlier handlers may still end, and a failure afterwards. */
+  #refuse(running: Running, handlers: number): Error {
+    const { job } = running;
+    let latestMs = 0;
+    for (const [other, { atMs }] of this.#lost) if (other.job.id === job.id) latestMs = atMs;
+    const waitedMs = performance.now() - latestMs;
+    const message = `the handlers of ${handlers} earlier attempts still run on this worker, so it starts no further one`;
+    if (waitedMs >= PATIENCE_MS)
+      return Object.assign(new Error(message), { code: 'HANDLER_STUCK', stack: '' });
+    // A snooze has no reason, but `jobs explain` shows the last line of the log.
+    running.log(message);
+    this.#reporter.handler(job, `is snoozed, because ${handlers} of its earlier handlers still run`);
+    return new Snooze(Math.round(Math.min(SNOOZE_MS_MAX, Math.max(SNOOZE_MS_MIN, waitedMs / 2))));
   }
 
   #countLost({ job }: Running, change: number): void {

@@ -390,13 +390,15 @@ export class Worker extends EventEmitter<WorkerEvents> {
       if (this.#phase === 'running') this.#credit.add(1);
       return;
     }
-    const refusal = this.#running.add(running);
+    const refusal = this.#running.add(running, this.#concurrency);
     if (refusal === null) {
       this.#starts.add({ running, handler });
       return;
     }
     running.finish();
-    this.#outcomes.add(running, running.outcomeOf(readThrown(refusal)), 'failed', refusal);
+    const thrown = readThrown(refusal);
+    const error = thrown.type === 'failed' ? refusal : undefined;
+    this.#outcomes.add(running, running.outcomeOf(thrown), thrown.type, error);
     this.#credit.add(1);
   }
 

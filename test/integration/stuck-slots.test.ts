@@ -24,11 +24,14 @@ it('a hanging job takes two slots, which other nodes show until their worker has
   let calls = 0;
   worker.handle('pdf', () => (++calls === 1 ? released.passed : new Promise<void>(() => {})));
   await worker.handle('sms', () => busy.passed).start();
-  const retry = { maxAttempts: 4, initialBackoffMs: 1 };
-  await expect(client.run('pdf', '', { runTimeoutMs: 2_000, retry }).result).rejects.toMatchObject({
-    errorCode: 'HANDLER_STUCK',
-    attempt: 4,
-  });
+  const retry = { maxAttempts: 3, initialBackoffMs: 1 };
+  const pdf = await client.submit('pdf', '', { runTimeoutMs: 2_000, retry });
+  const printed = async (...words: string[]) => (await gearmesh([...words, '--endpoint', other.grpc])).stdout;
+  await until(WAIT_MS, async () => (await client.get(pdf.jobId)).snoozes > 1);
+  await expect
+    .poll(() => printed('jobs', 'explain', pdf.jobId), { timeout: WAIT_MS })
+    .toMatch(/a worker snoozed the job .* last logged: the handlers of 2 earlier attempts still run/);
+  await client.cancel(pdf.jobId);
   expect(calls).toBe(2);
 
   const running = client.run('sms', '');
@@ -41,7 +44,6 @@ it('a hanging job takes two slots, which other nodes show until their worker has
   expect(worker.stuck).toBe(2);
   expect((await client.queues.get('elsewhere')).stuckSlots).toBeUndefined();
   expect(await home.text('/metrics')).toMatch(/^gearmesh_node_stuck_slots 2$/m);
-  const printed = async (...words: string[]) => (await gearmesh([...words, '--endpoint', other.grpc])).stdout;
   expect(await printed('status')).toContain('warning: 2 worker slots are stuck');
   expect(await printed('doctor')).toMatch(/2 worker slots are stuck.*\n.*beginning with printer/);
   expect(await printed('jobs', 'explain', jobId)).toMatch(

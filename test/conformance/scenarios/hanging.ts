@@ -16,7 +16,7 @@ async function hang(w: Working, fields: { jobId?: string } = {}): Promise<number
 
 export const HANGING: Record<string, Scenario> = {
   async 'hanging-job'(scene) {
-    const w = await Working.start(scene, { concurrency: 3 });
+    const w = await Working.start(scene, { concurrency: 6 });
     /** Assigns the job again. Resolves with the token, and with the outcome unless a handler starts. */
     const attempt = async () => {
       const token = w.stream.assign({ jobId });
@@ -24,28 +24,33 @@ export const HANGING: Record<string, Scenario> = {
       await scene.until('a start or an outcome', () => started() ?? w.nodes.outcomes(token)[0]);
       return { token, refusal: started() ? undefined : w.nodes.outcomes(token)[0] };
     };
+    const succeeds = async () => {
+      const { token, refusal } = await attempt();
+      expect(refusal).toBeUndefined();
+      w.adapter.finish(token);
+      expect((await w.stream.outcome(token)).kind).toBe(OutcomeKind.COMPLETE);
+    };
     const first = await hang(w, { jobId });
-    await scene.rule(async () => {
-      const second = await attempt();
-      expect(second.refusal).toBeUndefined();
-      w.adapter.finish(second.token);
-      expect((await w.stream.outcome(second.token)).kind).toBe(OutcomeKind.COMPLETE);
-    });
     await hang(w, { jobId });
+    // A third lost handler would fill half of the slots, and no more.
+    await scene.rule(succeeds);
+    await hang(w);
     await scene.rule(async () => {
-      for (const credit of [5, 6]) {
-        expect((await attempt()).refusal).toMatchObject({
-          kind: OutcomeKind.FAIL,
-          retryable: true,
-          error: { code: 'HANDLER_STUCK' },
+      for (const credit of [8, 9]) {
+        const { token, refusal } = await attempt();
+        expect(refusal).toMatchObject({ kind: OutcomeKind.SNOOZE });
+        expect(refusal!.retryAfter!.seconds).toBeGreaterThanOrEqual(1);
+        expect(w.stream.all('logs').at(-1)).toMatchObject({
+          leaseToken: token,
+          text: expect.stringContaining('2 earlier attempts still run'),
         });
         expect(await w.credit(credit)).toBe(credit);
       }
-      await w.flush(await w.job());
-      expect(w.stream.credit).toBe(6);
+      await hang(w);
+      expect(w.stream.credit).toBe(9);
       w.adapter.finish(first);
-      await w.credit(7);
-      expect((await attempt()).refusal).toBeUndefined();
+      await w.credit(10);
+      await succeeds();
     });
   },
 

@@ -20,6 +20,11 @@ def released(job: Assignment, has_started: bool = True) -> JobOutcome:
     return JobOutcome(lease_token=job.lease_token, job_id=job.job_id, kind=kind, reason=reason)
 
 
+def snoozed(job: Assignment, seconds: float) -> JobOutcome:
+    kind, delay = worker_pb2.OUTCOME_KIND_SNOOZE, duration("delay", seconds)
+    return JobOutcome(lease_token=job.lease_token, job_id=job.job_id, kind=kind, retry_after=delay)
+
+
 def failed(job: Assignment, code: str, message: str, *, retryable: bool, stack: str = "") -> JobOutcome:
     """Cuts the texts, because nodes of release 0.2.0 reject those above their limits."""
     code = re.sub(r"[\x00-\x1f\x7f-\x9f]", " ", code) or "ERROR"

@@ -38,9 +38,13 @@ _OVERLAP = "job %s of %s starts again while its earlier handler still runs: end 
 #: Time after the end of its lease from which a running handler is stuck.
 _STUCK_SECONDS = 10.0
 _STUCK = "job %s of %s is stuck, and keeps a slot: end a handler that is interrupted"
-#: Limit on the handlers of one job. The second one lets a job succeed whose first handler hangs.
-_HANDLERS_PER_JOB_MAX = 2
-_REFUSAL = "the handlers of 2 earlier attempts still run on this worker, so it starts no further one"
+#: Number of handlers that one job may have in any case. The second one lets a job succeed whose first handler hangs.
+_HANDLERS_PER_JOB = 2
+#: Time after the latest loss of a job's handlers in which its refused attempts do not count.
+_PATIENCE_SECONDS = 600.0
+_SNOOZE_SECONDS_MIN = 1.0
+_SNOOZE_SECONDS_MAX = 30.0
+_REFUSAL = "the handlers of {} earlier attempts still run on this worker, so it starts no further one"
 _LOST_MESSAGES: dict[int, str] = {
     worker_pb2.LEASE_LOST_REASON_TIMEOUT: "the run timeout has passed",
     worker_pb2.LEASE_LOST_REASON_CANCELLED: "the job was cancelled, and its grace period has passed",
@@ -292,14 +296,28 @@ class Session:
             self._lose(earlier, "the job was assigned again")
         if job.function not in self._functions:
             self._end(lease, outcomes.released(job, has_started=False))
-        elif self._lost[job.job_id] >= _HANDLERS_PER_JOB_MAX:
-            log.warning("job %s of %s failed: %s", job.job_id, job.function, _REFUSAL)
-            self._end(lease, outcomes.failed(job, "HANDLER_STUCK", _REFUSAL, retryable=True))
+        elif self._lost[job.job_id] >= _HANDLERS_PER_JOB and self._lost.total() + 1 > self._slots / 2:
+            self._end(lease, self._refuse(lease))
         else:
             if self._lost[job.job_id]:
                 log.warning(_OVERLAP, job.job_id, job.function)
             if job.HasField("deadline"):
                 lease.deadline = time.monotonic() + to_seconds(job.deadline) - self._transport.now()
+
+    def _refuse(self, lease: Lease) -> JobOutcome:
+        """Returns a snooze while the earlier handlers may still end, and a failure afterwards."""
+        job = lease.job
+        losses = [one.lost_at for one in self.running.values() if one.job.job_id == job.job_id]
+        waited = time.monotonic() - max(at for at in losses if at is not None)
+        message = _REFUSAL.format(self._lost[job.job_id])
+        if waited >= _PATIENCE_SECONDS:
+            log.warning("job %s of %s failed: %s", job.job_id, job.function, message)
+            return outcomes.failed(job, "HANDLER_STUCK", message, retryable=True)
+        log.warning("job %s of %s is snoozed: %s", job.job_id, job.function, message)
+        # A snooze has no reason, but `jobs explain` shows the last line of the log.
+        lease.log = JobLog()
+        lease.log.add(f"{message}\n".encode())
+        return outcomes.snoozed(job, min(_SNOOZE_SECONDS_MAX, max(_SNOOZE_SECONDS_MIN, waited / 2)))
 
     def _end(self, lease: Lease, outcome: JobOutcome | None) -> None:
         """Frees the slot. The outcome counts only while the lease is live."""

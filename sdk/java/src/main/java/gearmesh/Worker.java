@@ -34,12 +34,15 @@ public final class Worker implements AutoCloseable {
   private static final long PATIENCE_MS = 3_000;
   /** Time after which a job that the executor has not begun returns to its queue, and a stopped handler counts as stuck. */
   private static final long OVERDUE_MS = 10_000;
+  /** Time after the latest interruption of a job's handlers in which its refused attempts do not count. */
+  private static final long HANGING_MS = 600_000;
   /** Time for each of the last two steps of {@link #close}: the end of interrupted handlers, and the answers to their outcomes. */
   private static final long LAST_STEP_MS = 3_000;
 
   private final Gearmesh client;
   private final Map<String, Route<?, ?>> routes;
   private final long closeMs;
+  private final int concurrency;
   private final Slots slots;
   private final ExecutorService threads = Executors.newCachedThreadPool(daemons("gearmesh-worker-"));
   /** One thread for each periodic task, because two of them wait for the cluster. */
@@ -56,6 +59,7 @@ public final class Worker implements AutoCloseable {
     client = builder.client;
     routes = Map.copyOf(builder.routes);
     closeMs = builder.closeMs;
+    concurrency = builder.concurrency;
     executor = builder.executor != null ? builder.executor : threads;
     slots = new Slots(builder.concurrency, LeaseJobsRequest.newBuilder().setNamespace(client.namespace()).setWorkerName(builder.name)
         .addAllFunctions(routes.keySet()).setLeaseDuration(Times.proto(Attempt.LEASE_MS)));
@@ -158,11 +162,12 @@ public final class Worker implements AutoCloseable {
   private void receive(List<Assignment> jobs) {
     for (Attempt attempt : slots.fill(jobs)) {
       String id = attempt.job.getJobId();
+      Ending refusal = overdue.isEmpty() ? null : refusal(id, overdue, concurrency, Times.now());
       if (slots.isClosing()) {
         withdraw(attempt, Ending.NOT_STARTED);
-      } else if (!overdue.isEmpty() && overdue.stream().filter(other -> other.job.getJobId().equals(id)).count() >= 2) {
-        // A job that hangs at each attempt would otherwise take all slots.
-        withdraw(attempt, Ending.fail("HANDLER_STUCK", "two earlier handlers of the job still run in this worker", true));
+      } else if (refusal != null) {
+        LOG.warn("job {} does not start, because its earlier handlers ignore their interruption", id);
+        withdraw(attempt, refusal);
       } else {
         try {
           executor.execute(() -> run(attempt));
@@ -173,6 +178,18 @@ public final class Worker implements AutoCloseable {
         }
       }
     }
+  }
+
+  /**
+   * Keeps a job that hangs at each attempt from taking all slots. Returns a snooze while its earlier handlers may still end, a failure
+   * afterwards, or null if the job may start.
+   */
+  static @Nullable Ending refusal(String id, Set<Attempt> overdue, int concurrency, long now) {
+    var own = overdue.stream().filter(other -> other.job.getJobId().equals(id)).mapToLong(other -> other.overdueMs(now))
+        .filter(ms -> ms >= 0).summaryStatistics();
+    if (own.getCount() < 2 || 2 * (overdue.size() + 1) <= concurrency) return null;
+    if (own.getMin() < HANGING_MS) return new Ending.Snooze(Math.min(30_000, Math.max(1_000, own.getMin() / 2)));
+    return Ending.fail("HANDLER_STUCK", own.getCount() + " earlier handlers of the job still run in this worker", true);
   }
 
   /** Stops the handlers whose leases have ended, and returns the jobs that the executor does not begin. It never waits. */

@@ -9,6 +9,7 @@ import io.grpc.Status;
 import io.grpc.Status.Code;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.HashSet;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
@@ -194,7 +195,7 @@ class WorkerTest {
   }
 
   @Test
-  void givesAHangingJobAtMostTwoSlots() throws Exception {
+  void snoozesAHangingJobThatWouldTakeMostSlots() throws Exception {
     client.worker(4).handle(F, (text, job) -> {
       while (gate.getCount() > 0) {
         node.extension = token -> LeaseExtension.newBuilder().setError(ScriptedNode.status(Code.FAILED_PRECONDITION, "LEASE_LOST")).build();
@@ -207,7 +208,25 @@ class WorkerTest {
       assertEquals(JobContext.Stop.LEASE_LOST, stops.take());
     }
     node.add("hangs");
-    assertEquals("HANDLER_STUCK", node.await(FailJobRequest.class, 1).getError().getCode());
+    assertEquals("hangs", node.await(SnoozeJobRequest.class, 1).getJobId());
+  }
+
+  @Test
+  void givesAHangingJobHalfOfTheSlotsAndTenMinutes() {
+    var overdue = new HashSet<Attempt>();
+    for (String id : List.of("hangs", "hangs", "other")) {
+      var attempt = new Attempt(Assignment.newBuilder().setJobId(id).build());
+      attempt.begin();
+      attempt.stop(JobContext.Stop.TIMEOUT);
+      assertTrue(Thread.interrupted());
+      overdue.add(attempt);
+    }
+    long now = Times.now();
+    assertNull(Worker.refusal("other", overdue, 1, now));
+    assertNull(Worker.refusal("hangs", overdue, 8, now));
+    assertEquals(new Ending.Snooze(30_000), Worker.refusal("hangs", overdue, 7, now + 120_000));
+    var failure = assertInstanceOf(Ending.Fail.class, Worker.refusal("hangs", overdue, 7, now + 600_000));
+    assertEquals("HANDLER_STUCK", failure.error().getCode());
   }
 
   @Test

@@ -1,0 +1,31 @@
+package gearmesh
+
+import (
+	"testing"
+	"time"
+
+	"gearmesh.invalid/sdk/go/internal/pb"
+)
+
+func TestRefusalOfAHangingJob(t *testing.T) {
+	for _, c := range []struct {
+		latest, delay time.Duration
+		code          string
+	}{
+		{latest: 2 * time.Minute, delay: 30 * time.Second},
+		{latest: 10 * time.Minute, code: codeStuck},
+	} {
+		w := NewWorker(nil, WorkerConfig{Concurrency: 3})
+		for i, ago := range []time.Duration{time.Hour, c.latest, 0} {
+			a := &Assignment{wire: &pb.Assignment{JobId: []string{"job", "job", "other"}[i]}}
+			w.running[uint64(i)] = a
+			w.watch(a)
+			a.stuckTimer.Stop()
+			a.lostAt = a.lostAt.Add(-ago)
+		}
+		w.refuse(&Assignment{wire: &pb.Assignment{JobId: "job"}})
+		if got := w.sendQueue.outcomes[0]; got.GetError().GetCode() != c.code || got.RetryAfter.AsDuration() != c.delay {
+			t.Errorf("%v after the latest loss: %v", c.latest, got)
+		}
+	}
+}
