@@ -251,6 +251,17 @@ it('queues defaults computes the attempts from the backoff in force, and removes
   expect(await cli('queues get patient')).toMatch(/^defaults +attempts 1$/m);
 });
 
+it.each([
+  [{ maxAttempts: 3 }, '3 attempts within about 3s'],
+  [{ maxBackoffMs: 10_000 }, '60 attempts within about 9m 25s'],
+])('queues defaults warns of jobs with the own values %j', async (retry, expected) => {
+  const fn = `own-${Object.keys(retry)}`;
+  const { jobId } = await client.submit(defineJob<object>(fn, { retry }), {});
+  const { err } = await attempt(`queues defaults ${fn} --retry-for 2d --backoff-max 1h`);
+  expect(err).toContain("do not hold for 1 of the function's 1 newest job");
+  expect(err).toContain(`${jobId} has: ${expected}`);
+});
+
 it('--retry-for fits the backoff that the jobs have, stores only the attempts, and warns if others would differ', async () => {
   const { jobId } = await client.submit(defineJob<object>('hook'), {});
   const { out, err } = await attempt('queues defaults hook --retry-for 1h --json');

@@ -30,7 +30,9 @@ it('a hanging job takes two slots, which other nodes show until their worker has
   await until(WAIT_MS, async () => (await client.get(pdf.jobId)).snoozes > 1);
   await expect
     .poll(() => printed('jobs', 'explain', pdf.jobId), { timeout: WAIT_MS })
-    .toMatch(/a worker snoozed the job .* last logged: the handlers of 2 earlier attempts still run/);
+    .toMatch(
+      /a worker snoozed the job .* last logged: the handlers of 2 earlier attempts still run.* it may hang again/,
+    );
   await client.cancel(pdf.jobId);
   expect(calls).toBe(2);
 

@@ -162,5 +162,5 @@ export function retriesText(
 export function exceptionsText({ maxAttempts }: SomeRetryValues): string {
   const gearman =
     maxAttempts === undefined ? ', and jobs from the Gearman port have the retries of that port' : '';
-  return `Values in a submission take precedence${gearman}.`;
+  return `Values that a submission or a definition sets take precedence${gearman}.`;
 }

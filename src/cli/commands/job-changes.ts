@@ -82,7 +82,10 @@ export function cancelCommand(context: CliContext): CliCommand {
 }
 
 export function retryCommand(context: CliContext): CliCommand {
-  return changeCommand('retry', 'Retry jobs that failed, were cancelled or expired, or end their backoff.')
+  return changeCommand(
+    'retry',
+    'Retry jobs that failed, were cancelled or expired. With --state scheduled, end the backoff of jobs.',
+  )
     .example('gearmesh jobs retry 01JZ0000000000000000000000', 'Retry a job')
     .example('gearmesh jobs retry --function reverse --state failed', 'Retry all failed jobs of a function')
     .example(
@@ -138,7 +141,7 @@ function changeCommand(name: BulkAction, summary: string): CliCommand {
     '[id]',
     'Id of the job. To change several jobs, omit the id and select them with flags. A job must match all of them.',
   );
-  return addClusterFlags(addFilterFlags(each, bulkStatesOf(name))).option(
+  return addClusterFlags(addFilterFlags(each, bulkStatesOf(name), BULK_STATES[name])).option(
     '--dry-run',
     'Print the number of selected jobs, and change nothing.',
   );

@@ -10,7 +10,7 @@ import {
   type SomeRetryValues,
   waitedMs,
 } from '../../base/time/retries.js';
-import type { Client, DefaultsChanges, GearmeshError, QueueDefaults } from '../../client/index.js';
+import type { DefaultsChanges, GearmeshError, QueueDefaults } from '../../client/index.js';
 import { defaultsJson } from '../../model/json-shapes.js';
 import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
@@ -21,6 +21,7 @@ import { addRetryFlags, type RetryFlags, retryOfFlags } from '../flags/retry-fla
 import { durationWithUnit, ifAnyGiven, orNone, positiveDuration } from '../flags/values.js';
 import { changeQueue } from '../new-queue.js';
 import { ATTEMPTS_MAX, roughDuration } from '../output/retry-text.js';
+import { kindOf, newestJobs, ownRetriesText } from './queue-sample.js';
 
 type Value = number | 'none';
 type Name = keyof QueueDefaults;
@@ -47,8 +48,6 @@ const LABELS: Readonly<Record<Name, string>> = {
 };
 const NAMES = Object.keys(LABELS) as Name[];
 
-/** Number of the newest jobs that show which backoff the jobs of a function have. */
-const SAMPLE_JOBS = 100;
 const SAME_BACKOFF = 'Add --backoff and --backoff-max to give all the same.';
 
 const NOTES = `A default applies wherever the submission of a job has set no value, also to jobs that already wait. The value "none"
@@ -105,7 +104,10 @@ export function defaultsCommand(context: CliContext): CliCommand {
             if (error.reason !== 'NOT_FOUND') throw error;
             return null;
           });
-          const kind = await kindOfJobs(client, fn, retriesOf(before?.defaults ?? {}, cluster), signal);
+          const kind = kindOf(
+            await newestJobs(client, fn, signal),
+            retriesOf(before?.defaults ?? {}, cluster),
+          );
           const after = changed(before?.defaults ?? {}, changes);
           changes.maxAttempts = attemptsSpanning(flags.retryFor, retriesOf(after, cluster)[kind]);
         }
@@ -116,7 +118,9 @@ export function defaultsCommand(context: CliContext): CliCommand {
           ));
         const own = (await client.queues.get(fn, { signal })).defaults;
         const { definitions, others } = retriesOf(own, cluster);
-        if (flags.retryFor !== undefined && retriedForMs(definitions) !== retriedForMs(others)) {
+        const exception = ownRetriesText(await newestJobs(client, fn, signal), { definitions, others });
+        if (exception !== '') printNotice(context, `warning: ${exception}`);
+        else if (flags.retryFor !== undefined && retriedForMs(definitions) !== retriedForMs(others)) {
           const spans = retriesText({ definitions, others }, roughDuration).join(' ');
           printNotice(
             context,
@@ -172,25 +176,6 @@ function asDefaults({ multiplierPermille, jitterPermille, ...same }: SomeRetryVa
     multiplier: multiplierPermille && multiplierPermille / 1_000,
     jitter: jitterPermille && jitterPermille / 1_000,
   };
-}
-
-/** `definitions` if some of the newest jobs have the backoff of a definition, and none has that of other jobs. */
-async function kindOfJobs(
-  client: Client,
-  fn: string,
-  { definitions, others }: FunctionRetries,
-  signal: AbortSignal,
-): Promise<keyof FunctionRetries> {
-  const longest: (number | undefined)[] = [];
-  try {
-    for await (const { retry } of client.list({ function: fn, order: 'newest-first', signal }))
-      if (longest.push(retry.maxBackoffMs) === SAMPLE_JOBS) break;
-  } catch (error) {
-    if ((error as GearmeshError).reason !== 'PERMISSION_DENIED') throw error;
-  }
-  return longest.includes(definitions.maxBackoffMs) && !longest.includes(others.maxBackoffMs)
-    ? 'definitions'
-    : 'others';
 }
 
 /** The least number of attempts whose backoffs span this time. */

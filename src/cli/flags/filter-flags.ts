@@ -22,14 +22,14 @@ export interface FilterFlags {
   readonly unacknowledged?: true;
 }
 
-/** `states`: those that the command can select. */
-export function addFilterFlags(command: CliCommand, states: readonly JobState[]): CliCommand {
+/** `states`: those that the command can select. `usual`: those that it selects without the flag. */
+export function addFilterFlags(command: CliCommand, states: readonly JobState[], usual = states): CliCommand {
   command
     .onEmpty('reject', 'key', 'schedule', 'group', 'error', 'signature')
     .option('--function <NAME>', 'Select jobs of this function.')
     .option(
       '--state <STATE>',
-      `Select jobs in this state. Separate several states by commas. Default: ${states.join(', ')}.`,
+      `Select jobs in this state. Separate several states by commas. Default: ${usual.join(', ')}.`,
       someOf(...states),
     )
     .option('--key <KEY>', 'Select jobs with this key.')

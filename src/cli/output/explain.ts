@@ -104,6 +104,13 @@ function adviceFor({ function: fn, key, held }: JobInfo, command: Formats['comma
   };
 }
 
+/** True if a worker has refused the job, because its earlier handlers still run. The SDKs log that reason before a snooze. */
+export function isHanging(job: JobInfo): boolean {
+  return isSnoozed(job)
+    ? job.log.endsWith('so it starts no further one\n')
+    : job.error?.code === 'HANDLER_STUCK';
+}
+
 /** True if the latest start of a scheduled job ended with a snooze. Such a start is not among the attempts. */
 function isSnoozed({ snoozes, attempt, attempts, startedAt }: JobInfo): boolean {
   const last = attempts.at(-1);
@@ -143,7 +150,10 @@ function ownReasons(job: JobInfo, { time, command }: Formats): Reason[] {
       if (steps.length > 0) return steps;
       // A job that waits for its conditions has no time yet.
       if (job.dueAt === undefined && job.after.length > 0) return [];
-      const due = `${time(job.dueAt)}; to run it now: ${command({ name: 'jobs update', args: [job.id], flags: { now: true } })}`;
+      const advice = isHanging(job)
+        ? `it may hang again after a restart of the worker; to prevent that: ${command({ name: 'jobs cancel', args: [job.id] })}`
+        : `to run it now: ${command({ name: 'jobs update', args: [job.id], flags: { now: true } })}`;
+      const due = `${time(job.dueAt)}; ${advice}`;
       if (isSnoozed(job)) {
         const line = job.log.trim().split('\n').at(-1);
         const logged = line ? ` and last logged: ${line}` : '';
@@ -154,12 +164,7 @@ function ownReasons(job: JobInfo, { time, command }: Formats): Reason[] {
       const { maxAttempts = 0 } = job.retry;
       // The limit was lowered during the backoff.
       const [limit, next] = attempt < maxAttempts ? [` of ${maxAttempts}`, 'next'] : ['', 'last'];
-      const cancel = command({ name: 'jobs cancel', args: [job.id] });
-      const when =
-        job.error?.code === 'HANDLER_STUCK'
-          ? `${time(job.dueAt)}; it may hang again after a restart of the worker; to prevent that: ${cancel}`
-          : due;
-      const text = `attempt ${attempt}${limit} failed${why}; the ${next} attempt is due at ${when}`;
+      const text = `attempt ${attempt}${limit} failed${why}; the ${next} attempt is due at ${due}`;
       return [{ code: 'BACKOFF', text }];
     }
     case 'running': {

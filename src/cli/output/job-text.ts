@@ -8,6 +8,7 @@ import { awaitedSteps, entryText } from '../../live/journal-text.js';
 import { contentJson } from '../../model/json-shapes.js';
 import { fieldsText, indented, table } from '../context.js';
 import { conditionText, endByRule } from './condition-text.js';
+import { isHanging } from './explain.js';
 import type { Formats } from './formats.js';
 import { HELD_BY } from './limit-text.js';
 import { counted } from './plural.js';
@@ -180,7 +181,7 @@ function nextSteps(job: JobInfo, { command }: Formats): string {
   const on = (name: string, flags?: Command['flags']): string =>
     command({ name: `jobs ${name}`, args: [job.id], flags });
   const isBlocked = job.after.some((one) => one.state === 'open') || awaitedSteps(job).length > 0;
-  const isStuck = job.error?.code === 'HANDLER_STUCK';
+  const isStuck = isHanging(job);
   const end = endByRule(state, job.error?.code);
   const steps = {
     'whole payload': isShortened(job.payload, job.payloadSize) && on('get', { payload: true }),
