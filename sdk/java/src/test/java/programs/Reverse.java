@@ -20,7 +20,7 @@ public final class Reverse {
     Gearmesh gearmesh = Gearmesh.builder().timeout(Duration.ofMinutes(5)).build();
     if (args[0].equals("work")) {
       Runtime.getRuntime().addShutdownHook(new Thread(gearmesh::close));
-      gearmesh.worker(2).handle(REVERSE, (text, job) -> handle(text)).closeTimeout(Duration.ofSeconds(5)).start();
+      gearmesh.worker(1).handle(REVERSE, (text, job) -> handle(text)).closeTimeout(Duration.ofSeconds(5)).start();
     } else {
       var texts = args.length > 1 ? Stream.of(args[1]) : new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8)).lines();
       texts.forEach(text -> System.out.println(gearmesh.submit(REVERSE, text).result(Duration.ofMinutes(10))));
