@@ -59,7 +59,8 @@ async function inTurns(
       ...variants.filter(({ name }) => load.variants?.includes(name)),
     ];
     for (let run = 1; run <= options.runs * TURNS; run++) {
-      for (const peer of [...own, ...others]) {
+      // A side can suffer from the writes that the side before it has left, so the checkouts alternate in going first.
+      for (const peer of [...(run % 2 === 1 ? own : own.toReversed()), ...others]) {
         const side = peer.name;
         if ((failures.get(side) ?? 0) > 1) continue;
         await attempt(side, load.workload, async () => {
