@@ -1,10 +1,9 @@
 import { onAbort } from '../abort-listeners.js';
 import { FREE_BYTES, Holder } from './holder.js';
 
-/** Unwritten bytes above which a holder waits for its own client, so that a slow one takes little from the others. */
-export const OWN_BYTES = 512 << 10;
-/** Reserved bytes above which the next message waits for a later turn of the event loop, when they have become unwritten ones. */
-const RESERVED_BYTES_MAX = 256 << 10;
+/** The least `ownBytesMax`, and the part of the share's free room that a holder may have if that is more. */
+const OWN_BYTES = 512 << 10;
+const OWN_PART = 1 / 16;
 /** Number of checks after which an unused reservation ends. Its holder may wait for something that another waiter holds. */
 const RESERVATION_CHECKS = 10;
 
@@ -32,6 +31,12 @@ export class Outflow extends Holder {
   /** Unwritten bytes, and those of the events that wait for their turn. */
   get backlogBytes(): number {
     return this.#unwritten + this.keptBytes;
+  }
+
+  /** Unwritten bytes above which the holder waits for its own client, so that a slow one takes little from the others. */
+  get ownBytesMax(): number {
+    const { max, used } = this.transit.sending;
+    return Math.max(OWN_BYTES, (max - used) * OWN_PART);
   }
 
   /** Reserves room for a message. Without room, returns false, and calls `retry` when a repetition of this call will succeed. */
@@ -143,11 +148,12 @@ export class Outflow extends Holder {
   }
 
   get #isBehind(): boolean {
-    return this.#unwritten > OWN_BYTES && this.client.movedBytes() !== null;
+    return this.#unwritten > this.ownBytesMax && this.client.movedBytes() !== null;
   }
 
   #hasRoom(queue: string): boolean {
-    const isFirst = !this.#senders?.size && this.#reserved <= RESERVED_BYTES_MAX;
+    // After large reservations, the next message waits for a later turn of the event loop, when they have become unwritten bytes.
+    const isFirst = !this.#senders?.size && this.#reserved <= this.ownBytesMax / 2;
     return isFirst && !this.#isBehind && this.transit.sending.hasRoom(queue);
   }
 

@@ -200,3 +200,17 @@ it('rule: transit - events use spare memory, and their stalled client stays unti
   await run(STALL_MS);
   expect(stalled!.isClosed).toBe(true);
 });
+
+it.each([
+  [384, 0, 3],
+  [4_096, 0, 16],
+  [4_096, 60 * MB, 3],
+])('with %i MiB, and %i bytes of others, a client can be %i large jobs behind', (mib, others, expected) => {
+  const transit = new Transit(new World(1).clock(0), planTransit(mib * 2 ** 20));
+  const peer = { address: () => '', movedBytes: () => 0, cut: () => {} };
+  const [flow, other] = ['a', 'b'].map((name) => new Outflow(transit, { name, isWorker: true }, peer));
+  other!.add(others);
+  let jobs = 0;
+  for (; flow!.take(MB / 4, () => {}); jobs++) flow!.add(MB / 4);
+  expect(jobs).toBe(expected);
+});

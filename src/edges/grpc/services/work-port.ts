@@ -6,7 +6,6 @@ import type {
 } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import { LeaseLostReason } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import type { Timer } from '../../../base/time/clock.js';
-import { OWN_BYTES } from '../../../base/transit/outflow.js';
 import type {
   Assignment,
   OutcomeResult as NodeOutcomeResult,
@@ -265,7 +264,10 @@ export class WorkPort implements SessionPort {
   #write(frames: readonly Buffer[]): void {
     for (const frame of frames) {
       this.#lastSentMs = this.#deps.clock.monotonicMs();
-      if (!this.#duplex.sendBytes(frame, this.progressed) || this.#duplex.waitingBytes > OWN_BYTES)
+      if (
+        !this.#duplex.sendBytes(frame, this.progressed) ||
+        this.#duplex.waitingBytes > this.#duplex.flow.ownBytesMax
+      )
         this.#block();
     }
   }
