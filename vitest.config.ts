@@ -6,31 +6,31 @@ import { defineConfig, type Plugin } from 'vitest/config';
 /** Files that need a process and modules of their own. Other files without servers share them, which saves most imports. */
 const ISOLATED = [
   // They replace modules.
-  'test/unit/agent/peers.test.ts',
-  'test/unit/storage/real-directories.test.ts',
+  'test/unit/tools/agent/peers.test.ts',
+  'test/unit/cluster/storage/real-directories.test.ts',
   'test/torture/checksums-off.test.ts',
-  'test/unit/access/credentials/egress-proxy.test.ts',
+  'test/unit/server/access/credentials/egress-proxy.test.ts',
   // They count executed blocks of code, measure the heap, or change flags of V8.
-  'test/unit/state/{flow-cost,jobs,matching,memory,queue-pages}.test.ts',
-  'test/unit/node/access-source.test.ts',
-  'test/unit/peer/hostile.test.ts',
+  'test/unit/cluster/state/{flow-cost,jobs,matching,memory,queue-pages}.test.ts',
+  'test/unit/cluster/node/access-source.test.ts',
+  'test/unit/cluster/peer/hostile.test.ts',
   // They observe the timers, listeners or warnings of the whole process.
-  'test/unit/client/{endpoints,known-options}.test.ts',
-  'test/unit/edges/grpc/event-listeners.test.ts',
-  'test/unit/worker/{abandoned,credentials}.test.ts',
+  'test/unit/sdk/client/{endpoints,known-options}.test.ts',
+  'test/unit/server/api/grpc/event-listeners.test.ts',
+  'test/unit/sdk/worker/{abandoned,credentials}.test.ts',
   // Their fixture removes its certificates after the first file.
-  'test/unit/front/*.test.ts',
+  'test/unit/shared/tls/*.test.ts',
 ];
 
 /** Unit tests that `npm test` leaves to `.ci/run`, because they work through much data or need another program. */
 const SLOW_UNIT = [
-  'test/unit/base/cron-reference.test.ts',
-  'test/unit/client/many-calls.test.ts',
-  'test/unit/consensus/archived-entries.test.ts',
+  'test/unit/shared/base/cron-reference.test.ts',
+  'test/unit/sdk/client/many-calls.test.ts',
+  'test/unit/cluster/consensus/archived-entries.test.ts',
   'test/unit/deploy/{alerts-fire,bundle}.test.ts',
-  'test/unit/node/{blob-reading,blobs,come-back,formation-wiped}.test.ts',
-  'test/unit/state/{flow-backlog,schedule-random,spill-limits,tables}.test.ts',
-  'test/unit/storage/{salvage,wal-model}.test.ts',
+  'test/unit/cluster/node/{blob-reading,blobs,come-back,formation-wiped}.test.ts',
+  'test/unit/cluster/state/{flow-backlog,schedule-random,spill-limits,tables}.test.ts',
+  'test/unit/cluster/storage/{salvage,wal-model}.test.ts',
 ];
 
 /** The short simulations of single rules. */

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 import { fileURLToPath } from 'node:url';
-import { launcherFlags } from '../src/agent/launcher/arguments.js';
-import { isSupportedNode, NODE_VERSIONS } from '../src/base/node-versions.js';
+import { isSupportedNode, NODE_VERSIONS } from '../src/shared/base/node-versions.js';
+import { launcherFlags } from '../src/tools/agent/launcher/arguments.js';
 
 if (!isSupportedNode(process.versions.node)) {
   const problem = `Node.js ${process.versions.node} is not supported: use Node.js ${NODE_VERSIONS}`;
@@ -17,16 +17,16 @@ const flags = name === 'agent' ? launcherFlags(args) : null;
 
 // Each process of the agent loads only its own modules. The launcher runs as root, and its size determines the cost of a fork.
 if (flags !== null) {
-  const { runLauncher } = await import('../src/agent/launcher/main.js');
+  const { runLauncher } = await import('../src/tools/agent/launcher/main.js');
   const code = await runLauncher(entry, flags);
   process.stderr.write('', () => process.exit(code));
 } else if (name === 'agent' && args[0] === '--process' && process.send !== undefined) {
-  const { runAgentProcess } = await import('../src/agent/process/main.js');
+  const { runAgentProcess } = await import('../src/tools/agent/process/main.js');
   await runAgentProcess();
 } else if (name === 'agent' && args[0] === '--clean-up' && args.length === 3) {
-  const { RuntimeDirectory } = await import('../src/agent/launcher/runtime-directory.js');
+  const { RuntimeDirectory } = await import('../src/tools/agent/launcher/runtime-directory.js');
   await new RuntimeDirectory(args[1]!).cleanUp(args[2]);
 } else {
-  const { main } = await import('../src/cli/main.js');
+  const { main } = await import('../src/tools/cli/main.js');
   await main(entry);
 }

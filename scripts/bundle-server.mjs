@@ -30,7 +30,7 @@ const REPLACED = [
     contents: 'exports.emptyRaftData = null;',
   },
   {
-    // Used only by the port's class Node, which Gearmesh does not use: src/consensus calls the Raft core directly.
+    // Used only by the port's class Node, which Gearmesh does not use: src/cluster/consensus calls the Raft core directly.
     request: /\/@nodeguy\/channel\/lib$/,
     from: /consensus\.raft\/ported\//,
     contents: "module.exports = function Channel() { throw new Error('not part of the bundle'); };",
@@ -79,15 +79,15 @@ const channelz = (protos) => ({
  * the whole text of a loaded file in memory. Everything else is in this file.
  */
 const PROGRAM = './program.mjs';
-const PROGRAM_EXPORTS = `export const cli = () => import('./src/cli/main.js');
-export const agent = () => import('./src/agent/process/main.js');
-export const server = () => import('./src/server/server-main.js');
-export const worker = () => import('./src/worker/index.js');`;
+const PROGRAM_EXPORTS = `export const cli = () => import('./src/tools/cli/main.js');
+export const agent = () => import('./src/tools/agent/process/main.js');
+export const server = () => import('./src/server/process/server-main.js');
+export const worker = () => import('./src/sdk/worker/index.js');`;
 
 const withoutProgram = {
   name: 'without-program',
   setup(bundler) {
-    bundler.onResolve({ filter: /\/src\/(cli|agent\/process)\/main\.js$/ }, () => ({
+    bundler.onResolve({ filter: /\/src\/tools\/(cli|agent\/process)\/main\.js$/ }, () => ({
       path: join(root, 'scripts/program-loader.mjs'),
     }));
   },

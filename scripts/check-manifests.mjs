@@ -51,9 +51,9 @@ function readUnrendered(folder) {
 
 /** Returns those paths that the HTTP listener of a node serves. */
 async function servedPaths(paths) {
-  const { createHttpServer } = await loadTs('src/edges/http/index.ts');
-  const { systemClock } = await loadTs('src/base/time/system-clock.ts');
-  const { plainPort } = await loadTs('src/front/plain-port.ts');
+  const { createHttpServer } = await loadTs('src/server/api/http/index.ts');
+  const { systemClock } = await loadTs('src/shared/base/time/system-clock.ts');
+  const { plainPort } = await loadTs('src/shared/tls/plain-port.ts');
   const log = { info() {}, warn() {}, error() {} };
   const server = createHttpServer({
     api: { name: 'n', phase: 'starting' },
@@ -76,7 +76,7 @@ async function servedPaths(paths) {
 
 const paths = ['/metrics', '/livez', '/readyz', '/startupz'];
 const facts = {
-  config: await loadTs('src/config/index.ts'),
+  config: await loadTs('src/server/config/index.ts'),
   paths: await servedPaths([...paths, '/nothing']),
   image: parseDockerfile(readFileSync(join(root, 'deploy/Dockerfile'), 'utf8')).at(-1),
   rules: parse(readFileSync(join(root, 'deploy/prometheus-rules.yml'), 'utf8')),
@@ -87,7 +87,7 @@ if (facts.paths.size !== paths.length)
 const base = join(root, 'k8s/base');
 report('k8s/base without rendering', manifestFaults(readUnrendered(base), facts));
 
-const releases = join(root, 'test/compat/releases');
+const releases = join(root, 'test/fixtures/releases');
 for (const version of readdirSync(releases).filter((name) => existsSync(join(releases, name, 'k8s')))) {
   const faults = upgradeFaults(readUnrendered(join(releases, version, 'k8s')), readUnrendered(base));
   report(`k8s/base can be applied over that of release ${version}`, faults);

@@ -13,9 +13,9 @@ const END = '<!-- End of the generated table. -->';
 const OWN_PACKAGE = 'gearmesh.v1';
 
 const { FILE_DESCRIPTOR_SET } = await loadTs('proto/gen/descriptors.ts');
-const { PERMISSIONS } = await loadTs('src/node/contract/permissions.ts');
-const { ROLES } = await loadTs('src/state/access/types.ts');
-const permissions = (await loadTs('src/edges/grpc/method-permissions.ts')).methodPermissions();
+const { PERMISSIONS } = await loadTs('src/cluster/node/contract/permissions.ts');
+const { ROLES } = await loadTs('src/cluster/state/access/types.ts');
+const permissions = (await loadTs('src/server/api/grpc/method-permissions.ts')).methodPermissions();
 
 const SCOPES = {
   function: 'a grant for the function',

@@ -206,7 +206,7 @@ ${rows.join('\n')}
 `;
 }
 
-const { ERRORS } = await loadTs('src/state/errors.ts');
-const { GRPC_STATUS } = await loadTs('src/edges/api/errors.ts');
+const { ERRORS } = await loadTs('src/cluster/state/errors.ts');
+const { GRPC_STATUS } = await loadTs('src/server/api/common/errors.ts');
 writePage('docs/reference/api.md', apiPage(readProtos()));
 writePage('docs/reference/errors.md', errorsPage(ERRORS, GRPC_STATUS));

@@ -2,5 +2,5 @@
 import { loadTs } from './load-ts.mjs';
 import { writePage } from './page.mjs';
 
-const { cliPage } = await loadTs('src/cli/docs.ts');
+const { cliPage } = await loadTs('src/tools/cli/docs.ts');
 writePage('docs/reference/cli.md', cliPage());

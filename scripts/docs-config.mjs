@@ -2,5 +2,5 @@
 import { loadTs } from './load-ts.mjs';
 import { writePage } from './page.mjs';
 
-const { configurationPage } = await loadTs('src/config/docs.ts');
+const { configurationPage } = await loadTs('src/server/config/docs.ts');
 writePage('docs/reference/configuration.md', configurationPage());

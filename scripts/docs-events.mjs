@@ -4,7 +4,7 @@ import { writePage } from './page.mjs';
 
 const HEAD = `# Log events
 
-<!-- Generated from src/base/log-events.ts by scripts/docs-events.mjs. Edit src/base/log-events.ts instead. -->
+<!-- Generated from src/shared/base/log-events.ts by scripts/docs-events.mjs. Edit src/shared/base/log-events.ts instead. -->
 
 A node writes its log to standard error, one JSON object per line. Each object has \`time\`, \`level\`, \`node\`, \`event\`, \`msg\` and
 the fields of the event. With \`--log-format text\`, the lines are plain text with the same content.
@@ -16,6 +16,6 @@ the fields of the event. With \`--log-format text\`, the lines are plain text wi
 |---|---|
 `;
 
-const { LOG_EVENTS } = await loadTs('src/base/log-events.ts');
+const { LOG_EVENTS } = await loadTs('src/shared/base/log-events.ts');
 const rows = Object.entries(LOG_EVENTS).map(([event, message]) => `| \`${event}\` | ${message} |\n`);
 writePage('docs/reference/log-events.md', HEAD + rows.join(''));

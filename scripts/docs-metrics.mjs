@@ -18,7 +18,7 @@ const SECTIONS = [
 
 const HEAD = `# Metrics
 
-<!-- Generated from src/obs by scripts/docs-metrics.mjs. Edit src/obs instead. -->
+<!-- Generated from src/server/metrics by scripts/docs-metrics.mjs. Edit src/server/metrics instead. -->
 
 Every node serves its metrics at \`http://HOST:7732/metrics\` (\`--listen-http\`), in the text format of Prometheus.
 [monitoring.md](../operating/monitoring.md) describes which metrics to monitor. \`deploy/grafana\` contains a dashboard,
@@ -33,7 +33,7 @@ Nodes also serve the metrics that \`prom-client\` collects for every Node.js pro
 garbage collection, open files).
 `;
 
-const { createMetrics } = await loadTs('src/obs/index.ts');
+const { createMetrics } = await loadTs('src/server/metrics/index.ts');
 const metrics = createMetrics();
 // The metrics of prom-client are left out, because they differ between operating systems.
 const rows = metrics.table().filter((metric) => metric.name.startsWith('gearmesh_'));

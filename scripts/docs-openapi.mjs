@@ -2,5 +2,5 @@
 import { loadTs } from './load-ts.mjs';
 import { writePage } from './page.mjs';
 
-const { openApiText } = await loadTs('src/edges/http/v1/openapi/document.ts');
+const { openApiText } = await loadTs('src/server/api/http/v1/openapi/document.ts');
 writePage('docs/reference/openapi.json', openApiText());

@@ -138,7 +138,7 @@ function describe(item) {
 
 /** All described declarations, by their syntax nodes. */
 const items = new Map();
-const indexOf = (entry) => load(join(root, 'src', entry, 'index.ts'));
+const indexOf = (entry) => load(join(root, 'src/sdk', entry, 'index.ts'));
 const exported = Object.keys(ENTRIES).flatMap((entry) =>
   exportsOf(indexOf(entry)).map(({ name, isValue }) => {
     const found = find(indexOf(entry), name);
@@ -173,7 +173,7 @@ for (const [entry, guide] of Object.entries(ENTRIES)) {
   const shared = exported.flatMap((one) => (one.entry === entry && one.item.entry !== entry ? one.item : []));
   const page = paragraphs(
     `# gearmesh/${entry}`,
-    `<!-- Generated from src/${entry} by scripts/docs-sdk.mjs. Edit the doc comments instead. -->`,
+    `<!-- Generated from src/sdk/${entry} by scripts/docs-sdk.mjs. Edit the doc comments instead. -->`,
     prose(uncomment(indexOf(entry).comments[0])),
     `${guide} has examples.`,
     sections.map(([title, list]) => `- **${title}**: ${links(list)}`).join('\n'),

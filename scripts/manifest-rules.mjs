@@ -309,7 +309,7 @@ class Rules {
 }
 
 /**
- * Returns the faults of `objects`, as messages. `facts`: `config` (the exports of src/config), `paths` (a set of the HTTP paths
+ * Returns the faults of `objects`, as messages. `facts`: `config` (the exports of src/server/config), `paths` (a set of the HTTP paths
  * that a node serves), `image` (the last stage of the Dockerfile) and `rules` (the rule file of Prometheus).
  */
 export function manifestFaults(objects, facts) {

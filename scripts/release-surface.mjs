@@ -1,5 +1,5 @@
 // Records the public interface ("surface") of this checkout for a release. Writes the protos, the manifests of k8s/base,
-// surface.json and the values of agent/agent.yaml to test/compat/releases/VERSION, or to --out DIR. Tests compare later versions
+// surface.json and the values of agent/agent.yaml to test/fixtures/releases/VERSION, or to --out DIR. Tests compare later versions
 // with this record.
 import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -20,7 +20,7 @@ function options() {
       options: { version: { type: 'string' }, out: { type: 'string' } },
     }).values;
     if (!/^\d+\.\d+\.\d+$/.test(version ?? '')) fail(`--version must be a release such as 1.2.3\n${USAGE}`);
-    return { out: resolve(out ?? join(root, 'test/compat/releases', version)) };
+    return { out: resolve(out ?? join(root, 'test/fixtures/releases', version)) };
   } catch (error) {
     return fail(`${error.message}\n${USAGE}`);
   }

@@ -10,6 +10,15 @@ export async function writeSdkFormats(dist) {
   await writeCommonJs(dist);
   writeBundlerEntries(join(dist, 'bundlers'));
   await writeWsForWebpack(dist);
+  for (const name of ['client', 'worker']) writeReleasedPath(dist, name);
+}
+
+/** Programs import the SDK of a checkout by the path that it has in the releases up to 0.6.0. */
+function writeReleasedPath(dist, name) {
+  const folder = join(dist, 'src', name);
+  mkdirSync(folder, { recursive: true });
+  for (const file of ['index.js', 'index.d.ts'])
+    writeFileSync(join(folder, file), `export * from '../sdk/${name}/index.js';\n`);
 }
 
 /**
@@ -18,7 +27,7 @@ export async function writeSdkFormats(dist) {
  */
 async function writeCommonJs(dist) {
   const outdir = join(dist, 'commonjs');
-  const filesOf = (index) => reachable(ENTRIES.map((name) => join(dist, 'src', name, index))).files;
+  const filesOf = (index) => reachable(ENTRIES.map((name) => join(dist, 'src/sdk', name, index))).files;
   for (const file of filesOf('index.d.ts')) cpSync(file, join(outdir, relative(dist, file)));
   writeFileSync(join(outdir, 'package.json'), '{ "type": "commonjs" }\n');
   const { outputFiles } = await build({
@@ -53,7 +62,7 @@ function writeBundlerEntries(folder) {
     "try { require('@grpc/grpc-js'); require('#ws'); } finally { if (isMissing) delete globalThis.require; }",
   );
   for (const name of ENTRIES)
-    write(`${name}.js`, "import './load-grpc.cjs';", `export * from '../src/${name}/index.js';`);
+    write(`${name}.js`, "import './load-grpc.cjs';", `export * from '../src/sdk/${name}/index.js';`);
 }
 
 /**

@@ -8,8 +8,8 @@ import {
   PROTOCOL,
   SILENCE_MS,
   type Welcome,
-} from '../live/protocol.js';
-import type { Query, ViewName, Views } from '../live/view-types.js';
+} from '../server/dashboard-backend/protocol.js';
+import type { Query, ViewName, Views } from '../server/dashboard-backend/view-types.js';
 import { recall, remember, Store } from './store.js';
 
 /** Delay between two attempts to connect, ms. It doubles after each round through all nodes, and varies by ±50 %. */

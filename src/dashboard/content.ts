@@ -1,6 +1,6 @@
 /** Reads the parts of a job that its view does not contain. */
-import { type Ask, LIMITS } from '../live/protocol.js';
-import type { JobRow } from '../live/view-types.js';
+import { type Ask, LIMITS } from '../server/dashboard-backend/protocol.js';
+import type { JobRow } from '../server/dashboard-backend/view-types.js';
 import { connection } from './connection.js';
 
 /** Pause between two parts, ms. A payload and a result together stay below the node's limit of messages. */

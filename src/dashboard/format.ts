@@ -1,5 +1,5 @@
 /** Numbers, durations and times as the pages show them. Times are in the browser's time zone, with 24 hours. */
-import { counted, whole } from '../base/text/phrases.js';
+import { counted, whole } from '../shared/base/text/phrases.js';
 
 const SMALL = new Intl.NumberFormat('en-US', { maximumSignificantDigits: 2 });
 const DAY = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' });

@@ -1,4 +1,4 @@
-import type { FunctionName } from '../live/view-types.js';
+import type { FunctionName } from '../server/dashboard-backend/view-types.js';
 import { href, type Params } from './route.js';
 
 export function functionHref(name: FunctionName): string {

@@ -1,5 +1,5 @@
 /** The part of the URL after `#` names the page and its filters. The dashboard therefore works below any path of a proxy. */
-import { LIMITS } from '../live/protocol.js';
+import { LIMITS } from '../server/dashboard-backend/protocol.js';
 import { Store } from './store.js';
 
 export type Params = Readonly<Record<string, string | undefined>>;

@@ -1,7 +1,7 @@
 import { createContext } from 'preact';
 import { useContext, useLayoutEffect, useState } from 'preact/hooks';
-import type { Failure, Welcome } from '../live/protocol.js';
-import type { Query, ViewName, Views } from '../live/view-types.js';
+import type { Failure, Welcome } from '../server/dashboard-backend/protocol.js';
+import type { Query, ViewName, Views } from '../server/dashboard-backend/view-types.js';
 import { connection } from './connection.js';
 import { duration, NONE } from './format.js';
 

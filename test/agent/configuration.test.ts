@@ -3,9 +3,9 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { loadConfiguration } from '../../src/agent/launcher/configuration.js';
-import { copyDefinition } from '../../src/agent/launcher/programs.js';
-import { outputOf } from '../../src/agent/launcher/tools.js';
+import { loadConfiguration } from '../../src/tools/agent/launcher/configuration.js';
+import { copyDefinition } from '../../src/tools/agent/launcher/programs.js';
+import { outputOf } from '../../src/tools/agent/launcher/tools.js';
 import { ROOT } from '../support/root.js';
 import { Host, lacks } from './host.js';
 

@@ -1,6 +1,6 @@
 /** Goal: the agent uses credential files that only root can read, and follows their renewal. */
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import type { Client } from '../../src/client/index.js';
+import type { Client } from '../../src/sdk/client/index.js';
 import { SecureCluster } from '../support/secure-cluster.js';
 import { eventually, Host, lacks, sh } from './host.js';
 

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, onTestFinished, type TestContext } from 'vitest';
-import type { Client, JobFailedError, PayloadInput, SubmitOptions } from '../../src/client/index.js';
+import type { Client, JobFailedError, PayloadInput, SubmitOptions } from '../../src/sdk/client/index.js';
 import { RealCluster, type RealClusterOptions } from '../support/real-cluster.js';
 import { Host, ONCE } from './host.js';
 

@@ -12,10 +12,10 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
-import { controlSocketIn } from '../../src/agent/launcher/places.js';
-import { ifPossible } from '../../src/agent/launcher/tools.js';
-import { askAgent } from '../../src/agent/process/control-socket.js';
-import type { AgentStatus, FunctionStatus, ProgramStatus } from '../../src/agent/process/status.js';
+import { controlSocketIn } from '../../src/tools/agent/launcher/places.js';
+import { ifPossible } from '../../src/tools/agent/launcher/tools.js';
+import { askAgent } from '../../src/tools/agent/process/control-socket.js';
+import type { AgentStatus, FunctionStatus, ProgramStatus } from '../../src/tools/agent/process/status.js';
 import type { CliResult } from '../support/cli.js';
 import { until, WAIT_MS } from '../support/real-cluster.js';
 import { REQUIRED } from '../support/required.js';

@@ -4,7 +4,7 @@ import { hostname } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
-import type { ScheduleInfo } from '../../src/client/index.js';
+import type { ScheduleInfo } from '../../src/sdk/client/index.js';
 import { CliProcess, type CliResult } from '../support/cli.js';
 import { freePorts } from '../support/ports.js';
 import { RealCluster } from '../support/real-cluster.js';

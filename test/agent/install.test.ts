@@ -111,11 +111,14 @@ describe.skipIf(lacks('php', 'ruby', 'python3', 'convert', 'tini', 'systemd-anal
         .filter(({ url }) => url.startsWith('file:'))
         .map(({ url }) => readFileSync(new URL(url), 'utf8'));
       const modules = [...new Set(texts.join('\n').match(/(?<=^\/\/ )(src|proto|\S*node_modules)\/\S+$/gm))];
-      expect(modules).toContain('src/agent/launcher/run.ts');
+      expect(modules).toContain('src/tools/agent/launcher/run.ts');
       const others = modules.filter(
-        (name) => !/^src\/(agent\/launcher|base|config)\/|node_modules\/yaml\//.test(name),
+        (name) =>
+          !/^src\/(tools\/agent\/launcher|shared\/(base|common)|server\/config)\/|node_modules\/yaml\//.test(
+            name,
+          ),
       );
-      expect(others).toEqual(['src/client/connection/addresses.ts']);
+      expect(others).toEqual(['src/sdk/client/connection/addresses.ts']);
     });
 
     it('works under the entry point of the image, with four capabilities', async () => {

@@ -1,6 +1,6 @@
 /** Goal: `gearmesh agent` and `gearmesh work` lose neither the output of a command nor track of its processes. */
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { Worker } from '../../src/worker/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
 import { CliProcess } from '../support/cli.js';
 import { Fixture } from './fixture.js';
 import { eventually, type Host, LONG_GRACE, lacks, ONCE, sh } from './host.js';

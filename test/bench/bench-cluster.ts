@@ -1,4 +1,4 @@
-import { Client, GearmeshError, type QueueInfo, type SubmitOptions } from '../../src/client/index.js';
+import { Client, GearmeshError, type QueueInfo, type SubmitOptions } from '../../src/sdk/client/index.js';
 import type { RealCluster } from '../support/real-cluster.js';
 import { cpuUs } from './gauge.js';
 import { type Places, placed } from './places.js';

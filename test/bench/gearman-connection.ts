@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import { HEADER_BYTES, PACKET_TYPE, REQUEST_MAGIC } from '../../src/edges/gearman/packets.js';
+import { HEADER_BYTES, PACKET_TYPE, REQUEST_MAGIC } from '../../src/server/api/gearman/packets.js';
 
 /** A connection to a Gearman server. It passes packets on without creating an object for each. */
 export class GearmanConnection {

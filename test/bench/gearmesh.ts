@@ -1,6 +1,6 @@
-import { Client } from '../../src/client/index.js';
-import { version } from '../../src/server/version.js';
-import { Worker } from '../../src/worker/index.js';
+import { Client } from '../../src/sdk/client/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
+import { version } from '../../src/server/process/version.js';
 import type { RealCluster } from '../support/real-cluster.js';
 import {
   FUNCTION,

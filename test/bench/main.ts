@@ -1,5 +1,5 @@
 import { cpus } from 'node:os';
-import { version } from '../../src/server/version.js';
+import { version } from '../../src/server/process/version.js';
 import { backlog } from './applications/backlog.js';
 import { dueFromDisk } from './applications/due.js';
 import { applications } from './applications/run.js';

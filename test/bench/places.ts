@@ -1,4 +1,4 @@
-import type { EndpointOrder } from '../../src/client/index.js';
+import type { EndpointOrder } from '../../src/sdk/client/index.js';
 
 /** Whether all clients and workers use the leader (the SDK option `order: 'leader'`) or are spread over the nodes. */
 export type Places = 'leader' | 'spread';

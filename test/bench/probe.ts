@@ -1,7 +1,7 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { ENGINE_FLAGS } from '../../src/server/engine-flags.js';
+import { ENGINE_FLAGS } from '../../src/server/process/engine-flags.js';
 import { type RealCluster, type RealClusterOptions, type RealNode, until } from '../support/real-cluster.js';
 import type { Probed } from './children/probe-data.js';
 import { startCluster, startSecureCluster } from './clusters.js';

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { NonRetryableError } from '../../src/worker/index.js';
+import { NonRetryableError } from '../../src/sdk/worker/index.js';
 import { RealCluster } from '../support/real-cluster.js';
 import { NO_CHROMIUM } from './chromium.js';
 import { PATIENT, paste, useStage } from './stage.js';

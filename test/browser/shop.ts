@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Client, JobInput } from '../../src/client/index.js';
-import { type Handler, NonRetryableError, Worker } from '../../src/worker/index.js';
+import type { Client, JobInput } from '../../src/sdk/client/index.js';
+import { type Handler, NonRetryableError, Worker } from '../../src/sdk/worker/index.js';
 import type { RealCluster } from '../support/real-cluster.js';
 
 const RETRY = { maxAttempts: 3, initialBackoffMs: 400 };

@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import axe from 'axe-core';
 import type { Browser, CDPSession, Locator, Page } from 'playwright-core';
-import { SILENCE_MS } from '../../src/live/protocol.js';
+import { SILENCE_MS } from '../../src/server/dashboard-backend/protocol.js';
 import { type RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 import { ROOT } from '../support/root.js';
 import { byTier } from '../support/tier.js';

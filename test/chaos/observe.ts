@@ -1,4 +1,4 @@
-import type { JobInfo } from '../../src/client/index.js';
+import type { JobInfo } from '../../src/sdk/client/index.js';
 import { FUNCTIONS, jobOf, type Observations, seenOf } from './load/observations.js';
 import type { Stage } from './stage.js';
 

@@ -1,4 +1,4 @@
-import type { Client, Role, SecurityOptions } from '../../src/client/index.js';
+import type { Client, Role, SecurityOptions } from '../../src/sdk/client/index.js';
 import type { TestCredentials } from '../support/http-get.js';
 import type { RealCluster } from '../support/real-cluster.js';
 import { SecureCluster } from '../support/secure-cluster.js';

@@ -7,7 +7,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { backupJson, payloadsOf, sha256, startRestored } from '../support/backups.js';
 import { ROOT } from '../support/root.js';
 
-const FOLDER = join(ROOT, 'test/compat/backups/1');
+const FOLDER = join(ROOT, 'test/fixtures/backups/1');
 const BEFORE_PURGE = '2025-01-01T12:00:53.000Z';
 const PAYLOADS = ['in the base', 'b'.repeat(9_000_000), 'in the log', 'l'.repeat(600_000)];
 

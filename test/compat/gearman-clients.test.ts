@@ -1,7 +1,7 @@
 import type { ChildProcess } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { Worker } from '../../src/worker/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
 import { RawGearman } from '../support/gearman.js';
 import { type GearmanClient, gearmanClients } from '../support/gearman-clients.js';
 import { type Done, RUN_MS, run, start, stopAll, TOOLS, title } from '../support/gearman-programs.js';

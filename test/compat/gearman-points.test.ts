@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { PACKET_TYPE, packet, REQUEST_MAGIC, RESPONSE_MAGIC } from '../../src/edges/gearman/packets.js';
+import { PACKET_TYPE, packet, REQUEST_MAGIC, RESPONSE_MAGIC } from '../../src/server/api/gearman/packets.js';
 import { argsOf, RawGearman } from '../support/gearman.js';
 import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import type { Client } from '../../src/client/index.js';
+import type { Client } from '../../src/sdk/client/index.js';
 import { gearmesh } from '../support/cli.js';
 import { RawGearman } from '../support/gearman.js';
 import { RealCluster, type RealNode } from '../support/real-cluster.js';

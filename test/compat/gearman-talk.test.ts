@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { portError } from '../../src/cli/dev/dev-ports.js';
+import { portError } from '../../src/tools/cli/dev/dev-ports.js';
 import { RawGearman } from '../support/gearman.js';
 import { debianClients } from '../support/gearman-clients.js';
 import { RealCluster, until } from '../support/real-cluster.js';

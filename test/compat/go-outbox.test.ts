@@ -5,7 +5,7 @@ import { NO_POSTGRES, Postgres } from '../support/postgres.js';
 import { RealCluster, WAIT_MS } from '../support/real-cluster.js';
 import { ENTRY, ROOT } from '../support/root.js';
 import { ShellLine } from '../support/shell.js';
-import { gearmesh } from '../unit/cli/context.js';
+import { gearmesh } from '../unit/tools/cli/context.js';
 
 it.skipIf(NO_POSTGRES || !hasGo())(
   'a committed job of database/sql or pgx equals a submitted one',

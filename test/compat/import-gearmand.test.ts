@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { createHash, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { Worker } from '../../src/worker/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
 import { CliProcess, gearmesh } from '../support/cli.js';
 import { RawGearman } from '../support/gearman.js';
 import { gearmanTools } from '../support/gearman-clients.js';

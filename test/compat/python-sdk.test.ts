@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { schemaSql } from '../../src/outbox/schema.js';
+import { schemaSql } from '../../src/tools/outbox/schema.js';
 import { NO_POSTGRES, Postgres } from '../support/postgres.js';
 import { HAS_PYTHONS, KEEP_BYTECODE, PYTHONS } from '../support/python.js';
 import { REQUIRED } from '../support/required.js';

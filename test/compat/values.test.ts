@@ -13,7 +13,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Client } from '../../src/client/index.js';
+import type { Client } from '../../src/sdk/client/index.js';
 import { go, hasGo } from '../support/go.js';
 import { hasMaven, javaProgram } from '../support/java.js';
 import { HAS_PYTHONS, KEEP_BYTECODE, PYTHONS } from '../support/python.js';

@@ -1,5 +1,5 @@
-import type { Client, JobInfo } from '../../src/client/index.js';
-import { type Handler, Worker } from '../../src/worker/index.js';
+import type { Client, JobInfo } from '../../src/sdk/client/index.js';
+import { type Handler, Worker } from '../../src/sdk/worker/index.js';
 import { Gate } from '../support/gate.js';
 import type { RealCluster } from '../support/real-cluster.js';
 import { Adapter } from './adapter-process.js';

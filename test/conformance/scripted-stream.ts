@@ -8,8 +8,8 @@ import {
   WorkFrame,
 } from '../../proto/gen/gearmesh/v1/worker.js';
 import type { Status } from '../../proto/gen/google/rpc/status.js';
-import { JobIdGenerator } from '../../src/client/submission/ulid.js';
-import { toServiceError } from '../unit/client/scripted-node.js';
+import { JobIdGenerator } from '../../src/sdk/client/submission/ulid.js';
+import { toServiceError } from '../unit/sdk/client/scripted-node.js';
 import { Omission, type Trial } from './trial.js';
 
 export type RawCall = ServerDuplexStream<Buffer, Buffer>;

@@ -7,7 +7,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { join } from 'node:path';
 import { transformSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { schemaSql } from '../../src/outbox/schema.js';
+import { schemaSql } from '../../src/tools/outbox/schema.js';
 import { NO_POSTGRES, Postgres } from '../support/postgres.js';
 import { RealCluster } from '../support/real-cluster.js';
 import { startRelay } from '../support/relay.js';
@@ -141,7 +141,7 @@ it('no other page has an example in TypeScript', () => {
 
 it('the programs of the guides compile', async () => {
   for (const guide of GUIDES) writeFileSync(join(folder, `${guide}.ts`), programOf(guide));
-  const compilerOptions = { rootDir: '../..', paths: { 'gearmesh/*': ['../../src/*/index.ts'] } };
+  const compilerOptions = { rootDir: '../..', paths: { 'gearmesh/*': ['../../src/sdk/*/index.ts'] } };
   writeFileSync(
     join(folder, 'tsconfig.json'),
     JSON.stringify({ extends: '../../tsconfig.json', compilerOptions, include: ['*.ts'] }),

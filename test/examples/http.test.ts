@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { ROUTES } from '../../src/edges/http/v1/routes.js';
+import { ROUTES } from '../../src/server/api/http/v1/routes.js';
 import { CliProcess } from '../support/cli.js';
 import { RealCluster } from '../support/real-cluster.js';
 import { ROOT } from '../support/root.js';

@@ -1,7 +1,7 @@
 /** Goal: the commands in docs/operating/membership.md work as printed. Only their ports are replaced. */
 import { rmSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
-import { Client } from '../../src/client/index.js';
+import { Client } from '../../src/sdk/client/index.js';
 import { Exercise } from '../support/exercise.js';
 import { freePorts } from '../support/ports.js';
 

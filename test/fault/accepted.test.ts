@@ -4,8 +4,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
-import { type Client, defineJob } from '../../src/client/index.js';
-import { type DurableHandler, Worker } from '../../src/worker/index.js';
+import { type Client, defineJob } from '../../src/sdk/client/index.js';
+import { type DurableHandler, Worker } from '../../src/sdk/worker/index.js';
 import { SeededRandom } from '../simulator/random.js';
 import { RealCluster, WAIT_MS } from '../support/real-cluster.js';
 import { seeds } from '../support/tier.js';

@@ -1,7 +1,7 @@
 import { renameSync } from 'node:fs';
 import { afterEach, describe, expect, it } from 'vitest';
-import type { JobOptions, SubmitResult } from '../../src/client/index.js';
-import { Worker } from '../../src/worker/index.js';
+import type { JobOptions, SubmitResult } from '../../src/sdk/client/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
 import { Gate } from '../support/gate.js';
 import { expectAllDone, startWorker, submitMany } from '../support/jobs.js';
 import { Load } from '../support/load.js';

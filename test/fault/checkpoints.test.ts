@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { expect, it, onTestFinished } from 'vitest';
 import { WorkerServiceService } from '../../proto/gen/gearmesh/v1/worker.js';
-import { Worker } from '../../src/worker/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
 import { Gate } from '../support/gate.js';
 import { rawCall, refusal } from '../support/raw.js';
 import { RealCluster, until } from '../support/real-cluster.js';
@@ -19,7 +19,7 @@ const KILLS = 'none follower leader none none follower leader none follower lead
 
 /** A worker that imports rows without an end. It stores a checkpoint after each row, and prints what happens. */
 const IMPORTER = `
-  import { Worker } from ${JSON.stringify(join(ROOT, 'dist/src/worker/index.js'))};
+  import { Worker } from ${JSON.stringify(join(ROOT, 'dist/src/sdk/worker/index.js'))};
   const print = (event) => console.log(JSON.stringify(event));
   const endpoints = process.argv[1].split(',');
   const worker = new Worker({ endpoints, order: 'listed', blockedMsMax: 3000, printFailures: false });

@@ -6,7 +6,7 @@ import { Load } from '../support/load.js';
 import { refusal } from '../support/raw.js';
 import { RealCluster, type RealNode } from '../support/real-cluster.js';
 import { flipBit, flipSnapshotBit, removeMiddleSegment, tearTail, walSegments } from '../support/wal.js';
-import { gearmesh } from '../unit/cli/context.js';
+import { gearmesh } from '../unit/tools/cli/context.js';
 
 /**
  * Goal: acknowledged submissions survive if the disk of one node returns other data than was written (docs/using/guarantees.md,

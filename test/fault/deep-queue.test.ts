@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { Worker } from '../../src/worker/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
 import { expectAllDone, submitMany } from '../support/jobs.js';
 import { parseMetrics } from '../support/prometheus.js';
 import { RealCluster, type RealNode, until } from '../support/real-cluster.js';

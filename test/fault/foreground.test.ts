@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import type { Run, RunEvent } from '../../src/client/index.js';
-import { Worker } from '../../src/worker/index.js';
+import type { Run, RunEvent } from '../../src/sdk/client/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
 import { Gate } from '../support/gate.js';
 import { RealCluster, type RealNode, WAIT_MS } from '../support/real-cluster.js';
 

@@ -6,10 +6,10 @@
 import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { Client, type GearmeshError } from '../../src/client/index.js';
-import { OPTIONS } from '../../src/config/options.js';
-import { planMemory } from '../../src/server/memory/memory-plan.js';
-import { Worker } from '../../src/worker/index.js';
+import { Client, type GearmeshError } from '../../src/sdk/client/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
+import { OPTIONS } from '../../src/server/config/options.js';
+import { planMemory } from '../../src/server/process/memory/memory-plan.js';
 import { RawGearman } from '../support/gearman.js';
 import { PlainHttp } from '../support/plain-http.js';
 import { parseMetrics } from '../support/prometheus.js';

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { readdirSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Client } from '../../src/client/index.js';
-import type { Worker } from '../../src/worker/index.js';
+import type { Client } from '../../src/sdk/client/index.js';
+import type { Worker } from '../../src/sdk/worker/index.js';
 import { gearmesh } from '../support/cli.js';
 import { expectAllDone, startWorker } from '../support/jobs.js';
 import { Load } from '../support/load.js';

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
-import { schemaSql } from '../../src/outbox/schema.js';
-import { Worker } from '../../src/worker/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
+import { schemaSql } from '../../src/tools/outbox/schema.js';
 import { NO_POSTGRES, Postgres } from '../support/postgres.js';
 import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 import { startRelay } from '../support/relay.js';

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import type { ClusterInfo } from '../../src/client/index.js';
+import type { ClusterInfo } from '../../src/sdk/client/index.js';
 import { RawGearman } from '../support/gearman.js';
 import { expectAllDone, startWorker } from '../support/jobs.js';
 import { Load } from '../support/load.js';

@@ -1,8 +1,8 @@
 import { rmSync } from 'node:fs';
 import { basename } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import type { Client, SecurityOptions } from '../../src/client/index.js';
-import { Worker } from '../../src/worker/index.js';
+import type { Client, SecurityOptions } from '../../src/sdk/client/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
 import type { TestCa, TestCertificate } from '../support/certificates.js';
 import { gearmesh } from '../support/cli.js';
 import { expectAllDone, startWorker } from '../support/jobs.js';
@@ -20,7 +20,7 @@ const JOBS_BETWEEN = 10;
 const WAIT = { timeout: 90_000, interval: 100 };
 /**
  * A busy machine can suspend a process for longer than the default election timeout, which would change the term. The share
- * of the event loop that handshakes get is tested with a simulated clock, in unit/front/budget.test.ts.
+ * of the event loop that handshakes get is tested with a simulated clock, in unit/shared/tls/budget.test.ts.
  */
 const FLAGS = ['--election-timeout-ms', '2000'];
 

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { START_AFTER_WRITES } from '../../src/storage/sync-thread.js';
-import { Worker } from '../../src/worker/index.js';
+import { START_AFTER_WRITES } from '../../src/cluster/storage/sync-thread.js';
+import { Worker } from '../../src/sdk/worker/index.js';
 import { healDisk, stallDisk, stallEnvironment, stalledCalls, whyNoStalls } from '../support/disk-stall.js';
 import { Gate } from '../support/gate.js';
 import { RawGearman } from '../support/gearman.js';

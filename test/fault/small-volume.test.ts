@@ -8,9 +8,9 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, statfsSync } from 'node:f
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { Client, GearmeshError } from '../../src/client/index.js';
-import { planMemory } from '../../src/server/memory/memory-plan.js';
-import { Worker } from '../../src/worker/index.js';
+import type { Client, GearmeshError } from '../../src/sdk/client/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
+import { planMemory } from '../../src/server/process/memory/memory-plan.js';
 import { SeededRandom } from '../simulator/random.js';
 import { RealCluster, type RealNode, until, WAIT_MS } from '../support/real-cluster.js';
 import { releases, unpackProgram } from '../support/releases/recorded.js';

@@ -9,7 +9,7 @@ import { ROOT } from '../support/root.js';
 /** A worker that kills itself at the place which its second argument names. */
 const SHOP = `
   import { writeSync } from 'node:fs';
-  import { Worker } from ${JSON.stringify(join(ROOT, 'dist/src/worker/index.js'))};
+  import { Worker } from ${JSON.stringify(join(ROOT, 'dist/src/sdk/worker/index.js'))};
   const [, endpoints, place] = process.argv;
   const reach = (name) => name === place && process.kill(process.pid, 'SIGKILL');
   const act = (name) => () => (writeSync(1, name + '\\n'), reach('in ' + name), place);

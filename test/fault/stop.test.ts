@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { credentials } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
 import { JobServiceClient, JobSpec } from '../../proto/gen/gearmesh/v1/job.js';
-import { type SessionReport, Worker } from '../../src/worker/index.js';
+import { type SessionReport, Worker } from '../../src/sdk/worker/index.js';
 import { Gate } from '../support/gate.js';
 import { expectAllDone, startWorker } from '../support/jobs.js';
 import { Load } from '../support/load.js';

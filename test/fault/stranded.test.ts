@@ -5,8 +5,8 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { WebSocket } from 'ws';
 import { FitnessServiceService } from '../../proto/gen/gearmesh/v1/fitness.js';
 import { JobServiceService, WatchJobRequest } from '../../proto/gen/gearmesh/v1/job.js';
-import { STREAM_HEADER } from '../../src/base/wire/stream-protocol.js';
-import { Worker } from '../../src/worker/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
+import { STREAM_HEADER } from '../../src/shared/common/stream-protocol.js';
 import { RawGearman } from '../support/gearman.js';
 import { PlainHttp } from '../support/plain-http.js';
 import { rawCall, refusal } from '../support/raw.js';

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { type JobReport, type SessionReport, Worker } from '../../src/worker/index.js';
+import { type JobReport, type SessionReport, Worker } from '../../src/sdk/worker/index.js';
 import { Gate } from '../support/gate.js';
 import { completeJob, refusal } from '../support/raw.js';
 import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
@@ -18,7 +18,7 @@ const GRACE_MS = 1_500;
 
 /** A worker in its own process that takes jobs and never ends them. */
 const STUCK = `
-  import { Worker } from ${JSON.stringify(join(ROOT, 'dist/src/worker/index.js'))};
+  import { Worker } from ${JSON.stringify(join(ROOT, 'dist/src/sdk/worker/index.js'))};
   const worker = new Worker({ endpoints: process.argv[1].split(','), order: 'listed', name: 'stuck' });
   worker.handle('hold', () => new Promise(() => {}));
   await worker.start();

@@ -1,6 +1,6 @@
 /** The workers of the kind `typescript`. The argument and the output are those of the program in `program`. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Worker } from '../../src/worker/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
 import type { ProgramConfig } from './processes.js';
 
 const { nodes, ca, token, workers }: ProgramConfig = JSON.parse(process.argv[2]!);

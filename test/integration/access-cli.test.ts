@@ -2,14 +2,14 @@
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { findImportedJobs } from '../../src/cli/gearmand/imported-jobs.js';
-import { run } from '../../src/cli/main.js';
-import { Client } from '../../src/client/index.js';
+import { Client } from '../../src/sdk/client/index.js';
+import { findImportedJobs } from '../../src/tools/cli/gearmand/imported-jobs.js';
+import { run } from '../../src/tools/cli/main.js';
 import { CliProcess } from '../support/cli.js';
 import { freeDevPort } from '../support/ports.js';
 import { until, WAIT_MS } from '../support/real-cluster.js';
 import { SecureCluster } from '../support/secure-cluster.js';
-import { type CommandOutcome, gearmesh, testContext } from '../unit/cli/context.js';
+import { type CommandOutcome, gearmesh, testContext } from '../unit/tools/cli/context.js';
 
 let secure: SecureCluster;
 beforeAll(async () => {

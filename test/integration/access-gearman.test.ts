@@ -1,9 +1,9 @@
 /** Goal: each Gearman packet and text command has, for each caller, the outcome that the tables in this file state. */
 import { type ConnectionOptions, createSecureContext } from 'node:tls';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import type { Grant } from '../../src/client/index.js';
-import { COMMANDS } from '../../src/edges/gearman/admin.js';
-import { PACKET_TYPE, type PacketName } from '../../src/edges/gearman/packets.js';
+import type { Grant } from '../../src/sdk/client/index.js';
+import { COMMANDS } from '../../src/server/api/gearman/admin.js';
+import { PACKET_TYPE, type PacketName } from '../../src/server/api/gearman/packets.js';
 import { CALLERS, type CallerName, certified, certifiedCallers, PERMITS } from '../support/access-callers.js';
 import { argsOf, RawGearman, type ReceivedPacket } from '../support/gearman.js';
 import { SecureCluster } from '../support/secure-cluster.js';

@@ -6,7 +6,7 @@
 import { Agent } from 'node:https';
 import type { ConnectionOptions } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { PAGE_FILES } from '../../src/edges/http/page-files.js';
+import { PAGE_FILES } from '../../src/server/api/http/page-files.js';
 import { CALLERS, type CallerName, certifiedCallers, PERMITS } from '../support/access-callers.js';
 import { httpRequest } from '../support/http-request.js';
 import { SecureCluster } from '../support/secure-cluster.js';

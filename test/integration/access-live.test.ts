@@ -2,10 +2,10 @@
 
 import type { ConnectionOptions } from 'node:tls';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import type { Client } from '../../src/client/index.js';
-import { type Ask, CLOSE } from '../../src/live/protocol.js';
-import type { ViewName } from '../../src/live/view-types.js';
-import { Worker } from '../../src/worker/index.js';
+import type { Client } from '../../src/sdk/client/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
+import { type Ask, CLOSE } from '../../src/server/dashboard-backend/protocol.js';
+import type { ViewName } from '../../src/server/dashboard-backend/view-types.js';
 import { type CallerName, certifiedCallers } from '../support/access-callers.js';
 import { LivePage } from '../support/live-page.js';
 import { PlainHttp } from '../support/plain-http.js';

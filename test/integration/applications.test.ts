@@ -9,10 +9,10 @@ import * as conventions from '@opentelemetry/semantic-conventions/incubating';
 import * as v from 'valibot';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
-import { Client, defineJob } from '../../src/client/index.js';
-import { traceHandlers, traceSubmissions } from '../../src/opentelemetry/index.js';
-import { startNode, type TestNode } from '../../src/testing/index.js';
-import { Snooze } from '../../src/worker/index.js';
+import { Client, defineJob } from '../../src/sdk/client/index.js';
+import { traceHandlers, traceSubmissions } from '../../src/sdk/opentelemetry/index.js';
+import { startNode, type TestNode } from '../../src/sdk/testing/index.js';
+import { Snooze } from '../../src/sdk/worker/index.js';
 import { ROOT } from '../support/root.js';
 
 const HOUR = 3_600_000;
@@ -286,7 +286,7 @@ describe('worker.run', () => {
   /** Starts a worker from the environment. Its handler ends when the standard input does. */
   async function working(fn: string) {
     const program = `
-      import { Worker } from '${pathToFileURL(join(ROOT, 'dist/src/worker/index.js'))}';
+      import { Worker } from '${pathToFileURL(join(ROOT, 'dist/src/sdk/worker/index.js'))}';
       process.on('SIGTERM', () => console.log('signal'));
       await new Worker().handle('${fn}', (job, ctx) => new Promise((resolve) => {
         ctx.signal.addEventListener('abort', () => process.stdin.destroy());

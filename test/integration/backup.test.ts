@@ -15,12 +15,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { ReadLogResponse } from '../../proto/gen/gearmesh/v1/backup.js';
-import { Archive } from '../../src/backup/archive.js';
-import { readCatalog } from '../../src/backup/catalog.js';
-import { FolderStore } from '../../src/backup/folder-store.js';
-import { rangeOfLog } from '../../src/backup/names.js';
-import { Replay } from '../../src/backup/replay.js';
-import type { Client } from '../../src/client/index.js';
+import type { Client } from '../../src/sdk/client/index.js';
+import { Archive } from '../../src/tools/backup/archive.js';
+import { readCatalog } from '../../src/tools/backup/catalog.js';
+import { FolderStore } from '../../src/tools/backup/folder-store.js';
+import { rangeOfLog } from '../../src/tools/backup/names.js';
+import { Replay } from '../../src/tools/backup/replay.js';
 import {
   backup,
   backupJson,
@@ -36,7 +36,7 @@ import { RealCluster } from '../support/real-cluster.js';
 import { unpackProgram } from '../support/releases/recorded.js';
 import { ENTRY } from '../support/root.js';
 import { NO_SEAWEED, Seaweed } from '../support/seaweed.js';
-import { gearmesh } from '../unit/cli/context.js';
+import { gearmesh } from '../unit/tools/cli/context.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'gearmesh-backups-'));
 const at = (name: string): string => join(folder, name);

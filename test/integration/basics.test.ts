@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { LeaseJobsRequest, WorkerServiceService } from '../../proto/gen/gearmesh/v1/worker.js';
-import type { Client, JobInfo, RunEvent } from '../../src/client/index.js';
-import { type Handler, JobAbortedError, NonRetryableError, Worker } from '../../src/worker/index.js';
+import type { Client, JobInfo, RunEvent } from '../../src/sdk/client/index.js';
+import { type Handler, JobAbortedError, NonRetryableError, Worker } from '../../src/sdk/worker/index.js';
 import { Gate } from '../support/gate.js';
 import { expectOrderOfSubmissions } from '../support/order.js';
 import { completeJob, rawCall, refusal } from '../support/raw.js';
@@ -436,7 +436,7 @@ describe('managing jobs', () => {
   });
 
   it('separates namespaces', async () => {
-    const { Client: SdkClient } = await import('../../src/client/index.js');
+    const { Client: SdkClient } = await import('../../src/sdk/client/index.js');
     const other = new SdkClient({ endpoints: cluster.node('n3').grpc, namespace: 'other' });
     const { jobId } = await other.submit('apart', 'x', KEPT);
     expect(await refusal(n1.get(jobId))).toMatchObject({ reason: 'NOT_FOUND' });

@@ -1,11 +1,11 @@
 /** Goal: lists and bulk changes select the same jobs, and a bulk change does no more than was asked. */
 import { once } from 'node:events';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { run } from '../../src/cli/main.js';
-import type { BulkResult, Client, JobFilter, JobInfo, JobInput } from '../../src/client/index.js';
-import { type Handler, NonRetryableError, Worker } from '../../src/worker/index.js';
+import type { BulkResult, Client, JobFilter, JobInfo, JobInput } from '../../src/sdk/client/index.js';
+import { type Handler, NonRetryableError, Worker } from '../../src/sdk/worker/index.js';
+import { run } from '../../src/tools/cli/main.js';
 import { RealCluster, until } from '../support/real-cluster.js';
-import { gearmesh, testContext } from '../unit/cli/context.js';
+import { gearmesh, testContext } from '../unit/tools/cli/context.js';
 
 const POLL = { timeout: 30_000 };
 /** Jobs in one step of a bulk change. */

@@ -35,8 +35,8 @@ const program = (change: string[][]): string => `
     }
     return _compile.call(this, text, file, ...more);
   };
-  const { Client } = await import('${pathToFileURL(ROOT)}/dist/src/client/index.js');
-  const { Worker } = await import('${pathToFileURL(ROOT)}/dist/src/worker/index.js');
+  const { Client } = await import('${pathToFileURL(ROOT)}/dist/src/sdk/client/index.js');
+  const { Worker } = await import('${pathToFileURL(ROOT)}/dist/src/sdk/worker/index.js');
   const endpoints = '${cluster.endpoints}';
   const worker = new Worker({ endpoints }).handle('f', () => 'done');
   const client = new Client({ endpoints });

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Client } from '../../src/client/index.js';
+import { Client } from '../../src/sdk/client/index.js';
 import { CliProcess, gearmesh } from '../support/cli.js';
 import { freeDevPort } from '../support/ports.js';
 import { until, WAIT_MS } from '../support/real-cluster.js';

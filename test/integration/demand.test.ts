@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import type { Client } from '../../src/client/index.js';
+import type { Client } from '../../src/sdk/client/index.js';
 import { CliProcess } from '../support/cli.js';
 import { httpRequest } from '../support/http-request.js';
 import { until, WAIT_MS } from '../support/real-cluster.js';

@@ -2,8 +2,8 @@
 import { cpSync, lstatSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { cliError } from '../../src/cli/cluster/cluster-client.js';
-import { examine, type ShownFinding } from '../../src/cli/cluster/examine.js';
+import { cliError } from '../../src/tools/cli/cluster/cluster-client.js';
+import { examine, type ShownFinding } from '../../src/tools/cli/cluster/examine.js';
 import { EXPIRED } from '../support/certificates.js';
 import { gearmesh } from '../support/cli.js';
 import {

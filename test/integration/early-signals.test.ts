@@ -62,7 +62,7 @@ it.each([
   ['SIGTERM', 'SIGTERM', 'later', 2],
   ['SIGINT', 'SIGINT', 'at once', 2],
 ])('%s and %s %s count as %i requests', async (first, second, when, count) => {
-  const program = `import { onStopSignal } from '${pathToFileURL(join(ROOT, 'dist/src/agent/launcher/stop-signals.js'))}';
+  const program = `import { onStopSignal } from '${pathToFileURL(join(ROOT, 'dist/src/tools/agent/launcher/stop-signals.js'))}';
     let requests = 0;
     const again = () => { process.kill(process.pid, '${second}'); process.kill(process.pid, 'SIGWINCH'); };
     onStopSignal(() => {

@@ -1,12 +1,12 @@
 /** Goal: the command line shows why jobs failed, and the commands that it prints repair exactly these jobs. */
 import { execFileSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { run } from '../../src/cli/main.js';
-import { type Client, defineJob, type JobOptions } from '../../src/client/index.js';
-import { type Handler, NonRetryableError, Snooze, Worker } from '../../src/worker/index.js';
+import { type Client, defineJob, type JobOptions } from '../../src/sdk/client/index.js';
+import { type Handler, NonRetryableError, Snooze, Worker } from '../../src/sdk/worker/index.js';
+import { run } from '../../src/tools/cli/main.js';
 import { Gate } from '../support/gate.js';
 import { RealCluster } from '../support/real-cluster.js';
-import { gearmesh, testContext } from '../unit/cli/context.js';
+import { gearmesh, testContext } from '../unit/tools/cli/context.js';
 
 const POLL = { timeout: 30_000 };
 const HOUR_MS = 3_600_000;

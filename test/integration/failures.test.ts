@@ -1,7 +1,7 @@
 /** Goal: the calls that explain and repair failures work at any node, through gRPC and the SDK of clients. */
 import type { JsonObject } from '@bufbuild/protobuf';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { Client } from '../../src/client/index.js';
+import type { Client } from '../../src/sdk/client/index.js';
 import { GrpcCaller } from '../support/grpc-caller.js';
 import { RealCluster } from '../support/real-cluster.js';
 

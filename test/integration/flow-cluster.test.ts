@@ -1,7 +1,7 @@
 /** Goal: limits are exact for workers at different nodes of a real cluster, also while leaders fail. */
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import type { Client } from '../../src/client/index.js';
-import { Worker } from '../../src/worker/index.js';
+import type { Client } from '../../src/sdk/client/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
 import { Gate } from '../support/gate.js';
 import { RawGearman } from '../support/gearman.js';
 import { submitMany } from '../support/jobs.js';

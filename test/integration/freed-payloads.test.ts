@@ -1,7 +1,7 @@
 /** Goal: the SDK and the nodes free buffers early, but never bytes that a user holds or that must be sent again. */
 import { randomBytes } from 'node:crypto';
 import { expect, it, onTestFinished } from 'vitest';
-import { Worker } from '../../src/worker/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
 import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 
 const SIZES = [10, 9_000, 40_000, 200_000, 400_000, 1_500_000];

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Worker } from '../../src/worker/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
 import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 
 const JOBS = 30;

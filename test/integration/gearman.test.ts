@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import type { Client, JobInfo, RunEvent } from '../../src/client/index.js';
+import type { Client, JobInfo, RunEvent } from '../../src/sdk/client/index.js';
 import { argsOf, RawGearman, type ReceivedPacket } from '../support/gearman.js';
 import { RealCluster } from '../support/real-cluster.js';
 

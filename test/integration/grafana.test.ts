@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import type { Client } from '../../src/client/index.js';
-import type { Problem } from '../../src/live/view-types.js';
-import { Worker } from '../../src/worker/index.js';
+import type { Client } from '../../src/sdk/client/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
+import type { Problem } from '../../src/server/dashboard-backend/view-types.js';
 import { bothDirections } from '../chaos/links/conditions.js';
 import { type NodeNetwork, PRELOAD, proxyNetwork } from '../chaos/links/network.js';
 import { SeededRandom } from '../simulator/random.js';

@@ -2,13 +2,13 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { run } from '../../src/cli/main.js';
-import type { Client } from '../../src/client/index.js';
+import type { Client } from '../../src/sdk/client/index.js';
+import { run } from '../../src/tools/cli/main.js';
 import { RawGearman } from '../support/gearman.js';
 import { PlainHttp } from '../support/plain-http.js';
 import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 import { ROOT } from '../support/root.js';
-import { gearmesh, testContext } from '../unit/cli/context.js';
+import { gearmesh, testContext } from '../unit/tools/cli/context.js';
 
 const ONCE = { retry: { maxAttempts: 1 } };
 let cluster: RealCluster;

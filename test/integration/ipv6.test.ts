@@ -1,7 +1,7 @@
 /** Goal: nodes with the listen addresses of the manifests work in pods that have an IPv6 address. */
 import { networkInterfaces } from 'node:os';
 import { expect, it, onTestFinished } from 'vitest';
-import { Worker } from '../../src/worker/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
 import { freePorts } from '../support/ports.js';
 import { SecureCluster } from '../support/secure-cluster.js';
 

@@ -1,8 +1,8 @@
 /** Goal: a deletion whose node seems frozen is not repeated at another one, where it would find nothing. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { PATIENCE_MS } from '../../src/client/connection/monitor.js';
-import { Client } from '../../src/client/index.js';
+import { PATIENCE_MS } from '../../src/sdk/client/connection/monitor.js';
+import { Client } from '../../src/sdk/client/index.js';
 import { type Link, startLink } from '../support/link.js';
 import { RealCluster, WAIT_MS } from '../support/real-cluster.js';
 

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import * as wire from '../../proto/gen/gearmesh/v1/worker.js';
-import type { Client } from '../../src/client/index.js';
+import type { Client } from '../../src/sdk/client/index.js';
 import { PlainHttp } from '../support/plain-http.js';
 import { rawCall } from '../support/raw.js';
 import { RealCluster, type RealNode, until, WAIT_MS } from '../support/real-cluster.js';

@@ -2,7 +2,7 @@ import type { MethodDefinition } from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { EntryKind } from '../../proto/gen/gearmesh/v1/common.js';
 import * as wire from '../../proto/gen/gearmesh/v1/worker.js';
-import type { Client } from '../../src/client/index.js';
+import type { Client } from '../../src/sdk/client/index.js';
 import { PlainHttp } from '../support/plain-http.js';
 import { rawCall } from '../support/raw.js';
 import { RealCluster, WAIT_MS } from '../support/real-cluster.js';

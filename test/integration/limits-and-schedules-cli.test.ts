@@ -6,11 +6,11 @@ import { mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import type { Client, JobInfo, ListOptions } from '../../src/client/index.js';
-import { JobIdGenerator } from '../../src/client/submission/ulid.js';
-import { type Handler, NonRetryableError, ReleaseJob, Worker } from '../../src/worker/index.js';
+import type { Client, JobInfo, ListOptions } from '../../src/sdk/client/index.js';
+import { JobIdGenerator } from '../../src/sdk/client/submission/ulid.js';
+import { type Handler, NonRetryableError, ReleaseJob, Worker } from '../../src/sdk/worker/index.js';
 import { RealCluster } from '../support/real-cluster.js';
-import { gearmesh } from '../unit/cli/context.js';
+import { gearmesh } from '../unit/tools/cli/context.js';
 
 const POLL = { timeout: 30_000 };
 let cluster: RealCluster;

@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import type { Client } from '../../src/client/index.js';
-import { type Ask, CLOSE, type Done, TOP_PROTOCOL } from '../../src/live/protocol.js';
-import { NonRetryableError, Worker } from '../../src/worker/index.js';
+import type { Client } from '../../src/sdk/client/index.js';
+import { NonRetryableError, Worker } from '../../src/sdk/worker/index.js';
+import { type Ask, CLOSE, type Done, TOP_PROTOCOL } from '../../src/server/dashboard-backend/protocol.js';
 import { httpRequest } from '../support/http-request.js';
 import { LivePage } from '../support/live-page.js';
 import type { RealNode } from '../support/real-cluster.js';

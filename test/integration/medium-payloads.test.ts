@@ -1,8 +1,8 @@
 /** Goal: a payload between 256 and 512 KiB goes in a message where that is safe, and succeeds wherever its upload would. */
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { Client, type ClientOptions } from '../../src/client/index.js';
-import { Worker } from '../../src/worker/index.js';
+import { Client, type ClientOptions } from '../../src/sdk/client/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
 import { startLink } from '../support/link.js';
 import { expectOrderOfSubmissions } from '../support/order.js';
 import { RealCluster, WAIT_MS } from '../support/real-cluster.js';

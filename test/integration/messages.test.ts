@@ -1,7 +1,7 @@
 /** Messages that start their jobs, on each edge, and the watchers of a durable chat. */
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { type Client, defineJob, type Run } from '../../src/client/index.js';
-import { Worker } from '../../src/worker/index.js';
+import { type Client, defineJob, type Run } from '../../src/sdk/client/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
 import { gearmesh } from '../support/cli.js';
 import { RealCluster } from '../support/real-cluster.js';
 

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Client } from '../../src/client/index.js';
-import { SCRAPED_METRICS } from '../../src/obs/definitions.js';
-import { COUNTERS, EVENT_LOOP, HISTOGRAMS } from '../../src/obs/recorded-metrics.js';
-import { Worker } from '../../src/worker/index.js';
+import type { Client } from '../../src/sdk/client/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
+import { SCRAPED_METRICS } from '../../src/server/metrics/definitions.js';
+import { COUNTERS, EVENT_LOOP, HISTOGRAMS } from '../../src/server/metrics/recorded-metrics.js';
 import { parseMetrics, type Scrape } from '../support/prometheus.js';
 import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 

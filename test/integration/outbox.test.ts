@@ -1,10 +1,10 @@
 import type pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { z } from 'zod';
-import { type Client, decodeText, defineJob, type JobInfo } from '../../src/client/index.js';
-import { jobIdOf } from '../../src/outbox/row.js';
-import { schemaSql } from '../../src/outbox/schema.js';
-import { RecordingClient } from '../../src/testing/index.js';
+import { type Client, decodeText, defineJob, type JobInfo } from '../../src/sdk/client/index.js';
+import { RecordingClient } from '../../src/sdk/testing/index.js';
+import { jobIdOf } from '../../src/tools/outbox/row.js';
+import { schemaSql } from '../../src/tools/outbox/schema.js';
 import { type TestCa, TestCertificates } from '../support/certificates.js';
 import { CliProcess, gearmesh } from '../support/cli.js';
 import { freePorts } from '../support/ports.js';

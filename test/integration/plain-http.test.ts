@@ -6,12 +6,12 @@ import type { IncomingMessage } from 'node:http';
 import { Agent } from 'node:https';
 import { deflateSync, gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Client } from '../../src/client/index.js';
-import { ROUTES } from '../../src/edges/http/v1/routes.js';
+import type { Client } from '../../src/sdk/client/index.js';
+import { ROUTES } from '../../src/server/api/http/v1/routes.js';
 import { answerOf, type PlainAnswer, PlainHttp } from '../support/plain-http.js';
 import { type RealNode, until, WAIT_MS } from '../support/real-cluster.js';
 import { SecureCluster } from '../support/secure-cluster.js';
-import { gearmesh } from '../unit/cli/context.js';
+import { gearmesh } from '../unit/tools/cli/context.js';
 
 const MIB = 1 << 20;
 const BLOB_MIB_MAX = 256;

@@ -2,8 +2,8 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { Client } from '../../src/client/index.js';
-import { Worker } from '../../src/worker/index.js';
+import { Client } from '../../src/sdk/client/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
 import { httpRequest } from '../support/http-request.js';
 import { LivePage } from '../support/live-page.js';
 import { PlainHttp } from '../support/plain-http.js';

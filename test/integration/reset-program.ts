@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { constants, createServer, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Client } from '../../src/client/index.js';
+import { Client } from '../../src/sdk/client/index.js';
 
 const streams = new Map<string, ServerHttp2Stream>();
 const proxy = createServer().on('stream', (stream: ServerHttp2Stream, headers) => {

@@ -16,14 +16,14 @@ import {
   TriggerScheduleRequest,
   UpdateScheduleRequest,
 } from '../../proto/gen/gearmesh/v1/schedule.js';
-import { systemRandom } from '../../src/base/random.js';
-import { UlidSource } from '../../src/base/ulid.js';
-import { Client, type DeclaredSchedule } from '../../src/client/index.js';
-import { toTimestamp } from '../../src/edges/api/convert/time.js';
-import { Worker } from '../../src/worker/index.js';
+import { Client, type DeclaredSchedule } from '../../src/sdk/client/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
+import { toTimestamp } from '../../src/server/api/common/convert/time.js';
+import { systemRandom } from '../../src/shared/common/random.js';
+import { UlidSource } from '../../src/shared/common/ulid.js';
 import { rawCall } from '../support/raw.js';
 import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
-import { gearmesh } from '../unit/cli/context.js';
+import { gearmesh } from '../unit/tools/cli/context.js';
 
 const ids = new UlidSource(systemRandom);
 let cluster: RealCluster;

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { Worker } from '../../src/worker/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
 import { gearmesh } from '../support/cli.js';
 import { PlainHttp } from '../support/plain-http.js';
 import { RealCluster } from '../support/real-cluster.js';

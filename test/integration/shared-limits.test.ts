@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { defineJob } from '../../src/client/index.js';
-import { Worker } from '../../src/worker/index.js';
+import { defineJob } from '../../src/sdk/client/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
 import { RealCluster } from '../support/real-cluster.js';
 
 it('takes costs, corrections and pauses from the SDK and from HTTP, and keeps them through a restart', async () => {

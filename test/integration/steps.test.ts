@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { PayloadServiceService } from '../../proto/gen/gearmesh/v1/payloads.js';
 import { WorkerServiceService } from '../../proto/gen/gearmesh/v1/worker.js';
-import { type Client, defineJob } from '../../src/client/index.js';
-import { NonRetryableError, Worker } from '../../src/worker/index.js';
+import { type Client, defineJob } from '../../src/sdk/client/index.js';
+import { NonRetryableError, Worker } from '../../src/sdk/worker/index.js';
 import { RealCluster } from '../support/real-cluster.js';
 
 const timeoutMs = 3_600_000;

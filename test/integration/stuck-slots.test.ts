@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { Worker } from '../../src/worker/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
 import { gearmesh } from '../support/cli.js';
 import { Gate } from '../support/gate.js';
 import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';

@@ -13,8 +13,8 @@ import {
   GearmeshError,
   type JobInfo,
   type JobOptions,
-} from '../../src/client/index.js';
-import { JobIdGenerator } from '../../src/client/submission/ulid.js';
+} from '../../src/sdk/client/index.js';
+import { JobIdGenerator } from '../../src/sdk/client/submission/ulid.js';
 import { SeededRandom } from '../simulator/random.js';
 import { type Link, startLink } from '../support/link.js';
 import { RealCluster, WAIT_MS } from '../support/real-cluster.js';

@@ -2,13 +2,13 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Client } from '../../src/client/index.js';
-import { NonRetryableError, Worker } from '../../src/worker/index.js';
+import type { Client } from '../../src/sdk/client/index.js';
+import { NonRetryableError, Worker } from '../../src/sdk/worker/index.js';
 import type { RealCluster } from '../support/real-cluster.js';
 import { REQUIRED } from '../support/required.js';
 import { ENTRY } from '../support/root.js';
 import { SecureCluster } from '../support/secure-cluster.js';
-import { gearmesh } from '../unit/cli/context.js';
+import { gearmesh } from '../unit/tools/cli/context.js';
 
 const POLL = { timeout: 45_000, interval: 200 };
 const SENTENCE =

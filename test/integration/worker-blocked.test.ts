@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
-import type { Client } from '../../src/client/index.js';
+import type { Client } from '../../src/sdk/client/index.js';
 import { RealCluster } from '../support/real-cluster.js';
 import { ROOT } from '../support/root.js';
 
@@ -14,7 +14,7 @@ const ACK_TIMEOUT_MS = 4_000;
 const BLOCKED_MS = 5_000;
 
 const WORKER = `
-  import { Worker } from ${JSON.stringify(join(ROOT, 'dist/src/worker/index.js'))};
+  import { Worker } from ${JSON.stringify(join(ROOT, 'dist/src/sdk/worker/index.js'))};
   const [endpoint, concurrency] = process.argv.slice(1);
   const worker = new Worker({ endpoints: endpoint, concurrency: Number(concurrency) });
   const block = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${BLOCKED_MS});

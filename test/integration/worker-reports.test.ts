@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import type { Client } from '../../src/client/index.js';
+import type { Client } from '../../src/sdk/client/index.js';
 import {
   type Handler,
   type JobContext,
@@ -9,7 +9,7 @@ import {
   Snooze,
   Worker,
   type WorkerOptions,
-} from '../../src/worker/index.js';
+} from '../../src/sdk/worker/index.js';
 import { Gate } from '../support/gate.js';
 import { freePorts } from '../support/ports.js';
 import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';

@@ -4,10 +4,10 @@ import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { Client as GrpcClient } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { ULID_BYTES, ulidFromBytes } from '../../src/base/ulid.js';
-import type { Client, GearmeshError, JobOptions } from '../../src/client/index.js';
-import { Submissions } from '../../src/client/submission/submissions.js';
-import { type Handler, NonRetryableError, Worker } from '../../src/worker/index.js';
+import type { Client, GearmeshError, JobOptions } from '../../src/sdk/client/index.js';
+import { Submissions } from '../../src/sdk/client/submission/submissions.js';
+import { type Handler, NonRetryableError, Worker } from '../../src/sdk/worker/index.js';
+import { ULID_BYTES, ulidFromBytes } from '../../src/shared/common/ulid.js';
 import { Gate } from '../support/gate.js';
 import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 

@@ -212,7 +212,7 @@ describe.skipIf(NO_HELM)('the chart', () => {
     const parent = join(folder, 'parent');
     const chart = join(parent, 'charts/gearmesh');
     cpSync(join(ROOT, 'k8s/chart'), chart, { recursive: true });
-    cpSync(join(ROOT, 'test/compat/releases/0.3.0/chart/values.yaml'), join(chart, 'values.yaml'));
+    cpSync(join(ROOT, 'test/fixtures/releases/0.3.0/chart/values.yaml'), join(chart, 'values.yaml'));
     const dependencies = [
       { name: 'gearmesh', version: '>0.0.0-0', alias: 'jobs', condition: 'jobs.enabled' },
     ];

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { createConsensus, messageFromWire, messageToWire } from '../../src/consensus/index.js';
+import { createConsensus, messageFromWire, messageToWire } from '../../src/cluster/consensus/index.js';
 import { byTier, seeds } from '../support/tier.js';
-import { type FuzzReport, fuzz } from '../unit/consensus/fuzz.js';
+import { type FuzzReport, fuzz } from '../unit/cluster/consensus/fuzz.js';
 
 const codec = { toWire: messageToWire, fromWire: messageFromWire };
 const steps = Number(process.env.CONSENSUS_FUZZ_STEPS ?? 5_000);

@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
-import type { Core, JobView } from '../../src/state/index.js';
-import { asFunction, type CoreFixture, complete, SECRET } from '../unit/state/fixture.js';
+import type { Core, JobView } from '../../src/cluster/state/index.js';
+import { asFunction, type CoreFixture, complete, SECRET } from '../unit/cluster/state/fixture.js';
 import { FUNCTIONS } from './history.js';
 
 export const NAMESPACES = ['default', 'other'] as const;

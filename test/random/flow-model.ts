@@ -1,4 +1,4 @@
-import { type FlowLimit, NO_FLOW, type QueueFlow } from '../../src/state/index.js';
+import { type FlowLimit, NO_FLOW, type QueueFlow } from '../../src/cluster/state/index.js';
 
 export interface ModelJob {
   readonly seq: number;

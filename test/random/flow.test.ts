@@ -1,10 +1,16 @@
 import { expect, it } from 'vitest';
-import type { FlowLimit, PriorityRank } from '../../src/state/index.js';
+import type { FlowLimit, PriorityRank } from '../../src/cluster/state/index.js';
 import { flowViolations } from '../simulator/flow-invariants.js';
 import { seeds } from '../support/tier.js';
-import { type CoreFixture, complete, fail, type RecordedEffects, release } from '../unit/state/fixture.js';
-import { assigned, idOf, setKey, submitMany, withFlow } from '../unit/state/flow-fixture.js';
-import { seeded } from '../unit/storage/support.js';
+import {
+  type CoreFixture,
+  complete,
+  fail,
+  type RecordedEffects,
+  release,
+} from '../unit/cluster/state/fixture.js';
+import { assigned, idOf, setKey, submitMany, withFlow } from '../unit/cluster/state/flow-fixture.js';
+import { seeded } from '../unit/cluster/storage/support.js';
 import { FlowModel, ModelKey } from './flow-model.js';
 
 const SEEDS = seeds(3, 200);

@@ -1,6 +1,5 @@
 import fc from 'fast-check';
 import { expect } from 'vitest';
-import { parseCalendar } from '../../src/base/time/calendar.js';
 import {
   type BlobRef,
   COPY_COUNT_VALID_MS,
@@ -13,11 +12,12 @@ import {
   NO_FLOW,
   type Outcome,
   type SnapshotCursor,
-} from '../../src/state/index.js';
-import { JOBS_PER_PAGE } from '../../src/state/jobs/fields.js';
-import { SINCE } from '../../src/state/levels.js';
-import { accessContent, randomAccessChange } from '../unit/state/access-fixture.js';
-import { CoreChecker } from '../unit/state/core-checker.js';
+} from '../../src/cluster/state/index.js';
+import { JOBS_PER_PAGE } from '../../src/cluster/state/jobs/fields.js';
+import { SINCE } from '../../src/cluster/state/levels.js';
+import { parseCalendar } from '../../src/shared/base/time/calendar.js';
+import { accessContent, randomAccessChange } from '../unit/cluster/state/access-fixture.js';
+import { CoreChecker } from '../unit/cluster/state/core-checker.js';
 import {
   asFunction,
   blob,
@@ -29,8 +29,8 @@ import {
   RecordedEffects,
   release,
   SECRET,
-} from '../unit/state/fixture.js';
-import { WaitingModel } from '../unit/state/waiting-model.js';
+} from '../unit/cluster/state/fixture.js';
+import { WaitingModel } from '../unit/cluster/state/waiting-model.js';
 
 /*
  * Random histories: a core applies random commands, and a second one follows it through snapshots, which are read while more

@@ -1,15 +1,15 @@
 import { expect } from 'vitest';
-import { changeJobs } from '../../src/state/commands/change-jobs.js';
+import { changeJobs } from '../../src/cluster/state/commands/change-jobs.js';
 import {
   groupCancel,
   groupClose,
   groupCreate,
   groupDelete,
   groupWindDown,
-} from '../../src/state/commands/groups.js';
-import { makeRoom } from '../../src/state/commands/make-room.js';
-import { queueDefaults } from '../../src/state/commands/queues.js';
-import { updateJob } from '../../src/state/commands/update-job.js';
+} from '../../src/cluster/state/commands/groups.js';
+import { makeRoom } from '../../src/cluster/state/commands/make-room.js';
+import { queueDefaults } from '../../src/cluster/state/commands/queues.js';
+import { updateJob } from '../../src/cluster/state/commands/update-job.js';
 import {
   type After,
   ALL_ON,
@@ -18,14 +18,14 @@ import {
   type JobSpec,
   ON,
   type Unique,
-} from '../../src/state/index.js';
-import { SINCE } from '../../src/state/levels.js';
+} from '../../src/cluster/state/index.js';
+import { SINCE } from '../../src/cluster/state/levels.js';
 import type { RelationEvent } from '../checker/journal/relation-events.js';
 import { RelationModel } from '../checker/journal/relations.js';
 import { withListeners } from '../simulator/journal/journal.js';
 import { RelationScribe } from '../simulator/journal/relation-scribe.js';
-import { complete, fail } from '../unit/state/fixture.js';
-import { seeded } from '../unit/storage/support.js';
+import { complete, fail } from '../unit/cluster/state/fixture.js';
+import { seeded } from '../unit/cluster/storage/support.js';
 import { expectNothingLeft, isLive, jobsOf, NAMESPACES, runAllJobs } from './drain.js';
 import { FUNCTIONS, History, type Step } from './history.js';
 

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import { resumeRestored } from '../../src/state/commands/backups.js';
-import type { Core } from '../../src/state/index.js';
+import { resumeRestored } from '../../src/cluster/state/commands/backups.js';
+import type { Core } from '../../src/cluster/state/index.js';
 import { flowViolations } from '../simulator/flow-invariants.js';
 import { byTier, seeds } from '../support/tier.js';
-import { accessContent } from '../unit/state/access-fixture.js';
-import { asFunction, type CoreFixture } from '../unit/state/fixture.js';
-import { seeded } from '../unit/storage/support.js';
+import { accessContent } from '../unit/cluster/state/access-fixture.js';
+import { asFunction, type CoreFixture } from '../unit/cluster/state/fixture.js';
+import { seeded } from '../unit/cluster/storage/support.js';
 import { expectNothingLeft, isLive, jobsOf, NAMESPACES, runAllJobs } from './drain.js';
 import { FUNCTIONS } from './history.js';
 import { RelationHistory } from './relation-history.js';

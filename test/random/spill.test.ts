@@ -4,7 +4,13 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { type Core, createCore, encodeEntry, encodeNodeUp, type JobSpec } from '../../src/state/index.js';
+import {
+  type Core,
+  createCore,
+  encodeEntry,
+  encodeNodeUp,
+  type JobSpec,
+} from '../../src/cluster/state/index.js';
 import { byTier } from '../support/tier.js';
 import {
   CoreFixture,
@@ -13,8 +19,8 @@ import {
   MapPayloads,
   MapSpill,
   RecordedEffects,
-} from '../unit/state/fixture.js';
-import { seeded } from '../unit/storage/support.js';
+} from '../unit/cluster/state/fixture.js';
+import { seeded } from '../unit/cluster/storage/support.js';
 
 const SETTINGS = { retentionMs: 3_000, failedRetentionMs: 9_000, retainedJobsMax: 400, sweepSteps: 200 };
 const FUNCTIONS = ['f', 'g', 'h'] as const;

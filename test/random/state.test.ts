@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { JOBS_PER_PAGE, M_FIELDS } from '../../src/state/jobs/fields.js';
-import { NO_MORE } from '../../src/state/jobs/page.js';
-import { SINCE, SUPPORTED_LEVEL } from '../../src/state/levels.js';
+import { JOBS_PER_PAGE, M_FIELDS } from '../../src/cluster/state/jobs/fields.js';
+import { NO_MORE } from '../../src/cluster/state/jobs/page.js';
+import { SINCE, SUPPORTED_LEVEL } from '../../src/cluster/state/levels.js';
 import { byTier, PROPERTY_SEED } from '../support/tier.js';
 import { History, step } from './history.js';
 

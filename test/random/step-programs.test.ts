@@ -1,11 +1,11 @@
 /** Goal: a random program of steps, races, errors and `finally` has the same effects with crashes at any boundary as without. */
 import { expect, it } from 'vitest';
 import { JobSpec } from '../../proto/gen/gearmesh/v1/job.js';
-import { attempt } from '../../src/testing/attempt.js';
-import { MadeUpJournal } from '../../src/testing/made-up-journal.js';
-import { type Handler, NonRetryableError, StepError, type Steps } from '../../src/worker/index.js';
-import { withSteps } from '../../src/worker/steps/steps.js';
-import type { StepStore } from '../../src/worker/steps/types.js';
+import { attempt } from '../../src/sdk/testing/attempt.js';
+import { MadeUpJournal } from '../../src/sdk/testing/made-up-journal.js';
+import { type Handler, NonRetryableError, StepError, type Steps } from '../../src/sdk/worker/index.js';
+import { withSteps } from '../../src/sdk/worker/steps/steps.js';
+import type { StepStore } from '../../src/sdk/worker/steps/types.js';
 import { SeededRandom } from '../simulator/random.js';
 import { byTier, seeds } from '../support/tier.js';
 

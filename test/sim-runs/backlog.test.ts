@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { DEFAULT_SETTINGS } from '../../src/state/types.js';
+import { DEFAULT_SETTINGS } from '../../src/cluster/state/types.js';
 import { Recorder } from '../checker/index.js';
 import { SimCluster } from '../simulator/cluster.js';
 import { Workload } from '../simulator/workload/index.js';

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { UNREFERENCED_MS } from '../../src/node/blobs/keeper.js';
-import type { BlobRef } from '../../src/state/index.js';
+import { UNREFERENCED_MS } from '../../src/cluster/node/blobs/keeper.js';
+import type { BlobRef } from '../../src/cluster/state/index.js';
 import type { SimNode } from '../simulator/cluster.js';
 import { SeededRandom } from '../simulator/random.js';
 import { seeds } from '../support/tier.js';
-import { BlobFixture, content, sha256 } from '../unit/node/blob-fixture.js';
-import { jobSpec } from '../unit/node/parts.js';
+import { BlobFixture, content, sha256 } from '../unit/cluster/node/blob-fixture.js';
+import { jobSpec } from '../unit/cluster/node/parts.js';
 
 const SEEDS = seeds(1, 3);
 const FAULTS_MS = 30_000;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { UlidSource } from '../../src/base/ulid.js';
-import type { JobSpec } from '../../src/state/types.js';
+import type { JobSpec } from '../../src/cluster/state/types.js';
+import { UlidSource } from '../../src/shared/common/ulid.js';
 import { SimCluster, type SimNode } from '../simulator/cluster.js';
 import { EPOCH_WALL_MS, World } from '../simulator/world.js';
 

@@ -10,7 +10,7 @@ import { byTier, IS_LONG, seeds } from '../support/tier.js';
  * while processes die, disks fail, clocks jump and connections break.
  */
 
-/** Offset of the wall time in a log entry. It follows the version and the elapsed time (`src/state/encoding/codec.ts`). */
+/** Offset of the wall time in a log entry. It follows the version and the elapsed time (`src/cluster/state/encoding/codec.ts`). */
 const WALL_AT = 1 + 8;
 
 /** Makes one follower apply entries with a time that is 1 ms later, as if the state machine read a clock. */

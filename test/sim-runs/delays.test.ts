@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { DEFAULT_TIMINGS } from '../../src/node/index.js';
+import { DEFAULT_TIMINGS } from '../../src/cluster/node/index.js';
 import { DELAYS, DelayRun } from '../simulator/delay-run.js';
 import { disk, sicken } from '../simulator/faults/sick.js';
 import { jobSpec } from '../simulator/job-spec.js';

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { ConsensusStatus } from '../../src/consensus/types.js';
+import type { ConsensusStatus } from '../../src/cluster/consensus/types.js';
 import type { SimNode } from '../simulator/cluster.js';
-import { jobSpec } from '../unit/node/parts.js';
+import { jobSpec } from '../unit/cluster/node/parts.js';
 import { RuleFixture } from './rules/fixture.js';
 
 const KEEP_BYTES = 8 * 1024;

@@ -1,7 +1,7 @@
 import { expect } from 'vitest';
-import type { MemberChange } from '../../src/node/contract/cluster.js';
+import type { MemberChange } from '../../src/cluster/node/contract/cluster.js';
 import type { SimNode } from '../simulator/cluster.js';
-import { BlobFixture } from '../unit/node/blob-fixture.js';
+import { BlobFixture } from '../unit/cluster/node/blob-fixture.js';
 
 /** A simulated cluster with helpers for changes of its members. */
 export class MembersFixture extends BlobFixture {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { SimNode } from '../simulator/cluster.js';
 import { byTier } from '../support/tier.js';
-import { content } from '../unit/node/blob-fixture.js';
+import { content } from '../unit/cluster/node/blob-fixture.js';
 import { MembersFixture } from './members-fixture.js';
 
 /** Approximate number of moments, spread evenly over a change, at which a node is killed. */

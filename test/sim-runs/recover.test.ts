@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { SimNode } from '../simulator/cluster.js';
 import { byTier } from '../support/tier.js';
-import { SimFixture } from '../unit/node/sim-fixture.js';
+import { SimFixture } from '../unit/cluster/node/sim-fixture.js';
 
 const CHANGES = ['open', 'makeDirectory', 'rename', 'remove', 'syncDirectory', 'write', 'sync', 'truncate'];
 

@@ -5,7 +5,7 @@ import { jobSpec } from '../simulator/job-spec.js';
 import { ProgressProbe } from '../simulator/progress-probe.js';
 import { checkProgress } from '../simulator/sick-minority.js';
 import { everyNth } from '../support/tier.js';
-import { SimFixture } from '../unit/node/sim-fixture.js';
+import { SimFixture } from '../unit/cluster/node/sim-fixture.js';
 import { MembersFixture } from './members-fixture.js';
 import { RuleFixture } from './rules/fixture.js';
 

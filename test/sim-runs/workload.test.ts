@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import { DEFAULT_SETTINGS } from '../../src/state/types.js';
+import { DEFAULT_SETTINGS } from '../../src/cluster/state/types.js';
 import { check, type HistoryEvent, Recorder } from '../checker/index.js';
 import { SimCluster } from '../simulator/cluster.js';
 import { Workload } from '../simulator/workload/index.js';

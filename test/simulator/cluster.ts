@@ -1,11 +1,16 @@
-import { invariant } from '../../src/base/invariant.js';
-import type { Log } from '../../src/base/log.js';
-import type { LogEvent } from '../../src/base/log-events.js';
-import { DEFAULT_TIMINGS, type GearmeshNode, type NodeObserver, startNode } from '../../src/node/index.js';
-import { FORCED_SHARE } from '../../src/node/snapshots/snapshot-turns.js';
-import { INTERVAL_FACTOR_MAX } from '../../src/node/snapshots/snapshots.js';
-import type { PeerAddress } from '../../src/peer/types.js';
-import type { Settings } from '../../src/state/types.js';
+import {
+  DEFAULT_TIMINGS,
+  type GearmeshNode,
+  type NodeObserver,
+  startNode,
+} from '../../src/cluster/node/index.js';
+import { FORCED_SHARE } from '../../src/cluster/node/snapshots/snapshot-turns.js';
+import { INTERVAL_FACTOR_MAX } from '../../src/cluster/node/snapshots/snapshots.js';
+import type { PeerAddress } from '../../src/cluster/peer/types.js';
+import type { Settings } from '../../src/cluster/state/types.js';
+import { invariant } from '../../src/shared/base/invariant.js';
+import type { Log } from '../../src/shared/base/log.js';
+import type { LogEvent } from '../../src/shared/base/log-events.js';
 import { withDelayedSyncs } from './delayed-syncs.js';
 import { type DiskOperation, MemoryDisk } from './memory-disk.js';
 import { SimNetwork } from './network.js';

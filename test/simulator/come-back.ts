@@ -1,4 +1,4 @@
-import { GearmeshError } from '../../src/state/errors.js';
+import { GearmeshError } from '../../src/cluster/state/errors.js';
 import { SEGMENT_BYTES, type SimCluster, type SimNode } from './cluster.js';
 import { jobSpec } from './job-spec.js';
 import { whyNotAtRest } from './rest.js';

@@ -1,5 +1,5 @@
-import type { LogEvent } from '../../src/base/log-events.js';
-import type { PeerFrame } from '../../src/peer/types.js';
+import type { PeerFrame } from '../../src/cluster/peer/types.js';
+import type { LogEvent } from '../../src/shared/base/log-events.js';
 import type { SimCluster, SimNode } from './cluster.js';
 import type { Coverage, State } from './coverage.js';
 

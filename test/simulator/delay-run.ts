@@ -1,6 +1,6 @@
 /** Runs without any failure, in which all disks, all processors or all lines are slow, or jobs wait for room. Their rule: each job starts once. */
 
-import type { Assignment, SessionOutcome, SessionPort, WorkerSession } from '../../src/node/index.js';
+import type { Assignment, SessionOutcome, SessionPort, WorkerSession } from '../../src/cluster/node/index.js';
 import type { SimCluster, SimNode } from './cluster.js';
 import { disk, frozen, repeated } from './faults/sick.js';
 import { jobSpec } from './job-spec.js';

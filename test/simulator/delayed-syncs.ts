@@ -1,4 +1,4 @@
-import type { Disk, DiskFile } from '../../src/storage/index.js';
+import type { Disk, DiskFile } from '../../src/cluster/storage/index.js';
 import type { World } from './world.js';
 
 /** Delay of the real sync with the planted bug, in virtual milliseconds. */

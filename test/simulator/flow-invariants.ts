@@ -1,4 +1,4 @@
-import type { Core, FlowLimit, Held, JobView, KeyView, QueueView } from '../../src/state/index.js';
+import type { Core, FlowLimit, Held, JobView, KeyView, QueueView } from '../../src/cluster/state/index.js';
 
 const ALL = { pageSize: Number.POSITIVE_INFINITY, after: 0, budget: Number.POSITIVE_INFINITY };
 

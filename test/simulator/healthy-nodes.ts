@@ -1,4 +1,4 @@
-import { DEFAULT_TIMINGS } from '../../src/node/index.js';
+import { DEFAULT_TIMINGS } from '../../src/cluster/node/index.js';
 import type { SimCluster, SimNode } from './cluster.js';
 import type { InvariantChecker } from './invariant-checker.js';
 

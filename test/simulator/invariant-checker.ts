@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib';
-import { InvariantError } from '../../src/base/invariant.js';
-import type { Consensus, HardState, Output, RaftId } from '../../src/consensus/types.js';
-import type { Core } from '../../src/state/interface.js';
+import type { Consensus, HardState, Output, RaftId } from '../../src/cluster/consensus/types.js';
+import type { Core } from '../../src/cluster/state/interface.js';
+import { InvariantError } from '../../src/shared/base/invariant.js';
 import type { SimCluster, SimNode } from './cluster.js';
 import type { Coverage } from './coverage.js';
 import { watchAttachments } from './repair-invariants.js';

@@ -1,4 +1,4 @@
-import type { JobSpec } from '../../src/state/types.js';
+import type { JobSpec } from '../../src/cluster/state/types.js';
 
 /** The specification of a job of function `f`. */
 export function jobSpec(fields: Partial<JobSpec> = {}): JobSpec {

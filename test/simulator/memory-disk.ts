@@ -1,6 +1,6 @@
-import type { Random } from '../../src/base/random.js';
-import type { Disk, DiskFile, DiskLock } from '../../src/storage/disk.js';
-import { StorageError } from '../../src/storage/errors.js';
+import type { Disk, DiskFile, DiskLock } from '../../src/cluster/storage/disk.js';
+import { StorageError } from '../../src/cluster/storage/errors.js';
+import type { Random } from '../../src/shared/common/random.js';
 import { MemoryFile, type Ranges, type UnsyncedWrite } from './memory-file.js';
 
 /** A disk operation, as passed to `MemoryDisk.before`. */

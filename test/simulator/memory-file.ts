@@ -1,4 +1,4 @@
-import type { Random } from '../../src/base/random.js';
+import type { Random } from '../../src/shared/common/random.js';
 
 const SECTOR_BYTES = 512;
 

@@ -1,6 +1,5 @@
-import { MalformedBytesError } from '../../src/base/bytes.js';
-import { decodeFrame, encodeFrame } from '../../src/peer/codec.js';
-import { DEFAULT_PEER_LIMITS } from '../../src/peer/index.js';
+import { decodeFrame, encodeFrame } from '../../src/cluster/peer/codec.js';
+import { DEFAULT_PEER_LIMITS } from '../../src/cluster/peer/index.js';
 import type {
   Announcement,
   Channel,
@@ -10,7 +9,8 @@ import type {
   PeerFrame,
   PeerHandler,
   Transport,
-} from '../../src/peer/types.js';
+} from '../../src/cluster/peer/types.js';
+import { MalformedBytesError } from '../../src/shared/base/bytes.js';
 import type { SimClock, World } from './world.js';
 
 export interface NetworkFaults {

@@ -1,5 +1,5 @@
-import type { GearmeshNode, SessionPort, WorkerSession } from '../../src/node/index.js';
-import type { BlobRef } from '../../src/state/types.js';
+import type { GearmeshNode, SessionPort, WorkerSession } from '../../src/cluster/node/index.js';
+import type { BlobRef } from '../../src/cluster/state/types.js';
 import type { SimCluster, SimNode } from './cluster.js';
 import { jobSpec } from './job-spec.js';
 

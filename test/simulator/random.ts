@@ -1,4 +1,4 @@
-import type { Random } from '../../src/base/random.js';
+import type { Random } from '../../src/shared/common/random.js';
 
 /** Fast counter-based generator (sfc32). All randomness of a simulated run comes from one seed. */
 export class SeededRandom implements Random {

@@ -1,11 +1,11 @@
-import { ByteReader, ByteWriter } from '../../src/base/bytes.js';
-import type { Core } from '../../src/state/interface.js';
-import { errorSignature } from '../../src/state/jobs/error-signature.js';
-import { attachmentsOf } from '../../src/state/jobs/extras.js';
-import type { JobPage } from '../../src/state/jobs/page.js';
-import { readJobPage } from '../../src/state/jobs/read-page.js';
-import { SINCE } from '../../src/state/levels.js';
-import type { BodyStore } from '../../src/state/stores.js';
+import type { Core } from '../../src/cluster/state/interface.js';
+import { errorSignature } from '../../src/cluster/state/jobs/error-signature.js';
+import { attachmentsOf } from '../../src/cluster/state/jobs/extras.js';
+import type { JobPage } from '../../src/cluster/state/jobs/page.js';
+import { readJobPage } from '../../src/cluster/state/jobs/read-page.js';
+import { SINCE } from '../../src/cluster/state/levels.js';
+import type { BodyStore } from '../../src/cluster/state/stores.js';
+import { ByteReader, ByteWriter } from '../../src/shared/base/bytes.js';
 
 const ALL = { pageSize: Number.POSITIVE_INFINITY, after: 0, budget: Number.POSITIVE_INFINITY };
 const JOB_PAGE = /^jobs\/(\d+)$/;

@@ -1,5 +1,5 @@
-import type { AnswerRoom } from '../../src/node/contract/call-options.js';
-import type { SessionPort } from '../../src/node/index.js';
+import type { AnswerRoom } from '../../src/cluster/node/contract/call-options.js';
+import type { SessionPort } from '../../src/cluster/node/index.js';
 import type { SimNode } from './cluster.js';
 import type { World } from './world.js';
 

@@ -1,6 +1,6 @@
-import { DEFAULT_TIMINGS } from '../../src/node/index.js';
-import { FIRST_LEVEL, SINCE } from '../../src/state/levels.js';
-import { DEFAULT_SETTINGS, type Settings } from '../../src/state/types.js';
+import { DEFAULT_TIMINGS } from '../../src/cluster/node/index.js';
+import { FIRST_LEVEL, SINCE } from '../../src/cluster/state/levels.js';
+import { DEFAULT_SETTINGS, type Settings } from '../../src/cluster/state/types.js';
 import { checkAccess } from '../checker/access/check.js';
 import { examine, type Guarantees, Recorder } from '../checker/index.js';
 import { SimCluster, type SimClusterOptions } from './cluster.js';

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
-import type { Clock, Timer } from '../../src/base/time/clock.js';
-import { systemClock } from '../../src/base/time/system-clock.js';
+import type { Clock, Timer } from '../../src/shared/base/time/clock.js';
+import { systemClock } from '../../src/shared/base/time/system-clock.js';
 import { SeededRandom } from './random.js';
 
 interface Event {

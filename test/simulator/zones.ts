@@ -1,4 +1,4 @@
-import type { ZoneData } from '../../src/base/time/zone.js';
+import type { ZoneData } from '../../src/shared/base/time/zone.js';
 import type { ZoneRules } from '../checker/journal/schedule-events.js';
 import { localTime } from '../checker/journal/schedule-times.js';
 import { EPOCH_WALL_MS } from './world.js';

@@ -1,12 +1,12 @@
-import { createGate, type GateOptions } from '../../src/access/gate.js';
-import type { AdminTokens, Gate } from '../../src/access/types.js';
-import { SILENT_LOG } from '../../src/base/log.js';
-import { systemRandom } from '../../src/base/random.js';
-import { systemClock } from '../../src/base/time/system-clock.js';
-import type { AccessSource, Scope } from '../../src/node/contract/access.js';
-import type { NodeApi } from '../../src/node/contract/interface.js';
-import { newTokenText, parseToken } from '../../src/state/access/token-text.js';
-import type { AccessTables, Grant, Role, TokenKey } from '../../src/state/access/types.js';
+import type { AccessSource, Scope } from '../../src/cluster/node/contract/access.js';
+import type { NodeApi } from '../../src/cluster/node/contract/interface.js';
+import { newTokenText, parseToken } from '../../src/cluster/state/access/token-text.js';
+import type { AccessTables, Grant, Role, TokenKey } from '../../src/cluster/state/access/types.js';
+import { createGate, type GateOptions } from '../../src/server/access/gate.js';
+import type { AdminTokens, Gate } from '../../src/server/access/types.js';
+import { SILENT_LOG } from '../../src/shared/base/log.js';
+import { systemClock } from '../../src/shared/base/time/system-clock.js';
+import { systemRandom } from '../../src/shared/common/random.js';
 
 /** The administrator token of `testGate`. */
 export const ADMIN_TOKEN = 'administrator-token-of-the-unit-tests';

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Client } from '../../src/client/index.js';
-import { type CommandOutcome, gearmesh } from '../unit/cli/context.js';
+import type { Client } from '../../src/sdk/client/index.js';
+import { type CommandOutcome, gearmesh } from '../unit/tools/cli/context.js';
 import { RealCluster, type RealClusterOptions, until } from './real-cluster.js';
 
 type Environment = Readonly<Record<string, string>>;

@@ -1,11 +1,11 @@
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { SILENT_LOG } from '../../src/base/log.js';
-import { systemClock } from '../../src/base/time/system-clock.js';
-import { type CertificateSpec, issue, type PemPair } from '../../src/cli/certs/issue.js';
-import { openFront } from '../../src/front/front.js';
-import type { Front, FrontOptions, TlsFiles } from '../../src/front/types.js';
+import { SILENT_LOG } from '../../src/shared/base/log.js';
+import { systemClock } from '../../src/shared/base/time/system-clock.js';
+import { openFront } from '../../src/shared/tls/front.js';
+import type { Front, FrontOptions, TlsFiles } from '../../src/shared/tls/types.js';
+import { type CertificateSpec, issue, type PemPair } from '../../src/tools/cli/certs/issue.js';
 
 const DAY_MS = 86_400_000;
 

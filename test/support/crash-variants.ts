@@ -2,7 +2,7 @@
  * Lists the possible results of a power loss for changes that were not synced. Each variant is a subset of the changes that
  * survives. With few changes, all subsets are listed; with many, only a selection.
  */
-import type { Random } from '../../src/base/random.js';
+import type { Random } from '../../src/shared/common/random.js';
 import type { Survivors, UnsyncedChanges } from '../simulator/memory-disk.js';
 
 export interface Bounds {

@@ -1,4 +1,4 @@
-import type { Disk, DiskFile } from '../../src/storage/index.js';
+import type { Disk, DiskFile } from '../../src/cluster/storage/index.js';
 import type { DiskOperation, MemoryDisk } from '../simulator/memory-disk.js';
 
 /** Kind of a disk operation. */

@@ -4,7 +4,7 @@ import {
   type PacketType,
   packet,
   REQUEST_MAGIC,
-} from '../../src/edges/gearman/packets.js';
+} from '../../src/server/api/gearman/packets.js';
 
 /** Start time for SUBMIT_JOB_EPOCH: 24 hours from now, in Unix seconds, as text. */
 const tomorrow = String(Math.floor(Date.now() / 1_000) + 86_400);

@@ -8,7 +8,7 @@ import {
   packet,
   packetTypeName,
   REQUEST_MAGIC,
-} from '../../src/edges/gearman/packets.js';
+} from '../../src/server/api/gearman/packets.js';
 
 const WAIT_MS = 60_000;
 

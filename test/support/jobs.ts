@@ -1,5 +1,5 @@
-import type { Client, SecurityOptions } from '../../src/client/index.js';
-import { Worker } from '../../src/worker/index.js';
+import type { Client, SecurityOptions } from '../../src/sdk/client/index.js';
+import { Worker } from '../../src/sdk/worker/index.js';
 import { type RealCluster, until } from './real-cluster.js';
 
 const DONE_MS = 60_000;

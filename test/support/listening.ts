@@ -1,5 +1,5 @@
 import { connect, type Server } from 'node:net';
-import type { LimitConnections } from '../../src/base/wire/port-limit.js';
+import type { LimitConnections } from '../../src/shared/base/wire/port-limit.js';
 
 /** Resolves with true if a server accepts connections at this port of 127.0.0.1. */
 export function isListening(port: number): Promise<boolean> {

@@ -7,8 +7,8 @@ import {
   type NodeMessage,
   PROTOCOL,
   type Welcome,
-} from '../../src/live/protocol.js';
-import type { Query, Views } from '../../src/live/view-types.js';
+} from '../../src/server/dashboard-backend/protocol.js';
+import type { Query, Views } from '../../src/server/dashboard-backend/view-types.js';
 import { until, WAIT_MS } from './real-cluster.js';
 
 type Options = ClientOptions & { readonly token?: string };

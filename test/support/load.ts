@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Client, GearmeshError, type JobOptions } from '../../src/client/index.js';
-import { JobIdGenerator } from '../../src/client/submission/ulid.js';
+import { type Client, GearmeshError, type JobOptions } from '../../src/sdk/client/index.js';
+import { JobIdGenerator } from '../../src/sdk/client/submission/ulid.js';
 import type { RealCluster } from './real-cluster.js';
 
 const RETENTION_MS = 3_600_000;

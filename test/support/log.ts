@@ -1,5 +1,5 @@
-import type { Log } from '../../src/base/log.js';
-import { type LogEvent, logMessage } from '../../src/base/log-events.js';
+import type { Log } from '../../src/shared/base/log.js';
+import { type LogEvent, logMessage } from '../../src/shared/base/log-events.js';
 
 export interface LogLine {
   readonly level: 'debug' | 'info' | 'warn' | 'error';

@@ -1,7 +1,7 @@
 /** Checks an exchange with the HTTP API against its OpenAPI document. */
 import { Ajv2020 } from 'ajv/dist/2020.js';
-import { openApiPath, openApiText } from '../../src/edges/http/v1/openapi/document.js';
-import { ROUTES } from '../../src/edges/http/v1/routes.js';
+import { openApiPath, openApiText } from '../../src/server/api/http/v1/openapi/document.js';
+import { ROUTES } from '../../src/server/api/http/v1/routes.js';
 import type { HttpAnswer } from './http-request.js';
 
 interface Schema {

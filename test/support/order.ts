@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import { expect } from 'vitest';
-import type { Client } from '../../src/client/index.js';
+import type { Client } from '../../src/sdk/client/index.js';
 
 /** Sizes of payloads, bytes: small, in a message of several HTTP/2 frames, and uploaded. */
 const SIZES = [10, 520 << 10, 10, 300 << 10, 200 << 10, 10, 10];

@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-import { portError } from '../../src/cli/dev/dev-ports.js';
+import { portError } from '../../src/tools/cli/dev/dev-ports.js';
 
 /**
  * The range of the tests' ports. It begins above the last port that `fetch` refuses (Fetch Standard, "Port blocking"). It ends

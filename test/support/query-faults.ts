@@ -1,4 +1,4 @@
-import { createMetrics } from '../../src/obs/index.js';
+import { createMetrics } from '../../src/server/metrics/index.js';
 import { readQuery } from './promql.js';
 
 interface Info {

@@ -1,6 +1,6 @@
-import { Comparison, CountedQueues } from '../../src/node/calls/queue-reading.js';
-import { COLUMNS, QueueCounters } from '../../src/state/inspect/tally.js';
-import type { QueueView } from '../../src/state/types.js';
+import { Comparison, CountedQueues } from '../../src/cluster/node/calls/queue-reading.js';
+import { COLUMNS, QueueCounters } from '../../src/cluster/state/inspect/tally.js';
+import type { QueueView } from '../../src/cluster/state/types.js';
 
 /**
  * Builds a `QueueReading` (the counters of all queues at one time) from these queues. `before` is the previous reading, against

@@ -7,9 +7,9 @@ import {
   type ServiceError,
 } from '@grpc/grpc-js';
 import { type CompleteJobRequest, WorkerServiceClient } from '../../proto/gen/gearmesh/v1/worker.js';
-import { errorOfCall } from '../../src/client/connection/status.js';
-import { TlsSettings } from '../../src/client/connection/tls.js';
-import type { GearmeshError } from '../../src/client/index.js';
+import { errorOfCall } from '../../src/sdk/client/connection/status.js';
+import { TlsSettings } from '../../src/sdk/client/connection/tls.js';
+import type { GearmeshError } from '../../src/sdk/client/index.js';
 import type { TestCredentials } from './http-get.js';
 
 /** Returns the arguments for the constructor of a gRPC client. */

@@ -8,10 +8,10 @@ import {
   type ClusterInfo,
   type EndpointOrder,
   type SecurityOptions,
-} from '../../src/client/index.js';
-import { engineFlags } from '../../src/server/engine-flags.js';
-import { containerLimit } from '../../src/server/memory/container-limit.js';
-import { planMemory } from '../../src/server/memory/memory-plan.js';
+} from '../../src/sdk/client/index.js';
+import { engineFlags } from '../../src/server/process/engine-flags.js';
+import { containerLimit } from '../../src/server/process/memory/container-limit.js';
+import { planMemory } from '../../src/server/process/memory/memory-plan.js';
 import { httpGet, type TestCredentials } from './http-get.js';
 import { freePorts } from './ports.js';
 import { ENTRY } from './root.js';

@@ -1,7 +1,7 @@
 import { randomBytes, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { connect } from 'node:tls';
-import type { CreateTokenOptions, Grant } from '../../src/client/index.js';
+import type { CreateTokenOptions, Grant } from '../../src/sdk/client/index.js';
 import { type TestCa, type TestCertificate, TestCertificates } from './certificates.js';
 import { RealCluster, type RealClusterOptions, type RealNode } from './real-cluster.js';
 

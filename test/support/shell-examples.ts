@@ -1,6 +1,6 @@
 import { PassThrough } from 'node:stream';
-import type { CliCommand } from '../../src/cli/command.js';
-import { program } from '../../src/cli/program.js';
+import type { CliCommand } from '../../src/tools/cli/command.js';
+import { program } from '../../src/tools/cli/program.js';
 
 /** Returns the example lines of all commands as shown by `--help`, including command groups and the program itself. */
 export function commandExamples(): string[] {

@@ -1,5 +1,5 @@
-import { parseCron } from '../../src/base/time/cron-parser.js';
-import { DEFAULT_TIMING, nextTime, type Times, type Timing } from '../../src/base/time/cron-timing.js';
+import { parseCron } from '../../src/shared/base/time/cron-parser.js';
+import { DEFAULT_TIMING, nextTime, type Times, type Timing } from '../../src/shared/base/time/cron-timing.js';
 
 export function timingOf(expression: string, more: Partial<Timing> = {}): Timing {
   return { ...DEFAULT_TIMING, ...parseCron(expression), ...more };

@@ -9,7 +9,7 @@ import {
   decodeSegmentHeader,
   segmentName,
   segmentNumber,
-} from '../../src/storage/wal-format.js';
+} from '../../src/cluster/storage/wal-format.js';
 
 interface SegmentOnDisk {
   readonly number: number;

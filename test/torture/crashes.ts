@@ -1,9 +1,10 @@
 /** Runs a workload and, before each disk operation, simulates a power failure and a killed process on copies of the disk. */
-import type { Random } from '../../src/base/random.js';
-import type { Disk } from '../../src/storage/index.js';
+
+import type { Disk } from '../../src/cluster/storage/index.js';
+import type { Random } from '../../src/shared/common/random.js';
 import { MemoryDisk } from '../simulator/memory-disk.js';
 import { type Bounds, crashVariants } from '../support/crash-variants.js';
-import { seeded } from '../unit/storage/support.js';
+import { seeded } from '../unit/cluster/storage/support.js';
 import { compare, openAll, type Setting, Violation } from './examine.js';
 import type { Expected } from './models.js';
 import { drawSteps, type Step, Workload } from './workload.js';

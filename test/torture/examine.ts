@@ -1,10 +1,10 @@
 /** Opens a data directory with the recovery code of a node and compares the content with the expected state. */
 
-import type { Random } from '../../src/base/random.js';
-import type { Disk } from '../../src/storage/index.js';
-import { openDataDirectory, openSnapshots, openSpill, openWal } from '../../src/storage/index.js';
+import type { Disk } from '../../src/cluster/storage/index.js';
+import { openDataDirectory, openSnapshots, openSpill, openWal } from '../../src/cluster/storage/index.js';
+import type { Random } from '../../src/shared/common/random.js';
 import { logTo } from '../support/log.js';
-import { ManualClock } from '../unit/edges/grpc/manual-clock.js';
+import { ManualClock } from '../unit/server/api/grpc/manual-clock.js';
 import { type Expected, type Models, type Opened, PARTS, type PartName } from './models.js';
 
 export const DIRECTORY = '/data';

@@ -1,10 +1,10 @@
 /** Runs a workload on a disk on which one chosen call fails, or all calls from that call on. */
 
-import { lacksSpace, StorageError } from '../../src/storage/index.js';
-import type { Wal } from '../../src/storage/types.js';
+import { lacksSpace, StorageError } from '../../src/cluster/storage/index.js';
+import type { Wal } from '../../src/cluster/storage/types.js';
 import { MemoryDisk } from '../simulator/memory-disk.js';
 import { type Counted, type FailureMode, type Fault, FaultyDisk } from '../support/faulty-disk.js';
-import { seeded } from '../unit/storage/support.js';
+import { seeded } from '../unit/cluster/storage/support.js';
 import { settingOf } from './crashes.js';
 import { openAll, type Setting, Violation } from './examine.js';
 import type { Expected } from './models.js';
@@ -110,7 +110,7 @@ class Faulted {
     } catch (error) {
       if (this.#fault === null || error instanceof Violation) throw error;
       this.#rejected = checkMessage(error, this.#fault);
-      // Like `src/node/snapshots/full-disk.ts`: the snapshot is aborted and the log continues.
+      // Like `src/cluster/node/snapshots/full-disk.ts`: the snapshot is aborted and the log continues.
       this.#continues = this.#continues && this.#rejected === 'FULL' && step === 'snapshot';
       if (step === 'append') await this.#checkLogRefuses();
     } finally {

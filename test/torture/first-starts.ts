@@ -2,16 +2,17 @@
  * Runs the first start of a node in a new cluster, with the function `boot` that a real node uses. A crash is simulated before
  * every disk operation of that start, and of some of the starts that follow a crash.
  */
-import { SILENT_LOG } from '../../src/base/log.js';
-import type { Random } from '../../src/base/random.js';
-import { systemClock } from '../../src/base/time/system-clock.js';
-import { raftIdFromDiskId } from '../../src/consensus/index.js';
-import { DEFAULT_TIMINGS, type NodeOptions } from '../../src/node/contract/options.js';
-import { boot, FORMATION_NOTE } from '../../src/node/engine/boot.js';
-import { openDataDirectory } from '../../src/storage/index.js';
+
+import { raftIdFromDiskId } from '../../src/cluster/consensus/index.js';
+import { DEFAULT_TIMINGS, type NodeOptions } from '../../src/cluster/node/contract/options.js';
+import { boot, FORMATION_NOTE } from '../../src/cluster/node/engine/boot.js';
+import { openDataDirectory } from '../../src/cluster/storage/index.js';
+import { SILENT_LOG } from '../../src/shared/base/log.js';
+import { systemClock } from '../../src/shared/base/time/system-clock.js';
+import type { Random } from '../../src/shared/common/random.js';
 import type { MemoryDisk } from '../simulator/memory-disk.js';
 import { type Bounds, crashVariants } from '../support/crash-variants.js';
-import { seeded } from '../unit/storage/support.js';
+import { seeded } from '../unit/cluster/storage/support.js';
 import { DIRECTORY, NODE, Violation } from './examine.js';
 
 const BOUNDS: Bounds = { everySubsetOf: 1, byChance: 1, torn: 0 };

@@ -1,9 +1,9 @@
 /** Tests with flipped bits: changed data is never accepted. */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { expect, it } from 'vitest';
-import { openDataDirectory, realDisk } from '../../src/storage/index.js';
+import { openDataDirectory, realDisk } from '../../src/cluster/storage/index.js';
 import { ONLY_SEED } from '../support/tier.js';
-import { inTemporaryDirectory, seeded } from '../unit/storage/support.js';
+import { inTemporaryDirectory, seeded } from '../unit/cluster/storage/support.js';
 import { OWNER } from './examine.js';
 import { type FlipFigures, tortureByFlips } from './flips.js';
 import { LIMIT_MS, report, seeds } from './seeds.js';

@@ -2,9 +2,9 @@
  * Flips one bit anywhere in a data directory. A start must then report damage, cut off the newest batch and report that, or find
  * unchanged data.
  */
-import type { Random } from '../../src/base/random.js';
-import { StorageError } from '../../src/storage/index.js';
-import { decodeManifest } from '../../src/storage/snapshot-format.js';
+
+import { StorageError } from '../../src/cluster/storage/index.js';
+import { decodeManifest } from '../../src/cluster/storage/snapshot-format.js';
 import {
   BATCH_HEADER,
   BLOCK,
@@ -13,9 +13,10 @@ import {
   decodeSegmentHeader,
   ENTRY_HEADER,
   segmentNumber,
-} from '../../src/storage/wal-format.js';
+} from '../../src/cluster/storage/wal-format.js';
+import type { Random } from '../../src/shared/common/random.js';
 import { MemoryDisk } from '../simulator/memory-disk.js';
-import { seeded } from '../unit/storage/support.js';
+import { seeded } from '../unit/cluster/storage/support.js';
 import { settingOf } from './crashes.js';
 import { compare, NODE, openAll, type Setting, Violation } from './examine.js';
 import { type Expected, NOTHING, PARTS } from './models.js';

@@ -1,6 +1,12 @@
 /** Expected content of a data directory, with a plain value for each part, and the comparison with the content found. */
-import type { HardState, LogEntry } from '../../src/consensus/types.js';
-import type { DataDirectory, OpenSpill, SnapshotStore, Wal, WalRecovery } from '../../src/storage/index.js';
+import type { HardState, LogEntry } from '../../src/cluster/consensus/types.js';
+import type {
+  DataDirectory,
+  OpenSpill,
+  SnapshotStore,
+  Wal,
+  WalRecovery,
+} from '../../src/cluster/storage/index.js';
 
 export interface IdentityModel {
   /** Null before the directory was created. Then any id is allowed. */

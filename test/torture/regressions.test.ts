@@ -5,12 +5,12 @@
 
 import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { describe, expect, it } from 'vitest';
-import { SILENT_LOG } from '../../src/base/log.js';
-import { openDataDirectory, openSnapshots, realDisk } from '../../src/storage/index.js';
-import { segmentName } from '../../src/storage/wal-format.js';
+import { openDataDirectory, openSnapshots, realDisk } from '../../src/cluster/storage/index.js';
+import { segmentName } from '../../src/cluster/storage/wal-format.js';
+import { SILENT_LOG } from '../../src/shared/base/log.js';
 import type { DiskOperation } from '../simulator/memory-disk.js';
 import { MemoryDisk } from '../simulator/memory-disk.js';
-import { entries, inTemporaryDirectory, openLog, seeded, state } from '../unit/storage/support.js';
+import { entries, inTemporaryDirectory, openLog, seeded, state } from '../unit/cluster/storage/support.js';
 import { OWNER } from './examine.js';
 import { startNode } from './first-starts.js';
 

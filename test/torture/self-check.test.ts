@@ -3,7 +3,7 @@
  * must report an error.
  */
 import { describe, expect, it } from 'vitest';
-import type { Disk, DiskFile } from '../../src/storage/index.js';
+import type { Disk, DiskFile } from '../../src/cluster/storage/index.js';
 import { IS_LONG } from '../support/tier.js';
 import { tortureByCrashes } from './crashes.js';
 import { Violation } from './examine.js';

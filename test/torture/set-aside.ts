@@ -1,10 +1,10 @@
 /** Sets a damaged directory aside, with an interruption before each operation and during the starts that follow. */
 
-import { openDataDirectory } from '../../src/storage/index.js';
-import { BLOCK } from '../../src/storage/wal-format.js';
+import { openDataDirectory } from '../../src/cluster/storage/index.js';
+import { BLOCK } from '../../src/cluster/storage/wal-format.js';
 import { MemoryDisk } from '../simulator/memory-disk.js';
 import { type Bounds, crashVariants } from '../support/crash-variants.js';
-import { seeded } from '../unit/storage/support.js';
+import { seeded } from '../unit/cluster/storage/support.js';
 import { settingOf } from './crashes.js';
 import { closeAll, compare, DIRECTORY, OWNER, openAll, type Setting, Violation } from './examine.js';
 import { NOTHING } from './models.js';

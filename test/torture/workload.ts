@@ -1,8 +1,9 @@
 /** Workload of a node on its disk, generated from a seed. Each step records its allowed results before it starts. */
-import type { Random } from '../../src/base/random.js';
-import type { HardState, LogEntry, SnapshotMark } from '../../src/consensus/types.js';
-import type { Disk } from '../../src/storage/index.js';
-import type { SnapshotWriter } from '../../src/storage/types.js';
+
+import type { HardState, LogEntry, SnapshotMark } from '../../src/cluster/consensus/types.js';
+import type { Disk } from '../../src/cluster/storage/index.js';
+import type { SnapshotWriter } from '../../src/cluster/storage/types.js';
+import type { Random } from '../../src/shared/common/random.js';
 import { closeAll, compare, openAll, type Setting } from './examine.js';
 import {
   type Expected,
@@ -121,7 +122,7 @@ export class Workload {
   }
 
   /**
-   * Completes an interrupted installation of a snapshot, as `src/node/engine/boot.ts` does. If the process was killed after it
+   * Completes an interrupted installation of a snapshot, as `src/cluster/node/engine/boot.ts` does. If the process was killed after it
    * had stored the snapshot, the log may still have to be reset.
    */
   async #finishInstall(): Promise<void> {

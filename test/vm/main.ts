@@ -1,7 +1,7 @@
 /** Goal: under real systemd, both units run jobs, and neither a shutdown nor a power cut loses one. run.sh starts this program. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { Client } from '../../src/client/index.js';
+import { Client } from '../../src/sdk/client/index.js';
 import { until } from '../support/real-cluster.js';
 import { ADDRESS, Guest, SLOW_MS } from './guest.js';
 

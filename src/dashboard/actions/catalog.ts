@@ -1,10 +1,7 @@
 /** All actions: the request, the confirmation, and the command that does the same. */
 
-import type { Command } from '../../base/text/command-line.js';
-import { exactSignature } from '../../base/text/exact-signature.js';
-import { counted, cut, labelOf, whole } from '../../base/text/phrases.js';
-import type { GroupDetail } from '../../live/group-types.js';
-import type { Ask } from '../../live/protocol.js';
+import type { GroupDetail } from '../../server/dashboard-backend/group-types.js';
+import type { Ask } from '../../server/dashboard-backend/protocol.js';
 import type {
   Backoff,
   FailureAction,
@@ -17,7 +14,10 @@ import type {
   NodeRow,
   ScheduleAction,
   ScheduleRow,
-} from '../../live/view-types.js';
+} from '../../server/dashboard-backend/view-types.js';
+import type { Command } from '../../shared/base/text/command-line.js';
+import { exactSignature } from '../../shared/base/text/exact-signature.js';
+import { counted, cut, labelOf, whole } from '../../shared/base/text/phrases.js';
 import { shortId } from '../format.js';
 import { functionHref, groupHref, jobHref, listHref } from '../links.js';
 import { href } from '../route.js';

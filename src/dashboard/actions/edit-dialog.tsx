@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { capitalized } from '../../base/text/phrases.js';
+import { capitalized } from '../../shared/base/text/phrases.js';
 import { connection } from '../connection.js';
 import { CommandLine } from '../parts/copy.js';
 import { Dialog } from '../parts/dialog.js';

@@ -1,16 +1,16 @@
 /** The actions for which the user enters values: their fields, and the request that the values amount to. */
 
-import { labelOf, roughly } from '../../base/text/phrases.js';
-import { parseMs, showMs } from '../../base/time/durations.js';
-import { retriesOfFunction, retriesText } from '../../base/time/retries.js';
-import { isJson, LIMITS } from '../../live/protocol.js';
+import { isJson, LIMITS } from '../../server/dashboard-backend/protocol.js';
 import {
   type DefaultName,
   type FunctionDetail,
   type JobDetail,
   PRIORITIES,
   type QueueDefaults,
-} from '../../live/view-types.js';
+} from '../../server/dashboard-backend/view-types.js';
+import { labelOf, roughly } from '../../shared/base/text/phrases.js';
+import { parseMs, showMs } from '../../shared/base/time/durations.js';
+import { retriesOfFunction, retriesText } from '../../shared/base/time/retries.js';
 import { decoded, readContent } from '../content.js';
 import { bytes, localInput, shortId } from '../format.js';
 import { functionHref, jobHref } from '../links.js';

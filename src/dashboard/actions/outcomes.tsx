@@ -1,5 +1,4 @@
 import type { VNode } from 'preact';
-import { capitalized, counted, jobsAre, whole } from '../../base/text/phrases.js';
 import {
   type Ask,
   type BulkAsk,
@@ -7,7 +6,8 @@ import {
   type Done,
   type Failure,
   LIMITS,
-} from '../../live/protocol.js';
+} from '../../server/dashboard-backend/protocol.js';
+import { capitalized, counted, jobsAre, whole } from '../../shared/base/text/phrases.js';
 import { connection } from '../connection.js';
 import { jobHref } from '../links.js';
 import { CommandLine } from '../parts/copy.js';

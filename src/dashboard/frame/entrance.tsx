@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { capitalized } from '../../base/text/phrases.js';
-import { LIMITS } from '../../live/protocol.js';
+import { LIMITS } from '../../server/dashboard-backend/protocol.js';
+import { capitalized } from '../../shared/base/text/phrases.js';
 import { connection, type Link } from '../connection.js';
 import { ShellLine } from '../parts/copy.js';
 import { Card, Heading } from '../parts/layout.js';

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { capitalized } from '../../base/text/phrases.js';
-import type { Status } from '../../live/view-types.js';
+import type { Status } from '../../server/dashboard-backend/view-types.js';
+import { capitalized } from '../../shared/base/text/phrases.js';
 import { ActionDialog } from '../actions/buttons.js';
 import { EditDialog } from '../actions/edit-dialog.js';
 import { Outcomes } from '../actions/outcomes.js';

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { capitalized } from '../../base/text/phrases.js';
-import type { Status } from '../../live/view-types.js';
+import type { Status } from '../../server/dashboard-backend/view-types.js';
+import { capitalized } from '../../shared/base/text/phrases.js';
 import { connection, type Link } from '../connection.js';
 import { moment } from '../format.js';
 import { Icon } from '../parts/icon.js';

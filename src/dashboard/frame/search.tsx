@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { labelOf } from '../../base/text/phrases.js';
-import { LIMITS } from '../../live/protocol.js';
+import { LIMITS } from '../../server/dashboard-backend/protocol.js';
+import { labelOf } from '../../shared/base/text/phrases.js';
 import { functionHref, groupHref, jobHref } from '../links.js';
 import { Dialog } from '../parts/dialog.js';
 import { TYPING_MS } from '../parts/lists.js';

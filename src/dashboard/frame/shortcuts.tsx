@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect } from 'preact/hooks';
-import { capitalized } from '../../base/text/phrases.js';
+import { capitalized } from '../../shared/base/text/phrases.js';
 import { Dialog } from '../parts/dialog.js';
 import { Facts } from '../parts/layout.js';
 import { href } from '../route.js';

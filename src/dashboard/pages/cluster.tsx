@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
-import { capitalized, counted } from '../../base/text/phrases.js';
-import type { ClusterDetail, NodeRow, Problem } from '../../live/view-types.js';
+import type { ClusterDetail, NodeRow, Problem } from '../../server/dashboard-backend/view-types.js';
+import { capitalized, counted } from '../../shared/base/text/phrases.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { nodeActions } from '../actions/catalog.js';
 import { connection } from '../connection.js';

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
-import { counted, cut, labelOf, whole } from '../../base/text/phrases.js';
-import type { FailureList, FailureRow, JobDetail } from '../../live/view-types.js';
+import type { FailureList, FailureRow, JobDetail } from '../../server/dashboard-backend/view-types.js';
+import { counted, cut, labelOf, whole } from '../../shared/base/text/phrases.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { type Action, failureActions } from '../actions/catalog.js';
 import { jobHref, listHref } from '../links.js';

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
-import { capitalized, counted, labelOf } from '../../base/text/phrases.js';
-import { exceptionsText } from '../../base/time/retries.js';
-import type { FunctionDetail, FunctionName } from '../../live/view-types.js';
+import type { FunctionDetail, FunctionName } from '../../server/dashboard-backend/view-types.js';
+import { capitalized, counted, labelOf } from '../../shared/base/text/phrases.js';
+import { exceptionsText } from '../../shared/base/time/retries.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { backoffActions, functionActions } from '../actions/catalog.js';
 import { EditButtons } from '../actions/edit-dialog.js';

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
-import { capitalized, counted, labelOf } from '../../base/text/phrases.js';
-import { type Figures, FUNCTION_SORTS, type FunctionRow } from '../../live/view-types.js';
+import { type Figures, FUNCTION_SORTS, type FunctionRow } from '../../server/dashboard-backend/view-types.js';
+import { capitalized, counted, labelOf } from '../../shared/base/text/phrases.js';
 import { number } from '../format.js';
 import { functionHref, listHref } from '../links.js';
 import { Spark } from '../parts/chart.js';

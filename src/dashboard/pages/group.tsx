@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
-import { capitalized, counted, cut } from '../../base/text/phrases.js';
-import type { GroupDetail } from '../../live/group-types.js';
+import type { GroupDetail } from '../../server/dashboard-backend/group-types.js';
+import { capitalized, counted, cut } from '../../shared/base/text/phrases.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { groupActions } from '../actions/catalog.js';
 import { duration, number } from '../format.js';

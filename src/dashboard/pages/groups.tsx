@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
-import { counted } from '../../base/text/phrases.js';
-import type { GroupRow, GroupState } from '../../live/group-types.js';
+import type { GroupRow, GroupState } from '../../server/dashboard-backend/group-types.js';
+import { counted } from '../../shared/base/text/phrases.js';
 import { duration, number } from '../format.js';
 import { groupHref } from '../links.js';
 import { GROUP_STATES, Progress } from '../parts/group-state.js';

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
-import type { ConditionRow, On } from '../../live/group-types.js';
-import type { JobDetail } from '../../live/view-types.js';
+import type { ConditionRow, On } from '../../server/dashboard-backend/group-types.js';
+import type { JobDetail } from '../../server/dashboard-backend/view-types.js';
 import { shortId } from '../format.js';
 import { groupHref, jobHref } from '../links.js';
 import { type Look, PENDING, Standing } from '../parts/job-state.js';

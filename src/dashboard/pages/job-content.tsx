@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useEffect, useLayoutEffect, useMemo, useState } from 'preact/hooks';
-import { capitalized } from '../../base/text/phrases.js';
-import type { JobDetail } from '../../live/view-types.js';
+import type { JobDetail } from '../../server/dashboard-backend/view-types.js';
+import { capitalized } from '../../shared/base/text/phrases.js';
 import { decoded, readContent } from '../content.js';
 import { bytes } from '../format.js';
 import { CommandLine, CopyButton } from '../parts/copy.js';

@@ -1,8 +1,8 @@
 /** The stacks and logs of a job. */
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { capitalized, cut } from '../../base/text/phrases.js';
-import type { AttemptRow, JobDetail } from '../../live/view-types.js';
+import type { AttemptRow, JobDetail } from '../../server/dashboard-backend/view-types.js';
+import { capitalized, cut } from '../../shared/base/text/phrases.js';
 import { type Part, readContent } from '../content.js';
 import { bytes } from '../format.js';
 import { CopyButton } from '../parts/copy.js';

@@ -1,7 +1,7 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { capitalized, counted, cut, labelOf } from '../../base/text/phrases.js';
-import type { AttemptRow, ErrorText, JobDetail, JobRow } from '../../live/view-types.js';
+import type { AttemptRow, ErrorText, JobDetail, JobRow } from '../../server/dashboard-backend/view-types.js';
+import { capitalized, counted, cut, labelOf } from '../../shared/base/text/phrases.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { jobActions } from '../actions/catalog.js';
 import { EditButtons } from '../actions/edit-dialog.js';

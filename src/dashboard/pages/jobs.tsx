@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { capitalized, counted, labelOf } from '../../base/text/phrases.js';
-import type { JobList, JobRow, JobStateName } from '../../live/view-types.js';
+import type { JobList, JobRow, JobStateName } from '../../server/dashboard-backend/view-types.js';
+import { capitalized, counted, labelOf } from '../../shared/base/text/phrases.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { jobActions, selectionActions } from '../actions/catalog.js';
 import { connection } from '../connection.js';

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { counted } from '../../base/text/phrases.js';
-import type { Overview, Range, Status } from '../../live/view-types.js';
+import type { Overview, Range, Status } from '../../server/dashboard-backend/view-types.js';
+import { counted } from '../../shared/base/text/phrases.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { backoffActions } from '../actions/catalog.js';
 import { duration, NONE, number } from '../format.js';

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
-import { counted, labelOf } from '../../base/text/phrases.js';
-import type { ScheduleRow } from '../../live/view-types.js';
+import type { ScheduleRow } from '../../server/dashboard-backend/view-types.js';
+import { counted, labelOf } from '../../shared/base/text/phrases.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { scheduleActions } from '../actions/catalog.js';
 import { connection } from '../connection.js';

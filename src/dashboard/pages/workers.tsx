@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
-import { counted } from '../../base/text/phrases.js';
-import type { WorkerRow } from '../../live/view-types.js';
+import type { WorkerRow } from '../../server/dashboard-backend/view-types.js';
+import { counted } from '../../shared/base/text/phrases.js';
 import { number } from '../format.js';
 import { jobHref } from '../links.js';
 import { FirstSteps } from '../parts/first-steps.js';

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { type Command, commandLine } from '../../base/text/command-line.js';
+import { type Command, commandLine } from '../../shared/base/text/command-line.js';
 import { useWelcome } from '../view.js';
 
 /** Time for which a button shows the outcome of copying, ms. */

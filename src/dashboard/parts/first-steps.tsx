@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { FunctionRow, Overview } from '../../live/view-types.js';
+import type { FunctionRow, Overview } from '../../server/dashboard-backend/view-types.js';
 import { useWelcome } from '../view.js';
 import { CommandLine } from './copy.js';
 import { Empty } from './layout.js';

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { GroupRow, GroupState } from '../../live/group-types.js';
+import type { GroupRow, GroupState } from '../../server/dashboard-backend/group-types.js';
 import type { Look } from './job-state.js';
 
 export const GROUP_STATES: Readonly<Record<GroupState, Look>> = {

@@ -1,6 +1,10 @@
 /** The charts of the cluster and of a function. */
 import type { VNode } from 'preact';
-import type { ClusterSeries, FunctionSeries, Chart as History } from '../../live/view-types.js';
+import type {
+  ClusterSeries,
+  FunctionSeries,
+  Chart as History,
+} from '../../server/dashboard-backend/view-types.js';
 import { duration, number } from '../format.js';
 import { Chart } from './chart.js';
 import type { Tone } from './icon.js';

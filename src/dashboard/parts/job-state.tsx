@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
-import { capitalized } from '../../base/text/phrases.js';
-import type { JobStanding } from '../../live/group-types.js';
-import type { JobStateName } from '../../live/view-types.js';
+import type { JobStanding } from '../../server/dashboard-backend/group-types.js';
+import type { JobStateName } from '../../server/dashboard-backend/view-types.js';
+import { capitalized } from '../../shared/base/text/phrases.js';
 import type { IconName, Tone } from './icon.js';
 import { State } from './layout.js';
 

@@ -2,9 +2,9 @@
 
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { capitalized, cut } from '../../base/text/phrases.js';
-import { LIMITS } from '../../live/protocol.js';
-import type { ListQuery } from '../../live/view-types.js';
+import { LIMITS } from '../../server/dashboard-backend/protocol.js';
+import type { ListQuery } from '../../server/dashboard-backend/view-types.js';
+import { capitalized, cut } from '../../shared/base/text/phrases.js';
 import { number } from '../format.js';
 import { href, type Params, route, setParams } from '../route.js';
 import type { View } from '../view.js';

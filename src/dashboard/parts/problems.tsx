@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { Problem } from '../../live/view-types.js';
+import type { Problem } from '../../server/dashboard-backend/view-types.js';
 import { functionHref, listHref } from '../links.js';
 import { href } from '../route.js';
 import { Onward, Time, Verdict } from './layout.js';

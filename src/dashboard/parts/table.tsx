@@ -1,6 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
-import { counted } from '../../base/text/phrases.js';
+import { counted } from '../../shared/base/text/phrases.js';
 import { Icon } from './icon.js';
 
 export interface Column<Row> {

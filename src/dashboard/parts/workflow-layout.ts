@@ -1,4 +1,4 @@
-import type { StepRow } from '../../live/group-types.js';
+import type { StepRow } from '../../server/dashboard-backend/group-types.js';
 
 /*
  * Places the steps of a workflow in columns, from left to right. A step stands one column after its latest predecessor. The lines of

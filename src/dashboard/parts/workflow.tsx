@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
-import { capitalized, counted } from '../../base/text/phrases.js';
-import type { GroupRow, On, StepRow } from '../../live/group-types.js';
+import type { GroupRow, On, StepRow } from '../../server/dashboard-backend/group-types.js';
+import { capitalized, counted } from '../../shared/base/text/phrases.js';
 import { number } from '../format.js';
 import { groupHref, jobHref } from '../links.js';
 import { GROUP_STATES, Progress } from './group-state.js';

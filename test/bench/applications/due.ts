@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Client } from '../../../src/client/index.js';
+import type { Client } from '../../../src/sdk/client/index.js';
 import { expectAccepted, FUNCTION } from '../bench-cluster.js';
 import type { Context } from '../context.js';
 import { kernelCounters, perJob } from '../counts.js';

@@ -17,17 +17,18 @@ const ENGINE_NAMES = new Map([
   ['(program)', 'engine and system'],
 ]);
 /** Source file in which only the leader spends noticeable time. Followers only run its check for leadership. */
-const LEADER_FILE = '/src/node/proposals/batch-sequencer.js';
+const LEADER_FILE = '/src/cluster/node/proposals/batch-sequencer.js';
 const EVENT_LOOP = 'event loop of Node';
 /** Frames whose time is left out: process startup, and the emptying of queues between loads. */
 const EXCLUDED = [
   (url: string): boolean =>
     url.startsWith('node:internal/modules/') || url.startsWith('node:internal/bootstrap/'),
-  (url: string, name: string): boolean => url.endsWith('/src/state/sweeps/sweeps.js') && name === 'purge',
+  (url: string, name: string): boolean =>
+    url.endsWith('/src/cluster/state/sweeps/sweeps.js') && name === 'purge',
 ];
 
 /**
- * Returns the time of the main thread by room, in microseconds. Here a room is a top-level folder of `src`, the generated code in
+ * Returns the time of the main thread by room, in microseconds. Here a room is a folder such as `src/cluster/state`, the generated code in
  * `proto`, or a package. Time inside Node.js and the operating system counts for the room that made the call. If no room made it
  * (for example a read from a socket), the time counts for the event loop. The garbage collector and the rest of the JavaScript
  * engine have entries of their own.
@@ -73,7 +74,7 @@ export function leaderTimeUs(profile: Profile): number {
 
 /** Returns the room of a source file; null for other code, such as that of Node.js. */
 function roomOf(url: string): string | null {
-  const own = /\/dist\/src\/([^/]+)\//.exec(url);
+  const own = /\/dist\/src\/([^/]+\/[^/]+)\//.exec(url);
   if (own !== null) return `src/${own[1]}`;
   if (/\/dist\/proto\//.test(url)) return 'proto';
   const packaged = /\/node_modules\/((?:@[^/]+\/)?[^/]+)\//.exec(url);

@@ -1,4 +1,4 @@
-import { Client } from '../../../src/client/index.js';
+import { Client } from '../../../src/sdk/client/index.js';
 import { type Places, placed } from '../places.js';
 
 /**

@@ -1,4 +1,4 @@
-import { Worker } from '../../../src/worker/index.js';
+import { Worker } from '../../../src/sdk/worker/index.js';
 import type { TestCredentials } from '../../support/http-get.js';
 import { type Places, placed } from '../places.js';
 

@@ -1,4 +1,4 @@
-import { PACKET_TYPE, packet, REQUEST_MAGIC } from '../../../src/edges/gearman/packets.js';
+import { PACKET_TYPE, packet, REQUEST_MAGIC } from '../../../src/server/api/gearman/packets.js';
 import { complete, GearmanConnection, throwUnexpected } from '../gearman-connection.js';
 import type { Driver, JobListener, Queue } from './driver.js';
 import { RawProducer } from './raw-producer.js';

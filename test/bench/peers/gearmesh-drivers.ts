@@ -17,7 +17,7 @@ export function sdkDriver({ checkout, options }: Sdk): Driver {
   const load = (name: string) => import(join(checkout, 'dist/src', name, 'index.js'));
   return {
     async producer(server, queue) {
-      const { Client }: typeof import('../../../src/client/index.js') = await load('client');
+      const { Client }: typeof import('../../../src/sdk/client/index.js') = await load('client');
       const client = new Client({ ...options, endpoints: [addressesOf(server).grpc] });
       // The SDK opens its stream at the first submission. The node rejects this one.
       await client.submit('x'.repeat(300), '').catch(() => {});
@@ -28,7 +28,7 @@ export function sdkDriver({ checkout, options }: Sdk): Driver {
     },
 
     async consumer(server, queue, concurrency, listener) {
-      const { Worker }: typeof import('../../../src/worker/index.js') = await load('worker');
+      const { Worker }: typeof import('../../../src/sdk/worker/index.js') = await load('worker');
       const worker = new Worker({ ...options, endpoints: [addressesOf(server).grpc], concurrency });
       worker.handle(queue, () => {
         listener.started();

@@ -2,7 +2,7 @@ import { execFile, spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import type { Client } from '../../../src/client/index.js';
+import type { Client } from '../../../src/sdk/client/index.js';
 import { hasMaven, javaProgram } from '../../support/java.js';
 import type { RealCluster } from '../../support/real-cluster.js';
 import { ROOT } from '../../support/root.js';

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { Worker } from '../../../src/worker/index.js';
+import { Worker } from '../../../src/sdk/worker/index.js';
 import { PRELOAD, proxyNetwork } from '../../chaos/links/network.js';
 import { SeededRandom } from '../../simulator/random.js';
 import { stallEnvironment, stalledCalls } from '../../support/disk-stall.js';

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { BulkResult, Client } from '../../../src/client/index.js';
-import { NonRetryableError, Worker } from '../../../src/worker/index.js';
+import type { BulkResult, Client } from '../../../src/sdk/client/index.js';
+import { NonRetryableError, Worker } from '../../../src/sdk/worker/index.js';
 import { type RealCluster, until } from '../../support/real-cluster.js';
 import { fillQueue, waiting } from '../bench-cluster.js';
 import { startCluster } from '../clusters.js';

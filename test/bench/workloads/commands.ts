@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
-import { ENGINE_FLAGS } from '../../../src/server/engine-flags.js';
+import { ENGINE_FLAGS } from '../../../src/server/process/engine-flags.js';
 import { Host, procFile, statusFields } from '../../agent/host.js';
 import { ENTRY } from '../../support/root.js';
 import { startCluster } from '../clusters.js';

@@ -1,4 +1,4 @@
-import { Client } from '../../../src/client/index.js';
+import { Client } from '../../../src/sdk/client/index.js';
 import type { RealCluster, RealNode } from '../../support/real-cluster.js';
 import { FUNCTION, payload, waiting } from '../bench-cluster.js';
 import { startCluster } from '../clusters.js';

@@ -1,7 +1,7 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import { ENGINE_FLAGS } from '../../../src/server/engine-flags.js';
+import { ENGINE_FLAGS } from '../../../src/server/process/engine-flags.js';
 import { RawGearman } from '../../support/gearman.js';
 import { debianClients } from '../../support/gearman-clients.js';
 import { Gearmand, gearmandMissing } from '../../support/gearmand.js';

@@ -1,4 +1,4 @@
-import { ENGINE_FLAGS } from '../../../src/server/engine-flags.js';
+import { ENGINE_FLAGS } from '../../../src/server/process/engine-flags.js';
 import { fillQueue, functionNames, purge, succeeded, untilSucceeded, withClients } from '../bench-cluster.js';
 import { startCluster } from '../clusters.js';
 import type { Context } from '../context.js';

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { ENGINE_FLAGS } from '../../../src/server/engine-flags.js';
+import { ENGINE_FLAGS } from '../../../src/server/process/engine-flags.js';
 import { installApplication, PHP, PHP_MISSING } from '../../support/php.js';
 import { freePorts } from '../../support/ports.js';
 import type { RealCluster } from '../../support/real-cluster.js';

@@ -1,4 +1,4 @@
-import { Worker } from '../../../src/worker/index.js';
+import { Worker } from '../../../src/sdk/worker/index.js';
 import { until } from '../../support/real-cluster.js';
 import { fillQueue } from '../bench-cluster.js';
 import { startCluster } from '../clusters.js';

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type pg from 'pg';
-import { schemaSql } from '../../../src/outbox/schema.js';
-import { ENGINE_FLAGS } from '../../../src/server/engine-flags.js';
-import { Worker } from '../../../src/worker/index.js';
+import { Worker } from '../../../src/sdk/worker/index.js';
+import { ENGINE_FLAGS } from '../../../src/server/process/engine-flags.js';
+import { schemaSql } from '../../../src/tools/outbox/schema.js';
 import { NO_POSTGRES, Postgres } from '../../support/postgres.js';
 import { startRelay } from '../../support/relay.js';
 import { startCluster } from '../clusters.js';

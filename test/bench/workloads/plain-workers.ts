@@ -2,7 +2,7 @@ import { Agent, request } from 'node:http';
 import { promisify } from 'node:util';
 import { credentials } from '@grpc/grpc-js';
 import * as wire from '../../../proto/gen/gearmesh/v1/worker.js';
-import { ENGINE_FLAGS } from '../../../src/server/engine-flags.js';
+import { ENGINE_FLAGS } from '../../../src/server/process/engine-flags.js';
 import type { RealNode } from '../../support/real-cluster.js';
 import { startCluster } from '../clusters.js';
 import type { Context } from '../context.js';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ENGINE_FLAGS } from '../../../src/server/engine-flags.js';
+import { ENGINE_FLAGS } from '../../../src/server/process/engine-flags.js';
 import { startCluster } from '../clusters.js';
 import type { Context } from '../context.js';
 import { cpuOf, median, residentBytes } from '../gauge.js';

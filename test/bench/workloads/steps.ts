@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ENGINE_FLAGS } from '../../../src/server/engine-flags.js';
-import { Worker } from '../../../src/worker/index.js';
+import { Worker } from '../../../src/sdk/worker/index.js';
+import { ENGINE_FLAGS } from '../../../src/server/process/engine-flags.js';
 import { NO_POSTGRES, Postgres } from '../../support/postgres.js';
 import { otherWaits } from '../applications/due.js';
 import { expectAccepted, FUNCTION, IN_FLIGHT, payload, serversCpuUs } from '../bench-cluster.js';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Client, GearmeshError } from '../../../src/client/index.js';
+import type { Client, GearmeshError } from '../../../src/sdk/client/index.js';
 import type { RealNode } from '../../support/real-cluster.js';
 import { presents } from '../../support/secure-cluster.js';
 import { HOLDERS, type Holder, type Token } from '../security.js';

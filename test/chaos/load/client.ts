@@ -4,8 +4,8 @@ import {
   type JobInput,
   type JobOptions,
   type SubmitResult,
-} from '../../../src/client/index.js';
-import { JobIdGenerator } from '../../../src/client/submission/ulid.js';
+} from '../../../src/sdk/client/index.js';
+import { JobIdGenerator } from '../../../src/sdk/client/submission/ulid.js';
 import type { SeededRandom } from '../../simulator/random.js';
 import { type CredentialSource, sdkOptions } from '../security.js';
 import { Stoppable } from '../stoppable.js';

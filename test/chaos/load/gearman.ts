@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { ENDLESS_RETRY } from '../../../src/state/types.js';
+import { ENDLESS_RETRY } from '../../../src/cluster/state/types.js';
 import type { Fate } from '../../checker/index.js';
 import type { SeededRandom } from '../../simulator/random.js';
 import { argsOf, RawGearman } from '../../support/gearman.js';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { openSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { JobIdGenerator } from '../../../src/client/submission/ulid.js';
+import { JobIdGenerator } from '../../../src/sdk/client/submission/ulid.js';
 import type { Fate } from '../../checker/index.js';
 import type { Event } from '../../conformance/protocol.js';
 import type { SeededRandom } from '../../simulator/random.js';

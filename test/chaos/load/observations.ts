@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { GearmeshError, type JobInfo, type JobOptions } from '../../../src/client/index.js';
+import { GearmeshError, type JobInfo, type JobOptions } from '../../../src/sdk/client/index.js';
 import {
   type Call,
   type Fate,

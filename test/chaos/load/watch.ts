@@ -1,6 +1,6 @@
 import { Client, type ServiceError } from '@grpc/grpc-js';
 import { type JobEvent, JobEventKind, JobServiceService } from '../../../proto/gen/gearmesh/v1/job.js';
-import { fromState } from '../../../src/model/jobs/convert.js';
+import { fromState } from '../../../src/shared/model/jobs/convert.js';
 import type { SeenState, Watched } from '../../checker/index.js';
 import type { TestCredentials } from '../../support/http-get.js';
 import { channelOf, headersOf } from '../../support/raw.js';

@@ -1,4 +1,4 @@
-import { GearmeshError } from '../../../src/client/index.js';
+import { GearmeshError } from '../../../src/sdk/client/index.js';
 import {
   type Job,
   type JobContext,
@@ -6,7 +6,7 @@ import {
   NonRetryableError,
   RetryAfter,
   Worker,
-} from '../../../src/worker/index.js';
+} from '../../../src/sdk/worker/index.js';
 import type { SeededRandom } from '../../simulator/random.js';
 import { completeJob } from '../../support/raw.js';
 import { type CredentialSource, sdkOptions } from '../security.js';

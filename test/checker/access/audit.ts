@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { AuditRecord } from '../../../src/state/access/types.js';
+import type { AuditRecord } from '../../../src/cluster/state/access/types.js';
 import { ms } from '../text.js';
 import type { AccessChange, AccessHistory, FinalAccess } from './history.js';
 

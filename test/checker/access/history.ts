@@ -1,4 +1,4 @@
-import type { AuditRecord, Role } from '../../../src/state/access/types.js';
+import type { AuditRecord, Role } from '../../../src/cluster/state/access/types.js';
 import type { Call } from '../history.js';
 
 /**

@@ -1,4 +1,4 @@
-import type { Role } from '../../../src/state/access/types.js';
+import type { Role } from '../../../src/cluster/state/access/types.js';
 import type { AccessChange, AccessHistory, Activity } from './history.js';
 
 /** The roles that permit each activity. They are not taken from the product, so that an error in its table is found. */

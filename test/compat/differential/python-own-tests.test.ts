@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { schemaSql } from '../../../src/outbox/schema.js';
+import { schemaSql } from '../../../src/tools/outbox/schema.js';
 import { NO_POSTGRES, Postgres } from '../../support/postgres.js';
 import { HAS_PYTHONS, KEEP_BYTECODE, PYTHONS } from '../../support/python.js';
 import { extractReleased, releasesWithSdk } from '../../support/releases/sdk-sources.js';

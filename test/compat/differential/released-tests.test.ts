@@ -1,8 +1,17 @@
 /** Goal: the tests of the last release's TypeScript and Go SDKs, and the examples of its manual, pass with the code of this checkout. */
 import { execFile } from 'node:child_process';
-import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, relative } from 'node:path';
+import { basename, join, relative } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import type { JsonTestResults } from 'vitest/reporters';
 import { extractReleased, releasesWithSdk } from '../../support/releases/sdk-sources.js';
@@ -25,6 +34,32 @@ const RELEASED = ['test', 'docs', 'examples', 'sdk/go/*_test.go'];
 /** The tests that must fail, each as `FILE: TITLE`. */
 const DIFFERENCES: string[] = [];
 
+/** The tests of 0.6.0 name files of `src` without its six folders. Rewrites each such path that has one counterpart. */
+function followMoves(tests: string): void {
+  const renamed: Record<string, string> = {
+    'edges/api': 'api/common',
+    edges: 'api',
+    obs: 'metrics',
+    front: 'tls',
+    live: 'dashboard-backend',
+    server: 'process',
+  };
+  const exists = (path: string) => existsSync(join(ROOT, path.replace(/\.js$/, '.ts')));
+  const moved = (old: string, folder: string, rest: string): string =>
+    [
+      ...readdirSync(join(ROOT, 'src')).map((top) => `src/${top}/${renamed[folder] ?? folder}/${rest}`),
+      `src/shared/common/${basename(rest)}`,
+    ].find(exists) ?? old;
+  for (const name of readdirSync(tests, { recursive: true, encoding: 'utf8' })) {
+    if (!name.endsWith('.ts')) continue;
+    const text = readFileSync(join(tests, name), 'utf8').replaceAll(
+      "'../../src/*/index.ts'",
+      "'../../src/sdk/*/index.ts'",
+    );
+    writeFileSync(join(tests, name), text.replace(/src\/(edges\/api|[a-z-]+)\/([\w/-]+\.[jt]s)/g, moved));
+  }
+}
+
 it('the last release passes its own tests with the present code', { timeout: LIMIT_MS }, async () => {
   const cwd = mkdtempSync(join(tmpdir(), 'gearmesh-released-'));
   onTestFinished(() => rmSync(cwd, { recursive: true, force: true }));
@@ -44,6 +79,7 @@ it('the last release passes its own tests with the present code', { timeout: LIM
     });
   for (const path of ['node_modules', 'dist']) symlinkSync(join(ROOT, path), join(cwd, path), 'dir');
   extractReleased(releasesWithSdk('go').at(-1)!, RELEASED, cwd);
+  followMoves(join(cwd, 'test'));
   writeFileSync(join(cwd, 'vitest.config.mjs'), `export default ${JSON.stringify({ test: SETTINGS })};`);
 
   const args = ['node_modules/vitest/vitest.mjs', 'run', '--reporter=json', '--outputFile=report.json'];

@@ -67,7 +67,7 @@ afterAll(() => cluster.remove());
 
 const COMMANDS = {
   async typescript(sdk: string | undefined, version: string): Promise<Command> {
-    const entry = sdk ? join(sdk, 'sdk.mjs') : join(ROOT, 'dist/src/worker/index.js');
+    const entry = sdk ? join(sdk, 'sdk.mjs') : join(ROOT, 'dist/src/sdk/worker/index.js');
     return {
       args: [
         process.execPath,

@@ -1,6 +1,6 @@
 /** Values and handlers of the kinds that applications have. */
 import fc from 'fast-check';
-import type * as workers from '../../../src/worker/index.js';
+import type * as workers from '../../../src/sdk/worker/index.js';
 import { byTier, PROPERTY_SEED } from '../../support/tier.js';
 
 class Order {

@@ -2,8 +2,8 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import * as clients from '../../../src/client/index.js';
-import * as workers from '../../../src/worker/index.js';
+import * as clients from '../../../src/sdk/client/index.js';
+import * as workers from '../../../src/sdk/worker/index.js';
 import { RealCluster } from '../../support/real-cluster.js';
 import { releasesWithSdk, unpackSdk } from '../../support/releases/sdk-sources.js';
 import { compareReleases, type Observed, PRESENT } from './compare.js';

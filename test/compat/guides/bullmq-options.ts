@@ -1,5 +1,5 @@
 /** The sections "Options of a job" and "Change a job" of the guide. */
-import { RetryAfter } from '../../../src/worker/index.js';
+import { RetryAfter } from '../../../src/sdk/worker/index.js';
 import { Gate } from '../../support/gate.js';
 import {
   type BullComparison,

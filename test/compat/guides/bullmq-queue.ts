@@ -1,5 +1,5 @@
 /** The sections "What differs" and "Queue" of the guide. */
-import { defineJob, GearmeshError } from '../../../src/client/index.js';
+import { defineJob, GearmeshError } from '../../../src/sdk/client/index.js';
 import {
   type BullComparison,
   type BullSide,

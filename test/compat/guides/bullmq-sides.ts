@@ -8,8 +8,8 @@ import {
   GearmeshError,
   type ScheduleInfo,
   type SubmitOptions,
-} from '../../../src/client/index.js';
-import { type Handler, Worker, type WorkerOptions } from '../../../src/worker/index.js';
+} from '../../../src/sdk/client/index.js';
+import { type Handler, Worker, type WorkerOptions } from '../../../src/sdk/worker/index.js';
 import { type RealCluster, until, WAIT_MS } from '../../support/real-cluster.js';
 import { ROOT } from '../../support/root.js';
 import type { BullMQ, BullQueue, BullWorker, Emitter, Processor } from './bullmq-types.js';

@@ -1,6 +1,6 @@
 /** The sections "Worker", "Inside the processor" and "Events" of the guide. */
 import { once } from 'node:events';
-import { NonRetryableError, ReleaseJob, Snooze } from '../../../src/worker/index.js';
+import { NonRetryableError, ReleaseJob, Snooze } from '../../../src/sdk/worker/index.js';
 import { Gate } from '../../support/gate.js';
 import { startsOfFour } from './bullmq-queue.js';
 import { type BullComparison, DAY, quietTime, when } from './bullmq-sides.js';

@@ -5,7 +5,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { basename, join } from 'node:path';
 import type { TestContext } from 'vitest';
-import type { Client, JobInfo } from '../../../src/client/index.js';
+import type { Client, JobInfo } from '../../../src/sdk/client/index.js';
 import { PHP } from '../../support/php.js';
 import { type RealCluster, until, WAIT_MS } from '../../support/real-cluster.js';
 

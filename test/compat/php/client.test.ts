@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import type { Client } from '../../../src/client/index.js';
+import type { Client } from '../../../src/sdk/client/index.js';
 import { installApplication, PHP, PHP_MISSING } from '../../support/php.js';
 import { REQUIRED } from '../../support/required.js';
 import { ROOT } from '../../support/root.js';

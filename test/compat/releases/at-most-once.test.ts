@@ -1,14 +1,14 @@
 /** Goal: each way to submit a job that must never start twice either has this effect, or is rejected. */
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { type Client, defineJob } from '../../../src/client/index.js';
-import { parseOptions } from '../../../src/outbox/row.js';
-import { Worker } from '../../../src/worker/index.js';
+import { type Client, defineJob } from '../../../src/sdk/client/index.js';
+import { Worker } from '../../../src/sdk/worker/index.js';
+import { parseOptions } from '../../../src/tools/outbox/row.js';
 import { Gate } from '../../support/gate.js';
 import { RawGearman } from '../../support/gearman.js';
 import { RealCluster, WAIT_MS } from '../../support/real-cluster.js';
 import { unpackProgram } from '../../support/releases/recorded.js';
-import { gearmesh } from '../../unit/cli/context.js';
+import { gearmesh } from '../../unit/tools/cli/context.js';
 
 const retry = { atMostOnce: true };
 const INTERRUPTED = { state: 'failed', attempt: 1, error: { code: 'INTERRUPTED' }, retry };

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import type { JsonObject } from '@bufbuild/protobuf';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { Client } from '../../../src/client/index.js';
-import { SUPPORTED_LEVEL } from '../../../src/state/levels.js';
-import { Snooze, Worker } from '../../../src/worker/index.js';
+import { SUPPORTED_LEVEL } from '../../../src/cluster/state/levels.js';
+import { Client } from '../../../src/sdk/client/index.js';
+import { Snooze, Worker } from '../../../src/sdk/worker/index.js';
 import { GrpcCaller } from '../../support/grpc-caller.js';
 import { PlainHttp } from '../../support/plain-http.js';
 import { type RealCluster, until } from '../../support/real-cluster.js';
@@ -11,7 +11,7 @@ import { survivesEviction, useCorrections } from '../../support/releases/correct
 import { administrator, prepareAdministered, unpackProgram } from '../../support/releases/recorded.js';
 import { ENTRY } from '../../support/root.js';
 import { IS_LONG } from '../../support/tier.js';
-import { gearmesh } from '../../unit/cli/context.js';
+import { gearmesh } from '../../unit/tools/cli/context.js';
 
 const RAISE_MS = 90_000;
 

@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { Client } from '../../../src/client/index.js';
-import { SINCE } from '../../../src/state/levels.js';
+import { SINCE } from '../../../src/cluster/state/levels.js';
+import type { Client } from '../../../src/sdk/client/index.js';
 import { hasGo } from '../../support/go.js';
 import { HAS_PYTHONS } from '../../support/python.js';
 import { DAY_MS } from '../../support/releases/features.js';

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { defineJob } from '../../../src/client/index.js';
+import { defineJob } from '../../../src/sdk/client/index.js';
 import { RandomWork } from '../../releases/record/random-work.js';
 import { SeededRandom } from '../../simulator/random.js';
 import { expectOrderOfSubmissions } from '../../support/order.js';

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import * as sdk from '../../../src/client/index.js';
+import * as sdk from '../../../src/sdk/client/index.js';
 import { NO_POSTGRES, Postgres } from '../../support/postgres.js';
 import { differences } from '../../support/releases/contents.js';
 import {

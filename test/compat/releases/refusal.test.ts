@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { SUPPORTED_LEVEL } from '../../../src/state/levels.js';
+import { SUPPORTED_LEVEL } from '../../../src/cluster/state/levels.js';
 import { RealCluster, type RealNode } from '../../support/real-cluster.js';
 import { digestOfTree, unpackTree } from '../../support/releases/packed-tree.js';
 import { DATA, LEVELS, RELEASES, releases, sampled, unpackProgram } from '../../support/releases/recorded.js';

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { SecurityOptions } from '../../../src/client/index.js';
+import type { SecurityOptions } from '../../../src/sdk/client/index.js';
 import { longestGap } from '../../chaos/summary.js';
 import { gearmesh } from '../../support/cli.js';
 import { expectAllDone, startWorker } from '../../support/jobs.js';

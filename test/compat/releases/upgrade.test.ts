@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { SUPPORTED_LEVEL } from '../../../src/state/levels.js';
+import { SUPPORTED_LEVEL } from '../../../src/cluster/state/levels.js';
 import { Load } from '../../chaos/load/index.js';
 import { Observations } from '../../chaos/load/observations.js';
 import { observe } from '../../chaos/observe.js';

@@ -1,8 +1,8 @@
 /** The portable types in TypeScript. ../values.test.ts describes what this program does. */
 import { inspect, isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import { Client, defineJob } from '../../../src/client/index.js';
-import { NonRetryableError, Worker } from '../../../src/worker/index.js';
+import { Client, defineJob } from '../../../src/sdk/client/index.js';
+import { NonRetryableError, Worker } from '../../../src/sdk/worker/index.js';
 
 const ROWS: Record<string, readonly [z.ZodType, unknown]> = {
   bytes: [z.base64(), Buffer.from('fbfffe01', 'hex').toString('base64')],

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, describe, expect, it } from 'vitest';
-import { SDK_VERSION } from '../../../src/worker/version.js';
+import { SDK_VERSION } from '../../../src/sdk/worker/version.js';
 import { GO_ENVIRONMENT, go, hasGo } from '../../support/go.js';
 import { RealCluster } from '../../support/real-cluster.js';
 import { unpackProgram } from '../../support/releases/recorded.js';

@@ -7,9 +7,9 @@ import {
   type JobSpec,
   SubmitResult,
 } from '../../../proto/gen/gearmesh/v1/job.js';
-import { NonRetryableError } from '../../../src/worker/index.js';
+import { NonRetryableError } from '../../../src/sdk/worker/index.js';
 import { Gate } from '../../support/gate.js';
-import { noLeader, refusal } from '../../unit/client/scripted-node.js';
+import { noLeader, refusal } from '../../unit/sdk/client/scripted-node.js';
 import { base64 } from '../adapter-process.js';
 import type { Scenario } from '../scene.js';
 import type { Call, ResponseOf, ScriptedNodes } from '../scripted-nodes.js';

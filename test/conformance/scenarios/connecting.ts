@@ -5,7 +5,7 @@ import { type AddressInfo, connect } from 'node:net';
 import { join } from 'node:path';
 import { status } from '@grpc/grpc-js';
 import { expect } from 'vitest';
-import { refusal, unauthenticated } from '../../unit/client/scripted-node.js';
+import { refusal, unauthenticated } from '../../unit/sdk/client/scripted-node.js';
 import type { Scenario, Scene } from '../scene.js';
 import { submissions } from './client.js';
 import { roundTrip } from './payloads.js';

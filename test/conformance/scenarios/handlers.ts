@@ -2,7 +2,7 @@
 import { status } from '@grpc/grpc-js';
 import { expect } from 'vitest';
 import { type JobOutcome, OutcomeKind } from '../../../proto/gen/gearmesh/v1/worker.js';
-import { noLeader, refusal } from '../../unit/client/scripted-node.js';
+import { noLeader, refusal } from '../../unit/sdk/client/scripted-node.js';
 import { base64 } from '../adapter-process.js';
 import type { Step } from '../protocol.js';
 import type { Scenario } from '../scene.js';

@@ -3,7 +3,7 @@ import { status } from '@grpc/grpc-js';
 import { expect } from 'vitest';
 import { JobEventKind } from '../../../proto/gen/gearmesh/v1/job.js';
 import { ErrorInfo } from '../../../proto/gen/google/rpc/error_details.js';
-import { refusal } from '../../unit/client/scripted-node.js';
+import { refusal } from '../../unit/sdk/client/scripted-node.js';
 import { base64 } from '../adapter-process.js';
 import type { Request } from '../protocol.js';
 import type { Scenario, Scene } from '../scene.js';

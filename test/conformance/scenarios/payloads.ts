@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { status } from '@grpc/grpc-js';
 import { expect } from 'vitest';
-import { refusal } from '../../unit/client/scripted-node.js';
+import { refusal } from '../../unit/sdk/client/scripted-node.js';
 import { type Adapter, base64 } from '../adapter-process.js';
 import type { Answer } from '../protocol.js';
 import type { Scenario, Scene } from '../scene.js';

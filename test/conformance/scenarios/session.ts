@@ -2,9 +2,9 @@
 import { status } from '@grpc/grpc-js';
 import { expect } from 'vitest';
 import { LeaseLostReason, OutcomeKind } from '../../../proto/gen/gearmesh/v1/worker.js';
-import { fromDuration } from '../../../src/model/jobs/convert.js';
+import { fromDuration } from '../../../src/shared/model/jobs/convert.js';
 import { byTier } from '../../support/tier.js';
-import { noLeader, refusal } from '../../unit/client/scripted-node.js';
+import { noLeader, refusal } from '../../unit/sdk/client/scripted-node.js';
 import type { Scenario } from '../scene.js';
 import { Working } from './working.js';
 

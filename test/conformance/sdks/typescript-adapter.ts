@@ -3,7 +3,7 @@ import { EventEmitter, on } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import * as v from 'valibot';
-import { Client, defineJob, type GearmeshError, JobEndedError } from '../../../src/client/index.js';
+import { Client, defineJob, type GearmeshError, JobEndedError } from '../../../src/sdk/client/index.js';
 import {
   type Handler,
   NonRetryableError,
@@ -11,7 +11,7 @@ import {
   type StepError,
   type Steps,
   Worker,
-} from '../../../src/worker/index.js';
+} from '../../../src/sdk/worker/index.js';
 import type { Command, Event, Planned, Request, Step, Wrap } from '../protocol.js';
 
 const greet = defineJob('greet', { input: v.object({ name: v.string(), numbers: v.array(v.number()) }) });

@@ -1,12 +1,12 @@
 import type { Edit, Sdk } from '../sdk.js';
 
 const inWorker = (file: string, text: string, replacement = ''): Edit => [
-  `src/worker/${file}.ts`,
+  `src/sdk/worker/${file}.ts`,
   text,
   replacement,
 ];
 const inClient = (file: string, text: string, replacement = ''): Edit => [
-  `src/client/${file}.ts`,
+  `src/sdk/client/${file}.ts`,
   text,
   replacement,
 ];
@@ -78,7 +78,9 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   replay: [inWorker('steps/steps', 'sent ?? value', 'value')],
   children: [inWorker('steps/children', '0, 6)', '1, 6)')],
   'not-started': [inWorker('worker', 'running.isCalled ? why : NOT_STARTED', 'NOT_STARTED')],
-  'at-most-once': [['src/model/jobs/convert.ts', 'atMostOnce ? Attempts.AT_MOST_ONCE', 'atMostOnce ? 1']],
+  'at-most-once': [
+    ['src/shared/model/jobs/convert.ts', 'atMostOnce ? Attempts.AT_MOST_ONCE', 'atMostOnce ? 1'],
+  ],
   delays: [inWorker('running', "pausesKey && this.job.key !== '' ? retryAfter : undefined", 'undefined')],
   'rejected-outcome': [inWorker('outcomes', '...(isSnooze && { retryable: true, retryAfter, pauseKey }),')],
   'job-fields': [

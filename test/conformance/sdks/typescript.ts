@@ -7,7 +7,14 @@ const ADAPTER = 'test/conformance/sdks/typescript-adapter.ts';
 
 export const TYPESCRIPT: Sdk = {
   name: 'typescript',
-  sources: ['src/base', 'src/client', 'src/model', 'src/worker', 'proto/gen', ADAPTER],
+  sources: [
+    'src/shared/common',
+    'src/sdk/client',
+    'src/shared/model',
+    'src/sdk/worker',
+    'proto/gen',
+    ADAPTER,
+  ],
   isInstalled: () => true,
   async build(root, out) {
     const outfile = join(out, 'adapter.mjs');
@@ -36,7 +43,7 @@ export const TYPESCRIPT_GRPC: Sdk = {
     environment: { GEARMESH_TRANSPORT: 'grpc' },
   }),
   bugs: {
-    'slow-line': [['src/client/connection/link.ts', '...keepalive.options,', '...transport.options,']],
+    'slow-line': [['src/sdk/client/connection/link.ts', '...keepalive.options,', '...transport.options,']],
   },
   bugsInCi: [],
 };

@@ -30,7 +30,7 @@ import {
   WorkerServiceService as Workers,
   WorkFrame,
 } from '../../../proto/gen/gearmesh/v1/worker.js';
-import { parseRevision } from '../../../src/edges/api/convert/revision.js';
+import { parseRevision } from '../../../src/server/api/common/convert/revision.js';
 import { until } from '../../support/real-cluster.js';
 import { PACKETS } from './calls.js';
 import { type Cell, type Scene, times } from './cell.js';

@@ -2,8 +2,8 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isMainThread, parentPort, Worker as Thread, workerData } from 'node:worker_threads';
-import { Client } from '../../../src/client/index.js';
-import { Worker } from '../../../src/worker/index.js';
+import { Client } from '../../../src/sdk/client/index.js';
+import { Worker } from '../../../src/sdk/worker/index.js';
 
 export interface BystanderOptions {
   readonly endpoints: string[];

@@ -1,10 +1,10 @@
 /** The calls of all edges, from the tables by which a node serves them. */
-import { COMMANDS } from '../../../src/edges/gearman/admin.js';
-import { PACKET_TYPE, type PacketName, packetTypeName } from '../../../src/edges/gearman/packets.js';
-import { REQUESTS } from '../../../src/edges/gearman/requests.js';
-import { SUBMIT_KINDS } from '../../../src/edges/gearman/submissions.js';
-import { methodPermissions } from '../../../src/edges/grpc/method-permissions.js';
-import { ROUTES } from '../../../src/edges/http/v1/routes.js';
+import { COMMANDS } from '../../../src/server/api/gearman/admin.js';
+import { PACKET_TYPE, type PacketName, packetTypeName } from '../../../src/server/api/gearman/packets.js';
+import { REQUESTS } from '../../../src/server/api/gearman/requests.js';
+import { SUBMIT_KINDS } from '../../../src/server/api/gearman/submissions.js';
+import { methodPermissions } from '../../../src/server/api/grpc/method-permissions.js';
+import { ROUTES } from '../../../src/server/api/http/v1/routes.js';
 
 export const RPC_PATHS = [...methodPermissions().keys()];
 export const PACKETS = [...SUBMIT_KINDS.keys(), PACKET_TYPE.SUBMIT_JOB_SCHED, ...REQUESTS.keys()].map(

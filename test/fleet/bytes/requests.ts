@@ -14,7 +14,7 @@ import {
   WorkerServiceService as Workers,
   WorkFrame,
 } from '../../../proto/gen/gearmesh/v1/worker.js';
-import { ROUTES } from '../../../src/edges/http/v1/routes.js';
+import { ROUTES } from '../../../src/server/api/http/v1/routes.js';
 import { PACKETS, RPC_PATHS } from './calls.js';
 import { type Cell, type Scene, times } from './cell.js';
 import { BIG, DOCUMENT, FILE, gearman, rpc, type Stage } from './stage.js';

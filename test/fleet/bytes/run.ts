@@ -1,7 +1,7 @@
 /** Runs the cells of the table of bytes, and judges them by memory and by counts. docs/internals/fleet.md describes it. */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { STALL_MS } from '../../../src/base/transit/transit.js';
+import { STALL_MS } from '../../../src/shared/base/transit/transit.js';
 import { until } from '../../support/real-cluster.js';
 import { anonymousBytes } from '../node-watch.js';
 import { ANSWER_CELLS } from './answers.js';

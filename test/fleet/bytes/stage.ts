@@ -8,8 +8,13 @@ import {
   LeaseJobsRequest,
   WorkerServiceService,
 } from '../../../proto/gen/gearmesh/v1/worker.js';
-import type { Client } from '../../../src/client/index.js';
-import { PACKET_TYPE, type PacketName, packet, REQUEST_MAGIC } from '../../../src/edges/gearman/packets.js';
+import type { Client } from '../../../src/sdk/client/index.js';
+import {
+  PACKET_TYPE,
+  type PacketName,
+  packet,
+  REQUEST_MAGIC,
+} from '../../../src/server/api/gearman/packets.js';
 import type { RealNode } from '../../support/real-cluster.js';
 import { SecureCluster } from '../../support/secure-cluster.js';
 import { type Request, type Target, WireClient } from './wire.js';

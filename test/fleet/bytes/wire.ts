@@ -2,8 +2,8 @@
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2';
 import { connect, type SecureContext, type TLSSocket } from 'node:tls';
-import { STREAM_HEADER } from '../../../src/base/wire/stream-protocol.js';
-import { writeMessage } from '../../../src/base/wire/websocket-message.js';
+import { STREAM_HEADER } from '../../../src/shared/common/stream-protocol.js';
+import { writeMessage } from '../../../src/shared/common/websocket-message.js';
 
 /** What a client sends at once. The parts of gRPC and WebSockets are messages. */
 export type Request =

@@ -9,7 +9,7 @@ import { basename, join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import type pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Client, type JobInfo, type ListOptions } from '../../../src/client/index.js';
+import { Client, type JobInfo, type ListOptions } from '../../../src/sdk/client/index.js';
 import { launch, NO_CHROMIUM } from '../../browser/chromium.js';
 import { freeDevPort, freePorts } from '../../support/ports.js';
 import { NO_POSTGRES, Postgres } from '../../support/postgres.js';

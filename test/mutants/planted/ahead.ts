@@ -39,5 +39,5 @@ export const AHEAD: readonly Mutant[] = BUGS.map(([name, title, text, replacemen
   name,
   rule: 'reserved ahead',
   edits: [{ text, replacement }],
-  test: { file: 'test/unit/node/ahead.test.ts', title: `reserved ahead - ${title}` },
+  test: { file: 'test/unit/cluster/node/ahead.test.ts', title: `reserved ahead - ${title}` },
 }));

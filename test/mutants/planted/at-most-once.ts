@@ -9,7 +9,7 @@ export const AT_MOST_ONCE: readonly Mutant[] = [
     foundBy: 'started-twice',
     edits: [{ text: 'isAtMostOnce(job) && !keepsPlace && !isUnstarted', replacement: 'false' }],
   },
-  ...shownBy('test/unit/node/unsent-leases.test.ts', [
+  ...shownBy('test/unit/cluster/node/unsent-leases.test.ts', [
     ['a repeated poll loses its jobs', 'unsent - a repetition', ' && session.epoch === 1', ''],
     [
       'a cancelled poll keeps its jobs',
@@ -24,7 +24,7 @@ export const AT_MOST_ONCE: readonly Mutant[] = [
       'isStopped',
     ],
   ]),
-  ...shownBy('test/unit/node/at-most-once.test.ts', [
+  ...shownBy('test/unit/cluster/node/at-most-once.test.ts', [
     [
       'at-most-once jobs are reserved',
       'at most once - fails',

@@ -1,8 +1,8 @@
 import type { Mutant } from '../mutant.js';
 import { shownBy } from './shown-by.js';
 
-const STATE = 'test/unit/state/restored.test.ts';
-const NODE = 'test/unit/node/archive.test.ts';
+const STATE = 'test/unit/cluster/state/restored.test.ts';
+const NODE = 'test/unit/cluster/node/archive.test.ts';
 
 /** Bugs in restores, and in what a node serves and keeps for backups. */
 export const BACKUPS: readonly Mutant[] = [
@@ -76,6 +76,9 @@ export const BACKUPS: readonly Mutant[] = [
     name: 'reader deletes a new snapshot',
     rule: 'the removal of old packs spares a snapshot that is being written',
     edits: [{ text: 'while (this.#removing !== null) await this.#removing;', replacement: '' }],
-    test: { file: 'test/unit/storage/snapshots.test.ts', title: 'while the last reader removes old files' },
+    test: {
+      file: 'test/unit/cluster/storage/snapshots.test.ts',
+      title: 'while the last reader removes old files',
+    },
   },
 ];

@@ -1,6 +1,6 @@
 import type { Edit, Mutant } from '../mutant.js';
 
-const CONFORMANCE = 'test/unit/consensus/raft-consensus.test.ts';
+const CONFORMANCE = 'test/unit/cluster/consensus/raft-consensus.test.ts';
 const CONTEXT_OF_THE_FOLLOWER: Edit = {
   text: 'request.entries = [new Entry({ data: String(++this.#readCount) }), ...request.entries];',
   replacement: '',

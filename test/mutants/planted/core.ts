@@ -125,7 +125,7 @@ export const CORE: readonly Mutant[] = [
     name: 'unneeded job loses its place',
     rule: 'a job that is released with KEEP_PLACE returns to its place',
     edits: [{ text: 'reported.reason === IN_PLACE_REASON', replacement: 'false' }],
-    test: { file: 'test/unit/node/at-most-once.test.ts', title: 'in place' },
+    test: { file: 'test/unit/cluster/node/at-most-once.test.ts', title: 'in place' },
   },
   {
     name: 'queue restored in the order of submission',

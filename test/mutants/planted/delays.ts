@@ -20,7 +20,7 @@ export const DELAYED: readonly Mutant[] = [
     ],
     ['a delivery leaves no trace', 'delays - the job of a', 'recordDelivery(state, job);', ';'],
   ]),
-  ...shownBy('test/unit/node/waiting-for-room.test.ts', [
+  ...shownBy('test/unit/cluster/node/waiting-for-room.test.ts', [
     [
       'a lease passes without room',
       'room - a poll',

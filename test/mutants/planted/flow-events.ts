@@ -1,8 +1,8 @@
 import type { Edit, Mutant } from '../mutant.js';
 
-const SLOTS = 'test/unit/state/flow-slots.test.ts';
-const BULK = 'test/unit/state/change-jobs.test.ts';
-const CRON = 'test/unit/base/cron.test.ts';
+const SLOTS = 'test/unit/cluster/state/flow-slots.test.ts';
+const BULK = 'test/unit/cluster/state/change-jobs.test.ts';
+const CRON = 'test/unit/shared/base/cron.test.ts';
 
 function shownBy(file: string, title: string, name: string, rule: string, edit: Edit): Mutant {
   return { name, rule, edits: [edit], test: { file, title } };

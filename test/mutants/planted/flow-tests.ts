@@ -2,8 +2,8 @@ import type { Edit, Mutant } from '../mutant.js';
 import { FLOW } from './flow.js';
 import { SCHEDULES } from './schedules.js';
 
-const FLOW_RULES = 'test/unit/state/flow-rules.test.ts';
-const SCHEDULE_RULES = 'test/unit/state/schedule-timings.test.ts';
+const FLOW_RULES = 'test/unit/cluster/state/flow-rules.test.ts';
+const SCHEDULE_RULES = 'test/unit/cluster/state/schedule-timings.test.ts';
 
 function shownByTest(name: string, rule: string, ...edits: Edit[]): Mutant {
   return { name, rule, edits, test: { file: FLOW_RULES, title: `${rule} - ` } };

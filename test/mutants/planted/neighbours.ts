@@ -1,7 +1,7 @@
 import type { Edit, Mutant } from '../mutant.js';
 
-const EVICTION = 'test/unit/state/eviction.test.ts';
-const TURNS = 'test/unit/state/function-turns.test.ts';
+const EVICTION = 'test/unit/cluster/state/eviction.test.ts';
+const TURNS = 'test/unit/cluster/state/function-turns.test.ts';
 
 function shownBy(file: string, name: string, rule: string, ...edits: Edit[]): Mutant {
   return { name, rule, edits, test: { file, title: rule } };
@@ -30,7 +30,7 @@ export const NEIGHBOURS: readonly Mutant[] = [
     replacement: 'return largest;',
   }),
   shownBy(
-    'test/unit/state/flow-rules.test.ts',
+    'test/unit/cluster/state/flow-rules.test.ts',
     'an uncounted start is refunded',
     'a returned start is free',
     {

@@ -89,7 +89,7 @@ export const RELATED: readonly Mutant[] = [
     faults: ['power-loss-all', 'snapshot'],
     edits: [{ text: 'linkCohort(state, cohort, ties);', replacement: '' }],
   },
-  ...shownBy('test/unit/state/workflow-properties.test.ts', [
+  ...shownBy('test/unit/cluster/state/workflow-properties.test.ts', [
     [
       'unneeded map succeeds',
       'replacing a job by a map changes nothing',

@@ -1,7 +1,7 @@
 import type { Mutant } from '../mutant.js';
 
 const SIMULATED = { faults: [], plan: { loads: ['shared'] }, foundBy: 'shared' } as const;
-const file = 'test/unit/state/shared-limits.test.ts';
+const file = 'test/unit/cluster/state/shared-limits.test.ts';
 
 export const SHARED_LIMITS: readonly Mutant[] = [
   {

@@ -87,7 +87,7 @@ export const DURABLE_STEPS: readonly Mutant[] = [
     rule: 'a retry never continues past an undo',
     edits: [{ text: '|| entries.some(isReaction)', replacement: '|| entries.every(isReaction)' }],
   },
-  ...shownBy('test/unit/state/messages.test.ts', [
+  ...shownBy('test/unit/cluster/state/messages.test.ts', [
     [
       'unread messages fill the journal',
       'refuses the sender, and lets the handler read all accepted messages',

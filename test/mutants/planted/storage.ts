@@ -80,7 +80,7 @@ export const STORAGE: readonly Mutant[] = [
     name: 'log truncated by one entry too many',
     rule: 'an entry that replaces another one leaves all earlier entries unchanged',
     // Simulated runs rarely replace the second entry of a segment and then read the first one from disk.
-    test: { file: 'test/unit/storage/wal-read.test.ts', title: 'entries that a new leader replaced' },
+    test: { file: 'test/unit/cluster/storage/wal-read.test.ts', title: 'entries that a new leader replaced' },
     edits: [
       {
         text: 'this.#places.at(-1)!.first >= index)',
@@ -146,7 +146,10 @@ export const STORAGE: readonly Mutant[] = [
     name: 'start copies the snapshot',
     rule: 'a running node can restart with the same disk',
     // The backlog of a simulated run fits into memory, where a start keeps what does not fit on the disk.
-    test: { file: 'test/unit/node/come-back.test.ts', title: 'a tenth of them, from its own snapshot' },
+    test: {
+      file: 'test/unit/cluster/node/come-back.test.ts',
+      title: 'a tenth of them, from its own snapshot',
+    },
     edits: [{ text: 'await spill.adopt(place)', replacement: 'null' }],
   },
 ];

@@ -1,7 +1,7 @@
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Client } from '../../../src/client/index.js';
+import type { Client } from '../../../src/sdk/client/index.js';
 import { RealCluster, until } from '../../support/real-cluster.js';
 import {
   ADMIN,

@@ -4,8 +4,8 @@ import {
   ReportProgressRequest,
   WorkerServiceService,
 } from '../../../proto/gen/gearmesh/v1/worker.js';
-import type { Client } from '../../../src/client/index.js';
-import { NonRetryableError, Worker } from '../../../src/worker/index.js';
+import type { Client } from '../../../src/sdk/client/index.js';
+import { NonRetryableError, Worker } from '../../../src/sdk/worker/index.js';
 import { RawGearman } from '../../support/gearman.js';
 import { rawCall } from '../../support/raw.js';
 import { type RealCluster, until } from '../../support/real-cluster.js';

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { defineJob } from '../../../src/client/index.js';
+import { defineJob } from '../../../src/sdk/client/index.js';
 import { CHATS, DESK, LANGUAGES, TIME, WAITS, waitsIn, withWorker } from '../../support/releases/handlers.js';
 import { DATA, prepareAdministered, SMALL_FILES } from '../../support/releases/recorded.js';
 import { packNodes } from './directories.js';

@@ -1,7 +1,7 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { SINCE } from '../../../src/state/levels.js';
-import { Worker } from '../../../src/worker/index.js';
+import { SINCE } from '../../../src/cluster/state/levels.js';
+import { Worker } from '../../../src/sdk/worker/index.js';
 import { SeededRandom } from '../../simulator/random.js';
 import { stallEnvironment } from '../../support/disk-stall.js';
 import { type RealCluster, type RealNode, until } from '../../support/real-cluster.js';

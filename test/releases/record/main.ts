@@ -20,7 +20,7 @@ const HELP = `Records a release, so that later versions can be tested against it
     npm run release:record -- --commit REV --version V
 
   --commit REV    revision of the release: a tag, a branch or a hash
-  --version V     version of the release, as in LEVELS; the recording is written to test/compat/releases/V
+  --version V     version of the release, as in LEVELS; the recording is written to test/fixtures/releases/V
   --seed N        seed of the random work in the recorded log (1)
   --only PARTS    records only these parts: program, one, three, torn, backup, outbox, chart, imports, handlers, sdk-sources, log
 

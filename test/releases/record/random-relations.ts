@@ -1,4 +1,4 @@
-import type { Client, JobOptions } from '../../../src/client/index.js';
+import type { Client, JobOptions } from '../../../src/sdk/client/index.js';
 import type { SeededRandom } from '../../simulator/random.js';
 
 const GROUPS = ['g1', 'g2', 'g3', 'g4'];

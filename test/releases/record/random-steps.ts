@@ -1,6 +1,6 @@
-import type { Client } from '../../../src/client/index.js';
-import { SINCE } from '../../../src/state/levels.js';
-import type { DurableHandler } from '../../../src/worker/index.js';
+import { SINCE } from '../../../src/cluster/state/levels.js';
+import type { Client } from '../../../src/sdk/client/index.js';
+import type { DurableHandler } from '../../../src/sdk/worker/index.js';
 import type { SeededRandom } from '../../simulator/random.js';
 
 export const DURABLE = 'stepping';

@@ -7,6 +7,7 @@ import {
   ReleaseJobRequest,
   WorkerServiceService,
 } from '../../../proto/gen/gearmesh/v1/worker.js';
+import { SINCE } from '../../../src/cluster/state/levels.js';
 import {
   type Client,
   GearmeshError,
@@ -14,8 +15,7 @@ import {
   type JobOptions,
   type Limit,
   type Timing,
-} from '../../../src/client/index.js';
-import { SINCE } from '../../../src/state/levels.js';
+} from '../../../src/sdk/client/index.js';
 import type { SeededRandom } from '../../simulator/random.js';
 import { RawGearman } from '../../support/gearman.js';
 import { rawCall } from '../../support/raw.js';

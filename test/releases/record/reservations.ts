@@ -1,6 +1,6 @@
 /** Work for the commands that reserve jobs ahead, return them, and pass a reserved job to another worker. */
-import type { Client } from '../../../src/client/index.js';
-import { Worker } from '../../../src/worker/index.js';
+import type { Client } from '../../../src/sdk/client/index.js';
+import { Worker } from '../../../src/sdk/worker/index.js';
 import { argsOf, RawGearman } from '../../support/gearman.js';
 import { type RealCluster, until } from '../../support/real-cluster.js';
 import { sleep } from './hash-log.js';

@@ -4,10 +4,15 @@ import { join } from 'node:path';
 import { buildSync } from 'esbuild';
 import { packTree } from '../../support/releases/packed-tree.js';
 import { RELEASES } from '../../support/releases/recorded.js';
-import { extractReleased, type Language, SDK_SOURCES } from '../../support/releases/sdk-sources.js';
+import {
+  extractReleased,
+  type Language,
+  SDK_SOURCES,
+  sdkFolderOf,
+} from '../../support/releases/sdk-sources.js';
 
-const ENTRY = `export * as client from './src/client/index.ts';
-export * as worker from './src/worker/index.ts';`;
+const ENTRY = `export * as client from './client/index.ts';
+export * as worker from './worker/index.ts';`;
 const FOLDERS: Record<Language, string> = {
   typescript: 'bundled',
   python: 'sdk/python/src',
@@ -24,7 +29,7 @@ export function recordSdkSources(version: string, commit: string): void {
   try {
     extractReleased(version, ['.', ':!test', ':!*_test.go', ':!sdk/go/conformance'], sources);
     buildSync({
-      stdin: { contents: ENTRY, resolveDir: sources },
+      stdin: { contents: ENTRY, resolveDir: join(sources, sdkFolderOf(sources)) },
       absWorkingDir: sources,
       outfile: join(FOLDERS.typescript, 'sdk.mjs'),
       bundle: true,

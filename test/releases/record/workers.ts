@@ -1,4 +1,10 @@
-import { type JobContext, NonRetryableError, RetryAfter, Snooze, Worker } from '../../../src/worker/index.js';
+import {
+  type JobContext,
+  NonRetryableError,
+  RetryAfter,
+  Snooze,
+  Worker,
+} from '../../../src/sdk/worker/index.js';
 import { ResettableProxy } from '../../chaos/load/resettable-proxy.js';
 import type { SeededRandom } from '../../simulator/random.js';
 import type { RealCluster } from '../../support/real-cluster.js';

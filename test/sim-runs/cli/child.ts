@@ -1,5 +1,5 @@
 // A child process of the pool. It runs one plan at a time for its parent, and exits when the parent ends.
-import { disableFastApiCalls } from '../../../src/server/fast-calls.js';
+import { disableFastApiCalls } from '../../../src/server/process/fast-calls.js';
 import { runPlan } from '../../simulator/run.js';
 import type { FromChild, ToChild } from './messages.js';
 

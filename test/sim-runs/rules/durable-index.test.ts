@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { jobSpec } from '../../unit/node/parts.js';
+import { jobSpec } from '../../unit/cluster/node/parts.js';
 import { RuleFixture } from './fixture.js';
 
 describe('a log whose last entries are replaced during their sync', () => {

@@ -1,6 +1,11 @@
-import type { OutcomeResult, SessionOutcome, SessionPort, WorkerSession } from '../../../src/node/index.js';
+import type {
+  OutcomeResult,
+  SessionOutcome,
+  SessionPort,
+  WorkerSession,
+} from '../../../src/cluster/node/index.js';
 import type { SimNode } from '../../simulator/cluster.js';
-import { SimFixture } from '../../unit/node/sim-fixture.js';
+import { SimFixture } from '../../unit/cluster/node/sim-fixture.js';
 
 /** A lease as its worker received it. */
 export interface ReceivedLease {

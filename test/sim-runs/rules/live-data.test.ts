@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { JobWatcher } from '../../../src/node/index.js';
+import type { JobWatcher } from '../../../src/cluster/node/index.js';
 import type { SimNode } from '../../simulator/cluster.js';
 import { completion, RuleFixture } from './fixture.js';
 

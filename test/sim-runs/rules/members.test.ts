@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { SUPPORTED_LEVEL } from '../../../src/state/levels.js';
+import { SUPPORTED_LEVEL } from '../../../src/cluster/state/levels.js';
 import type { SimNode } from '../../simulator/cluster.js';
-import { content } from '../../unit/node/blob-fixture.js';
+import { content } from '../../unit/cluster/node/blob-fixture.js';
 import { MembersFixture } from '../members-fixture.js';
 
 const BLOB = content(50_000);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { jobSpec } from '../../unit/node/parts.js';
+import { jobSpec } from '../../unit/cluster/node/parts.js';
 import { completion, RuleFixture, type TestWorker } from './fixture.js';
 
 describe('a worker that moves from one node to another', () => {

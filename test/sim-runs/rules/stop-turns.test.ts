@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { safeToStop } from '../../../src/server/kubernetes/safe-stop.js';
-import { DeletedError } from '../../../src/server/kubernetes/stateful-set.js';
-import { StopTurns } from '../../../src/server/kubernetes/stop-turns.js';
+import { safeToStop } from '../../../src/server/process/kubernetes/safe-stop.js';
+import { DeletedError } from '../../../src/server/process/kubernetes/stateful-set.js';
+import { StopTurns } from '../../../src/server/process/kubernetes/stop-turns.js';
 import type { SimNode } from '../../simulator/cluster.js';
 import { logTo } from '../../support/log.js';
 import { seeds } from '../../support/tier.js';

@@ -1,7 +1,7 @@
-import type { IssuedToken } from '../../../src/node/contract/access.js';
-import type { NodeApi } from '../../../src/node/contract/interface.js';
-import type { CallOptions } from '../../../src/node/index.js';
-import type { Role } from '../../../src/state/access/types.js';
+import type { IssuedToken } from '../../../src/cluster/node/contract/access.js';
+import type { NodeApi } from '../../../src/cluster/node/contract/interface.js';
+import type { CallOptions } from '../../../src/cluster/node/index.js';
+import type { Role } from '../../../src/cluster/state/access/types.js';
 import type { AccessRequest, FinalAccess } from '../../checker/access/history.js';
 import type { SimNode } from '../cluster.js';
 import type { SeededRandom } from '../random.js';

@@ -1,6 +1,6 @@
-import { createGate } from '../../../src/access/gate.js';
-import type { Authenticator, Gate } from '../../../src/access/types.js';
-import type { NodeApi } from '../../../src/node/index.js';
+import type { NodeApi } from '../../../src/cluster/node/index.js';
+import { createGate } from '../../../src/server/access/gate.js';
+import type { Authenticator, Gate } from '../../../src/server/access/types.js';
 import type { SimCluster, SimNode } from '../cluster.js';
 import type { Ledger } from '../workload/ledger.js';
 import { type Key, type Observations, Observer, type ObserverParts } from './observer.js';

@@ -5,9 +5,9 @@ import type {
   SessionPort,
   Watch,
   WorkerSession,
-} from '../../../src/node/index.js';
-import type { RequestOf } from '../../../src/node/operations/table.js';
-import { GearmeshError } from '../../../src/state/errors.js';
+} from '../../../src/cluster/node/index.js';
+import type { RequestOf } from '../../../src/cluster/node/operations/table.js';
+import { GearmeshError } from '../../../src/cluster/state/errors.js';
 import type {
   AccessChange,
   Activity,

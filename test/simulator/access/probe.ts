@@ -1,4 +1,4 @@
-import type { CallOptions, NodeApi, SessionPort } from '../../../src/node/index.js';
+import type { CallOptions, NodeApi, SessionPort } from '../../../src/cluster/node/index.js';
 import type { SimNode } from '../cluster.js';
 import type { SeededRandom } from '../random.js';
 import { ignoreReply, type WorkloadContext } from '../workload/context.js';

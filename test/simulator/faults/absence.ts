@@ -1,4 +1,4 @@
-import { DEFAULT_TIMINGS } from '../../../src/node/index.js';
+import { DEFAULT_TIMINGS } from '../../../src/cluster/node/index.js';
 import type { SimNode } from '../cluster.js';
 import { NAMESPACE } from '../workload/specs.js';
 import type { FaultContext } from './context.js';

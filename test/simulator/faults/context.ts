@@ -1,4 +1,4 @@
-import { StorageError } from '../../../src/storage/index.js';
+import { StorageError } from '../../../src/cluster/storage/index.js';
 import type { SimCluster, SimNode } from '../cluster.js';
 import type { Coverage } from '../coverage.js';
 import type { CoverageRecorder } from '../coverage-recorder.js';

@@ -1,4 +1,4 @@
-import type { ConsensusStatus } from '../../../src/consensus/types.js';
+import type { ConsensusStatus } from '../../../src/cluster/consensus/types.js';
 import type { SimNode } from '../cluster.js';
 import type { Fault, FaultContext } from './context.js';
 import { Partition } from './partition.js';

@@ -1,5 +1,5 @@
-import type { MemberChange } from '../../../src/node/contract/cluster.js';
-import type { MemberList } from '../../../src/node/known/members.js';
+import type { MemberChange } from '../../../src/cluster/node/contract/cluster.js';
+import type { MemberList } from '../../../src/cluster/node/known/members.js';
 import type { SimCluster, SimNode } from '../cluster.js';
 import type { InvariantChecker } from '../invariant-checker.js';
 import type { SeededRandom } from '../random.js';

@@ -1,4 +1,4 @@
-import { FIRST_LEVEL } from '../../../src/state/index.js';
+import { FIRST_LEVEL } from '../../../src/cluster/state/index.js';
 import type { Fault, FaultContext } from './context.js';
 
 /** Probability that the fault is a downgrade to the first version, in permille. It applies until the feature level is raised. */

@@ -1,5 +1,5 @@
-import type { Core } from '../../../src/state/interface.js';
-import type { Effects } from '../../../src/state/types.js';
+import type { Core } from '../../../src/cluster/state/interface.js';
+import type { Effects } from '../../../src/cluster/state/types.js';
 import type { Scribe } from './journal.js';
 
 /** Reports the jobs that are reserved ahead, and the loss of their leases before the start, which no worker sees. */

@@ -1,5 +1,5 @@
-import type { Core } from '../../../src/state/interface.js';
-import { type Effects, type JobEventKind, NO_FLOW } from '../../../src/state/types.js';
+import type { Core } from '../../../src/cluster/state/interface.js';
+import { type Effects, type JobEventKind, NO_FLOW } from '../../../src/cluster/state/types.js';
 import type {
   FlowEvent,
   JobStep,

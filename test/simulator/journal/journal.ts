@@ -1,5 +1,5 @@
-import type { Core } from '../../../src/state/interface.js';
-import type { Effects } from '../../../src/state/types.js';
+import type { Core } from '../../../src/cluster/state/interface.js';
+import type { Effects } from '../../../src/cluster/state/types.js';
 import type { JournalEntry } from '../../checker/journal/journal.js';
 import type { SimCluster } from '../cluster.js';
 

@@ -1,6 +1,6 @@
-import type { Core } from '../../../src/state/interface.js';
-import { SINCE } from '../../../src/state/levels.js';
-import type { Effects } from '../../../src/state/types.js';
+import type { Core } from '../../../src/cluster/state/interface.js';
+import { SINCE } from '../../../src/cluster/state/levels.js';
+import type { Effects } from '../../../src/cluster/state/types.js';
 import type { Scribe } from './journal.js';
 
 export interface NeighbourReports {

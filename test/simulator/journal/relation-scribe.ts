@@ -1,7 +1,7 @@
-import type { Core } from '../../../src/state/interface.js';
-import { SINCE } from '../../../src/state/levels.js';
-import type { Effects, GroupView, JobEventKind, JobSpec, JobView } from '../../../src/state/types.js';
-import { endOf } from '../../../src/state/types.js';
+import type { Core } from '../../../src/cluster/state/interface.js';
+import { SINCE } from '../../../src/cluster/state/levels.js';
+import type { Effects, GroupView, JobEventKind, JobSpec, JobView } from '../../../src/cluster/state/types.js';
+import { endOf } from '../../../src/cluster/state/types.js';
 import type { JournalEntry } from '../../checker/journal/journal.js';
 import type { Ending, RelationEvent } from '../../checker/journal/relation-events.js';
 import type { Scribe } from './journal.js';

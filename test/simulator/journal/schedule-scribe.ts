@@ -1,6 +1,6 @@
-import type { Core } from '../../../src/state/interface.js';
-import { SINCE } from '../../../src/state/levels.js';
-import type { Effects, ScheduleView } from '../../../src/state/types.js';
+import type { Core } from '../../../src/cluster/state/interface.js';
+import { SINCE } from '../../../src/cluster/state/levels.js';
+import type { Effects, ScheduleView } from '../../../src/cluster/state/types.js';
 import type { JournalEntry } from '../../checker/journal/journal.js';
 import type { Firing, ScheduleEvent, ScheduleSettings } from '../../checker/journal/schedule-events.js';
 import { NAMESPACE, TIME_LENGTH } from '../workload/specs.js';

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Core } from '../../../src/state/interface.js';
-import type { Effects } from '../../../src/state/types.js';
+import type { Core } from '../../../src/cluster/state/interface.js';
+import type { Effects } from '../../../src/cluster/state/types.js';
 import type { JournalEntry } from '../../checker/journal/journal.js';
 import type { SetEvent, SetMember, SetVersion } from '../../checker/journal/sets.js';
 import { NAMESPACE } from '../workload/specs.js';

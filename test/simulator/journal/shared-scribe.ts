@@ -1,5 +1,5 @@
-import type { Core } from '../../../src/state/interface.js';
-import { COST_KEY, type Effects, NO_SHARED_LIMIT } from '../../../src/state/types.js';
+import type { Core } from '../../../src/cluster/state/interface.js';
+import { COST_KEY, type Effects, NO_SHARED_LIMIT } from '../../../src/cluster/state/types.js';
 import type { JournalEntry } from '../../checker/journal/journal.js';
 import type { SharedEvent } from '../../checker/journal/shared-limit.js';
 import { limitUseOf } from '../workload/keys.js';

@@ -1,6 +1,6 @@
-import type { Assignment, OutcomeResult, SessionOutcome } from '../../../src/node/index.js';
-import { IN_PLACE_REASON } from '../../../src/state/failure-types.js';
-import { type BlobRef, type Outcome, UNSTARTED_REASON } from '../../../src/state/types.js';
+import type { Assignment, OutcomeResult, SessionOutcome } from '../../../src/cluster/node/index.js';
+import { IN_PLACE_REASON } from '../../../src/cluster/state/failure-types.js';
+import { type BlobRef, type Outcome, UNSTARTED_REASON } from '../../../src/cluster/state/types.js';
 import type { Settle } from '../../checker/history.js';
 import type { SeededRandom } from '../random.js';
 import type { Reply, WorkloadContext } from './context.js';

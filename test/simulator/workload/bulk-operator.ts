@@ -1,5 +1,5 @@
-import type { BulkRequest, BulkStep } from '../../../src/node/contract/bulk.js';
-import { BULK_ACTIONS, BULK_STATES } from '../../../src/state/types.js';
+import type { BulkRequest, BulkStep } from '../../../src/cluster/node/contract/bulk.js';
+import { BULK_ACTIONS, BULK_STATES } from '../../../src/cluster/state/types.js';
 import type { SeededRandom } from '../random.js';
 import type { Reply, WorkloadContext } from './context.js';
 import { drawKey } from './keys.js';

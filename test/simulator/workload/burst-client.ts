@@ -1,4 +1,4 @@
-import type { JobSpec } from '../../../src/state/types.js';
+import type { JobSpec } from '../../../src/cluster/state/types.js';
 import type { SeededRandom } from '../random.js';
 import { ignoreReply, type WorkloadContext } from './context.js';
 import type { FlowOperator } from './flow-operator.js';

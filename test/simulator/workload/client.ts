@@ -1,4 +1,4 @@
-import type { ChangeResult, NodeApi } from '../../../src/node/index.js';
+import type { ChangeResult, NodeApi } from '../../../src/cluster/node/index.js';
 import type { Change } from '../../checker/history.js';
 import type { SimNode } from '../cluster.js';
 import type { SeededRandom } from '../random.js';

@@ -1,4 +1,4 @@
-import type { WorkerSession } from '../../../src/node/index.js';
+import type { WorkerSession } from '../../../src/cluster/node/index.js';
 import type { SimNode } from '../cluster.js';
 import type { World } from '../world.js';
 

@@ -1,6 +1,6 @@
-import type { CallOptions, NodeApi } from '../../../src/node/index.js';
-import { GearmeshError } from '../../../src/state/errors.js';
-import { SINCE } from '../../../src/state/levels.js';
+import type { CallOptions, NodeApi } from '../../../src/cluster/node/index.js';
+import { GearmeshError } from '../../../src/cluster/state/errors.js';
+import { SINCE } from '../../../src/cluster/state/levels.js';
 import type { Fate, HistoryEvent } from '../../checker/history.js';
 import type { Recorder } from '../../checker/recorder.js';
 import type { Gates, Login } from '../access/gates.js';

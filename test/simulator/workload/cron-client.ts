@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
-import { NO_CALENDAR } from '../../../src/base/time/calendar.js';
-import type { Timing } from '../../../src/base/time/cron-timing.js';
-import type { CallOptions, NodeApi } from '../../../src/node/index.js';
-import type { ScheduleRequest } from '../../../src/state/schedules/types.js';
-import type { JobSpec, ScheduleView } from '../../../src/state/types.js';
+import type { CallOptions, NodeApi } from '../../../src/cluster/node/index.js';
+import type { ScheduleRequest } from '../../../src/cluster/state/schedules/types.js';
+import type { JobSpec, ScheduleView } from '../../../src/cluster/state/types.js';
+import { NO_CALENDAR } from '../../../src/shared/base/time/calendar.js';
+import type { Timing } from '../../../src/shared/base/time/cron-timing.js';
 import type { JobRequest } from '../../checker/journal/schedule-events.js';
 import type { ScheduleScribe } from '../journal/schedule-scribe.js';
 import type { SeededRandom } from '../random.js';

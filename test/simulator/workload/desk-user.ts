@@ -1,15 +1,15 @@
-import { NO_BYTES } from '../../../src/base/bytes.js';
-import type { CallOptions } from '../../../src/node/contract/interface.js';
-import type { Assignment, NodeApi } from '../../../src/node/index.js';
-import { deliverMessage } from '../../../src/node/operations/step-values.js';
-import { SINCE } from '../../../src/state/levels.js';
+import type { CallOptions } from '../../../src/cluster/node/contract/interface.js';
+import type { Assignment, NodeApi } from '../../../src/cluster/node/index.js';
+import { deliverMessage } from '../../../src/cluster/node/operations/step-values.js';
+import { SINCE } from '../../../src/cluster/state/levels.js';
 import {
   CLEANED_UP,
   ENDLESS_RETRY,
   type NewEntry,
   type Outcome,
   SIGNAL_BYTES_MAX,
-} from '../../../src/state/types.js';
+} from '../../../src/cluster/state/types.js';
+import { NO_BYTES } from '../../../src/shared/base/bytes.js';
 import type { SeededRandom } from '../random.js';
 import { ignoreReply, type WorkloadContext } from './context.js';
 import { SpecSource } from './specs.js';

@@ -1,5 +1,5 @@
-import type { Core } from '../../../src/state/interface.js';
-import type { JobState, JobView } from '../../../src/state/types.js';
+import type { Core } from '../../../src/cluster/state/interface.js';
+import type { JobState, JobView } from '../../../src/cluster/state/types.js';
 import type { SimCluster } from '../cluster.js';
 import type { WorkloadContext } from './context.js';
 import { RELATED } from './relation-worker.js';

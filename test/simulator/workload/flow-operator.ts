@@ -1,4 +1,4 @@
-import { type FlowLimit, NO_FLOW, NO_LIMIT, type QueueFlow } from '../../../src/state/types.js';
+import { type FlowLimit, NO_FLOW, NO_LIMIT, type QueueFlow } from '../../../src/cluster/state/types.js';
 import type { SettingsRequest } from '../../checker/journal/journal.js';
 import type { SeededRandom } from '../random.js';
 import { ignoreReply, type WorkloadContext } from './context.js';

@@ -1,4 +1,4 @@
-import type { JobWatcher, Watch } from '../../../src/node/index.js';
+import type { JobWatcher, Watch } from '../../../src/cluster/node/index.js';
 import type { Watched } from '../../checker/history.js';
 import type { SimNode } from '../cluster.js';
 import type { WorkloadContext } from './context.js';

@@ -1,4 +1,4 @@
-import type { Role } from '../../../src/state/access/types.js';
+import type { Role } from '../../../src/cluster/state/access/types.js';
 import type { SettingsRequest } from '../../checker/journal/journal.js';
 import type { JobRequest } from '../../checker/journal/schedule-events.js';
 import type { Recorder } from '../../checker/recorder.js';

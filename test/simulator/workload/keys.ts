@@ -1,4 +1,4 @@
-import type { LimitUse } from '../../../src/state/types.js';
+import type { LimitUse } from '../../../src/cluster/state/types.js';
 import type { SeededRandom } from '../random.js';
 
 /** The tenant with half of all jobs. */

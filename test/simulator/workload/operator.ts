@@ -1,5 +1,5 @@
-import type { CallOptions, NodeApi } from '../../../src/node/index.js';
-import type { JobState, Settings } from '../../../src/state/types.js';
+import type { CallOptions, NodeApi } from '../../../src/cluster/node/index.js';
+import type { JobState, Settings } from '../../../src/cluster/state/types.js';
 import type { SeededRandom } from '../random.js';
 import { ignoreReply, type Reply, type WorkloadContext } from './context.js';
 import { FUNCTIONS, NAMESPACE, PURGED_FUNCTION } from './specs.js';

@@ -1,5 +1,5 @@
-import type { Assignment } from '../../../src/node/index.js';
-import type { FunctionSpec } from '../../../src/state/types.js';
+import type { Assignment } from '../../../src/cluster/node/index.js';
+import type { FunctionSpec } from '../../../src/cluster/state/types.js';
 import type { SeededRandom } from '../random.js';
 import { type LeasedJob, outcomeOf, recordLease, recordLostLease, settleOnceOrTwice } from './attempts.js';
 import { ignoreReply, type WorkloadContext } from './context.js';

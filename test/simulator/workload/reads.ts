@@ -1,4 +1,4 @@
-import type { JobView } from '../../../src/state/types.js';
+import type { JobView } from '../../../src/cluster/state/types.js';
 import type { Read } from '../../checker/history.js';
 import type { SimNode } from '../cluster.js';
 import type { Reply, WorkloadContext } from './context.js';

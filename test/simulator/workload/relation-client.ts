@@ -1,5 +1,5 @@
-import type { CallOptions, NodeApi, SubmitResult } from '../../../src/node/index.js';
-import { SINCE } from '../../../src/state/levels.js';
+import type { CallOptions, NodeApi, SubmitResult } from '../../../src/cluster/node/index.js';
+import { SINCE } from '../../../src/cluster/state/levels.js';
 import {
   type After,
   ENDLESS_RETRY,
@@ -9,7 +9,7 @@ import {
   type On,
   type Relations,
   type Unique,
-} from '../../../src/state/types.js';
+} from '../../../src/cluster/state/types.js';
 import { type RelationScribe, uniqueKeyOf } from '../journal/relation-scribe.js';
 import type { SeededRandom } from '../random.js';
 import { ignoreReply, type Reply, type WorkloadContext } from './context.js';

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Assignment } from '../../../src/node/index.js';
-import type { Outcome } from '../../../src/state/types.js';
+import type { Assignment } from '../../../src/cluster/node/index.js';
+import type { Outcome } from '../../../src/cluster/state/types.js';
 import type { SeededRandom } from '../random.js';
 import { ignoreReply, type WorkloadContext } from './context.js';
 

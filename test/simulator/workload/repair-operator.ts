@@ -1,4 +1,4 @@
-import { DEFAULT_NAMES, type QueueDefaults } from '../../../src/state/types.js';
+import { DEFAULT_NAMES, type QueueDefaults } from '../../../src/cluster/state/types.js';
 import type { SeededRandom } from '../random.js';
 import { ignoreReply, type WorkloadContext } from './context.js';
 import { NAMESPACE, RESERVED_FUNCTIONS } from './specs.js';

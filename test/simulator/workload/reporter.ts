@@ -1,6 +1,6 @@
-import type { SessionOutcome } from '../../../src/node/index.js';
-import { SINCE } from '../../../src/state/levels.js';
-import type { JobView } from '../../../src/state/types.js';
+import type { SessionOutcome } from '../../../src/cluster/node/index.js';
+import { SINCE } from '../../../src/cluster/state/levels.js';
+import type { JobView } from '../../../src/cluster/state/types.js';
 import type { SeededRandom } from '../random.js';
 import type { WorkerConnection } from './connection.js';
 import { ignoreReply, type WorkloadContext } from './context.js';

@@ -1,6 +1,6 @@
-import { type Calendar, parseCalendar } from '../../../src/base/time/calendar.js';
-import { ulidTimeMs } from '../../../src/base/ulid.js';
-import type { ScheduleSpec } from '../../../src/state/types.js';
+import type { ScheduleSpec } from '../../../src/cluster/state/types.js';
+import { type Calendar, parseCalendar } from '../../../src/shared/base/time/calendar.js';
+import { ulidTimeMs } from '../../../src/shared/common/ulid.js';
 import type { SeededRandom } from '../random.js';
 import { EPOCH_WALL_MS } from '../world.js';
 import { ignoreReply, type WorkloadContext } from './context.js';

@@ -1,5 +1,10 @@
-import type { Assignment, SessionOutcome, SessionPort, WorkerSession } from '../../../src/node/index.js';
-import type { FunctionSpec } from '../../../src/state/types.js';
+import type {
+  Assignment,
+  SessionOutcome,
+  SessionPort,
+  WorkerSession,
+} from '../../../src/cluster/node/index.js';
+import type { FunctionSpec } from '../../../src/cluster/state/types.js';
 import type { SimNode } from '../cluster.js';
 import type { SeededRandom } from '../random.js';
 import {

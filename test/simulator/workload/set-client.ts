@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
-import { parseCron } from '../../../src/base/time/cron-parser.js';
-import { DEFAULT_TIMING } from '../../../src/base/time/cron-timing.js';
-import type { SetRequest } from '../../../src/node/operations/schedule-sets.js';
-import { SINCE } from '../../../src/state/levels.js';
-import type { JobSpec } from '../../../src/state/types.js';
+import type { SetRequest } from '../../../src/cluster/node/operations/schedule-sets.js';
+import { SINCE } from '../../../src/cluster/state/levels.js';
+import type { JobSpec } from '../../../src/cluster/state/types.js';
+import { parseCron } from '../../../src/shared/base/time/cron-parser.js';
+import { DEFAULT_TIMING } from '../../../src/shared/base/time/cron-timing.js';
 import type { SetVersion } from '../../checker/journal/sets.js';
 import { SET, type SetScribe } from '../journal/set-scribe.js';
 import type { SeededRandom } from '../random.js';

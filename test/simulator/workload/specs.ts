@@ -1,6 +1,5 @@
-import { UlidSource } from '../../../src/base/ulid.js';
-import { SINCE } from '../../../src/state/levels.js';
-import { OWN_PAGE_BYTES } from '../../../src/state/stores.js';
+import { SINCE } from '../../../src/cluster/state/levels.js';
+import { OWN_PAGE_BYTES } from '../../../src/cluster/state/stores.js';
 import {
   AT_MOST_ONCE,
   type BlobRef,
@@ -9,7 +8,8 @@ import {
   type JobSpec,
   type PriorityRank,
   type RetryPolicy,
-} from '../../../src/state/types.js';
+} from '../../../src/cluster/state/types.js';
+import { UlidSource } from '../../../src/shared/common/ulid.js';
 import type { SeededRandom } from '../random.js';
 import type { WorkloadContext } from './context.js';
 import { drawKey, GUEST } from './keys.js';

@@ -1,8 +1,13 @@
-import { NO_BYTES } from '../../../src/base/bytes.js';
-import type { CallOptions } from '../../../src/node/contract/interface.js';
-import type { Assignment, NodeApi } from '../../../src/node/index.js';
-import { SINCE } from '../../../src/state/levels.js';
-import { ENDLESS_RETRY, type EntryView, type JobSpec, type Outcome } from '../../../src/state/types.js';
+import type { CallOptions } from '../../../src/cluster/node/contract/interface.js';
+import type { Assignment, NodeApi } from '../../../src/cluster/node/index.js';
+import { SINCE } from '../../../src/cluster/state/levels.js';
+import {
+  ENDLESS_RETRY,
+  type EntryView,
+  type JobSpec,
+  type Outcome,
+} from '../../../src/cluster/state/types.js';
+import { NO_BYTES } from '../../../src/shared/base/bytes.js';
 import type { SeededRandom } from '../random.js';
 import { ignoreReply, type WorkloadContext } from './context.js';
 import { SpecSource } from './specs.js';

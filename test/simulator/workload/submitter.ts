@@ -1,5 +1,5 @@
-import type { SubmitResult } from '../../../src/node/index.js';
-import { AT_MOST_ONCE, FALLBACK, type JobSpec } from '../../../src/state/types.js';
+import type { SubmitResult } from '../../../src/cluster/node/index.js';
+import { AT_MOST_ONCE, FALLBACK, type JobSpec } from '../../../src/cluster/state/types.js';
 import type { Submit, SubmittedJob } from '../../checker/history.js';
 import type { SimNode } from '../cluster.js';
 import type { SeededRandom } from '../random.js';

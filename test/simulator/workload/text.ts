@@ -1,4 +1,4 @@
-import type { BlobRef, JobView } from '../../../src/state/types.js';
+import type { BlobRef, JobView } from '../../../src/cluster/state/types.js';
 import type { HistoryEvent, SeenJob } from '../../checker/history.js';
 
 /** Text of a payload or result in a history. Equal texts mean equal bytes. */

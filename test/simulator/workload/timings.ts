@@ -1,5 +1,5 @@
-import { parseCron } from '../../../src/base/time/cron-parser.js';
-import { DEFAULT_TIMING, type Timing } from '../../../src/base/time/cron-timing.js';
+import { parseCron } from '../../../src/shared/base/time/cron-parser.js';
+import { DEFAULT_TIMING, type Timing } from '../../../src/shared/base/time/cron-timing.js';
 import type { ScheduleSettings } from '../../checker/journal/schedule-events.js';
 import type { SeededRandom } from '../random.js';
 import { ZONE_NAMES } from '../zones.js';

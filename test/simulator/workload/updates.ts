@@ -1,5 +1,5 @@
-import type { JobUpdate } from '../../../src/node/operations/jobs.js';
-import type { PriorityRank } from '../../../src/state/types.js';
+import type { JobUpdate } from '../../../src/cluster/node/operations/jobs.js';
+import type { PriorityRank } from '../../../src/cluster/state/types.js';
 import type { SimNode } from '../cluster.js';
 import type { SeededRandom } from '../random.js';
 import type { WorkloadContext } from './context.js';

@@ -1,4 +1,4 @@
-import type { BlobRef } from '../../../src/state/types.js';
+import type { BlobRef } from '../../../src/cluster/state/types.js';
 import type { SimNode } from '../cluster.js';
 import type { SeededRandom } from '../random.js';
 import { ignoreReply, type WorkloadContext } from './context.js';

@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect } from 'vitest';
-import { Client } from '../../../src/client/index.js';
+import { Client } from '../../../src/sdk/client/index.js';
 import { Load } from '../load.js';
 import { unpackProgram } from '../releases/recorded.js';
 import { ENTRY, ROOT } from '../root.js';

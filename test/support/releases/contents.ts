@@ -29,7 +29,7 @@ import {
   QueueServiceService,
 } from '../../../proto/gen/gearmesh/v1/queue.js';
 import { ListSchedulesRequest, ScheduleServiceService } from '../../../proto/gen/gearmesh/v1/schedule.js';
-import { SINCE } from '../../../src/state/levels.js';
+import { SINCE } from '../../../src/cluster/state/levels.js';
 import { rawCall } from '../raw.js';
 
 /** Credentials of the administrator of all recorded clusters. */

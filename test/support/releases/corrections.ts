@@ -1,6 +1,6 @@
 import { FailJobRequest, WorkerServiceService } from '../../../proto/gen/gearmesh/v1/worker.js';
-import type { GearmeshError } from '../../../src/client/index.js';
-import { JobIdGenerator } from '../../../src/client/submission/ulid.js';
+import type { GearmeshError } from '../../../src/sdk/client/index.js';
+import { JobIdGenerator } from '../../../src/sdk/client/submission/ulid.js';
 import { rawCall } from '../raw.js';
 import { until } from '../real-cluster.js';
 import { type Administrator, leaseJobs } from './features.js';

@@ -8,7 +8,7 @@ import {
   LeaseJobsRequest,
   WorkerServiceService,
 } from '../../../proto/gen/gearmesh/v1/worker.js';
-import type { Client, Timing } from '../../../src/client/index.js';
+import type { Client, Timing } from '../../../src/sdk/client/index.js';
 import { rawCall, refusal } from '../raw.js';
 import { until } from '../real-cluster.js';
 

@@ -2,12 +2,13 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
-import { type Client, defineJob } from '../../../src/client/index.js';
+import { type Client, defineJob } from '../../../src/sdk/client/index.js';
 import { go } from '../go.js';
 import { KEEP_BYTECODE, PYTHONS } from '../python.js';
 import { until, WAIT_MS } from '../real-cluster.js';
 import { ROOT } from '../root.js';
 import { ShellLine } from '../shell.js';
+import { sdkFolderOf } from './sdk-sources.js';
 
 /** Extensions of the files `worker.*`. Each is also the namespace of that worker's jobs. */
 export const LANGUAGES = ['ts', 'py', 'go'] as const;
@@ -68,7 +69,7 @@ async function commandOf(file: string, sources: string, output: string): Promise
     return [output];
   }
   const outfile = `${output}.mjs`;
-  const alias = { gearmesh: join(sources, 'src') };
+  const alias = { gearmesh: join(sources, sdkFolderOf(sources)) };
   await build({
     entryPoints: [file],
     outfile,

@@ -4,7 +4,7 @@ import {
   ReleaseJobRequest,
   WorkerServiceService,
 } from '../../../proto/gen/gearmesh/v1/worker.js';
-import { NonRetryableError, Worker } from '../../../src/worker/index.js';
+import { NonRetryableError, Worker } from '../../../src/sdk/worker/index.js';
 import { rawCall } from '../raw.js';
 import { until } from '../real-cluster.js';
 import { type Administrator, CALL_MS, DAY, DAY_MS } from './features.js';

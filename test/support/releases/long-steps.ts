@@ -1,5 +1,5 @@
 /** Calls that use the messages, large values, restarts and guests of level 7. The resulting state does not change within the next hour. */
-import { Worker } from '../../../src/worker/index.js';
+import { Worker } from '../../../src/sdk/worker/index.js';
 import { type Administrator, DAY_MS } from './features.js';
 import { waitsIn } from './handlers.js';
 

@@ -1,5 +1,5 @@
 import type pg from 'pg';
-import type * as Sdk from '../../../src/client/index.js';
+import type * as Sdk from '../../../src/sdk/client/index.js';
 import { CliProcess } from '../cli.js';
 import { RealCluster, until } from '../real-cluster.js';
 import { CLOCK } from './recorded.js';

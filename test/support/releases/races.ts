@@ -4,7 +4,7 @@ import {
   ReleaseJobRequest,
   WorkerServiceService,
 } from '../../../proto/gen/gearmesh/v1/worker.js';
-import { NonRetryableError, Worker } from '../../../src/worker/index.js';
+import { NonRetryableError, Worker } from '../../../src/sdk/worker/index.js';
 import { rawCall } from '../raw.js';
 import { type Administrator, CALL_MS, DAY_MS, leaseJobs } from './features.js';
 import { waitsIn } from './handlers.js';

@@ -9,7 +9,7 @@ import type { Administrator } from './features.js';
 import { unpackTree } from './packed-tree.js';
 
 /** Directory with one folder for each recorded release, named by its version. */
-export const RELEASES = join(ROOT, 'test/compat/releases');
+export const RELEASES = join(ROOT, 'test/fixtures/releases');
 /** Highest feature level of each release. */
 export const LEVELS: Readonly<Record<string, number>> = {
   '0.1.0': 1,

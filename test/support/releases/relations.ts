@@ -1,6 +1,6 @@
 /** Calls that use the groups, conditions, unique keys and sets of level 5. The resulting state does not change within the next hour. */
 import { CompleteJobRequest, WorkerServiceService } from '../../../proto/gen/gearmesh/v1/worker.js';
-import type { JobOptions } from '../../../src/client/index.js';
+import type { JobOptions } from '../../../src/sdk/client/index.js';
 import { rawCall } from '../raw.js';
 import { type Administrator, CALL_MS, DAY_MS } from './features.js';
 import { attemptAt } from './repairs.js';

@@ -6,7 +6,7 @@ import {
   SnoozeJobRequest,
   WorkerServiceService,
 } from '../../../proto/gen/gearmesh/v1/worker.js';
-import { defineJob } from '../../../src/client/index.js';
+import { defineJob } from '../../../src/sdk/client/index.js';
 import { rawCall, refusal } from '../raw.js';
 import { until } from '../real-cluster.js';
 import { type Administrator, CALL_MS, DAY, DAY_MS, leaseJobs } from './features.js';

@@ -1,11 +1,11 @@
-import { SILENT_LOG } from '../../../src/base/log.js';
-import { systemClock } from '../../../src/base/time/system-clock.js';
-import { DEFAULT_TIMINGS, type NodeOptions } from '../../../src/node/contract/options.js';
-import { type Booted, boot } from '../../../src/node/engine/boot.js';
-import { applyEntry } from '../../../src/node/replication/apply-entry.js';
-import { NO_EFFECTS } from '../../../src/state/index.js';
-import { openDataDirectory, realDisk } from '../../../src/storage/index.js';
-import { seeded } from '../../unit/storage/support.js';
+import { DEFAULT_TIMINGS, type NodeOptions } from '../../../src/cluster/node/contract/options.js';
+import { type Booted, boot } from '../../../src/cluster/node/engine/boot.js';
+import { applyEntry } from '../../../src/cluster/node/replication/apply-entry.js';
+import { NO_EFFECTS } from '../../../src/cluster/state/index.js';
+import { openDataDirectory, realDisk } from '../../../src/cluster/storage/index.js';
+import { SILENT_LOG } from '../../../src/shared/base/log.js';
+import { systemClock } from '../../../src/shared/base/time/system-clock.js';
+import { seeded } from '../../unit/cluster/storage/support.js';
 import type { StateHash } from './recorded.js';
 
 const READ_BYTES = 1_048_576;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { auditHash } from '../../../src/state/access/audit-hash.js';
-import type { AuditRecord } from '../../../src/state/access/types.js';
+import { auditHash } from '../../../src/cluster/state/access/audit-hash.js';
+import type { AuditRecord } from '../../../src/cluster/state/access/types.js';
 import { ACCESS_RULES, checkAccess } from '../../checker/access/check.js';
 import type {
   AccessChange,

@@ -15,7 +15,12 @@ const { unwanted, packageFolders, reachable } = await script<{
 describe('the contents of a bundle', () => {
   it('are rejected if they include parts of the Raft package outside its folder "ported", or its dependencies', () => {
     const raft = 'node_modules/@coaty/consensus.raft';
-    const fine = ['src/cli/main.ts', `${raft}/ported/raft.js`, 'replaced:0', 'node_modules/ws/index.js'];
+    const fine = [
+      'src/tools/cli/main.ts',
+      `${raft}/ported/raft.js`,
+      'replaced:0',
+      'node_modules/ws/index.js',
+    ];
     const rejected = [
       `${raft}/index.js`,
       `${raft}/non-ported/raft-controller.js`,

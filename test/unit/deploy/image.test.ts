@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { loadServerConfig, OPTIONS } from '../../../src/config/index.js';
+import { loadServerConfig, OPTIONS } from '../../../src/server/config/index.js';
 import { compose, mountsOf, PREPARATIONS } from '../../support/compose.js';
 import { ROOT } from '../../support/root.js';
 import { parseDockerfile, textOf } from './scripts.js';

@@ -4,7 +4,7 @@ import { isIP } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { nodeSubject } from '../../../src/cli/certs/subjects.js';
+import { nodeSubject } from '../../../src/tools/cli/certs/subjects.js';
 import { faultsAfter, objects, replaceArgument, resourcesOf, set, type Tree } from './manifests.js';
 import { script, textOf } from './scripts.js';
 
@@ -57,7 +57,7 @@ describe('the rules for TLS and credentials in k8s/', () => {
       'new: old and new pods cannot connect',
       'new: Prometheus cannot scrape the old pods',
     ]);
-    expect(moveFaults([['old', resourcesOf('test/compat/releases/0.1.0/k8s')]])).toEqual([
+    expect(moveFaults([['old', resourcesOf('test/fixtures/releases/0.1.0/k8s')]])).toEqual([
       'the last step still accepts plain text',
     ]);
   });

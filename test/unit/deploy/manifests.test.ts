@@ -262,7 +262,7 @@ describe('the rules for k8s/', () => {
 });
 
 describe('an upgrade of k8s/base', () => {
-  const released = (): Tree[] => resourcesOf('test/compat/releases/0.1.0/k8s');
+  const released = (): Tree[] => resourcesOf('test/fixtures/releases/0.1.0/k8s');
   const upgrade = (kind: string, change: (object: Tree) => void): string[] => {
     const list = resourcesOf('k8s/base');
     change(list.find((one) => String(one.kind) === kind)!);

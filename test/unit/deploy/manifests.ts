@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
-import * as config from '../../../src/config/index.js';
+import * as config from '../../../src/server/config/index.js';
 import { parseDockerfile, type Stage, script, textOf } from './scripts.js';
 
 /** Parsed YAML of any form. */

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { Registry } from 'prom-client';
-import { AGENT_FILE, jsonSchema } from '../../../src/agent/launcher/file-format.js';
-import { YamlFile } from '../../../src/agent/launcher/shapes.js';
-import { AgentMetrics } from '../../../src/agent/process/metrics.js';
-import type { AgentStatus } from '../../../src/agent/process/status.js';
+import { AGENT_FILE, jsonSchema } from '../../../src/tools/agent/launcher/file-format.js';
+import { YamlFile } from '../../../src/tools/agent/launcher/shapes.js';
+import { AgentMetrics } from '../../../src/tools/agent/process/metrics.js';
+import type { AgentStatus } from '../../../src/tools/agent/process/status.js';
 
 /** A key of the agent's file. */
 export interface AgentKey {

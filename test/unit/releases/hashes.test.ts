@@ -2,8 +2,8 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { COMMANDS } from '../../../src/state/apply.js';
-import { SINCE } from '../../../src/state/levels.js';
+import { COMMANDS } from '../../../src/cluster/state/apply.js';
+import { SINCE } from '../../../src/cluster/state/levels.js';
 import { unpackTree } from '../../support/releases/packed-tree.js';
 import {
   DATA,

@@ -1,8 +1,8 @@
 import type { IncomingMessage } from 'node:http';
-import type { Client } from '../../../src/client/index.js';
-import { errorReply } from '../../../src/edges/http/v1/responses.js';
-import { ROUTES } from '../../../src/edges/http/v1/routes.js';
-import { ERRORS, type ErrorCode, GearmeshError } from '../../../src/state/errors.js';
+import { ERRORS, type ErrorCode, GearmeshError } from '../../../src/cluster/state/errors.js';
+import type { Client } from '../../../src/sdk/client/index.js';
+import { errorReply } from '../../../src/server/api/http/v1/responses.js';
+import { ROUTES } from '../../../src/server/api/http/v1/routes.js';
 import { checkAgainstOpenApi } from '../../support/openapi.js';
 import { type Fields, fieldsOf } from './fields.js';
 

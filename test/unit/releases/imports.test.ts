@@ -3,11 +3,11 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { AgentFile } from '../../../src/agent/launcher/file-format.js';
-import { withParameters } from '../../../src/agent/launcher/parameters.js';
-import { copyDefinition } from '../../../src/agent/launcher/programs.js';
+import type { AgentFile } from '../../../src/tools/agent/launcher/file-format.js';
+import { withParameters } from '../../../src/tools/agent/launcher/parameters.js';
+import { copyDefinition } from '../../../src/tools/agent/launcher/programs.js';
 import { RELEASES, releasesWith } from '../../support/releases/recorded.js';
-import { gearmesh } from '../cli/context.js';
+import { gearmesh } from '../tools/cli/context.js';
 import { agentValues } from './agent.js';
 
 describe.each(releasesWith('imports'))("the agent's file that release %s has imported", (version) => {

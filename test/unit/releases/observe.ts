@@ -1,11 +1,11 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Client } from '../../../src/client/index.js';
-import { NonRetryableError, Worker } from '../../../src/worker/index.js';
+import { Client } from '../../../src/sdk/client/index.js';
+import { NonRetryableError, Worker } from '../../../src/sdk/worker/index.js';
 import { freePorts } from '../../support/ports.js';
 import { until } from '../../support/real-cluster.js';
-import { gearmesh } from '../cli/context.js';
+import { gearmesh } from '../tools/cli/context.js';
 import { type Fields, fieldsOf } from './fields.js';
 import { type HttpApi, observeHttpApi } from './http-api.js';
 import { standInCluster, standInGearmand } from './stand-ins.js';

@@ -8,7 +8,7 @@ import {
   RecoverNodeResponse,
   Settings,
 } from '../../../proto/gen/gearmesh/v1/cluster.js';
-import { HEADER_BYTES, PACKET_TYPE, response } from '../../../src/edges/gearman/packets.js';
+import { HEADER_BYTES, PACKET_TYPE, response } from '../../../src/server/api/gearman/packets.js';
 
 /** Server on the loopback interface that replaces a cluster of several nodes, or a gearmand. */
 export interface StandIn {

@@ -25,7 +25,7 @@ const CHANGED_DEFAULTS: Readonly<Record<string, string>> = {
 /** Commands whose JSON requires separate processes: the tests of the command line, the agent and the outbox check it. */
 const NOT_OBSERVED = ['gearmesh dev', 'gearmesh agent status', 'gearmesh outbox status'];
 
-const RELEASES = join(ROOT, 'test/compat/releases');
+const RELEASES = join(ROOT, 'test/fixtures/releases');
 const versions = readdirSync(RELEASES).filter((name) => /^\d/.test(name));
 const releases = versions.map((version) => ({
   version,

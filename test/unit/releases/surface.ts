@@ -1,15 +1,15 @@
 import { status } from '@grpc/grpc-js';
 import type { Argument, Option as CliOption } from 'commander';
-import { EXIT_CODES } from '../../../src/base/exit-codes.js';
-import { EXIT_OF_REASON } from '../../../src/cli/cluster/cluster-client.js';
-import type { CliCommand } from '../../../src/cli/command.js';
-import { program } from '../../../src/cli/program.js';
-import type { Option } from '../../../src/config/option.js';
-import { environmentNameOf, flagOf, isReplicated, OPTIONS } from '../../../src/config/options.js';
-import { GRPC_STATUS } from '../../../src/edges/api/errors.js';
-import { createMetrics } from '../../../src/obs/index.js';
-import { ERRORS, type ErrorCode } from '../../../src/state/errors.js';
-import { testContext } from '../cli/context.js';
+import { ERRORS, type ErrorCode } from '../../../src/cluster/state/errors.js';
+import { GRPC_STATUS } from '../../../src/server/api/common/errors.js';
+import type { Option } from '../../../src/server/config/option.js';
+import { environmentNameOf, flagOf, isReplicated, OPTIONS } from '../../../src/server/config/options.js';
+import { createMetrics } from '../../../src/server/metrics/index.js';
+import { EXIT_CODES } from '../../../src/shared/base/exit-codes.js';
+import { EXIT_OF_REASON } from '../../../src/tools/cli/cluster/cluster-client.js';
+import type { CliCommand } from '../../../src/tools/cli/command.js';
+import { program } from '../../../src/tools/cli/program.js';
+import { testContext } from '../tools/cli/context.js';
 import { type AgentKey, agentKeys, agentMetrics } from './agent.js';
 import { type Observed, observe } from './observe.js';
 

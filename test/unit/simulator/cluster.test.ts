@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { SimFixture } from '../node/sim-fixture.js';
+import { SimFixture } from '../cluster/node/sim-fixture.js';
 
 describe('a simulated machine', () => {
   it('runs one process at a time: a second start fails, and the first process continues', async () => {

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import type { Consensus, LogEntry, Output } from '../../../src/consensus/types.js';
+import type { Consensus, LogEntry, Output } from '../../../src/cluster/consensus/types.js';
 import type { SimCluster } from '../../simulator/cluster.js';
 import { Coverage } from '../../simulator/coverage.js';
 import { InvariantChecker } from '../../simulator/invariant-checker.js';
-import { CoreFixture } from '../state/fixture.js';
+import { CoreFixture } from '../cluster/state/fixture.js';
 
 const IDLE: Output = {
   hardState: null,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Hello, PeerFrame, PeerHandler } from '../../../src/peer/types.js';
+import type { Hello, PeerFrame, PeerHandler } from '../../../src/cluster/peer/types.js';
 import { SimNetwork } from '../../simulator/network.js';
 import { World } from '../../simulator/world.js';
 

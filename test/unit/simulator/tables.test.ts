@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { Core, JobQuery } from '../../../src/state/interface.js';
-import { DEFAULT_SETTINGS, type JobView } from '../../../src/state/types.js';
+import type { Core, JobQuery } from '../../../src/cluster/state/interface.js';
+import { DEFAULT_SETTINGS, type JobView } from '../../../src/cluster/state/types.js';
 import { checkTables, Limits } from '../../simulator/tables.js';
 
 const RUNNING: Partial<JobView> = {

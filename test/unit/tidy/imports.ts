@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { ROOMS } from './rooms.js';
+import { FOLDERS, ROOMS } from './rooms.js';
 import type { Finding, Source } from './source.js';
 import { codeOf, lineAt } from './source.js';
 
@@ -36,9 +36,9 @@ function folderOf(path: string): string | undefined {
   return NAMES.find((name) => path.startsWith(`${name}/`));
 }
 
-/** Converts a path to the short form that `Room.imports` uses: `src/node/calls` → `node/calls`. */
+/** Converts a path to the short form that `Room.imports` uses: `src/cluster/node/calls` → `node/calls`. */
 function shortName(path: string): string {
-  return path.replace(/^(src|test)\//, '').replace(/\.(js|ts)$/, '');
+  return path.replace(/^(src\/[^/]+|src|test)\//, '').replace(/\.(js|ts)$/, '');
 }
 
 /** Returns the imports that the table of rooms does not allow. */
@@ -68,6 +68,10 @@ function wrongRoom(folder: string, path: string, typeOnly: boolean): string | nu
   if (target === folder) return null;
   const here = shortName(folder);
   if (target === undefined) return `${here} must not import ${path}, which is in no room`;
+  const [from, to] = [folder, target].map((room) => /^src\/([^/]+)/.exec(room)?.[1]);
+  if (from !== undefined && to !== undefined && from !== to && !FOLDERS[from]!.includes(to))
+    return `src/${from} must not import src/${to}`;
+  if (target === 'src/shared/common') return null;
   const { imports } = ROOMS[folder]!;
   const parent = shortName(target).replace(/\/[^/]+$/, '/*');
   const names = [shortName(target), shortName(path), parent];

@@ -1,6 +1,6 @@
 /** The table of log events, the code that logs them, and the manual name the same events. */
 import { expect, test } from 'vitest';
-import { LOG_EVENTS } from '../../../src/base/log-events.js';
+import { LOG_EVENTS } from '../../../src/shared/base/log-events.js';
 import { repository } from './source.js';
 
 const EVENTS = Object.keys(LOG_EVENTS);
@@ -20,7 +20,7 @@ const all = repository();
 
 test('the code logs every event of the table', () => {
   const code = all
-    .filter(({ path }) => path.startsWith('src/') && !/^src\/base\//.test(path))
+    .filter(({ path }) => path.startsWith('src/') && !/^src\/shared\/base\//.test(path))
     .map(({ text }) => text)
     .join('\n');
   expect(EVENTS.filter((event) => !code.includes(`'${event}'`))).toEqual([]);

@@ -15,7 +15,7 @@ for (const path of [...paths]) {
   for (let folder = posix.dirname(path); folder !== '.'; folder = posix.dirname(folder)) paths.add(folder);
 }
 /** Paths that are not in the repository: generated files and placeholders. */
-const ELSEWHERE = /^(proto\/gen|test\/compat\/releases\/VERSION|dist|build|node_modules)(\/|$)/;
+const ELSEWHERE = /^(proto\/gen|test\/fixtures\/releases\/VERSION|dist|build|node_modules)(\/|$)/;
 
 const INDEX = 'docs/README.md';
 const isInPart = (link: string): boolean =>
@@ -81,7 +81,7 @@ describe.each(pages.map(({ path, text }) => [path, text] as const))('%s', (path,
 test('all files name pages and sections that exist and have not moved', () => {
   // Recordings of releases keep their old links, and the tests in this folder contain invented ones.
   const named = all
-    .filter(({ path }) => !/^test\/(compat\/releases\/\d|unit\/tidy\/)/.test(path))
+    .filter(({ path }) => !/^test\/(fixtures\/releases\/\d|unit\/tidy\/)/.test(path))
     .flatMap(({ path, text }) =>
       [...text.matchAll(/(?<![\w/.-])docs\/[\w/-]+\.md(?:#[\w-]+)?/g)].map(([link]) => ({ path, link })),
     );
@@ -113,7 +113,7 @@ describe('the links that releases shipped', () => {
   const shipped = [...new Set(Object.values(SHIPPED_LINKS).flat())];
 
   test('are listed for each recorded release', () => {
-    const recorded = [...paths].flatMap((path) => /^test\/compat\/releases\/([\d.]+)$/.exec(path)?.[1] ?? []);
+    const recorded = [...paths].flatMap((path) => /^test\/fixtures\/releases\/([\d.]+)$/.exec(path)?.[1] ?? []);
     expect(recorded).toContain('0.1.0');
     expect(Object.keys(SHIPPED_LINKS)).toEqual(expect.arrayContaining(recorded));
   });

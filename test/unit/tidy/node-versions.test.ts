@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { isSupportedNode, NODE_VERSIONS } from '../../../src/base/node-versions.js';
+import { isSupportedNode, NODE_VERSIONS } from '../../../src/shared/base/node-versions.js';
 import { ROOT } from './source.js';
 
 interface Package {

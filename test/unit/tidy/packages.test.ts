@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { SDK_VERSION } from '../../../src/worker/version.js';
+import { SDK_VERSION } from '../../../src/sdk/worker/version.js';
 import { ROOT } from './source.js';
 
 interface Locked {

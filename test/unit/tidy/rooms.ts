@@ -1,3 +1,13 @@
+/** The six folders of `src`, each with the others that it may import. The table of rooms narrows this rule. */
+export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
+  shared: [],
+  cluster: ['shared'],
+  server: ['shared', 'cluster'],
+  dashboard: ['shared', 'server'],
+  sdk: ['shared'],
+  tools: ['shared', 'cluster', 'server', 'sdk'],
+};
+
 /**
  * The rooms of the code: folders, each with its purpose and with what it may import. The files of a room may always import one
  * another. docs/internals/code.md shows the rooms and their purposes.
@@ -6,7 +16,7 @@ export interface Room {
   readonly purpose: string;
   /**
    * Rooms (`state`), single files (`state/errors`), or all rooms in a folder (`node/*`). The prefix `type` allows only
-   * `import type`.
+   * `import type`. Names omit the first folder below `src`. Each room may import `src/shared/common`.
    */
   readonly imports: readonly string[];
   /** Packages, each with its subpaths; `node:*` for all modules of Node.js. */
@@ -15,7 +25,7 @@ export interface Room {
 
 const CONTRACT = 'type node/contract';
 /** What an edge knows about TLS and access control. */
-const SECURITY = ['type front/types', 'type access/types'];
+const SECURITY = ['type tls/types', 'type access/types'];
 /** What the gRPC and HTTP APIs know about a node. */
 const API = [
   'base',
@@ -39,44 +49,50 @@ const API = [
 ];
 
 export const ROOMS: Readonly<Record<string, Room>> = {
-  'src/base': {
-    purpose: 'bytes, ids, calendars, log events; the interfaces `Clock`, `Random` and `Log`',
+  'src/shared/common': {
+    purpose:
+      'the helpers that the SDK uses too, and that the package therefore contains: ids, texts, frames, `Random`',
+    imports: [],
+    packages: ['node:crypto', 'node:net', '@bufbuild/protobuf'],
+  },
+  'src/shared/base': {
+    purpose: 'bytes, calendars, log events; the interfaces `Clock` and `Log`',
     imports: [],
     packages: ['node:crypto', 'node:events', 'node:net', '@bufbuild/protobuf'],
   },
-  'src/state': {
+  'src/cluster/state': {
     purpose:
       'the replicated state machine: jobs, queues, leases, sessions, schedules. No clock, no randomness, no I/O',
     imports: ['base'],
     packages: ['node:buffer', 'node:crypto', 'node:zlib'],
   },
-  'src/consensus': {
+  'src/cluster/consensus': {
     purpose: 'Raft behind a narrow interface, without I/O',
     imports: ['base'],
     packages: ['node:buffer', 'node:crypto', 'node:zlib', '@coaty/consensus.raft'],
   },
-  'src/storage': {
+  'src/cluster/storage': {
     purpose:
       'the data directory: write-ahead log, snapshots, payload files, jobs that do not fit into memory',
     imports: ['base', 'type consensus/types', 'type state/stores'],
     packages: ['node:*'],
   },
-  'src/front': {
+  'src/shared/tls': {
     purpose: 'TLS for all ports: certificates, their reload, the budget of handshakes',
     imports: ['base'],
     packages: ['node:*'],
   },
-  'src/peer': {
+  'src/cluster/peer': {
     purpose: 'frames and connections between nodes',
-    imports: ['base', 'consensus', 'type front/types'],
+    imports: ['base', 'consensus', 'type tls/types'],
     packages: ['node:*', 'ws', 'msgpackr'],
   },
-  'src/node': {
+  'src/cluster/node': {
     purpose: 'the lifecycle of a node: start, formation, operation, stop',
     imports: ['base', 'state', 'consensus', 'storage', 'peer', 'node/*'],
     packages: ['node:*'],
   },
-  'src/node/contract': {
+  'src/cluster/node/contract': {
     purpose: 'the interface `NodeApi` for the edges, its permissions, and the options of a node',
     imports: [
       'type base',
@@ -88,27 +104,27 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     ],
     packages: [],
   },
-  'src/node/operations': {
+  'src/cluster/node/operations': {
     purpose: 'the table of changes: for each its permission, its command, and the errors for its refusals',
     imports: ['base', 'state', CONTRACT],
     packages: ['node:zlib'],
   },
-  'src/node/known': {
+  'src/cluster/node/known': {
     purpose: 'the local view of the cluster: members, their status, clocks, disk space and memory',
     imports: ['base', 'state', 'consensus', 'type peer', 'node/contract'],
     packages: [],
   },
-  'src/node/replication': {
+  'src/cluster/node/replication': {
     purpose: 'writes and applies the Raft log; failover, reads, clocks, requests to other nodes',
     imports: ['base', 'state', 'consensus', 'storage', 'type peer', CONTRACT, 'node/known'],
     packages: ['node:*'],
   },
-  'src/node/snapshots': {
+  'src/cluster/node/snapshots': {
     purpose: 'takes, sends and receives snapshots',
     imports: ['base', 'state', 'consensus', 'storage', 'type peer', CONTRACT, 'type node/known'],
     packages: ['node:*'],
   },
-  'src/node/blobs': {
+  'src/cluster/node/blobs': {
     purpose: 'payload files outside the log: upload, copies on all nodes, reading',
     imports: [
       'base',
@@ -122,7 +138,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     ],
     packages: ['node:*'],
   },
-  'src/node/archive': {
+  'src/cluster/node/archive': {
     purpose: 'serves backups from the snapshots, log and payload files of this node',
     imports: [
       'base',
@@ -137,7 +153,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     ],
     packages: [],
   },
-  'src/node/proposals': {
+  'src/cluster/node/proposals': {
     purpose: 'proposals of changes: the batches of this node, and their order at the leader',
     imports: [
       'base',
@@ -152,12 +168,12 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     ],
     packages: ['node:*'],
   },
-  'src/node/serving': {
+  'src/cluster/node/serving': {
     purpose: 'workers and watchers that are connected to this node',
     imports: ['base', 'state', CONTRACT, 'node/known', 'node/operations', 'node/blobs', 'node/proposals'],
     packages: ['node:*'],
   },
-  'src/node/members': {
+  'src/cluster/node/members': {
     purpose: 'adding, removing, replacing and finding the members of a running cluster',
     imports: [
       'base',
@@ -172,7 +188,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     ],
     packages: [],
   },
-  'src/node/sickness': {
+  'src/cluster/node/sickness': {
     purpose: 'measures this node, and decides whether it is much slower than the others',
     imports: [
       'base',
@@ -184,7 +200,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     ],
     packages: [],
   },
-  'src/node/engine': {
+  'src/cluster/node/engine': {
     purpose: 'combines the rooms above into one replica; the duties of a leader',
     imports: [
       'base',
@@ -205,7 +221,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     ],
     packages: ['node:*'],
   },
-  'src/node/cluster': {
+  'src/cluster/node/cluster': {
     purpose: 'forming a cluster, and recovering it',
     imports: [
       'base',
@@ -220,7 +236,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     ],
     packages: ['node:*'],
   },
-  'src/node/calls': {
+  'src/cluster/node/calls': {
     purpose: 'implements `NodeApi`',
     imports: [
       'base',
@@ -238,7 +254,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     ],
     packages: ['node:*'],
   },
-  'src/access': {
+  'src/server/access': {
     purpose: 'identifies callers, and checks each call of `NodeApi` against their grants',
     imports: [
       'base',
@@ -257,42 +273,42 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     ],
     packages: ['node:crypto'],
   },
-  'src/access/credentials': {
+  'src/server/access/credentials': {
     purpose: 'credentials from outside the cluster: the file of administrator tokens, and JWTs',
     imports: ['base', 'state/errors', 'state/access/names', 'type access/types'],
     packages: ['node:*', 'jose'],
   },
-  'src/health': {
+  'src/server/health': {
     purpose:
       'the rules by which `status`, `doctor`, the dashboard and the probes judge a cluster; whether a node can restart',
     imports: ['base/text/phrases', CONTRACT],
     packages: [],
   },
-  'src/edges/api': {
+  'src/server/api/common': {
     purpose:
       'what gRPC and HTTP share: checks of requests, conversions to protobuf, errors, and the calls that both offer',
     imports: API,
     packages: ['node:*', '@grpc/grpc-js', '@bufbuild/protobuf'],
   },
-  'src/edges/grpc': {
+  'src/server/api/grpc': {
     purpose: 'gRPC: decode, check, call one method of `NodeApi`, encode',
-    imports: [...API, 'edges/api', 'health'],
+    imports: [...API, 'api/common', 'health'],
     packages: ['node:*', '@grpc/grpc-js', '@bufbuild/protobuf', 'ws'],
   },
-  'src/edges/gearman': {
+  'src/server/api/gearman': {
     purpose: "Gearman's packets and text commands, answered through `NodeApi`",
     imports: [
       'base',
       'state/errors',
       'state/levels',
       'state/types',
-      'edges/api/paced-watcher',
+      'api/common/paced-watcher',
       CONTRACT,
       ...SECURITY,
     ],
     packages: ['node:*'],
   },
-  'src/live': {
+  'src/server/dashboard-backend': {
     purpose: 'the server side of the dashboard: board, verdict, views, and the sessions of browsers',
     imports: [
       'base',
@@ -314,25 +330,25 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     ],
     packages: [],
   },
-  'src/edges/http': {
+  'src/server/api/http': {
     purpose:
       'the HTTP port: routing, checks of browsers, files and WebSocket of the dashboard, metrics, probes',
     imports: [
       'base',
       'state/errors',
       'state/access/types',
-      'edges/http/v1',
-      'type live',
+      'api/http/v1',
+      'type dashboard-backend',
       'health',
-      'live/protocol',
+      'dashboard-backend/protocol',
       CONTRACT,
       ...SECURITY,
     ],
     packages: ['node:*', 'ws'],
   },
-  'src/edges/http/v1': {
+  'src/server/api/http/v1': {
     purpose: 'the plain HTTP API',
-    imports: [...API, 'edges/api', 'model', 'schedule-file/declaration', 'edges/http/request-access'],
+    imports: [...API, 'api/common', 'model', 'schedule-file/declaration', 'api/http/request-access'],
     packages: ['node:*'],
   },
   'src/dashboard': {
@@ -342,159 +358,133 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'base/time/durations',
       'base/time/retries',
       'base/text/exact-signature',
-      'live/protocol',
-      'live/view-types',
-      'live/group-types',
+      'dashboard-backend/protocol',
+      'dashboard-backend/view-types',
+      'dashboard-backend/group-types',
       'base/text/phrases',
     ],
     packages: ['preact', 'uplot'],
   },
-  'src/config': {
+  'src/server/config': {
     purpose: 'the table of all settings, and how a node reads them',
     imports: ['base', 'state/settings/setting-bounds', 'state/types'],
     packages: ['node:*', 'yaml'],
   },
-  'src/obs': {
+  'src/server/metrics': {
     purpose: 'metrics and the logger',
-    imports: [
-      'base',
-      'state/types',
-      'type state/interface',
-      'type front/types',
-      'type peer/options',
-      CONTRACT,
-    ],
+    imports: ['base', 'state/types', 'type state/interface', 'type tls/types', 'type peer/options', CONTRACT],
     packages: ['node:*', 'pino', 'prom-client'],
   },
-  'src/doctor': {
+  'src/server/health/doctor': {
     purpose: 'the checks of `gearmesh doctor`: they turn facts about nodes and the cluster into findings',
     imports: [
       'proto',
-      'type client',
-      'type model',
       'base/text/phrases',
       'type base/transit/transit',
       'health',
       'state/levels',
       'state/jobs/evictions',
-      'type obs',
+      'type metrics',
       'type peer',
       ...SECURITY,
     ],
     packages: [],
   },
-  'src/server': {
+  'src/server/process': {
     purpose: 'the server process: memory, file descriptors, listeners; it connects all rooms',
     imports: [
       'base',
       'config',
-      'obs',
+      'metrics',
       'storage',
-      'front',
+      'tls',
       'peer',
       'node',
       'access',
       'access/credentials',
-      'edges/*',
-      'live',
+      'api/*',
+      'dashboard-backend',
       'health',
-      'doctor',
+      'health/doctor',
       'proto',
       'state/errors',
     ],
     packages: ['node:*'],
   },
-  'src/model': {
+  'src/shared/model': {
     purpose:
       'the values of the API as users see them: types, errors, definitions of jobs, conversions from and to protobuf, and JSON',
-    imports: ['proto', 'type base/fields', 'base/text/similar', 'base/ulid', 'base/wire/free-bytes'],
+    imports: ['proto'],
     packages: ['node:*', '@grpc/grpc-js', '@bufbuild/protobuf'],
   },
-  'src/client': {
+  'src/sdk/client': {
     purpose: 'the SDK for clients, `gearmesh/client`',
     // package.json lists these files of `base` for the package.
-    imports: [
-      'proto',
-      'model',
-      'type base/fields',
-      'base/text/decode-text',
-      'base/wire/free-bytes',
-      'base/random',
-      'base/wire/sent-bytes',
-      'base/wire/stream-protocol',
-      'base/wire/payload-field',
-      'base/wire/websocket-message',
-      'base/text/similar',
-      'base/ulid',
-    ],
+    imports: ['proto', 'model'],
     packages: ['node:*', '@grpc/grpc-js', '@bufbuild/protobuf', '#ws'],
   },
-  'src/worker': {
+  'src/sdk/worker': {
     purpose: 'the SDK for workers, `gearmesh/worker`',
     imports: [
       'proto',
-      'type base/fields',
-      'base/text/cut-text',
-      'base/text/printable',
-      'base/ulid',
-      'base/wire/free-bytes',
+
       'client',
       'model',
     ],
     packages: ['node:*', '@grpc/grpc-js', '@bufbuild/protobuf'],
   },
-  'src/opentelemetry': {
+  'src/sdk/opentelemetry': {
     purpose: 'middleware that traces submissions and handlers, `gearmesh/opentelemetry`',
     imports: ['client', 'model', 'worker'],
     packages: ['@opentelemetry/api'],
   },
-  'src/testing': {
+  'src/sdk/testing': {
     purpose: 'tools for the tests of applications, `gearmesh/testing`',
     imports: ['proto', 'client', 'model', 'worker'],
     packages: ['node:*'],
   },
-  'src/agent/launcher': {
+  'src/tools/agent/launcher': {
     purpose: 'the root process of `gearmesh agent`: reads its file, starts and kills commands',
     imports: ['base', 'config/option', 'config/file-text', 'client/connection/addresses', 'type worker/job'],
     packages: ['node:*', 'yaml'],
   },
-  'src/agent/process': {
+  'src/tools/agent/process': {
     purpose:
       'the unprivileged process of `gearmesh agent`: session, payloads, results, programs, local Gearman port, status',
     imports: [
       'client',
       'model',
       'worker',
-      'edges/gearman/packets',
-      'edges/gearman/text',
-      'base/text/cut-text',
+      'api/gearman/packets',
+      'api/gearman/text',
+
       'base/time/durations',
       'base/exit-codes',
       'type base/wire/address',
-      'obs/metrics-port',
+      'metrics/metrics-port',
       'agent/launcher/messages',
       'agent/launcher/job-facts',
       'agent/launcher/log',
     ],
     packages: ['node:*', 'prom-client'],
   },
-  'src/agent/importers': {
+  'src/tools/agent/importers': {
     purpose:
       'converts crontabs and the files of supervisord into entries of the file of the agent, and into schedules',
     imports: ['base', 'type model/schedules/schedule-types', 'agent/launcher'],
     packages: ['node:*', 'yaml'],
   },
-  'src/schedule-file': {
+  'src/server/schedule-file': {
     purpose: 'reads the file that declares a set of schedules, for the command line and the HTTP API',
     imports: ['base', 'model/payload', 'model/schedules/schedule-types', 'config/file-text'],
     packages: ['yaml'],
   },
-  'src/outbox': {
+  'src/tools/outbox': {
     purpose: 'the table of the outbox in PostgreSQL, and the relay that moves its rows into the cluster',
-    imports: ['type base/wire/address', 'base/ulid', 'obs/metrics-port', 'client', 'model'],
+    imports: ['type base/wire/address', 'metrics/metrics-port', 'client', 'model'],
     packages: ['node:*', 'pg', 'prom-client'],
   },
-  'src/backup': {
+  'src/tools/backup': {
     purpose:
       'backups in a folder or in S3: their format, and how they are written, checked, pruned and restored',
     imports: [
@@ -517,38 +507,39 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       '@aws-sdk/credential-provider-web-identity',
     ],
   },
-  'src/cli': {
+  'src/tools/cli': {
     purpose:
       'the command `gearmesh`; except for `server`, `dev`, `demo` and the data directories of `backup`, it is only a client',
     imports: [
       'base',
       'state/errors',
+      'state/levels',
       'state/types',
       'state/jobs/error-signature',
       'state/access/audit-hash',
       'state/access/names',
       'state/access/types',
-      'front/identity',
-      'front/pem-file',
-      'live/protocol',
+      'tls/identity',
+      'tls/pem-file',
+      'dashboard-backend/protocol',
       'health',
-      'live/view-types',
-      'live/waiting',
-      'live/journal-text',
+      'dashboard-backend/view-types',
+      'dashboard-backend/waiting',
+      'dashboard-backend/journal-text',
       'agent/launcher',
       'agent/process',
       'config',
       'schedule-file',
       'agent/importers',
       'outbox',
-      'doctor',
+      'health/doctor',
       'proto',
       'backup',
       'client',
       'model',
       'worker',
-      'server',
-      'edges/gearman',
+      'process',
+      'api/gearman',
     ],
     packages: ['node:*', 'commander', 'ws', '@peculiar/x509', 'reflect-metadata'],
   },

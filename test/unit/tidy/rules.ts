@@ -13,9 +13,9 @@ function matches(source: Source, text: string, pattern: RegExp, message: (m: str
   }));
 }
 
-/** Files that may use clocks, timers and randomness: the adapters in `base`, and rooms that run in a user's process. */
+/** Files that may use clocks, timers and randomness: the adapters in `shared`, and rooms that run in a user's process. */
 const MAY_READ_CLOCKS =
-  /^src\/(base\/(time\/system-clock|random)\.ts|client\/|worker\/|testing\/|launcher\/|agent\/|outbox\/|backup\/|cli\/|dashboard\/)/;
+  /^src\/(shared\/(base\/time\/system-clock|common\/random)\.ts|sdk\/|tools\/|dashboard\/)/;
 const BANNED =
   /\b(Date\.now|Math\.random|performance\.now|process\.hrtime|(?<![.\w])(setTimeout|setInterval|setImmediate)(?=\s*\()|randomBytes|randomInt|randomUUID|randomFillSync|getRandomValues)\b|\bnew Date\(\s*\)/g;
 const TIMER_MODULES = /\bfrom\s*['"](node:)?timers\b/g;

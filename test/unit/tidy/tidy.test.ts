@@ -5,7 +5,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { importCircles, importsOf, wrongImports } from './imports.js';
-import { ROOMS } from './rooms.js';
+import { FOLDERS, ROOMS } from './rooms.js';
 import { ruleTitles } from './rule-titles.js';
 import { bannedCalls, changelogForm, longFiles, machineTraces, unfinished } from './rules.js';
 import type { Source } from './source.js';
@@ -15,7 +15,9 @@ const all = repository();
 const file = (path: string, text: string): Source => ({ path, text });
 
 test('the files of the repository are found', () => {
-  expect(all.map((s) => s.path)).toEqual(expect.arrayContaining(['package.json', 'src/base/invariant.ts']));
+  expect(all.map((s) => s.path)).toEqual(
+    expect.arrayContaining(['package.json', 'src/shared/base/invariant.ts']),
+  );
 });
 
 describe('the rule that imports follow the table of rooms', () => {
@@ -24,39 +26,45 @@ describe('the rule that imports follow the table of rooms', () => {
   });
 
   test.each([
-    ['src/state/a.ts', "import { b } from '../node/b.js';"],
-    ['src/state/a.ts', "import { readFileSync } from 'node:fs';"],
-    ['src/state/a.ts', "import '../cli/main.js';"],
-    ['src/state/a.ts', "const b = await import('../node/b.js');"],
-    ['src/state/a.ts', "export * from '../storage/wal.js';"],
-    ['src/state/a.ts', "export { type B } from '../storage/wal.js';"],
-    ['src/state/a.ts', "import {\n  b,\n  type C,\n} from '../storage/wal.js';"],
-    ['src/storage/a.ts', "import { b } from '../consensus/types.js';"],
-    ['src/storage/a.ts', "import type { b } from '../consensus/raft.js';"],
-    ['src/edges/grpc/a.ts', "import { b } from '../../node/contract/interface.js';"],
-    ['src/edges/grpc/a.ts', "import type { b } from '../../cli/a.js';"],
-    ['src/client/a.ts', "import { ERRORS } from '../state/errors.js';"],
-    ['src/client/a.ts', "import { b } from '../worker/b.js';"],
-    ['src/node/a.ts', "import { RawNode } from '@coaty/consensus.raft/ported/rawnode.js';"],
-    ['src/node/a.ts', "import { b } from '../../test/b.js';"],
-    ['src/dashboard/a.tsx', "import { b } from '../node/b.js';\nconst a = <p>{b}</p>;"],
-    ['src/unheard-of/a.ts', "import { b } from '../base/b.js';"],
-    ['cmd/a.ts', "import { b } from '../src/node/b.js';"],
+    ['src/cluster/state/a.ts', "import { b } from '../node/b.js';"],
+    ['src/cluster/state/a.ts', "import { readFileSync } from 'node:fs';"],
+    ['src/cluster/state/a.ts', "import '../../tools/cli/main.js';"],
+    ['src/cluster/state/a.ts', "const b = await import('../node/b.js');"],
+    ['src/cluster/state/a.ts', "export * from '../storage/wal.js';"],
+    ['src/cluster/state/a.ts', "export { type B } from '../storage/wal.js';"],
+    ['src/cluster/state/a.ts', "import {\n  b,\n  type C,\n} from '../storage/wal.js';"],
+    ['src/cluster/storage/a.ts', "import { b } from '../consensus/types.js';"],
+    ['src/cluster/storage/a.ts', "import type { b } from '../consensus/raft.js';"],
+    ['src/server/api/grpc/a.ts', "import { b } from '../../../cluster/node/contract/interface.js';"],
+    ['src/server/api/grpc/a.ts', "import type { b } from '../../../tools/cli/a.js';"],
+    ['src/sdk/client/a.ts', "import { ERRORS } from '../../cluster/state/errors.js';"],
+    ['src/sdk/client/a.ts', "import { b } from '../worker/b.js';"],
+    ['src/cluster/node/a.ts', "import { RawNode } from '@coaty/consensus.raft/ported/rawnode.js';"],
+    ['src/cluster/node/a.ts', "import { b } from '../../../test/b.js';"],
+    ['src/dashboard/a.tsx', "import { b } from '../cluster/node/b.js';\nconst a = <p>{b}</p>;"],
+    ['src/unheard-of/a.ts', "import { b } from '../../shared/base/b.js';"],
+    ['cmd/a.ts', "import { b } from '../src/cluster/node/b.js';"],
   ])('rejects %s with %s', (path, text) => {
     expect(wrongImports([file(path, text)])).toHaveLength(1);
   });
 
   test.each([
-    ['src/state/a.ts', "import { invariant } from '../base/invariant.js';"],
-    ['src/state/a.ts', "import { b } from './commands/b.js';"],
-    ['src/state/a.ts', "// import { b } from '../node/b.js';"],
-    ['src/state/a.ts', 'const s = "import { b } from \'../node/b.js\';";'],
-    ['src/storage/a.ts', "import type { LogEntry } from '../consensus/types.js';"],
-    ['src/worker/a.ts', "import { b } from '../client/b.js';"],
-    ['cmd/a.ts', "import { main } from '../src/cli/main.js';"],
-    ['test/bench/a.ts', "import { b } from '../../src/cli/main.js';"],
+    ['src/cluster/state/a.ts', "import { invariant } from '../../shared/base/invariant.js';"],
+    ['src/cluster/state/a.ts', "import { b } from './commands/b.js';"],
+    ['src/cluster/state/a.ts', "// import { b } from '../node/b.js';"],
+    ['src/cluster/state/a.ts', 'const s = "import { b } from \'../node/b.js\';";'],
+    ['src/cluster/storage/a.ts', "import type { LogEntry } from '../consensus/types.js';"],
+    ['src/sdk/worker/a.ts', "import { b } from '../client/b.js';"],
+    ['cmd/a.ts', "import { main } from '../src/tools/cli/main.js';"],
+    ['test/bench/a.ts', "import { b } from '../../src/tools/cli/main.js';"],
   ])('accepts %s with %s', (path, text) => {
     expect(show(wrongImports([file(path, text)]))).toEqual([]);
+  });
+
+  test('states the rule for the six folders first', () => {
+    expect(readdirSync(join(ROOT, 'src')).sort()).toEqual(Object.keys(FOLDERS).sort());
+    const source = file('src/cluster/state/a.ts', "import type { b } from '../../server/config/b.js';");
+    expect(wrongImports([source])).toMatchObject([{ message: 'src/cluster must not import src/server' }]);
   });
 
   test('docs/internals/code.md shows the table of rooms', () => {
@@ -71,17 +79,24 @@ describe('the rule that imports follow the table of rooms', () => {
 
   test('detects circles, including those of type imports', () => {
     const circle = [
-      file('src/base/a.ts', "import { b } from './b.js';"),
-      file('src/base/b.ts', "import type { c } from './c.js';"),
-      file('src/base/c.ts', "import { a } from './a.js';"),
-      file('src/base/d.ts', "import { a } from './a.js';"),
+      file('src/shared/base/a.ts', "import { b } from './b.js';"),
+      file('src/shared/base/b.ts', "import type { c } from './c.js';"),
+      file('src/shared/base/c.ts', "import { a } from './a.js';"),
+      file('src/shared/base/d.ts', "import { a } from './a.js';"),
     ];
-    expect(importCircles(circle)).toEqual([['src/base/a.ts', 'src/base/b.ts', 'src/base/c.ts']]);
+    expect(importCircles(circle)).toEqual([
+      ['src/shared/base/a.ts', 'src/shared/base/b.ts', 'src/shared/base/c.ts'],
+    ]);
   });
 
   test.each([
     ['scripts/a.mjs', "import './b.mjs';", 'scripts/b.mjs', "await import('./a.mjs');"],
-    ['cmd/a.ts', "import '../src/cli/b.js';", 'src/cli/b.tsx', "export type * from '../../cmd/a.js';"],
+    [
+      'cmd/a.ts',
+      "import '../src/tools/cli/b.js';",
+      'src/tools/cli/b.tsx',
+      "export type * from '../../../cmd/a.js';",
+    ],
     ['test/a.ts', "import './b.js';", 'test/b.ts', "type A = import('./a.js').A;"],
   ])('detects a circle through %s', (a, first, b, second) => {
     expect(importCircles([file(a, first), file(b, second)])).toEqual([[a, b]]);
@@ -163,13 +178,13 @@ describe('the rule that only adapters use clocks, timers and randomness', () => 
     "import { setTimeout as sleep } from 'node:timers/promises';",
     'const s = `${Date.now()}`;',
   ])('rejects %s', (text) => {
-    expect(bannedCalls([file('src/node/a.ts', text)])).toHaveLength(1);
+    expect(bannedCalls([file('src/cluster/node/a.ts', text)])).toHaveLength(1);
   });
   test.each([
-    ['src/base/time/system-clock.ts', 'Date.now();'],
-    ['src/worker/a.ts', 'setTimeout(f, 1);'],
-    ['src/node/a.ts', 'clock.setTimer(1, f); // not setTimeout(f, 1)'],
-    ['src/node/a.ts', 'new Date(clock.wallMs());'],
+    ['src/shared/base/time/system-clock.ts', 'Date.now();'],
+    ['src/sdk/worker/a.ts', 'setTimeout(f, 1);'],
+    ['src/cluster/node/a.ts', 'clock.setTimer(1, f); // not setTimeout(f, 1)'],
+    ['src/cluster/node/a.ts', 'new Date(clock.wallMs());'],
     ['test/unit/a.test.ts', 'Date.now();'],
   ])('accepts %s with %s', (path, text) => {
     expect(bannedCalls([file(path, text)])).toEqual([]);
@@ -181,8 +196,8 @@ describe('the limit of 500 lines per file', () => {
     expect(show(longFiles(all))).toEqual([]);
   });
   test('rejects longer files', () => {
-    expect(longFiles([file('src/node/a.ts', 'a\n'.repeat(501))])).toHaveLength(1);
-    expect(longFiles([file('src/node/a.ts', 'a\n'.repeat(500))])).toEqual([]);
+    expect(longFiles([file('src/cluster/node/a.ts', 'a\n'.repeat(501))])).toHaveLength(1);
+    expect(longFiles([file('src/cluster/node/a.ts', 'a\n'.repeat(500))])).toEqual([]);
   });
 });
 

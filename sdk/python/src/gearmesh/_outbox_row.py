@@ -115,7 +115,7 @@ def _word(enum: Any, number: int) -> str | None:
 
 
 def _rules(spec: JobSpec) -> Iterator[tuple[str, object, str]]:
-    """The checks of a node (src/edges/api/checks/validate-job.ts) that `Template` does not make."""
+    """The checks of a node (src/server/api/common/checks/validate-job.ts) that `Template` does not make."""
     yield "id", spec.id, "the relay sets the id; use unique"
     names = [("function", spec.function), ("key", spec.key), ("content_type", spec.content_type)]
     names += [("group", spec.group_id), *(("after", one.group_id) for one in spec.after)]

@@ -18,7 +18,7 @@ RESULT_ID = "django.id"
 
 
 def insert(database: str, function: Function[Call, Any], call: Call) -> str:
-    """Returns the id that the relay derives from the time and the nonce of the row (src/outbox/row.ts)."""
+    """Returns the id that the relay derives from the time and the nonce of the row (src/tools/outbox/row.ts)."""
     if function._client._submitter().is_recorder:
         return function.submit(call).id
     connection = connections[database]

@@ -1,0 +1,130 @@
+import { plainSignature } from '../../../shared/base/text/exact-signature.js';
+import type { Clock } from '../../../shared/base/time/clock.js';
+import { changeJobs } from '../../state/commands/change-jobs.js';
+import type { JobFilter } from '../../state/inspect/job-filter.js';
+import { SINCE } from '../../state/levels.js';
+import { type BulkPosition, type BulkRequest, type BulkStep, DEFERRED_MAX } from '../contract/bulk.js';
+import type { CallOptions } from '../contract/interface.js';
+import type { AuditTarget } from '../operations/operation.js';
+import { proposeForAnswer } from '../proposals/propose.js';
+import { withActor } from './audit.js';
+import { needsLevel } from './needs-level.js';
+import type { Running } from './running.js';
+
+/** A step changes at most this many jobs, and examines at most this many records. Each takes a few milliseconds. */
+const STEP_JOBS = 250;
+const STEP_BUDGET = 20_000;
+const REST_MS_MAX = 100;
+
+/**
+ * Takes one step of a bulk change. Before it answers, the node rests twice as long as the step took, so that the change leaves
+ * most of the time to other calls, and slows down when the cluster is busy.
+ */
+export async function bulkStep(
+  running: () => Running,
+  clock: Clock,
+  request: BulkRequest,
+  call: CallOptions,
+): Promise<BulkStep> {
+  const began = clock.monotonicMs();
+  const step = await takeStep(running, request, call);
+  const restMs = Math.min(2 * (clock.monotonicMs() - began), REST_MS_MAX);
+  if (!step.isDone) await new Promise<void>((resolve) => clock.setTimer(restMs, resolve));
+  return step;
+}
+
+/**
+ * A retry goes from the oldest job to the newest, so that the jobs keep their order. A cancellation must not start a job that it
+ * selects. It goes from the newest to the oldest, so that no job moves up in its line, and ends with the jobs that hold others back.
+ */
+async function takeStep(running: () => Running, request: BulkRequest, call: CallOptions): Promise<BulkStep> {
+  const { position } = request;
+  // The selection of a cancellation depends on the latest states. The other actions select only jobs unchanged since `asOf`.
+  if (
+    position === null ||
+    request.action === 'cancel' ||
+    running().booted.core.appliedIndex < position.asOf.index
+  )
+    await running().engine.reads.linearizable(call.signal);
+  needsLevel(running(), SINCE.jobRepairs, 'a bulk change');
+  const { booted, engine } = running();
+  const { core } = booted;
+  const { action, dryRun, reason, graceMs } = request;
+  const before = position ?? start(request.asOf ?? { lastJob: core.lastJob, index: core.appliedIndex });
+  const onlyBackoff = action === 'retry' && request.filter.states.includes('scheduled');
+  if (onlyBackoff) needsLevel(running(), SINCE.retryInBackoff, 'a retry of jobs in backoff');
+  const isCancel = action === 'cancel';
+  const revisionMax = isCancel ? Number.MAX_SAFE_INTEGER : before.asOf.index;
+  const filter = {
+    ...request.filter,
+    seqMax: before.asOf.lastJob,
+    revisionMax,
+    onlyBackoff,
+    withGuests: action === 'retry',
+    ...(action === 'acknowledge' && { unacknowledged: true }),
+  };
+  const found = core.selectJobs({
+    ...filter,
+    after: before.after,
+    pageSize: dryRun ? STEP_BUDGET : Math.min(STEP_JOBS, core.settings.sweepSteps),
+    budget: STEP_BUDGET,
+    newestFirst: isCancel,
+  });
+  const scanned = { ...before, after: found.next, isDone: found.next === 0 };
+  if (dryRun) return { ...scanned, changed: before.changed + found.seqs.length };
+
+  const sparesHolders =
+    isCancel && !scanned.isDone && before.deferred.length + found.seqs.length <= DEFERRED_MAX;
+  const [stillDeferred, due] = sparesHolders ? [before.deferred, []] : [[], before.deferred];
+  // The position comes from the caller, so its jobs must pass the filter, which includes the permissions.
+  const seqs = [...core.matchingJobs(filter, due), ...found.seqs];
+  const skipped = before.skipped + due.length + found.seqs.length - seqs.length;
+  if (seqs.length === 0) return { ...scanned, deferred: stillDeferred, skipped };
+
+  const { states, errorCode = '', errorSignature = '' } = filter;
+  const conditions = { states, revisionMax, errorCode, errorSignature: plainSignature(errorSignature) };
+  const command = changeJobs({ action, seqs, ...conditions, reason, graceMs, sparesHolders });
+  const isFirst = before.changed + before.skipped + before.deferred.length === 0;
+  const audited = isFirst
+    ? withActor(core, call, { action: `jobs.${action}`, target: auditTarget(filter) }, command)
+    : command;
+  return proposeForAnswer(engine.proposals, audited, {
+    signal: call.signal,
+    repeatable: false,
+    result: ({ value, seq: unreached }): BulkStep => {
+      const spared = sparesHolders ? core.matchingJobs(filter, seqs) : [];
+      const reached = unreached === 0 ? seqs.length : seqs.indexOf(unreached);
+      return {
+        ...scanned,
+        ...(unreached === 0 ? {} : { after: unreached - 1, isDone: false }),
+        deferred: [...stillDeferred, ...spared],
+        changed: before.changed + value,
+        skipped: skipped + reached - value - spared.length,
+        revision: value === 0 ? before.revision : core.appliedIndex,
+      };
+    },
+  });
+}
+
+function start(asOf: BulkPosition['asOf']): BulkPosition {
+  return { asOf, after: 0, deferred: [], changed: 0, skipped: 0, revision: 0 };
+}
+
+/** Long conditions, which may also contain personal data, appear without their values. */
+function auditTarget(filter: JobFilter): AuditTarget {
+  return {
+    namespace: filter.namespace,
+    function: filter.function || undefined,
+    states: filter.states.join(','),
+    'unique-key': filter.uniqueKey !== '' || undefined,
+    key: filter.key,
+    schedule: filter.scheduleId,
+    group: filter.groupId,
+    error: filter.errorCode || undefined,
+    signature: Boolean(filter.errorSignature) || undefined,
+    unacknowledged: filter.unacknowledged || undefined,
+    metadata: filter.metadata?.length || undefined,
+    'since-ms': filter.sinceWall || undefined,
+    'until-ms': filter.untilWall || undefined,
+  };
+}

@@ -1,0 +1,54 @@
+import type { Clock } from '../../../shared/base/time/clock.js';
+import type { Command } from '../../state/commands/declare.js';
+import { makeRoom } from '../../state/commands/make-room.js';
+import { dropUnused } from '../../state/commands/queues.js';
+import type { Core } from '../../state/interface.js';
+import { SINCE } from '../../state/levels.js';
+import { MEMORY_CROWDED_SHARE } from '../contract/options.js';
+import type { MemoryRoom } from '../known/memory-room.js';
+
+/** Unused functions are removed above this share of `functionsMax`. */
+const FULL_SHARE = 0.8;
+/** See `makeRoom`. */
+const SPARED = 5_000;
+/** Largest number of functions that one command removes. */
+const DROP_MAX = 1_000;
+/** Time between two checks: a check may read all functions. */
+const CHECK_INTERVAL_MS = 1_000;
+/** Time for which room is made after memory was crowded. Snapshots cause short peaks, and the next one must not reject calls. */
+const PEAK_MS = 30_000;
+
+export interface CleanUpParts {
+  readonly core: Pick<Core, 'level' | 'settings' | 'counts' | 'unusedFunctions'>;
+  readonly clock: Clock;
+  readonly memory: Pick<MemoryRoom, 'ownShare'>;
+  readonly propose: (command: Command) => void;
+}
+
+/** Removes functions that are no longer used, so that they do not exhaust `functionsMax`, and frees memory when that runs short. */
+export class CleanUp {
+  readonly #parts: CleanUpParts;
+  #checkedMs = Number.NEGATIVE_INFINITY;
+  #crowdedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: CleanUpParts) {
+    this.#parts = parts;
+  }
+
+  /** Called a few times per second at the leader. */
+  check(): void {
+    const { core, clock, memory, propose } = this.#parts;
+    const now = clock.monotonicMs();
+    const isCrowded = memory.ownShare >= MEMORY_CROWDED_SHARE;
+    if (isCrowded) this.#crowdedMs = now;
+    if (core.level < SINCE.dropUnused || now - this.#checkedMs < CHECK_INTERVAL_MS) return;
+    this.#checkedMs = now;
+    if (now - this.#crowdedMs < PEAK_MS && core.level >= SINCE.makeRoom)
+      propose(makeRoom({ spared: SPARED }));
+    const kept = Math.min(core.settings.functionsMax * FULL_SHARE, isCrowded ? DROP_MAX : Infinity);
+    const excess = Math.ceil(core.counts().functions - kept);
+    if (excess <= 0) return;
+    const count = core.unusedFunctions(Math.min(excess, DROP_MAX));
+    if (count > 0) propose(dropUnused({ most: count }));
+  }
+}

@@ -1,0 +1,126 @@
+import type { Clock } from '../../../shared/base/time/clock.js';
+import type { Consensus, RaftMessage } from '../../consensus/types.js';
+import type { PeerFrame, Transport } from '../../peer/types.js';
+import type { KnownCluster } from '../known/known-cluster.js';
+import type { CommitBroadcast } from '../replication/commit-broadcast.js';
+import type { Snapshots } from '../snapshots/snapshots.js';
+import type { BatchSequencer } from './batch-sequencer.js';
+import type { ProposalQueue } from './proposal-queue.js';
+
+/** Delay before this node resends a batch that a busy leader has refused. */
+const BUSY_RETRY_MS = 20;
+
+export interface BatchRouterParts {
+  readonly cluster: Pick<KnownCluster, 'ownName' | 'leaderName' | 'nameOf' | 'peerNames'>;
+  readonly transport: Transport;
+  readonly clock: Clock;
+  readonly consensus: Consensus;
+  readonly sequencer: BatchSequencer;
+  readonly proposals: () => ProposalQueue;
+  readonly snapshots: () => Snapshots;
+  readonly commitBroadcast: Pick<CommitBroadcast, 'batchReceived'>;
+  /** See `LocalClients.resend`. */
+  readonly resend: () => void;
+}
+
+/** Sends batches to the leader and Raft messages to the other members, and receives batches at the leader. */
+export class BatchRouter {
+  readonly #parts: BatchRouterParts;
+
+  constructor(parts: BatchRouterParts) {
+    this.#parts = parts;
+  }
+
+  /** True if this node can send a batch to the leader now. */
+  get leaderInReach(): boolean {
+    const { transport, cluster, sequencer } = this.#parts;
+    const { leaderName: leader, ownName } = cluster;
+    return leader === ownName ? sequencer.isOpen : leader !== '' && transport.isConnected(leader);
+  }
+
+  /** Sends a batch to the leader, which may be this node. Returns false if that is not possible now. */
+  deliver(incarnation: number, batchNumber: number, bytes: Uint8Array): boolean {
+    const { transport, cluster, sequencer } = this.#parts;
+    const { leaderName: leader, ownName } = cluster;
+    if (leader === '') return false;
+    if (leader !== ownName)
+      return transport.send(leader, 'data', { type: 'batch', incarnation, number: batchNumber, bytes });
+    return sequencer.isOpen && sequencer.accept(ownName, incarnation, batchNumber, bytes) === null;
+  }
+
+  /** Informs the other nodes that this leader now accepts batches, so that they resend those that it has ignored so far. */
+  announceReady(): void {
+    for (const name of this.#parts.cluster.peerNames) {
+      this.#parts.transport.send(name, 'control', {
+        type: 'batch-refused',
+        incarnation: 0,
+        resendFrom: 0,
+        reason: 'ready',
+      });
+    }
+  }
+
+  /** Processes a batch of another node. Throws MalformedBytesError if it is invalid. */
+  receiveBatch(from: string, frame: Extract<PeerFrame, { type: 'batch' }>): void {
+    const { sequencer, transport } = this.#parts;
+    // The origin sends the batch again when it learns of a new leader, or when this leader reports that it is ready.
+    if (!sequencer.isOpen) return;
+    this.#parts.commitBroadcast.batchReceived(from);
+    const resendFrom = sequencer.accept(from, frame.incarnation, frame.number, frame.bytes);
+    if (resendFrom === null || resendFrom === 0) return;
+    transport.send(from, 'control', {
+      type: 'batch-refused',
+      incarnation: frame.incarnation,
+      resendFrom,
+      reason: resendFrom === frame.number ? 'busy' : 'gap',
+    });
+  }
+
+  /** Processes the message of a leader that has refused a batch, or that accepts batches from now on. */
+  batchRefused(from: string, frame: Extract<PeerFrame, { type: 'batch-refused' }>): void {
+    const proposals = this.#parts.proposals();
+    if (from !== this.#parts.cluster.leaderName) return;
+    if (frame.reason === 'ready') {
+      this.#parts.resend();
+    } else if (frame.incarnation !== proposals.incarnation) {
+      return;
+    } else if (frame.reason === 'busy') {
+      this.#parts.clock.setTimer(BUSY_RETRY_MS, () => proposals.resendFrom(frame.resendFrom));
+    } else {
+      proposals.resendFrom(frame.resendFrom);
+    }
+  }
+
+  /**
+   * Sends Raft messages. Votes and heartbeats use the control channel, a separate connection. The others use the data channel. If
+   * the send queue of a peer is full, its messages are dropped. Consensus is informed if that happens on the data channel.
+   */
+  sendRaft(messages: readonly RaftMessage[]): void {
+    const { transport } = this.#parts;
+    let grouped: Map<string, { control: RaftMessage[]; data: RaftMessage[] }> | null = null;
+    for (const message of messages) {
+      const name = this.#parts.cluster.nameOf(message.to);
+      if (name === null) continue;
+      if (message.snapshot !== null) {
+        this.#parts.snapshots().send(message);
+        continue;
+      }
+      grouped ??= new Map();
+      let group = grouped.get(name);
+      if (group === undefined) {
+        group = { control: [], data: [] };
+        grouped.set(name, group);
+      }
+      (message.control ? group.control : group.data).push(message);
+    }
+    if (grouped === null) return;
+    for (const [name, { control, data }] of grouped) {
+      if (control.length > 0) transport.send(name, 'control', { type: 'raft', messages: control });
+      if (data.length > 0 && !transport.send(name, 'data', { type: 'raft', messages: data })) {
+        this.#parts.consensus.reportUnreachable(data[0]!.to);
+      }
+    }
+    // Send before this node writes its log and applies entries, because the other nodes wait only for these messages.
+    transport.flush();
+  }
+}

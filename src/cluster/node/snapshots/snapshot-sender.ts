@@ -1,0 +1,221 @@
+import type { Log } from '../../../shared/base/log.js';
+import type { Clock } from '../../../shared/base/time/clock.js';
+import { messageToWire } from '../../consensus/index.js';
+import type { Consensus, RaftMessage, SnapshotMark } from '../../consensus/types.js';
+import type { PeerFrame, Transport } from '../../peer/types.js';
+import type { SnapshotPage } from '../../storage/types.js';
+
+/** Maximum number of bytes that were sent to a node and are not written there yet. A single page may exceed it. */
+export const UNWRITTEN_BYTES_MAX = 8 * 1024 * 1024;
+/** A transfer without progress for this time is abandoned. */
+export const TRANSFER_STALL_MS = 10_000;
+/** Size of a piece without its page. A piece is one frame of a transfer and carries at most one page. */
+const PIECE_BYTES = 64;
+/** Interval between attempts while the send queue is full or the receiver has too many unwritten bytes. */
+const POLL_MS = 5;
+/** Time for the receiver to install the snapshot after the last piece. */
+const INSTALL_MS = 30_000;
+/** Interval between two checks whether the receiver has installed the snapshot. */
+const INSTALL_POLL_MS = 20;
+/**
+ * Delay after a failed transfer, before a snapshot is sent to the same node again. It doubles with each further failure, up to
+ * `DELAY_MAX_MS`.
+ */
+const FIRST_DELAY_MS = 1_000;
+const DELAY_MAX_MS = 10_000;
+
+/** Size of a piece as both nodes count it towards `UNWRITTEN_BYTES_MAX`. */
+export function pieceBytes(page: SnapshotPage | null): number {
+  return page === null ? PIECE_BYTES : PIECE_BYTES + page.key.length + page.bytes.length;
+}
+
+export interface SenderParts {
+  readonly consensus: Pick<Consensus, 'status' | 'reportSnapshot'>;
+  readonly store: { pages(): AsyncIterable<SnapshotPage> };
+  readonly transport: Pick<Transport, 'send' | 'isConnected'>;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** A transfer to another node. */
+interface Outgoing {
+  readonly peer: string;
+  /** Raft id of the peer. */
+  readonly id: number;
+  /** Log index of the snapshot. */
+  readonly index: number;
+  /** Number of this transfer. */
+  readonly transfer: number;
+  /** Pieces that were sent and are not reported as written, in order. */
+  readonly unwritten: { readonly piece: number; readonly bytes: number }[];
+  unwrittenBytes: number;
+  /** Monotonic ms at which a piece was last sent or written. */
+  progressMs: number;
+  /** Reason why the receiver abandoned the transfer; null while the transfer continues. */
+  refusal: string | null;
+}
+
+/** Sends the newest snapshot to followers whose missing log entries are no longer stored. */
+export class SnapshotSender {
+  readonly #parts: SenderParts;
+  readonly #outgoing = new Map<string, Outgoing>();
+  readonly #delays = new Map<string, { readonly untilMs: number; readonly ms: number }>();
+  #nextTransfer = 1;
+  #stopped = false;
+
+  constructor(parts: SenderParts) {
+    this.#parts = parts;
+  }
+
+  get busy(): boolean {
+    return this.#outgoing.size > 0;
+  }
+
+  sendsTo(peer: string): boolean {
+    return this.#outgoing.has(peer);
+  }
+
+  /** True while no snapshot may be sent to `peer`, because its last transfer failed. */
+  isDelayed(peer: string): boolean {
+    const delay = this.#delays.get(peer);
+    return delay !== undefined && this.#parts.clock.monotonicMs() < delay.untilMs;
+  }
+
+  /** Sends the newest snapshot, whose mark is in `message`, and reports the result to consensus. */
+  start(peer: string, message: RaftMessage, mark: SnapshotMark): void {
+    const { consensus, transport, log, clock } = this.#parts;
+    const outgoing: Outgoing = {
+      peer,
+      id: message.to,
+      index: mark.index,
+      transfer: this.#nextTransfer++,
+      unwritten: [],
+      unwrittenBytes: 0,
+      progressMs: clock.monotonicMs(),
+      refusal: null,
+    };
+    this.#outgoing.set(peer, outgoing);
+    log.info('snapshot.sending', { peer, index: mark.index });
+    this.#send(outgoing, message)
+      .catch((error: unknown) => {
+        log.warn('snapshot.send_failed', { peer, reason: (error as Error).message });
+        return false;
+      })
+      .then((ok) => {
+        this.#outgoing.delete(peer);
+        if (ok) this.#delays.delete(peer);
+        else if (transport.isConnected(peer)) this.#delayNext(peer);
+        consensus.reportSnapshot(message.to, ok);
+      });
+  }
+
+  /** The receiver has written pieces or abandoned the transfer. */
+  pieceTaken(from: string, frame: Extract<PeerFrame, { type: 'piece-taken' }>): void {
+    const outgoing = this.#outgoing.get(from);
+    if (outgoing === undefined || outgoing.transfer !== frame.transfer) return;
+    if (frame.refusal !== '') {
+      outgoing.refusal = frame.refusal;
+      return;
+    }
+    const { unwritten } = outgoing;
+    while (unwritten.length > 0 && unwritten[0]!.piece <= frame.piece) {
+      outgoing.unwrittenBytes -= unwritten.shift()!.bytes;
+    }
+    outgoing.progressMs = this.#parts.clock.monotonicMs();
+  }
+
+  stop(): void {
+    this.#stopped = true;
+  }
+
+  /** Returns true once the receiver has installed the snapshot or no longer needs it, false if installing takes too long. */
+  async #send(outgoing: Outgoing, message: RaftMessage): Promise<boolean> {
+    const { transfer } = outgoing;
+    let number = 0;
+    const first = {
+      type: 'piece',
+      transfer,
+      piece: number++,
+      last: false,
+      body: messageToWire(message),
+    } as const;
+    if (!(await this.#push(outgoing, first, 0))) return true;
+    for await (const page of this.#parts.store.pages()) {
+      const body = [page.key, page.version, page.bytes];
+      const piece = { type: 'piece', transfer, piece: number++, last: false, body } as const;
+      if (!(await this.#push(outgoing, piece, pieceBytes(page)))) return true;
+    }
+    const last = { type: 'piece', transfer, piece: number, last: true, body: null } as const;
+    if (!(await this.#push(outgoing, last, pieceBytes(null)))) return true;
+    return this.#waitUntilInstalled(outgoing);
+  }
+
+  /**
+   * Waits until the receiver has installed the snapshot. If the leader sent log entries before that, the receiver would request
+   * the snapshot again.
+   */
+  async #waitUntilInstalled(outgoing: Outgoing): Promise<boolean> {
+    const { clock } = this.#parts;
+    const until = clock.monotonicMs() + INSTALL_MS;
+    while (clock.monotonicMs() < until) {
+      if (!this.#isNeeded(outgoing)) return true;
+      this.#checkTransfer(outgoing);
+      await this.#wait(INSTALL_POLL_MS);
+    }
+    return false;
+  }
+
+  /**
+   * Sends one piece as soon as the receiver has room for it. Returns false if the receiver no longer needs the snapshot. Rejects
+   * if the transfer has failed. `bytes`: size of the piece as `pieceBytes` counts it; 0 for the first one.
+   */
+  async #push(
+    outgoing: Outgoing,
+    frame: Extract<PeerFrame, { type: 'piece' }>,
+    bytes: number,
+  ): Promise<boolean> {
+    const { clock, transport } = this.#parts;
+    for (;;) {
+      this.#checkTransfer(outgoing);
+      const { unwritten } = outgoing;
+      const room = unwritten.length === 0 || outgoing.unwrittenBytes + bytes <= UNWRITTEN_BYTES_MAX;
+      if (room && transport.send(outgoing.peer, 'bulk', frame)) {
+        if (bytes > 0) unwritten.push({ piece: frame.piece, bytes });
+        outgoing.unwrittenBytes += bytes;
+        outgoing.progressMs = clock.monotonicMs();
+        return true;
+      }
+      if (!this.#isNeeded(outgoing)) return false;
+      if (clock.monotonicMs() - outgoing.progressMs > TRANSFER_STALL_MS) {
+        throw new Error('the receiver made no progress');
+      }
+      await this.#wait(POLL_MS);
+    }
+  }
+
+  /** Throws if the transfer cannot continue. */
+  #checkTransfer(outgoing: Outgoing): void {
+    if (this.#stopped) throw new Error('the node is stopping');
+    if (!this.#parts.transport.isConnected(outgoing.peer)) throw new Error('the connection was lost');
+    if (outgoing.refusal !== null)
+      throw new Error(`the receiver abandoned the snapshot: ${outgoing.refusal}`);
+  }
+
+  /** True while consensus waits for the receiver to install this snapshot. */
+  #isNeeded(outgoing: Outgoing): boolean {
+    const progress = this.#parts.consensus.status().progress.find((one) => one.id === outgoing.id);
+    return progress !== undefined && progress.match < outgoing.index && progress.state === 'snapshot';
+  }
+
+  #delayNext(peer: string): void {
+    const before = this.#delays.get(peer);
+    const ms = before === undefined ? FIRST_DELAY_MS : Math.min(before.ms * 2, DELAY_MAX_MS);
+    this.#delays.set(peer, { untilMs: this.#parts.clock.monotonicMs() + ms, ms });
+  }
+
+  #wait(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      this.#parts.clock.setTimer(ms, resolve);
+    });
+  }
+}

@@ -1,0 +1,80 @@
+/** Formats that several commands and records share. */
+import type { Calendar } from '../../../shared/base/time/calendar.js';
+import { isUlid, ULID_BYTES, ulidToBytes } from '../../../shared/common/ulid.js';
+import type { JobId } from '../tables/hash.js';
+import { DEFAULT_NAMES, type FunctionSpec, type QueueDefaults, type RetryPolicy } from '../types.js';
+import { converted, count, type Format, f64, list, text, u32 } from './format.js';
+import { flags, record, unless } from './record-format.js';
+
+const idBytes = new Uint8Array(ULID_BYTES);
+
+export const ID_WORDS = record({ a: u32, b: u32, c: u32, d: u32 });
+
+/** The id of a job, schedule or request in a command. A text that is not a ULID is written as id 0, which is never used. */
+export const ID: Format<JobId, string> = {
+  write(out, id) {
+    if (isUlid(id)) ulidToBytes(id, idBytes);
+    else idBytes.fill(0);
+    out.raw(idBytes);
+  },
+  read: ID_WORDS.read,
+};
+
+/** Bit of the stored concurrency, which no release allows above a million. */
+const HAS_STEPS = 2 ** 31;
+
+export const FUNCTION_SPECS: Format<FunctionSpec[], readonly FunctionSpec[]> = list(
+  converted(
+    record({ name: text, concurrency: u32, runTimeoutMs: count }),
+    (spec: FunctionSpec) => (spec.steps ? { ...spec, concurrency: spec.concurrency + HAS_STEPS } : spec),
+    (spec): FunctionSpec =>
+      spec.concurrency < HAS_STEPS
+        ? spec
+        : { ...spec, concurrency: spec.concurrency - HAS_STEPS, steps: true },
+  ),
+);
+
+export const CALENDAR: Format<Calendar> = record({
+  minutesLow: u32,
+  minutesHigh: u32,
+  hours: u32,
+  daysOfMonth: u32,
+  months: u32,
+  daysOfWeek: u32,
+});
+
+function retryPolicy(small: Format<number>, duration: Format<number>): Format<RetryPolicy> {
+  return record({
+    maxAttempts: small,
+    initialBackoffMs: duration,
+    maxBackoffMs: duration,
+    multiplierPermille: small,
+    jitterPermille: small,
+  });
+}
+
+/** The released formats store the numbers of a retry policy with different widths in submissions and in records. */
+export const SUBMITTED_RETRY = retryPolicy(u32, count);
+const RETRY_VALUES = retryPolicy(f64, f64);
+
+/** Begins with a u8: 0 for no policy, else 1 + 2 × `fallbacks`. */
+export const STORED_RETRY: Format<RetryPolicy | null> = {
+  write(out, policy) {
+    out.u8(policy === null ? 0 : 1 + 2 * (policy.fallbacks ?? 0));
+    if (policy !== null) RETRY_VALUES.write(out, policy);
+  },
+  read(reader) {
+    const head = reader.u8();
+    return head === 0 ? null : withFallbacks(RETRY_VALUES.read(reader), head >> 1);
+  },
+};
+
+export function withFallbacks(policy: RetryPolicy, fallbacks: number): RetryPolicy {
+  if ((policy.fallbacks ?? 0) === fallbacks) return policy;
+  const { maxAttempts, initialBackoffMs, maxBackoffMs, multiplierPermille, jitterPermille } = policy;
+  return { maxAttempts, initialBackoffMs, maxBackoffMs, multiplierPermille, jitterPermille, fallbacks };
+}
+
+export const QUEUE_DEFAULTS: Format<QueueDefaults> = flags(
+  Object.fromEntries(DEFAULT_NAMES.map((name) => [name, unless(undefined, count)])),
+);

@@ -1,0 +1,190 @@
+import type { Log } from '../../shared/base/log.js';
+import type { Random } from '../../shared/common/random.js';
+import type { Disk, DiskFile } from './disk.js';
+import { diskError, StorageError } from './errors.js';
+import type { LogSpace } from './types.js';
+import { BLOCK, encodeSegmentHeader, newNonce, type SegmentHeader, segmentName } from './wal-format.js';
+
+/** Open segment file. */
+export interface Segment extends SegmentHeader {
+  readonly file: DiskFile;
+  /** Position of the next write batch. */
+  end: number;
+  /** Highest index of all entries in the segment; 0 if there is none. */
+  maxIndex: number;
+}
+
+const SPARE = 'spare-';
+/**
+ * Maximum number of released segment files kept for recycling, besides the prepared one. With the default settings, one snapshot
+ * releases up to this many segments. So a log that has run for a while reuses files instead of filling new ones with zeroes.
+ */
+const SPARES_MAX: Record<LogSpace, number> = { enough: 6, low: 1, none: 0 };
+/** Number of zero bytes written and synced at once. A small number keeps the log's own syncs from waiting long. */
+const FILL_BYTES = 1024 * 1024;
+
+export function isSpareName(name: string): boolean {
+  return name.startsWith(SPARE);
+}
+
+/**
+ * Prepares segments before they are needed and recycles old ones. A prepared segment has its size, its header and its final
+ * name, all durable, so that using it changes no file metadata.
+ */
+export class SegmentPool {
+  readonly #disk: Disk;
+  readonly #directory: string;
+  readonly #segmentBytes: number;
+  readonly #random: Random;
+  readonly #log: Log;
+  #nextNumber: number;
+  /** Names of files with the right size and obsolete content. */
+  readonly #spares: string[] = [];
+  #prepared: Promise<Segment | StorageError> | null = null;
+  #retiring: Promise<void> = Promise.resolve();
+  #space: LogSpace = 'enough';
+  #closed = false;
+
+  constructor(
+    disk: Disk,
+    directory: string,
+    options: { segmentBytes: number; random: Random; log: Log },
+    nextNumber: number,
+    prepared: Segment | null,
+  ) {
+    this.#disk = disk;
+    this.#directory = directory;
+    this.#segmentBytes = options.segmentBytes;
+    this.#random = options.random;
+    this.#log = options.log;
+    this.#nextNumber = nextNumber;
+    if (prepared !== null) this.#prepared = Promise.resolve(prepared);
+  }
+
+  /**
+   * Starts to prepare the next segment unless one is ready or in preparation. With `gently`, a new file is synced after every
+   * `FILL_BYTES`.
+   */
+  prepareAhead({ gently }: { gently: boolean }): void {
+    if (this.#prepared !== null || this.#closed || this.#space === 'none') return;
+    this.#prepared = this.#prepare(gently).catch((error) => diskError('preparing a log segment', error));
+  }
+
+  /** Returns the next segment. Creates it now if none was prepared. */
+  async take(): Promise<Segment> {
+    const prepared = await this.#prepared;
+    this.#prepared = null;
+    if (prepared !== null && !(prepared instanceof StorageError)) return prepared;
+    if (prepared !== null) this.#log.warn('log.segment_retry', {}, prepared.message);
+    return this.#prepare(false);
+  }
+
+  /** Recycles or deletes the files of these segments. Their removal is durable when the promise resolves. */
+  retire(segments: readonly Segment[]): Promise<void> {
+    return this.#inTurn(() => this.#retire(segments));
+  }
+
+  /** See `Wal.setSpace`. */
+  keepSpares(space: LogSpace): Promise<void> {
+    this.#space = space;
+    return this.#inTurn(async () => {
+      while (this.#spares.length > SPARES_MAX[this.#space] && !this.#closed)
+        await this.#disk.remove(`${this.#directory}/${this.#spares.pop()}`);
+    });
+  }
+
+  /** Deletes the prepared segment. The next one gets its number. Must not overlap with `take`. */
+  async dropPrepared(): Promise<void> {
+    const prepared = await this.#prepared;
+    if (prepared !== null && !(prepared instanceof StorageError)) {
+      await prepared.file.close();
+      await this.#disk.remove(prepared.file.path);
+      await this.#disk.syncDirectory(this.#directory);
+      this.#nextNumber = prepared.number;
+    }
+    this.#prepared = null;
+  }
+
+  /** Keeps a spare file found at the start if it has the right size, otherwise deletes it. */
+  async adopt(name: string): Promise<void> {
+    const path = `${this.#directory}/${name}`;
+    const file = await this.#disk.open(path, { create: false });
+    const size = await file.size();
+    await file.close();
+    if (size === this.#segmentBytes && this.#spares.length < SPARES_MAX.enough) this.#spares.push(name);
+    else await this.#disk.remove(path);
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true;
+    await this.#retiring;
+    const prepared = await this.#prepared;
+    if (prepared !== null && !(prepared instanceof StorageError)) await prepared.file.close();
+  }
+
+  #inTurn(work: () => Promise<void>): Promise<void> {
+    const done = this.#retiring.then(work);
+    this.#retiring = done.catch(() => {});
+    return done;
+  }
+
+  async #prepare(gently: boolean): Promise<Segment> {
+    const number = this.#nextNumber;
+    const spare = this.#spares.shift();
+    const from = `${this.#directory}/${spare ?? `${SPARE}${number}`}`;
+    const path = `${this.#directory}/${segmentName(number)}`;
+    try {
+      const newFile = await this.#disk.open(from, { create: spare === undefined });
+      const header = {
+        number,
+        capacity: this.#segmentBytes,
+        nonce: newNonce(this.#random.bytes(8)),
+      };
+      try {
+        if (spare === undefined) await this.#fill(newFile, gently);
+        await newFile.write([encodeSegmentHeader(header)], 0);
+        await newFile.sync();
+      } finally {
+        await newFile.close();
+      }
+      await this.#disk.rename(from, path);
+      await this.#disk.syncDirectory(this.#directory);
+      const file = await this.#disk.open(path, { create: false });
+      this.#nextNumber = number + 1;
+      return { ...header, file, end: BLOCK, maxIndex: 0 };
+    } catch (error) {
+      // The unfinished file is useless, and a full disk needs its space.
+      await this.#disk.remove(from).catch(() => {});
+      throw diskError('preparing a log segment', error);
+    }
+  }
+
+  async #fill(file: DiskFile, gently: boolean): Promise<void> {
+    const zeroes = Buffer.alloc(Math.min(FILL_BYTES, this.#segmentBytes));
+    for (let at = 0; at < this.#segmentBytes; at += zeroes.length) {
+      if (this.#closed) throw new StorageError('CLOSED', 'the log is closed');
+      await file.write([zeroes.subarray(0, Math.min(zeroes.length, this.#segmentBytes - at))], at);
+      if (gently) await file.sync();
+    }
+  }
+
+  async #retire(segments: readonly Segment[]): Promise<void> {
+    if (segments.length === 0) return;
+    const kept: string[] = [];
+    for (const { file, capacity, end, number } of segments) {
+      await file.close();
+      const fits = capacity === this.#segmentBytes && end <= capacity;
+      if (fits && this.#spares.length + kept.length < SPARES_MAX[this.#space]) {
+        // `used-` keeps these names apart from those of the new files that `#prepare` creates.
+        const name = `${SPARE}used-${number}`;
+        await this.#disk.rename(file.path, `${this.#directory}/${name}`);
+        kept.push(name);
+      } else {
+        await this.#disk.remove(file.path);
+      }
+    }
+    await this.#disk.syncDirectory(this.#directory);
+    // The file is reused only after the sync. Otherwise it could still have its old name after a crash.
+    this.#spares.push(...kept);
+  }
+}

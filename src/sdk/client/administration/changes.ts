@@ -1,0 +1,76 @@
+/** Converts changes of waiting jobs and of defaults. All functions throw TypeError or RangeError. */
+import type { UpdateJobRequest } from '../../../../proto/gen/gearmesh/v1/job.js';
+import type { SetQueueDefaultsRequest } from '../../../../proto/gen/gearmesh/v1/queue.js';
+import { toCount, toDuration, toPriority, toTimestamp } from '../../../shared/model/jobs/convert.js';
+import { type Known, rejectUnknown } from '../../../shared/model/known-options.js';
+import { isStream, ownPayload } from '../../../shared/model/payload.js';
+import type { DefaultsChanges, JobChanges, QueueDefaults } from '../../../shared/model/types.js';
+
+const JOB_CHANGES: Known<JobChanges> = {
+  priority: true,
+  runAt: true,
+  delayMs: true,
+  payload: true,
+  contentType: true,
+  ifRevision: true,
+};
+
+export function toUpdate(
+  changes: JobChanges,
+  isStrict: boolean,
+): Omit<UpdateJobRequest, 'namespace' | 'jobId'> {
+  rejectUnknown('changes', changes, JOB_CHANGES);
+  if (isStream(changes.payload)) throw new TypeError('changes.payload: expected a value, not a stream');
+  const payload =
+    changes.payload === undefined
+      ? undefined
+      : ownPayload(changes.payload, changes.contentType, {
+          subject: 'client.update',
+          part: 'payload',
+          isStrict,
+        });
+  return {
+    priority: toPriority(changes.priority),
+    runAt: toTimestamp('runAt', changes.runAt),
+    delay: toDuration(changes.delayMs),
+    payload: payload?.bytes,
+    contentType: payload?.contentType ?? changes.contentType,
+    ifRevision: changes.ifRevision ?? '',
+  };
+}
+
+/** Names of the defaults in the protocol. */
+const DEFAULT_FIELDS: Readonly<Record<keyof QueueDefaults, string>> = {
+  maxAttempts: 'max_attempts',
+  initialBackoffMs: 'initial_backoff',
+  maxBackoffMs: 'max_backoff',
+  multiplier: 'multiplier',
+  jitter: 'jitter',
+  runTimeoutMs: 'run_timeout',
+  retentionMs: 'retention',
+  failedRetentionMs: 'failed_retention',
+};
+const DEFAULT_NAMES = Object.keys(DEFAULT_FIELDS) as (keyof QueueDefaults)[];
+const DEFAULTS = Object.fromEntries(DEFAULT_NAMES.map((name) => [name, true])) as Known<DefaultsChanges>;
+
+export function toDefaults(changes: DefaultsChanges): Pick<SetQueueDefaultsRequest, 'defaults' | 'clear'> {
+  rejectUnknown('defaults', changes, DEFAULTS);
+  const given = (name: keyof QueueDefaults): number | undefined => {
+    const value = changes[name] ?? undefined;
+    if (value === undefined || Number.isFinite(value)) return value;
+    throw new TypeError(`defaults.${name}: expected a number, or null to remove it`);
+  };
+  return {
+    defaults: {
+      maxAttempts: toCount('maxAttempts', given('maxAttempts')),
+      initialBackoff: toDuration(given('initialBackoffMs')),
+      maxBackoff: toDuration(given('maxBackoffMs')),
+      multiplier: given('multiplier'),
+      jitter: given('jitter'),
+      runTimeout: toDuration(given('runTimeoutMs')),
+      retention: toDuration(given('retentionMs')),
+      failedRetention: toDuration(given('failedRetentionMs')),
+    },
+    clear: DEFAULT_NAMES.filter((name) => changes[name] === null).map((name) => DEFAULT_FIELDS[name]),
+  };
+}

@@ -1,0 +1,83 @@
+import type { JobFilter as WireFilter } from '../../../../proto/gen/gearmesh/v1/job.js';
+import type { Complete } from '../../../shared/common/fields.js';
+import { toState, toTimestamp } from '../../../shared/model/jobs/convert.js';
+import { requiredText } from '../../../shared/model/jobs/job-rules.js';
+import type { Known } from '../../../shared/model/known-options.js';
+import type { JobState } from '../../../shared/model/types.js';
+
+/** Selects the jobs that meet all conditions. */
+export interface JobFilter {
+  readonly function?: string;
+  /** The job has one of these states. */
+  readonly states?: readonly JobState[];
+  readonly uniqueKey?: string;
+  readonly key?: string;
+  /** This schedule submitted the job. */
+  readonly scheduleId?: string;
+  /** This group contains the job, directly or through nested groups. */
+  readonly groupId?: string;
+  /** Code of the job's `error`. */
+  readonly errorCode?: string;
+  /** The job's `errorSignature`. `CODE: message` of an error selects all errors with its signature. */
+  readonly errorSignature?: string;
+  /** Pairs that the metadata of the job must contain. */
+  readonly metadata?: Readonly<Record<string, string>>;
+  /** The job has ended at or after this time. For an unfinished job, the time of its acceptance counts. */
+  readonly since?: Date;
+  /** As `since`: before this time. */
+  readonly until?: Date;
+  /** The job has failed and needs attention. */
+  readonly unacknowledged?: true;
+}
+
+export const JOB_FILTER: Known<JobFilter> = {
+  function: true,
+  states: true,
+  uniqueKey: true,
+  key: true,
+  scheduleId: true,
+  groupId: true,
+  errorCode: true,
+  errorSignature: true,
+  metadata: true,
+  since: true,
+  until: true,
+  unacknowledged: true,
+};
+
+/** True if the filter has a condition that nodes of releases 0.1.0 and 0.2.0 do not have. */
+export function hasNewCondition({
+  groupId,
+  errorCode,
+  errorSignature,
+  metadata,
+  since,
+  until,
+  unacknowledged,
+}: JobFilter): boolean {
+  return [groupId, errorCode, errorSignature, metadata, since, until, unacknowledged].some(
+    (condition) => condition !== undefined,
+  );
+}
+
+/** Throws TypeError or RangeError. */
+export function toFilter(filter: JobFilter): Complete<WireFilter> {
+  const { metadata = {} } = filter;
+  const isRecord = Object.prototype.toString.call(metadata) === '[object Object]';
+  if (!isRecord || Object.values(metadata).some((value) => typeof value !== 'string'))
+    throw new TypeError('metadata: expected an object whose values are strings');
+  return {
+    function: filter.function,
+    states: (filter.states ?? []).map(toState),
+    uniqueKey: filter.uniqueKey,
+    key: filter.key,
+    scheduleId: filter.scheduleId,
+    groupId: filter.groupId === undefined ? undefined : requiredText('groupId', filter.groupId),
+    errorCode: filter.errorCode,
+    errorSignature: filter.errorSignature,
+    metadata: { ...metadata },
+    since: toTimestamp('since', filter.since),
+    until: toTimestamp('until', filter.until),
+    unacknowledged: filter.unacknowledged === true,
+  };
+}

@@ -1,0 +1,47 @@
+import { JobOrder, JobServiceService, ListJobsRequest } from '../../../proto/gen/gearmesh/v1/job.js';
+import { converted, fromJob } from '../../shared/model/jobs/convert.js';
+import { warnOfUnknown } from '../../shared/model/known-options.js';
+import type { JobInfo } from '../../shared/model/types.js';
+import { hasNewCondition, toFilter } from './administration/job-filter.js';
+import { LIST_OPTIONS, type ListOptions } from './client-options.js';
+import { type Calls, unary } from './connection/calls.js';
+import { olderNodeError } from './connection/feature-level.js';
+import { pages, toRead, toView } from './connection/reads.js';
+
+/** See `Client.list`. */
+export async function* listJobs(
+  calls: Calls,
+  namespace: string,
+  options: ListOptions,
+): AsyncGenerator<JobInfo, void, undefined> {
+  warnOfUnknown('client.list', options, LIST_OPTIONS);
+  const { function: fn, uniqueKey, key, scheduleId } = options;
+  // For these conditions, '' means any value.
+  const released = {
+    function: fn || undefined,
+    uniqueKey: uniqueKey || undefined,
+    key: key || undefined,
+    scheduleId: scheduleId || undefined,
+  };
+  const filter = converted(() => toFilter({ ...options, ...released }));
+  const needsFilter = hasNewCondition(options);
+  const request = ListJobsRequest.create({
+    ...(needsFilter ? { filter } : filter),
+    namespace,
+    pageSize: options.pageSize ?? 0,
+    view: toView(options),
+    ...toRead(options),
+    order: options.order === 'newest-first' ? JobOrder.NEWEST_FIRST : JobOrder.UNSPECIFIED,
+  });
+  const read = (pageToken: string) =>
+    unary(calls, JobServiceService.listJobs, { ...request, pageToken }, options, 'read');
+  for await (const page of pages(read)) {
+    if (needsFilter && !page.filtered) throw olderNodeError('this filter needs release 0.3.0');
+    for (const job of page.jobs) {
+      // An older node ignores these filters, and returns all jobs without the fields.
+      if ((options.key && job.key === '') || (options.scheduleId && job.scheduleId === ''))
+        throw olderNodeError();
+      yield fromJob(job);
+    }
+  }
+}

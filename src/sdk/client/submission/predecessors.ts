@@ -1,0 +1,59 @@
+import type { After } from '../../../../proto/gen/gearmesh/v1/common.js';
+import { type Order, Turn } from './order.js';
+import type { PendingJob } from './pending-jobs.js';
+
+/** Successors that wait for the answer to a submission. */
+interface Successors {
+  readonly turn: Turn;
+  readonly conditions: After[];
+}
+
+/**
+ * The cluster rejects a job if its `after` names a job that does not exist yet. This class therefore keeps a job behind the pending
+ * submissions that it names. A caller knows the id of a pending submission only if it has chosen that id, or from `Run.jobId`.
+ */
+export class Predecessors {
+  readonly #order: Order;
+  readonly #hasOneTrack: boolean;
+  readonly #pending = new Map<string, PendingJob>();
+  readonly #successors = new Map<PendingJob, Successors>();
+
+  constructor(order: Order, tracks: number) {
+    this.#order = order;
+    this.#hasOneTrack = tracks === 1;
+  }
+
+  /** Registers an unsettled submission whose id the caller knows. */
+  add(job: PendingJob): void {
+    const { id } = job.spec;
+    if (this.#pending.has(id)) return;
+    this.#pending.set(id, job);
+    job.whenSettled((end) => {
+      this.#pending.delete(id);
+      const successors = this.#successors.get(job);
+      if (successors === undefined) return;
+      this.#successors.delete(job);
+      // The id of a run changes if the local clock is wrong, or if the run joins another job.
+      if (job.ownId && typeof end === 'string') for (const after of successors.conditions) after.jobId = end;
+      this.#order.progressed();
+      successors.turn.pass();
+    });
+  }
+
+  /** Returns the turns that must pass before a job with these conditions is sent. */
+  turnsAhead(conditions: readonly After[]): Turn[] {
+    return conditions.flatMap((after) => {
+      const job = this.#pending.get(after.jobId);
+      if (job === undefined) return [];
+      // A single track keeps the order of its jobs, so the successor need not wait for an answer.
+      if (this.#hasOneTrack && !job.ownId) return job.turn ?? [];
+      const successors = this.#successors.get(job) ?? {
+        turn: new Turn(this.#order, [], () => {}),
+        conditions: [],
+      };
+      this.#successors.set(job, successors);
+      successors.conditions.push(after);
+      return successors.turn;
+    });
+  }
+}

@@ -1,0 +1,347 @@
+import type { JobSpec } from '../../../../proto/gen/gearmesh/v1/job.js';
+import { AbortedError, closedError, GearmeshError, timedOut } from '../../../shared/model/errors.js';
+import type { PayloadStream } from '../../../shared/model/payload.js';
+import type { CallOptions, ReadOptions, SubmitOptions, SubmitResult } from '../../../shared/model/types.js';
+import type { Calls } from '../connection/calls.js';
+import type { Cursor } from '../connection/endpoints.js';
+import { type LevelCheck, levelOf } from '../connection/feature-level.js';
+import { toRead } from '../connection/reads.js';
+import { bytesSource, type Source, toBytesOrSource } from '../payloads/source.js';
+import type { LargePayloads } from './large.js';
+import type { Members } from './members.js';
+import { type CallLimits, Order, type Turn } from './order.js';
+import { JobList, ListedJob, type PendingJob, SingleJob } from './pending-jobs.js';
+import { Predecessors } from './predecessors.js';
+import { Run } from './run.js';
+import type { RunHost, RunStart } from './run-types.js';
+import { Submitter, type SubmitterHost } from './submitter.js';
+import type { JobIdGenerator } from './ulid.js';
+
+export interface SubmitManyOptions extends CallOptions {
+  /**
+   * True: either all jobs are accepted or none is created. All jobs together must fit into one log entry, 768 KiB. A payload
+   * that is too large for a message is rejected, not uploaded. Default false.
+   */
+  readonly allOrNothing?: boolean;
+}
+
+/** Parts of the client that its submissions use. */
+interface SubmissionsHost extends Pick<RunHost, 'level' | 'ids' | 'large' | 'namespace' | 'cancel'> {
+  readonly calls: Calls;
+  readonly members: Members;
+  /** One cursor for each connection that carries submissions. */
+  readonly tracks: readonly Cursor[];
+}
+
+const NO_TURNS: readonly Turn[] = [];
+
+/**
+ * Submits and follows the converted jobs of one client.
+ *
+ * Messages on a shared stream cost the least, but cannot carry large payloads. So a job either goes into a track, which has such a
+ * stream, or is sent *apart*: by a call of its own, after the upload of its payload. `Order` keeps one way from overtaking the other.
+ *
+ *     Intake ──▶ its turn, if it needs one ──▶ track (Submitter) ──▶ settled
+ *                   │                            │ too large, or a medium payload has met an obstacle
+ *                   └────────────────────────────┴──▶ apart (LargePayloads, Run) ──▶ settled
+ */
+export class Submissions {
+  readonly #level: LevelCheck;
+  readonly #ids: JobIdGenerator;
+  readonly #large: LargePayloads;
+  readonly #timeoutMs: number;
+  readonly #tracks: Submitter[];
+  readonly #order = new Order();
+  readonly #predecessors: Predecessors;
+  readonly #members: Members;
+  readonly #runHost: RunHost;
+  readonly #runs = new Set<Run<unknown>>();
+  /** Track for the submissions of the current turn of the event loop. Null before the first submission of the turn. */
+  #currentTrack: Submitter | null = null;
+  #closed = false;
+
+  constructor({ calls, tracks, level, ids, large, namespace, members, cancel }: SubmissionsHost) {
+    this.#members = members;
+    this.#predecessors = new Predecessors(this.#order, tracks.length);
+    this.#level = level;
+    this.#ids = ids;
+    this.#large = large;
+    this.#timeoutMs = calls.timeoutMs;
+    const trackHost: SubmitterHost = {
+      ids,
+      namespace,
+      answered: (payloadBytesMax) => large.confirmInlineLimit(payloadBytesMax),
+      upload: (job, error) => {
+        const isHindered = job.isMedium && (error === null || error.metadata.limit === 'pending-bytes-max');
+        if (isHindered) large.medium.failed();
+        else if (!large.learnInlineLimit(error)) return false;
+        job.turn ??= this.#order.take([job.spec]);
+        job.turn.setLeading(false);
+        job.leaveTrack();
+        this.#sendApart(job, bytesSource(job.spec.payload));
+        return true;
+      },
+    };
+    this.#tracks = tracks.map((cursor) => new Submitter(cursor, trackHost));
+    this.#runHost = {
+      cursor: calls.cursor,
+      ids,
+      namespace,
+      large,
+      level,
+      cancel,
+      submit: (job, stream) => this.#submit(job, stream, this.#register(job)),
+      ended: (run) => this.#runs.delete(run as Run<unknown>),
+    };
+  }
+
+  /** `stream` replaces the payload of `spec`. */
+  submit(spec: JobSpec, stream: PayloadStream | null, options: SubmitOptions): Promise<SubmitResult> {
+    return new Promise((resolve, reject) => {
+      const job = new SingleJob(spec, options.id === undefined, this.#limits(options), resolve, reject);
+      const ahead = this.#register(job);
+      if (this.#closed) job.fail(closedError('NOT_APPLIED'));
+      else observeSignal(job);
+      this.#submit(job, stream, ahead);
+    });
+  }
+
+  /** As `Client.submitMany`, for at least one converted job. `isOwnId` tells whether the SDK may replace the id of a job. */
+  async submitSpecs(
+    specs: readonly JobSpec[],
+    options: SubmitManyOptions,
+    isOwnId: (index: number) => boolean,
+  ): Promise<(SubmitResult | GearmeshError)[]> {
+    const { signal, allOrNothing = false } = options;
+    if (this.#closed || signal?.aborted) {
+      const error = this.#closed ? closedError('NOT_APPLIED') : new AbortedError(signal!, 'NOT_APPLIED');
+      for (const { groupId } of specs) this.#members.reject(groupId, error);
+      throw error;
+    }
+    const list = new JobList(specs.length, this.#limits(options));
+    const jobs = specs.map((spec, i) => new ListedJob(spec, isOwnId(i), list, i));
+    if (allOrNothing) this.#submitAtomic(jobs);
+    else for (const job of jobs) this.#submit(job, null, this.#register(job));
+    const stop = (): void => {
+      for (const job of jobs) job.abandon(new AbortedError(signal!, 'NOT_APPLIED'));
+    };
+    signal?.addEventListener('abort', stop, { once: true });
+    const results = await list.results;
+    signal?.removeEventListener('abort', stop);
+    if (allOrNothing || signal?.aborted) {
+      const refused = firstRefusal(results);
+      if (refused !== null) throw refused;
+    }
+    return results;
+  }
+
+  run(job: Omit<RunStart, 'read' | 'call'>, options: ReadOptions): Run<unknown> {
+    if (this.#closed) throw closedError('NOT_APPLIED');
+    const run = new Run<unknown>(this.#runHost, {
+      ...job,
+      read: toRead(options),
+      call: this.#limits(options),
+    });
+    this.#runs.add(run);
+    return run;
+  }
+
+  watch(jobId: string, options: ReadOptions): Run {
+    return this.run({ spec: null, stream: null, jobId, ownId: false }, options) as Run;
+  }
+
+  /** Stops following jobs, and waits for pending submissions. */
+  async close(): Promise<void> {
+    this.#closed = true;
+    for (const run of [...this.#runs]) run.close();
+    await this.#order.drained();
+    for (const track of this.#tracks) track.close();
+  }
+
+  #limits({ timeoutMs, signal }: CallOptions): CallLimits {
+    return { timeoutMs: timeoutMs ?? this.#timeoutMs, signal };
+  }
+
+  /** Records a new submission for its group and its successors. Returns the turns of its predecessors. */
+  #register(job: PendingJob): readonly Turn[] {
+    const ahead = this.#turnsAhead(job);
+    this.#record(job);
+    return ahead;
+  }
+
+  #turnsAhead({ spec: { after } }: PendingJob): readonly Turn[] {
+    return after.length === 0 ? NO_TURNS : this.#predecessors.turnsAhead(after);
+  }
+
+  #record(job: PendingJob): void {
+    if (job.spec.groupId !== '') this.#members.add(job);
+    if (!job.ownId || job.follower !== null) this.#predecessors.add(job);
+  }
+
+  #submit(job: PendingJob, stream: PayloadStream | null, ahead: readonly Turn[]): void {
+    if (
+      stream === null &&
+      ahead.length === 0 &&
+      job.spec.payload.length <= this.#large.safeBytesMax &&
+      this.#order.isFree(job.spec)
+    ) {
+      this.#enterTrack(job);
+      return;
+    }
+    job.turn = this.#order.take([job.spec], ahead);
+    // The stream of a settled job is opened too, so that it gets closed.
+    if (stream !== null) void this.#read(job, stream);
+    if (job.settled) job.turn.pass();
+    else if (stream === null) this.#sendInTurn(job, job.turn);
+  }
+
+  /** Reads a payload stream until it ends or proves too large for a message. */
+  async #read(job: PendingJob, stream: PayloadStream): Promise<void> {
+    const { timeoutMs, signal } = job.call;
+    try {
+      const options = { idleMs: timeoutMs, signal, onData: this.#order.progressed };
+      const content = await toBytesOrSource(stream, this.#large.inlineBytesMax, options);
+      if (!(content instanceof Uint8Array)) return this.#sendApart(job, content);
+      if (job.settled) return;
+      job.setPayload(content);
+      job.until = performance.now() + timeoutMs;
+      this.#sendInTurn(job, job.turn!);
+    } catch (error) {
+      job.fail(error);
+    }
+  }
+
+  #sendInTurn(job: PendingJob, turn: Turn): void {
+    const { payload } = job.spec;
+    const { medium } = this.#large;
+    const isLarge = (): boolean => payload.length > this.#large.inlineBytesMax;
+    const send = (): void => {
+      if (isLarge() && !medium.fits(job)) {
+        this.#sendApart(job, bytesSource(payload));
+        return;
+      }
+      if (isLarge()) medium.add(job);
+      this.#enterTrack(job);
+      if (job.isMedium) turn.setLeading(true);
+      // If the job may yet need an upload, later jobs wait for its answer, except those with medium payloads.
+      if (payload.length > this.#large.safeBytesMax) return;
+      job.turn = null;
+      turn.pass();
+    };
+    if (!isLarge()) {
+      this.#whenDue(turn, [job], send);
+      return;
+    }
+    medium.whenMeasured(job, () => {
+      if (!medium.fitsAlone(job)) return send();
+      this.#whenDue(turn, [job], send);
+      // A predecessor may be in another track.
+      if (job.spec.after.length === 0) turn.follow(() => isLarge() && medium.fits(job));
+    });
+  }
+
+  #submitAtomic(jobs: PendingJob[]): void {
+    const send = (): void => {
+      const track = this.#track(jobs.some((job) => levelOf(job.spec) > 1));
+      for (const job of jobs) this.#admit(track, job, jobs);
+      track.addAtomic(jobs);
+    };
+    // The jobs are recorded afterwards, because they must not wait for each other.
+    const ahead = jobs.flatMap((job) => this.#turnsAhead(job));
+    for (const job of jobs) this.#record(job);
+    if (ahead.length === 0 && jobs.every((job) => this.#order.isFree(job.spec))) {
+      send();
+      return;
+    }
+    const turn = this.#order.take(
+      jobs.map((job) => job.spec),
+      ahead,
+    );
+    for (const job of jobs) job.turn = turn;
+    this.#whenDue(turn, jobs, () => {
+      send();
+      turn.pass();
+    });
+  }
+
+  /** Calls `send` when the turn of the jobs is due, unless they are settled or time out before. */
+  #whenDue(turn: Turn, jobs: readonly PendingJob[], send: () => void): void {
+    const { until, call } = jobs[0]!;
+    const onDue = (): void => {
+      for (const job of jobs) {
+        job.until = this.#order.deadline(until, call.timeoutMs);
+        job.renewId(this.#ids);
+      }
+      send();
+    };
+    const onLate = (): void => {
+      for (const job of jobs) job.fail(timedOut('the submission', 'NOT_APPLIED'));
+    };
+    turn.whenDueOrLate(until, call.timeoutMs, onDue, onLate);
+  }
+
+  #sendApart(job: PendingJob, source: Source): void {
+    if (job.settled) source.close();
+    else if (job.follower !== null) job.follower.runApart(source);
+    else {
+      job.isApart = true;
+      this.#large.submit(job, source).then(
+        (result) => job.succeed(result),
+        (error: unknown) => job.fail(error),
+      );
+    }
+  }
+
+  #enterTrack(job: PendingJob): void {
+    if (job.settled) return;
+    const track = this.#track(levelOf(job.spec) > 1);
+    this.#admit(track, job, null);
+    track.add(job);
+  }
+
+  /** Counts a job of a track. Delays the track until it is known that the cluster supports the job; if not, its list fails. */
+  #admit(track: Submitter, job: PendingJob, list: readonly PendingJob[] | null): void {
+    job.wave = this.#order.enterTrack();
+    if (!this.#level.isNeededFor(job.spec)) return;
+    const probe = this.#level.probe(job.spec.function, job.until - performance.now(), levelOf(job.spec));
+    void track.hold(probe, list ?? [job]);
+  }
+
+  /**
+   * Returns the track for a submission. Jobs with a key or rules use the first track, so that they keep their order. All others of one
+   * turn of the event loop use the same track, so that they share frames. Each turn picks the track with the fewest unanswered jobs.
+   */
+  #track(keepsOrder: boolean): Submitter {
+    if (keepsOrder || this.#tracks.length === 1) return this.#tracks[0]!;
+    if (this.#currentTrack !== null) return this.#currentTrack;
+    let best = this.#tracks[0]!;
+    for (const track of this.#tracks) if (track.load < best.load) best = track;
+    this.#currentTrack = best;
+    setImmediate(() => {
+      this.#currentTrack = null;
+    });
+    return best;
+  }
+}
+
+/** Rejects a job when the signal of its call is aborted, possibly at once. */
+function observeSignal(job: PendingJob): void {
+  const { signal } = job.call;
+  if (signal === undefined) return;
+  const stop = (): void => job.abandon(new AbortedError(signal, 'NOT_APPLIED'));
+  signal.addEventListener('abort', stop, { once: true });
+  job.whenSettled(() => signal.removeEventListener('abort', stop));
+  if (signal.aborted) stop();
+}
+
+/** Returns the error of a call that fails as a whole. Its outcome covers all jobs. */
+function firstRefusal(results: readonly (SubmitResult | GearmeshError)[]): GearmeshError | null {
+  let refused: GearmeshError | null = null;
+  for (const result of results) {
+    if (!(result instanceof GearmeshError)) continue;
+    // Prefers an error that names the cause. An error with the code ABORTED only reports an unknown outcome.
+    if (refused === null || (refused.code === 'ABORTED' && result.code !== 'ABORTED')) refused = result;
+  }
+  const isUntouched = results.every((one) => one instanceof GearmeshError && one.outcome === 'NOT_APPLIED');
+  return refused === null || isUntouched ? refused : refused.inDoubt();
+}

@@ -1,0 +1,47 @@
+import { isDefinition, type JobDefinition } from '../../shared/model/jobs/definition.js';
+import { MismatchError, readJson, writeJson } from '../../shared/model/jobs/schema.js';
+import { JSON_TYPE } from '../../shared/model/payload.js';
+import { NonRetryableError, throwIfOutcome } from './errors.js';
+import type { Job, JobContext } from './job.js';
+import type { Running } from './running.js';
+import type { Handler } from './types.js';
+
+/** Handler of any definition. */
+type DefinedHandler = (job: Job & { readonly input: unknown }, ctx: JobContext) => unknown;
+
+/** Returns the handler that the worker calls for a function. */
+export function handlerOf(fn: string | JobDefinition, handler: unknown): Handler {
+  return isDefinition(fn) ? definedHandler(fn, handler as DefinedHandler) : (handler as Handler);
+}
+
+/**
+ * Returns a handler that provides `job.input` and writes the result as JSON. The content type of the payload is ignored, because
+ * `curl` and Gearman clients rarely set it.
+ */
+function definedHandler(definition: JobDefinition, handler: DefinedHandler): Handler {
+  const { name } = definition;
+  return async (job, ctx) => {
+    const { strictValues } = ctx as Running;
+    const input = await checked('INVALID_INPUT', () =>
+      readJson(name, 'input', definition.input, job.text(), strictValues),
+    );
+    const result = await handler(Object.assign(job, { input }), ctx);
+    throwIfOutcome(result);
+    return checked('INVALID_RESULT', async () => {
+      const text = writeJson(name, 'result', result, strictValues);
+      if (definition.result !== undefined)
+        await readJson(name, 'result', definition.result, text, strictValues, result);
+      if (text !== undefined) ctx.resultContentType ??= JSON_TYPE;
+      return text;
+    });
+  };
+}
+
+/** A mismatch would recur in every attempt. An error that a schema throws, e.g. of its database, may not. */
+async function checked<T>(code: string, check: () => T | Promise<T>): Promise<T> {
+  try {
+    return await check();
+  } catch (error) {
+    throw error instanceof MismatchError ? new NonRetryableError(error.message, { code }) : error;
+  }
+}

@@ -1,0 +1,95 @@
+import {
+  Input,
+  type ListInputsRequest,
+  type ListInputsResponse,
+} from '../../../../../proto/gen/gearmesh/v1/worker.js';
+import type { CallOptions, NodeApi } from '../../../../cluster/node/contract/interface.js';
+import { GearmeshError } from '../../../../cluster/state/errors.js';
+import type { JobView } from '../../../../cluster/state/types.js';
+import { fillPage } from '../checks/read-options.js';
+import type { Checker } from '../checks/validate.js';
+import { STATES, toBlob, toJobError, toMetadata } from '../convert/convert.js';
+import { parsePageToken, toPageToken } from '../convert/revision.js';
+
+const CALLS_MAX = 1_000;
+
+/** Reads a page of the inputs of a running job, for gRPC and plain HTTP. */
+export async function listInputs(
+  api: NodeApi,
+  checker: Checker,
+  request: ListInputsRequest,
+  bytesMax: number,
+  call: CallOptions,
+): Promise<ListInputsResponse> {
+  const token = checker.token('lease_token', request.leaseToken);
+  if (request.calls !== undefined) {
+    const { steps } = request.calls;
+    if (steps.length > CALLS_MAX) checker.add('calls.steps', `has more than ${CALLS_MAX} elements`);
+    checker.throwIfInvalid();
+    return { inputs: await childrenOf(api, token, steps, bytesMax, call), nextPageToken: '' };
+  }
+  const query = ['inputs', token];
+  const position = /^(?:(\d{1,3})\/(\d{1,16}))?$/.exec(parsePageToken(query, request.pageToken) ?? '?');
+  if (position === null) checker.add('page_token', 'is not a next_page_token of this lease');
+  checker.throwIfInvalid();
+  const [condition, after] = [Number(position![1] ?? 0), Number(position![2] ?? 0)];
+  const page = await api.listInputs({ token, condition, after, step: request.step }, call);
+  const [inputs, last] = fillPage(page.jobs, 0, bytesMax, Input, toInput);
+  const next = last === 0 ? page.next : { condition, after: last };
+  return {
+    inputs,
+    nextPageToken: toPageToken(query, next === null ? '' : `${next.condition}/${next.after}`),
+  };
+}
+
+/** Ends before the first step whose children cannot be read in full. A call for that step alone reports the reason. */
+async function childrenOf(
+  api: NodeApi,
+  token: number,
+  steps: readonly string[],
+  bytesMax: number,
+  call: CallOptions,
+): Promise<Input[]> {
+  const all: Input[] = [];
+  let bytes = 0;
+  for (const step of steps) {
+    const page = await api
+      .listInputs({ token, condition: 0, after: 0, step }, call)
+      .catch((error: unknown) => {
+        if (error instanceof GearmeshError && error.code === 'NOT_FOUND') return null;
+        throw error;
+      });
+    if (page?.next !== null || all.length + page.jobs.length > CALLS_MAX) break;
+    const inputs = page.jobs.map(toInput);
+    for (const input of inputs) bytes += Input.encode(input).finish().length;
+    if (bytes > bytesMax) break;
+    all.push(...inputs);
+  }
+  return all;
+}
+
+function toInput(job: JobView): Input {
+  return {
+    jobId: job.id,
+    function: job.function,
+    state: STATES[job.state],
+    metadata: toMetadata(job.metadata),
+    groupId: job.groupId ?? '',
+    result: job.result,
+    resultContentType: job.resultContentType,
+    resultBlob: toBlob(job.resultBlob),
+    error: toJobError(job.error, false),
+  };
+}
+
+/** Reads an input that has a result. */
+export async function findInput(
+  api: NodeApi,
+  token: number,
+  jobId: string,
+  call: CallOptions,
+): Promise<JobView> {
+  const [job] = (await api.listInputs({ token, jobId, condition: 0, after: 0 }, call)).jobs;
+  if (job?.state === 'succeeded') return job;
+  throw new GearmeshError('NOT_FOUND', { message: `job ${jobId} is not an input with a result` });
+}

@@ -1,0 +1,72 @@
+import type {
+  QueueDefaults as ProtoDefaults,
+  SetQueueDefaultsRequest,
+} from '../../../../../proto/gen/gearmesh/v1/queue.js';
+import type { Duration } from '../../../../../proto/gen/google/protobuf/duration.js';
+import type { CallOptions, ChangeResult, NodeApi } from '../../../../cluster/node/contract/interface.js';
+import { GearmeshError } from '../../../../cluster/state/errors.js';
+import { DEFAULT_NAMES, type DefaultName, type QueueDefaults } from '../../../../cluster/state/types.js';
+import type { Checker } from '../checks/validate.js';
+import { ATTEMPTS_MAX, DURATION_MS_MAX, MULTIPLIER_MAX } from '../limits.js';
+
+/** Names of the defaults in the API. */
+const FIELDS: Readonly<Record<DefaultName, string>> = {
+  maxAttempts: 'max_attempts',
+  initialBackoffMs: 'initial_backoff',
+  maxBackoffMs: 'max_backoff',
+  multiplierPermille: 'multiplier',
+  jitterPermille: 'jitter',
+  runTimeoutMs: 'run_timeout',
+  retentionMs: 'retention',
+  failedRetentionMs: 'failed_retention',
+};
+
+function checkDefaults(checker: Checker, given: Partial<ProtoDefaults>): QueueDefaults {
+  const { maxAttempts, multiplier, jitter } = given;
+  const duration = (name: DefaultName, value: Duration | undefined, min: number): number | undefined =>
+    value && checker.duration(FIELDS[name], value, min, DURATION_MS_MAX, 0);
+  return {
+    maxAttempts:
+      maxAttempts === undefined ? undefined : checker.count('max_attempts', maxAttempts, 1, ATTEMPTS_MAX),
+    initialBackoffMs: duration('initialBackoffMs', given.initialBackoff, 1),
+    maxBackoffMs: duration('maxBackoffMs', given.maxBackoff, 1),
+    multiplierPermille:
+      multiplier === undefined ? undefined : checker.permille('multiplier', multiplier, 1, MULTIPLIER_MAX),
+    jitterPermille: jitter === undefined ? undefined : checker.permille('jitter', jitter, 0, 1),
+    runTimeoutMs: duration('runTimeoutMs', given.runTimeout, 1),
+    retentionMs: duration('retentionMs', given.retention, 0),
+    failedRetentionMs: duration('failedRetentionMs', given.failedRetention, 0),
+  };
+}
+
+/** Checks and applies a change of the defaults of a function, for gRPC and plain HTTP. */
+export async function setQueueDefaults(
+  api: NodeApi,
+  checker: Checker,
+  request: SetQueueDefaultsRequest,
+  call: CallOptions,
+): Promise<ChangeResult> {
+  const namespace = checker.namespace('namespace', request.namespace);
+  const fn = checker.name('function', request.function);
+  checker.within('defaults');
+  const defaults = checkDefaults(checker, request.defaults ?? {});
+  checker.within('');
+  const clear = DEFAULT_NAMES.filter((name) => request.clear.includes(FIELDS[name]));
+  const fields = Object.values(FIELDS);
+  if (request.clear.some((field) => !fields.includes(field)))
+    checker.add('clear', `must be among ${fields.join(', ')}`);
+  else if (clear.some((name) => defaults[name] !== undefined))
+    checker.add('clear', 'names a field that is also set');
+  else if (clear.length === 0 && DEFAULT_NAMES.every((name) => defaults[name] === undefined))
+    checker.add('defaults', 'must have at least one value');
+  checker.throwIfInvalid();
+  try {
+    return await api.change('setQueueDefaults', { namespace, fn, defaults, clear }, call);
+  } catch (error) {
+    // Only the state machine has both backoffs. All other values are valid.
+    if (!(error instanceof GearmeshError && error.code === 'INVALID_FIELD')) throw error;
+    checker.within('defaults');
+    checker.add('max_backoff', 'would be shorter than initial_backoff');
+    throw checker.takeError();
+  }
+}

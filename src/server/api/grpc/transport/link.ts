@@ -1,0 +1,73 @@
+import { constants, type ServerHttp2Stream } from 'node:http2';
+import type { Socket } from 'node:net';
+import type { Metadata } from '@grpc/grpc-js';
+import { type BudgetUser, type ClientEnd, FREE_BYTES } from '../../../../shared/base/transit/holder.js';
+import { Inflow } from '../../../../shared/base/transit/inflow.js';
+import { Outflow } from '../../../../shared/base/transit/outflow.js';
+import { readerAt, senderAt } from '../../../../shared/base/transit/socket-ends.js';
+import type { Transit } from '../../../../shared/base/transit/transit.js';
+
+/** Key among the opaque values of a call's metadata. These values are local: no header can set them. */
+export const LINK_KEY = 'link';
+
+/** The connection of one call, and its bytes in the budget of the node. A call with small messages needs no flow. */
+export class Link {
+  /** The HTTP/2 stream, or the socket of a WebSocket. */
+  readonly stream: ServerHttp2Stream | Socket;
+  readonly transit: Transit;
+  inflow: Inflow | null = null;
+  readonly #socket: Socket;
+  readonly #permission: string;
+  #outflow: Outflow | null = null;
+
+  constructor(transit: Transit, permission: string, socket: Socket, stream: Link['stream'] = socket) {
+    this.transit = transit;
+    this.#permission = permission;
+    this.#socket = socket;
+    this.stream = stream;
+  }
+
+  get outflow(): Outflow {
+    if (this.#outflow !== null) return this.#outflow;
+    const outflow = new Outflow(this.transit, this.#user, this.#client(readerAt(this.#socket, this.stream)));
+    this.#outflow = outflow;
+    this.transit.tlsWrites.divide(this.#socket, this.stream);
+    if (this.stream.destroyed) outflow.close();
+    else this.stream.once('close', () => outflow.close());
+    return outflow;
+  }
+
+  /** True if a single answer of this size need not be counted. */
+  isFree(bytes: number): boolean {
+    return bytes <= FREE_BYTES && this.#outflow === null;
+  }
+
+  /** `resume`: see `Inflow`. The caller must close the flow. */
+  openInflow(resume: () => void, isRead: () => boolean): Inflow {
+    this.inflow = new Inflow(
+      this.transit,
+      this.#user,
+      this.#client(senderAt(this.#socket, isRead, this.stream)),
+      resume,
+    );
+    return this.inflow;
+  }
+
+  /** The namespace of a call is not known before its request is read, so the calls with the same permission take turns together. */
+  get #user(): BudgetUser {
+    return { name: this.#permission, isWorker: this.#permission === 'work' };
+  }
+
+  #client(ofSocket: ClientEnd): ClientEnd {
+    const { stream } = this;
+    if (!('close' in stream)) return ofSocket;
+    // The end of a stream frees no bytes that its connection has begun to write.
+    const cut = (isOnlyCall: boolean): void =>
+      isOnlyCall ? stream.close(constants.NGHTTP2_CANCEL) : ofSocket.cut(false);
+    return { ...ofSocket, cut, isShared: true };
+  }
+}
+
+export function linkOf(metadata: Metadata): Link {
+  return metadata.getOpaque(LINK_KEY) as Link;
+}

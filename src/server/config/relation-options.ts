@@ -1,0 +1,37 @@
+/** The limits of groups, conditions, windows and durable steps. */
+import { SETTING_BOUNDS } from '../../cluster/state/settings/setting-bounds.js';
+import { DEFAULT_SETTINGS } from '../../cluster/state/types.js';
+import { bytes, count } from './option.js';
+
+export const RELATION_OPTIONS = {
+  'limits.groups-max': count(DEFAULT_SETTINGS.groupsMax, {
+    section: 'Limits',
+    ...SETTING_BOUNDS.groupsMax,
+    help: 'Maximum number of groups, including ended ones. Above 90 % of it, the groups that ended first are deleted before their retention is over. Each group needs about 1 KiB of heap on every node.',
+  }),
+  'limits.kept-jobs-max': count(DEFAULT_SETTINGS.keptJobsMax, {
+    section: 'Limits',
+    ...SETTING_BOUNDS.keptJobsMax,
+    help: 'Maximum number of members of all groups that keep their results, such as workflows. Above 90 % of it, those that ended first are deleted before their retention is over.',
+  }),
+  'limits.cohorts-max': count(DEFAULT_SETTINGS.cohortsMax, {
+    section: 'Limits',
+    ...SETTING_BOUNDS.cohortsMax,
+    help: 'Maximum number of cohorts of unfinished jobs with a group, a condition or a window. Jobs share a cohort if they have the same function, key, group and conditions. A cohort counts once for each condition, and needs about 1 KiB of heap on every node.',
+  }),
+  'limits.windows-max': count(DEFAULT_SETTINGS.windowsMax, {
+    section: 'Limits',
+    ...SETTING_BOUNDS.windowsMax,
+    help: 'Maximum number of open windows of unique keys, which throttles and idempotency keys use. Each window needs about 65 bytes of memory on every node.',
+  }),
+  'limits.journal-steps-max': count(DEFAULT_SETTINGS.journalStepsMax, {
+    section: 'Limits',
+    ...SETTING_BOUNDS.journalStepsMax,
+    help: 'Maximum number of durable steps of a job since its latest restart, and of its messages. Each step takes longer in a long journal.',
+  }),
+  'limits.journal-bytes-max': bytes(DEFAULT_SETTINGS.journalBytesMax, {
+    section: 'Limits',
+    ...SETTING_BOUNDS.journalBytesMax,
+    help: 'Size of the durable steps and messages of a job from which no further step begins. Values beyond the first 256 KiB are stored as large payloads. Each replay reads all values.',
+  }),
+};

@@ -1,0 +1,75 @@
+import { errorSignature } from '../../../cluster/state/jobs/error-signature.js';
+import { SINCE } from '../../../cluster/state/levels.js';
+import type { FailureGroup } from '../../../cluster/state/types.js';
+import { cut } from '../../../shared/base/text/phrases.js';
+import type { FailedCounts, FailureAction, FailureList, FailureRow, Query } from '../view-types.js';
+import { each, type Steps, type ViewContext } from './context.js';
+import { accepts, DEFAULT_ROWS, finder, fitting } from './lists.js';
+
+const MESSAGE_LENGTH = 300;
+
+export function* failures(context: ViewContext, query: Query & { view: 'failures' }): Steps<FailureList> {
+  const { core, board, audience } = context;
+  const { from = 0, rows = DEFAULT_ROWS } = query;
+  const isVisible = audience.filter('readJobs');
+  const among = (namespace: string, fn: string): boolean =>
+    accepts(query.namespace, namespace) && accepts(query.function, fn) && isVisible(namespace, fn);
+  let evicted = 0;
+  yield* each(board.functions.all, (fn) => {
+    const { failedEvicted } = fn.queue.totals;
+    if (failedEvicted > 0 && among(fn.namespace, fn.function)) evicted += failedEvicted;
+  });
+  // No yield follows, because the counts and `asOf` must belong to the same state.
+  const groups = core.failureGroups(among).filter(groupTest(context, query));
+  return {
+    rows: fitting(groups.slice(from, from + rows).map((group) => failureRow(context, group))),
+    total: groups.length,
+    jobs: groups.reduce((sum, group) => sum + group.jobs, 0),
+    unacknowledged: groups.reduce((sum, group) => sum + group.unacknowledged, 0),
+    evicted,
+    asOf: { lastJob: core.lastJob, index: core.appliedIndex },
+    hasActions: core.level >= SINCE.jobRepairs,
+  };
+}
+
+function groupTest(
+  { core, audience }: ViewContext,
+  query: Query & { view: 'failures' },
+): (group: FailureGroup) => boolean {
+  if (query.job === undefined) {
+    const has = finder(query);
+    return (group) => has(group.function) || has(group.signature) || has(group.message);
+  }
+  const job = core.inspector.job(query.job);
+  if (job?.state !== 'failed' || job.error === null || !audience.may('readJobs', job)) return () => false;
+  const signature = errorSignature(job.error);
+  return (group) =>
+    group.signature === signature &&
+    group.function === job.function &&
+    group.namespace === job.namespace &&
+    group.firstWall <= job.finishedWall;
+}
+
+function failureRow({ core, audience }: ViewContext, group: FailureGroup): FailureRow {
+  const { namespace, function: fn, signature, jobs, unacknowledged, exampleId } = group;
+  const queue = signature === '' ? core.queue(namespace, fn) : null;
+  const scope: FailedCounts =
+    queue === null ? { jobs, unacknowledged } : { jobs: queue.failed, unacknowledged: queue.unacknowledged };
+  const actions: FailureAction[] =
+    scope.unacknowledged > 0
+      ? ['retry-failures', 'acknowledge-failures', 'delete-failures']
+      : ['retry-failures', 'delete-failures'];
+  return {
+    namespace,
+    function: fn,
+    signature,
+    jobs,
+    unacknowledged,
+    firstAt: group.firstWall,
+    lastAt: group.lastWall,
+    error: { code: group.code, message: cut(group.message, MESSAGE_LENGTH) },
+    exampleId,
+    scope,
+    actions: core.level >= SINCE.jobRepairs ? audience.offer('operate', group, ...actions) : [],
+  };
+}

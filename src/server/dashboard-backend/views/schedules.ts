@@ -1,0 +1,78 @@
+import { SINCE } from '../../../cluster/state/levels.js';
+import type { ScheduleView } from '../../../cluster/state/types.js';
+import { formatCalendar } from '../../../shared/base/time/calendar.js';
+import { timingText } from '../../../shared/base/time/cron-timing.js';
+import { ulidTimeMs } from '../../../shared/common/ulid.js';
+import type { List, ListQuery, ScheduleAction, ScheduleRow } from '../view-types.js';
+import type { Steps, ViewContext } from './context.js';
+import { accepts, finder, Top } from './lists.js';
+
+const PER_STEP = 100;
+const WEEKDAYS = ['MON', 'TUE', 'WED', 'THU', 'FRI', 'SAT', 'SUN'];
+
+export function* schedules(
+  context: ViewContext,
+  query: ListQuery & { readonly function?: string },
+): Steps<List<ScheduleRow>> {
+  const has = finder(query);
+  const isVisible = context.audience.filter('readJobs');
+  const top = Top.for<ScheduleView>(query);
+  let after = 0;
+  do {
+    const page = context.core.listSchedules({
+      namespace: query.namespace || null,
+      after,
+      pageSize: PER_STEP,
+      budget: PER_STEP,
+    });
+    for (const one of page.schedules) {
+      if (!isVisible(one.namespace, one.function) || !accepts(query.function, one.function)) continue;
+      if (has(one.function) || has(one.id) || has(one.uniqueKey) || has(one.set) || has(one.name))
+        top.add(one, -(one.nextWall || Number.MAX_SAFE_INTEGER));
+    }
+    after = page.next;
+    yield;
+  } while (after !== 0);
+  return top.list(query, (schedule) => scheduleRow(context, schedule));
+}
+
+/** The weekday of a calendar is shown by name, because cron numbers the days differently. */
+function timingOf({ timing, calendar }: ScheduleView): string {
+  if (timing) return timingText(timing);
+  const { minute, hour, dayOfMonth, month, dayOfWeek } = formatCalendar(calendar);
+  const weekday = WEEKDAYS[Number.parseInt(dayOfWeek, 10)];
+  return [minute, hour, dayOfMonth, month, weekday].map((field) => field || '*').join(' ');
+}
+
+/** `lastWall` leaves out triggered runs. The id of a job always contains its nominal time. */
+function lastRunAt({ lastJobId, lastWall }: ScheduleView): number {
+  return lastJobId === '' ? lastWall : ulidTimeMs(lastJobId);
+}
+
+function scheduleRow({ core, board, audience }: ViewContext, schedule: ScheduleView): ScheduleRow {
+  const { id, namespace, paused, fired, missed, skipped, skippedBy, overlapped } = schedule;
+  const controls: ScheduleAction[] =
+    core.level < SINCE.scheduleTimings
+      ? []
+      : ['trigger-schedule', paused ? 'resume-schedule' : 'pause-schedule'];
+  return {
+    id,
+    ...(schedule.set !== '' && { declaredAs: `${schedule.name} in the set ${schedule.set}` }),
+    namespace,
+    function: schedule.function,
+    timing: timingOf(schedule),
+    timeZone: schedule.timing?.timeZone || 'UTC',
+    paused,
+    nextAt: schedule.nextWall,
+    lastAt: lastRunAt(schedule),
+    lastJob: board.lastRuns.of(core, schedule),
+    fired,
+    missed,
+    skipped: skipped + overlapped,
+    skippedBy: skippedBy || (overlapped > 0 ? 'an unfinished earlier job' : ''),
+    actions: [
+      ...audience.offer('runSchedules', schedule, ...controls),
+      ...audience.offer('cancel', schedule, 'delete-schedule'),
+    ],
+  };
+}

@@ -1,0 +1,135 @@
+import { isAnyArrayBuffer, isDataView, isUint8Array } from 'node:util/types';
+import { FREED_BYTES_MIN, ownCopy } from '../common/free-bytes.js';
+import { LossError, type Origin, reportLoss, stringify } from './json.js';
+
+/** Payload or result of a job. Bytes and strings are sent as they are, other values as JSON. */
+export type PayloadInput = Uint8Array | ArrayBuffer | DataView | string | JsonValue | JsonObject;
+
+/**
+ * Object or array whose type is an interface, which `JsonValue` does not accept. The two symbols exclude functions, promises, maps and
+ * sets.
+ */
+interface JsonObject {
+  // biome-ignore lint/suspicious/noExplicitAny: only an index signature of `any` accepts interfaces
+  readonly [key: string]: any;
+  readonly [Symbol.toStringTag]?: never;
+  readonly [Symbol.hasInstance]?: never;
+}
+
+/**
+ * Stream of bytes or text, such as a `Readable`, or a function that opens one. Only a function allows a retry at
+ * another node, because a stream can be read only once.
+ */
+export type PayloadStream = AsyncIterable<Uint8Array | string> | (() => AsyncIterable<Uint8Array | string>);
+
+/** Value that `JSON.stringify` can write. */
+export type JsonValue =
+  | string
+  | number
+  | boolean
+  | null
+  | readonly JsonValue[]
+  | { readonly [key: string]: JsonValue | undefined };
+
+const BYTES_TYPE = 'application/octet-stream';
+const TEXT_TYPE = 'text/plain; charset=utf-8';
+export const JSON_TYPE = 'application/json';
+
+const encoder = new TextEncoder();
+const EMPTY = new Uint8Array(0);
+
+/** Bytes and their media type. */
+export interface EncodedPayload {
+  readonly bytes: Uint8Array;
+  readonly contentType: string;
+}
+
+/**
+ * Encodes a value. The media type is `application/octet-stream` for bytes, `text/plain; charset=utf-8` for
+ * strings, `application/json` for other values, and '' for `undefined`, which has no bytes. `contentType` overrides
+ * the media type, not the encoding. Throws TypeError if the value cannot be written, or if content would be gone; `name` begins
+ * the path in its message.
+ */
+export function encodePayload(
+  value: PayloadInput | undefined,
+  contentType?: string,
+  name = 'payload',
+): EncodedPayload {
+  return encode(value, contentType, { subject: 'encodePayload', part: name, isStrict: false });
+}
+
+function encode(
+  value: PayloadInput | undefined,
+  contentType: string | undefined,
+  origin: Origin,
+): EncodedPayload {
+  if (value === undefined) return { bytes: EMPTY, contentType: contentType ?? '' };
+  if (typeof value === 'string') {
+    if (/\p{Cs}/u.test(value))
+      reportLoss(
+        origin,
+        new LossError(origin.part, 'the text contains half of a character; pass text.toWellFormed()'),
+      );
+    return { bytes: encoder.encode(value), contentType: contentType ?? TEXT_TYPE };
+  }
+  const bytes = bytesOf(value);
+  if (bytes !== null) return { bytes, contentType: contentType ?? BYTES_TYPE };
+  const json = stringify(origin, value);
+  if (json === undefined) throw new TypeError(`a ${typeof value} cannot be a payload`);
+  return { bytes: encoder.encode(json), contentType: contentType ?? JSON_TYPE };
+}
+
+/** As `encodePayload`, but never shares memory with the value, so that the caller may reuse its buffer. */
+export function ownPayload(
+  value: PayloadInput | undefined,
+  contentType: string | undefined,
+  origin: Origin,
+): EncodedPayload {
+  const encoded = encode(value, contentType, origin);
+  return bytesOf(value) === null ? encoded : { ...encoded, bytes: ownCopy(encoded.bytes, FREED_BYTES_MIN) };
+}
+
+/** Returns a view of the bytes of a value; null if the value is not binary. JSON would turn a buffer or `DataView` into `{}`. */
+export function bytesOf(value: unknown): Uint8Array | null {
+  if (typeof value !== 'object') return null;
+  if (isUint8Array(value)) return value;
+  if (isDataView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
+  return isAnyArrayBuffer(value) ? new Uint8Array(value) : null;
+}
+
+export function isStream(value: unknown): value is PayloadStream {
+  if (typeof value === 'function') return true;
+  return typeof value === 'object' && value !== null && Symbol.asyncIterator in value;
+}
+
+/** Returns the content of a stream, `Blob` or `File`; null for other values. */
+export function toStream(value: unknown): PayloadStream | null {
+  if (isStream(value)) return value;
+  return value instanceof Blob ? () => value.stream() : null;
+}
+
+/** Media type of a value that `toStream` accepts. */
+export function streamType(value: unknown): string {
+  return (value instanceof Blob && value.type) || BYTES_TYPE;
+}
+
+/** Decodes bytes as UTF-8. */
+export function decodeText(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('utf8');
+}
+
+/** Parses bytes as JSON. Throws SyntaxError. The type `T` is not checked. */
+export function decodeJson<T = unknown>(bytes: Uint8Array): T {
+  return JSON.parse(decodeText(bytes)) as T;
+}
+
+/**
+ * Decodes bytes by their media type: a string for `text/*`, the parsed value for JSON, otherwise the bytes. Throws
+ * SyntaxError.
+ */
+export function decodePayload(bytes: Uint8Array, contentType: string): unknown {
+  const type = contentType.split(';', 1)[0]!.trim().toLowerCase();
+  if (type === JSON_TYPE || type.endsWith('+json')) return decodeJson(bytes);
+  if (type.startsWith('text/')) return decodeText(bytes);
+  return bytes;
+}

@@ -1,0 +1,142 @@
+/** The client side of `gearmesh doctor`: calls all endpoints at once, and combines their answers. */
+import { ClusterServiceService } from '../../../../proto/gen/gearmesh/v1/cluster.js';
+import {
+  DiagnosisServiceService,
+  FindingStatus,
+  type NodeReport,
+} from '../../../../proto/gen/gearmesh/v1/diagnosis.js';
+import { callOnce } from '../../../sdk/client/connection/calls.js';
+import { Credentials } from '../../../sdk/client/connection/credentials.js';
+import { Cursor, EndpointPool } from '../../../sdk/client/connection/endpoints.js';
+import { toRead } from '../../../sdk/client/connection/reads.js';
+import type { Method } from '../../../sdk/client/connection/stream.js';
+import { type ClusterInfo, GearmeshError, type SecurityOptions } from '../../../sdk/client/index.js';
+import { CHECKS, type Finding, findingsOf, orElse } from '../../../server/health/doctor/finding.js';
+import { fromCluster } from '../../../shared/model/jobs/convert.js';
+import { bestView, checkCluster, checkOneCluster } from './cluster-checks.js';
+
+const STATUS_NAMES = {
+  [FindingStatus.OK]: 'ok',
+  [FindingStatus.WARNING]: 'warning',
+  [FindingStatus.ERROR]: 'error',
+} as const;
+
+/** A finding as `--json` prints it. */
+export interface ShownFinding {
+  readonly check: string;
+  readonly status: 'ok' | 'unknown' | 'warning' | 'error';
+  readonly node: string | null;
+  readonly text: string;
+  readonly action: string | null;
+}
+
+export interface Examination {
+  readonly connection: SecurityOptions & { readonly endpoints: readonly string[] };
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+  /** Describes the error of a call in terms of the command line. `hint` may be ''. */
+  readonly explain: (error: GearmeshError) => { readonly message: string; readonly hint: string };
+}
+
+/** A report, or only the status of a node that has no checks. */
+interface Answer extends Omit<NodeReport, 'cluster'> {
+  readonly cluster: ClusterInfo | undefined;
+}
+
+/** Returns all findings, in the order of `CHECKS`. Rejects with GearmeshError only if `signal` aborts. */
+export async function examine(examination: Examination): Promise<ShownFinding[]> {
+  const { connection, signal, explain } = examination;
+  const { ok, error } = findingsOf('endpoints');
+  const failures: Finding[] = [];
+  const answers = new Map<string, Answer>();
+  const endpoints = [...new Set(connection.endpoints)];
+  const results = await Promise.allSettled(endpoints.map((endpoint) => ask(endpoint, examination)));
+  for (const [at, result] of results.entries()) {
+    if (result.status === 'fulfilled') {
+      // Nodes of different clusters can have the same name.
+      for (const answer of result.value) answers.set(`${answer.node} ${answer.cluster?.id}`, answer);
+      continue;
+    }
+    if (!(result.reason instanceof GearmeshError) || signal.aborted) throw result.reason;
+    const { message, hint } = explain(result.reason);
+    const text = message.includes(endpoints[at]!) ? message : `${endpoints[at]}: ${message}`;
+    failures.push(error(text, hint.split('\n')[0] || 'check the process of the node and the network'));
+  }
+  const findings = orElse(failures, ok(`${endpoints.length} of ${endpoints.length} reachable`));
+  if (answers.size > 0) findings.push(...judge([...answers.values()]));
+  // Checks of a newer node come last.
+  const place = ({ check }: Finding): number =>
+    (CHECKS as readonly string[]).indexOf(check) + 1 || CHECKS.length + 1;
+  return findings.sort((a, b) => place(a) - place(b) || a.node.localeCompare(b.node)).map(shown);
+}
+
+function judge(answers: readonly Answer[]): Finding[] {
+  const views = answers.flatMap(({ cluster }) => cluster ?? []);
+  const split = checkOneCluster(views);
+  if (split.length > 0) return split;
+  const best = bestView(views);
+  const reports = answers.filter(({ findings }) => findings.length > 0);
+  // Each report has findings on the whole cluster. Those of the most reliable node count.
+  const first = bestView(reports.flatMap(({ cluster }) => cluster ?? []));
+  const ofNodes = reports.flatMap(({ cluster, findings }) =>
+    findings.filter(({ node }) => node !== '' || cluster === first),
+  );
+  const unchecked = (best?.nodes ?? [])
+    .filter(({ name }) => !reports.some(({ node }) => node === name))
+    .map(({ name, version, reachable }) => {
+      const { unknown } = findingsOf('nodes', name);
+      const skipped = 'not checked: peers, clock, disk, open files, memory, certificates and access';
+      if (/^0\.[12]\./.test(version))
+        return unknown(
+          `${skipped}; version ${version} has no such checks`,
+          'upgrade the node, or rely on the alerts',
+        );
+      const action = reachable
+        ? 'add its address to --endpoint, or repeat the command'
+        : 'see the findings on members';
+      return unknown(`${skipped}; the node sent no report`, action);
+    });
+  if (best !== undefined && first === undefined)
+    unchecked.push(findingsOf('limits').unknown('not checked', 'rely on the alert GearmeshLimitNear'));
+  // The finding of a node also names the workers.
+  const ofCluster = checkCluster(views, Date.now()).filter(
+    ({ check }) => check !== 'workers' || !ofNodes.some((one) => one.check === check),
+  );
+  return [...ofCluster, ...ofNodes, ...unchecked];
+}
+
+/** Makes each call once: a node that cannot answer at once is a finding. */
+async function ask(endpoint: string, { connection, timeoutMs, signal }: Examination): Promise<Answer[]> {
+  const endpoints = [endpoint];
+  const pool = new EndpointPool({
+    endpoints,
+    credentials: new Credentials(connection, endpoints),
+    channelOptions: {},
+    connectTimeoutMs: timeoutMs,
+    refusedMs: 1,
+    callsPerConnection: undefined,
+  });
+  const until = performance.now() + timeoutMs;
+  try {
+    const { client } = await new Cursor(pool, 0, { first: 0 }).open(until, 0, signal);
+    const call = <Q, R>(method: Method<Q, R>, request: Q): Promise<R> =>
+      callOnce(client, method, method.requestSerialize(request), until, signal);
+    try {
+      const { reports } = await call(DiagnosisServiceService.diagnose, {});
+      return reports.map((report) => ({ ...report, cluster: report.cluster && fromCluster(report.cluster) }));
+    } catch (error) {
+      if ((error as GearmeshError).code !== 'UNIMPLEMENTED') throw error;
+    }
+    const cluster = fromCluster(
+      await call(ClusterServiceService.getCluster, toRead({ consistency: 'eventual' })),
+    );
+    return [{ node: cluster.answeredBy, cluster, findings: [] }];
+  } finally {
+    pool.close();
+  }
+}
+
+function shown({ check, status, node, text, action }: Finding): ShownFinding {
+  const names: Readonly<Record<number, ShownFinding['status']>> = STATUS_NAMES;
+  return { check, status: names[status] ?? 'unknown', node: node || null, text, action: action || null };
+}

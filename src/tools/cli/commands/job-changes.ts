@@ -1,0 +1,248 @@
+import { BULK_STATES, type BulkAction, bulkStatesOf } from '../../../cluster/state/types.js';
+import { hasNewCondition } from '../../../sdk/client/administration/job-filter.js';
+import type {
+  BulkOptions,
+  BulkResult,
+  Change,
+  Client,
+  GearmeshError,
+  JobFilter,
+} from '../../../sdk/client/index.js';
+import { printable } from '../../../shared/common/printable.js';
+import { CliError } from '../cli-error.js';
+import { addClusterFlags, type ClusterFlags, namespaceOf, withClient } from '../cluster/cluster-client.js';
+import type { CliCommand } from '../command.js';
+import { command } from '../command.js';
+import { confirm } from '../confirm.js';
+import type { CliContext } from '../context.js';
+import { print, printJson, printNotice } from '../context.js';
+import { addFilterFlags, type FilterFlags, filterOf } from '../flags/filter-flags.js';
+import { duration } from '../flags/values.js';
+import { changeOneByOne, type Totals } from '../one-by-one.js';
+import { counted } from '../output/plural.js';
+import { showStatus } from '../output/terminal.js';
+
+interface ChangeFlags extends ClusterFlags, FilterFlags {
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+  readonly reason?: string;
+  readonly grace?: number;
+}
+
+/** How a command changes one job, and many. */
+interface Action {
+  readonly name: BulkAction;
+  readonly one: (client: Client, id: string, signal: AbortSignal) => Promise<Change>;
+  readonly many: (client: Client, filter: JobFilter, options: BulkOptions) => Promise<BulkResult>;
+}
+
+/** Printed after the numbers of changed and of skipped jobs. */
+const TEXTS: Record<BulkAction, { readonly done: string; readonly whySkipped: string }> = {
+  cancel: { done: 'cancelled or asked to stop', whySkipped: 'state changed in the meantime' },
+  retry: {
+    done: 'queued again',
+    whySkipped:
+      'unique key in use, condition not met, undo started, parent has continued, or state changed in the meantime',
+  },
+  delete: { done: 'deleted', whySkipped: 'parent unfinished, or retried or deleted in the meantime' },
+  acknowledge: { done: 'acknowledged', whySkipped: 'acknowledged, retried or deleted in the meantime' },
+};
+
+export function cancelCommand(context: CliContext): CliCommand {
+  const summary =
+    'Cancel jobs. Queued and scheduled jobs end immediately; the workers of running jobs are asked to stop.';
+  return changeCommand('cancel', summary)
+    .onEmpty('allow', 'reason')
+    .option('--reason <TEXT>', 'Reason for the cancellation, which the worker receives.')
+    .option(
+      '--grace <DURATION>',
+      'Time that the worker has to stop before its lease is revoked. Default: the cluster setting jobs.cancel-grace-ms.',
+      duration,
+    )
+    .option(
+      '--yes',
+      'Do not ask. The command asks only with --group, --error, --signature, --meta, --since or --until.',
+    )
+    .example(
+      'gearmesh jobs cancel 01JZ0000000000000000000000 --reason "no longer needed"',
+      'Cancel a job and give a reason',
+    )
+    .example(
+      'gearmesh jobs cancel --function reverse --state scheduled',
+      'Cancel all scheduled jobs of a function',
+    )
+    .action((id: string | undefined, flags: ChangeFlags) => {
+      const how = { reason: flags.reason, graceMs: flags.grace };
+      return change(context, id, flags, {
+        name: 'cancel',
+        one: (client, job, signal) => client.cancel(job, { ...how, signal }),
+        many: (client, filter, options) => client.cancelMany(filter, { ...how, ...options }),
+      });
+    });
+}
+
+export function retryCommand(context: CliContext): CliCommand {
+  return changeCommand(
+    'retry',
+    'Retry jobs that failed, were cancelled or expired. With --state scheduled, end the backoff of jobs.',
+  )
+    .example('gearmesh jobs retry 01JZ0000000000000000000000', 'Retry a job')
+    .example('gearmesh jobs retry --function reverse --state failed', 'Retry all failed jobs of a function')
+    .example(
+      'gearmesh jobs retry --state scheduled',
+      'After an outage, run all jobs in backoff now; delayed jobs keep their time',
+    )
+    .example(
+      "gearmesh jobs retry --signature 'Error: connect ECONNREFUSED *' --since 12h --dry-run",
+      'Count the jobs that failed with this error in the last 12 hours',
+    )
+    .action((id: string | undefined, flags: ChangeFlags) =>
+      change(context, id, flags, {
+        name: 'retry',
+        one: (client, job, signal) => client.retry(job, { signal }),
+        many: (client, filter, options) => client.retryMany(filter, options),
+      }),
+    );
+}
+
+export function deleteCommand(context: CliContext): CliCommand {
+  return changeCommand('delete', 'Delete jobs that have ended, with their results.')
+    .option('--yes', 'Do not ask. The command asks only without an id.')
+    .example('gearmesh jobs delete 01JZ0000000000000000000000', 'Delete a job')
+    .example(
+      'gearmesh jobs delete --state failed --until 7d --yes',
+      'Delete the jobs that failed more than a week ago',
+    )
+    .action((id: string | undefined, flags: ChangeFlags) =>
+      change(context, id, flags, {
+        name: 'delete',
+        one: (client, job, signal) => client.delete(job, { signal }),
+        many: (client, filter, options) => client.deleteMany(filter, options),
+      }),
+    );
+}
+
+export function acknowledgeCommand(context: CliContext): CliCommand {
+  const summary = 'Mark failed jobs as dealt with. They are kept, but no longer count as a problem.';
+  return changeCommand('acknowledge', summary)
+    .example('gearmesh jobs acknowledge 01JZ0000000000000000000000', 'Acknowledge a job')
+    .example('gearmesh jobs acknowledge --state failed', 'Acknowledge all failed jobs of the namespace')
+    .action((id: string | undefined, flags: ChangeFlags) =>
+      change(context, id, flags, {
+        name: 'acknowledge',
+        one: (client, job, signal) => client.acknowledge(job, { signal }),
+        many: (client, filter, options) => client.acknowledgeMany(filter, options),
+      }),
+    );
+}
+
+function changeCommand(name: BulkAction, summary: string): CliCommand {
+  const each = command(name, summary).argument(
+    '[id]',
+    'Id of the job. To change several jobs, omit the id and select them with flags. A job must match all of them.',
+  );
+  return addClusterFlags(addFilterFlags(each, bulkStatesOf(name), BULK_STATES[name])).option(
+    '--dry-run',
+    'Print the number of selected jobs, and change nothing.',
+  );
+}
+
+async function change(
+  context: CliContext,
+  id: string | undefined,
+  flags: ChangeFlags,
+  action: Action,
+): Promise<void> {
+  const filter = filterOf(flags);
+  const isFiltered = Object.keys(filter).length > 0;
+  if (id === undefined && !isFiltered) {
+    throw new CliError('USAGE', 'no jobs are selected', 'give a job id, --function or --state');
+  }
+  if (id !== undefined && isFiltered) {
+    throw new CliError('USAGE', 'a job id cannot be combined with filters', 'omit one of them');
+  }
+  if (flags.unique !== undefined && flags.function === undefined) {
+    throw new CliError('USAGE', '--unique requires --function', 'a unique key belongs to one function');
+  }
+  const { signal } = context;
+  await withClient(context, flags, async (client) => {
+    if (id === undefined) {
+      printTotals(context, flags, action, await changeMany(context, client, flags, action, filter));
+    } else if (flags.dryRun) {
+      const { state, unacknowledged } = await client.get(id, { signal });
+      const { name } = action;
+      const changed = Number(name === 'acknowledge' ? unacknowledged : BULK_STATES[name].includes(state));
+      printTotals(context, flags, action, { changed, skipped: 0, isExact: true, revision: '' });
+    } else {
+      const { revision } = await action.one(client, id, signal);
+      if (flags.json) printJson(context, { job_id: id, revision });
+      else print(context, id);
+    }
+  });
+}
+
+async function changeMany(
+  context: CliContext,
+  client: Client,
+  flags: ChangeFlags,
+  action: Action,
+  filter: JobFilter,
+): Promise<Totals> {
+  const { signal } = context;
+  const { name } = action;
+  const { dryRun = false } = flags;
+  // Scripts rely on the forms of earlier releases: these never ask, and work at every feature level.
+  const isReleased =
+    (name === 'cancel' || (name === 'retry' && !filter.states?.includes('scheduled'))) &&
+    !hasNewCondition(filter);
+  const destroys = name === 'cancel' || name === 'delete';
+  let asOf: string | undefined;
+  if (!isReleased && destroys && !dryRun && !flags.yes) {
+    const found = await action.many(client, filter, { dryRun: true, signal });
+    if (found.changed === 0) return found;
+    await confirm(
+      context,
+      `${name} ${counted(found.changed, 'job')} in the namespace ${printable(namespaceOf(context, flags))}`,
+    );
+    asOf = found.asOf;
+  }
+  let changed = 0;
+  const onProgress = (totals: BulkResult): void => {
+    changed = totals.changed;
+    showStatus(context, `${counted(changed, 'job')} ${dryRun ? 'selected' : TEXTS[name].done} so far`);
+  };
+  try {
+    return await action
+      .many(client, filter, { dryRun, asOf, onProgress, signal })
+      .finally(() => showStatus(context, ''));
+  } catch (error) {
+    if (changed > 0 && !dryRun)
+      printNotice(context, `${counted(changed, 'job')} ${TEXTS[name].done} before this error:`);
+    if (!isReleased || (error as GearmeshError).reason !== 'WRONG_STATE') throw error;
+  }
+  const order = name === 'cancel' ? 'newest-first' : 'oldest-first';
+  return changeOneByOne(client, { states: BULK_STATES[name], ...filter, order, signal }, async (id) =>
+    dryRun ? { revision: '' } : action.one(client, id, signal),
+  );
+}
+
+function printTotals(context: CliContext, flags: ChangeFlags, { name }: Action, totals: Totals): void {
+  const { changed, skipped, isExact, revision } = totals;
+  const { dryRun = false } = flags;
+  if (flags.json) {
+    printJson(context, {
+      jobs: changed,
+      missed: skipped,
+      revision: revision || null,
+      exact: isExact,
+      dry_run: dryRun,
+    });
+    return;
+  }
+  const { done, whySkipped } = TEXTS[name];
+  const others = skipped === 0 ? '' : `; ${skipped} skipped (${whySkipped})`;
+  print(
+    context,
+    `${isExact ? '' : 'at least '}${counted(changed, 'job')} ${dryRun ? 'would be ' : ''}${done}${others}`,
+  );
+}

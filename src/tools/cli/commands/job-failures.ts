@@ -1,0 +1,94 @@
+import { errorSignature, errorTest } from '../../../cluster/state/jobs/error-signature.js';
+import type { FailureGroup } from '../../../sdk/client/index.js';
+import type { Flags } from '../../../shared/base/text/command-line.js';
+import { exactSignature } from '../../../shared/base/text/exact-signature.js';
+import { printable } from '../../../shared/common/printable.js';
+import { failuresJson } from '../../../shared/model/json-shapes.js';
+import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
+import { type CliCommand, command } from '../command.js';
+import { type CliContext, fieldsText, indented, print, printJson, printNotice } from '../context.js';
+import { wholeNumber } from '../flags/values.js';
+import { type Formats, formatsOf } from '../output/formats.js';
+import { errorLine } from '../output/job-text.js';
+import { counted } from '../output/plural.js';
+
+interface FailuresFlags extends ClusterFlags {
+  readonly function?: string;
+  readonly unacknowledged?: boolean;
+  readonly limit: number;
+}
+
+const NOTES = `A group has the failed jobs of one function with the same error, except for numbers, ids and addresses. Different
+HTTP statuses form separate groups. The groups with the most unacknowledged jobs come first (docs/using/failures.md).
+The jobs of the first and the last failure may since have been retried, deleted or evicted.
+
+With --json: {"groups":[{"function","error_signature","jobs","unacknowledged","first_at","last_at","error":{"code","message"},
+"example_job_id"},…],"omitted"}.`;
+
+export function failuresCommand(context: CliContext): CliCommand {
+  const failures = command(
+    'failures',
+    'Show the failed jobs in groups by error, with the commands that retry, acknowledge or delete a group.',
+  )
+    .option('--function <NAME>', 'Show only the groups of this function.')
+    .option('--unacknowledged', 'Show only groups with unacknowledged jobs.')
+    .option('--limit <N>', 'Maximum number of groups, up to 1000.', wholeNumber(1, 1_000), 20);
+  return addClusterFlags(failures)
+    .note(NOTES)
+    .example('gearmesh jobs failures', 'Show what has failed, and how to repair it')
+    .action((flags: FailuresFlags) =>
+      withClient(context, flags, async (client) => {
+        const found = await client.failures({ function: flags.function, signal: context.signal });
+        // A mistyped name must not look like a function without failures.
+        if (flags.function !== undefined && found.groups.length === 0)
+          await client.queues.get(flags.function, { signal: context.signal });
+        const wanted = found.groups.filter((group) => !flags.unacknowledged || group.unacknowledged > 0);
+        const groups = wanted.slice(0, flags.limit);
+        // The groups that the node has omitted come after any group that the flag has removed.
+        const omitted =
+          wanted.length - groups.length + (wanted.length === found.groups.length ? found.omitted : 0);
+        if (flags.json) return printJson(context, failuresJson({ groups, omitted }));
+        const formats = formatsOf(context, flags);
+        const none = `no ${flags.unacknowledged ? 'unacknowledged ' : ''}failed jobs`;
+        print(context, groups.map((group) => groupText(group, found.groups, formats)).join('\n\n') || none);
+        if (omitted > 0)
+          printNotice(context, `${counted(omitted, 'further group')}: raise --limit, or add --function`);
+      }),
+    );
+}
+
+/** Returns the filter for the jobs of a group. Releases up to 0.6.0 do not know exact signatures, so it is one only where needed. */
+function filterOf(group: FailureGroup, all: readonly FailureGroup[]): string {
+  const { errorSignature: signature, errorCode: code } = group;
+  const selects = errorTest('', signature);
+  const isForeign = (message: string): boolean =>
+    selects({ code, message }) && errorSignature({ code, message }) !== signature;
+  // Such a release has put all statuses into this group.
+  if (isForeign(group.errorMessage)) return signature;
+  const others = all.filter((one) => one.function === group.function && one.errorCode === code);
+  // A job can fail with a status before the command runs.
+  const withStatus = signature.slice(code.length + 1).replaceAll('*', '503');
+  const isAmbiguous = [withStatus, ...others.map(({ errorMessage }) => errorMessage)].some(isForeign);
+  return isAmbiguous ? exactSignature(signature) : signature;
+}
+
+function groupText(group: FailureGroup, all: readonly FailureGroup[], { time, command }: Formats): string {
+  const { errorSignature: signature, unacknowledged, exampleJobId } = group;
+  const latest = errorLine({ code: group.errorCode, message: group.errorMessage });
+  const selection: Flags = { function: group.function, state: 'failed', signature: filterOf(group, all) };
+  // Without a signature, the filter would also select the jobs of the function's other groups.
+  const change = (name: string): string =>
+    signature === '' ? '' : command({ name: `jobs ${name}`, flags: selection });
+  const fields = fieldsText({
+    jobs: `${group.jobs} (${unacknowledged} unacknowledged)`,
+    first: time(group.firstAt),
+    last: time(group.lastAt),
+    'latest error': latest === signature ? '' : printable(latest),
+    example: exampleJobId === '' ? '' : command({ name: 'jobs get', args: [exampleJobId] }),
+    list: exampleJobId === '' || signature === '' ? command({ name: 'jobs list', flags: selection }) : '',
+    retry: change('retry'),
+    acknowledge: unacknowledged === 0 ? '' : change('acknowledge'),
+    delete: change('delete'),
+  });
+  return `${printable(`${group.function}: ${signature || 'various other errors'}`)}\n${indented(fields)}`;
+}

@@ -1,0 +1,61 @@
+import { delay } from '../../../sdk/client/connection/backoff.js';
+import type { Client } from '../../../sdk/client/index.js';
+import { printableLines } from '../../../shared/common/printable.js';
+import { clusterJson, queueJson } from '../../../shared/model/json-shapes.js';
+import { addClusterFlags, type ClusterFlags, EVENTUAL_HELP, withClient } from '../cluster/cluster-client.js';
+import { readStatus, UNCONFIRMED_NOTE } from '../cluster/read-status.js';
+import type { CliCommand } from '../command.js';
+import { command } from '../command.js';
+import type { CliContext } from '../context.js';
+import { print, printStyled } from '../context.js';
+import { duration } from '../flags/values.js';
+import { CLEAR, isTerminal } from '../output/terminal.js';
+import { clusterText } from './cluster.js';
+import { queueTable } from './queues.js';
+
+interface StatusFlags extends ClusterFlags {
+  readonly eventual?: boolean;
+  /** Interval, milliseconds; true: the default. */
+  readonly watch?: number | true;
+}
+
+const WATCH_INTERVAL_MS = 2_000;
+
+export function statusCommand(context: CliContext): CliCommand {
+  const status = command('status', 'Show an overview of the nodes and queues.')
+    .option('--eventual', EVENTUAL_HELP)
+    .option('--watch [DURATION]', 'Repeat at this interval until Ctrl-C. Default interval: 2s.', duration);
+  return addClusterFlags(status, { namespace: false })
+    .note(UNCONFIRMED_NOTE)
+    .example('gearmesh status', 'Show the status as tables')
+    .example('gearmesh status --watch', 'Update the output every two seconds')
+    .example('gearmesh status --json', 'Print JSON: the fields of "cluster status --json", and "queues"')
+    .example('gearmesh status --eventual', 'Show the status while the cluster has no leader')
+    .action((flags: StatusFlags) =>
+      withClient(context, flags, async (client) => {
+        const { signal } = context;
+        if (flags.watch === undefined) {
+          print(context, await statusText(context, client, flags));
+          return;
+        }
+        const everyMs = flags.watch === true ? WATCH_INTERVAL_MS : flags.watch;
+        while (!signal.aborted) {
+          try {
+            const text = await statusText(context, client, flags);
+            printStyled(context, `${isTerminal(context.stdout) ? CLEAR : ''}${printableLines(text)}`);
+          } catch (error) {
+            if (!signal.aborted) throw error;
+          }
+          await delay(everyMs, signal);
+        }
+      }),
+    );
+}
+
+async function statusText(context: CliContext, client: Client, flags: StatusFlags): Promise<string> {
+  const [cluster, queues] = await readStatus(context, client, flags, (options) =>
+    Promise.all([client.cluster.get(options), client.queues.list({ ...options, allNamespaces: true })]),
+  );
+  if (flags.json) return JSON.stringify({ ...clusterJson(cluster), queues: queues.map(queueJson) });
+  return `${clusterText(context, cluster)}\n\n${queues.length === 0 ? 'no queues yet' : queueTable(context, queues, true)}`;
+}

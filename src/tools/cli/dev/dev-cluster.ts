@@ -1,0 +1,284 @@
+import type { ChildProcess } from 'node:child_process';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { environmentNameOf, OPTIONS } from '../../../server/config/index.js';
+import { engineFlags } from '../../../server/process/engine-flags.js';
+import { type MemoryPlan, planMemory } from '../../../server/process/memory/memory-plan.js';
+import { CliError } from '../cli-error.js';
+import { portError } from './dev-ports.js';
+
+export interface DevClusterOptions {
+  readonly nodes: number;
+  /** gRPC port of n1. The next three ports are for peers, HTTP and Gearman. The ports of each further node are 10 higher. */
+  readonly basePort: number;
+  /** Contains the data directory (n1) and the log file (n1.log) of each node. */
+  readonly directory: string;
+  readonly clusterName: string;
+  /** Path of the script of this program. */
+  readonly entry: string;
+  readonly environment: Readonly<Record<string, string | undefined>>;
+  /** Additional flags of `gearmesh server` for all nodes. */
+  readonly serverFlags: readonly string[];
+  /** Memory for each node, bytes; null without a limit. */
+  readonly memoryBytes: number | null;
+  /** Restart nodes that end unexpectedly. */
+  readonly restart: boolean;
+  /** Called with messages for people. */
+  readonly report: (line: string) => void;
+  /** Aborts the start. */
+  readonly signal: AbortSignal;
+}
+
+/** A node, as printed by `dev --json`. Addresses are `host:port`. */
+export interface DevNode {
+  readonly id: string;
+  pid: number;
+  readonly grpc: string;
+  readonly peer: string;
+  readonly http: string;
+  readonly gearman: string;
+  readonly data_dir: string;
+  /** Complete command line that restarts this node, beginning with the path of Node.js. */
+  readonly args: readonly string[];
+}
+
+interface Running {
+  readonly node: DevNode;
+  readonly logFile: string;
+  process: ChildProcess;
+  /** Resolves when the process ends. */
+  ended: Promise<void>;
+}
+
+const READY_TIMEOUT_MS = 60_000;
+const LEADER_TIMEOUT_MS = 10_000;
+const STOP_TIMEOUT_MS = 30_000;
+const RESTART_DELAY_MS = 500;
+const HOST = '127.0.0.1';
+
+/** Cluster on the loopback interface. Each node is a separate process, which stops when this process ends. */
+export class DevCluster {
+  readonly #options: DevClusterOptions;
+  readonly #running: Running[] = [];
+  /** Division of the memory of each node; null without a limit. */
+  readonly #plan: MemoryPlan | null;
+  #stopping = false;
+
+  private constructor(options: DevClusterOptions) {
+    this.#options = options;
+    this.#plan = options.memoryBytes === null ? null : planMemory(options.memoryBytes);
+  }
+
+  /** Starts all nodes and waits until they are ready. If one fails to start, stops all of them and rejects. */
+  static async start(options: DevClusterOptions): Promise<DevCluster> {
+    const cluster = new DevCluster(options);
+    try {
+      await cluster.#start();
+      return cluster;
+    } catch (error) {
+      cluster.kill();
+      await Promise.all(cluster.#running.map((r) => r.ended));
+      throw error;
+    }
+  }
+
+  get nodes(): readonly DevNode[] {
+    return this.#running.map((r) => r.node);
+  }
+
+  get endpoints(): string[] {
+    return this.nodes.map((n) => n.grpc);
+  }
+
+  /**
+   * Waits for a leader and returns its name. Reads the readiness probes, which need neither TLS nor a credential. Returns null if
+   * the nodes check their callers: their probes then omit the leader.
+   */
+  async leader(): Promise<string | null> {
+    const deadline = performance.now() + LEADER_TIMEOUT_MS;
+    while (performance.now() < deadline) {
+      for (const { http } of this.nodes) {
+        const verdict = await fetch(`http://${http}/readyz?format=json`, {
+          signal: AbortSignal.timeout(2_000),
+        })
+          .then((answer) => answer.json() as Promise<{ readonly ok: boolean; readonly leader?: string }>)
+          .catch(() => null);
+        if (verdict?.leader) return verdict.leader;
+        if (verdict?.ok && verdict.leader === undefined) return null;
+      }
+      await sleep(25, undefined, { signal: this.#options.signal });
+    }
+    throw new CliError('UNAVAILABLE', 'the cluster elected no leader in time');
+  }
+
+  /** Stops the nodes one after the other with SIGTERM. Kills a node that takes longer than `STOP_TIMEOUT_MS`. */
+  async stop(): Promise<void> {
+    this.#stopping = true;
+    for (const running of this.#running) {
+      if (!isAlive(running.process)) continue;
+      running.process.kill('SIGTERM');
+      const killTimer = new AbortController();
+      const killed = sleep(STOP_TIMEOUT_MS, undefined, { signal: killTimer.signal }).then(
+        () => {
+          this.#options.report(`${running.node.id} did not stop within ${STOP_TIMEOUT_MS / 1_000} s: killed`);
+          running.process.kill('SIGKILL');
+        },
+        () => {},
+      );
+      await running.ended;
+      killTimer.abort();
+      await killed;
+    }
+  }
+
+  /** Kills all nodes immediately. */
+  kill(): void {
+    this.#stopping = true;
+    for (const running of this.#running) running.process.kill('SIGKILL');
+  }
+
+  async #start(): Promise<void> {
+    const { nodes, basePort } = this.#options;
+    for (let i = 0; i < nodes; i++) {
+      for (const port of [0, 1, 2, 3]) await assertFree(basePort + 10 * i + port);
+    }
+    mkdirSync(this.#options.directory, { recursive: true });
+    for (let i = 0; i < nodes; i++) this.#running.push(this.#launch(this.#describe(i)));
+    await Promise.all(this.#running.map((running) => this.#untilReady(running)));
+  }
+
+  #describe(i: number): DevNode {
+    const { nodes, basePort, clusterName, entry, serverFlags, memoryBytes } = this.#options;
+    const at = (index: number, offset: number): string => `${HOST}:${basePort + 10 * index + offset}`;
+    const id = `n${i + 1}`;
+    const dataDirectory = resolve(this.#options.directory, id);
+    const peers = Array.from({ length: nodes }, (_, index) => `n${index + 1}=${at(index, 1)}`).join(',');
+    const flags: string[] = [];
+    flags.push('--id', id, '--data-dir', dataDirectory, '--cluster-name', clusterName);
+    flags.push('--listen-grpc', at(i, 0), '--listen-peer', at(i, 1), '--listen-http', at(i, 2));
+    flags.push('--listen-gearman', at(i, 3));
+    flags.push('--peers', peers);
+    if (memoryBytes !== null) flags.push('--memory-limit-bytes', String(memoryBytes));
+    flags.push(...serverFlags);
+    return {
+      id,
+      pid: 0,
+      grpc: at(i, 0),
+      peer: at(i, 1),
+      http: at(i, 2),
+      gearman: at(i, 3),
+      data_dir: dataDirectory,
+      args: [process.execPath, ...engineFlags(this.#plan), ...process.execArgv, entry, 'server', ...flags],
+    };
+  }
+
+  #launch(node: DevNode): Running {
+    const logFile = join(this.#options.directory, `${node.id}.log`);
+    const child = this.#spawn(node, logFile);
+    const running: Running = { node, logFile, process: child, ended: Promise.resolve() };
+    this.#watch(running);
+    return running;
+  }
+
+  #spawn(node: DevNode, logFile: string): ChildProcess {
+    const log = openSync(logFile, 'a');
+    try {
+      const [program, ...args] = node.args;
+      // In a separate process group, a node does not receive Ctrl-C from the terminal: this process stops the nodes in order. The
+      // IPC channel closes when this process ends for any reason, and the node then stops.
+      const child = spawn(program!, args, {
+        stdio: ['ignore', log, log, 'ipc'],
+        detached: true,
+        env: { ...this.#plan?.allocator, ...nodeEnvironment(this.#options.environment) },
+      });
+      node.pid = child.pid ?? 0;
+      return child;
+    } finally {
+      closeSync(log);
+    }
+  }
+
+  #watch(running: Running): void {
+    const child = running.process;
+    child.on('error', (error) => this.#options.report(`${running.node.id}: ${error.message}`));
+    running.ended = once(child, 'exit').then(
+      () => this.#onEnd(running, child),
+      () => {},
+    );
+  }
+
+  #onEnd(running: Running, child: ChildProcess): void {
+    if (this.#stopping) return;
+    const { node } = running;
+    const how = child.signalCode ?? `exit code ${child.exitCode}`;
+    if (!this.#options.restart) {
+      this.#options.report(`${node.id} (pid ${child.pid}) ended: ${how}; log: ${running.logFile}`);
+      return;
+    }
+    this.#options.report(`${node.id} (pid ${child.pid}) ended: ${how}; restarting it`);
+    setTimeout(() => {
+      if (this.#stopping) return;
+      running.process = this.#spawn(node, running.logFile);
+      this.#watch(running);
+    }, RESTART_DELAY_MS);
+  }
+
+  async #untilReady(running: Running): Promise<void> {
+    const { node } = running;
+    const deadline = Date.now() + READY_TIMEOUT_MS;
+    let reason = 'no answer yet';
+    while (Date.now() < deadline) {
+      this.#options.signal.throwIfAborted();
+      if (!isAlive(running.process) && !this.#options.restart) {
+        throw new CliError('FAILED', `node ${node.id} failed to start`, lastLines(running.logFile));
+      }
+      const answer = await fetch(`http://${node.http}/readyz`, { signal: AbortSignal.timeout(2_000) }).catch(
+        () => null,
+      );
+      if (answer !== null) {
+        reason = (await answer.text()).trim();
+        if (answer.ok) return;
+      }
+      await sleep(25);
+    }
+    throw new CliError(
+      'TIMEOUT',
+      `node ${node.id} is not ready after ${READY_TIMEOUT_MS / 1_000} s: ${reason}`,
+      lastLines(running.logFile),
+    );
+  }
+}
+
+function isAlive(child: ChildProcess): boolean {
+  return child.exitCode === null && child.signalCode === null && child.pid !== undefined;
+}
+
+/** Returns the environment of a node, without the variables for the configuration file, names, directories and addresses. */
+function nodeEnvironment(environment: DevClusterOptions['environment']): NodeJS.ProcessEnv {
+  const result: NodeJS.ProcessEnv = { ...environment, GEARMESH_STOP_WITH_PARENT: 'true' };
+  delete result.GEARMESH_CONFIG;
+  for (const [key, option] of Object.entries(OPTIONS)) {
+    const isPerNode = option.section === 'Node' || option.section === 'Addresses' || key === 'peers';
+    if (isPerNode || key === 'peers-template' || key === 'replicas') delete result[environmentNameOf(key)];
+  }
+  return result;
+}
+
+async function assertFree(port: number): Promise<void> {
+  const why = await portError(port);
+  if (why === null) return;
+  throw new CliError(
+    'FAILED',
+    `port ${port} cannot be used: ${why}`,
+    'choose other ports with --base-port, or stop the program that uses this port',
+  );
+}
+
+function lastLines(path: string): string {
+  if (!existsSync(path)) return '';
+  const lines = readFileSync(path, 'utf8').trimEnd().split('\n');
+  return `last lines of its log (${path}):\n${lines.slice(-10).join('\n')}`;
+}

@@ -1,0 +1,187 @@
+/**
+ * Goal: workers without a stream get correct answers at every node (docs/using/guarantees.md, promise 5). A node that is behind
+ * does not report a valid lease as lost, and a granted lease is never reported as NOT_APPLIED.
+ */
+import { describe, expect, it } from 'vitest';
+import type { Assignment } from '../../../../src/cluster/node/index.js';
+import type { SimNode } from '../../../simulator/cluster.js';
+import { SimFixture } from './sim-fixture.js';
+
+const REQUEST = {
+  namespace: 'default',
+  worker: 'w',
+  functions: [{ name: 'f', concurrency: 0, runTimeoutMs: 0 }],
+  maxJobs: 1,
+  bytesMax: 1 << 20,
+  waitMs: 0,
+  durationMs: 60_000,
+  requestId: '',
+};
+
+function lease(
+  node: SimNode,
+  over: Partial<typeof REQUEST> = {},
+  signal?: AbortSignal,
+): Promise<readonly Assignment[]> {
+  return node.node!.leaseJobs({ ...REQUEST, ...over }, signal === undefined ? {} : { signal });
+}
+
+function complete(node: SimNode, jobId: string, token: number) {
+  const outcome = {
+    kind: 'complete',
+    seq: 0,
+    token,
+    result: Buffer.from('done'),
+    resultBlob: null,
+    resultContentType: '',
+    dataCount: 0,
+  } as const;
+  return node.node!.settle('default', jobId, outcome, {});
+}
+
+describe('a lease without a request id', () => {
+  it('is granted, and returns different jobs each time', async () => {
+    const fixture = await SimFixture.started(3);
+    const ids = [await fixture.submit(fixture.leader), await fixture.submit(fixture.leader)];
+    const first = await fixture.settled(lease(fixture.leader));
+    const second = await fixture.settled(lease(fixture.leader));
+    expect([...first, ...second].map((one) => one.job.id)).toEqual(ids);
+    expect(await fixture.settled(lease(fixture.leader))).toEqual([]);
+  });
+
+  it('takes no jobs after its caller has given up', async () => {
+    const fixture = await SimFixture.started(3);
+    const { leader } = fixture;
+    const [a, b] = fixture.others(leader);
+    for (const other of [a, b]) fixture.cluster.network.cut(leader.name, other.name);
+    const call = new AbortController();
+    const gone = lease(leader, {}, call.signal).catch((error: unknown) => error);
+    await fixture.pass(20);
+    call.abort();
+    expect(await fixture.settled(gone)).toMatchObject({ code: 'OUTCOME_UNKNOWN', outcome: 'UNKNOWN' });
+    fixture.cluster.network.heal();
+    await fixture.pass(3_000);
+    const id = await fixture.submit(fixture.leader);
+    const [mine] = await fixture.settled(lease(fixture.leader));
+    expect(mine?.job.id).toBe(id);
+  });
+});
+
+describe('an answer with too little space for all jobs', () => {
+  const PAYLOAD = Buffer.alloc(200_000);
+
+  /** A cluster with twelve large jobs. `featureLevelMax`: highest level that its nodes support; 0: the newest. */
+  async function filled(
+    seed: number,
+    featureLevelMax: number,
+  ): Promise<{ fixture: SimFixture; ids: string[] }> {
+    const fixture = new SimFixture(seed);
+    for (const node of fixture.cluster.nodes) node.featureLevelMax = featureLevelMax;
+    for (const node of fixture.cluster.nodes) void node.start();
+    await fixture.until(() => fixture.cluster.allReady(), 30_000);
+    const ids: string[] = [];
+    for (let i = 0; i < 12; i++) ids.push(await fixture.submit(fixture.leader, { payload: PAYLOAD }));
+    return { fixture, ids };
+  }
+  const ask = (node: SimNode, requestId = ''): Promise<readonly Assignment[]> =>
+    lease(node, { maxJobs: 50, requestId });
+
+  it('contains the jobs that fit, and the others are not leased', async () => {
+    const { fixture, ids } = await filled(1, 0);
+    const sizes: number[] = [];
+    const got: string[] = [];
+    while (got.length < ids.length) {
+      const jobs = await fixture.settled(ask(fixture.follower));
+      sizes.push(jobs.length);
+      got.push(...jobs.map(({ job }) => job.id));
+    }
+    expect(sizes).toEqual([5, 5, 2]);
+    expect(got).toEqual(ids);
+  });
+
+  it('rule: feature levels - below level 2, jobs that do not fit return to their queue, and the attempt does not count', async () => {
+    const { fixture, ids } = await filled(2, 1);
+    const node = fixture.leader;
+    const first = await fixture.settled(ask(node, 'r'));
+    expect(first.map(({ job }) => job.id)).toEqual(ids.slice(0, 5));
+    // A repeated request gets the same answer.
+    const again = await fixture.settled(ask(node, 'r'));
+    expect(again.map(({ token }) => token)).toEqual(first.map(({ token }) => token));
+    for (const id of ids.slice(5)) {
+      expect(fixture.core(node).findJob('default', id)).toMatchObject({ state: 'queued', attempt: 0 });
+    }
+    for (const size of [5, 2]) expect(await fixture.settled(ask(node))).toHaveLength(size);
+  });
+});
+
+describe('a node that is behind', () => {
+  /** Leases a job at the leader; the follower has not applied that yet. */
+  async function behind(): Promise<{ fixture: SimFixture; late: SimNode; id: string; token: number }> {
+    const fixture = await SimFixture.started(3);
+    const late = fixture.follower;
+    fixture.cluster.network.cut(fixture.leader.name, late.name);
+    const id = await fixture.submit(fixture.leader);
+    const [leased] = await fixture.settled(lease(fixture.leader));
+    fixture.cluster.network.heal();
+    expect(fixture.core(late).seqOfToken(leased!.token)).toBe(0);
+    return { fixture, late, id, token: leased!.token };
+  }
+
+  it('accepts progress for a lease that it does not know yet', async () => {
+    const { fixture, late, id, token } = await behind();
+    await fixture.settled(late.node!.reportProgress(token, 1, 2, 'half', {}));
+    const numerator = (): number => fixture.core(fixture.leader).findJob('default', id)!.progress.numerator;
+    await fixture.until(() => numerator() === 1);
+  });
+
+  it('accepts data for a lease that it does not know yet', async () => {
+    const { fixture, late, id, token } = await behind();
+    const chunks: string[] = [];
+    const watcher = {
+      state: () => {},
+      progress: () => {},
+      data: (_attempt: number, first: number, sent: readonly Uint8Array[]) =>
+        chunks.push(...sent.map((chunk, i) => `${first + i} ${chunk}`)),
+      dataGap: () => {},
+      failed: () => {},
+    };
+    const read = { consistency: 'eventual', minRevision: 0 } as const;
+    await fixture.settled(fixture.leader.node!.watchJob('default', id, watcher, read));
+    await fixture.settled(late.node!.sendData(token, 0, [Buffer.from('a')], {}));
+    await fixture.until(() => chunks.length > 0);
+    expect(chunks).toEqual(['0 a']);
+  });
+
+  it('answers a repeated outcome like the first one', async () => {
+    const fixture = await SimFixture.started(3);
+    const late = fixture.follower;
+    fixture.cluster.network.cut(fixture.leader.name, late.name);
+    const id = await fixture.submit(fixture.leader);
+    const [leased] = await fixture.settled(lease(fixture.leader));
+    const first = await fixture.settled(complete(fixture.leader, id, leased!.token));
+    expect(first.error).toBeNull();
+    fixture.cluster.network.heal();
+    expect(fixture.core(late).seqOf('default', id)).toBe(0);
+    expect(await fixture.settled(complete(late, id, leased!.token))).toEqual(first);
+  });
+
+  it('gives a repeated outcome the original answer, even after the job was deleted', async () => {
+    const fixture = await SimFixture.started(3);
+    const id = await fixture.submit(fixture.leader);
+    const [leased] = await fixture.settled(lease(fixture.leader));
+    const first = await fixture.settled(complete(fixture.leader, id, leased!.token));
+    await fixture.settled(fixture.leader.node!.change('deleteJob', { namespace: 'default', id }, {}));
+    expect(fixture.core(fixture.leader).findJob('default', id)).toBeNull();
+    for (const node of [fixture.leader, fixture.follower]) {
+      expect(await fixture.settled(complete(node, id, leased!.token))).toEqual(first);
+    }
+    const other = await fixture.settled(complete(fixture.leader, id, leased!.token + 1));
+    expect(other.error).toMatchObject({ code: 'LEASE_LOST' });
+  });
+
+  it('returns LEASE_LOST for a token that belongs to no lease', async () => {
+    const { fixture, late, token } = await behind();
+    const progress = late.node!.reportProgress(token + 1, 1, 2, '', {});
+    await expect(fixture.settled(progress)).rejects.toMatchObject({ code: 'LEASE_LOST' });
+  });
+});

@@ -1,0 +1,123 @@
+import { describe, expect, it } from 'vitest';
+import type { Settings } from '../../../../src/cluster/state/index.js';
+import { missingJob } from '../../../../src/cluster/state/jobs/evictions.js';
+import { SINCE } from '../../../../src/cluster/state/levels.js';
+import { CoreFixture, complete, fail } from './fixture.js';
+
+const MINUTE = 60_000;
+const DAY = 86_400_000;
+
+function cluster(settings: Partial<Settings>, level = SINCE.failedEvictedLast): CoreFixture {
+  const f = new CoreFixture({ retentionMs: DAY, maxAttempts: 1 });
+  f.do((b) => b.level(level));
+  f.do((b) => b.settings(settings));
+  return f;
+}
+
+/** Runs jobs of a function one after the other, and returns their seqs. */
+function run(f: CoreFixture, name: string, count: number, end: 'succeed' | 'fail', bytes = 0): number[] {
+  const session = f.open(1_000, [name]);
+  const seqs = Array.from({ length: count }, () => {
+    const seq = f.submit({ function: name, payload: Buffer.alloc(bytes) });
+    f.outcome(session, end === 'fail' ? fail(seq, f.token(seq)) : complete(seq, f.token(seq), ''));
+    return seq;
+  });
+  f.do((b) => b.sessionClose(session, 1));
+  return seqs;
+}
+
+const kept = (f: CoreFixture, ...lists: number[][]): number[] =>
+  lists.map((seqs) => seqs.filter((seq) => f.core.job(seq) !== null).length);
+
+const counted = (f: CoreFixture): string[] =>
+  f.core.evictions.flatMap(({ cause, isFailed, jobs }) =>
+    jobs === 0 ? [] : `${cause} ${isFailed ? 'failed' : 'other'} ${jobs}`,
+  );
+
+describe('failed jobs are evicted last', () => {
+  it.each([
+    [SINCE.failedEvictedLast, 50, 150],
+    [SINCE.failedEvictedLast - 1, 7, 193],
+  ])(
+    'at level %i, the successes of many functions leave %i of 50 failed jobs',
+    (level, failures, results) => {
+      const f = cluster({ retainedJobsMax: 200 }, level);
+      const failed = run(f, 'invoice', 50, 'fail');
+      const others = Array.from({ length: 20 }, (_, i) => run(f, `other-${i}`, 20, 'succeed')).flat();
+      expect(kept(f, failed, others)).toEqual([failures, results]);
+    },
+  );
+
+  it('failed jobs may fill the limit, and leave room for results', () => {
+    const f = cluster({ retainedJobsMax: 100 });
+    const failed = run(f, 'invoice', 100, 'fail');
+    const results = run(f, 'mail', 70, 'succeed');
+    expect(kept(f, failed, results, results.slice(-50))).toEqual([100, 50, 50]);
+    f.advance(MINUTE - 1);
+    expect(kept(f, failed, results)).toEqual([100, 50]);
+    f.advance(1);
+    expect(kept(f, failed, results)).toEqual([100, 10]);
+    expect(counted(f)).toEqual(['limits.retained-jobs-max other 60']);
+  });
+
+  it('above the limit, the function with the most failed jobs loses its oldest ones', () => {
+    const f = cluster({ retainedJobsMax: 100 });
+    const rare = run(f, 'rare', 3, 'fail');
+    const results = run(f, 'mail', 5, 'succeed');
+    const many = run(f, 'invoice', 120, 'fail');
+    expect(kept(f, rare, results, many, many.slice(-97))).toEqual([3, 5, 97, 97]);
+    expect(counted(f)).toEqual(['limits.retained-jobs-max failed 23']);
+  });
+
+  it('the same holds for the limit in bytes', () => {
+    const f = cluster({ retainedBytesMax: 100_000 });
+    const failed = run(f, 'invoice', 6, 'fail', 10_000);
+    const results = Array.from({ length: 8 }, (_, i) => run(f, `other-${i}`, 1, 'succeed', 9_000)).flat();
+    f.advance(MINUTE);
+    expect(kept(f, failed, results)).toEqual([6, 4]);
+    const more = run(f, 'invoice', 6, 'fail', 11_000);
+    f.advance(MINUTE);
+    expect(kept(f, failed, more, results)).toEqual([3, 6, 1]);
+    expect(counted(f)).toEqual(['limits.retained-bytes-max other 7', 'limits.retained-bytes-max failed 3']);
+  });
+});
+
+it('old results are evicted before fresh ones, except those of a small function', () => {
+  const f = cluster({ retainedJobsMax: 300 });
+  const nightly = run(f, 'nightly', 2, 'succeed');
+  const old = ['a', 'b', 'c'].flatMap((name) => run(f, name, 90, 'succeed'));
+  f.advance(MINUTE);
+  const burst = run(f, 'burst', 280, 'succeed');
+  expect(kept(f, nightly, old, burst)).toEqual([2, 18, 280]);
+  const more = run(f, 'burst', 100, 'succeed');
+  expect(kept(f, nightly, old, [...burst, ...more])).toEqual([2, 9, 289]);
+});
+
+it('a restored replica has the same counts, and evicts the same jobs', () => {
+  const f = cluster({ retainedJobsMax: 30, retainedBytesMax: 9_000 });
+  const work = (one: CoreFixture): void => {
+    for (let i = 0; i < 30; i++) {
+      run(one, `f${i % 7}`, 1 + (i % 5), i % 3 === 0 ? 'fail' : 'succeed', 40 * i);
+      one.advance(11_000);
+    }
+  };
+  work(f);
+  const copy = f.replica();
+  expect(copy.core.evictions).toEqual(f.core.evictions);
+  for (const one of [f, copy]) work(one);
+  expect(counted(f).length).toBeGreaterThan(2);
+  expect(copy.core.stateHash()).toBe(f.core.stateHash());
+});
+
+it('NOT_FOUND names a limit for a week after its latest eviction', () => {
+  const f = cluster({ retainedJobsMax: 2 });
+  run(f, 'mail', 2, 'succeed');
+  f.advance(5_000);
+  expect(missingJob('ID', f.core)).toBe('job ID not found');
+  run(f, 'mail', 1, 'succeed');
+  expect(f.core.evictions[0]).toMatchObject({ jobs: 1, lastWall: f.wall, lastKeptMs: 5_000 });
+  expect(missingJob('ID', f.core)).toMatch(/^job ID not found; .* because of limits.retained-jobs-max$/);
+  f.advance(7 * DAY);
+  expect(missingJob('ID', f.core)).toBe('job ID not found');
+  expect(counted(f)).toEqual(['limits.retained-jobs-max other 1']);
+});

@@ -1,0 +1,69 @@
+/** Tests of the log's files: their number, their size on disk, and unique names. */
+import { describe, expect, it } from 'vitest';
+import { MemoryDisk } from '../../../simulator/memory-disk.js';
+import { disks, entries, entry, openLog, SMALL_SEGMENT_BYTES, state } from './support.js';
+
+const BLOCK = 4096;
+
+for (const { name, use } of disks) {
+  describe(`the size of the log on ${name}`, () => {
+    it('is counted in whole blocks, whatever they contain', () =>
+      use(async (disk, path) => {
+        const segmentBytes = 16 * SMALL_SEGMENT_BYTES;
+        const { wal } = await openLog(disk, { path, segmentBytes });
+        for (let index = 1; index <= 600; index++) {
+          wal.append(state(1, index), [entry(index)]);
+          await wal.sync();
+        }
+        const written = 600 * BLOCK;
+        const step = 64 * 1024;
+        expect(Math.abs(wal.bytesBetween(1, 600) - written)).toBeLessThanOrEqual(step + 2 * BLOCK);
+        expect(Math.abs(wal.bytesBetween(301, 600) - written / 2)).toBeLessThanOrEqual(step + 2 * BLOCK);
+        expect(wal.bytesBetween(601, 600)).toBe(0);
+        const kept = 600 - wal.newest(written / 4, 600) + 1;
+        expect(kept * BLOCK).toBeLessThanOrEqual(written / 4);
+        expect(kept * BLOCK).toBeGreaterThan(written / 4 - 2 * step);
+        expect(wal.newest(0, 600)).toBe(601);
+        expect(wal.newest(written * 2, 600)).toBe(1);
+        await wal.close();
+        // The size is the same after a restart.
+        const again = await openLog(disk, { path, segmentBytes, seed: 2 });
+        expect(Math.abs(again.wal.bytesBetween(1, 600) - written)).toBeLessThanOrEqual(step + 2 * BLOCK);
+        await again.wal.release({ index: 600, term: 1 }, 500);
+        expect(again.wal.newest(written * 2, 600)).toBeLessThanOrEqual(500);
+        await again.wal.close();
+      }));
+  });
+}
+
+describe('files that are kept for reuse', () => {
+  // A process that is killed while it creates segment N leaves a complete file `spare-N`. The next process may be turning that
+  // file into another segment just when it retires its own segment N. The retired file must then not be named `spare-N` too.
+  it('never get the name of a file that becomes a segment', async () => {
+    const disk = new MemoryDisk();
+    const first = await openLog(disk);
+    let last = 0;
+    while (first.wal.segments < 3) {
+      last += 1;
+      first.wal.append(state(1, last), entries(last, last, 1, 9_000));
+      await first.wal.sync();
+    }
+    await first.wal.release({ index: last, term: 1 });
+    await first.wal.close();
+    const made = disk.paths().filter((path) => path.endsWith('.wal'));
+    expect(made.length).toBe(2);
+    await disk.rename(made[1]!, `/wal/spare-${Number.parseInt(made[1]!.slice(5), 10)}`);
+    // Delays the preparation, so that the retired segment is renamed first.
+    disk.before = async ({ kind, path }) => {
+      if (kind === 'rename' && path.includes('/spare-')) await new Promise(setImmediate);
+    };
+    const { wal } = await openLog(disk, { seed: 2 });
+    for (let index = 101; index <= 103; index++) await wal.reset({ index, term: 1 }, state(1, index));
+    wal.append(null, [entry(104)]);
+    await wal.sync();
+    await wal.close();
+    const { recovery } = await openLog(disk, { seed: 3 });
+    expect(recovery.damage).toBeNull();
+    expect(recovery.entries.map(({ index }) => index)).toEqual([104]);
+  });
+});
