@@ -58,7 +58,7 @@ async function servedPaths(paths) {
   const server = createHttpServer({
     api: { name: 'n', phase: 'starting' },
     gate: { mode: 'off', connect: () => ({ caller: () => ({ admit() {} }) }) },
-    front: plainPort(),
+    terminator: plainPort(),
     metrics: { contentType: 'text/plain', text: async () => '' },
     clock: systemClock,
     listen: { host: '127.0.0.1', port: 0 },

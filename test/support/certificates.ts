@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SILENT_LOG } from '../../src/shared/base/log.js';
 import { systemClock } from '../../src/shared/base/time/system-clock.js';
-import { openFront } from '../../src/shared/tls/front.js';
-import type { Front, FrontOptions, TlsFiles } from '../../src/shared/tls/types.js';
+import { openTerminator } from '../../src/shared/tls/terminator.js';
+import type { TerminatorOptions, TlsFiles, TlsTerminator } from '../../src/shared/tls/types.js';
 import { type CertificateSpec, issue, type PemPair } from '../../src/tools/cli/certs/issue.js';
 
 const DAY_MS = 86_400_000;
@@ -71,12 +71,12 @@ export class TestCertificates {
   }
 }
 
-/** Opens a front end for 127.0.0.1. Files that are not given are not set. The caller closes it. */
-export function openTestFront(
+/** Opens a TLS terminator for 127.0.0.1. Files that are not given are not set. The caller closes it. */
+export function openTestTerminator(
   files: Partial<TlsFiles>,
-  options: Partial<Omit<FrontOptions, 'files'>> = {},
-): Promise<Front> {
-  return openFront({
+  options: Partial<Omit<TerminatorOptions, 'files'>> = {},
+): Promise<TlsTerminator> {
+  return openTerminator({
     files: { cert: '', key: '', clientCa: '', peerCa: '', peerCert: '', peerKey: '', ...files },
     insecure: false,
     gearmanPlain: false,

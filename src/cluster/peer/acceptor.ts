@@ -68,7 +68,7 @@ export class Acceptor {
       if (socket.writable) this.#badRequest(socket as Socket, this.#describeInvalid(error));
       else socket.destroy();
     });
-    context.front.attach(this.#http);
+    context.terminator.attach(this.#http);
   }
 
   get port(): number {
@@ -96,7 +96,7 @@ export class Acceptor {
 
   /** Closes all connections that do not belong to an established link. */
   dropWaiting(): void {
-    this.#context.front.dropPending();
+    this.#context.terminator.dropPending();
     this.#pendingPeers.clear();
     for (const socket of this.#waiting.keys()) socket.destroy();
   }
@@ -146,7 +146,7 @@ export class Acceptor {
 
   #describeInvalid({ rawPacket }: Error & { rawPacket?: Buffer }): string {
     // The second byte is the major version of all TLS records.
-    return !this.#context.front.hasTls && rawPacket?.[0] === TLS_HANDSHAKE && rawPacket[1] === 3
+    return !this.#context.terminator.hasTls && rawPacket?.[0] === TLS_HANDSHAKE && rawPacket[1] === 3
       ? 'the other side uses TLS, but this node has no --tls-peer-ca; a node with --insecure retries in plain text'
       : 'the request is not valid HTTP';
   }
@@ -177,12 +177,12 @@ export class Acceptor {
   }
 
   async #onAnnouncement(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const { front, handler, limits } = this.#context;
+    const { terminator, handler, limits } = this.#context;
     const { socket } = request;
     const read = await readAnnouncement(request, limits.helloBytesMax);
     let refusal = read === null ? 'the announcement is invalid' : null;
-    if (read !== null && ('encrypted' in socket || front.requiresTls))
-      refusal = front.checkHost(socket, read.host);
+    if (read !== null && ('encrypted' in socket || terminator.requiresTls))
+      refusal = terminator.checkHost(socket, read.host);
     if (read !== null && refusal === null) {
       response.end(JSON.stringify(handler.announced(read.theirs)));
       return;
@@ -226,9 +226,9 @@ export class Acceptor {
    * certificate comes from this node's own list, because the other side can write any host into its hello.
    */
   #authenticate(channel: ChannelSocket, name: string): boolean {
-    const { front, log } = this.#context;
-    if (!channel.isEncrypted && !front.requiresTls) return true;
-    const problems = this.#context.hostsOf(name).map((host) => front.checkHost(channel.socket, host));
+    const { terminator, log } = this.#context;
+    if (!channel.isEncrypted && !terminator.requiresTls) return true;
+    const problems = this.#context.hostsOf(name).map((host) => terminator.checkHost(channel.socket, host));
     if (problems.includes(null)) return true;
     const refusal = problems[0] ?? "the name is not in this node's list of peers";
     log.warn('peer.refused', { peer: name, remote: remoteOf(channel.socket), refusal });

@@ -14,7 +14,7 @@ const ALIVE_STATUS: ReadonlySet<number> = new Set([200, 426]);
  * `onError` gets the error of a failed connection. The time limit begins after the look-up of the host.
  */
 export async function checkAlive(
-  { front, clock, names }: PeerContext,
+  { terminator, clock, names }: PeerContext,
   address: PeerAddress,
   timeoutMs: number,
   onError: (error: Error) => void = () => {},
@@ -27,8 +27,8 @@ export async function checkAlive(
       lookup,
       path: ALIVE_PATH,
       headers: { connection: 'close' },
-      ...(front.hasTls
-        ? { createConnection: () => connectTls(front, address, lookup, () => resolve('alive')) }
+      ...(terminator.hasTls
+        ? { createConnection: () => connectTls(terminator, address, lookup, () => resolve('alive')) }
         : { agent: false }),
     });
     const finish = (result: AliveResult) => {

@@ -12,7 +12,7 @@ export async function sendAnnouncement(
   to: PeerAddress,
   own: Announcement,
 ): Promise<unknown> {
-  const { front, clock, limits, names } = context;
+  const { terminator, clock, limits, names } = context;
   const lookup = await names.resolve(to.host);
   return new Promise((resolve) => {
     const post = request({
@@ -22,8 +22,8 @@ export async function sendAnnouncement(
       lookup,
       path: ANNOUNCE_PATH,
       headers: { connection: 'close', 'content-type': 'application/json' },
-      ...(front.hasTls
-        ? { createConnection: () => front.connect(to.host, to.port, lookup) }
+      ...(terminator.hasTls
+        ? { createConnection: () => terminator.connect(to.host, to.port, lookup) }
         : { agent: false }),
     });
     const finish = (answer: unknown): void => {

@@ -1,7 +1,7 @@
 import type { Log } from '../../shared/base/log.js';
 import type { Clock } from '../../shared/base/time/clock.js';
 import type { Random } from '../../shared/common/random.js';
-import type { PeerFront } from '../../shared/tls/types.js';
+import type { PeerTerminator } from '../../shared/tls/types.js';
 import type { PeerLimits } from './limits.js';
 import type { Names } from './names.js';
 import type { Hello, PeerHandler } from './types.js';
@@ -13,7 +13,7 @@ export interface PeerContext {
   readonly random: Random;
   readonly limits: PeerLimits;
   readonly log: Log;
-  readonly front: PeerFront;
+  readonly terminator: PeerTerminator;
   readonly names: Names;
   readonly handler: PeerHandler;
   /** Returns the hosts of a node in this node's own list of peers. */

@@ -49,7 +49,7 @@ export class Dial {
     this.#address = address;
     this.#done = done;
     this.#onAlive = onAlive;
-    this.#usesTls = context.front.hasTls;
+    this.#usesTls = context.terminator.hasTls;
     void context.names.resolve(address.host).then((lookup) => {
       if (this.#isEnded) return;
       this.#lookup = lookup;
@@ -66,10 +66,10 @@ export class Dial {
   }
 
   #open(channel: Channel): void {
-    const { clock, limits, front } = this.#context;
+    const { clock, limits, terminator } = this.#context;
     let tls: Socket | null = null;
     const createConnection = (): Socket => {
-      tls = connectTls(front, this.#address, this.#lookup, this.#onAlive);
+      tls = connectTls(terminator, this.#address, this.#lookup, this.#onAlive);
       return tls;
     };
     let ws: WebSocket;
@@ -111,12 +111,12 @@ export class Dial {
   /** Handles an error before the WebSocket of a channel is open. `tls`: its socket; null in plain text. */
   #onOpenFailed(channel: Channel, tls: Socket | null, error: Error): void {
     if (this.#isEnded) return;
-    const { front } = this.#context;
+    const { terminator } = this.#context;
     if (tls === null || !isTlsFailure(tls, error)) {
       this.#fail(reasonOf(error), `${channel}: ${error.message || codeOf(error)}${hintFor(tls, error)}`);
     } else if (channel !== 'control' || !isPlainAnswer(error)) {
-      this.#fail('rejected', `${channel}: ${front.explain(error)}`);
-    } else if (front.requiresTls) {
+      this.#fail('rejected', `${channel}: ${terminator.explain(error)}`);
+    } else if (terminator.requiresTls) {
       this.#fail(
         'rejected',
         'the peer does not use TLS; give it certificates and --tls-peer-ca, or start this node with --insecure',

@@ -1,7 +1,7 @@
 import type { Log } from '../../shared/base/log.js';
 import type { Clock } from '../../shared/base/time/clock.js';
 import type { Random } from '../../shared/common/random.js';
-import type { PeerFront } from '../../shared/tls/types.js';
+import type { PeerTerminator } from '../../shared/tls/types.js';
 import type { PeerLimits } from './limits.js';
 import type { Channel, Transport } from './types.js';
 
@@ -15,7 +15,7 @@ export interface TransportOptions {
   /** Port 0 selects a free port, see `NetworkTransport.port`. */
   readonly listen: { readonly host: string; readonly port: number };
   /** TLS for the connections that this node accepts and opens. */
-  readonly front: PeerFront;
+  readonly terminator: PeerTerminator;
   /** Name of this node. Of two nodes, the one whose name sorts first dials the other. */
   readonly name: string;
   readonly log: Log;

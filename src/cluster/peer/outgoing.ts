@@ -1,6 +1,6 @@
 import type { LookupFunction, Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import type { PeerFront } from '../../shared/tls/types.js';
+import type { PeerTerminator } from '../../shared/tls/types.js';
 import type { LostReason, PeerAddress } from './types.js';
 
 /**
@@ -8,12 +8,12 @@ import type { LostReason, PeerAddress } from './types.js';
  * handshake fails.
  */
 export function connectTls(
-  front: PeerFront,
+  terminator: PeerTerminator,
   address: PeerAddress,
   lookup: LookupFunction | undefined,
   onAlive: () => void,
 ): Socket {
-  const socket = front.connect(address.host, address.port, lookup);
+  const socket = terminator.connect(address.host, address.port, lookup);
   socket.once('secureConnect', onAlive);
   socket.once('error', (error) => {
     if (isTlsFailure(socket, error)) onAlive();

@@ -4,7 +4,7 @@ import type { Log } from '../../shared/base/log.js';
 import type { Clock, Timer } from '../../shared/base/time/clock.js';
 import { showAddress } from '../../shared/base/wire/address.js';
 import { type Random, systemRandom } from '../../shared/common/random.js';
-import type { PeerFront } from '../../shared/tls/types.js';
+import type { PeerTerminator } from '../../shared/tls/types.js';
 import { Acceptor } from './acceptor.js';
 import { checkAlive, portProblem } from './alive.js';
 import { sendAnnouncement } from './announcement.js';
@@ -54,7 +54,7 @@ export class PeerTransport implements NetworkTransport {
   readonly #limits: PeerLimits;
   readonly #name: string;
   readonly #listen: { readonly host: string; readonly port: number };
-  readonly #front: PeerFront;
+  readonly #terminator: PeerTerminator;
   readonly #renewal: LinkRenewal;
   readonly #peers = new Map<string, Peer>();
   readonly #links = new Map<string, Link>();
@@ -74,7 +74,7 @@ export class PeerTransport implements NetworkTransport {
     this.#log = options.log;
     this.#name = options.name;
     this.#listen = options.listen;
-    this.#front = options.front;
+    this.#terminator = options.terminator;
     this.#renewal = new LinkRenewal({
       clock: this.#clock,
       ownName: this.#name,
@@ -113,7 +113,7 @@ export class PeerTransport implements NetworkTransport {
       random: this.#random,
       limits: this.#limits,
       log: this.#log,
-      front: this.#front,
+      terminator: this.#terminator,
       names: new Names(this.#clock),
       handler,
       hostsOf: (name) => this.#peers.get(name)?.addresses.map(({ host }) => host) ?? [],
@@ -130,7 +130,7 @@ export class PeerTransport implements NetworkTransport {
     );
     await this.#acceptor.listen(this.#listen.host, this.#listen.port);
     this.#context = context;
-    this.#front.onCaRemoved(() => this.#onCaRemoved());
+    this.#terminator.onCaRemoved(() => this.#onCaRemoved());
     for (const [name, peer] of this.#peers) this.#dial(name, peer);
   }
 
@@ -322,7 +322,7 @@ export class PeerTransport implements NetworkTransport {
     const peer = this.#peers.get(link.name);
     peer?.loggedTexts.clear();
     this.#log.info('peer.connected', { peer: link.name, address: hello.peer, version: hello.version });
-    if (this.#front.hasTls && !link.isEncrypted) this.#log.warn('tls.peer_plain', { peer: link.name });
+    if (this.#terminator.hasTls && !link.isEncrypted) this.#log.warn('tls.peer_plain', { peer: link.name });
     context.handler.connected(link.name, hello);
     if (peer !== undefined) settleProbes(peer, link.up);
   }

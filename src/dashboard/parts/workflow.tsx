@@ -45,7 +45,7 @@ function arcBetween(from: number, to: number): string {
 }
 
 export function Workflow({ steps, namespace }: { steps: readonly StepRow[]; namespace: string }): VNode {
-  const { tracks, columns, rows } = layOut(steps);
+  const { paths, columns, rows } = layOut(steps);
   const lines = (
     form: string,
     width: number,
@@ -64,8 +64,8 @@ export function Workflow({ steps, namespace }: { steps: readonly StepRow[]; name
     </svg>
   );
   const line = (from: number, to: number): string => {
-    const target = tracks[to]![0]!;
-    return lineThrough([...tracks[from]!.filter(({ column }) => column < target.column), target]);
+    const target = paths[to]![0]!;
+    return lineThrough([...paths[from]!.filter(({ column }) => column < target.column), target]);
   };
   return (
     <div class="workflow" style={VARIABLES}>
@@ -74,7 +74,7 @@ export function Workflow({ steps, namespace }: { steps: readonly StepRow[]; name
         {columns > 1 && lines('phone', SIZES.gutter, steps.length * ROW - SIZES.down, arcBetween)}
         <ol aria-label="Steps">
           {steps.map((step, position) => {
-            const { column, row } = tracks[position]![0]!;
+            const { column, row } = paths[position]![0]!;
             const to = 'job' in step ? jobHref(step.job.id, namespace) : groupHref(step.group.id, namespace);
             return (
               <li key={to} style={{ '--cell': `${row + 1} / ${column + 1}` }}>

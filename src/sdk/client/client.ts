@@ -60,11 +60,11 @@ import { listJobs } from './job-list.js';
 import { getJob } from './payloads/step-values.js';
 import type { JobResult } from './results/result.js';
 import { Schedules } from './schedules/schedules.js';
-import { Intake, type JobInput, type Outlet } from './submission/intake.js';
 import { LargePayloads, PAYLOAD_BYTES_MAX } from './submission/large.js';
 import { Members } from './submission/members.js';
 import type { SubmitMiddleware } from './submission/middleware.js';
 import type { OutboxOptions, SqlConnection } from './submission/outbox.js';
+import { type JobInput, type Outlet, SubmitPipeline } from './submission/pipeline.js';
 import type { Run } from './submission/run.js';
 import { Submissions, type SubmitManyOptions } from './submission/submissions.js';
 import { JobIdGenerator } from './submission/ulid.js';
@@ -120,7 +120,7 @@ export class Client {
   readonly #ids = new JobIdGenerator();
   readonly #large: LargePayloads;
   readonly #submissions: Submissions;
-  readonly #intake: Intake;
+  readonly #pipeline: SubmitPipeline;
   readonly #groupsHost: GroupsHost;
   readonly #strictValues: boolean;
   #closed = false;
@@ -166,7 +166,7 @@ export class Client {
     const members = new Members();
     this.#submissions = new Submissions({
       calls: this.#calls,
-      tracks: Array.from({ length: connections }, (_, track) => new Cursor(this.#pool, track, route, track)),
+      cursors: Array.from({ length: connections }, (_, group) => new Cursor(this.#pool, group, route, group)),
       level: this.#level,
       ids: this.#ids,
       large: this.#large,
@@ -174,7 +174,7 @@ export class Client {
       members,
       cancel: (id, reason) => this.cancel(id, { reason }),
     });
-    this.#intake = new Intake({
+    this.#pipeline = new SubmitPipeline({
       outlet: standIn ?? this.#submissions,
       ids: this.#ids,
       members,
@@ -202,7 +202,7 @@ export class Client {
    * });
    */
   use(middleware: SubmitMiddleware): this {
-    this.#intake.use(middleware);
+    this.#pipeline.use(middleware);
     return this;
   }
 
@@ -229,7 +229,7 @@ export class Client {
     ...rest: PayloadAnd<Input, SubmitOptions>
   ): Promise<SubmitResult>;
   submit(fn: string | JobDefinition, payload?: unknown, options: SubmitOptions = {}): Promise<SubmitResult> {
-    return this.#intake.submit(fn, payload, options);
+    return this.#pipeline.submit(fn, payload, options);
   }
 
   /**
@@ -246,7 +246,7 @@ export class Client {
     jobs: readonly JobInput<string | JobDefinition>[],
     options: SubmitManyOptions = {},
   ): Promise<(SubmitResult | GearmeshError)[]> {
-    return this.#intake.submitMany(jobs, options);
+    return this.#pipeline.submitMany(jobs, options);
   }
 
   /**
@@ -270,7 +270,7 @@ export class Client {
     payload?: unknown,
     options: OutboxOptions = {},
   ): Promise<void> {
-    return this.#intake.submitInTransaction(connection, fn, payload, options);
+    return this.#pipeline.submitInTransaction(connection, fn, payload, options);
   }
 
   /**
@@ -285,12 +285,12 @@ export class Client {
     ...rest: PayloadAnd<Input, SubmitOptions>
   ): Run<NoInfer<Result>>;
   run(fn: string | JobDefinition, payload?: unknown, options: SubmitOptions = {}): Run<unknown> {
-    return this.#intake.run(fn, payload, options);
+    return this.#pipeline.run(fn, payload, options);
   }
 
   /** Begins the declaration of a workflow. Nothing is sent before its `start`. Throws GearmeshError for invalid options. */
   workflow(name: string, options: WorkflowOptions = {}): Workflow {
-    const submit = this.#intake.submitSpecs.bind(this.#intake);
+    const submit = this.#pipeline.submitSpecs.bind(this.#pipeline);
     return new Workflow(
       {
         ...this.#groupsHost,
@@ -381,7 +381,7 @@ export class Client {
     value?: unknown,
     options: SendOptions = {},
   ): Promise<SendOrStartResult> {
-    const host = { calls: this.#calls, intake: this.#intake, namespace: this.namespace };
+    const host = { calls: this.#calls, pipeline: this.#pipeline, namespace: this.namespace };
     return sendOrStart(host, { job, name, value }, options, this.#strictValues);
   }
 
@@ -460,7 +460,7 @@ export class Client {
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
-    await this.#intake.close();
+    await this.#pipeline.close();
     this.#pool.close();
   }
 }

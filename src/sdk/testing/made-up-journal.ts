@@ -17,7 +17,7 @@ import { writeJson } from '../../shared/model/jobs/schema.js';
 import { rejectUnknown } from '../../shared/model/known-options.js';
 import { decodePayload, type PayloadInput } from '../../shared/model/payload.js';
 import type { ResultHost } from '../client/results/result.js';
-import type { JobInput } from '../client/submission/intake.js';
+import type { JobInput } from '../client/submission/pipeline.js';
 import { handlerOf } from '../worker/defined-handler.js';
 import { Input } from '../worker/inputs.js';
 import type { Job } from '../worker/job.js';

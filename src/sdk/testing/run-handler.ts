@@ -9,7 +9,7 @@ import { prepare } from '../../shared/model/jobs/prepare.js';
 import { readJson } from '../../shared/model/jobs/schema.js';
 import { type Known, rejectUnknown } from '../../shared/model/known-options.js';
 import { decodePayload, decodeText, type PayloadInput } from '../../shared/model/payload.js';
-import { specOf } from '../client/submission/intake.js';
+import { specOf } from '../client/submission/pipeline.js';
 import { JobIdGenerator } from '../client/submission/ulid.js';
 import { handlerOf } from '../worker/defined-handler.js';
 import { JobAbortedError } from '../worker/errors.js';

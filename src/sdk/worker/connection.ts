@@ -14,7 +14,7 @@ import { Renewal } from '../client/connection/renewal.js';
 import { isAccessError, isRetryable } from '../client/connection/status.js';
 import { awaitNextCredential } from './expiry.js';
 import { refusesFunctions } from './functions.js';
-import { connectFirst, type Move, type NextStream, WORK_TRACK } from './move.js';
+import { connectFirst, type Move, type NextStream, WORK_GROUP } from './move.js';
 import { WorkStream } from './stream.js';
 import type { Session } from './types.js';
 
@@ -293,7 +293,7 @@ export class Connection {
           if (this.#cursor.followsLeader) {
             leaderCheck = setInterval(() => {
               const leader = this.#isPinned || moving !== null ? -1 : this.#cursor.distantLeader;
-              if (leader >= 0 && pool.connected(leader, WORK_TRACK) !== null)
+              if (leader >= 0 && pool.connected(leader, WORK_GROUP) !== null)
                 void move(lost('reconnecting to the leader'), { proposed: [leader], trustsProposal: true });
             }, LEADER_CHECK_MS);
           }

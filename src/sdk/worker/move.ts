@@ -6,8 +6,8 @@ import { TICK_MS, type Waiting } from '../client/connection/monitor.js';
 import { type CallStatus, errorOfCall, isRetryable } from '../client/connection/status.js';
 import type { Stream } from '../client/connection/stream.js';
 
-/** Track of the stream of a worker. See `EndpointPool`. */
-export const WORK_TRACK = 0;
+/** Connection group of the stream of a worker. See `EndpointPool`. */
+export const WORK_GROUP = 0;
 /** Longest pause after a node has rejected the next stream, milliseconds. */
 const REJECTED_MS_MAX = 8_000;
 
@@ -40,14 +40,14 @@ export interface Move {
 export async function connectFirst(pool: EndpointPool, move: Move): Promise<void> {
   const { from, proposed, signal } = move;
   const goal = { isUrgent: false, isDecided: true, proposed };
-  const search = pool.search(WORK_TRACK);
+  const search = pool.search(WORK_GROUP);
   search.restart();
   let rejections = 0;
   // The first polls are frequent, because a stopping node waits for its workers.
   for (let pollMs = 1; !signal.aborted && !pool.closed; pollMs = Math.min(TICK_MS, 1.25 * pollMs)) {
-    const trusted = move.trustsProposal ? pool.connected(proposed[0]!, WORK_TRACK) : null;
-    const found = trusted === null ? pool.replace(from, WORK_TRACK, goal) : -1;
-    const opened = found < 0 ? trusted : pool.connected(found, WORK_TRACK);
+    const trusted = move.trustsProposal ? pool.connected(proposed[0]!, WORK_GROUP) : null;
+    const found = trusted === null ? pool.replace(from, WORK_GROUP, goal) : -1;
+    const opened = found < 0 ? trusted : pool.connected(found, WORK_GROUP);
     if (opened === null) {
       if (found < 0 && search.isExhausted && move.mayLeave(!search.hasBalancedTry)) return move.leave(null);
       await delay(pollMs, signal);

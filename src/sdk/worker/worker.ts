@@ -21,7 +21,7 @@ import { Credit } from './credit.js';
 import { NOT_STARTED } from './errors.js';
 import { Functions, refusalOf } from './functions.js';
 import type { HandlerMiddleware } from './middleware.js';
-import { WORK_TRACK } from './move.js';
+import { WORK_GROUP } from './move.js';
 import { hostOf, type Identity, identityOf, poolOf, WORKER_OPTIONS, wholeConcurrency } from './options.js';
 import { Outcomes } from './outcomes.js';
 import { Reporter } from './reporter.js';
@@ -121,7 +121,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
         this.#waiter.check();
       },
     });
-    this.#connection = new Connection(this.#pool, new Cursor(this.#pool, WORK_TRACK, route), {
+    this.#connection = new Connection(this.#pool, new Cursor(this.#pool, WORK_GROUP, route), {
       hello: (session) => this.#hello(session),
       attached: (welcome, resumed, endpoint) => this.#attached(welcome, resumed, endpoint),
       frame: (frame) => this.#frame(frame),

@@ -4,7 +4,7 @@ import { GearmeshError } from '../../cluster/state/errors.js';
 import type { Disk } from '../../cluster/storage/index.js';
 import type { Log } from '../../shared/base/log.js';
 import type { Clock } from '../../shared/base/time/clock.js';
-import type { Front } from '../../shared/tls/types.js';
+import type { TlsTerminator } from '../../shared/tls/types.js';
 import type { HttpOptions } from '../api/http/index.js';
 import { hostList } from '../config/dashboard-options.js';
 import { type ServerConfig, showAddress } from '../config/index.js';
@@ -20,7 +20,7 @@ const ASK_MS = 5_000;
 export interface DashboardParts {
   readonly config: ServerConfig;
   readonly node: GearmeshNode;
-  readonly front: Front;
+  readonly terminator: TlsTerminator;
   readonly starts: StartTimes;
   readonly limits: LiveSource['limits'];
   readonly clock: Clock;
@@ -84,7 +84,7 @@ function otherAddresses({ name, engine, booted }: GearmeshNode): string[] {
     .map(({ http }) => http);
 }
 
-function liveSource({ config, node, front, limits, clock, disk, log }: DashboardParts): LiveSource {
+function liveSource({ config, node, terminator, limits, clock, disk, log }: DashboardParts): LiveSource {
   const core: LiveSource['core'] = () => {
     if (node.booted !== null && node.accessSource.tables !== null) return node.booted.core;
     throw new GearmeshError('NO_LEADER', { message: 'this node is loading its state' });
@@ -103,7 +103,7 @@ function liveSource({ config, node, front, limits, clock, disk, log }: Dashboard
     stuck: () => node.engine?.stuck ?? null,
     diskFreeBytes: () => disk.freeBytes(config.values['data-dir']),
     certificateExpiresAt: () =>
-      front.expiries().reduce((first, { wall }) => Math.min(first || wall, wall), 0),
+      terminator.expiries().reduce((first, { wall }) => Math.min(first || wall, wall), 0),
     ask: (name, question) => node.requests.request(name, 'dashboard', question, ASK_MS),
   };
 }

@@ -8,7 +8,7 @@ import type { Disk } from '../../cluster/storage/index.js';
 import type { Log } from '../../shared/base/log.js';
 import { logMessage } from '../../shared/base/log-events.js';
 import type { Clock } from '../../shared/base/time/clock.js';
-import type { Front } from '../../shared/tls/types.js';
+import type { TlsTerminator } from '../../shared/tls/types.js';
 import type { Gate } from '../access/types.js';
 import { toCluster } from '../api/grpc/services/cluster.js';
 import type { ServerConfig } from '../config/index.js';
@@ -84,7 +84,7 @@ export interface DiagnosisParts {
   readonly config: ServerConfig;
   readonly node: GearmeshNode;
   readonly transport: NetworkTransport;
-  readonly front: Front;
+  readonly terminator: TlsTerminator;
   readonly gate: Gate;
   readonly connections: ConnectionLimiter;
   readonly source: MetricsSource;
@@ -121,7 +121,7 @@ export function startDiagnosis(parts: DiagnosisParts): () => Promise<NodeReport[
 }
 
 async function report(parts: DiagnosisParts): Promise<NodeReport> {
-  const { config, node, transport, front, gate, connections, source, recent, clock, disk } = parts;
+  const { config, node, transport, terminator, gate, connections, source, recent, clock, disk } = parts;
   const { id: name, values } = config;
   const { engine } = node;
   const members = engine?.members.map((member) => member.name);
@@ -181,7 +181,7 @@ async function report(parts: DiagnosisParts): Promise<NodeReport> {
       residentBytes: process.memoryUsage.rss(),
       jobsBytes: values['jobs-memory-bytes'],
     }),
-    ...checkCertificates(name, front.certificates(), clock.wallMs()),
+    ...checkCertificates(name, terminator.certificates(), clock.wallMs()),
     ...checkAccess(name, gate.mode, values.insecure),
     ...(view === undefined
       ? []

@@ -1,8 +1,8 @@
 import type { GearmeshNode } from '../../cluster/node/index.js';
 import type { Log } from '../../shared/base/log.js';
 import type { Clock } from '../../shared/base/time/clock.js';
-import { openFront } from '../../shared/tls/front.js';
-import type { Front } from '../../shared/tls/types.js';
+import { openTerminator } from '../../shared/tls/terminator.js';
+import type { TlsTerminator } from '../../shared/tls/types.js';
 import { openAdminTokenFile } from '../access/credentials/admin-token-file.js';
 import { openKeySource } from '../access/credentials/key-source.js';
 import { openOidc } from '../access/credentials/oidc.js';
@@ -14,7 +14,7 @@ import { peerTimes } from './peer-times.js';
 
 /** Certificates and credentials of a node. */
 export interface Security {
-  readonly front: Front;
+  readonly terminator: TlsTerminator;
   /** True if the configuration alone makes the node reject unauthorised calls. */
   readonly checksCallers: boolean;
   /** Creates the access checks for the calls of this node. */
@@ -52,8 +52,8 @@ export async function openSecurity(
       peerKey: values['tls-peer-key'],
     };
     const hosts = { grpc: advertise.grpc.host, peer: advertise.peer.host };
-    const front = keep(
-      await openFront({
+    const terminator = keep(
+      await openTerminator({
         files,
         insecure,
         gearmanPlain: values['gearman-plain'],
@@ -84,7 +84,7 @@ export async function openSecurity(
       gearmanPrincipal: values['gearman-principal'],
     };
     return {
-      front,
+      terminator,
       checksCallers: rules.isConfigured && !insecure,
       gateOf: (node) => keep(createGate({ ...rules, api: node, source: node.accessSource, clock, log })),
       close,

@@ -7,7 +7,7 @@ import type { Clock } from '../../shared/base/time/clock.js';
 import type { Transit } from '../../shared/base/transit/transit.js';
 import { checkFree } from '../../shared/base/wire/listen.js';
 import type { Random } from '../../shared/common/random.js';
-import type { FrontPort } from '../../shared/tls/types.js';
+import type { PortTerminator } from '../../shared/tls/types.js';
 import type { Gate } from '../access/types.js';
 import { createGearmanServer, type GearmanServer } from '../api/gearman/index.js';
 import { createGrpcServer } from '../api/grpc/index.js';
@@ -63,14 +63,14 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
   const { clock, log, openFilesMax: filesMax } = deps;
   const { values } = config;
   const security = await openSecurity(config, clock, log);
-  const { front } = security;
+  const { terminator } = security;
   const connections = new ConnectionLimiter({ filesMax, clock, log });
   const { unauthenticatedMax } = DEFAULT_PEER_LIMITS;
   const transport = createTransport({
     clock,
     random: deps.random,
     listen: values['listen-peer'],
-    front: front.peer,
+    terminator: terminator.peer,
     name: config.id,
     log,
     limits: {
@@ -116,7 +116,7 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
     const gearman = wireGearman(
       config,
       deps,
-      { api: node, gate, front: front.gearman, transit },
+      { api: node, gate, terminator: terminator.gearman, transit },
       metrics,
       connections,
     );
@@ -125,8 +125,8 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
       transit: () => transit.read(),
       refusedConnections: () => connections.refused,
       security: () => ({
-        ports: front.counts(),
-        expiries: front.expiries(),
+        ports: terminator.counts(),
+        expiries: terminator.expiries(),
         mode: gate.mode,
         refusals: gate.counts(),
       }),
@@ -134,10 +134,10 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
     metrics.attach(source);
     // The other limits are those of buffers, which are full at times in normal operation.
     const limits = (): LimitReading[] => source.limits().filter(({ name }) => name.startsWith('limits.'));
-    const { names, dashboard } = startDashboard({ ...deps, config, node, front, starts, limits });
+    const { names, dashboard } = startDashboard({ ...deps, config, node, terminator, starts, limits });
     opened.push(async () => dashboard?.live.close());
     dueBytes = () => dashboard?.live.board.functions.dueBytes(node.booted?.core.counts().functions ?? 0) ?? 0;
-    const parts = { config, node, transport, front, gate, connections, source, limits, recent };
+    const parts = { config, node, transport, terminator, gate, connections, source, limits, recent };
     const diagnose = startDiagnosis({ ...deps, ...parts });
     const http = createHttpServer({
       names,
@@ -147,7 +147,7 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
       api: node,
       gate,
       transit,
-      front: front.http,
+      terminator: terminator.http,
       listen: values['listen-http'],
       limitConnections: (server, use) =>
         connections.limit('http', server, {
@@ -166,7 +166,7 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
       gate,
       diagnose,
       transit,
-      front: front.grpc,
+      terminator: terminator.grpc,
       listen: showAddress(values['listen-grpc']),
       limitConnections: (server, use) => connections.limit('grpc', server, use),
       log,
@@ -220,7 +220,7 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
         closing ??= closePorts();
         return closing;
       }),
-      reload: () => front.reload(),
+      reload: () => terminator.reload(),
       async stop() {
         dashboard?.live.close();
         closing ??= closePorts(() => node.stop());
@@ -245,7 +245,7 @@ function wireGearman(
   edge: {
     readonly api: GearmeshNode;
     readonly gate: Gate;
-    readonly front: FrontPort;
+    readonly terminator: PortTerminator;
     readonly transit: Transit;
   },
   metrics: NodeMetrics,

@@ -7,7 +7,7 @@ import type { TlsSide } from './certificates.js';
 import { callerName, expiryOf, fingerprintOf, leadsToCa, NAME_BYTES_MAX } from './identity.js';
 import { plainRemote } from './plain-port.js';
 import { TlsListener, type TlsListenerParts } from './tls-listener.js';
-import type { FrontPort } from './types.js';
+import type { PortTerminator } from './types.js';
 import { verifiedCertificate } from './verify.js';
 
 /** Period over which the clients of a removed CA are disconnected, so that they do not reconnect at once, milliseconds. */
@@ -21,7 +21,7 @@ interface Identified {
 }
 
 /** A port for clients, with TLS. A certificate is optional, because a client can also send a token. */
-export class ClientPort extends TlsListener implements FrontPort {
+export class ClientPort extends TlsListener implements PortTerminator {
   readonly #clock: Clock;
   readonly #remotes = new WeakMap<Socket, Remote>();
   /** Open connections with an accepted certificate. */

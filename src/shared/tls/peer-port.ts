@@ -7,13 +7,13 @@ import { explainHandshake, explainVerification } from './explain.js';
 import { allowsUsage, hostProblem } from './identity.js';
 import { plainRemote } from './plain-port.js';
 import { TlsListener, type TlsListenerParts } from './tls-listener.js';
-import type { PeerFront } from './types.js';
+import type { PeerTerminator } from './types.js';
 import { verifiedCertificate } from './verify.js';
 
 const CA_SETTING = 'tls-peer-ca';
 
 /** Mutual TLS between nodes. Hosts identify nodes, so `remoteOf` reports no name of a caller. */
-export class PeerPort extends TlsListener implements PeerFront {
+export class PeerPort extends TlsListener implements PeerTerminator {
   readonly hasTls = true;
   readonly #certificates = new WeakMap<Socket, X509Certificate>();
   #side: TlsSide;

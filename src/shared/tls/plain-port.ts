@@ -1,6 +1,6 @@
 import { connect, type Server, type Socket } from 'node:net';
 import type { Remote } from '../base/wire/remote.js';
-import type { PeerFront, PortCounts } from './types.js';
+import type { PeerTerminator, PortCounts } from './types.js';
 
 export interface Counted {
   counts(): Omit<PortCounts, 'port'>;
@@ -15,8 +15,8 @@ export function plainRemote(socket: Socket): Remote {
   return { address: addressOf(socket), isEncrypted: false, certificate: null };
 }
 
-/** Returns the front end of a port without TLS. It only counts the connections. */
-export function plainPort(): PeerFront & Counted {
+/** Returns the TLS terminator of a port without TLS. It only counts the connections. */
+export function plainPort(): PeerTerminator & Counted {
   let plain = 0;
   const closed = (): void => {
     plain -= 1;

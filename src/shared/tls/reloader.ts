@@ -10,7 +10,7 @@ import {
   type TlsTexts,
 } from './certificates.js';
 import { expiryOf, fingerprintOf } from './identity.js';
-import type { CertificateState, FrontOptions } from './types.js';
+import type { CertificateState, TerminatorOptions } from './types.js';
 import { ExpiryWarnings, findUnsuitable } from './warnings.js';
 
 const RELOAD_MS = 10_000;
@@ -22,7 +22,7 @@ const LOG_MS = 60_000;
  * by replacing a symbolic link. The files become active together or not at all.
  */
 export class Reloader {
-  readonly #options: FrontOptions;
+  readonly #options: TerminatorOptions;
   readonly #activate: (fresh: TlsSides, old: TlsSides) => void;
   readonly #expiryWarnings: ExpiryWarnings;
   #texts: TlsTexts;
@@ -34,7 +34,11 @@ export class Reloader {
   #isClosed = false;
 
   /** Throws if the texts cannot be used. `activate` is called after each later change. */
-  constructor(options: FrontOptions, texts: TlsTexts, activate: (fresh: TlsSides, old: TlsSides) => void) {
+  constructor(
+    options: TerminatorOptions,
+    texts: TlsTexts,
+    activate: (fresh: TlsSides, old: TlsSides) => void,
+  ) {
     this.#options = options;
     this.#activate = activate;
     this.#expiryWarnings = new ExpiryWarnings(options.log);

@@ -15,7 +15,7 @@ export interface TlsFiles {
   readonly peerKey: string;
 }
 
-export interface FrontOptions {
+export interface TerminatorOptions {
   /** Time limit for the TLS handshake of a peer. Default: that of clients. */
   readonly peerHandshakeMs?: number;
   /** The client ports use TLS if `cert` is set, the peer port if `peerCa` is set. */
@@ -30,12 +30,12 @@ export interface FrontOptions {
   readonly log: Log;
 }
 
-/** The front end of one port. */
-export interface FrontPort {
+/** The TLS terminator of one port. */
+export interface PortTerminator {
   /** True if the port rejects plain text. The HTTP server gets such connections nevertheless, because of the probes. */
   readonly requiresTls: boolean;
   /**
-   * Puts the front end before the present `connection` listeners of the server. They get a socket after its TLS handshake, or a
+   * Puts the TLS terminator before the present `connection` listeners of the server. They get a socket after its TLS handshake, or a
    * plain socket with all of its bytes. Listeners that are added later get the TCP socket at once.
    */
   attach(server: Server): void;
@@ -45,8 +45,8 @@ export interface FrontPort {
   dropPending(): void;
 }
 
-/** The front end of the peer port, and the TLS side of connections to other nodes. */
-export interface PeerFront extends FrontPort {
+/** The TLS terminator of the peer port, and the TLS side of connections to other nodes. */
+export interface PeerTerminator extends PortTerminator {
   readonly hasTls: boolean;
   /** Opens a connection with the current certificate of this node. It fails unless the peer's certificate is valid for `host`. */
   connect(host: string, port: number, lookup?: LookupFunction): Socket;
@@ -84,11 +84,11 @@ export interface CertificateState {
 }
 
 /** Terminates TLS for all ports of a node. */
-export interface Front {
-  readonly grpc: FrontPort;
-  readonly http: FrontPort;
-  readonly gearman: FrontPort;
-  readonly peer: PeerFront;
+export interface TlsTerminator {
+  readonly grpc: PortTerminator;
+  readonly http: PortTerminator;
+  readonly gearman: PortTerminator;
+  readonly peer: PeerTerminator;
   /** Reads the files now instead of at the next interval. Never rejects: after a problem, the old certificates stay in use. */
   reload(): Promise<void>;
   counts(): readonly PortCounts[];

@@ -1,7 +1,7 @@
 import type { Log } from '../base/log.js';
 import { type CertificateFile, describeFile, type TlsSides } from './certificates.js';
 import { allowsUsage, hostProblem, leadsToCa, type Usage } from './identity.js';
-import type { FrontOptions } from './types.js';
+import type { TerminatorOptions } from './types.js';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -10,7 +10,7 @@ const WARNING_DAYS = [3, 7, 14, 30];
 /** Returns each reason for which the other end of a connection will reject a certificate, except for its expiry. */
 export function findUnsuitable(
   { clients, peers }: TlsSides,
-  { hosts, clock }: FrontOptions,
+  { hosts, clock }: TerminatorOptions,
 ): { readonly setting: string; readonly text: string }[] {
   const found: { setting: string; text: string }[] = [];
   const warn = (file: CertificateFile, problem: string): void => {

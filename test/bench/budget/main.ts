@@ -1,9 +1,9 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { leaderTimeUs, type Profile, rooms } from './rooms.js';
+import { leaderTimeUs, modules, type Profile } from './modules.js';
 
-const HELP = `Shows how the CPU time of a job is divided among the rooms (the folders of src). Only main threads are measured.
+const HELP = `Shows how the CPU time of a job is divided among the modules (the folders of src). Only main threads are measured.
 The columns show the sum of all nodes, the leader, and the mean of the followers.
 
     npm run bench -- --only W2 --peers none --profile DIR
@@ -12,7 +12,7 @@ The columns show the sum of all nodes, the leader, and the mean of the followers
 
 Times are wall clock times while a main thread was busy. So a call that wakes another thread (a write, a sync) includes the
 time for which the other thread uses the core of the main thread. The start of the nodes and the emptying of queues between
-loads are left out. Time inside Node.js and the operating system counts for the room that made the call.
+loads are left out. Time inside Node.js and the operating system counts for the module that made the call.
 `;
 
 const { values, positionals } = parseArgs({
@@ -28,26 +28,26 @@ else if (folder === undefined || !(Number(values.us ?? 1) > 0)) {
   const profiles = readdirSync(folder)
     .filter((one) => one.endsWith('.cpuprofile'))
     .map((name) => JSON.parse(readFileSync(join(folder, name), 'utf8')) as Profile)
-    .map((profile) => ({ leaderUs: leaderTimeUs(profile), sums: rooms(profile) }))
+    .map((profile) => ({ leaderUs: leaderTimeUs(profile), sums: modules(profile) }))
     .sort((a, b) => b.leaderUs - a.leaderUs);
   const all = profiles.flatMap(({ sums }) => [...sums.values()]).reduce((sum, us) => sum + us, 0);
   const unit = values.us === undefined ? 100 / all : Number(values.us) / all;
-  const spent = (from: typeof profiles, room: string): number =>
-    from.reduce((sum, { sums }) => sum + (sums.get(room) ?? 0), 0) * unit;
-  const lines = [...new Set(profiles.flatMap(({ sums }) => [...sums.keys()]))].map((room) => {
-    const perFollower = spent(profiles.slice(1), room) / Math.max(1, profiles.length - 1);
-    return { room, figures: [spent(profiles, room), spent(profiles.slice(0, 1), room), perFollower] };
+  const spent = (from: typeof profiles, module: string): number =>
+    from.reduce((sum, { sums }) => sum + (sums.get(module) ?? 0), 0) * unit;
+  const lines = [...new Set(profiles.flatMap(({ sums }) => [...sums.keys()]))].map((module) => {
+    const perFollower = spent(profiles.slice(1), module) / Math.max(1, profiles.length - 1);
+    return { module, figures: [spent(profiles, module), spent(profiles.slice(0, 1), module), perFollower] };
   });
   const total = (at: number): number => lines.reduce((sum, { figures }) => sum + figures[at]!, 0);
   lines.sort((a, b) => b.figures[0]! - a.figures[0]!);
-  lines.push({ room: 'total', figures: [0, 1, 2].map(total) });
+  lines.push({ module: 'total', figures: [0, 1, 2].map(total) });
   const name = values.us === undefined ? '%' : 'µs';
   process.stdout.write(
     `${['all', 'leader', 'follower'].map((one) => `${one} ${name}`.padStart(10)).join('')}\n`,
   );
-  for (const { room, figures } of lines) {
-    // Rooms with less than 0.1 % of the time are left out.
+  for (const { module, figures } of lines) {
+    // Modules with less than 0.1 % of the time are left out.
     if (figures[0]! * 1_000 < total(0)) continue;
-    process.stdout.write(`${figures.map((figure) => figure.toFixed(2).padStart(10)).join('')}  ${room}\n`);
+    process.stdout.write(`${figures.map((figure) => figure.toFixed(2).padStart(10)).join('')}  ${module}\n`);
   }
 }

@@ -9,7 +9,7 @@ import { unpackProgram } from '../../support/releases/recorded.js';
 import { REQUIRED } from '../../support/required.js';
 import { ROOT } from '../../support/root.js';
 import { Application } from './application.js';
-import { Front } from './front.js';
+import { NodeProxy } from './node-proxy.js';
 
 const WORK = ['queue:work', '--sleep=0.2'];
 const FRAMEWORKS = [
@@ -32,9 +32,9 @@ let cluster: RealCluster;
 async function open(test: TestContext, entry = 'artisan.php') {
   const { http } = cluster.node('n1');
   const app = await Application.open(cluster, join(cluster.directory, 'app', entry), test);
-  const front = await Front.of(http);
-  app.environment.GEARMESH_URL = app.environment.GEARMESH_URL!.replace(http, front.address);
-  return { app, front };
+  const proxy = await NodeProxy.of(http);
+  app.environment.GEARMESH_URL = app.environment.GEARMESH_URL!.replace(http, proxy.address);
+  return { app, proxy };
 }
 const states = async (app: Application) =>
   (await app.jobs()).map(({ state, attempt }) => `${state} ${attempt}`);
@@ -68,19 +68,19 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
     });
 
     it('keeps an id whose first answer was lost, and reports it', async (test) => {
-      const { app, front } = await open(test);
-      front.rule = () => (front.requests.length === 1 ? { status: 502, body: '' } : undefined);
+      const { app, proxy } = await open(test);
+      proxy.rule = () => (proxy.requests.length === 1 ? { status: 502, body: '' } : undefined);
       const output = await app.eval(`${clock(3_600)} ${CLIENT}
         try { $client->submit('f', ''); } catch (Gearmesh\\GearmeshException $e) { echo "$e->reason $e->jobId"; }`);
-      const ids = new Set(front.requests.map((url) => /id=(\w+)/.exec(url)![1]));
+      const ids = new Set(proxy.requests.map((url) => /id=(\w+)/.exec(url)![1]));
       expect([...ids].map((id) => `ID_IN_FUTURE ${id}`)).toEqual([output]);
     });
 
     it.for([200, 408])(
       'takes the status %i of another server for an unknown outcome',
       async (status, test) => {
-        const { app, front } = await open(test);
-        front.rule = () => ({ status, body: '<html>' });
+        const { app, proxy } = await open(test);
+        proxy.rule = () => ({ status, body: '<html>' });
         for (const code of [`dispatch(new Task('a'))`, `Queue::bulk([new Task('a'), new Task('b')])`])
           await expect(app.eval(code)).rejects.toThrow(new RegExp(`HTTP_${status}.*may have been applied`));
         await expect(app.eval('Queue::pop()')).rejects.toThrow(`HTTP_${status}`);
@@ -88,12 +88,12 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
     );
 
     it('repeats a rejected call only if the token has changed', async (test) => {
-      const { app, front } = await open(test);
+      const { app, proxy } = await open(test);
       const file = `${app.environment.STATE}/token`;
       app.environment.GEARMESH_URL += `&token_file=${file}`;
       writeFileSync(file, 'old');
       const tokens: unknown[] = [];
-      front.rule = (_, { headers }) => {
+      proxy.rule = (_, { headers }) => {
         tokens.push(headers.authorization);
         writeFileSync(file, 'new');
         return error(401, 'UNAUTHENTICATED');
@@ -103,9 +103,9 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
     });
 
     it('leaves the connection to a node without a leader, because a load balancer may have others', async (test) => {
-      const { app, front } = await open(test);
+      const { app, proxy } = await open(test);
       let first: unknown;
-      front.rule = (_, { socket }) => {
+      proxy.rule = (_, { socket }) => {
         first ??= socket;
         return socket === first ? error(503, 'NO_LEADER') : undefined;
       };
@@ -114,8 +114,8 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
     });
 
     it('avoids a silent node in later processes, until it is needed', async (test) => {
-      const { app, front } = await open(test);
-      const silent = await Front.of(cluster.node('n1').http);
+      const { app, proxy } = await open(test);
+      const silent = await NodeProxy.of(cluster.node('n1').http);
       silent.rule = () => 'drop';
       app.environment.GEARMESH_URL = app.environment.GEARMESH_URL!.replace('?', `,${silent.address}?`);
       const submit = (count: number) =>
@@ -125,14 +125,14 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
       // On a busy machine, the other node can be silent for a second too.
       expect(silent.requests.length).toBeGreaterThan(0);
       expect(silent.requests.length).toBeLessThan(8);
-      [silent.rule, front.rule] = [front.rule, silent.rule];
-      front.requests.length = 0;
+      [silent.rule, proxy.rule] = [proxy.rule, silent.rule];
+      proxy.requests.length = 0;
       await submit(30);
-      expect(front.requests.length).toBeLessThan(8);
+      expect(proxy.requests.length).toBeLessThan(8);
     });
 
     it('waits for a slow name server, also beyond its timeout', async (test) => {
-      const { app, front } = await open(test);
+      const { app, proxy } = await open(test);
       const library = `${app.environment.STATE}/slow-names.so`;
       execFileSync('cc', [
         '-shared',
@@ -145,29 +145,29 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
       // PHP would bind the symbols of a library that it loads itself to the C library.
       app.environment.LD_PRELOAD = `${library} libcurl.so.4`;
       app.environment.GEARMESH_URL = `${app.environment.GEARMESH_URL!.replace('127.0.0.1', 'slow.test')}&timeout=1`;
-      front.rule = () => ({ status: 201, body: '{"id":"answered"}' });
+      proxy.rule = () => ({ status: 201, body: '{"id":"answered"}' });
       expect(await app.eval(`${CLIENT} echo $client->submit('f', '')`)).toBe('answered');
     });
   });
 
   describe.for(FRAMEWORKS)('a worker of $entry', ({ entry, work, dispatch }) => {
     it('begins no job before the last outcome is confirmed, and its death costs neither job anything', async (test) => {
-      const { app, front } = await open(test, entry);
+      const { app, proxy } = await open(test, entry);
       await app.eval(['first', 'finished', 'next'].map((name) => `${dispatch}('${name}'));`).join(''));
       const [, finished] = await app.jobs();
-      front.rule = (url) => (url.includes(`${finished!.id}/done`) ? 'drop' : undefined);
+      proxy.rule = (url) => (url.includes(`${finished!.id}/done`) ? 'drop' : undefined);
       const { child, ended } = app.start(...work);
       // The request for the next job can be part of the dropped call.
       const hasNext = () =>
-        front.requests.some((url) => url.includes(`${finished!.id}/done`) && url.includes('next='));
+        proxy.requests.some((url) => url.includes(`${finished!.id}/done`) && url.includes('next='));
       await until(WAIT_MS, async () => hasNext() || (await states(app))[2] === 'running 1');
       await until(
         WAIT_MS,
-        () => front.requests.filter((url) => url.includes(`${finished!.id}/done`)).length > 1,
+        () => proxy.requests.filter((url) => url.includes(`${finished!.id}/done`)).length > 1,
       );
       child.kill('SIGKILL');
       await until(WAIT_MS, () => child.signalCode !== null);
-      front.rule = () => undefined;
+      proxy.rule = () => undefined;
       await ended;
       expect([app.journal, await states(app)]).toEqual([
         ['first', 'finished'],
@@ -179,15 +179,15 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
   describe('a success that carries the request for the next job', () => {
     /** Runs short jobs until `action` is taken after such a success. On a busy machine, that can need many jobs. */
     async function interrupt(test: TestContext, action: string) {
-      const { app, front } = await open(test);
+      const { app, proxy } = await open(test);
       app.environment.OBSERVE = '1';
       const hasNext = `(fn () => (fn () => $this->next)->call($this->queues))->call(app("queue")->connection())`;
       const step = `self::$afterwards = \\'if (${hasNext} && self::note("interrupted") === 1) { ${action}; }\\'`;
       await app.eval(`Queue::bulk(array_map(fn ($i) => new Task("job$i", ['${step}']), range(1, 40)))`);
       const worker = app.start(...WORK);
       await app.noted('interrupted');
-      await until(WAIT_MS, () => front.requests.some((url) => url.includes('/release')));
-      expect(front.requests.filter((url) => url.includes('next=default'))).not.toEqual([]);
+      await until(WAIT_MS, () => proxy.requests.some((url) => url.includes('/release')));
+      expect(proxy.requests.filter((url) => url.includes('next=default'))).not.toEqual([]);
       await expect.poll(async () => new Set(await states(app))).toEqual(new Set(['succeeded 1', 'queued 0']));
       return { app, worker };
     }
@@ -231,16 +231,16 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
 
   describe('Laravel', () => {
     it('does not count the wait for an outcome towards the timeout', async (test) => {
-      const { app, front } = await open(test);
+      const { app, proxy } = await open(test);
       await app.eval(`
         dispatch(new Task('succeeds', timeout: 3))->onQueue('a');
         dispatch(new Task('fails', ['throw new Error()'], timeout: 3))->onQueue('b')`);
-      front.rule = (url) => (/\/(done|fail|checkpoint)\?/.test(url) ? error(503, 'NO_LEADER') : undefined);
+      proxy.rule = (url) => (/\/(done|fail|checkpoint)\?/.test(url) ? error(503, 'NO_LEADER') : undefined);
       const workers = ['a', 'b'].map((queue) => app.start(...WORK, `--queue=${queue}`));
       await Promise.all([app.noted('succeeds'), app.noted('fails')]);
       const end = Date.now() + 6_500;
       await until(WAIT_MS, () => Date.now() > end);
-      front.rule = () => undefined;
+      proxy.rule = () => undefined;
       await app.noted('fails failed');
       await expect.poll(() => app.histories()).toEqual(['succeeded', 'failed Error']);
       expect(workers.map(({ child }) => child.signalCode)).toEqual([null, null]);
@@ -248,17 +248,17 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
     });
 
     it('confirms the outcome of a worker that rests, and replaces one that is rejected', async (test) => {
-      const { app, front } = await open(test);
+      const { app, proxy } = await open(test);
       await app.eval(`dispatch(new Task('a', ['$job->release(10 ** 13)'], tries: 2))`);
       await app.run('queue:work', '--once');
       expect(await app.histories()).toEqual([expect.stringMatching(/ OUTCOME_REJECTED$/)]);
-      front.requests.length = 0;
-      front.rule = (url) =>
-        url.includes('/done') && front.requests.filter((one) => one.includes('/done')).length === 1
+      proxy.requests.length = 0;
+      proxy.rule = (url) =>
+        url.includes('/done') && proxy.requests.filter((one) => one.includes('/done')).length === 1
           ? 'drop'
           : undefined;
       app.start(...WORK, '--queue=other', '--rest=600');
-      await until(WAIT_MS, () => front.requests.length > 1);
+      await until(WAIT_MS, () => proxy.requests.length > 1);
       await app.eval(`dispatch(new Task('b'))->onQueue('other')`);
       await expect.poll(async () => (await states(app))[1]).toBe('succeeded 1');
     });
@@ -278,17 +278,17 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
     });
 
     it('requests all queues with one call', async (test) => {
-      const { app, front } = await open(test);
+      const { app, proxy } = await open(test);
       app.start(...WORK, '--queue=a,b,c');
-      await until(WAIT_MS, () => front.requests.length > 9);
-      const functions = front.requests.map((url) =>
+      await until(WAIT_MS, () => proxy.requests.length > 9);
+      const functions = proxy.requests.map((url) =>
         new URLSearchParams(url.split('?')[1]).getAll('function').join(),
       );
       expect(new Set(functions)).toEqual(new Set(['a,b,c']));
     });
 
     it('sends the jobs of a bulk dispatch that wait for a commit in one call', async (test) => {
-      const { app, front } = await open(test);
+      const { app, proxy } = await open(test);
       const tasks = (name: string) =>
         `array_map(fn () => (new Task('${name}'))->afterCommit(), range(1, 50))`;
       const size = await app.eval(`
@@ -297,7 +297,7 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
         Bus::batch(${tasks('b')})->dispatch();
         Queue::bulk(${tasks('c')});`);
       // One call reads the size.
-      expect([size, (await app.jobs()).length, front.requests.length]).toEqual(['1', 151, 5]);
+      expect([size, (await app.jobs()).length, proxy.requests.length]).toEqual(['1', 151, 5]);
     });
 
     it('queues the jobs of a commit up to a listener that throws, as Redis does', async (test) => {
@@ -346,10 +346,10 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
     });
 
     it('retries a job although it may not delete the failed one, and warns', async (test) => {
-      const { app, front } = await open(test);
+      const { app, proxy } = await open(test);
       await app.eval(`dispatch(new Task('a', ['$job->fail()']))`);
       await app.run('queue:work', '--once');
-      front.rule = (url) => (url.includes('/delete') ? error(403, 'PERMISSION_DENIED') : undefined);
+      proxy.rule = (url) => (url.includes('/delete') ? error(403, 'PERMISSION_DENIED') : undefined);
       expect(await app.run('queue:retry', 'all')).toContain(
         `gearmesh jobs delete ${(await app.jobs())[0]!.id}`,
       );
@@ -358,11 +358,11 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
   });
 
   it('Messenger waits in no transport while another has messages', async (test) => {
-    const { app, front } = await open(test, 'console.php');
+    const { app, proxy } = await open(test, 'console.php');
     app.environment.GEARMESH_URL += '&block_for=600';
     await app.eval(`for ($i = 0; $i < 5; $i++) $bus->dispatch(new Message("$i"))`);
     const waitsAfter: number[] = [];
-    front.rule = (url) => void (url.includes('wait=') && waitsAfter.push(app.journal.length));
+    proxy.rule = (url) => void (url.includes('wait=') && waitsAfter.push(app.journal.length));
     app.start('messenger:consume', '--sleep=0', 'high', 'default');
     await until(WAIT_MS, () => waitsAfter.length > 2);
     expect(waitsAfter.slice(0, 3)).toEqual([5, 5, 5]);

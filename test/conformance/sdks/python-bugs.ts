@@ -113,9 +113,9 @@ export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
   'no-fit-node': [monitor('"fit" if report.fit else "unfit"', '"fit"')],
   'expired-report': [search(' and now <= one.link.expires_at', '')],
   'one-address': [search('if self.has_balanced_try', 'if False')],
-  'stalled-call': [transport('if link.tick()', 'if track == "work" and link.tick()')],
+  'stalled-call': [transport('if link.tick()', 'if group == "work" and link.tick()')],
   'paused-node': [
     transport('if link.tick()', 'if False'),
-    transport('if track in ("calls", "waits"):', 'if False:'),
+    transport('if group in ("calls", "waits"):', 'if False:'),
   ],
 };

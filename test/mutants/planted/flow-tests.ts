@@ -20,7 +20,7 @@ export const FLOW_BY_TESTS: readonly Mutant[] = [
   shownByTest('opening gate not announced', 'an opening gate announces its job', {
     text: 'announceJob(fn, best, fn.headOrder(best, state.jobs)); const flow = fn.flow!;',
     replacement: `const flow = fn.flow!;
-      if (flow.tiers[best].turns.size === 1) announceJob(fn, best, fn.headOrder(best, state.jobs));`,
+      if (flow.tiers[best].fairQueue.size === 1) announceJob(fn, best, fn.headOrder(best, state.jobs));`,
   }),
   shownByTest('gates open between outcomes', 'gates open after the command', {
     text: 'function applyOutcome(state: State, seq: number): void {',

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { leaderTimeUs, type Profile, rooms } from '../../bench/budget/rooms.js';
+import { leaderTimeUs, modules, type Profile } from '../../bench/budget/modules.js';
 
 /** Builds a CPU profile with one sample per frame. `parent`: index of the calling frame, -1 for none. `us`: own time, µs. */
 function profile(frames: readonly [name: string, url: string, parent: number, us: number][]): Profile {
@@ -12,8 +12,8 @@ function profile(frames: readonly [name: string, url: string, parent: number, us
 }
 
 describe('the analysis of a CPU profile', () => {
-  it('counts time inside Node.js and the system for the room that made the call', () => {
-    const made = rooms(
+  it('counts time inside Node.js and the system for the module that made the call', () => {
+    const made = modules(
       profile([
         ['(root)', '', -1, 0],
         ['(idle)', '', 0, 1_000],

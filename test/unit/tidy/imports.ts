@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { FOLDERS, ROOMS } from './rooms.js';
+import { FOLDERS, MODULES } from './modules.js';
 import type { Finding, Source } from './source.js';
 import { codeOf, lineAt } from './source.js';
 
@@ -29,32 +29,32 @@ export function importsOf(source: Source): Import[] {
   return found.sort((a, b) => a.index - b.index);
 }
 
-const NAMES = Object.keys(ROOMS).sort((a, b) => b.length - a.length);
+const NAMES = Object.keys(MODULES).sort((a, b) => b.length - a.length);
 
-/** Returns the room of a path, as a key of `ROOMS`; undefined if the path is in no room. */
-function folderOf(path: string): string | undefined {
+/** Returns the module of a path, as a key of `MODULES`; undefined if the path is in no module. */
+function moduleOf(path: string): string | undefined {
   return NAMES.find((name) => path.startsWith(`${name}/`));
 }
 
-/** Converts a path to the short form that `Room.imports` uses: `src/cluster/node/calls` → `node/calls`. */
+/** Converts a path to the short form that `Module.imports` uses: `src/cluster/node/calls` → `node/calls`. */
 function shortName(path: string): string {
   return path.replace(/^(src\/[^/]+|src|test)\//, '').replace(/\.(js|ts)$/, '');
 }
 
-/** Returns the imports that the table of rooms does not allow. */
+/** Returns the imports that the table of modules does not allow. */
 export function wrongImports(sources: readonly Source[]): Finding[] {
   const findings: Finding[] = [];
   for (const source of sources) {
     if (!/\.tsx?$/.test(source.path)) continue;
-    const folder = folderOf(source.path);
+    const folder = moduleOf(source.path);
     if (folder === undefined) {
       if (source.path.startsWith('src/'))
-        findings.push({ path: source.path, line: 1, message: 'is in no room' });
+        findings.push({ path: source.path, line: 1, message: 'is in no module' });
       continue;
     }
     for (const found of importsOf(source)) {
       const wrong = found.specifier.startsWith('.')
-        ? wrongRoom(folder, posix.join(posix.dirname(source.path), found.specifier), found.typeOnly)
+        ? wrongModule(folder, posix.join(posix.dirname(source.path), found.specifier), found.typeOnly)
         : wrongPackage(folder, found.specifier);
       if (wrong === null) continue;
       findings.push({ path: source.path, line: lineAt(source.text, found.index), message: wrong });
@@ -63,16 +63,16 @@ export function wrongImports(sources: readonly Source[]): Finding[] {
   return findings;
 }
 
-function wrongRoom(folder: string, path: string, typeOnly: boolean): string | null {
-  const target = folderOf(path);
+function wrongModule(folder: string, path: string, typeOnly: boolean): string | null {
+  const target = moduleOf(path);
   if (target === folder) return null;
   const here = shortName(folder);
-  if (target === undefined) return `${here} must not import ${path}, which is in no room`;
-  const [from, to] = [folder, target].map((room) => /^src\/([^/]+)/.exec(room)?.[1]);
+  if (target === undefined) return `${here} must not import ${path}, which is in no module`;
+  const [from, to] = [folder, target].map((module) => /^src\/([^/]+)/.exec(module)?.[1]);
   if (from !== undefined && to !== undefined && from !== to && !FOLDERS[from]!.includes(to))
     return `src/${from} must not import src/${to}`;
   if (target === 'src/shared/common') return null;
-  const { imports } = ROOMS[folder]!;
+  const { imports } = MODULES[folder]!;
   const parent = shortName(target).replace(/\/[^/]+$/, '/*');
   const names = [shortName(target), shortName(path), parent];
   if (names.some((name) => imports.includes(name))) return null;
@@ -83,7 +83,7 @@ function wrongRoom(folder: string, path: string, typeOnly: boolean): string | nu
 }
 
 function wrongPackage(folder: string, specifier: string): string | null {
-  const { packages } = ROOMS[folder]!;
+  const { packages } = MODULES[folder]!;
   const fits = (name: string): boolean =>
     name === specifier ||
     specifier.startsWith(`${name}/`) ||

@@ -1,7 +1,7 @@
 import type { Finding, Source } from './source.js';
 import { codeOf, lineAt } from './source.js';
 
-function inRooms(source: Source): boolean {
+function inModules(source: Source): boolean {
   return /^(src|cmd|test\/(simulator|checker))\/.*\.tsx?$/.test(source.path);
 }
 
@@ -13,7 +13,7 @@ function matches(source: Source, text: string, pattern: RegExp, message: (m: str
   }));
 }
 
-/** Files that may use clocks, timers and randomness: the adapters in `shared`, and rooms that run in a user's process. */
+/** Files that may use clocks, timers and randomness: the adapters in `shared`, and modules that run in a user's process. */
 const MAY_READ_CLOCKS =
   /^src\/(shared\/(base\/time\/system-clock|common\/random)\.ts|sdk\/|tools\/|dashboard\/)/;
 const BANNED =
@@ -23,7 +23,7 @@ const TIMER_MODULES = /\bfrom\s*['"](node:)?timers\b/g;
 /** Finds direct uses of clocks, timers and randomness. With such uses, a seed would not reproduce its simulated run. */
 export function bannedCalls(sources: readonly Source[]): Finding[] {
   return sources
-    .filter((s) => inRooms(s) && !MAY_READ_CLOCKS.test(s.path))
+    .filter((s) => inModules(s) && !MAY_READ_CLOCKS.test(s.path))
     .flatMap((s) => {
       const message = (m: string): string => `${m}: take a Clock or Random as an argument`;
       return [...matches(s, codeOf(s.text), BANNED, message), ...matches(s, s.text, TIMER_MODULES, message)];
@@ -33,7 +33,7 @@ export function bannedCalls(sources: readonly Source[]): Finding[] {
 /** Finds files with more than `most` lines in src, cmd, the simulator and the checker. */
 export function longFiles(sources: readonly Source[], most = 500): Finding[] {
   return sources
-    .filter((s) => inRooms(s) && s.text.split('\n').length - 1 > most)
+    .filter((s) => inModules(s) && s.text.split('\n').length - 1 > most)
     .map((s) => ({
       path: s.path,
       line: most + 1,

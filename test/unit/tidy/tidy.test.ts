@@ -5,7 +5,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { importCircles, importsOf, wrongImports } from './imports.js';
-import { FOLDERS, ROOMS } from './rooms.js';
+import { FOLDERS, MODULES } from './modules.js';
 import { ruleTitles } from './rule-titles.js';
 import { bannedCalls, changelogForm, longFiles, machineTraces, unfinished } from './rules.js';
 import type { Source } from './source.js';
@@ -20,7 +20,7 @@ test('the files of the repository are found', () => {
   );
 });
 
-describe('the rule that imports follow the table of rooms', () => {
+describe('the rule that imports follow the table of modules', () => {
   test('holds in this repository', () => {
     expect(show(wrongImports(all))).toEqual([]);
   });
@@ -67,9 +67,9 @@ describe('the rule that imports follow the table of rooms', () => {
     expect(wrongImports([source])).toMatchObject([{ message: 'src/cluster must not import src/server' }]);
   });
 
-  test('docs/internals/code.md shows the table of rooms', () => {
+  test('docs/internals/code.md shows the table of modules', () => {
     const page = all.find(({ path }) => path === 'docs/internals/code.md')!.text;
-    const rows = Object.entries(ROOMS).map(([room, { purpose }]) => `| \`${room}\` | ${purpose} |`);
+    const rows = Object.entries(MODULES).map(([module, { purpose }]) => `| \`${module}\` | ${purpose} |`);
     expect(page).toContain(rows.join('\n'));
   });
 

@@ -39,7 +39,7 @@ def upload(transport: Transport, data: bytes, tries: Tries) -> Blob:
     while True:
         start = time.perf_counter()
         try:
-            with transport.calling(tries.link(tries.transfer_track), len(data)) as channel:
+            with transport.calling(tries.link(tries.transfer_group), len(data)) as channel:
                 invoke: Any = channel.stream_unary("/gearmesh.v1.PayloadService/UploadPayload")
                 call = invoke.future(
                     requests(), timeout=tries.transfer_seconds(len(data)), metadata=tries.metadata
@@ -82,7 +82,7 @@ def download(
                 DownloadPayloadResponse,
                 tries,
                 tries.transfer_seconds(blob.size),
-                tries.transfer_track,
+                tries.transfer_group,
             ):
                 if chunk := response.data:
                     chunks.append(chunk)

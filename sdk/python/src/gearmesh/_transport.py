@@ -23,9 +23,9 @@ from gearmesh._threads import Stop, spawn
 from gearmesh._values import to_seconds, ulids
 
 M = TypeVar("M", bound=Message)
-#: Each track has its own connection, because a connection carries at most 1,000 calls at a time.
+#: Each connection group has its own connection, because a connection carries at most 1,000 calls at a time.
 #: Transfers continue in "slow" after a lost connection, because the answers to pings may wait behind data.
-Track = Literal["calls", "waits", "work", "slow"]
+ConnectionGroup = Literal["calls", "waits", "work", "slow"]
 
 #: Seconds after which an unanswered call is repeated at the next node. It doubles with each timeout.
 _TRY_SECONDS = 5.0
@@ -97,8 +97,8 @@ class Transport:
         self._skew = 0.0
         #: Reentrant, because the garbage collector can end an abandoned stream in any thread.
         self._lock = threading.RLock()
-        self._links: dict[tuple[int, Track], Link] = {}
-        self._searches: dict[Track, Search] = {}
+        self._links: dict[tuple[int, ConnectionGroup], Link] = {}
+        self._searches: dict[ConnectionGroup, Search] = {}
         self._is_ticking = False
         #: Channels with earlier certificates. Their calls continue until the next renewal.
         self._retired: list[Link] = []
@@ -136,13 +136,13 @@ class Transport:
         for link in outdated:
             link.channel.close()
 
-    def link(self, index: int, track: Track) -> Link:
+    def link(self, index: int, group: ConnectionGroup) -> Link:
         with self._lock:
             if self.is_closed:
                 raise GearmeshError("the app was closed", "CLOSED")
-            if (index, track) not in self._links:
-                self._links[index, track] = self._connect(track, index, is_patient=False)
-            return self._links[index, track]
+            if (index, group) not in self._links:
+                self._links[index, group] = self._connect(group, index, is_patient=False)
+            return self._links[index, group]
 
     @contextlib.contextmanager
     def calling(self, link: Link, size: int = 0, is_idle: Idleness | None = None) -> Iterator[grpc.Channel]:
@@ -173,7 +173,7 @@ class Transport:
     def connect_next(
         self, link: Link, proposed: Sequence[int], stop: threading.Event, may_leave: Callable[[bool], bool]
     ) -> int | None:
-        """Waits until the track "work" has a channel that can replace `link`, and returns its endpoint.
+        """Waits until the group "work" has a channel that can replace `link`, and returns its endpoint.
 
         Returns None after `stop`, or if every endpoint has refused a channel and `may_leave` returns true.
         Its argument is false while further channels to a single address may still lead to another node.
@@ -210,9 +210,9 @@ class Transport:
                 if self.is_closed:
                     return
                 unused: list[Link] = []
-                for (_, track), link in list(self._links.items()):
+                for (_, group), link in list(self._links.items()):
                     if link.tick():
-                        unused += self._replace(link, track)
+                        unused += self._replace(link, group)
                 for link in list(self._replaced):
                     link.tick()
                     if not link.needs_ticks:
@@ -227,47 +227,47 @@ class Transport:
             for link in unused:
                 link.channel.close()
 
-    def _search(self, track: Track) -> Search:
-        if track not in self._searches:
-            connect = functools.partial(self._connect, track, is_patient=True)
-            self._searches[track] = Search(len(self._order), self.settings.tls is not None, connect)
-        return self._searches[track]
+    def _search(self, group: ConnectionGroup) -> Search:
+        if group not in self._searches:
+            connect = functools.partial(self._connect, group, is_patient=True)
+            self._searches[group] = Search(len(self._order), self.settings.tls is not None, connect)
+        return self._searches[group]
 
-    def _replace(self, link: Link, track: Track) -> list[Link]:
+    def _replace(self, link: Link, group: ConnectionGroup) -> list[Link]:
         """Advances the search for a fit node. Returns the links to close."""
         # A busy node queues TLS handshakes, and an urgent search would add many more of them.
         is_queued = not link.has_answered and self.settings.tls is not None
         if is_queued and not link.needs_hedge:
             return []
         goal = Goal(is_urgent=link.is_urgent and not is_queued, is_decided=is_queued)
-        found = self._search(track).poll(link.index, goal)
+        found = self._search(group).poll(link.index, goal)
         if found is None:
             return []
-        del self._links[link.index, track]
-        self._adopt(found, link, track).follow(link)
+        del self._links[link.index, group]
+        self._adopt(found, link, group).follow(link)
         link.successor = found.index
         return [link]
 
-    def _adopt(self, found: Link, left: Link, track: Track) -> Link:
+    def _adopt(self, found: Link, left: Link, group: ConnectionGroup) -> Link:
         """Returns the link for later calls. It is `found`, unless other calls already wait at a fit node."""
-        present = self._links.get((found.index, track))
+        present = self._links.get((found.index, group))
         if present is not None and present is not left and present.is_still_fit:
             found, present = present, found
         if present is not None:
             self._replaced.append(present)
-        self._links[found.index, track], self.current = found, found.index
+        self._links[found.index, group], self.current = found, found.index
         return found
 
-    def _connect(self, track: Track, index: int, is_patient: bool) -> Link:
-        channel = self._open(self.settings.endpoints[index], track, is_patient)
+    def _connect(self, group: ConnectionGroup, index: int, is_patient: bool) -> Link:
+        channel = self._open(self.settings.endpoints[index], group, is_patient)
         return Link(index, channel, lambda: metadata_of(self.credentials))
 
-    def _open(self, endpoint: str, track: Track, is_patient: bool) -> grpc.Channel:
+    def _open(self, endpoint: str, group: ConnectionGroup, is_patient: bool) -> grpc.Channel:
         _prepare_grpc()
         # http_proxy and https_proxy are meant for web traffic.
         uses_proxy = bool(os.environ.get("grpc_proxy")) and not is_loopback(endpoint)  # noqa: SIM112
         options: list[tuple[str, Any]] = [*_OPTIONS, ("grpc.enable_http_proxy", int(uses_proxy))]
-        if track in ("calls", "waits"):
+        if group in ("calls", "waits"):
             options += _PINGS
         tls, pem = self.settings.tls, self.credentials
         seconds = HANDSHAKE_SECONDS if is_patient or tls is not None else _CONNECT_SECONDS
@@ -300,10 +300,10 @@ class Transport:
         response: type[M],
         tries: "Tries",
         timeout: float | None,
-        track: Track = "waits",
+        group: ConnectionGroup = "waits",
     ) -> Iterator[M]:
         """Yields the responses of one call at one node. The caller decides how to continue after an error."""
-        link = tries.link(track)
+        link = tries.link(group)
         with self.calling(link, request.ByteSize()) as channel:
             invoke: Any = channel.unary_stream(f"/gearmesh.v1.{method}")
             call = invoke(request.SerializeToString(), timeout=timeout, metadata=tries.metadata)
@@ -338,7 +338,7 @@ class Tries:
         self.in_doubt = False
         #: True if `Transport.call` leaves the next try to its caller.
         self.is_single = False
-        self.transfer_track: Track = "waits"
+        self.transfer_group: ConnectionGroup = "waits"
         self._transport = transport
         self._changes = changes
         self._timeout = transport.settings.timeout if timeout is None else timeout
@@ -359,13 +359,13 @@ class Tries:
     def metadata(self) -> tuple[tuple[str, str], ...]:
         return metadata_of(self._credentials)
 
-    def link(self, track: Track) -> Link:
+    def link(self, group: ConnectionGroup) -> Link:
         if self._link is None:
             # An upload before the first try may have left a node.
             self._index = self._transport.current
         self._credentials = self._transport.credentials
         try:
-            self._link = self._transport.link(self._index, track)
+            self._link = self._transport.link(self._index, group)
         except GearmeshError as closed:
             closed.in_doubt = self.in_doubt
             raise
@@ -404,7 +404,7 @@ class Tries:
         self._failures += 1
         successor = self._link.successor if self._link else None
         if error.reason == "CONNECTION_LOST" and successor is None:
-            self.transfer_track = "slow"
+            self.transfer_group = "slow"
         self._index = transport.current = transport.after(self._index) if successor is None else successor
         pause = backoff(self._failures, count)
         if time.monotonic() + pause >= self._until:

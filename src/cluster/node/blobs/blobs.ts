@@ -3,6 +3,7 @@ import { GearmeshError } from '../../state/errors.js';
 import type { BlobCount, BlobRef } from '../../state/types.js';
 import { type BlobDraft, lacksSpace, type StoredBlob } from '../../storage/index.js';
 import type { BlobWriter, CallOptions } from '../contract/interface.js';
+import { BlobReceiver } from './blob-receiver.js';
 import { BlobClaims } from './claims.js';
 import {
   blobNotFound,
@@ -22,7 +23,6 @@ import {
   uploadsError,
 } from './errors.js';
 import { Fetches } from './fetches.js';
-import { Intake } from './intake.js';
 import { Interruptions } from './interruptions.js';
 import { BlobKeeper } from './keeper.js';
 import { type BlobsParts, connectedPeers, Notifier } from './parts.js';
@@ -348,7 +348,7 @@ export class Blobs {
     if (store.writes(id) || (store.has(id) && !replaces))
       throw new Error('the blob is already being written');
     try {
-      return new Intake(this.#keeper.intake, await store.begin(id, replaces), expected);
+      return new BlobReceiver(this.#keeper.receiverHost, await store.begin(id, replaces), expected);
     } catch (error) {
       throw this.#diskError(error);
     }

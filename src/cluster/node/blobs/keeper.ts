@@ -1,8 +1,8 @@
 import { COPY_COUNT_VALID_MS, sameBlob } from '../../state/index.js';
 import type { BlobRef } from '../../state/types.js';
+import { BlobReceiver, type ReceiverHost } from './blob-receiver.js';
 import { DISK_LOW, isBroken, NOT_HERE } from './errors.js';
 import { type Fetches, SILENCE_MS } from './fetches.js';
-import { Intake, type IntakeHost } from './intake.js';
 import { type BlobsParts, connectedPeers } from './parts.js';
 import type { BlobTransfers } from './transfers.js';
 
@@ -63,7 +63,7 @@ export class BlobKeeper {
   readonly #damaged = new Set<string>();
   /** Maps the id of each blob that is being fetched to a function that stops the fetch. */
   readonly #fetching = new Map<string, (reason: string) => void>();
-  readonly #intake: IntakeHost;
+  readonly #receiverHost: ReceiverHost;
   /** See `completeIndex`. */
   #completeIndex = 0;
   #fetched = 0;
@@ -72,7 +72,7 @@ export class BlobKeeper {
 
   constructor(parts: KeeperParts) {
     this.#parts = parts;
-    this.#intake = {
+    this.#receiverHost = {
       cluster: parts.cluster,
       fatal: parts.fatal,
       sealed: (id) => this.sealed(id),
@@ -106,8 +106,8 @@ export class BlobKeeper {
     return { done: this.#fetched, failed: this.#failedFetches };
   }
 
-  get intake(): IntakeHost {
-    return this.#intake;
+  get receiverHost(): ReceiverHost {
+    return this.#receiverHost;
   }
 
   /**
@@ -299,7 +299,7 @@ export class BlobKeeper {
   async #fetchFrom(peer: string, ref: BlobRef, usesReserve = false): Promise<string | null> {
     const { fetches, store, cluster, fatal } = this.#parts;
     if (cluster.isDiskLow && !usesReserve) return DISK_LOW;
-    const host = usesReserve ? { ...this.#intake, cluster: { isDiskLow: false } } : this.#intake;
+    const host = usesReserve ? { ...this.#receiverHost, cluster: { isDiskLow: false } } : this.#receiverHost;
     if (this.#isIntact(ref.id)) return null;
     if (this.#stopped || this.#fetching.has(ref.id) || store.writes(ref.id))
       return 'the blob is already being written';
@@ -312,7 +312,7 @@ export class BlobKeeper {
     try {
       const draft = await store.begin(ref.id, this.#damaged.has(ref.id));
       const reason = await new Promise<string | null>((onEnd) => {
-        const sink = new Intake(host, draft, ref, onEnd);
+        const sink = new BlobReceiver(host, draft, ref, onEnd);
         stop = stopReason === null ? fetches.get(peer, ref, 0, sink) : null;
         if (stop === null) sink.stopped(stopReason ?? 'the peer is not connected or its queue is full');
       });

@@ -13,7 +13,7 @@ import { type LogCheck, type NodeStatus, StatusBoard } from '../known/status.js'
 import { StuckSlots } from '../known/stuck-slots.js';
 import { BatchRouter } from '../proposals/batch-router.js';
 import { BatchSequencer } from '../proposals/batch-sequencer.js';
-import { Intervals, Turn } from '../proposals/turn.js';
+import { CoalescedTask, Intervals } from '../proposals/scheduling.js';
 import { CommitBroadcast } from '../replication/commit-broadcast.js';
 import { Failover } from '../replication/failover.js';
 import { LeaderContact } from '../replication/leader-contact.js';
@@ -39,7 +39,7 @@ const BLOBS_CHECK_MS = 1_000;
 /** One replica of a running cluster: consensus, log and state machine, with the clients and workers of this node. */
 export class Engine {
   readonly #parts: EngineParts;
-  readonly #turn: Turn;
+  readonly #workTask: CoalescedTask;
   readonly #intervals: Intervals;
   readonly #replica: Replica;
   readonly #sequencer: BatchSequencer;
@@ -80,7 +80,7 @@ export class Engine {
     const own = { name: options.name, raftId };
     const cluster = new KnownCluster(transport, own, { ...parts, standing: { role, term, leader } });
     this.cluster = cluster;
-    this.#turn = new Turn(clock, () => this.#work());
+    this.#workTask = new CoalescedTask(clock, () => this.#work());
     this.#intervals = new Intervals(clock);
     const { scheduleTurn } = this;
     const fatal = (error: Error): void => this.#fatal(error);
@@ -267,7 +267,7 @@ export class Engine {
       this.#hasServed ||= this.proposals.incarnation !== 0;
       this.sickness.tick(this.#hasServed);
       this.#parts.consensus.tick();
-      this.#turn.schedule();
+      this.#workTask.schedule();
     });
     this.#intervals.every(STATUS_INTERVAL_MS, () => this.#runPeriodicWork());
     this.#intervals.every(ACKNOWLEDGE_MS, () => this.sessions.acknowledge());
@@ -275,7 +275,7 @@ export class Engine {
     this.#intervals.every(BLOBS_CHECK_MS, () => this.archive.check());
     this.#intervals.every(NODE_UP_RETRY_MS, () => this.#clients.registration.proposeIfMissing());
     this.#contact.update();
-    this.#turn.schedule();
+    this.#workTask.schedule();
   }
 
   /** Stops all work. Resolves once nothing more is written, sent or applied. */
@@ -348,7 +348,7 @@ export class Engine {
   }
 
   /** Schedules `#work` for the end of the current turn of the event loop. */
-  readonly scheduleTurn = (): void => this.#turn.schedule();
+  readonly scheduleTurn = (): void => this.#workTask.schedule();
 
   /** Processes a frame, or throws MalformedBytesError. Ignores non-members, which can connect before the members are known. */
   receiveFrame(from: string, frame: PeerFrame): void {
@@ -375,7 +375,7 @@ export class Engine {
     this.blobs.peerConnected();
     this.#contact.update();
     if (name === this.leaderName) this.proposals.resendFrom(0);
-    this.#turn.schedule();
+    this.#workTask.schedule();
   }
 
   peerLost(name: string): void {
@@ -400,7 +400,7 @@ export class Engine {
     const member = this.cluster.members.find((one) => one.name === name);
     if (member === undefined || this.cluster.standing.role !== 'leader') return false;
     this.#parts.consensus.transferTo(member.raftId);
-    this.#turn.schedule();
+    this.#workTask.schedule();
     return true;
   }
 
@@ -412,12 +412,12 @@ export class Engine {
       if (!(error instanceof LostEntriesError)) throw error;
       this.#parts.rolledBack(this.cluster.nameOf(error.leader) ?? '', error.index);
     }
-    this.#turn.schedule();
+    this.#workTask.schedule();
   }
 
   #campaign(): void {
     this.#parts.consensus.campaign();
-    this.#turn.schedule();
+    this.#workTask.schedule();
   }
 
   #runPeriodicWork(): void {

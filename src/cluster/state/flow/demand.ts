@@ -26,9 +26,9 @@ export function demandOf(state: State, fn: FunctionState): number {
   // The jobs without a key take turns too, and are already counted.
   let unread = flow.keyless.priority === -1 ? 0 : -1;
   let budget = KEYS_MAX;
-  for (const { turns } of flow.tiers) {
-    unread += turns.size;
-    for (const key of turns.keys()) {
+  for (const { fairQueue } of flow.tiers) {
+    unread += fairQueue.size;
+    for (const key of fairQueue.keys()) {
       if (key === flow.keyless) continue;
       if (startable >= room || budget-- <= 0) break;
       startable += startableOf(flow, key, nowUs);
@@ -100,7 +100,8 @@ function affordable(
 function* nextJobs(state: State, fn: FunctionState): Generator<number, void> {
   const flow = fn.flow!;
   for (const [priority, list] of fn.waiting.entries()) {
-    for (const key of flow.tiers[priority]!.turns.keys()) if (key !== flow.keyless) yield flow.firstJob(key);
+    for (const key of flow.tiers[priority]!.fairQueue.keys())
+      if (key !== flow.keyless) yield flow.firstJob(key);
     for (let seq = list.head; seq !== 0; seq = state.jobs.next(list, seq)) yield seq;
   }
 }

@@ -1,13 +1,13 @@
 import { type ReadOf, u32 } from '../encoding/format.js';
 import { record } from '../encoding/record-format.js';
 import type { PriorityRank } from '../types.js';
+import { FairQueue } from './fair-queue.js';
 import { changedFlow, FLOW_CHANGE } from './format.js';
 import { GATE, Gate, HOLD } from './gate.js';
 import { KEY, Key } from './keys.js';
 import { type Lanes, listOf } from './lanes.js';
 import { ListHeap } from './list-heap.js';
 import type { SharedLimit } from './shared-table.js';
-import { Turns } from './turns.js';
 import { type FlowLimit, HELD_REASONS, NO_FLOW, type QueueFlow } from './types.js';
 
 export const PRIORITIES = [0, 1, 2] as const;
@@ -15,8 +15,8 @@ export const PRIORITIES = [0, 1, 2] as const;
 /** The waiting jobs with a key, of one function and priority. */
 class Tier {
   jobs = 0;
-  readonly turns = new Turns();
-  /** Lists of the keys in `turns`, by which functions are compared. */
+  readonly fairQueue = new FairQueue();
+  /** Lists of the keys in `fairQueue`, by which functions are compared. */
   readonly startable: ListHeap;
   /** Lists of the other keys. Only views and purges read them. */
   readonly others: ListHeap;
@@ -84,7 +84,13 @@ export class Flow {
   best(): PriorityRank | -1 {
     if (this.hold !== HOLD.open) return -1;
     const { tiers } = this;
-    return tiers[0].turns.size > 0 ? 0 : tiers[1].turns.size > 0 ? 1 : tiers[2].turns.size > 0 ? 2 : -1;
+    return tiers[0].fairQueue.size > 0
+      ? 0
+      : tiers[1].fairQueue.size > 0
+        ? 1
+        : tiers[2].fairQueue.size > 0
+          ? 2
+          : -1;
   }
 
   /** Seq of the oldest job of this priority in any lane; 0: none. */
@@ -151,13 +157,13 @@ export class Flow {
     const before = key.priority;
     key.priority = priority;
     if (before !== -1) {
-      const { turns, startable, others } = this.tiers[before];
-      turns.remove(key);
+      const { fairQueue, startable, others } = this.tiers[before];
+      fairQueue.remove(key);
       if (before !== priority) this.#moveList(key, before, startable, others);
     }
     if (priority !== -1) {
-      const { turns, startable, others } = this.tiers[priority];
-      turns.add(key);
+      const { fairQueue, startable, others } = this.tiers[priority];
+      fairQueue.add(key);
       if (before !== priority) this.#moveList(key, priority, others, startable);
     }
   }

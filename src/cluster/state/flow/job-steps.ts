@@ -100,7 +100,7 @@ export function leaveLane(state: State, job: JobRecord): void {
 export function chooseJob(state: State, fn: FunctionState, priority: PriorityRank): number {
   const flow = fn.flow!;
   const running = flow.runKey === 0 ? null : state.keys.rows.get(flow.runKey);
-  const key = running?.priority === priority ? running : flow.tiers[priority].turns.first;
+  const key = running?.priority === priority ? running : flow.tiers[priority].fairQueue.first;
   if (flow.keys > CACHED_KEYS && state.lastToken % PREFETCHED === 0) prefetchStarts(state, key, priority);
   if (key === flow.keyless) return fn.head(priority, state.jobs);
   if (isCurrent(flow, key)) return flow.firstJob(key);
@@ -187,7 +187,7 @@ function continueRun(flow: Flow, key: Key, seq: number): void {
     key.priority !== -1 &&
     flow.runLength < RUN_LENGTH &&
     flow.waiting > RUN_JOBS &&
-    flow.tiers[key.priority].turns.size > RUN_KEYS &&
+    flow.tiers[key.priority].fairQueue.size > RUN_KEYS &&
     Math.floor(flow.firstJob(key) / JOBS_PER_PAGE) === Math.floor(seq / JOBS_PER_PAGE);
   flow.runKey = continues ? key.id : 0;
 }

@@ -51,7 +51,7 @@ export class Key extends Gate {
   waiting = 0;
   /** True while the key counts for `keysMax`. */
   isCounted = false;
-  /** Place in `Turns`: leases per weight, and the neighbours in the ring of the keys with this share. */
+  /** Place in `FairQueue`: leases per weight, and the neighbours in the ring of the keys with this share. */
   share = 0;
   prev: Key = this;
   next: Key = this;

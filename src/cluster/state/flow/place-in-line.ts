@@ -31,7 +31,7 @@ export function placeInLine(state: State, seq: number): PlaceInLine | null {
   const own = (job.key ?? flow.keyless).priority === -1 ? 0 : 1;
   return {
     ...count,
-    otherKeys: flow.tiers.reduce((sum, { turns }) => sum + turns.size, 0) - own,
+    otherKeys: flow.tiers.reduce((sum, { fairQueue }) => sum + fairQueue.size, 0) - own,
     otherFunctions,
   };
 }

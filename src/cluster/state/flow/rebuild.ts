@@ -88,7 +88,7 @@ export function* restoreTurns(state: State): Iterable<void> {
     if (key.id % KEYS_PER_STEP === 0) yield;
   }
   for (const { flow, key } of waiting.sort((a, b) => a.turn - b.turn)) {
-    flow.tiers[key.priority as PriorityRank].turns.add(key);
+    flow.tiers[key.priority as PriorityRank].fairQueue.add(key);
     if (key.id % KEYS_PER_STEP === 0) yield;
   }
 }

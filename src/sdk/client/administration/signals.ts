@@ -9,7 +9,7 @@ import type { SendOrStartResult, SignalResult } from '../../../shared/model/step
 import type { CallOptions } from '../../../shared/model/types.js';
 import type { Calls } from '../connection/calls.js';
 import { unaryOfLevel6, unaryOfLevel7, unaryOfLevel8 } from '../connection/feature-level.js';
-import type { Intake, JobInput } from '../submission/intake.js';
+import type { JobInput, SubmitPipeline } from '../submission/pipeline.js';
 
 /** The id of a job, or the function and unique key of an unfinished one. */
 export type SignalTarget = string | { readonly function: string | JobDefinition; readonly uniqueKey: string };
@@ -82,7 +82,7 @@ export async function sendMessage(
 }
 
 export async function sendOrStart(
-  { calls, intake, namespace }: { calls: Calls; intake: Intake; namespace: string },
+  { calls, pipeline, namespace }: { calls: Calls; pipeline: SubmitPipeline; namespace: string },
   { job, name, value }: Omit<Sent, 'job'> & { job: JobInput<string | JobDefinition> },
   options: SendOptions,
   isStrict: boolean,
@@ -93,7 +93,7 @@ export async function sendOrStart(
     ...contentOf(name, value, isStrict),
   }));
   const own = { ...options };
-  return intake.stageTemplate(job, own, async (spec) => {
+  return pipeline.stageTemplate(job, own, async (spec) => {
     const method = JobServiceService.sendOrStart;
     const { message, started } = await unaryOfLevel8(
       calls,

@@ -9,7 +9,7 @@ import { PATIENCE_MS } from './monitor.js';
 import { type Goal, Search } from './search.js';
 
 /**
- * Links to all endpoints. A track is a group of calls with its own connection to each endpoint, so that uploads, for
+ * Links to all endpoints. A *connection group* is a set of calls with its own connection to each endpoint, so that uploads, for
  * example, do not delay submissions.
  */
 export class EndpointPool {
@@ -34,15 +34,15 @@ export class EndpointPool {
     return this.#closed;
   }
 
-  link(endpoint: number, track: number): Link {
+  link(endpoint: number, group: number): Link {
     if (this.#closed) throw closedError('NOT_APPLIED');
-    const key = `${track}/${endpoint}`;
+    const key = `${group}/${endpoint}`;
     let link = this.#links.get(key);
     if (link === undefined) {
       link = new Link(
         this.addresses[endpoint]!,
         this.#options,
-        (goal, patienceMs) => this.replace(endpoint, track, goal, patienceMs) >= 0,
+        (goal, patienceMs) => this.replace(endpoint, group, goal, patienceMs) >= 0,
       );
       this.#links.set(key, link);
     }
@@ -50,13 +50,13 @@ export class EndpointPool {
   }
 
   /** Returns an open connection with room for a call, or null. */
-  connected(endpoint: number, track: number): Opened | null {
-    const link = this.link(endpoint, track);
+  connected(endpoint: number, group: number): Opened | null {
+    const link = this.link(endpoint, group);
     const client = link.connected;
     return client && { client, endpoint, link, credentialsVersion: this.credentials.version };
   }
 
-  /** Calls `listener` whenever any track leaves an endpoint for one with a fit node. */
+  /** Calls `listener` whenever any connection group leaves an endpoint for one with a fit node. */
   onMove(listener: (from: number, to: number) => void): void {
     this.#moveListeners.push(listener);
   }
@@ -87,22 +87,22 @@ export class EndpointPool {
     for (const search of this.#searches.values()) search.close();
   }
 
-  search(track: number): Search<Probe> {
-    let search = this.#searches.get(track);
+  search(group: number): Search<Probe> {
+    let search = this.#searches.get(group);
     search ??= new Search({
       endpoints: this.addresses.length,
       isListed: !this.#options.isShuffled,
       isEncrypted: this.credentials.isEncrypted,
-      connect: (at) => this.link(at, track).probe(),
+      connect: (at) => this.link(at, group).probe(),
     });
-    this.#searches.set(track, search);
+    this.#searches.set(group, search);
     return search;
   }
 
-  /** Advances the search of a track. Returns the endpoint whose link now has a connection that meets the goal, or -1. */
-  replace(from: number, track: number, goal: Goal, patienceMs = PATIENCE_MS): number {
+  /** Advances the search of a connection group. Returns the endpoint whose link now has a connection that meets the goal, or -1. */
+  replace(from: number, group: number, goal: Goal, patienceMs = PATIENCE_MS): number {
     if (this.#closed || !this.#options.seeksFitNode) return -1;
-    const found = this.search(track).poll(from, goal);
+    const found = this.search(group).poll(from, goal);
     if (found === null) return -1;
     found.candidate.adopt(patienceMs);
     for (const listener of this.#moveListeners) listener(from, found.endpoint);
@@ -146,10 +146,10 @@ export interface LeaderHint {
   failed(endpoint: number): void;
 }
 
-/** Current endpoint of a track: the leader's, or the last one that worked. After a failure it moves to the next endpoint. */
+/** Current endpoint of a connection group: the leader's, or the last one that worked. After a failure it moves to the next endpoint. */
 export class Cursor {
   readonly #pool: EndpointPool;
-  readonly #track: number;
+  readonly #group: number;
   readonly #leader: LeaderHint | undefined;
   /** Index of the current endpoint in the pool. */
   #at: number;
@@ -159,10 +159,10 @@ export class Cursor {
   #failedAt = 0;
   #lastError: GearmeshError | undefined;
 
-  /** @param shift offset of the first endpoint, so that the tracks of a client start at different endpoints */
-  constructor(pool: EndpointPool, track: number, route: Route, shift = 0) {
+  /** @param shift offset of the first endpoint, so that the connection groups of a client start at different endpoints */
+  constructor(pool: EndpointPool, group: number, route: Route, shift = 0) {
     this.#pool = pool;
-    this.#track = track;
+    this.#group = group;
     this.#leader = route.leader;
     this.#at = (route.first + shift) % pool.addresses.length;
     pool.onMove((from, to) => {
@@ -189,7 +189,7 @@ export class Cursor {
     return this.#lastError;
   }
 
-  /** True if the track prefers the endpoint of the leader. */
+  /** True if the connection group prefers the endpoint of the leader. */
   get followsLeader(): boolean {
     return this.#leader !== undefined;
   }
@@ -245,7 +245,7 @@ export class Cursor {
       }
       const endpoint = this.#at;
       try {
-        const link = this.#pool.link(endpoint, this.#track);
+        const link = this.#pool.link(endpoint, this.#group);
         const client =
           link.connected ?? (await settledWithin(link.open(), until - performance.now(), signal));
         if (client !== null) {

@@ -21,10 +21,10 @@ const AVOID_MS = 5_000;
 /** Time limit for the answer of one node, milliseconds. */
 const ANSWER_MS_MAX = 1_000;
 /**
- * Track of the lookups (see `EndpointPool`). Unary calls use the same track, so that most lookups need no connection of their
+ * Connection group of the lookups (see `EndpointPool`). Unary calls use the same connection group, so that most lookups need no connection of their
  * own.
  */
-const TRACK = 0;
+const GROUP = 0;
 
 /**
  * Locates the leader's endpoint, because a call sent there saves a hop between nodes. A lookup starts only when a caller asks for
@@ -107,7 +107,7 @@ class LeaderLocator implements LeaderHint {
 
   async #canConnect(endpoint: number): Promise<boolean> {
     try {
-      await this.#pool.link(endpoint, TRACK).open();
+      await this.#pool.link(endpoint, GROUP).open();
       return true;
     } catch {
       return false;
@@ -124,7 +124,7 @@ class LeaderLocator implements LeaderHint {
     const until = performance.now() + ANSWER_MS_MAX;
     let version = -1;
     try {
-      const client = await this.#pool.link(endpoint, TRACK).open();
+      const client = await this.#pool.link(endpoint, GROUP).open();
       version = this.#pool.credentials.version;
       const bytes = method.requestSerialize(request);
       const { answeredBy, leader, nodes } = await callOnce(client, method, bytes, until, undefined);

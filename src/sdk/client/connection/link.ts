@@ -135,7 +135,7 @@ export interface Probe {
   adopt(patienceMs: number): void;
 }
 
-/** Advances the search for a fit node, and returns true once the track has a connection to one. */
+/** Advances the search for a fit node, and returns true once the connection group has a connection to one. */
 type Replace = (goal: Goal, patienceMs: number) => boolean;
 
 function closeClient(client: Client): void {

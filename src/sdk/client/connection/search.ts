@@ -65,7 +65,7 @@ interface Entry<C> {
 
 const shortened = (ms: number): number => ms * (1 - Math.random() / 2);
 
-/** Looks for a fit node on new connections, for one track. It opens connections only while a caller polls it. */
+/** Looks for a fit node on new connections, for one connection group. It opens connections only while a caller polls it. */
 export class Search<C extends Candidate> {
   readonly #host: SearchHost<C>;
   /** Pending connections outlast their round, so that they keep their place in the queue of a busy node. */

@@ -29,7 +29,7 @@ export function expire(batch: Batch, now: number, cause?: GearmeshError): number
   return next;
 }
 
-/** The jobs of a track that wait to be sent, or to be sent again. */
+/** The jobs of a submitter that wait to be sent, or to be sent again. */
 export class BatchQueue {
   #batches: Batch[] = [];
   #size = 0;

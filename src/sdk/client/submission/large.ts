@@ -18,7 +18,7 @@ import { collect, type DownloadTarget, download } from '../payloads/download.js'
 import type { Source } from '../payloads/source.js';
 import { isUploadRetryable, type UploadOptions, upload, uploadError } from '../payloads/upload.js';
 import { MediumPayloads } from './medium.js';
-import type { Turn } from './order.js';
+import type { Ticket } from './order.js';
 import type { PendingJob } from './pending-jobs.js';
 import type { JobIdGenerator } from './ulid.js';
 
@@ -42,8 +42,8 @@ export interface TransferOptions extends Pick<UploadOptions, 'onUploaded'> {
   /** True if any number of tries may fail because the cluster is stalled or busy. */
   readonly outlastsDelays?: boolean;
   readonly signal?: AbortSignal;
-  /** Turn for which the call waits after the upload. */
-  readonly turn?: Turn | null;
+  /** Ticket for which the call waits after the upload. */
+  readonly ticket?: Ticket | null;
 }
 
 /**
@@ -80,7 +80,7 @@ const DELAYS = new Set(['NO_LEADER', 'LIMIT_REACHED']);
 async function tryNodes<R>(
   cursor: Cursor,
   source: Source,
-  { timeoutMs, allowsSilentSource, outlastsDelays, signal, turn, onUploaded }: TransferOptions,
+  { timeoutMs, allowsSilentSource, outlastsDelays, signal, ticket, onUploaded }: TransferOptions,
   delivery: Delivery,
   use: UseBlob<R>,
 ): Promise<R> {
@@ -90,7 +90,7 @@ async function tryNodes<R>(
   let until = performance.now() + timeoutMs;
   const onProgress = (): void => {
     until = performance.now() + timeoutMs;
-    turn?.order.progressed();
+    ticket?.order.progressed();
   };
   for (let tries = 0; ; tries++) {
     const opened = await renewal.open(until, tries, signal);
@@ -102,7 +102,7 @@ async function tryNodes<R>(
         onProgress,
         onUploaded,
       });
-      await turn?.untilClear({ timeoutMs, signal });
+      await ticket?.untilClear({ timeoutMs, signal });
       until = performance.now() + timeoutMs;
       const answer = await use(opened, blob, until);
       cursor.succeeded(opened.endpoint);
@@ -171,8 +171,8 @@ export class LargePayloads {
 
   /** Uploads a payload and submits its job. An id of the SDK is renewed after the upload, during which it could expire. */
   submit(job: PendingJob, source: Source): Promise<SubmitResult> {
-    const { spec, call, turn } = job;
-    const transfer = { ...call, turn, onUploaded: this.medium.uploaded };
+    const { spec, call, ticket } = job;
+    const transfer = { ...call, ticket, onUploaded: this.medium.uploaded };
     return uploadAndUse(this.#cursor, source, transfer, job, async (opened, payloadBlob, until) => {
       if (this.#level.isNeededFor(spec)) await this.#level.require(spec.function, call, levelOf(spec));
       job.renewId(this.#ids);

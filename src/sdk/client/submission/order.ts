@@ -10,8 +10,8 @@ export interface CallLimits {
   readonly signal: AbortSignal | undefined;
 }
 
-/** Jobs that entered the tracks between two calls of `Order.tracksSettled`. */
-export interface Wave {
+/** Jobs that entered the submitters between two calls of `Order.submittersSettled`. */
+export interface Generation {
   unsettled: number;
   onSettled: (() => void) | null;
 }
@@ -20,67 +20,67 @@ export interface Wave {
  * The cluster must accept the jobs of a *line* in the order of their calls. A line is the jobs with the same function and key. Jobs
  * with rules for the same unique key form a further line, because the later one may replace the earlier one.
  *
- * A track keeps the order of its own jobs, so most jobs go straight there. A job that cannot, for example because its payload must
- * be uploaded, takes a `Turn`. So do the later jobs of its line, until no turn is left.
+ * A submitter keeps the order of its own jobs, so most jobs go straight there. A job that cannot, for example because its payload must
+ * be uploaded, takes a `Ticket`. So do the later jobs of its line, until no ticket is left.
  *
- * Example: A and C have 100 bytes, and B has 2 MiB. A enters a track, and B and C take turns. B is uploaded at once, but is submitted
- * only after the answer to A. C enters a track after the answer to B.
+ * Example: A and C have 100 bytes, and B has 2 MiB. A enters a submitter, and B and C take tickets. B is uploaded at once, but is submitted
+ * only after the answer to A. C enters a submitter after the answer to B.
  */
 export class Order {
-  /** Latest turn of each line that has one. */
-  readonly #last = new Map<string, Turn>();
-  #wave: Wave = { unsettled: 0, onSettled: null };
-  #earlierWaves: Promise<unknown> = Promise.resolve();
+  /** Latest ticket of each line that has one. */
+  readonly #last = new Map<string, Ticket>();
+  #generation: Generation = { unsettled: 0, onSettled: null };
+  #earlierGenerations: Promise<unknown> = Promise.resolve();
   #progressAt = -Infinity;
 
-  /** True if no turn is ahead of this job. */
+  /** True if no ticket is ahead of this job. */
   isFree(spec: JobSpec): boolean {
     return this.#last.size === 0 || !linesOf(spec).some((line) => this.#last.has(line));
   }
 
-  /** Returns the next turn in the lines of these jobs, which also waits for the turns `ahead`. The caller must call its `pass`. */
-  take(specs: readonly JobSpec[], ahead: readonly Turn[] = []): Turn {
+  /** Returns the next ticket in the lines of these jobs, which also waits for the tickets `ahead`. The caller must call its `pass`. */
+  take(specs: readonly JobSpec[], ahead: readonly Ticket[] = []): Ticket {
     const lines = [...new Set(specs.flatMap(linesOf))];
-    const turn: Turn = new Turn(
+    const ticket: Ticket = new Ticket(
       this,
       [...ahead, ...lines.flatMap((line) => this.#last.get(line) ?? [])],
       () => {
-        for (const line of lines) if (this.#last.get(line) === turn) this.#last.delete(line);
+        for (const line of lines) if (this.#last.get(line) === ticket) this.#last.delete(line);
       },
     );
-    for (const line of lines) this.#last.set(line, turn);
-    return turn;
+    for (const line of lines) this.#last.set(line, ticket);
+    return ticket;
   }
 
-  /** Counts a job that enters a track. */
-  enterTrack(): Wave {
-    this.#wave.unsettled++;
-    return this.#wave;
+  /** Counts a job that enters a submitter. */
+  enterSubmitter(): Generation {
+    this.#generation.unsettled++;
+    return this.#generation;
   }
 
-  /** Resolves when the jobs that are now in the tracks have been settled. To follow each line instead would cost every job. */
-  tracksSettled(): Promise<unknown> {
-    const wave = this.#wave;
-    if (wave.unsettled > 0) {
-      this.#wave = { unsettled: 0, onSettled: null };
-      const earlier = this.#earlierWaves;
-      this.#earlierWaves = new Promise<void>((resolve) => {
-        wave.onSettled = resolve;
+  /** Resolves when the jobs that are now in the submitters have been settled. To follow each line instead would cost every job. */
+  submittersSettled(): Promise<unknown> {
+    const generation = this.#generation;
+    if (generation.unsettled > 0) {
+      this.#generation = { unsettled: 0, onSettled: null };
+      const earlier = this.#earlierGenerations;
+      this.#earlierGenerations = new Promise<void>((resolve) => {
+        generation.onSettled = resolve;
       }).then(() => earlier);
     }
-    return this.#earlierWaves;
+    return this.#earlierGenerations;
   }
 
   /** Resolves when all present submissions have been settled. */
   async drained(): Promise<void> {
     do {
-      const last = new Turn(this, [...this.#last.values()], () => {});
+      const last = new Ticket(this, [...this.#last.values()], () => {});
       await new Promise<void>((resolve) => last.whenDue(resolve));
-      await this.tracksSettled();
+      await this.submittersSettled();
     } while (this.#last.size > 0);
   }
 
-  /** Reports the progress of a job with a turn. It restarts the time limits of the jobs that wait. */
+  /** Reports the progress of a job with a ticket. It restarts the time limits of the jobs that wait. */
   readonly progressed = (): void => {
     this.#progressAt = performance.now();
   };
@@ -99,42 +99,42 @@ function linesOf(spec: JobSpec): string[] {
   return spec.unique === undefined ? [lineOf(spec)] : [lineOf(spec), `${spec.function}\0\0${spec.uniqueKey}`];
 }
 
-/** Place of a submission in its lines. It is *due* once all earlier turns of these lines are due and have passed. */
-export class Turn {
-  /** Turns that are due and have passed, but have not released their successors. The list replaces a deep recursion. */
-  static readonly #finished: Turn[] = [];
+/** Place of a submission in its lines. It is *due* once all earlier tickets of these lines are due and have passed. */
+export class Ticket {
+  /** Tickets that are due and have passed, but have not released their successors. The list replaces a deep recursion. */
+  static readonly #finished: Ticket[] = [];
   readonly order: Order;
-  readonly #next: Turn[] = [];
+  readonly #next: Ticket[] = [];
   readonly #onFinished: () => void;
-  /** Number of unfinished turns directly ahead. */
+  /** Number of unfinished tickets directly ahead. */
   #ahead: number;
-  /** The only turn directly ahead, until it has finished. */
-  #previous: Turn | null;
+  /** The only ticket directly ahead, until it has finished. */
+  #previous: Ticket | null;
   #isLeading = false;
   #mayFollow: (() => boolean) | null = null;
   #hasPassed = false;
-  /** True once the turn has released its successors. */
+  /** True once the ticket has released its successors. */
   #isFinished = false;
   #onDue: (() => void) | null = null;
   #timer: NodeJS.Timeout | undefined;
   #clear: Promise<unknown> | null = null;
 
-  constructor(order: Order, ahead: readonly Turn[], onFinished: () => void) {
+  constructor(order: Order, ahead: readonly Ticket[], onFinished: () => void) {
     this.order = order;
-    const unfinished = ahead.filter((turn) => !turn.#isFinished);
+    const unfinished = ahead.filter((ticket) => !ticket.#isFinished);
     this.#ahead = unfinished.length;
     this.#previous = unfinished.length === 1 ? unfinished[0]! : null;
     this.#onFinished = onFinished;
-    for (const turn of unfinished) turn.#next.push(this);
+    for (const ticket of unfinished) ticket.#next.push(this);
   }
 
-  /** Calls `action` when the turn is due, possibly at once, unless it has passed before. A turn has only one such action. */
+  /** Calls `action` when the ticket is due, possibly at once, unless it has passed before. A ticket has only one such action. */
   whenDue(action: () => void): void {
     if (this.#ahead === 0) action();
     else this.#onDue = action;
   }
 
-  /** Calls `onLate` if the turn is not due by its deadline, otherwise `onDue`. */
+  /** Calls `onLate` if the ticket is not due by its deadline, otherwise `onDue`. */
   whenDueOrLate(until: number, timeoutMs: number, onDue: () => void, onLate: () => void): void {
     const check = (): void => {
       const leftMs = this.order.deadline(until, timeoutMs) - performance.now();
@@ -145,13 +145,13 @@ export class Turn {
     if (this.#ahead > 0) check();
   }
 
-  /** A *leading* job is in a track, and can leave it for an upload only together with the jobs that have followed it. */
+  /** A *leading* job is in a submitter, and can leave it for an upload only together with the jobs that have followed it. */
   setLeading(isLeading: boolean): void {
     this.#isLeading = isLeading;
     for (const next of this.#next) next.#tryToFollow();
   }
 
-  /** Lets the action of `whenDue` run early, if the only turn ahead is leading and `mayFollow` returns true. */
+  /** Lets the action of `whenDue` run early, if the only ticket ahead is leading and `mayFollow` returns true. */
   follow(mayFollow: () => boolean): void {
     this.#mayFollow = mayFollow;
     this.#tryToFollow();
@@ -167,12 +167,12 @@ export class Turn {
   }
 
   /**
-   * Resolves when all earlier jobs of the line have been settled, so that the job may be sent outside the tracks. Rejects with
+   * Resolves when all earlier jobs of the line have been settled, so that the job may be sent outside the submitters. Rejects with
    * GearmeshError if the signal is aborted, or after `timeoutMs` without progress.
    */
   async untilClear({ timeoutMs, signal }: CallLimits): Promise<void> {
     this.#clear ??= new Promise<void>((resolve) => this.whenDue(resolve)).then(() =>
-      this.order.tracksSettled(),
+      this.order.submittersSettled(),
     );
     const until = performance.now() + timeoutMs;
     for (;;) {
@@ -183,19 +183,19 @@ export class Turn {
     }
   }
 
-  /** Lets the later jobs continue, once the turn is due. Further calls have no effect. */
+  /** Lets the later jobs continue, once the ticket is due. Further calls have no effect. */
   pass(): void {
     if (this.#hasPassed) return;
     this.#hasPassed = true;
     this.#isLeading = false;
     clearTimeout(this.#timer);
     if (this.#ahead > 0) return;
-    const finished = Turn.#finished;
+    const finished = Ticket.#finished;
     if (finished.push(this) > 1) return;
-    for (const turn of finished) {
-      turn.#isFinished = true;
-      turn.#onFinished();
-      for (const next of turn.#next.splice(0)) {
+    for (const ticket of finished) {
+      ticket.#isFinished = true;
+      ticket.#onFinished();
+      for (const next of ticket.#next.splice(0)) {
         if (--next.#ahead > 0) continue;
         next.#previous = null;
         clearTimeout(next.#timer);

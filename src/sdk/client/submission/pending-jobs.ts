@@ -5,7 +5,7 @@ import type { SubmitResult } from '../../../shared/model/types.js';
 import { Delivery } from '../connection/delivery.js';
 import type { Opened } from '../connection/endpoints.js';
 import type { Source } from '../payloads/source.js';
-import type { CallLimits, Turn, Wave } from './order.js';
+import type { CallLimits, Generation, Ticket } from './order.js';
 import type { JobIdGenerator } from './ulid.js';
 
 /** Estimated size of a job in a frame without its function, payload, keys and metadata, bytes. */
@@ -17,7 +17,7 @@ const CONDITION_BYTES = 36;
 /** Id of the accepted job, or the reason why the submission failed. */
 type End = string | GearmeshError;
 
-/** A submission that has not been answered. It may wait for its turn and in a track, is sent once or more, and is settled once. */
+/** A submission that has not been answered. It may wait for its ticket and in a submitter, is sent once or more, and is settled once. */
 export abstract class PendingJob extends Delivery {
   spec: JobSpec;
   /** Estimated size in a frame, bytes. */
@@ -34,9 +34,9 @@ export abstract class PendingJob extends Delivery {
   isMedium = false;
   settled = false;
   /** Passes when the job is settled. Null if no later job waits for that. */
-  turn: Turn | null = null;
-  /** Null unless the job is in a track. */
-  wave: Wave | null = null;
+  ticket: Ticket | null = null;
+  /** Null unless the job is in a submitter. */
+  generation: Generation | null = null;
   #onSettled: ((end: End) => void) | null = null;
 
   constructor(spec: JobSpec, ownId: boolean, call: CallLimits, until: number) {
@@ -95,7 +95,7 @@ export abstract class PendingJob extends Delivery {
   }
 
   succeed(result: SubmitResult): void {
-    this.turn?.order.progressed();
+    this.ticket?.order.progressed();
     if (this.settle(result.jobId)) this.resolved(result);
   }
 
@@ -114,15 +114,15 @@ export abstract class PendingJob extends Delivery {
     if (this.settled) return false;
     this.settled = true;
     this.#onSettled?.(end);
-    this.leaveTrack();
-    this.turn?.pass();
+    this.leaveSubmitter();
+    this.ticket?.pass();
     return true;
   }
 
-  leaveTrack(): void {
-    const { wave } = this;
-    this.wave = null;
-    if (wave !== null && --wave.unsettled === 0) wave.onSettled?.();
+  leaveSubmitter(): void {
+    const { generation } = this;
+    this.generation = null;
+    if (generation !== null && --generation.unsettled === 0) generation.onSettled?.();
   }
 
   protected abstract resolved(result: SubmitResult): void;
@@ -131,12 +131,12 @@ export abstract class PendingJob extends Delivery {
 
 /** The run of a foreground job. */
 export interface Follower {
-  /** The stream of the track has accepted the job, and will deliver its events until `unfollow` is called. */
+  /** The stream of the submitter has accepted the job, and will deliver its events until `unfollow` is called. */
   attached(unfollow: () => void): void;
   event(event: JobEvent): void;
   /** The stream delivers no further events. Without an error, its node can still be used. */
   detached(opened: Opened, error: GearmeshError | null): void;
-  /** Submits the job with RunJob, after the upload of `source` and after the job's turn, if there are any. Settles the job. */
+  /** Submits the job with RunJob, after the upload of `source` and after the job's ticket, if there are any. Settles the job. */
   runApart(source: Source | null): void;
 }
 

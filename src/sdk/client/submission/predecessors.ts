@@ -1,10 +1,10 @@
 import type { After } from '../../../../proto/gen/gearmesh/v1/common.js';
-import { type Order, Turn } from './order.js';
+import { type Order, Ticket } from './order.js';
 import type { PendingJob } from './pending-jobs.js';
 
 /** Successors that wait for the answer to a submission. */
 interface Successors {
-  readonly turn: Turn;
+  readonly ticket: Ticket;
   readonly conditions: After[];
 }
 
@@ -14,13 +14,13 @@ interface Successors {
  */
 export class Predecessors {
   readonly #order: Order;
-  readonly #hasOneTrack: boolean;
+  readonly #hasOneSubmitter: boolean;
   readonly #pending = new Map<string, PendingJob>();
   readonly #successors = new Map<PendingJob, Successors>();
 
-  constructor(order: Order, tracks: number) {
+  constructor(order: Order, submitters: number) {
     this.#order = order;
-    this.#hasOneTrack = tracks === 1;
+    this.#hasOneSubmitter = submitters === 1;
   }
 
   /** Registers an unsettled submission whose id the caller knows. */
@@ -36,24 +36,24 @@ export class Predecessors {
       // The id of a run changes if the local clock is wrong, or if the run joins another job.
       if (job.ownId && typeof end === 'string') for (const after of successors.conditions) after.jobId = end;
       this.#order.progressed();
-      successors.turn.pass();
+      successors.ticket.pass();
     });
   }
 
-  /** Returns the turns that must pass before a job with these conditions is sent. */
-  turnsAhead(conditions: readonly After[]): Turn[] {
+  /** Returns the tickets that must pass before a job with these conditions is sent. */
+  ticketsAhead(conditions: readonly After[]): Ticket[] {
     return conditions.flatMap((after) => {
       const job = this.#pending.get(after.jobId);
       if (job === undefined) return [];
-      // A single track keeps the order of its jobs, so the successor need not wait for an answer.
-      if (this.#hasOneTrack && !job.ownId) return job.turn ?? [];
+      // A single submitter keeps the order of its jobs, so the successor need not wait for an answer.
+      if (this.#hasOneSubmitter && !job.ownId) return job.ticket ?? [];
       const successors = this.#successors.get(job) ?? {
-        turn: new Turn(this.#order, [], () => {}),
+        ticket: new Ticket(this.#order, [], () => {}),
         conditions: [],
       };
       this.#successors.set(job, successors);
       successors.conditions.push(after);
-      return successors.turn;
+      return successors.ticket;
     });
   }
 }

@@ -187,7 +187,7 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
 
   #accept(jobId: string): void {
     this.#jobId = jobId;
-    this.#job?.turn?.order.progressed();
+    this.#job?.ticket?.order.progressed();
     this.#job?.settle(jobId);
     this.#job = null;
   }
@@ -256,9 +256,9 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
       if (job !== null && this.#source !== null) {
         blob = await large.upload(opened, this.#source, transfer, () => {
           extend();
-          job.turn?.order.progressed();
+          job.ticket?.order.progressed();
         });
-        await job.turn?.untilClear(transfer);
+        await job.ticket?.untilClear(transfer);
         extend();
       }
       const deadline = blob === undefined ? until : performance.now() + transfer.timeoutMs;

@@ -9,7 +9,7 @@ import { toRead } from '../connection/reads.js';
 import { bytesSource, type Source, toBytesOrSource } from '../payloads/source.js';
 import type { LargePayloads } from './large.js';
 import type { Members } from './members.js';
-import { type CallLimits, Order, type Turn } from './order.js';
+import { type CallLimits, Order, type Ticket } from './order.js';
 import { JobList, ListedJob, type PendingJob, SingleJob } from './pending-jobs.js';
 import { Predecessors } from './predecessors.js';
 import { Run } from './run.js';
@@ -30,18 +30,18 @@ interface SubmissionsHost extends Pick<RunHost, 'level' | 'ids' | 'large' | 'nam
   readonly calls: Calls;
   readonly members: Members;
   /** One cursor for each connection that carries submissions. */
-  readonly tracks: readonly Cursor[];
+  readonly cursors: readonly Cursor[];
 }
 
-const NO_TURNS: readonly Turn[] = [];
+const NO_TICKETS: readonly Ticket[] = [];
 
 /**
  * Submits and follows the converted jobs of one client.
  *
- * Messages on a shared stream cost the least, but cannot carry large payloads. So a job either goes into a track, which has such a
+ * Messages on a shared stream cost the least, but cannot carry large payloads. So a job either goes into a submitter, which has such a
  * stream, or is sent *apart*: by a call of its own, after the upload of its payload. `Order` keeps one way from overtaking the other.
  *
- *     Intake ──▶ its turn, if it needs one ──▶ track (Submitter) ──▶ settled
+ *     SubmitPipeline ──▶ its ticket, if it needs one ──▶ submitter (Submitter) ──▶ settled
  *                   │                            │ too large, or a medium payload has met an obstacle
  *                   └────────────────────────────┴──▶ apart (LargePayloads, Run) ──▶ settled
  */
@@ -50,24 +50,24 @@ export class Submissions {
   readonly #ids: JobIdGenerator;
   readonly #large: LargePayloads;
   readonly #timeoutMs: number;
-  readonly #tracks: Submitter[];
+  readonly #submitters: Submitter[];
   readonly #order = new Order();
   readonly #predecessors: Predecessors;
   readonly #members: Members;
   readonly #runHost: RunHost;
   readonly #runs = new Set<Run<unknown>>();
-  /** Track for the submissions of the current turn of the event loop. Null before the first submission of the turn. */
-  #currentTrack: Submitter | null = null;
+  /** Submitter for the submissions of the current turn of the event loop. Null before the first submission of the turn. */
+  #currentSubmitter: Submitter | null = null;
   #closed = false;
 
-  constructor({ calls, tracks, level, ids, large, namespace, members, cancel }: SubmissionsHost) {
+  constructor({ calls, cursors, level, ids, large, namespace, members, cancel }: SubmissionsHost) {
     this.#members = members;
-    this.#predecessors = new Predecessors(this.#order, tracks.length);
+    this.#predecessors = new Predecessors(this.#order, cursors.length);
     this.#level = level;
     this.#ids = ids;
     this.#large = large;
     this.#timeoutMs = calls.timeoutMs;
-    const trackHost: SubmitterHost = {
+    const submitterHost: SubmitterHost = {
       ids,
       namespace,
       answered: (payloadBytesMax) => large.confirmInlineLimit(payloadBytesMax),
@@ -75,14 +75,14 @@ export class Submissions {
         const isHindered = job.isMedium && (error === null || error.metadata.limit === 'pending-bytes-max');
         if (isHindered) large.medium.failed();
         else if (!large.learnInlineLimit(error)) return false;
-        job.turn ??= this.#order.take([job.spec]);
-        job.turn.setLeading(false);
-        job.leaveTrack();
+        job.ticket ??= this.#order.take([job.spec]);
+        job.ticket.setLeading(false);
+        job.leaveSubmitter();
         this.#sendApart(job, bytesSource(job.spec.payload));
         return true;
       },
     };
-    this.#tracks = tracks.map((cursor) => new Submitter(cursor, trackHost));
+    this.#submitters = cursors.map((cursor) => new Submitter(cursor, submitterHost));
     this.#runHost = {
       cursor: calls.cursor,
       ids,
@@ -155,22 +155,22 @@ export class Submissions {
     this.#closed = true;
     for (const run of [...this.#runs]) run.close();
     await this.#order.drained();
-    for (const track of this.#tracks) track.close();
+    for (const submitter of this.#submitters) submitter.close();
   }
 
   #limits({ timeoutMs, signal }: CallOptions): CallLimits {
     return { timeoutMs: timeoutMs ?? this.#timeoutMs, signal };
   }
 
-  /** Records a new submission for its group and its successors. Returns the turns of its predecessors. */
-  #register(job: PendingJob): readonly Turn[] {
-    const ahead = this.#turnsAhead(job);
+  /** Records a new submission for its group and its successors. Returns the tickets of its predecessors. */
+  #register(job: PendingJob): readonly Ticket[] {
+    const ahead = this.#ticketsAhead(job);
     this.#record(job);
     return ahead;
   }
 
-  #turnsAhead({ spec: { after } }: PendingJob): readonly Turn[] {
-    return after.length === 0 ? NO_TURNS : this.#predecessors.turnsAhead(after);
+  #ticketsAhead({ spec: { after } }: PendingJob): readonly Ticket[] {
+    return after.length === 0 ? NO_TICKETS : this.#predecessors.ticketsAhead(after);
   }
 
   #record(job: PendingJob): void {
@@ -178,21 +178,21 @@ export class Submissions {
     if (!job.ownId || job.follower !== null) this.#predecessors.add(job);
   }
 
-  #submit(job: PendingJob, stream: PayloadStream | null, ahead: readonly Turn[]): void {
+  #submit(job: PendingJob, stream: PayloadStream | null, ahead: readonly Ticket[]): void {
     if (
       stream === null &&
       ahead.length === 0 &&
       job.spec.payload.length <= this.#large.safeBytesMax &&
       this.#order.isFree(job.spec)
     ) {
-      this.#enterTrack(job);
+      this.#enterSubmitter(job);
       return;
     }
-    job.turn = this.#order.take([job.spec], ahead);
+    job.ticket = this.#order.take([job.spec], ahead);
     // The stream of a settled job is opened too, so that it gets closed.
     if (stream !== null) void this.#read(job, stream);
-    if (job.settled) job.turn.pass();
-    else if (stream === null) this.#sendInTurn(job, job.turn);
+    if (job.settled) job.ticket.pass();
+    else if (stream === null) this.#sendInOrder(job, job.ticket);
   }
 
   /** Reads a payload stream until it ends or proves too large for a message. */
@@ -205,13 +205,13 @@ export class Submissions {
       if (job.settled) return;
       job.setPayload(content);
       job.until = performance.now() + timeoutMs;
-      this.#sendInTurn(job, job.turn!);
+      this.#sendInOrder(job, job.ticket!);
     } catch (error) {
       job.fail(error);
     }
   }
 
-  #sendInTurn(job: PendingJob, turn: Turn): void {
+  #sendInOrder(job: PendingJob, ticket: Ticket): void {
     const { payload } = job.spec;
     const { medium } = this.#large;
     const isLarge = (): boolean => payload.length > this.#large.inlineBytesMax;
@@ -221,51 +221,51 @@ export class Submissions {
         return;
       }
       if (isLarge()) medium.add(job);
-      this.#enterTrack(job);
-      if (job.isMedium) turn.setLeading(true);
+      this.#enterSubmitter(job);
+      if (job.isMedium) ticket.setLeading(true);
       // If the job may yet need an upload, later jobs wait for its answer, except those with medium payloads.
       if (payload.length > this.#large.safeBytesMax) return;
-      job.turn = null;
-      turn.pass();
+      job.ticket = null;
+      ticket.pass();
     };
     if (!isLarge()) {
-      this.#whenDue(turn, [job], send);
+      this.#whenDue(ticket, [job], send);
       return;
     }
     medium.whenMeasured(job, () => {
       if (!medium.fitsAlone(job)) return send();
-      this.#whenDue(turn, [job], send);
-      // A predecessor may be in another track.
-      if (job.spec.after.length === 0) turn.follow(() => isLarge() && medium.fits(job));
+      this.#whenDue(ticket, [job], send);
+      // A predecessor may be in another submitter.
+      if (job.spec.after.length === 0) ticket.follow(() => isLarge() && medium.fits(job));
     });
   }
 
   #submitAtomic(jobs: PendingJob[]): void {
     const send = (): void => {
-      const track = this.#track(jobs.some((job) => levelOf(job.spec) > 1));
-      for (const job of jobs) this.#admit(track, job, jobs);
-      track.addAtomic(jobs);
+      const submitter = this.#pickSubmitter(jobs.some((job) => levelOf(job.spec) > 1));
+      for (const job of jobs) this.#admit(submitter, job, jobs);
+      submitter.addAtomic(jobs);
     };
     // The jobs are recorded afterwards, because they must not wait for each other.
-    const ahead = jobs.flatMap((job) => this.#turnsAhead(job));
+    const ahead = jobs.flatMap((job) => this.#ticketsAhead(job));
     for (const job of jobs) this.#record(job);
     if (ahead.length === 0 && jobs.every((job) => this.#order.isFree(job.spec))) {
       send();
       return;
     }
-    const turn = this.#order.take(
+    const ticket = this.#order.take(
       jobs.map((job) => job.spec),
       ahead,
     );
-    for (const job of jobs) job.turn = turn;
-    this.#whenDue(turn, jobs, () => {
+    for (const job of jobs) job.ticket = ticket;
+    this.#whenDue(ticket, jobs, () => {
       send();
-      turn.pass();
+      ticket.pass();
     });
   }
 
-  /** Calls `send` when the turn of the jobs is due, unless they are settled or time out before. */
-  #whenDue(turn: Turn, jobs: readonly PendingJob[], send: () => void): void {
+  /** Calls `send` when the ticket of the jobs is due, unless they are settled or time out before. */
+  #whenDue(ticket: Ticket, jobs: readonly PendingJob[], send: () => void): void {
     const { until, call } = jobs[0]!;
     const onDue = (): void => {
       for (const job of jobs) {
@@ -277,7 +277,7 @@ export class Submissions {
     const onLate = (): void => {
       for (const job of jobs) job.fail(timedOut('the submission', 'NOT_APPLIED'));
     };
-    turn.whenDueOrLate(until, call.timeoutMs, onDue, onLate);
+    ticket.whenDueOrLate(until, call.timeoutMs, onDue, onLate);
   }
 
   #sendApart(job: PendingJob, source: Source): void {
@@ -292,33 +292,33 @@ export class Submissions {
     }
   }
 
-  #enterTrack(job: PendingJob): void {
+  #enterSubmitter(job: PendingJob): void {
     if (job.settled) return;
-    const track = this.#track(levelOf(job.spec) > 1);
-    this.#admit(track, job, null);
-    track.add(job);
+    const submitter = this.#pickSubmitter(levelOf(job.spec) > 1);
+    this.#admit(submitter, job, null);
+    submitter.add(job);
   }
 
-  /** Counts a job of a track. Delays the track until it is known that the cluster supports the job; if not, its list fails. */
-  #admit(track: Submitter, job: PendingJob, list: readonly PendingJob[] | null): void {
-    job.wave = this.#order.enterTrack();
+  /** Counts a job of a submitter. Delays the submitter until it is known that the cluster supports the job; if not, its list fails. */
+  #admit(submitter: Submitter, job: PendingJob, list: readonly PendingJob[] | null): void {
+    job.generation = this.#order.enterSubmitter();
     if (!this.#level.isNeededFor(job.spec)) return;
     const probe = this.#level.probe(job.spec.function, job.until - performance.now(), levelOf(job.spec));
-    void track.hold(probe, list ?? [job]);
+    void submitter.hold(probe, list ?? [job]);
   }
 
   /**
-   * Returns the track for a submission. Jobs with a key or rules use the first track, so that they keep their order. All others of one
-   * turn of the event loop use the same track, so that they share frames. Each turn picks the track with the fewest unanswered jobs.
+   * Returns the submitter for a submission. Jobs with a key or rules use the first submitter, so that they keep their order. All others of one
+   * turn of the event loop use the same submitter, so that they share frames. Each turn picks the submitter with the fewest unanswered jobs.
    */
-  #track(keepsOrder: boolean): Submitter {
-    if (keepsOrder || this.#tracks.length === 1) return this.#tracks[0]!;
-    if (this.#currentTrack !== null) return this.#currentTrack;
-    let best = this.#tracks[0]!;
-    for (const track of this.#tracks) if (track.load < best.load) best = track;
-    this.#currentTrack = best;
+  #pickSubmitter(keepsOrder: boolean): Submitter {
+    if (keepsOrder || this.#submitters.length === 1) return this.#submitters[0]!;
+    if (this.#currentSubmitter !== null) return this.#currentSubmitter;
+    let best = this.#submitters[0]!;
+    for (const submitter of this.#submitters) if (submitter.load < best.load) best = submitter;
+    this.#currentSubmitter = best;
     setImmediate(() => {
-      this.#currentTrack = null;
+      this.#currentSubmitter = null;
     });
     return best;
   }

@@ -21,7 +21,7 @@ export interface ChannelListener {
   ended(error: GearmeshError | null): void;
 }
 
-/** One SubmitStream: passes the results of frames to its track, and the events of followed jobs to their runs. */
+/** One SubmitStream: passes the results of frames to its submitter, and the events of followed jobs to their runs. */
 export class SubmitChannel {
   readonly opened: Opened;
   /** True if the node can follow jobs on this stream. Undefined before the first result. */
@@ -30,7 +30,7 @@ export class SubmitChannel {
   isBlocked = false;
   readonly #stream: Stream<SubmitFrame>;
   readonly #followers = new Map<number, Follower>();
-  /** Null once the track has left the stream. */
+  /** Null once the submitter has left the stream. */
   #listener: ChannelListener | null;
   /** Numbers for the next frame with `unfollow`. */
   readonly #unfollowed: number[] = [];
@@ -84,7 +84,7 @@ export class SubmitChannel {
   }
 
   /**
-   * Stops the reports to the track. The stream stays open until its followed jobs have ended. `how` is the way in which it then
+   * Stops the reports to the submitter. The stream stays open until its followed jobs have ended. `how` is the way in which it then
    * ends: `cancel` also withdraws the unanswered frames.
    */
   leave(how: 'end' | 'cancel'): void {

@@ -27,7 +27,7 @@ interface Frame {
   readonly sentAt: number;
 }
 
-/** Parts of the client that a track uses. */
+/** Parts of the client that a submitter uses. */
 export interface SubmitterHost {
   readonly ids: JobIdGenerator;
   readonly namespace: string;
@@ -41,13 +41,13 @@ const isAny = (): boolean => true;
 const isBackground = (job: PendingJob): boolean => job.follower === null;
 
 /**
- * Sends the submissions of one track (see `EndpointPool`) over a long-lived SubmitStream to one endpoint.
+ * Sends the submissions of one connection group (see `EndpointPool`) over a long-lived SubmitStream to one endpoint.
  *
  * Jobs that are added in one turn of the event loop are sent at the end of the turn, in one frame or a few. Frames
  * are pipelined. If the stream breaks, all unanswered jobs are sent to the next endpoint, in the same order and with
  * the same ids. For an id that was accepted before, the server returns the existing job.
  *
- * The stream also carries foreground jobs. For a node of release 0.1.0 or 0.2.0, the track pauses while they use RunJob.
+ * The stream also carries foreground jobs. For a node of release 0.1.0 or 0.2.0, the submitter pauses while they use RunJob.
  *
  *   idle --add--> scheduled --turn ends--> opening --connected--> open --broken--> opening …
  */
@@ -72,7 +72,7 @@ export class Submitter {
   /** Time at which `#timer` fires, by `performance.now()`. Infinity: no timer is set. */
   #timerAt = Infinity;
   readonly #fullDisks: FullDisks;
-  /** True if the current endpoint has rejected a batch because its disk is full. The track moves once all frames are answered. */
+  /** True if the current endpoint has rejected a batch because its disk is full. The submitter moves once all frames are answered. */
   #isRefusedForDisk = false;
   /** Error with which a node rejected the last answered frame. It explains a timeout. */
   #rejection: GearmeshError | null = null;
@@ -141,7 +141,7 @@ export class Submitter {
     }
     if (this.#holds > 0) return;
     const mustMove = this.#cursor.distantLeader >= 0 || this.#isRefusedForDisk;
-    // The track moves or repeats jobs only after all answers have arrived, so that jobs keep their order.
+    // The submitter moves or repeats jobs only after all answers have arrived, so that jobs keep their order.
     if ((mustMove || this.#queue.hasReturned) && this.#inFlight.size > 0) return;
     this.#queue.rewind();
     if (mustMove) {
@@ -400,7 +400,7 @@ export class Submitter {
       next = Math.min(next, sentAt + ANSWER_MS_MAX, expire(batch, now, cause));
     }
     for (const batch of this.#queue.batches) next = Math.min(next, expire(batch, now, cause));
-    // An expired job may have let a later one into the track, which has set the timer.
+    // An expired job may have let a later one into the submitter, which has set the timer.
     if (next < this.#timerAt) this.#setTimer(Math.max(next, now + 1));
     if (this.#queue.unsettled().next().done) this.#queue.clear();
     if (stalled) this.#leaveStream(null);

@@ -9,7 +9,7 @@ import { andThen, type Eventual, mapAll, readJson } from '../../../shared/model/
 import { type Known, rejectUnknown, TEMPLATE_OPTIONS } from '../../../shared/model/known-options.js';
 import type { PayloadInput } from '../../../shared/model/payload.js';
 import type { JobOptions } from '../../../shared/model/types.js';
-import type { JobInput } from '../../client/submission/intake.js';
+import type { JobInput } from '../../client/submission/pipeline.js';
 import type { Input } from '../inputs.js';
 import type { Running } from '../running.js';
 import { notify } from './endings.js';

@@ -41,7 +41,7 @@ export function runRace<T>(replay: Replay, name: string, functions: Functions): 
         });
       }
       if ('value' in end) return resolve({ winner: key, value: end.value } as T);
-      replay.rejected.push(Object.assign(seen, { turn: end }));
+      replay.rejected.push(Object.assign(seen, { resumption: end }));
       reject(end.error);
     };
     for (const [key, run] of entries)

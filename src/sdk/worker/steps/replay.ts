@@ -20,7 +20,7 @@ import { AttemptJournal } from './journal.js';
 import { Order } from './order.js';
 import { hasLost, mustStop, type Race, type Racer } from './racers.js';
 import { type Scope, StepPromise, scope } from './scope.js';
-import { ASK_MS, askMs, newStep, type Step, type Turn } from './step.js';
+import { ASK_MS, askMs, newStep, type Resumption, type Step } from './step.js';
 import { StepError } from './types.js';
 
 /** Longest wait for a late step, which a deploy may have removed. */
@@ -41,7 +41,7 @@ export class Replay {
   /** True once an action has run, or a child was submitted. */
   hasWorked = false;
   /** The steps and races that have continued the handler with a failure. */
-  readonly rejected: { readonly isAwaited: boolean; readonly turn: unknown }[] = [];
+  readonly rejected: { readonly isAwaited: boolean; readonly resumption: unknown }[] = [];
   readonly #root: Scope = { attempt: { isUnwound: false }, racers: [] };
   readonly #abandoned: Abandoned;
   readonly #attempt: Attempt;
@@ -295,7 +295,7 @@ export class Replay {
       if (entry === undefined) this.journal.reserve();
       const flushed = isNew && this.journal.prepare(step);
       if (flushed) await flushed;
-      const turn: Turn = entry?.errorCode
+      const resumption: Resumption = entry?.errorCode
         ? { error: new StepError(name, entry.errorCode, entry.errorMessage) }
         : hasLost(step.racers)
           ? null
@@ -304,9 +304,9 @@ export class Replay {
       if (kind !== EntryKind.RUN)
         step.endMs = (endedAt ? timestampMs(endedAt) : 0) - (overtakes ? Number.MAX_SAFE_INTEGER : 0);
       step.position = this.journal.positions.get(name) ?? Number.MAX_SAFE_INTEGER;
-      step.turn = turn;
-      step.phase = turn === null ? 'waiting' : 'error' in turn ? 'held' : 'ready';
-      if (this.#isBeforeCleanUp && turn !== null && 'record' in turn) step.phase = 'halted';
+      step.resumption = resumption;
+      step.phase = resumption === null ? 'waiting' : 'error' in resumption ? 'held' : 'ready';
+      if (this.#isBeforeCleanUp && resumption !== null && 'record' in resumption) step.phase = 'halted';
     } catch (error) {
       step.phase = 'halted';
       if (!hasLost(step.racers)) this.stop({ error: endingOf(name, error) });
@@ -322,10 +322,10 @@ export class Replay {
     step.performed = this.#perform(step, true);
   }
 
-  #queueFailure({ turn }: Step): void {
-    if (turn === null || !('error' in turn) || turn.record === undefined) return;
-    this.journal.queued.push(turn.record);
-    turn.record = undefined;
+  #queueFailure({ resumption }: Step): void {
+    if (resumption === null || !('error' in resumption) || resumption.record === undefined) return;
+    this.journal.queued.push(resumption.record);
+    resumption.record = undefined;
   }
 
   /** An action may hold a lock of the process. The other steps are unwound only if the attempt has failed. */
@@ -377,7 +377,7 @@ export class Replay {
     const left = [...this.#order.pending.values()].filter((step) => !isLoser(step));
     const unseen =
       this.rejected.find(({ isAwaited }) => !isAwaited) ?? left.find(({ phase }) => phase === 'held');
-    if (unseen !== undefined) this.stop(unseen.turn as End);
+    if (unseen !== undefined) this.stop(unseen.resumption as End);
     const text =
       'the handler returned before its end: await each step, and use timeoutMs or step.sleep instead of a timer';
     this.stop(
@@ -440,17 +440,17 @@ export class Replay {
   }
 
   #deliver(step: Step): void {
-    const turn = step.turn!;
+    const resumption = step.resumption!;
     this.#turns++;
     this.#beginTurn();
     this.#hasWinner ||=
       step.kind !== EntryKind.RUN && step.kind !== EntryKind.CALL && this.#order.pending.size > 0;
     if (this.journal.stored.has(step.name)) this.#latest = step.name;
     if (!this.#order.has('deferred')) this.journal.patches.passed(step.name);
-    if ('error' in turn) {
+    if ('error' in resumption) {
       this.rejected.push(step);
-      step.reject(turn.error);
-    } else step.resolve(this.#inbox ? this.#inbox.deliver(step.name, turn.value) : turn.value);
+      step.reject(resumption.error);
+    } else step.resolve(this.#inbox ? this.#inbox.deliver(step.name, resumption.value) : resumption.value);
     this.#checkIdle();
   }
 

@@ -9,7 +9,7 @@ import { GearmeshError } from '../../../shared/model/errors.js';
 import { Client } from '../../client/client.js';
 import { errorOfStatus } from '../../client/connection/status.js';
 import { loadValues } from '../../client/payloads/step-values.js';
-import type { JobInput } from '../../client/submission/intake.js';
+import type { JobInput } from '../../client/submission/pipeline.js';
 import { callWithLease, type Lease, STALL_MS } from '../lease-call.js';
 import type { WorkerOptions } from '../types.js';
 import { ChildReader, ValueCache } from './stored-values.js';

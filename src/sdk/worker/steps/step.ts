@@ -11,7 +11,7 @@ const RACE_MS = 500;
 const OVERDUE_MS = 100;
 
 /** How a step continues the handler. `record`: a failure that is not stored yet. Null: the step waits. */
-export type Turn =
+export type Resumption =
   | { readonly value: unknown }
   | { readonly error: StepError; record?: Partial<StepRecord> | undefined }
   | null;
@@ -19,11 +19,11 @@ export type Turn =
 export interface Step extends Place {
   /** Undefined until a step other than an action is recorded. */
   entry: JournalEntry | undefined;
-  turn: Turn;
+  resumption: Resumption;
   isAwaited: boolean;
   /** Number of steps that had continued the handler before this one began. */
   readonly since: number;
-  act(step: Step): Promise<Turn>;
+  act(step: Step): Promise<Resumption>;
   /** Asks a running action to end. */
   abort: ((reason: Error) => void) | null;
   /** Resolves when `act` has ended. */
@@ -48,7 +48,7 @@ export function newStep({ kind, name, racers, entry, since, act, resolve, reject
     side: null,
     endMs: -1,
     position: 0,
-    turn: null,
+    resumption: null,
     isAwaited: false,
     abort: null,
     performed: undefined,

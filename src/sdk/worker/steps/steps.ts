@@ -18,7 +18,7 @@ import { AttemptError, isName } from './endings.js';
 import { runRace } from './race.js';
 import { Replay } from './replay.js';
 import { scope } from './scope.js';
-import type { Step, Turn } from './step.js';
+import type { Resumption, Step } from './step.js';
 import { type ChildOptions, type DurableHandler, StepError, type Steps, type WaitResult } from './types.js';
 
 const VALUE_BYTES_MAX = 1 << 20;
@@ -295,7 +295,7 @@ function failed(
   code: string,
   message: string,
   stack?: string,
-): Turn {
+): Resumption {
   const errorCode = isName(code) ? code : 'ERROR';
   const errorMessage = cutText(message, MESSAGE_BYTES_MAX);
   return {

@@ -4,7 +4,7 @@ import type { InputOf, JobDefinition, PayloadAnd } from '../../../shared/model/j
 import type { Json } from '../../../shared/model/jobs/schema.js';
 import type { JobRules } from '../../../shared/model/rule-types.js';
 import type { JobOptions } from '../../../shared/model/types.js';
-import type { JobInput } from '../../client/submission/intake.js';
+import type { JobInput } from '../../client/submission/pipeline.js';
 import { NonRetryableError } from '../errors.js';
 import type { Input } from '../inputs.js';
 import type { JobContext } from '../job.js';

@@ -5,7 +5,7 @@ import { type Clock, nextTurn } from '../../../shared/base/time/clock.js';
 import { Transit } from '../../../shared/base/transit/transit.js';
 import { listen } from '../../../shared/base/wire/listen.js';
 import type { LimitConnections } from '../../../shared/base/wire/port-limit.js';
-import type { FrontPort } from '../../../shared/tls/types.js';
+import type { PortTerminator } from '../../../shared/tls/types.js';
 import type { Gate } from '../../access/types.js';
 import { Connection } from './connection.js';
 import { type GearmanMetrics, ProgressReports, type SharedDeps } from './deps.js';
@@ -18,7 +18,7 @@ export interface GearmanServerOptions {
   /** The node without access checks. Requests use the `NodeApi` that `gate` provides for their caller. */
   readonly api: Pick<NodeApi, 'onWakeWorkers'>;
   readonly gate: Gate;
-  readonly front: FrontPort;
+  readonly terminator: PortTerminator;
   readonly host: string;
   /** 0 selects a free port. */
   readonly port: number;
@@ -62,7 +62,7 @@ const CANNOT_SERVE = 'the node cannot serve';
 
 /** Creates the Gearman listener of a node. It serves clients, workers and administrators on one port. */
 export function createGearmanServer(options: GearmanServerOptions): GearmanServer {
-  const { api, gate, front, clock, log } = options;
+  const { api, gate, terminator, clock, log } = options;
   const limits = { ...DEFAULT_GEARMAN_LIMITS, ...options.limits };
   const connections = new Set<Connection>();
   const shared: SharedDeps = {
@@ -84,7 +84,7 @@ export function createGearmanServer(options: GearmanServerOptions): GearmanServe
   api.onWakeWorkers((fn) => shared.wakeups.missed(fn));
   let lastNumber = 0;
   const accept = (socket: Socket): void => {
-    const caller = gate.connect('gearman', front.remoteOf(socket)).caller();
+    const caller = gate.connect('gearman', terminator.remoteOf(socket)).caller();
     // With the spread at the end, the objects of all connections have the same hidden class in Node.js 20.
     const connection = new Connection({ caller, api: caller.api, ...shared }, socket, ++lastNumber, {
       closed: (ended) => connections.delete(ended),
@@ -97,7 +97,7 @@ export function createGearmanServer(options: GearmanServerOptions): GearmanServe
     accept,
   );
   server.maxConnections = limits.connectionsMax;
-  front.attach(server);
+  terminator.attach(server);
   // No connection yields, because Gearman's libraries fail when an idle one was closed.
   const limit = options.limitConnections?.(server);
   // Each `divert` adds a listener for `close`, which stays while a connection is open.
@@ -108,7 +108,7 @@ export function createGearmanServer(options: GearmanServerOptions): GearmanServe
   const drain = (): void => {
     if (server.listening) closed = new Promise((resolve) => server.close(() => resolve()));
     isDiverting = false;
-    front.dropPending();
+    terminator.dropPending();
   };
   let port = options.port;
   const logFailure = (error: Error): void => log.error('gearman.listener_failed', { err: error });

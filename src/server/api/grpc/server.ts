@@ -28,7 +28,7 @@ import type { Log } from '../../../shared/base/log.js';
 import type { Clock } from '../../../shared/base/time/clock.js';
 import { systemClock } from '../../../shared/base/time/system-clock.js';
 import { Transit } from '../../../shared/base/transit/transit.js';
-import type { FrontPort } from '../../../shared/tls/types.js';
+import type { PortTerminator } from '../../../shared/tls/types.js';
 import type { Authenticator, Gate } from '../../access/types.js';
 import type { ApiMetrics, Deps } from '../common/deps.js';
 import { DETAILS_TRAILER, libraryError, toCallStatus } from '../common/errors.js';
@@ -60,7 +60,7 @@ export interface GrpcServerOptions {
   readonly gate: Gate;
   /** Collects the reports of this node and its peers. */
   readonly diagnose: () => Promise<NodeReport[]>;
-  readonly front: FrontPort;
+  readonly terminator: PortTerminator;
   /** Address to listen on, `host:port`. Port 0 selects a free port. */
   readonly listen: string;
   readonly log: Log;
@@ -96,7 +96,7 @@ export interface GrpcServer {
 
 /** Creates the gRPC server of a node. */
 export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
-  const { gate, front, clock = systemClock } = options;
+  const { gate, terminator, clock = systemClock } = options;
   const limits = { ...DEFAULT_API_LIMITS, ...options.limits };
   const draining = new AbortController();
   // Each open stream has a listener until it ends. 0 disables the warning about many listeners.
@@ -130,7 +130,8 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
   const methods = new Map<string, StreamMethod>();
   addServices({ server, deps, permissions, methods }, health, options.diagnose);
 
-  const authenticatorOf = (socket: Socket): Authenticator => gate.connect('grpc', front.remoteOf(socket));
+  const authenticatorOf = (socket: Socket): Authenticator =>
+    gate.connect('grpc', terminator.remoteOf(socket));
   const connections = new Connections({
     ...deps,
     server,
@@ -144,7 +145,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
       admission.admitSocket(path, socket, { authenticator: authenticatorOf(socket), authorization }),
   });
   const listener = new Listener({
-    front,
+    terminator,
     clock: deps.clock,
     log: deps.log,
     limits,

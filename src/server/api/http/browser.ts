@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
-import type { FrontPort } from '../../../shared/tls/types.js';
+import type { PortTerminator } from '../../../shared/tls/types.js';
 import type { AccessMode } from '../../access/types.js';
 
 /** The names under which the HTTP ports of the cluster are known. */
@@ -32,16 +32,16 @@ function parseOrigin(origin: string): URL | null {
 /** Checks where a request comes from, so that neither foreign web pages nor other machines can use an unprotected port. */
 export class BrowserChecks {
   readonly #names: HttpNames;
-  readonly #front: FrontPort;
+  readonly #terminator: PortTerminator;
   readonly #isOpen: boolean;
   /** Results of `#nameIn`, because each request would parse the same few addresses. */
   readonly #parsed = new Map<string, string | undefined>();
 
   /** `isOpen`: the setting `http-open`. */
-  constructor(names: HttpNames, front: FrontPort, isOpen: boolean) {
+  constructor(names: HttpNames, terminator: PortTerminator, isOpen: boolean) {
     this.#isOpen = isOpen;
     this.#names = names;
-    this.#front = front;
+    this.#terminator = terminator;
   }
 
   /** Null unless the request comes from a page that no node of this cluster has served. */
@@ -122,6 +122,6 @@ export class BrowserChecks {
   }
 
   #protocol({ socket }: IncomingMessage): string {
-    return this.#front.remoteOf(socket).isEncrypted ? 'https:' : 'http:';
+    return this.#terminator.remoteOf(socket).isEncrypted ? 'https:' : 'http:';
   }
 }

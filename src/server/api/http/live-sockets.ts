@@ -4,7 +4,7 @@ import { type WebSocket, WebSocketServer } from 'ws';
 import { ANONYMOUS } from '../../../cluster/state/access/types.js';
 import { GearmeshError } from '../../../cluster/state/errors.js';
 import type { Clock, Timer } from '../../../shared/base/time/clock.js';
-import type { FrontPort } from '../../../shared/tls/types.js';
+import type { PortTerminator } from '../../../shared/tls/types.js';
 import type { Caller, Gate } from '../../access/types.js';
 import type { Live } from '../../dashboard-backend/live.js';
 import { CLOSE, LIMITS } from '../../dashboard-backend/protocol.js';
@@ -21,7 +21,7 @@ const UNSENT_BYTES_MAX = 2 * 1024 * 1024;
 export interface LiveSocketParts {
   readonly live: Pick<Live, 'open' | 'close'>;
   readonly gate: Gate;
-  readonly front: FrontPort;
+  readonly terminator: PortTerminator;
   readonly browser: BrowserChecks;
   readonly clock: Clock;
 }
@@ -83,10 +83,10 @@ class LiveSocket implements Link {
 
   /** A bearer token from a proxy takes precedence. Other schemes belong to the proxy's own sign-in, and are ignored. */
   async identify(token: string): Promise<Caller> {
-    const { gate, front, browser } = this.#parts;
+    const { gate, terminator, browser } = this.#parts;
     const { authorization = '' } = this.#request.headers;
     const header = /^bearer\b/i.test(authorization) ? authorization : token && `Bearer ${token}`;
-    const authenticator = gate.connect('http', front.remoteOf(this.#socket));
+    const authenticator = gate.connect('http', terminator.remoteOf(this.#socket));
     const caller = header === '' ? authenticator.caller() : await authenticator.caller(header);
     if (caller.describe().principal !== ANONYMOUS) return caller;
     // The grants of `anonymous` may arrive only while the replica catches up.

@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Permission } from '../../../cluster/node/contract/permissions.js';
 import { GearmeshError } from '../../../cluster/state/errors.js';
-import type { FrontPort } from '../../../shared/tls/types.js';
+import type { PortTerminator } from '../../../shared/tls/types.js';
 import type { Authenticator, Caller, Gate } from '../../access/types.js';
 import { type Answer, textAnswer } from './answer.js';
 
@@ -20,17 +20,17 @@ export function challenge({ headers }: IncomingMessage): string {
 /** Identifies the callers of HTTP requests and checks their permissions. */
 export class RequestAccess {
   readonly #gate: Gate;
-  readonly #front: FrontPort;
+  readonly #terminator: PortTerminator;
   readonly #authenticators = new WeakMap<Socket, Authenticator>();
 
-  constructor(gate: Gate, front: FrontPort) {
+  constructor(gate: Gate, terminator: PortTerminator) {
     this.#gate = gate;
-    this.#front = front;
+    this.#terminator = terminator;
   }
 
   /** True for plain text at a port that requires TLS. The credential of such a request must not be examined. */
   lacksTls({ socket }: IncomingMessage): boolean {
-    return this.#front.requiresTls && !this.#front.remoteOf(socket).isEncrypted;
+    return this.#terminator.requiresTls && !this.#terminator.remoteOf(socket).isEncrypted;
   }
 
   /** True if the connection must be closed because of too many rejected credentials. */
@@ -73,7 +73,7 @@ export class RequestAccess {
   caller({ socket, headers: { authorization } }: IncomingMessage): Caller | Promise<Caller> {
     let authenticator = this.#authenticators.get(socket);
     if (authenticator === undefined) {
-      authenticator = this.#gate.connect('http', this.#front.remoteOf(socket));
+      authenticator = this.#gate.connect('http', this.#terminator.remoteOf(socket));
       this.#authenticators.set(socket, authenticator);
     }
     return authorization === undefined ? authenticator.caller() : authenticator.caller(authorization);

@@ -15,7 +15,7 @@ import {
   type PortLimit,
 } from '../../../shared/base/wire/port-limit.js';
 import { setReadAhead } from '../../../shared/base/wire/read-ahead.js';
-import type { FrontPort } from '../../../shared/tls/types.js';
+import type { PortTerminator } from '../../../shared/tls/types.js';
 import type { Gate } from '../../access/types.js';
 import { type Answer, textAnswer } from './answer.js';
 import { BrowserChecks, type HttpNames } from './browser.js';
@@ -31,7 +31,7 @@ export interface HttpOptions {
   readonly api: NodeApi;
   readonly readinessObstacle?: ReadinessObstacle;
   readonly gate: Gate;
-  readonly front: FrontPort;
+  readonly terminator: PortTerminator;
   readonly metrics: { readonly contentType: string; text(): Promise<string> } & PlainMetrics;
   /** Default: the port has no names but its IP addresses and localhost. */
   readonly names?: HttpNames;
@@ -134,10 +134,10 @@ class NodeHttpServer implements HttpServer {
     this.#options = options;
     this.#limits = { ...DEFAULT_HTTP_LIMITS, ...options.limits };
     this.#probes = new Probes(options.api, options.clock, options.readinessObstacle);
-    this.#access = new RequestAccess(options.gate, options.front);
+    this.#access = new RequestAccess(options.gate, options.terminator);
     this.#browser = new BrowserChecks(
       options.names ?? { hosts: [], own: '', others: () => [] },
-      options.front,
+      options.terminator,
       options.isOpen === true,
     );
     this.#idle = new IdleConnections(options.clock);
@@ -174,7 +174,7 @@ class NodeHttpServer implements HttpServer {
       setReadAhead(socket, FREE_BYTES);
       socket.once('close', () => this.#idle.delete(socket));
     });
-    options.front.attach(this.#server);
+    options.terminator.attach(this.#server);
     this.#limit = options.limitConnections?.(this.#server, {
       hasProbes: true,
       closeIdle: () => this.#idle.closeOldest((socket) => socket.destroy()),
@@ -221,7 +221,7 @@ class NodeHttpServer implements HttpServer {
         timer.cancel();
         resolve();
       });
-      this.#options.front.dropPending();
+      this.#options.terminator.dropPending();
       this.#server.closeIdleConnections();
     });
   }

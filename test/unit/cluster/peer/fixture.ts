@@ -10,7 +10,7 @@ import type { Channel, Hello, LostReason, PeerFrame } from '../../../../src/clus
 import type { Clock } from '../../../../src/shared/base/time/clock.js';
 import { systemClock } from '../../../../src/shared/base/time/system-clock.js';
 import { plainPort } from '../../../../src/shared/tls/plain-port.js';
-import type { PeerFront } from '../../../../src/shared/tls/types.js';
+import type { PeerTerminator } from '../../../../src/shared/tls/types.js';
 import { type LogLine, logTo } from '../../../support/log.js';
 
 export type Seen =
@@ -69,7 +69,7 @@ export interface NodeSetup {
   readonly port?: number;
   readonly limits?: Partial<PeerLimits>;
   readonly hello?: Partial<Hello>;
-  readonly front?: PeerFront;
+  readonly terminator?: PeerTerminator;
   readonly clock?: Clock;
 }
 
@@ -83,11 +83,11 @@ export class TestNode {
   onFrame: (frame: PeerFrame) => void = () => {};
 
   constructor(name: string, setup: NodeSetup) {
-    const { port = 0, limits = {}, hello = {}, front = plainPort(), clock = systemClock } = setup;
+    const { port = 0, limits = {}, hello = {}, terminator = plainPort(), clock = systemClock } = setup;
     this.name = name;
     this.transport = createTransport({
       clock,
-      front,
+      terminator,
       listen: { host: '127.0.0.1', port },
       name,
       log: logTo((line) => this.log.add(line)),
@@ -134,10 +134,10 @@ export class ScriptedPeer {
   readonly sockets: Record<'control' | 'data' | 'bulk', WebSocket>;
   readonly closed: Record<'control' | 'data' | 'bulk', Promise<string>>;
 
-  /** `fronts` open the connections. A channel without one uses plain text. */
-  constructor(port: number, fronts: Partial<Record<Channel, PeerFront>> = {}) {
+  /** `terminators` open the connections. A channel without one uses plain text. */
+  constructor(port: number, terminators: Partial<Record<Channel, PeerTerminator>> = {}) {
     const open = (channel: Channel) => {
-      const createConnection = () => (fronts[channel] ?? plainPort()).connect('127.0.0.1', port);
+      const createConnection = () => (terminators[channel] ?? plainPort()).connect('127.0.0.1', port);
       const ws = new WebSocket(`ws://127.0.0.1:${port}/gearmesh/peer/v1/${channel}`, { createConnection });
       ws.on('error', () => {});
       ws.on('message', (data) =>

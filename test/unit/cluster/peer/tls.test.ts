@@ -2,10 +2,10 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { afterAll, afterEach, describe, expect, it, vi } from 'vitest';
 import { encodeFrame } from '../../../../src/cluster/peer/codec.js';
-import type { Front } from '../../../../src/shared/tls/types.js';
+import type { TlsTerminator } from '../../../../src/shared/tls/types.js';
 import {
   EXPIRED,
-  openTestFront,
+  openTestTerminator,
   type TestCertificate,
   TestCertificates,
 } from '../../../support/certificates.js';
@@ -36,19 +36,19 @@ interface TlsSetup extends NodeSetup {
   readonly insecure?: boolean;
 }
 
-type TlsNode = TestNode & { readonly front: Front };
+type TlsNode = TestNode & { readonly terminator: TlsTerminator };
 
 async function tlsNode(name: string, setup: TlsSetup = {}): Promise<TlsNode> {
   const { own = valid, peerCa = ca.certFile, insecure = false } = setup;
   let node: TestNode | undefined;
   const log = logTo((line) => node?.log.add(line));
-  const front = await openTestFront(
+  const terminator = await openTestTerminator(
     { peerCert: own.certFile, peerKey: own.keyFile, peerCa },
     { insecure, log },
   );
-  fixture.onClose(() => front.close());
-  node = await fixture.node(name, { limits: PATIENT, ...setup, front: front.peer });
-  return Object.assign(node, { front });
+  fixture.onClose(() => terminator.close());
+  node = await fixture.node(name, { limits: PATIENT, ...setup, terminator: terminator.peer });
+  return Object.assign(node, { terminator });
 }
 
 function introduce(...nodes: TestNode[]): void {
@@ -71,15 +71,15 @@ function losses(node: TestNode): string[] {
 }
 
 function peerCounts(node: TlsNode) {
-  return node.front.counts().find(({ port }) => port === 'peer');
+  return node.terminator.counts().find(({ port }) => port === 'peer');
 }
 
 function scripted(to: TestNode, control: TlsNode, data: TlsNode | null = control): ScriptedPeer {
-  const { peer: front } = control.front;
+  const { peer: terminator } = control.terminator;
   const peer = new ScriptedPeer(to.transport.port, {
-    control: front,
-    bulk: front,
-    ...(data && { data: data.front.peer }),
+    control: terminator,
+    bulk: terminator,
+    ...(data && { data: data.terminator.peer }),
   });
   fixture.onClose(() => peer.destroy());
   return peer;
@@ -88,7 +88,7 @@ function scripted(to: TestNode, control: TlsNode, data: TlsNode | null = control
 /** Connects two nodes with TLS, and returns them with the dialer's sockets in the order control, data, bulk. */
 async function observedPair(): Promise<[TlsNode, TlsNode, Socket[]]> {
   const [a, b] = [await tlsNode('a'), await tlsNode('b')];
-  const opened = vi.spyOn(a.front.peer, 'connect');
+  const opened = vi.spyOn(a.terminator.peer, 'connect');
   await connect(a, b);
   return [a, b, opened.mock.results.map((result) => result.value)];
 }
@@ -129,8 +129,8 @@ describe('a link with mutual TLS', () => {
 
   it('rule: links outlive certificates - a link stays open although new handshakes fail', async () => {
     const [a, b] = await expiredPair(1_500);
-    await Promise.all([a.front.reload(), b.front.reload()]);
-    const [error] = await once(a.front.peer.connect('127.0.0.1', b.transport.port), 'error');
+    await Promise.all([a.terminator.reload(), b.terminator.reload()]);
+    const [error] = await once(a.terminator.peer.connect('127.0.0.1', b.transport.port), 'error');
     expect(error.code).toBe('CERT_HAS_EXPIRED');
     expect(await a.transport.probe('b', WAIT_MS)).toBe(true);
     expect([...losses(a), ...losses(b)]).toEqual([]);
@@ -291,7 +291,7 @@ describe('after the removal of a CA', () => {
     const node = await tlsNode(name, { clock, peerCa: files.write('cas', both) });
     const removeCa = (): Promise<void> => {
       files.write('cas', ca.cert);
-      return node.front.reload();
+      return node.terminator.reload();
     };
     return { clock, node, removeCa };
   }

@@ -89,7 +89,7 @@ describe('order', () => {
     expect(texts.join()).toBe('1,2,3');
   });
 
-  test('an edit whose id has aged in the track gets a new id before it is sent', async () => {
+  test('an edit whose id has aged in the submitter gets a new id before it is sent', async () => {
     const now = vi.spyOn(Date, 'now');
     const editor = new Client({ endpoints: node.address });
     const oldMs = Date.now() - 600_000;

@@ -204,7 +204,7 @@ describe('foreground jobs', () => {
     await runs[1].result;
   });
 
-  test('continue at another node, and stay when only the track moves', async () => {
+  test('continue at another node, and stay when only the submitter moves', async () => {
     const { runs, stream, numbers } = await twoRuns();
     const moved = client.submit('g');
     stream.send(accepted(await stream.frames.next(), { results: [], error: noLeader() }));

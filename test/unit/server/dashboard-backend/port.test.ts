@@ -28,7 +28,7 @@ async function start(
   const server = createHttpServer({
     api: f.node,
     gate,
-    front: plainPort(),
+    terminator: plainPort(),
     metrics: { contentType: 'text/plain', text: async () => 'x 1\n' },
     clock: f.clock,
     listen: { host: '127.0.0.1', port: 0 },

@@ -5,13 +5,13 @@ import { type ConnectionOptions, connect as connectTls, type TLSSocket } from 'n
 import { afterAll, expect, onTestFinished } from 'vitest';
 import type { LogEvent } from '../../../../src/shared/base/log-events.js';
 import type {
-  Front,
-  FrontOptions,
   PortCounts,
   PortName,
+  TerminatorOptions,
   TlsFiles,
+  TlsTerminator,
 } from '../../../../src/shared/tls/types.js';
-import { openTestFront, TestCertificates } from '../../../support/certificates.js';
+import { openTestTerminator, TestCertificates } from '../../../support/certificates.js';
 import { type LogLine, logTo } from '../../../support/log.js';
 import { ManualClock } from '../../server/api/grpc/manual-clock.js';
 
@@ -24,14 +24,14 @@ afterAll(() => folder.remove());
 
 interface Served {
   readonly port: number;
-  /** Sockets that the front end has passed on. */
+  /** Sockets that the TLS terminator has passed on. */
   readonly sockets: Socket[];
   /** TCP sockets. */
   readonly accepted: Socket[];
 }
 
 interface Fixture {
-  readonly front: Front;
+  readonly terminator: TlsTerminator;
   readonly clock: ManualClock;
   readonly lines: LogLine[];
   logged(event: LogEvent): string[];
@@ -40,10 +40,10 @@ interface Fixture {
   listen(port: PortName, server?: Server): Promise<Served>;
 }
 
-/** Opens a front end until the end of the test. `contents` are the contents of its files in `folder`, which have the same names. */
+/** Opens a TLS terminator until the end of the test. `contents` are the contents of its files in `folder`, which have the same names. */
 export async function open(
   contents: Partial<Record<keyof TlsFiles, string | Uint8Array>> = {},
-  options: Partial<Omit<FrontOptions, 'files'>> = {},
+  options: Partial<Omit<TerminatorOptions, 'files'>> = {},
 ): Promise<Fixture> {
   const clock = new ManualClock();
   clock.wallMs = Date.now;
@@ -52,19 +52,23 @@ export async function open(
   const files = Object.fromEntries(
     all.map(([name, text]) => [name, text === '' ? '' : folder.write(name, text)]),
   );
-  const front = await openTestFront(files, { clock, log: logTo((line) => lines.push(line)), ...options });
-  onTestFinished(() => front.close());
+  const terminator = await openTestTerminator(files, {
+    clock,
+    log: logTo((line) => lines.push(line)),
+    ...options,
+  });
+  onTestFinished(() => terminator.close());
   return {
-    front,
+    terminator,
     clock,
     lines,
     logged: (event) => lines.filter((line) => line.event === event).map((line) => line.message),
-    counts: (port) => front.counts().find((one) => one.port === port)!,
+    counts: (port) => terminator.counts().find((one) => one.port === port)!,
     async listen(port, server = createServer({ allowHalfOpen: true }, (socket) => socket.pipe(socket))) {
       const sockets: Socket[] = [];
       const accepted: Socket[] = [];
       server.on('connection', (socket) => sockets.push(socket.on('error', () => {})));
-      front[port].attach(server);
+      terminator[port].attach(server);
       server.on('connection', (socket) => accepted.push(socket));
       onTestFinished(() => void server.close());
       await once(server.listen(0, HOST), 'listening');

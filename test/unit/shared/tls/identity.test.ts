@@ -20,10 +20,10 @@ import {
 } from './fixture.js';
 
 async function remoteWith(options: ConnectionOptions, clientCa = ca.cert): Promise<Remote> {
-  const { listen, front } = await open({ clientCa });
+  const { listen, terminator } = await open({ clientCa });
   const { port, sockets } = await listen('grpc');
   await echoes(secure(port, options));
-  return front.grpc.remoteOf(sockets[0]!);
+  return terminator.grpc.remoteOf(sockets[0]!);
 }
 
 const UNACCEPTABLE = [
@@ -62,7 +62,7 @@ describe.each(['TLSv1.2', 'TLSv1.3'] as const)('%s', (maxVersion) => {
   );
 
   test('a session cannot be resumed', async () => {
-    const { listen, front } = await open();
+    const { listen, terminator } = await open();
     const { port, sockets } = await listen('grpc');
     const first = secure(port, { ...n1, maxVersion });
     let session: Buffer | undefined;
@@ -74,7 +74,7 @@ describe.each(['TLSv1.2', 'TLSv1.3'] as const)('%s', (maxVersion) => {
     const second = secure(port, { session: session ?? first.getSession(), maxVersion });
     await echoes(second);
     expect(second.isSessionReused()).toBe(false);
-    expect(front.grpc.remoteOf(sockets[1]!)).toEqual({
+    expect(terminator.grpc.remoteOf(sockets[1]!)).toEqual({
       address: `${HOST}:${second.localPort}`,
       isEncrypted: true,
       certificate: null,
@@ -138,7 +138,7 @@ describe('an intermediate CA without its root', async () => {
   };
 
   test('is trusted at the ports, also after a reload, but neither its sibling nor its root', async () => {
-    const { listen, front, logged } = await open({
+    const { listen, terminator, logged } = await open({
       ...(await chained(own)),
       clientCa: own.cert + foreignCa.cert,
       peerCa: own.cert,
@@ -150,11 +150,11 @@ describe('an intermediate CA without its root', async () => {
         () => true,
         () => false,
       );
-      return [front.grpc.remoteOf(grpc.sockets.at(-1)!).certificate !== null, isPeer];
+      return [terminator.grpc.remoteOf(grpc.sockets.at(-1)!).certificate !== null, isPeer];
     };
     for (const clientCa of [own.cert + foreignCa.cert, own.cert]) {
       folder.write('clientCa', clientCa);
-      await front.reload();
+      await terminator.reload();
       expect(await isAccepted(await own.node('n2'))).toEqual([true, true]);
       expect(await isAccepted(await chained(own))).toEqual([true, true]);
       expect(await isAccepted(await chained(sibling))).toEqual([false, false]);
@@ -164,10 +164,10 @@ describe('an intermediate CA without its root', async () => {
   });
 
   test('is trusted by a node that dials, but not its sibling', async () => {
-    const { front } = await open({ ...(await chained(own)), peerCa: own.cert });
+    const { terminator } = await open({ ...(await chained(own)), peerCa: own.cert });
     const dial = async (issuer: TestCa): Promise<void> => {
       const { port } = await (await open(await chained(issuer))).listen('peer');
-      await once(owned(front.peer.connect(HOST, port)), 'secureConnect');
+      await once(owned(terminator.peer.connect(HOST, port)), 'secureConnect');
     };
     await dial(own);
     await expect(dial(sibling)).rejects.toMatchObject({ code: 'SELF_SIGNED_CERT_IN_CHAIN' });
@@ -197,10 +197,10 @@ describe('between nodes', () => {
   ])('the listener checks the host %s against %j', async (host, spec, verdict) => {
     const { cert: peerCert, key: peerKey } = await ca.node('n2', spec);
     const dialer = await open({ peerCert, peerKey });
-    const { listen, front } = await open();
+    const { listen, terminator } = await open();
     const { port, sockets } = await listen('peer');
-    await echoes(owned(dialer.front.peer.connect('localhost', port)));
-    expect(String(front.peer.checkHost(sockets[0]!, host))).toMatch(verdict);
+    await echoes(owned(dialer.terminator.peer.connect('localhost', port)));
+    expect(String(terminator.peer.checkHost(sockets[0]!, host))).toMatch(verdict);
   });
 
   test.each([
@@ -211,7 +211,7 @@ describe('between nodes', () => {
   ])('the connecting node rejects a certificate: %s', async (words, create) => {
     const { cert, key } = await create();
     const { port } = await (await open({ cert, key })).listen('peer');
-    const { peer } = (await open()).front;
+    const { peer } = (await open()).terminator;
     const socket = owned(peer.connect('localhost', port));
     expect(await once(socket, 'secureConnect').catch((error: Error) => peer.explain(error))).toContain(words);
     await closed(socket);

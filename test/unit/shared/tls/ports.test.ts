@@ -7,19 +7,19 @@ import { expect, onTestFinished, test } from 'vitest';
 import { ca, clientHello, closed, echoes, eventually, HOST, n1, open, plain, secure } from './fixture.js';
 
 test('a port without certificates passes the TCP socket on before its first byte, and counts it', async () => {
-  const { listen, counts, front, lines } = await open({ cert: '', key: '', clientCa: '', peerCa: '' });
+  const { listen, counts, terminator, lines } = await open({ cert: '', key: '', clientCa: '', peerCa: '' });
   const { port, sockets } = await listen('grpc');
   const client = plain(port);
   await once(client, 'connect');
   await eventually(() => counts('grpc').plain).toBe(1);
-  expect(front.grpc.remoteOf(sockets[0]!)).toEqual({
+  expect(terminator.grpc.remoteOf(sockets[0]!)).toEqual({
     address: `${HOST}:${client.localPort}`,
     isEncrypted: false,
     certificate: null,
   });
   client.end();
   await eventually(() => counts('grpc').plain).toBe(0);
-  expect([front.grpc.requiresTls, front.peer.hasTls, front.expiries(), lines]).toEqual([
+  expect([terminator.grpc.requiresTls, terminator.peer.hasTls, terminator.expiries(), lines]).toEqual([
     false,
     false,
     [],
@@ -35,13 +35,13 @@ test.each([
 ] as const)(
   'with --insecure, the %s port serves TLS with ALPN %s, and plain text',
   async (name, protocol) => {
-    const { listen, counts, front } = await open({}, { insecure: true });
+    const { listen, counts, terminator } = await open({}, { insecure: true });
     const { port, sockets, accepted } = await listen(name);
     const client = secure(port, { ...n1, ALPNProtocols: ['h2', 'http/1.1'] });
     await echoes(client);
     await echoes(plain(port));
     expect(client.alpnProtocol).toBe(protocol);
-    expect(sockets.map((socket) => front[name].remoteOf(socket).isEncrypted)).toEqual([true, false]);
+    expect(sockets.map((socket) => terminator[name].remoteOf(socket).isEncrypted)).toEqual([true, false]);
     expect(counts(name)).toEqual({ port: name, plain: 1, handshakes: 1, failedHandshakes: 0, waiting: 0 });
     // No JavaScript stream lies between TLS and TCP.
     expect(Reflect.get(sockets[0]!, '_handle')._parent.constructor.name).toBe('TCP');
@@ -73,9 +73,9 @@ test.each([
 );
 
 test('an HTTP server gets plain and encrypted requests with all of their bytes', async () => {
-  const { listen, front } = await open();
+  const { listen, terminator } = await open();
   const server = createHttpServer(async (request, response) => {
-    response.end(`${front.http.remoteOf(request.socket).isEncrypted} ${(await text(request)).length}`);
+    response.end(`${terminator.http.remoteOf(request.socket).isEncrypted} ${(await text(request)).length}`);
   });
   const { port } = await listen('http', server);
   const request = `POST / HTTP/1.0\r\nContent-Length: 300000\r\n\r\n${'x'.repeat(300_000)}`;
@@ -166,15 +166,15 @@ test('TCP health checks and silent connections end without a log line', async ()
 });
 
 test('a plain Gearman client may stay silent until the port closes', async () => {
-  const { listen, clock, front } = await open({}, { gearmanPlain: true });
+  const { listen, clock, terminator } = await open({}, { gearmanPlain: true });
   const { port, accepted } = await listen('gearman');
   const [late, silent, stalled] = [plain(port), plain(port), plain(port, '\x16')];
   await eventually(() => accepted.map((socket) => socket.bytesRead).sort()).toEqual([0, 0, 1]);
   clock.advance(3_600_000);
   await closed(stalled);
   await echoes(late);
-  front.gearman.dropPending();
+  terminator.gearman.dropPending();
   await closed(silent);
   await echoes(late);
-  expect(front.grpc.requiresTls).toBe(true);
+  expect(terminator.grpc.requiresTls).toBe(true);
 });

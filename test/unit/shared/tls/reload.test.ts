@@ -2,7 +2,7 @@ import { createPrivateKey, generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
-import { EXPIRED, openTestFront } from '../../../support/certificates.js';
+import { EXPIRED, openTestTerminator } from '../../../support/certificates.js';
 import {
   ca,
   clientHello,
@@ -49,10 +49,12 @@ test.each([
 
 test('the start fails for a missing file and for a folder', async () => {
   const key = join(folder.folder, 'missing');
-  await expect(openTestFront({ cert: n1.certFile, key })).rejects.toThrow(
+  await expect(openTestTerminator({ cert: n1.certFile, key })).rejects.toThrow(
     `tls-key = "${key}": the file does not exist`,
   );
-  await expect(openTestFront({ cert: folder.folder, key })).rejects.toThrow(/^tls-cert = .*regular file/);
+  await expect(openTestTerminator({ cert: folder.folder, key })).rejects.toThrow(
+    /^tls-cert = .*regular file/,
+  );
 });
 
 test.each(['utf8', 'utf16le'] as const)(
@@ -93,7 +95,7 @@ test.each(['grpc', 'peer'] as const)(
 );
 
 test('rule: checked pair - the old pair stays in use until the new certificate and key match', async () => {
-  const { listen, front, logged, clock } = await open();
+  const { listen, terminator, logged, clock } = await open();
   const { port } = await listen('grpc');
   folder.write('cert', renewed.cert);
   for (const [ms, lines] of [
@@ -102,69 +104,71 @@ test('rule: checked pair - the old pair stays in use until the new certificate a
     [1, 2],
   ] as const) {
     clock.advance(ms);
-    await front.reload();
+    await terminator.reload();
     expect(logged('tls.reload_failed')).toEqual(Array(lines).fill(expect.stringContaining('does not match')));
   }
   expect(await servedName(port)).toBe('n1');
   folder.write('key', renewed.key);
-  await Promise.all([front.reload(), front.reload(), front.reload()]);
+  await Promise.all([terminator.reload(), terminator.reload(), terminator.reload()]);
   expect(await servedName(port)).toBe('renewed');
   expect(logged('tls.loaded')).toHaveLength(2);
 });
 
 test('an expired certificate does not replace a valid one', async () => {
-  const { listen, front, logged } = await open();
+  const { listen, terminator, logged } = await open();
   const { cert, key } = await ca.node('expired', EXPIRED);
   folder.write('cert', cert);
   folder.write('key', key);
-  await front.reload();
+  await terminator.reload();
   expect(logged('tls.reload_failed')).toEqual([expect.stringContaining('valid only from')]);
   expect(await servedName((await listen('grpc')).port)).toBe('n1');
 });
 
 test('the clients of a removed CA are disconnected over 10 s, and other clients stay', async () => {
-  const { listen, front, clock, logged } = await open({ clientCa: ca.cert + foreignCa.cert });
+  const { listen, terminator, clock, logged } = await open({ clientCa: ca.cert + foreignCa.cert });
   const { port, sockets } = await listen('grpc');
   const foreign = await foreignCa.client('foreign');
   for (const pair of [foreign, n1, foreign, {}]) await echoes(secure(port, pair));
   const inHandshake = plain(port, await clientHello());
   await once(inHandshake, 'data');
   folder.write('clientCa', ca.cert);
-  await front.reload();
+  await terminator.reload();
   await closed(inHandshake);
   clock.advance(5_000);
   expect(sockets.map((socket) => socket.destroyed)).toEqual([true, false, false, false]);
   clock.advance(5_000);
   expect(sockets.map((socket) => socket.destroyed)).toEqual([true, false, true, false]);
   await echoes(secure(port, foreign));
-  expect(front.grpc.remoteOf(sockets[4]!).certificate).toBeNull();
+  expect(terminator.grpc.remoteOf(sockets[4]!).certificate).toBeNull();
   expect(logged('tls.ca_removed')).toEqual([expect.stringContaining('CN=foreign')]);
 });
 
 test('the peer port reports a removed CA but not an added one, and leaves its links open', async () => {
-  const { listen, front } = await open();
+  const { listen, terminator } = await open();
   const { port } = await listen('peer');
   const removed = vi.fn();
-  front.peer.onCaRemoved(removed);
-  const link = owned(front.peer.connect(HOST, port));
+  terminator.peer.onCaRemoved(removed);
+  const link = owned(terminator.peer.connect(HOST, port));
   await echoes(link);
   for (const [cas, calls] of [
     [foreignCa.cert + ca.cert, 0],
     [foreignCa.cert, 1],
   ] as const) {
     folder.write('peerCa', cas);
-    await front.reload();
+    await terminator.reload();
     expect(removed).toHaveBeenCalledTimes(calls);
   }
   await echoes(link);
-  await expect(once(owned(front.peer.connect(HOST, port)), 'secureConnect')).rejects.toThrow('certificate');
+  await expect(once(owned(terminator.peer.connect(HOST, port)), 'secureConnect')).rejects.toThrow(
+    'certificate',
+  );
 });
 
 test('an expiry is logged 30, 14, 7 and 3 days before, and then every hour', async () => {
   const wall = (Math.floor(Date.now() / HOUR_MS) + 1_000) * HOUR_MS;
   const { cert, key } = await ca.node('n1', { notAfter: new Date(wall) });
-  const { front, clock, logged } = await open({ cert, key });
-  expect(front.expiries()).toMatchObject([
+  const { terminator, clock, logged } = await open({ cert, key });
+  expect(terminator.expiries()).toMatchObject([
     { setting: 'tls-cert', wall },
     { setting: 'tls-client-ca' },
     { setting: 'tls-peer-ca' },
@@ -172,7 +176,7 @@ test('an expiry is logged 30, 14, 7 and 3 days before, and then every hour', asy
   const warned: number[] = [];
   for (const hours of [721, 720, 337, 336, 169, 168, 73, 72, 25, 24, 23.5, 23, 1, 0, -0.5, -1]) {
     clock.wallMs = () => wall - hours * HOUR_MS;
-    await front.reload();
+    await terminator.reload();
     if (logged('tls.expiring').length > warned.length) warned.push(hours);
   }
   expect(warned).toEqual([720, 336, 168, 72, 24, 23, 1, 0, -1]);
@@ -188,11 +192,11 @@ test.each(['grpc', 'peer'])(
 );
 
 test('a missing usage and a foreign CA of the own certificate are logged after a reload', async () => {
-  const { front, logged } = await open();
+  const { terminator, logged } = await open();
   const { cert, key } = await foreignCa.node('n1', { usages: ['server'] });
   folder.write('cert', cert);
   folder.write('key', key);
-  await front.reload();
+  await terminator.reload();
   expect(logged('tls.unsuitable')).toEqual([
     expect.stringContaining('"client auth"'),
     expect.stringContaining('no CA in tls-peer-ca'),

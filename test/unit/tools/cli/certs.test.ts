@@ -38,14 +38,14 @@ test('created certificates work at a node, and a client cannot pass as the node 
   for (const name of ['ca', 'n1', 'billing'])
     expect(statSync(join(DIR, `${name}.key`)).mode & 0o777).toBe(0o600);
   const trusted = read('ca.crt');
-  const { listen, front, logged } = await open({ ...pair('n1'), clientCa: trusted, peerCa: trusted });
+  const { listen, terminator, logged } = await open({ ...pair('n1'), clientCa: trusted, peerCa: trusted });
   const [grpc, peer] = [await listen('grpc'), await listen('peer')];
   await echoes(secure(grpc.port, { ca: trusted, ...pair('billing') }));
-  expect(front.grpc.remoteOf(grpc.sockets[0]!).certificate?.name).toBe('billing');
+  expect(terminator.grpc.remoteOf(grpc.sockets[0]!).certificate?.name).toBe('billing');
   for (const name of ['n1', 'billing']) await echoes(secure(peer.port, { ca: trusted, ...pair(name) }));
   for (const host of ['billing', 'a.peers.test', '192.0.2.1', '::1', '::ffff:192.0.2.2', 'localhost', HOST]) {
     expect(
-      peer.sockets.map((socket) => front.peer.checkHost(socket, host) === null),
+      peer.sockets.map((socket) => terminator.peer.checkHost(socket, host) === null),
       host,
     ).toEqual([true, false]);
   }

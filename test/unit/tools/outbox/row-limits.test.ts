@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { JobSpec } from '../../../../proto/gen/gearmesh/v1/job.js';
 import { CONDITIONS_MAX, DEFAULT_SETTINGS } from '../../../../src/cluster/state/types.js';
-import { specOf } from '../../../../src/sdk/client/submission/intake.js';
+import { specOf } from '../../../../src/sdk/client/submission/pipeline.js';
 import { checkLimits } from '../../../../src/sdk/client/submission/row-limits.js';
 import { Checker } from '../../../../src/server/api/common/checks/validate.js';
 import { checkJobSpec } from '../../../../src/server/api/common/checks/validate-job.js';

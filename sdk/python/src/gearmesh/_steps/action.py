@@ -12,7 +12,7 @@ from gearmesh._annotations import annotated, resolved
 from gearmesh._codec import JSON, Codec, exactly, in_json, warn
 from gearmesh._compare import Comparison
 from gearmesh._errors import InvalidPayload, control_of, described
-from gearmesh._steps.order import Done, Turn
+from gearmesh._steps.order import Done, Resumption
 from gearmesh._steps.racers import current_racers, has_lost
 from gearmesh._steps.replay import Replay, inside
 from gearmesh._threads import in_thread, spawn
@@ -47,7 +47,7 @@ class Action:
         self._stored = replay.journal.stored.get(name)
         self._step = StepRecord(kind=ENTRY_KIND_RUN, name=name)
 
-    def run(self, args: tuple[Any, ...]) -> Turn:
+    def run(self, args: tuple[Any, ...]) -> Resumption:
         if self._stored is not None:
             return self._read(self._stored.value)
         try:
@@ -60,7 +60,7 @@ class Action:
             raise TypeError("an async action needs arun in an async handler")
         return self._store(result)
 
-    async def arun(self, args: tuple[Any, ...]) -> Turn:
+    async def arun(self, args: tuple[Any, ...]) -> Resumption:
         if self._stored is not None:
             return self._read(self._stored.value)
         try:
@@ -106,7 +106,7 @@ class Action:
     def _read(self, value: bytes) -> Done:
         return Done(self._codec.decode(value, JSON, "the stored result"))
 
-    def _store(self, result: Any) -> Turn:
+    def _store(self, result: Any) -> Resumption:
         # An action that returns such an exception has forgotten `raise`.
         if isinstance(result, Exception) and control_of(result)[0]:
             return self._raised(result)
@@ -132,7 +132,7 @@ class Action:
         self._replay.journal.record_and_ask(self._step)
         return done
 
-    def _raised(self, error: BaseException) -> Turn:
+    def _raised(self, error: BaseException) -> Resumption:
         if has_lost(current_racers.get()):
             return None
         ctx, kind = self._replay.ctx, control_of(error)[0]

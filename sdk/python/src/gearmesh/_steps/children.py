@@ -9,7 +9,7 @@ from gearmesh._client import Client
 from gearmesh._context import Context, Input, Producer
 from gearmesh._errors import Failure, StepError
 from gearmesh._options import Options
-from gearmesh._steps.order import Done, Turn
+from gearmesh._steps.order import Done, Resumption
 from gearmesh._steps.replay import Replay
 from gearmesh._submit import Submission, wrapped
 from gearmesh._unset import without_unset
@@ -64,11 +64,11 @@ class Children:
             if replay.ctx.key:
                 spec.key = replay.ctx.key
 
-    def one(self) -> Turn:
-        turn = self.many()
-        return Done(turn.value[0]) if isinstance(turn, Done) else turn
+    def one(self) -> Resumption:
+        resumption = self.many()
+        return Done(resumption.value[0]) if isinstance(resumption, Done) else resumption
 
-    def many(self) -> Turn:
+    def many(self) -> Resumption:
         replay, name, count = self._replay, self._name, self._count
         entry = replay.journal.entries.get(name)
         # An invalid input is rejected before the step is recorded. That of a submitted child has changed.
@@ -139,7 +139,9 @@ def _places(replay: Replay, name: str, before: list[str | None], now: list[str])
     return places
 
 
-def _results(replay: Replay, entry: JournalEntry, function: Child[Any, Any], specs: list[JobSpec]) -> Turn:
+def _results(
+    replay: Replay, entry: JournalEntry, function: Child[Any, Any], specs: list[JobSpec]
+) -> Resumption:
     ctx = replay.ctx
     members = {wire.job_id: wire for wire in replay.journal.values.children(entry)}
     ids = [_child_id(entry, index) for index in range(int(entry.value))]

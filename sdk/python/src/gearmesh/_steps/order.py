@@ -32,7 +32,7 @@ class Done:
 
 
 #: How a step continues the handler. None: it waits, or has ended the attempt.
-Turn = Done | StepError | None
+Resumption = Done | StepError | None
 
 
 @dataclass(eq=False, slots=True)
@@ -41,7 +41,7 @@ class Step:
 
     kind: EntryKind
     name: str
-    act: Callable[[], Awaitable[Turn]]
+    act: Callable[[], Awaitable[Resumption]]
     #: The task that awaits the step, and the waiters of that task at the latest failure.
     task: Any
     waiters: list[Any] = field(default_factory=list)
@@ -51,7 +51,7 @@ class Step:
     passed: Event = field(default_factory=Event)
     phase: Phase = "deferred"
     side: Side = ""
-    turn: Turn = None
+    resumption: Resumption = None
     #: Time of its end; -1 for an action. Below that if it has ended while an action ran.
     end_ms: int = -1
     position: float = math.inf

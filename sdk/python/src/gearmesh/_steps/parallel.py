@@ -11,7 +11,7 @@ from typing import Any
 
 from gearmesh._context import Context
 from gearmesh._errors import GearmeshError, Interrupted, StepError, Suspension
-from gearmesh._steps.order import Step, Turn, waiters
+from gearmesh._steps.order import Resumption, Step, waiters
 from gearmesh._steps.pending import Pending
 from gearmesh._steps.racers import Race, has_lost, stopping_race
 from gearmesh._steps.replay import CLEANED_UP, Halted, Replay, Returned
@@ -117,7 +117,7 @@ class AsyncReplay(Replay):
         return result
 
     def atake(
-        self, kind: EntryKind, name: str, act: Callable[[], Awaitable[Turn]]
+        self, kind: EntryKind, name: str, act: Callable[[], Awaitable[Resumption]]
     ) -> Coroutine[Any, Any, Any]:
         return self.claimed(kind, name, self._join(kind, name, act))
 
@@ -163,7 +163,7 @@ class AsyncReplay(Replay):
         self._seen.setdefault(name, ())
         self._lost.add(name)
 
-    async def _join(self, kind: EntryKind, name: str, act: Callable[[], Awaitable[Turn]]) -> Any:
+    async def _join(self, kind: EntryKind, name: str, act: Callable[[], Awaitable[Resumption]]) -> Any:
         step = Step(kind, name, act, asyncio.current_task())
         if race := stopping_race(step.racers, name, self.journal.stored.get(name)):
             self._order.begin(step, False, None)
@@ -191,7 +191,7 @@ class AsyncReplay(Replay):
         is_overtaken = (
             self._unseen.get(name) != self._turns and step.task is not self._task and not step.racers
         )
-        value = self._deliver(name, step.turn)
+        value = self._deliver(name, step.resumption)
         if kind == ENTRY_KIND_RECEIVE and value is not None and is_overtaken and not waiters(step.task):
             value = self._unawaited[name] = Unread(value.name, value.value)
         return value
@@ -248,14 +248,18 @@ class AsyncReplay(Replay):
                 journal.queue_order()
                 if journal.must_flush:
                     await in_thread(journal.flush)
-            step.turn = self._stored_failure(name) or await step.act()
+            step.resumption = self._stored_failure(name) or await step.act()
         except BaseException as error:
             self._broken(name, error)
         if step.kind != ENTRY_KIND_RUN and name in journal.entries:
             step.end_ms = journal.entries[name].ended_at.ToMilliseconds() - (overtakes << 53)
         step.position = journal.positions.get(name, math.inf)
         step.phase = (
-            "waiting" if step.turn is None else "held" if isinstance(step.turn, StepError) else "ready"
+            "waiting"
+            if step.resumption is None
+            else "held"
+            if isinstance(step.resumption, StepError)
+            else "ready"
         )
         if step.phase == "held" and name not in self._held:
             self._order.ahead.add(name)

@@ -12,7 +12,7 @@ from typing import Any, NoReturn
 from gearmesh._context import Context
 from gearmesh._errors import STEP, GearmeshError, Snooze, StepError, Suspension
 from gearmesh._steps.journal import Journal
-from gearmesh._steps.order import Order, Turn
+from gearmesh._steps.order import Order, Resumption
 from gearmesh._steps.racers import Racers, current_racers, has_lost
 from gearmesh._steps.signals import Signal, Unread
 from gearmesh._values import cut
@@ -98,26 +98,26 @@ class Replay:
             if step:
                 vars(end)[STEP] = step
 
-    def take(self, kind: EntryKind, name: str, act: Callable[[], Turn]) -> Any:
+    def take(self, kind: EntryKind, name: str, act: Callable[[], Resumption]) -> Any:
         if threading.get_ident() == self._thread:
             text = "an async handler must use arun, asleep, await_signal, areceive, acall or amap"
             self.stop(StepError(name, "INVALID_STEP", text))
         self._claim(kind, name)
-        turn: Turn = None
+        resumption: Resumption = None
         if name not in self.journal.stored and not self._halts(name):
             self._leave_unknown_patch()
         if self._end is None and not self._halts(name):
             try:
                 if self._prepare(kind, name):
                     self.journal.flush()
-                turn = self._stored_failure(name) or act()
+                resumption = self._stored_failure(name) or act()
             except BaseException as error:
                 self._broken(name, error)
         if self._halts(name):
             self.stop(Halted())
-        if turn is None:
+        if resumption is None:
             self.stop(Suspension([name]))
-        return self._deliver(name, turn)
+        return self._deliver(name, resumption)
 
     def patched(self, name: str) -> bool:
         self._claim(ENTRY_KIND_RUN, name)
@@ -270,8 +270,8 @@ class Replay:
         self.stop(error)
         raise AttemptEnded
 
-    def _deliver(self, name: str, turn: Turn) -> Any:
-        if turn is None or self._end is not None:
+    def _deliver(self, name: str, resumption: Resumption) -> Any:
+        if resumption is None or self._end is not None:
             raise AttemptEnded
         del self._unseen[name]
         self._turns += 1
@@ -279,11 +279,11 @@ class Replay:
             self._latest = name
             if not self._order.having("deferred"):
                 self.journal.patches.passed(name)
-        if isinstance(turn, StepError):
+        if isinstance(resumption, StepError):
             self._may_leave = True
             self._queue_failure(name)
-            raise turn
-        return turn.value
+            raise resumption
+        return resumption.value
 
     def _queue_failure(self, name: str) -> None:
         if name in self._held:

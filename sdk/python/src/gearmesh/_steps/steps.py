@@ -8,7 +8,7 @@ from gearmesh._codec import JSON, exactly, in_json
 from gearmesh._errors import InvalidPayload, StepError
 from gearmesh._steps.action import Action
 from gearmesh._steps.children import Child, Children
-from gearmesh._steps.order import Done, Turn
+from gearmesh._steps.order import Done, Resumption
 from gearmesh._steps.parallel import AsyncReplay
 from gearmesh._steps.race import run_race
 from gearmesh._steps.replay import is_name
@@ -182,18 +182,18 @@ class Steps:
     def _children(self, name: str, function: Child[Any, Any], read: Callable[[], Iterable[Any]]) -> Children:
         return Children(self._replay, name, function, read, self._timeout, self._inherit)
 
-    def _receive(self, name: str, messages: Any, timeout: Seconds, type: Any) -> Callable[[], Turn]:
+    def _receive(self, name: str, messages: Any, timeout: Seconds, type: Any) -> Callable[[], Resumption]:
         names = list(messages) if isinstance(messages, list | tuple) else [messages]
         return lambda: self._wait(ENTRY_KIND_RECEIVE, name, timeout, names, type)
 
-    def _later(self, kind: EntryKind, name: str, act: Callable[[], Turn]) -> Async[Any]:
-        async def perform() -> Turn:
+    def _later(self, kind: EntryKind, name: str, act: Callable[[], Resumption]) -> Async[Any]:
+        async def perform() -> Resumption:
             is_local = kind != ENTRY_KIND_CALL and name in self._replay.journal.entries
             return act() if is_local else await in_thread(act)
 
         return self._replay.atake(kind, name, perform)
 
-    def _sleep(self, name: str, delay: Seconds) -> Turn:
+    def _sleep(self, name: str, delay: Seconds) -> Resumption:
         step = StepRecord(
             kind=ENTRY_KIND_SLEEP, name=name, duration=duration("delay", remaining("delay", delay))
         )
@@ -202,7 +202,7 @@ class Steps:
 
     def _wait(
         self, kind: EntryKind, name: str, timeout: Seconds, signals: Sequence[str] | None, type: Any
-    ) -> Turn:
+    ) -> Resumption:
         if signals is not None and not (
             isinstance(signals, list | tuple) and signals and all(map(is_name, signals))
         ):

@@ -11,7 +11,7 @@ from gearmesh._app import App
 from gearmesh._monitor import Link
 from gearmesh._settings import Settings
 from gearmesh._submit import Submitter
-from gearmesh._transport import M, Track, Transport, Tries
+from gearmesh._transport import ConnectionGroup, M, Transport, Tries
 
 
 class Offline(Transport):
@@ -21,7 +21,7 @@ class Offline(Transport):
         super().__init__(Settings(("offline",), "", None, None, 30))
         self._answers = answers
 
-    def link(self, index: int, track: Track) -> Link:
+    def link(self, index: int, group: ConnectionGroup) -> Link:
         raise RuntimeError("this call needs a cluster: use gearmesh.testing.local_node")
 
     def call(self, method: str, request: Message, response: type[M], tries: Tries | None = None) -> M:

@@ -3,7 +3,7 @@ import type { Log } from '../../../../shared/base/log.js';
 import type { Clock, Timer } from '../../../../shared/base/time/clock.js';
 import { listen } from '../../../../shared/base/wire/listen.js';
 import type { LimitConnections, PortLimit, PortUse } from '../../../../shared/base/wire/port-limit.js';
-import type { FrontPort } from '../../../../shared/tls/types.js';
+import type { PortTerminator } from '../../../../shared/tls/types.js';
 import type { ApiLimits } from '../../common/limits.js';
 import { readOpening } from './opening.js';
 
@@ -11,7 +11,7 @@ import { readOpening } from './opening.js';
 const LOG_INTERVAL_MS = 10_000;
 
 export interface ListenerParts {
-  readonly front: FrontPort;
+  readonly terminator: PortTerminator;
   readonly clock: Clock;
   readonly log: Log;
   readonly limits: ApiLimits;
@@ -46,7 +46,7 @@ export class Listener {
     this.#server = createServer({ noDelay: true }, (socket) => this.#connected(socket));
     this.#server.maxConnections = parts.limits.connectionsMax;
     // In this order, the limit also counts connections that are in the TLS handshake.
-    parts.front.attach(this.#server);
+    parts.terminator.attach(this.#server);
     this.#limit = parts.limitConnections?.(this.#server, parts.use);
   }
 
@@ -60,7 +60,7 @@ export class Listener {
   /** Stops accepting connections. Connections that are already served stay open. */
   close(): void {
     this.#server.close();
-    this.#parts.front.dropPending();
+    this.#parts.terminator.dropPending();
     for (const socket of this.#silent) socket.destroy();
   }
 

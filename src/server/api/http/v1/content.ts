@@ -103,7 +103,7 @@ export async function readMessage({ exchange, options }: Call): Promise<string> 
 }
 
 /** Receives a payload or result: in memory while it fits into the log, and chunk by chunk into a blob otherwise. */
-class Intake {
+class ContentReader {
   readonly #call: Call;
   #buffer = NO_BYTES;
   /** Number of bytes received. */
@@ -164,11 +164,11 @@ class Intake {
 
 /** Reads the body and passes it to `use`. Afterwards, a blob that no job has taken is deleted. */
 export async function withContent<T>(call: Call, use: (content: Content) => Promise<T>): Promise<T> {
-  const intake = new Intake(call);
+  const reader = new ContentReader(call);
   try {
-    return await use(await intake.read());
+    return await use(await reader.read());
   } finally {
-    intake.discard();
+    reader.discard();
   }
 }
 

@@ -8,7 +8,7 @@ import { Answers } from '../../../../../src/server/api/gearman/answers.js';
 import { DEFAULT_GEARMAN_LIMITS } from '../../../../../src/server/api/gearman/limits.js';
 import { HEADER_BYTES, PACKET_TYPE, REQUEST_MAGIC } from '../../../../../src/server/api/gearman/packets.js';
 import { MemoryAccessSource } from '../../../../support/access.js';
-import { EXPIRED, openTestFront, TestCertificates } from '../../../../support/certificates.js';
+import { EXPIRED, openTestTerminator, TestCertificates } from '../../../../support/certificates.js';
 import { seeServer } from '../../../../support/listening.js';
 import { ManualClock } from '../grpc/manual-clock.js';
 import { GatewayFixture } from './gateway-fixture.js';
@@ -27,13 +27,13 @@ afterAll(() => certificates.remove());
 async function start(roles: readonly Role[], access: Partial<GateOptions> = {}) {
   const source = new MemoryAccessSource();
   for (const role of roles) source.grant('cert:app', role, 'default', 'resize');
-  const front = await openTestFront(
+  const terminator = await openTestTerminator(
     { cert: own.certFile, key: own.keyFile, clientCa: ca.certFile },
     { gearmanPlain: true },
   );
   const listeners: Server[] = [];
   const fixture = new GatewayFixture(
-    { front: front.gearman, limitConnections: seeServer((server) => listeners.push(server)) },
+    { terminator: terminator.gearman, limitConnections: seeServer((server) => listeners.push(server)) },
     { source, isConfigured: true, ...access },
   );
   await fixture.server.listen();
@@ -41,7 +41,7 @@ async function start(roles: readonly Role[], access: Partial<GateOptions> = {}) 
     const closed = fixture.close();
     fixture.clock.advance(refusedCloseMs);
     await closed;
-    front.close();
+    terminator.close();
   });
   return { fixture, source, node: fixture.node, clock: fixture.clock, listener: listeners[0]! };
 }

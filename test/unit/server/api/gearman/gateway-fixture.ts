@@ -31,7 +31,7 @@ export class GatewayFixture {
     this.server = createGearmanServer({
       api: node,
       gate: testGate(node, access),
-      front: plainPort(),
+      terminator: plainPort(),
       clock,
       log: SILENT_LOG,
       transit: this.transit,

@@ -39,7 +39,7 @@ async function startGateway(options: Partial<Parameters<typeof createGearmanServ
   server = createGearmanServer({
     api: node,
     gate: testGate(node),
-    front: plainPort(),
+    terminator: plainPort(),
     clock,
     log: SILENT_LOG,
     host: '127.0.0.1',

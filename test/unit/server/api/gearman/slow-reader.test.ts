@@ -10,7 +10,7 @@ import { connect as connectTls } from 'node:tls';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { DEFAULT_GEARMAN_LIMITS } from '../../../../../src/server/api/gearman/limits.js';
 import { PACKET_TYPE, packet, REQUEST_MAGIC } from '../../../../../src/server/api/gearman/packets.js';
-import { openTestFront, TestCertificates } from '../../../../support/certificates.js';
+import { openTestTerminator, TestCertificates } from '../../../../support/certificates.js';
 import { seeServer } from '../../../../support/listening.js';
 import { GatewayFixture } from './gateway-fixture.js';
 
@@ -23,11 +23,11 @@ async function requestLongAnswer(isTls: boolean) {
   const certificates = new TestCertificates();
   const ca = await certificates.ca();
   const { certFile, keyFile } = await ca.node('n1');
-  const front = await openTestFront(isTls ? { cert: certFile, key: keyFile } : {});
+  const terminator = await openTestTerminator(isTls ? { cert: certFile, key: keyFile } : {});
   const path = join(certificates.folder, 'socket');
   const listener = createServer({ allowHalfOpen: true }).listen(path);
   const fixture = new GatewayFixture({
-    front: front.gearman,
+    terminator: terminator.gearman,
     limitConnections: seeServer((server) =>
       listener.on('connection', (socket) => server.emit('connection', socket)),
     ),
@@ -39,7 +39,7 @@ async function requestLongAnswer(isTls: boolean) {
     client.destroy();
     accepted.destroy();
     listener.close();
-    front.close();
+    terminator.close();
     certificates.remove();
   });
   client.write(packet(REQUEST_MAGIC, PACKET_TYPE.ECHO_REQ, [Buffer.alloc(ANSWER_BYTES)]));

@@ -42,7 +42,7 @@ export async function startGrpcFixture({
     api: node,
     gate,
     diagnose: async () => [],
-    front: plainPort(),
+    terminator: plainPort(),
     listen: '127.0.0.1:0',
     log: SILENT_LOG,
     transit,

@@ -1,4 +1,4 @@
-/** Goal: connections that come through the TLS front end carry large transfers, and close without a failed call. */
+/** Goal: connections that come through the TLS terminator carry large transfers, and close without a failed call. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { connect as connectHttp2 } from 'node:http2';
@@ -12,7 +12,7 @@ import {
 } from '../../../../../proto/gen/gearmesh/v1/payloads.js';
 import type { GrpcServerOptions } from '../../../../../src/server/api/grpc/index.js';
 import {
-  openTestFront,
+  openTestTerminator,
   type TestCa,
   type TestCertificate,
   TestCertificates,
@@ -35,13 +35,13 @@ afterAll(() => certificates.remove());
 
 /** Starts a server that accepts both TLS and plain text. */
 async function start(options: Partial<GrpcServerOptions> = {}): Promise<GrpcFixture> {
-  const front = await openTestFront({ cert: own.certFile, key: own.keyFile }, { insecure: true });
-  const fixture = await startGrpcFixture({ front: front.grpc, ...options });
+  const terminator = await openTestTerminator({ cert: own.certFile, key: own.keyFile }, { insecure: true });
+  const fixture = await startGrpcFixture({ terminator: terminator.grpc, ...options });
   onTestFinished(async () => {
     const stopped = fixture.stop();
     if (options.clock instanceof ManualClock) options.clock.advance(1);
     await stopped;
-    front.close();
+    terminator.close();
   });
   return fixture;
 }

@@ -14,7 +14,7 @@ import { Client, type ClientOptions } from '../../../../../src/sdk/client/index.
 import { Worker } from '../../../../../src/sdk/worker/index.js';
 import { IF_FIT, type Notice, STREAM_HEADER } from '../../../../../src/shared/common/stream-protocol.js';
 import { SeededRandom } from '../../../../simulator/random.js';
-import { openTestFront, TestCertificates } from '../../../../support/certificates.js';
+import { openTestTerminator, TestCertificates } from '../../../../support/certificates.js';
 import { Gate } from '../../../../support/gate.js';
 import { startLink } from '../../../../support/link.js';
 import { seeServer } from '../../../../support/listening.js';
@@ -132,8 +132,8 @@ test.each<[string, (socket: Socket) => void]>([
   async (_, onSocket) => {
     const { address, node, streams } = await start({ limits: { messageBytesMax: 600_000 } });
     const other = await rawServer(onSocket);
-    const front = await balancer((connection) => (connection === 1 ? address : other));
-    const client = clientOf(front.address);
+    const proxy = await balancer((connection) => (connection === 1 ? address : other));
+    const client = clientOf(proxy.address);
     const names = Array.from({ length: 40 }, (_, i) => `f${i}`);
     await Promise.all(names.map((name) => client.submitMany([{ function: name }], { allOrNothing: true })));
     expect(node.submitted.flat().map((spec) => spec.function)).toEqual(names);
@@ -141,7 +141,7 @@ test.each<[string, (socket: Socket) => void]>([
     const large = Array(3).fill({ function: 'f', payload: Buffer.alloc(250_000) });
     await expect(client.submitMany(large, { allOrNothing: true })).rejects.toThrow();
     await client.submit('f', '');
-    expect(front.connections()).toBe(2);
+    expect(proxy.connections()).toBe(2);
   },
 );
 
@@ -150,8 +150,8 @@ test('rule: own fitness - behind one address, a stream leaves the unfit node tha
   unfit.node.isFit = false;
   hold(unfit);
   // Each WebSocket reaches the unfit node.
-  const front = await balancer((connection) => (connection % 2 === 1 ? fit : unfit).address);
-  await clientOf(front.address, { timeoutMs: 5_000 }).submit('f', '');
+  const proxy = await balancer((connection) => (connection % 2 === 1 ? fit : unfit).address);
+  await clientOf(proxy.address, { timeoutMs: 5_000 }).submit('f', '');
   expect([unfit.node.submitted.length, fit.node.submitted.length]).toEqual([1, 1]);
 });
 
@@ -160,20 +160,20 @@ test('a redirected worker keeps its stream during the handshake of its next WebS
   const queue = new Gate();
   const slow = await startLink(next.address, queue.passed);
   cleanUps.push(() => slow.close());
-  const front = await balancer((connection) => (connection === 1 ? next : slow).address);
-  const worker = new Worker({ endpoints: [old.address, front.address], order: 'listed' });
+  const proxy = await balancer((connection) => (connection === 1 ? next : slow).address);
+  const worker = new Worker({ endpoints: [old.address, proxy.address], order: 'listed' });
   cleanUps.push(() => worker.stop({ timeoutMs: 0 }));
   const events: string[] = [];
   await worker
     .on('session', ({ type }) => events.push(type))
     .handle('f', () => {})
     .start();
-  old.node.ports[0]!.redirect([front.address], 'the node is stopping');
+  old.node.ports[0]!.redirect([proxy.address], 'the node is stopping');
   await until(() => slow.isReached);
   expect(events).toEqual(['opened']);
   queue.open();
   await until(() => events.includes('resumed'));
-  expect([next.streams, front.connections()]).toEqual([{ grpc: 0, websocket: 1 }, 2]);
+  expect([next.streams, proxy.connections()]).toEqual([{ grpc: 0, websocket: 1 }, 2]);
 });
 
 test('a misspelt variable causes a warning', async () => {
@@ -188,9 +188,9 @@ test('a WebSocket uses TLS, and verifies the certificate of its own node', async
   const startSecure = async (name: string) => {
     const ca = await certificates.ca(name);
     const own = await ca.node(name);
-    const front = await openTestFront({ cert: own.certFile, key: own.keyFile });
-    cleanUps.push(() => front.close());
-    return { ...(await start({ front: front.grpc })), tls: { ca: ca.cert } };
+    const terminator = await openTestTerminator({ cert: own.certFile, key: own.keyFile });
+    cleanUps.push(() => terminator.close());
+    return { ...(await start({ terminator: terminator.grpc })), tls: { ca: ca.cert } };
   };
   const [trusted, foreign] = [await startSecure('trusted'), await startSecure('foreign')];
   const mixed = await balancer((connection) => (connection === 1 ? trusted : foreign).address);
@@ -200,12 +200,12 @@ test('a WebSocket uses TLS, and verifies the certificate of its own node', async
 
 test('a client leaves a WebSocket on which nothing arrives', async () => {
   const { address, node } = await start();
-  const front = await balancer(() => address);
+  const proxy = await balancer(() => address);
   const channelOptions = { 'grpc.keepalive_time_ms': 50, 'grpc.keepalive_timeout_ms': 110 };
-  const client = clientOf(front.address, { channelOptions });
+  const client = clientOf(proxy.address, { channelOptions });
   node.isFit = false;
   await client.submit('f', '');
-  front.link.hold();
+  proxy.link.hold();
   await client.submit('f', '', { timeoutMs: 5_000 });
 });
 

@@ -72,7 +72,7 @@ async function start(limits: Partial<HttpLimits> = {}, manualClock?: ManualClock
   const server = createHttpServer({
     api: api as NodeApi,
     gate: testGate(api as NodeApi),
-    front: plainPort(),
+    terminator: plainPort(),
     metrics: {
       contentType: 'text/plain; version=0.0.4; charset=utf-8',
       text: () => {

@@ -10,7 +10,7 @@ import { createHttpServer, type HttpLimits } from '../../../../../src/server/api
 import { SILENT_LOG } from '../../../../../src/shared/base/log.js';
 import { systemClock } from '../../../../../src/shared/base/time/system-clock.js';
 import { MemoryAccessSource, testGate } from '../../../../support/access.js';
-import { openTestFront, TestCertificates } from '../../../../support/certificates.js';
+import { openTestTerminator, TestCertificates } from '../../../../support/certificates.js';
 import { httpRequest } from '../../../../support/http-request.js';
 import { FakeNode } from '../grpc/fake-node.js';
 
@@ -33,11 +33,11 @@ async function start(limits: Partial<HttpLimits> = {}) {
     credential: 'jwt',
     expiresWall: 0,
   }));
-  const front = await openTestFront({ cert: own.certFile, key: own.keyFile });
+  const terminator = await openTestTerminator({ cert: own.certFile, key: own.keyFile });
   const server = createHttpServer({
     api,
     gate: testGate(api, { source, isConfigured: true, jwts: { verify } }),
-    front: front.http,
+    terminator: terminator.http,
     metrics: { contentType: 'text/plain', text: async () => 'x 1\n' },
     clock: systemClock,
     listen: { host: '127.0.0.1', port: 0 },
@@ -47,7 +47,7 @@ async function start(limits: Partial<HttpLimits> = {}) {
   await server.listen();
   onTestFinished(async () => {
     await server.close();
-    front.close();
+    terminator.close();
   });
   const open = () => connect(server.port, '127.0.0.1', { ca });
   return { server, source, verify, open, address: `127.0.0.1:${server.port}` };

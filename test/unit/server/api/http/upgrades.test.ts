@@ -24,7 +24,7 @@ it.each([
   const server = createHttpServer({
     api,
     gate,
-    front: plainPort(),
+    terminator: plainPort(),
     metrics: { contentType: 'text/plain', text: async () => 'x'.repeat(ANSWER_BYTES) },
     dashboard: { live: { open: vi.fn(), close: vi.fn() }, directory: '' },
     clock: systemClock,

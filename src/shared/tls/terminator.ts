@@ -6,19 +6,19 @@ import { printable } from './identity.js';
 import { PeerPort } from './peer-port.js';
 import { type Counted, plainPort } from './plain-port.js';
 import { Reloader } from './reloader.js';
-import type { Front, FrontOptions, FrontPort, PortName } from './types.js';
+import type { PortName, PortTerminator, TerminatorOptions, TlsTerminator } from './types.js';
 
 const PORT_NAMES: readonly PortName[] = ['grpc', 'http', 'gearman', 'peer'];
 
-/** Reads the certificates and returns the front ends of all ports. If a file cannot be used, the error names it and its setting. */
-export async function openFront(options: FrontOptions): Promise<Front> {
+/** Reads the certificates and returns the TLS terminators of all ports. If a file cannot be used, the error names it and its setting. */
+export async function openTerminator(options: TerminatorOptions): Promise<TlsTerminator> {
   const { files, insecure, gearmanPlain, clock, log } = options;
   const reloader = new Reloader(options, await readTexts(files), activate);
   const { clients, peers } = reloader.sides;
   const clientBudget = new HandshakeBudget(clock);
   // Nodes never wait behind clients.
   const peerBudget = new HandshakeBudget(clock);
-  const clientPort = (port: PortName, requiresTls: boolean): FrontPort & Counted =>
+  const clientPort = (port: PortName, requiresTls: boolean): PortTerminator & Counted =>
     clients === null
       ? plainPort()
       : new ClientPort({ port, requiresTls, side: clients, budget: clientBudget, clock, log });

@@ -7,18 +7,18 @@ import { onTestFinished } from 'vitest';
 type Verdict = 'drop' | { status: number; body: string } | undefined;
 
 /** A proxy in front of the HTTP port of a node, until the end of the test. */
-export class Front {
+export class NodeProxy {
   /** The URL of each request. */
   readonly requests: string[] = [];
   rule: (url: string, incoming: IncomingMessage) => Verdict = () => undefined;
   address = '';
 
-  static async of(node: string): Promise<Front> {
-    const front = new Front();
+  static async of(node: string): Promise<NodeProxy> {
+    const proxy = new NodeProxy();
     const server = createServer((incoming, outgoing) => {
       const { url = '', method, headers } = incoming;
-      front.requests.push(url);
-      const verdict = front.rule(url, incoming);
+      proxy.requests.push(url);
+      const verdict = proxy.rule(url, incoming);
       if (verdict === 'drop') return;
       if (verdict !== undefined) return void outgoing.writeHead(verdict.status).end(verdict.body);
       const passed = request(`http://${node}${url}`, { method, headers }, (answer) =>
@@ -29,7 +29,7 @@ export class Front {
     });
     await once(server.listen(0, '127.0.0.1'), 'listening');
     onTestFinished(() => server.close().closeAllConnections());
-    front.address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-    return front;
+    proxy.address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+    return proxy;
   }
 }

@@ -5,7 +5,7 @@ import type { Key } from './keys.js';
  * The keys of a function that may start a job of one priority. The key with the fewest leases per weight comes first. Keys with an
  * equal share form a ring, in the order in which they joined it. Node-local.
  */
-export class Turns {
+export class FairQueue {
   size = 0;
   /** The shares that occur, ascending, and the first key of each ring. */
   readonly #shares: number[] = [];

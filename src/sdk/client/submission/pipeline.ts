@@ -60,7 +60,7 @@ export type Outlet = Pick<Submissions, 'submit' | 'submitSpecs' | 'run' | 'close
   inserted?(spec: JobSpec): void;
 };
 
-interface IntakeHost {
+interface PipelineHost {
   readonly outlet: Outlet;
   readonly ids: JobIdGenerator;
   readonly members: Members;
@@ -87,14 +87,14 @@ const NO_BYTES = new Uint8Array(0);
  * A call is *staged* if it needs middleware or an asynchronous schema, or must stay behind a staged call. Other calls reach the outlet
  * at once.
  */
-export class Intake {
-  readonly #host: IntakeHost;
+export class SubmitPipeline {
+  readonly #host: PipelineHost;
   readonly #places = new Places();
   /** Replaced, never changed, because staged calls use it. */
   #chain: readonly SubmitMiddleware[] = [];
   #closed = false;
 
-  constructor(host: IntakeHost) {
+  constructor(host: PipelineHost) {
     this.#host = host;
   }
 

@@ -4,7 +4,7 @@ import type { KnownCluster } from '../known/known-cluster.js';
 import { DISK_LOW, ENOUGH_COPIES, isBroken } from './errors.js';
 import type { BlobEnd, BlobSink } from './transfers.js';
 
-export interface IntakeHost {
+export interface ReceiverHost {
   readonly cluster: Pick<KnownCluster, 'isDiskLow'>;
   readonly fatal: (error: Error) => void;
   /** The blob is complete and durable on this disk. */
@@ -14,8 +14,8 @@ export interface IntakeHost {
 }
 
 /** Writes a blob from another node to this node's disk, and checks its size and digest. */
-export class Intake implements BlobSink {
-  readonly #host: IntakeHost;
+export class BlobReceiver implements BlobSink {
+  readonly #host: ReceiverHost;
   readonly #draft: BlobDraft;
   /** Expected size and digest. If null, the blob is checked against the values that the sender reports at the end. */
   readonly #expected: BlobEnd | null;
@@ -25,7 +25,7 @@ export class Intake implements BlobSink {
 
   /** `onEnd` is called once: with null when the blob is durable here, otherwise with the reason of the failure. */
   constructor(
-    host: IntakeHost,
+    host: ReceiverHost,
     draft: BlobDraft,
     expected: BlobEnd | null,
     onEnd: (reason: string | null) => void = () => {},

@@ -28,12 +28,12 @@ const EXCLUDED = [
 ];
 
 /**
- * Returns the time of the main thread by room, in microseconds. Here a room is a folder such as `src/cluster/state`, the generated code in
- * `proto`, or a package. Time inside Node.js and the operating system counts for the room that made the call. If no room made it
+ * Returns the time of the main thread by module, in microseconds. Here a module is a folder such as `src/cluster/state`, the generated code in
+ * `proto`, or a package. Time inside Node.js and the operating system counts for the module that made the call. If no module made it
  * (for example a read from a socket), the time counts for the event loop. The garbage collector and the rest of the JavaScript
  * engine have entries of their own.
  */
-export function rooms(profile: Profile): Map<string, number> {
+export function modules(profile: Profile): Map<string, number> {
   const byId = new Map(profile.nodes.map((node) => [node.id, node]));
   const parents = new Map<number, number>();
   for (const { id, children = [] } of profile.nodes) for (const child of children) parents.set(child, id);
@@ -44,16 +44,17 @@ export function rooms(profile: Profile): Map<string, number> {
     const { functionName, url } = byId.get(id)!.callFrame;
     const parent = parents.get(id);
     const above = parent === undefined ? EVENT_LOOP : place(parent);
-    let room: string | null;
-    if (functionName === IDLE || above === null || EXCLUDED.some((is) => is(url, functionName))) room = null;
-    else room = ENGINE_NAMES.get(functionName) ?? roomOf(url) ?? above;
-    known.set(id, room);
-    return room;
+    let module: string | null;
+    if (functionName === IDLE || above === null || EXCLUDED.some((is) => is(url, functionName)))
+      module = null;
+    else module = ENGINE_NAMES.get(functionName) ?? moduleOf(url) ?? above;
+    known.set(id, module);
+    return module;
   };
   const out = new Map<string, number>();
   for (const [i, id] of profile.samples.entries()) {
-    const room = place(id);
-    if (room !== null) out.set(room, (out.get(room) ?? 0) + profile.timeDeltas[i]!);
+    const module = place(id);
+    if (module !== null) out.set(module, (out.get(module) ?? 0) + profile.timeDeltas[i]!);
   }
   return out;
 }
@@ -72,8 +73,8 @@ export function leaderTimeUs(profile: Profile): number {
   );
 }
 
-/** Returns the room of a source file; null for other code, such as that of Node.js. */
-function roomOf(url: string): string | null {
+/** Returns the module of a source file; null for other code, such as that of Node.js. */
+function moduleOf(url: string): string | null {
   const own = /\/dist\/src\/([^/]+\/[^/]+)\//.exec(url);
   if (own !== null) return `src/${own[1]}`;
   if (/\/dist\/proto\//.test(url)) return 'proto';

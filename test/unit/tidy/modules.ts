@@ -1,4 +1,4 @@
-/** The six folders of `src`, each with the others that it may import. The table of rooms narrows this rule. */
+/** The six folders of `src`, each with the others that it may import. The table of modules narrows this rule. */
 export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   shared: [],
   cluster: ['shared'],
@@ -9,17 +9,17 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
 };
 
 /**
- * The rooms of the code: folders, each with its purpose and with what it may import. The files of a room may always import one
- * another. docs/internals/code.md shows the rooms and their purposes.
+ * The modules of the code: folders, each with its purpose and with what it may import. The files of a module may always import one
+ * another. docs/internals/code.md shows the modules and their purposes.
  */
-export interface Room {
+export interface Module {
   readonly purpose: string;
   /**
-   * Rooms (`state`), single files (`state/errors`), or all rooms in a folder (`node/*`). The prefix `type` allows only
-   * `import type`. Names omit the first folder below `src`. Each room may import `src/shared/common`.
+   * Modules (`state`), single files (`state/errors`), or all modules in a folder (`node/*`). The prefix `type` allows only
+   * `import type`. Names omit the first folder below `src`. Each module may import `src/shared/common`.
    */
   readonly imports: readonly string[];
-  /** Packages, each with its subpaths; `node:*` for all modules of Node.js. */
+  /** Packages, each with its subpaths; `node:*` for all that are built into Node.js. */
   readonly packages: readonly string[];
 }
 
@@ -48,7 +48,7 @@ const API = [
   'node/operations/step-values',
 ];
 
-export const ROOMS: Readonly<Record<string, Room>> = {
+export const MODULES: Readonly<Record<string, Module>> = {
   'src/shared/common': {
     purpose:
       'the helpers that the SDK uses too, and that the package therefore contains: ids, texts, frames, `Random`',
@@ -201,7 +201,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     packages: [],
   },
   'src/cluster/node/engine': {
-    purpose: 'combines the rooms above into one replica; the duties of a leader',
+    purpose: 'combines the modules above into one replica; the duties of a leader',
     imports: [
       'base',
       'state',
@@ -391,7 +391,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
     packages: [],
   },
   'src/server/process': {
-    purpose: 'the server process: memory, file descriptors, listeners; it connects all rooms',
+    purpose: 'the server process: memory, file descriptors, listeners; it connects all modules',
     imports: [
       'base',
       'config',
@@ -419,18 +419,12 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   },
   'src/sdk/client': {
     purpose: 'the SDK for clients, `gearmesh/client`',
-    // package.json lists these files of `base` for the package.
     imports: ['proto', 'model'],
     packages: ['node:*', '@grpc/grpc-js', '@bufbuild/protobuf', '#ws'],
   },
   'src/sdk/worker': {
     purpose: 'the SDK for workers, `gearmesh/worker`',
-    imports: [
-      'proto',
-
-      'client',
-      'model',
-    ],
+    imports: ['proto', 'client', 'model'],
     packages: ['node:*', '@grpc/grpc-js', '@bufbuild/protobuf'],
   },
   'src/sdk/opentelemetry': {
@@ -457,7 +451,6 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'worker',
       'api/gearman/packets',
       'api/gearman/text',
-
       'base/time/durations',
       'base/exit-codes',
       'type base/wire/address',

@@ -4,7 +4,7 @@ import type { Clock, Timer } from '../../../shared/base/time/clock.js';
  * Batches the work of one turn of the event loop: `work` runs once after the I/O of the turn, however often `schedule` was
  * called. No timer delays the work, so an idle node answers at once, and a busy node makes larger batches.
  */
-export class Turn {
+export class CoalescedTask {
   readonly #clock: Clock;
   readonly #work: () => void;
   #isScheduled = false;
