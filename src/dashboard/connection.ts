@@ -10,6 +10,7 @@ import {
   type Welcome,
 } from '../server/dashboard-backend/protocol.js';
 import type { Query, ViewName, Views } from '../server/dashboard-backend/view-types.js';
+import { doubledMs } from '../shared/common/doubling.js';
 import { recall, remember, Store } from './store.js';
 
 /** Delay between two attempts to connect, ms. It doubles after each round through all nodes, and varies by ±50 %. */
@@ -186,7 +187,7 @@ class Connection {
       this.#target = isBroken ? 0 : (this.#target + 1) % count;
       this.link.set({ ...before, phase: 'lost', refusal: refusal || before.refusal });
     }
-    const delayMs = Math.min(RETRY_MS.most, RETRY_MS.first * 2 ** Math.floor(this.#failures++ / count));
+    const delayMs = doubledMs(RETRY_MS.first, Math.floor(this.#failures++ / count), RETRY_MS.most);
     this.#timer = setTimeout(() => this.#open(), delayMs * (0.5 + Math.random()));
   }
 

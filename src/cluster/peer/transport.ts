@@ -3,6 +3,7 @@ import { invariant } from '../../shared/base/invariant.js';
 import type { Log } from '../../shared/base/log.js';
 import type { Clock, Timer } from '../../shared/base/time/clock.js';
 import { showAddress } from '../../shared/base/wire/address.js';
+import { doubledMs } from '../../shared/common/doubling.js';
 import { type Random, systemRandom } from '../../shared/common/random.js';
 import type { PeerTerminator } from '../../shared/tls/types.js';
 import { Acceptor } from './acceptor.js';
@@ -387,7 +388,7 @@ export class PeerTransport implements NetworkTransport {
   #scheduleDial(name: string, peer: Peer): void {
     if (!peer.dials || this.#closed) return;
     const { backoffMinMs, backoffMaxMs } = this.#limits;
-    const delay = Math.min(backoffMaxMs, backoffMinMs * 2 ** Math.max(0, peer.failures - 1));
+    const delay = doubledMs(backoffMinMs, Math.max(0, peer.failures - 1), backoffMaxMs);
     const half = Math.ceil(delay / 2);
     peer.backoff?.cancel();
     peer.backoff = this.#clock.setTimer(half + this.#random.below(half + 1), () => {

@@ -1,3 +1,4 @@
+import { doubledMs } from '../../shared/common/doubling.js';
 import { GearmeshError } from '../../shared/model/errors.js';
 import { delay } from '../client/connection/backoff.js';
 import type { RetrySafety } from '../client/connection/calls.js';
@@ -49,7 +50,7 @@ export async function callWithLease<Q, R>(
         const options = { outcome, metadata: error.metadata, violations: error.violations };
         throw new GearmeshError(error.code, error.reason, `${failure}: ${error.message}`, options);
       }
-      if (error.code === 'DEADLINE_EXCEEDED') timeoutMs = Math.min(STALL_MS, 2 * timeoutMs);
+      if (error.code === 'DEADLINE_EXCEEDED') timeoutMs = doubledMs(timeoutMs, 1, STALL_MS);
       cursor.failed(endpoint);
       await delay(PAUSE_MS, signal);
     }

@@ -1,4 +1,5 @@
 import type { ServeFrame, Welcome, WorkFrame } from '../../../proto/gen/gearmesh/v1/worker.js';
+import { doubledMs } from '../../shared/common/doubling.js';
 import { GearmeshError } from '../../shared/model/errors.js';
 import { fromDuration } from '../../shared/model/jobs/convert.js';
 import { type CallStatus, errorOfCall } from '../client/connection/status.js';
@@ -61,7 +62,7 @@ export class WorkStream {
     this.#call = call;
     this.#timer = setInterval(
       () => this.#checkSilence(!this.#checkArrivals(), 'the node did not open the session in time'),
-      (WELCOME_MS_MAX / 2) * Math.min(WELCOME_FACTOR_MAX, 2 ** missedWelcomes),
+      doubledMs(WELCOME_MS_MAX, missedWelcomes, WELCOME_MS_MAX * WELCOME_FACTOR_MAX) / 2,
     );
     call.on('data', (frame: ServeFrame) => {
       if (this.#isEnded) return;

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type LogEntry, ReadLogResponse } from '../../../proto/gen/gearmesh/v1/backup.js';
 import { isoTime } from '../../shared/base/time/date-time.js';
+import { doubledMs } from '../../shared/common/doubling.js';
 import { GearmeshError } from '../../shared/model/errors.js';
 import { fromTimestamp } from '../../shared/model/jobs/convert.js';
 import { Archive } from './archive.js';
@@ -107,7 +108,7 @@ export class Follower {
       if (isGone(error) || error === this.#blobError) await this.#missed();
     }
     await sleep(this.#retryMs, undefined, { signal });
-    this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MS_MAX);
+    this.#retryMs = doubledMs(this.#retryMs, 1, RETRY_MS_MAX);
   }
 
   /** Gives up the next entry after all nodes have failed to provide it. */

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { AwsV4Signer } from 'aws4fetch';
+import { doubledMs } from '../../shared/common/doubling.js';
 import { BackupError, isStoreFailure } from './errors.js';
 import { inOrder } from './in-order.js';
 import {
@@ -103,7 +104,7 @@ export class S3Store implements Store {
     let forceRefresh = false;
     for (let tries = 0; ; tries++) {
       const credentials = await this.#getCredentials(forceRefresh);
-      const answer = await this.#send(credentials, method, url, stallMs * 2 ** tries, body);
+      const answer = await this.#send(credentials, method, url, doubledMs(stallMs, tries), body);
       if (Buffer.isBuffer(answer)) return answer;
       if (answer.code === 'NoSuchKey' && method !== 'PUT') return null;
       const isRenewable = credentials.expiration !== undefined;

@@ -1,4 +1,5 @@
 import type { Clock, Timer } from '../../../shared/base/time/clock.js';
+import { doubledMs } from '../../../shared/common/doubling.js';
 import type { BlobRef } from '../../state/types.js';
 import type { BlobEnd, BlobSink, BlobTransfers } from './transfers.js';
 
@@ -120,7 +121,7 @@ class Fetch implements BlobSink {
   #watch(): void {
     if (this.#waiting.length === 0) return;
     const round = Math.floor(this.#silences / (this.#waiting.length + 1));
-    this.#timer = this.#parts.clock.setTimer(SILENCE_MS * 2 ** round, () => {
+    this.#timer = this.#parts.clock.setTimer(doubledMs(SILENCE_MS, round), () => {
       this.#silences += 1;
       this.#parts.onSilent(this.#current);
       this.#waiting.push(this.#current);

@@ -1,3 +1,4 @@
+import { doubledMs } from '../../../shared/common/doubling.js';
 import { COPY_COUNT_VALID_MS, sameBlob } from '../../state/index.js';
 import type { BlobRef } from '../../state/types.js';
 import { BlobReceiver, type ReceiverHost } from './blob-receiver.js';
@@ -256,7 +257,7 @@ export class BlobKeeper {
     const peer = peers[missing.attempts % Math.max(1, peers.length)];
     // Without a connected peer, no attempt is counted and no delay begins, so that the next peer to connect is asked at once.
     if (peer === undefined) return;
-    const backoffMs = Math.min(BACKOFF_MAX_MS, FIRST_BACKOFF_MS * 2 ** Math.min(10, missing.attempts));
+    const backoffMs = doubledMs(FIRST_BACKOFF_MS, missing.attempts, BACKOFF_MAX_MS);
     missing.attempts += 1;
     missing.retryAtMs = this.#parts.clock.monotonicMs() + backoffMs;
     const { cluster } = this.#parts;

@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib';
 import type { Clock } from '../../../shared/base/time/clock.js';
+import { doubledMs } from '../../../shared/common/doubling.js';
 import type { LogEntry } from '../../consensus/types.js';
 import { SINCE } from '../../state/levels.js';
 import type { DataDirectory } from '../../storage/index.js';
@@ -120,7 +121,7 @@ export class LogHistory {
     if (!this.#isChanged || this.#writing !== null || this.#parts.core.level < SINCE.logHistory) return null;
     this.#isChanged = false;
     this.#writtenMs = this.#parts.clock.monotonicMs();
-    this.#pauseMs = Math.min(2 * this.#pauseMs, WRITE_MS_MAX);
+    this.#pauseMs = doubledMs(this.#pauseMs, 1, WRITE_MS_MAX);
     const stored: StoredHistory = { terms: [...this.#terms], applied: [...this.#applied] };
     this.#writing = this.#parts.directory
       .writeNote(NOTE, stored)

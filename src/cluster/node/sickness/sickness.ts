@@ -1,5 +1,6 @@
 import type { Log } from '../../../shared/base/log.js';
 import { roughly } from '../../../shared/base/text/phrases.js';
+import { doubledMs } from '../../../shared/common/doubling.js';
 import type { KnownCluster } from '../known/known-cluster.js';
 import type { HealthStatus, NodeStatus, SicknessKind, StatusBoard } from '../known/status.js';
 import { DiskComparison, type DiskComparisonParts } from './disk-comparison.js';
@@ -108,7 +109,7 @@ export class Sickness {
     if (kind === null) return;
     const now = this.#parts.clock.monotonicMs();
     const isRelapse = now - this.#recoveredAtMs < RECOVERY_MS_MAX;
-    this.#recoveryMs = isRelapse ? Math.min(this.#recoveryMs * 2, RECOVERY_MS_MAX) : RECOVERY_MS;
+    this.#recoveryMs = isRelapse ? doubledMs(this.#recoveryMs, 1, RECOVERY_MS_MAX) : RECOVERY_MS;
     this.#dispensableAtMs = now;
     this.#confirmedAtMs = now;
     this.#cause = this.#describe(kind);

@@ -1,5 +1,6 @@
 import type { Log } from '../../../shared/base/log.js';
 import type { Clock, Timer } from '../../../shared/base/time/clock.js';
+import { doubledMs } from '../../../shared/common/doubling.js';
 import { lacksDescriptors, lacksSpace } from '../../storage/index.js';
 import type { NodeObserver } from '../contract/options.js';
 
@@ -47,7 +48,7 @@ export class FullDisk {
     const reason = (error as Error).message;
     const { clock, log, observer, freeBytes, retry } = this.#parts;
     const againMs = this.#delayMs;
-    this.#delayMs = Math.min(againMs * 2, DELAY_MAX_MS);
+    this.#delayMs = doubledMs(againMs, 1, DELAY_MAX_MS);
     this.#timer?.cancel();
     this.#timer = clock.setTimer(againMs, () => {
       this.#timer = null;

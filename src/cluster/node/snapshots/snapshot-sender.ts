@@ -1,5 +1,6 @@
 import type { Log } from '../../../shared/base/log.js';
 import type { Clock } from '../../../shared/base/time/clock.js';
+import { doubledMs } from '../../../shared/common/doubling.js';
 import { messageToWire } from '../../consensus/index.js';
 import type { Consensus, RaftMessage, SnapshotMark } from '../../consensus/types.js';
 import type { PeerFrame, Transport } from '../../peer/types.js';
@@ -209,7 +210,7 @@ export class SnapshotSender {
 
   #delayNext(peer: string): void {
     const before = this.#delays.get(peer);
-    const ms = before === undefined ? FIRST_DELAY_MS : Math.min(before.ms * 2, DELAY_MAX_MS);
+    const ms = before === undefined ? FIRST_DELAY_MS : doubledMs(before.ms, 1, DELAY_MAX_MS);
     this.#delays.set(peer, { untilMs: this.#parts.clock.monotonicMs() + ms, ms });
   }
 

@@ -1,3 +1,4 @@
+import { doubledMs } from '../../../shared/common/doubling.js';
 import { timerMs } from './timers.js';
 
 const FIRST_MS = 10;
@@ -13,7 +14,7 @@ const FIRST_MS = 10;
  */
 export function backoffMs(failures: number, endpoints: number, maxMs = 1_000): number {
   if (failures < endpoints) return 0;
-  const full = Math.min(maxMs, FIRST_MS * 2 ** Math.min(20, failures - endpoints));
+  const full = doubledMs(FIRST_MS, failures - endpoints, maxMs);
   return full * (0.5 + Math.random() * 0.5);
 }
 

@@ -1,5 +1,6 @@
 import { ClusterServiceService } from '../../../../proto/gen/gearmesh/v1/cluster.js';
 import { Consistency } from '../../../../proto/gen/gearmesh/v1/common.js';
+import { doubledMs } from '../../../shared/common/doubling.js';
 import type { GearmeshError } from '../../../shared/model/errors.js';
 import type { EndpointOrder } from '../../../shared/model/types.js';
 import { callOnce } from './calls.js';
@@ -83,7 +84,7 @@ class LeaderLocator implements LeaderHint {
     this.#refreshing = this.#locate().then((found) => {
       this.#refreshing = null;
       this.#refreshedAt = performance.now();
-      this.#refreshMs = found ? REFRESH_MS : Math.min(REFRESH_MS, this.#refreshMs * 2);
+      this.#refreshMs = found ? REFRESH_MS : doubledMs(this.#refreshMs, 1, REFRESH_MS);
     });
     return this.#refreshing;
   }

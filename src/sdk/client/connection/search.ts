@@ -1,3 +1,4 @@
+import { doubledMs } from '../../../shared/common/doubling.js';
 import { type Fitness, TICK_MS } from './monitor.js';
 
 /** Interval between two new connections of a round, milliseconds. A frozen node therefore does not block the search. */
@@ -149,16 +150,16 @@ export class Search<C extends Candidate> {
     const pending = this.#open.filter(({ isPending }) => isPending).length;
     if (!isUrgent && this.#open.length - pending >= LATER_TRIES) return false;
     let gapMs = STAGGER_MS;
-    if (!isUrgent && pending > 0) gapMs = this.#spread * CALM_GAP_MS * 2 ** (pending - 1);
+    if (!isUrgent && pending > 0) gapMs = doubledMs(this.#spread * CALM_GAP_MS, pending - 1);
     else if (this.#host.isEncrypted && pending >= URGENT_TRIES)
-      gapMs = this.#spread * URGENT_GAP_MS * 2 ** (pending - URGENT_TRIES);
+      gapMs = doubledMs(this.#spread * URGENT_GAP_MS, pending - URGENT_TRIES);
     return now >= this.#openedAt + gapMs && (now <= this.#roundEndsAt || now >= this.#pausedUntil);
   }
 
   #extend(from: number, goal: Goal, now: number): void {
     if (now > this.#roundEndsAt) {
       const isAgain = now <= this.#pausedUntil + QUIET_MS;
-      this.#pauseMs = isAgain ? Math.min(PAUSE_MS_MAX, 2 * this.#pauseMs) : PAUSE_MS_MIN;
+      this.#pauseMs = isAgain ? doubledMs(this.#pauseMs, 1, PAUSE_MS_MAX) : PAUSE_MS_MIN;
       this.#roundEndsAt = now + ROUND_MS;
       this.#pausedUntil = this.#roundEndsAt + shortened(this.#pauseMs);
       this.#tried = [];

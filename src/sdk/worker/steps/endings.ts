@@ -1,5 +1,7 @@
 /** The errors with which steps end an attempt. */
+
 import { cutText } from '../../../shared/common/cut-text.js';
+import { doubledMs } from '../../../shared/common/doubling.js';
 import { GearmeshError } from '../../../shared/model/errors.js';
 import { warnOnce } from '../../../shared/model/warnings.js';
 import { Snooze } from '../errors.js';
@@ -65,7 +67,7 @@ const LEAVE_MS_MAX = 60_000;
 export function leaveJob(ctx: Running, patch: string): Snooze {
   const text = 'the job has taken this patch, so it waits for a worker whose code calls step.patched for it';
   notify(ctx, patch, text);
-  const snooze = new Snooze(Math.min(1_000 * 2 ** ctx.job.snoozes, LEAVE_MS_MAX));
+  const snooze = new Snooze(doubledMs(1_000, ctx.job.snoozes, LEAVE_MS_MAX));
   return Object.assign(snooze, { message: `step "${patch}": ${text}` });
 }
 

@@ -1,6 +1,7 @@
 import { createLocalJWKSet, type JWK } from 'jose';
 import type { Log } from '../../../shared/base/log.js';
 import type { Clock, Timer } from '../../../shared/base/time/clock.js';
+import { doubledMs } from '../../../shared/common/doubling.js';
 import type { KeySource } from './key-source.js';
 import { problemLog } from './problem-log.js';
 
@@ -80,7 +81,7 @@ export class IssuerKeys {
     this.#failures = problem === null ? 0 : this.#failures + 1;
     if (signal.aborted) return;
     this.#report(problem);
-    const backoffMs = Math.min(RETRY_MAX_MS, RETRY_MIN_MS * 2 ** (this.#failures - 1));
+    const backoffMs = doubledMs(RETRY_MIN_MS, this.#failures - 1, RETRY_MAX_MS);
     this.#timer = this.#clock.setTimer(this.isStale ? backoffMs : this.#source.refreshMs, () =>
       this.#refresh(),
     );

@@ -3,6 +3,7 @@ import { rmSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { EXIT_CODES } from '../../../shared/base/exit-codes.js';
+import { doubledMs } from '../../../shared/common/doubling.js';
 import { IS_ROOT } from './accounts.js';
 import type { CgroupTree } from './cgroups.js';
 import { keeping, newProblems, unchangedNames } from './changes.js';
@@ -114,7 +115,7 @@ export class Launcher {
       if (performance.now() - began >= STABLE_MS) delayMs = 0;
       log(`warning: the agent process ended (${end}); its commands were killed, and it starts again`);
       await sleep(delayMs, undefined, { signal }).catch(() => {});
-      delayMs = Math.min(Math.max(2 * delayMs, RESTART_MS_MIN), STABLE_MS);
+      delayMs = Math.max(RESTART_MS_MIN, doubledMs(delayMs, 1, STABLE_MS));
     }
     return EXIT_CODES.OK.code;
   }

@@ -1,6 +1,8 @@
 /** Finds and kills the processes of runs without a cgroup. A process is never chosen by its name or its user alone. */
+
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { doubledMs } from '../../../shared/common/doubling.js';
 import { IS_ROOT } from './accounts.js';
 import { log } from './log.js';
 import { ifPossible } from './tools.js';
@@ -43,7 +45,7 @@ export async function untilGone(kill: (round: number) => boolean): Promise<void>
   for (let round = 0; kill(round); round++) {
     if (round === SLOW_ROUNDS)
       log('warning: killed processes have not ended yet; they may be waiting for a disk');
-    await sleep(Math.min(2 ** round, PAUSE_MS_MAX));
+    await sleep(doubledMs(1, round, PAUSE_MS_MAX));
   }
 }
 
@@ -70,7 +72,7 @@ export async function findLeftovers(traces: Traces): Promise<number[]> {
   for (let round = 0; ; round++) {
     const { pids, isUnsure } = search(traces);
     if (pids.size > 0 || !isUnsure || round === UNSURE_ROUNDS_MAX) return [...pids];
-    await sleep(2 ** round);
+    await sleep(doubledMs(1, round));
   }
 }
 

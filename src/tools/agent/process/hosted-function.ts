@@ -1,5 +1,6 @@
 import { unstarted } from '../../../sdk/worker/errors.js';
 import { ReleaseJob, Snooze } from '../../../sdk/worker/index.js';
+import { doubledMs } from '../../../shared/common/doubling.js';
 import { log } from '../launcher/log.js';
 import type { FunctionPlan } from '../launcher/messages.js';
 import { type Attempt, HostFault } from './attempt.js';
@@ -164,7 +165,7 @@ export class HostedFunction {
   #beginPause(reason: string): void {
     log(`warning: ${this.plan.name} pauses on this host for ${this.#nextPauseMs / 1_000} s: ${reason}`);
     this.#pause = { reason, timer: setTimeout(() => this.#resume(), this.#nextPauseMs) };
-    this.#nextPauseMs = Math.min(2 * this.#nextPauseMs, PAUSE_MS_MAX);
+    this.#nextPauseMs = doubledMs(this.#nextPauseMs, 1, PAUSE_MS_MAX);
     this.counts.pauses++;
     this.#update();
   }

@@ -1,3 +1,4 @@
+import { doubledMs } from '../../../shared/common/doubling.js';
 import { log } from '../launcher/log.js';
 import type { FunctionPlan } from '../launcher/messages.js';
 import { Copy } from './copy.js';
@@ -104,6 +105,6 @@ export class Pool implements Scalable {
     log(`warning: ${this.plan.name}: the program ended soon after its start: ${crash}`);
     this.crash = crash;
     this.#settle(crash);
-    setTimeout(() => this.#start(false, Math.min(2 * delayMs, RESTART_MS_MAX)), delayMs);
+    setTimeout(() => this.#start(false, doubledMs(delayMs, 1, RESTART_MS_MAX)), delayMs);
   }
 }

@@ -1,5 +1,6 @@
 import type { ReadOptions } from '../../../../cluster/node/contract/interface.js';
 import { GROUP_STATES, type GroupView } from '../../../../cluster/state/types.js';
+import { doubledMs } from '../../../../shared/common/doubling.js';
 import { fromGroup } from '../../../../shared/model/groups/group-convert.js';
 import { groupJson } from '../../../../shared/model/json-shapes.js';
 import { checkGroupName, createGroup as create, toGroup } from '../../common/calls/groups.js';
@@ -64,7 +65,7 @@ export async function getGroup(call: Call): Promise<Reply> {
   const endMs = exchange.clock.monotonicMs() + admitWait(call, 0);
   // The first read brings this node up to date.
   let read: ReadOptions = LATEST;
-  for (let pauseMs = POLL_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
+  for (let pauseMs = POLL_MS_MIN; ; pauseMs = doubledMs(pauseMs, 1, POLL_MS_MAX)) {
     const group = await exchange.step((step) => api.getGroup(namespace, target, { ...read, ...step }));
     const leftMs = endMs - exchange.clock.monotonicMs();
     if (group.finishedWall !== 0 || leftMs <= 0) return json(200, toGroupJson(group));

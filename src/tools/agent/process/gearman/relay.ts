@@ -6,6 +6,7 @@ import {
   response,
   PACKET_TYPE as T,
 } from '../../../../server/api/gearman/packets.js';
+import { doubledMs } from '../../../../shared/common/doubling.js';
 import { FitnessCheck } from './fitness.js';
 import type { Nodes } from './nodes.js';
 import { firstArgument, Outlet, type Piece, Splitter, TEXT } from './pieces.js';
@@ -142,7 +143,7 @@ export class Relay {
     if (this.#isConnecting) return;
     this.#isConnecting = true;
     if (this.#reconnectMs > 0) await new Promise((resolve) => setTimeout(resolve, this.#reconnectMs));
-    this.#reconnectMs = Math.min(Math.max(2 * this.#reconnectMs, RECONNECT_MS_MIN), RECONNECT_MS_MAX);
+    this.#reconnectMs = Math.max(RECONNECT_MS_MIN, doubledMs(this.#reconnectMs, 1, RECONNECT_MS_MAX));
     const socket = await this.#nodes.connect();
     this.#isConnecting = false;
     if (socket !== undefined) this.#use(socket);

@@ -1,3 +1,4 @@
+import { doubledMs } from '../../../../shared/common/doubling.js';
 import { log } from '../../launcher/log.js';
 import type { ProgramPlan } from '../../launcher/messages.js';
 import type { LauncherLink } from '../launcher-link.js';
@@ -298,7 +299,7 @@ export class Program implements Scalable {
       slot.wasReady = true;
     } else {
       this.#counts.crashes++;
-      slot.delayMs = Math.min(2 * slot.delayMs, RESTART_MS_MAX);
+      slot.delayMs = doubledMs(slot.delayMs, 1, RESTART_MS_MAX);
       const next = slot.isDone ? 'is not started again' : `starts again in ${delayMs / 1_000} s`;
       log(`warning: ${name}:${slot.number} has failed and ${next}: ${failure}`);
     }
