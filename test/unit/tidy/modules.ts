@@ -281,7 +281,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   'src/server/health': {
     purpose:
       'the rules by which `status`, `doctor`, the dashboard and the probes judge a cluster; whether a node can restart',
-    imports: ['base/text/phrases', CONTRACT],
+    imports: ['base/text/phrases', 'type base/time/clock', CONTRACT],
     packages: [],
   },
   'src/server/api/common': {

@@ -1,6 +1,7 @@
 import type { ClusterView, NodeApi } from '../../../cluster/node/contract/interface.js';
 import type { Clock, Timer } from '../../../shared/base/time/clock.js';
-import { divertingProblem } from '../../health/readiness.js';
+import { HealthWatch } from '../../health/node-health.js';
+import { NOT_READY, readinessOf } from '../../health/verdicts.js';
 
 /** Result of a probe. Kubernetes uses only `ok`; `reason` is for people. */
 export interface Verdict {
@@ -15,20 +16,10 @@ export interface Verdict {
 /** Returns a reason why a node that knows a leader is not ready, or null. */
 export type ReadinessObstacle = (view: ClusterView) => string | null;
 
-/** A node that has known no leader for this time is not ready, because another node may serve clients better. */
-const LEADERLESS_MAX_MS = 10_000;
 /** Interval between checks whether the node knows a leader. */
 const POLL_MS = 1_000;
 /** Time limit for the answer of the node. The node answers from memory, so it exceeds this limit only if it is faulty. */
 const ANSWER_MAX_MS = 2_000;
-
-const NOT_READY: Readonly<Record<Exclude<NodeApi['phase'], 'ready'>, string>> = {
-  starting: 'the node is starting: it is reading its disk',
-  forming: 'the node waits for the other nodes to form the cluster or to add it',
-  'catching-up': 'the node is catching up with the log',
-  draining: 'the node is stopping, or was removed from its cluster: it accepts no new work',
-  stopped: 'the node has stopped',
-};
 
 /**
  * The three probes of a node.
@@ -45,14 +36,14 @@ export class Probes {
   readonly #api: NodeApi;
   readonly #clock: Clock;
   readonly #obstacle: ReadinessObstacle;
-  /** Time at which `ready` first found no leader, monotonic milliseconds. Null once it finds a leader. */
-  #leaderlessSinceMs: number | null = null;
+  readonly #watch: HealthWatch;
   #pollTimer: Timer | null = null;
 
   constructor(api: NodeApi, clock: Clock, obstacle: ReadinessObstacle = () => null) {
     this.#obstacle = obstacle;
     this.#api = api;
     this.#clock = clock;
+    this.#watch = new HealthWatch(api, clock);
   }
 
   /** Calls `ready` regularly, so that the measured time without a leader does not depend on when requests arrive. */
@@ -91,28 +82,11 @@ export class Probes {
     }
     // The phase may have changed during the call.
     if (this.#api.phase !== 'ready') return this.ready();
-    return { ...this.#verdict(...this.#judge(view)), leader: view.leader };
-  }
-
-  #judge(view: ClusterView): [ok: boolean, reason: string] {
-    const now = this.#clock.monotonicMs();
-    const hasLeader = view.leader !== '';
-    this.#leaderlessSinceMs = hasLeader ? null : (this.#leaderlessSinceMs ?? now);
-    const leaderlessMs = now - (this.#leaderlessSinceMs ?? now);
-    if (leaderlessMs >= LEADERLESS_MAX_MS) {
-      const cause = 'a majority of the nodes is not running or cannot reach each other';
-      return [false, `no leader for ${Math.floor(leaderlessMs / 1_000)} s: ${cause}`];
-    }
-    const obstacle = hasLeader ? this.#obstacle(view) : null;
-    if (obstacle !== null) return [false, obstacle];
-    const problem = divertingProblem(this.#api, view);
-    if (problem !== undefined) return [false, `${problem.text}; other nodes accept new jobs`];
-    if (!hasLeader) return [true, 'a leader is being elected; calls wait for it'];
-    if (this.#api.diskSpace !== 'nowhere') return [true, 'the node accepts work'];
-    return [
-      true,
-      'the node serves workers and refuses new jobs: the disks of too many nodes are nearly full',
-    ];
+    this.#watch.observe(view);
+    return {
+      ...this.#verdict(...readinessOf(this.#watch.health, this.#obstacle(view))),
+      leader: view.leader,
+    };
   }
 
   #verdict(ok: boolean, reason: string): Verdict {

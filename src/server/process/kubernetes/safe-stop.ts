@@ -7,14 +7,14 @@ import type { NodeApi } from '../../../cluster/node/index.js';
 import type { Log } from '../../../shared/base/log.js';
 import type { Clock } from '../../../shared/base/time/clock.js';
 import type { Random } from '../../../shared/common/random.js';
+import { LeaderClock } from '../../health/node-health.js';
 import type { RestartCheck } from '../../health/restart-check.js';
+import { isMajorityLost } from '../../health/verdicts.js';
 import { DeletedError, type StatefulSet } from './stateful-set.js';
 import { checkStop, type StopTurns, scaledDown, type View } from './stop-turns.js';
 
 /** Longest time between two checks. The time varies, so that two nodes do not claim a turn at the same moment again and again. */
 const CHECK_INTERVAL_MS = 1_000;
-/** After this time without a leader, the majority counts as lost, and a stop does no further harm. An election is shorter. */
-const LEADERLESS_MAX_MS = 10_000;
 /**
  * If all pods were deleted and Kubernetes has not created a missing one for this time, the cluster counts as deleted. The scale shows
  * no other sign of the deletion of the namespace, or of a deletion in the foreground: both wait for the end of the pods.
@@ -34,8 +34,8 @@ export async function safeToStop(
   { clock, random, log }: { readonly clock: Clock; readonly random: Random; readonly log: Log },
 ): Promise<void> {
   let replicas = Infinity;
-  let ledAtMs = clock.monotonicMs();
-  let wantedAtMs = ledAtMs;
+  const leaderClock = new LeaderClock(clock);
+  let wantedAtMs = clock.monotonicMs();
   let logged = '';
   const isLeaving = (name: string): boolean =>
     name.startsWith(`${set.prefix}-`) && Number(name.slice(set.prefix.length + 1)) >= replicas;
@@ -57,9 +57,10 @@ export async function safeToStop(
     const view = await node.cluster({ consistency: 'eventual', minRevision: 0 }).catch(() => null);
     if (replicas === 0 || view === null || !view.members.some(({ name }) => name === node.name)) return;
     const nowMs = clock.monotonicMs();
-    if (view.leader !== '') ledAtMs = nowMs;
+    leaderClock.observe(view.leader);
+    const { leaderless } = leaderClock;
     const { ok, reason } = await check(view);
-    if (ok || nowMs - ledAtMs >= LEADERLESS_MAX_MS) return;
+    if (ok || isMajorityLost(leaderless)) return;
     const hasAllPods = scale !== null && scale.pods >= replicas;
     if (hasAllPods || !(await turns.areAllSignalled(view))) wantedAtMs = nowMs;
     if (nowMs - wantedAtMs >= ABANDONED_MS) return;

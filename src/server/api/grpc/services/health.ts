@@ -5,10 +5,10 @@ import {
   type HealthService,
   HealthCheckResponse_ServingStatus as Status,
 } from '../../../../../proto/gen/grpc/health/v1/health.js';
-import type { ClusterView } from '../../../../cluster/node/contract/interface.js';
 import { GearmeshError } from '../../../../cluster/state/errors.js';
 import type { Timer } from '../../../../shared/base/time/clock.js';
-import { divertingProblem } from '../../../health/readiness.js';
+import { HealthWatch } from '../../../health/node-health.js';
+import { SERVES, serviceLevelOf } from '../../../health/verdicts.js';
 import type { Deps } from '../../common/deps.js';
 import type { Handlers } from '../transport/add-service.js';
 import type { ResponseStream } from '../transport/call.js';
@@ -17,16 +17,14 @@ import type { ResponseStream } from '../transport/call.js';
 const OWN_PREFIX = 'gearmesh.';
 /** Service name for the status of the whole server. */
 const WHOLE_SERVER = '';
-const SERVICES_WITHOUT_LEADER: ReadonlySet<string> = new Set([
-  'gearmesh.v1.ClusterService',
-  'gearmesh.v1.DiagnosisService',
-  'gearmesh.v1.FitnessService',
-]);
-/** Services that need little disk space. A node serves them even if its disk is nearly full and other nodes have space. */
-const SERVICES_WITH_LITTLE_DISK_USE: ReadonlySet<string> = new Set([
-  'gearmesh.v1.WorkerService',
-  'gearmesh.v1.QueueService',
-  'gearmesh.v1.AccessService',
+/** The services that need less than `SERVES.newJobs`: no leader, or little disk space. */
+const NEEDS: ReadonlyMap<string, number> = new Map([
+  ['gearmesh.v1.ClusterService', SERVES.diagnosis],
+  ['gearmesh.v1.DiagnosisService', SERVES.diagnosis],
+  ['gearmesh.v1.FitnessService', SERVES.diagnosis],
+  ['gearmesh.v1.WorkerService', SERVES.workers],
+  ['gearmesh.v1.QueueService', SERVES.workers],
+  ['gearmesh.v1.AccessService', SERVES.workers],
 ]);
 
 /**
@@ -44,8 +42,7 @@ export class Health {
     readonly out: ResponseStream<HealthCheckResponse>;
   }>();
   #timer: Timer | null = null;
-  #leaderSeenMs: number;
-  #view: ClusterView | null = null;
+  readonly #node: HealthWatch;
   #stopped = false;
 
   readonly #services: readonly string[];
@@ -56,7 +53,7 @@ export class Health {
   constructor(deps: Deps, offered: readonly string[]) {
     this.#deps = deps;
     this.#services = [WHOLE_SERVER, ...offered.filter((name) => name.startsWith(OWN_PREFIX))];
-    this.#leaderSeenMs = deps.clock.monotonicMs();
+    this.#node = new HealthWatch(deps.api, deps.clock);
     deps.draining.addEventListener('abort', () => this.#update(), { once: true });
     this.#update();
     this.#schedulePoll();
@@ -77,8 +74,7 @@ export class Health {
   /** Reads the state of the node and updates all statuses. Called every `healthPollMs`. */
   async poll(): Promise<void> {
     try {
-      this.#view = await this.#deps.api.cluster({ consistency: 'eventual', minRevision: 0 });
-      if (this.#view.leader !== '') this.#leaderSeenMs = this.#deps.clock.monotonicMs();
+      this.#node.observe(await this.#deps.api.cluster({ consistency: 'eventual', minRevision: 0 }));
     } catch {
       // An error counts as a missing leader.
     }
@@ -94,20 +90,13 @@ export class Health {
   }
 
   #update(): void {
-    const { api, clock, draining, limits } = this.#deps;
-    const isUp = !draining.aborted && api.phase !== 'draining' && api.phase !== 'stopped';
-    const hasLeader = clock.monotonicMs() - this.#leaderSeenMs < limits.leaderlessMs;
-    const diverts = divertingProblem(api, this.#view)?.diverts;
-    const isReady = isUp && api.phase === 'ready' && hasLeader && diverts !== 'all';
-    const acceptsJobs = isReady && diverts === undefined;
-    for (const service of this.#services) {
-      const isServing = SERVICES_WITHOUT_LEADER.has(service)
-        ? isUp
-        : SERVICES_WITH_LITTLE_DISK_USE.has(service)
-          ? isReady
-          : acceptsJobs;
-      this.#set(service, isServing ? Status.SERVING : Status.NOT_SERVING);
-    }
+    const { draining, limits } = this.#deps;
+    const level = draining.aborted ? SERVES.nothing : serviceLevelOf(this.#node.health, limits.leaderlessMs);
+    for (const service of this.#services)
+      this.#set(
+        service,
+        level >= (NEEDS.get(service) ?? SERVES.newJobs) ? Status.SERVING : Status.NOT_SERVING,
+      );
   }
 
   #set(service: string, status: Status): void {
