@@ -1,4 +1,5 @@
 import type { JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
+import type { Exhaustive } from '../../shared/common/fields.js';
 import { fromAfter, fromDuration, fromTemplate, fromTimestamp } from '../../shared/model/jobs/convert.js';
 import { functionName, isDefinition, type JobDefinition } from '../../shared/model/jobs/definition.js';
 import type { Json } from '../../shared/model/jobs/schema.js';
@@ -88,7 +89,10 @@ export class RecordingClient extends Client {
   }
 }
 
-function recordedJob(job: JobSpec, isJson: boolean): RecordedJob {
+function recordedJob(
+  job: Exhaustive<JobSpec, keyof RecordedJob, 'payloadBlob' | 'unique'>,
+  isJson: boolean,
+): RecordedJob {
   const { id, payload, contentType, groupId } = job;
   const hasInput = payload.length > 0 || (contentType !== '' && !isJson);
   const decode = (): unknown => (isJson ? decodeJson(payload) : decodePayload(payload, contentType));

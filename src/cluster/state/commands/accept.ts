@@ -1,3 +1,4 @@
+import type { Exhaustive } from '../../../shared/common/fields.js';
 import { takeBlob } from '../blobs/blob-claims.js';
 import { hasContent } from '../encoding/bodies.js';
 import { SPEC_FLAG } from '../encoding/codec.js';
@@ -30,7 +31,7 @@ import { optionsDigest, repetitionDigest } from '../repeats/repetition.js';
 import type { State } from '../state.js';
 import { mixId, mixText } from '../tables/hash.js';
 import { joinForGroup, supersededBy } from '../unique/holders.js';
-import type { SubmittedSpec } from './spec.js';
+import type { NoOption, SubmittedSpec } from './spec.js';
 import { answerSubmission, REPLACED, type Verdict } from './verdict.js';
 
 /** Carries out an accepted submission: creates the job, or records that the submission joined another one. */
@@ -85,8 +86,17 @@ function replace(state: State, job: JobRecord, spec: SubmittedSpec): void {
   changeWaiting(state, job, job.priority, dueWall, { body: spec.body, blob });
 }
 
+/** All options, by the effect of a replacement: the job keeps them, gets a new start time from them, or takes them. */
+type Kept = 'priority' | 'uniqueKey' | 'key' | 'relations' | 'retentionMs';
+type Start = 'runAtWall' | 'delayMs';
+type Ending = 'retry' | 'runTimeoutMs' | 'startDeadlineWall';
+
 /** The options that can end a job without a result belong to its content. */
-function takeOptions(state: State, job: JobRecord, spec: SubmittedSpec): void {
+function takeOptions(
+  state: State,
+  job: JobRecord,
+  spec: Exhaustive<SubmittedSpec, Ending, NoOption | Kept | Start>,
+): void {
   const endless = isEndless(spec.retry);
   state.pages.touch(job.page);
   const extras = job.ensureExtras();
@@ -101,7 +111,7 @@ function takeOptions(state: State, job: JobRecord, spec: SubmittedSpec): void {
 export function createJob(
   state: State,
   fn: FunctionState,
-  spec: SubmittedSpec,
+  spec: Exhaustive<SubmittedSpec, Kept | Start | Ending, NoOption>,
   ties: Ties | null,
   answer: Verdict | null,
 ): void {

@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib';
 import { NO_CALENDAR } from '../../../shared/base/time/calendar.js';
 import type { Timing } from '../../../shared/base/time/cron-timing.js';
+import type { Exhaustive } from '../../../shared/common/fields.js';
 import { bool, type Format, list, optional, type ReadOf, text } from '../encoding/format.js';
 import { record } from '../encoding/record-format.js';
 import { ID } from '../encoding/shared-formats.js';
@@ -19,6 +20,7 @@ import { answer, limitRefusal } from './result.js';
 import { create, rememberId, timingProblem } from './schedule-create.js';
 import { removeSchedule } from './schedule-delete.js';
 import { type Result, refusalOfId } from './schedule-request.js';
+import type { InDigest, NoOption, SingleJobOption, SubmittedSpec } from './spec.js';
 import { TEMPLATE } from './spec.js';
 
 const APPLICATION = record({
@@ -114,13 +116,19 @@ function applySet(state: State, request: Application): Result {
   return { setReport: { ...report, ids: idsOf(state, request) } };
 }
 
+type DigestedSpec = Exhaustive<
+  SubmittedSpec,
+  InDigest | 'retry' | 'runTimeoutMs' | 'retentionMs',
+  NoOption | SingleJobOption
+>;
+
 /** Covers no value that the node chooses, so that a repetition at another node has the same digest. */
 function digestOfRequest({ namespace, set, schedules }: Application): number {
   const digests = schedules.map(({ name, timing, paused, job }) =>
     digestOf(timing, [
       crc32(`${name}\u0000${chosenText(job.retry)}`),
       Number(paused),
-      job.digest,
+      (job satisfies DigestedSpec).digest,
       job.runTimeoutMs,
       job.retentionMs,
     ]),

@@ -1,5 +1,6 @@
 import { nextFiring } from '../../../shared/base/time/calendar.js';
 import { nextKnownTime, type Timing } from '../../../shared/base/time/cron-timing.js';
+import type { Exhaustive } from '../../../shared/common/fields.js';
 import { SPEC_FLAG } from '../encoding/codec.js';
 import { type ReadOf, text } from '../encoding/format.js';
 import { record } from '../encoding/record-format.js';
@@ -18,7 +19,7 @@ import type { State } from '../state.js';
 import type { JobId } from '../tables/hash.js';
 import { declare } from './declare.js';
 import { answer, refuse, refuseLimit } from './result.js';
-import { type SubmittedSpec, TEMPLATE } from './spec.js';
+import { type InDigest, type NoOption, type SingleJobOption, type SubmittedSpec, TEMPLATE } from './spec.js';
 import { idRefusal } from './submit.js';
 
 export const CREATION = record({ namespace: text, fn: text, calendar: CALENDAR, job: TEMPLATE });
@@ -108,6 +109,11 @@ function digestsOf(
   const withTimes = (digest: number): number =>
     timing === null ? digestWith(digest, calendar) : digestOf(timing, [digest]);
   if (state.level < SINCE.repetitionComparesOptions) return [withTimes(job.digest)];
+  job satisfies Exhaustive<
+    SubmittedSpec,
+    InDigest | 'retry' | 'runTimeoutMs' | 'retentionMs',
+    NoOption | SingleJobOption
+  >;
   const fn = { namespace, name };
   const untraced = withTimes(untracedDigest(fn, job));
   const known = state.schedules.byId(job);
@@ -151,10 +157,17 @@ export function timingProblem(state: State, timing: Timing, anchorWall: number):
 
 type Template = Pick<ScheduleContent, 'digest' | 'priority' | 'retry' | 'runTimeoutMs' | 'retentionMs'>;
 
+/** The job of a schedule. The callers of `templateOf` store its keys. */
+type TemplateSpec = Exhaustive<
+  SubmittedSpec,
+  keyof Template,
+  NoOption | SingleJobOption | 'uniqueKey' | 'key'
+>;
+
 /** The fields of the content that an update of the job replaces. */
 export function templateOf(
   state: State,
-  { digest, flags, retry, runTimeoutMs, retentionMs }: SubmittedSpec,
+  { digest, flags, retry, runTimeoutMs, retentionMs }: TemplateSpec,
 ): Template {
   return {
     digest,

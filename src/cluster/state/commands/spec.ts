@@ -1,8 +1,9 @@
 import type { ByteReader } from '../../../shared/base/bytes.js';
 import { MalformedBytesError } from '../../../shared/base/bytes.js';
+import type { Exhaustive } from '../../../shared/common/fields.js';
 import { BLOB_CLAIM, type BlobClaim } from '../blobs/blob-refs.js';
 import { writeSpec } from '../encoding/batch-spec.js';
-import { bodyLength } from '../encoding/bodies.js';
+import { bodyLength, type Submission } from '../encoding/bodies.js';
 import { FALLBACKS_SHIFT, SPEC_FLAG } from '../encoding/codec.js';
 import { type Format, readCount } from '../encoding/format.js';
 import { SUBMITTED_RETRY, withFallbacks } from '../encoding/shared-formats.js';
@@ -78,8 +79,36 @@ export class SubmittedSpec implements JobId {
   }
 }
 
+/**
+ * The members of `SubmittedSpec` that are not options of the job. Code that copies or compares options names each other member
+ * in its types, so that the compiler reports a new option there.
+ */
+export type NoOption =
+  | keyof JobId
+  | 'digest'
+  | 'seed'
+  | 'flags'
+  | 'scheduleId'
+  | 'payloadBlob'
+  | 'body'
+  | 'payloadBytes'
+  | 'read';
+
+/** The options that `SubmittedSpec.digest` covers. */
+export type InDigest = 'priority' | 'uniqueKey' | 'key';
+
+/** The options that apply to a single job. A schedule has none of them. */
+export type SingleJobOption = 'relations' | 'runAtWall' | 'delayMs' | 'startDeadlineWall';
+
+/** A submission whose fields all have a place in `SubmittedSpec`: in a member, the body, the flags or the words of the id. */
+type ReadableSpec = Exhaustive<
+  JobSpec,
+  keyof SubmittedSpec | keyof Submission,
+  'id' | 'function' | 'foreground' | 'waits'
+>;
+
 /** The job of a schedule. A blob is written without a proof, because a schedule cannot have one. */
-export const TEMPLATE: Format<SubmittedSpec, { readonly namespace: string; readonly spec: JobSpec }> = {
+export const TEMPLATE: Format<SubmittedSpec, { readonly namespace: string; readonly spec: ReadableSpec }> = {
   write: (out, { namespace, spec }) => writeSpec(out, namespace, spec, () => null),
   read: (reader) => new SubmittedSpec().read(reader),
 };

@@ -1,6 +1,7 @@
 import { ByteWriter, NO_BYTES } from '../../../shared/base/bytes.js';
+import type { Complete } from '../../../shared/common/fields.js';
 import { createJob } from '../commands/accept.js';
-import { SubmittedSpec } from '../commands/spec.js';
+import { type NoOption, SubmittedSpec } from '../commands/spec.js';
 import { countedJobs } from '../commands/submit.js';
 import { readResult, readSubmission, writeMeta } from '../encoding/bodies.js';
 import { end } from '../jobs/ended.js';
@@ -122,21 +123,18 @@ function createJobs(state: State, template: JobRecord, elements: readonly string
   state.stepsLeft -= elements.length;
 }
 
+/** Returns the options of a template as a submission. Its relations and its delay reach the jobs through its ties. */
 function specOf(template: JobRecord): SubmittedSpec {
   const [a, b, c, d] = [0, 1, 2, 3].map((word) => template.idWord(word));
-  return Object.assign(
-    new SubmittedSpec(),
-    { a, b, c, d },
-    {
-      flags: template.priority,
-      key: template.key?.text ?? '',
-      retry: ownRetry(template),
-      runAtWall: template.runAtWall,
-      runTimeoutMs: template.runTimeoutMs,
-      startDeadlineWall: template.extras?.startDeadlineWall ?? 0,
-      retentionMs: template.ownRetentionMs,
-    },
-  );
+  const options: Complete<SubmittedSpec, NoOption | 'priority' | 'uniqueKey' | 'relations' | 'delayMs'> = {
+    key: template.key?.text ?? '',
+    retry: ownRetry(template),
+    runAtWall: template.runAtWall,
+    runTimeoutMs: template.runTimeoutMs,
+    startDeadlineWall: template.extras?.startDeadlineWall ?? 0,
+    retentionMs: template.ownRetentionMs,
+  };
+  return Object.assign(new SubmittedSpec(), { a, b, c, d, flags: template.priority }, options);
 }
 
 /** Derives an unused id from the previous one. The time in the id stays. */

@@ -1,7 +1,8 @@
 import { crc32 } from 'node:zlib';
 import { ByteWriter } from '../../../shared/base/bytes.js';
+import type { Exhaustive } from '../../../shared/common/fields.js';
 import { BLOB_CONTENT } from '../blobs/blob-refs.js';
-import type { SubmittedSpec } from '../commands/spec.js';
+import type { InDigest, NoOption, SubmittedSpec } from '../commands/spec.js';
 import { keyDigest, namesCrc } from '../encoding/batch-spec.js';
 import { readSubmission, writeMeta } from '../encoding/bodies.js';
 import { SUBMITTED_RETRY } from '../encoding/shared-formats.js';
@@ -20,7 +21,7 @@ import { traceShareOf, withoutTrace } from './trace-share.js';
  * traceparent is left out, because each try can have its own, and the options count.
  */
 
-type Content = Pick<SubmittedSpec, 'body' | 'uniqueKey' | 'key' | 'priority'> & {
+type Content = Pick<SubmittedSpec, 'body' | InDigest> & {
   readonly payloadBlob: Parameters<typeof BLOB_CONTENT.write>[1] | null;
 };
 
@@ -66,8 +67,19 @@ function untracedDigestOfJob({ payloads }: State, job: JobRecord): number {
   return withoutTrace(job.digest, crcBeforeBody(job.fn, job.extras ?? {}), payloads.length(handle), share);
 }
 
+/** The options that `optionsDigest` covers. */
+type InOptionsDigest =
+  | 'runAtWall'
+  | 'delayMs'
+  | 'runTimeoutMs'
+  | 'startDeadlineWall'
+  | 'retentionMs'
+  | 'retry'
+  | 'relations';
+type ComparedSpec = Exhaustive<SubmittedSpec, InDigest | InOptionsDigest, NoOption>;
+
 /** Digest of the times, the retry policy, the retention and the relations, from 1 (no such option) to `OPTIONS_DIGEST_MAX`. */
-export function optionsDigest(spec: SubmittedSpec): number {
+export function optionsDigest(spec: ComparedSpec): number {
   const { runAtWall, delayMs, runTimeoutMs, startDeadlineWall, retentionMs, retry, relations } = spec;
   if (
     retry === null &&

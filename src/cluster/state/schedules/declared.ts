@@ -1,7 +1,9 @@
 /** Compares a schedule of a set with its declaration, and changes it to match. */
+
 import { countTimes, type Timing } from '../../../shared/base/time/cron-timing.js';
+import type { Exhaustive } from '../../../shared/common/fields.js';
 import { setTemplate, setTiming, updatedTiming } from '../commands/schedule-set.js';
-import type { SubmittedSpec } from '../commands/spec.js';
+import type { NoOption, SingleJobOption, SubmittedSpec } from '../commands/spec.js';
 import { hasContent } from '../encoding/bodies.js';
 import type { State } from '../state.js';
 import { FALLBACK, type RetryPolicy } from '../types.js';
@@ -20,9 +22,11 @@ export interface Declared {
   readonly job: SubmittedSpec;
 }
 
+type Compared = 'uniqueKey' | 'priority' | 'runTimeoutMs' | 'retentionMs' | 'key' | 'retry';
+
 export function matches(state: State, schedule: Schedule, declared: Declared): boolean {
   const { content, extras, payload, membership } = schedule;
-  const { job } = declared;
+  const job: Exhaustive<SubmittedSpec, Compared, NoOption | SingleJobOption> = declared.job;
   return (
     membership?.paused === declared.paused &&
     hasTiming(schedule, declared.timing) &&

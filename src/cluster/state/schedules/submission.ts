@@ -1,7 +1,8 @@
 /** Submits the jobs of schedules, with the same checks as for the submission of a client. */
 
+import type { Complete } from '../../../shared/common/fields.js';
 import { acceptSubmission } from '../commands/accept.js';
-import { SubmittedSpec } from '../commands/spec.js';
+import { type NoOption, type SingleJobOption, SubmittedSpec } from '../commands/spec.js';
 import { checkRoom, isKnownId } from '../commands/submit.js';
 import { newVerdict, type Verdict } from '../commands/verdict.js';
 import { bodyLength } from '../encoding/bodies.js';
@@ -74,12 +75,15 @@ function fill(state: State, schedule: Schedule, id: JobId): void {
   job.digest = content.digest;
   job.seed = mix32(content.seed ^ mixNumber(Dedupe.time(id.a, id.b)));
   job.flags = content.priority;
-  job.uniqueKey = content.uniqueKey;
-  job.key = schedule.extras?.key ?? '';
   job.scheduleId = state.level >= SINCE.scheduleTimings ? schedule.id : '';
-  job.retry = content.retry;
-  job.runTimeoutMs = content.runTimeoutMs;
-  job.retentionMs = content.retentionMs;
+  const options: Complete<SubmittedSpec, NoOption | SingleJobOption | 'priority'> = {
+    uniqueKey: content.uniqueKey,
+    key: schedule.extras?.key ?? '',
+    retry: content.retry,
+    runTimeoutMs: content.runTimeoutMs,
+    retentionMs: content.retentionMs,
+  };
+  Object.assign(job, options);
   job.body = payload === null ? EMPTY_BODY : state.payloads.get(payload.handle);
   job.payloadBytes = bodyLength(job.body);
 }

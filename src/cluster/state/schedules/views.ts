@@ -1,4 +1,5 @@
 import { NO_BYTES } from '../../../shared/base/bytes.js';
+import type { Complete } from '../../../shared/common/fields.js';
 import { readSubmission } from '../encoding/bodies.js';
 import type { SchedulePage, ScheduleQuery } from '../interface.js';
 import type { State } from '../state.js';
@@ -10,7 +11,7 @@ import type { Schedule } from './table.js';
 
 const NO_EXTRAS = new ScheduleExtras();
 
-export function scheduleView(state: State, schedule: Schedule): ScheduleView {
+export function scheduleView(state: State, schedule: Schedule): Complete<ScheduleView> {
   const { content, payload } = schedule;
   const submission = readSubmission(payload === null ? NO_BYTES : state.payloads.get(payload.handle));
   const extras = schedule.extras ?? NO_EXTRAS;

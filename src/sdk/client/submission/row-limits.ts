@@ -2,9 +2,11 @@
  * The checks of a node that depend on neither its state nor its settings. A node sees a row of the outbox only after the commit, when
  * its caller is gone. `test/unit/tools/outbox/row-limits.test.ts` compares them with those of the node.
  */
+
 import { Attempts } from '../../../../proto/gen/gearmesh/v1/common.js';
 import { type JobSpec, UniqueScope } from '../../../../proto/gen/gearmesh/v1/job.js';
 import type { Duration } from '../../../../proto/gen/google/protobuf/duration.js';
+import type { Exhaustive } from '../../../shared/common/fields.js';
 
 const YEAR_MS = 365 * 86_400_000;
 /** Limit of the payload and options of a row together, bytes. */
@@ -37,8 +39,16 @@ function checkDuration(field: string, duration: Duration | undefined, max = YEAR
   return Math.ceil(ms);
 }
 
+type Texts = 'function' | 'key' | 'contentType' | 'groupId' | 'uniqueKey' | 'metadata' | 'traceparent';
+type Times = 'runAt' | 'startDeadline' | 'delay' | 'runTimeout' | 'resultRetention';
+type CheckedSpec = Exhaustive<
+  JobSpec,
+  Texts | Times | 'after' | 'retry' | 'unique',
+  'id' | 'priority' | 'payload' | 'payloadBlob'
+>;
+
 /** Throws RangeError with the name of an option for which every cluster rejects the job. */
-export function checkLimits(spec: JobSpec): void {
+export function checkLimits(spec: CheckedSpec): void {
   const { traceparent, after, retry, unique } = spec;
   // These two are columns of text, for which the driver replaces half of a character.
   checkName('function', Buffer.from(spec.function).toString(), true);

@@ -145,7 +145,15 @@ export function defineJob<
 function check(options: Omit<JobDefinition, 'name' | '~types'>): void {
   if (isSchema(options)) throw new TypeError('expected options, not a schema: pass { input: schema }');
   rejectUnknown('options', options, OPTIONS);
-  const { debounce, throttle, metadata, priority, retry, runTimeoutMs, resultRetentionMs } = options;
+  const {
+    debounce,
+    throttle,
+    key: _key,
+    cost: _cost,
+    uniqueKey: _uniqueKey,
+    idempotencyKey: _idempotencyKey,
+    ...values
+  } = options;
   for (const part of ['input', 'result'] as const)
     if (options[part] !== undefined && !isSchema(options[part]))
       throw new TypeError(
@@ -164,7 +172,7 @@ function check(options: Omit<JobDefinition, 'name' | '~types'>): void {
   }
   const [first, second] = UNIQUENESS.filter((option) => options[option] !== undefined);
   if (second !== undefined) throw new TypeError(`${first} cannot be combined with ${second}`);
-  toSpec('', '', undefined, { metadata, priority, retry, runTimeoutMs, resultRetentionMs });
+  toSpec('', '', undefined, values);
 }
 
 function isSchema(value: unknown): boolean {

@@ -2,12 +2,14 @@
  * Converts the options that relate a job to other jobs. All functions throw TypeError or RangeError with the name of the option.
  * A missing or empty value is an error, because the job would run without its rule.
  */
+
 import {
   ConditionState,
   type After as WireAfter,
   On as WireOn,
 } from '../../../../proto/gen/gearmesh/v1/common.js';
 import { type JobSpec, type Unique, UniqueScope } from '../../../../proto/gen/gearmesh/v1/job.js';
+import type { Exhaustive } from '../../common/fields.js';
 import { isUlid } from '../../common/ulid.js';
 import { type Known, RULE_OPTIONS, rejectUnknown } from '../known-options.js';
 import type { After, JobRules, On, UniqueOptions } from '../rule-types.js';
@@ -25,6 +27,7 @@ const UNIQUE: Known<UniqueOptions> = {
 
 /** Returns the submission with the rules of its options. */
 export function withRules(spec: JobSpec, o: JobOptions): JobSpec {
+  o satisfies Exhaustive<JobRules, keyof JobSpec, 'debounce' | 'throttle' | 'idempotencyKey'>;
   const hasUnique =
     o.debounce !== undefined || o.throttle !== undefined || o.unique !== undefined || 'idempotencyKey' in o;
   if (!hasUnique && !('groupId' in o) && !('after' in o)) return spec;

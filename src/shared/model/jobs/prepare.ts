@@ -1,11 +1,12 @@
 /** Turns a definition, an input and the options of a call into the arguments of a call with a function name. */
 
 import type { JobSpec } from '../../../../proto/gen/gearmesh/v1/job.js';
+import type { Complete, Exhaustive } from '../../common/fields.js';
 import { GearmeshError } from '../errors.js';
 import { JSON_TYPE, type PayloadInput } from '../payload.js';
 import type { JobOptions } from '../types.js';
 import { converted, invalidValue, toCost, toSpec } from './convert.js';
-import { isDefinition, type JobDefinition, UNIQUENESS } from './definition.js';
+import { isDefinition, type JobDefaults, type JobDefinition, UNIQUENESS } from './definition.js';
 import { LONG_RETRY } from './fallback-retry.js';
 import { andThen, type Eventual, MismatchError, readJson, writeJson } from './schema.js';
 
@@ -81,21 +82,38 @@ export function templateOf(
   );
 }
 
+/** The options that only a call can set, and those that a definition computes from the input. */
+type PerCall =
+  | 'id'
+  | 'contentType'
+  | 'traceparent'
+  | 'runAt'
+  | 'delayMs'
+  | 'startDeadline'
+  | 'unique'
+  | 'groupId'
+  | 'after';
+type Computed = 'key' | 'cost' | (typeof UNIQUENESS)[number];
+type Defaults = Pick<Exhaustive<JobOptions, keyof JobDefaults<never>, PerCall>, keyof JobDefaults<never>>;
+
 function withDefaults<Options extends JobOptions>(
   definition: JobDefinition,
   options: Options,
   hasInput: boolean,
   use: Use,
 ): Options {
-  return {
-    ...options,
-    ...(use !== 'run' && LONG_RETRY),
-    contentType: options.contentType ?? (hasInput ? JSON_TYPE : undefined),
+  const merged: Complete<Defaults, Computed> = {
     metadata: mergeFields(definition.metadata, options.metadata),
     retry: mergeFields(definition.retry, options.retry),
     priority: options.priority ?? definition.priority,
     runTimeoutMs: options.runTimeoutMs ?? definition.runTimeoutMs,
     resultRetentionMs: options.resultRetentionMs ?? definition.resultRetentionMs,
+  };
+  return {
+    ...options,
+    ...(use !== 'run' && LONG_RETRY),
+    contentType: options.contentType ?? (hasInput ? JSON_TYPE : undefined),
+    ...merged,
   };
 }
 

@@ -9,6 +9,7 @@ import {
   type Schedule as WireSchedule,
   type Timing as WireTiming,
 } from '../../../../proto/gen/gearmesh/v1/schedule.js';
+import type { Exhaustive } from '../../common/fields.js';
 import {
   fromDuration,
   fromRetry,
@@ -25,13 +26,14 @@ import { templateOf } from '../jobs/prepare.js';
 import { andThen, type Eventual, located, mapAll } from '../jobs/schema.js';
 import { type Known, RETRY_OPTIONS, rejectUnknown } from '../known-options.js';
 import { ownPayload } from '../payload.js';
-import type { JobOptions, RetryPolicy } from '../types.js';
+import type { CallOptions, JobOptions, RetryPolicy } from '../types.js';
 import type {
   Calendar,
   ChangesOf,
   DeclaredSchedule,
   ScheduleChanges,
   ScheduleInfo,
+  ScheduleOptions,
   Timing,
 } from './schedule-types.js';
 import { weekday } from './weekday.js';
@@ -76,6 +78,8 @@ const DECLARED: Known<DeclaredSchedule<string | JobDefinition>> = {
   runTimeoutMs: true,
   resultRetentionMs: true,
 };
+/** The options of a single schedule that the job of a declared one lacks. */
+type NotDeclared = 'id' | 'traceparent' | 'cost' | 'paused' | keyof CallOptions;
 export const CALENDAR: Known<Calendar> = {
   minute: true,
   hour: true,
@@ -130,6 +134,7 @@ export function toDeclared(
     const path = `schedules[${position}]`;
     rejectUnknown(path, schedule, DECLARED);
     const { name, function: fn, payload, paused = false, ...rest } = schedule;
+    rest satisfies Exhaustive<ScheduleOptions, keyof typeof rest, NotDeclared>;
     if (typeof name !== 'string') throw new TypeError(`${path}.name: expected a string`);
     if (typeof paused !== 'boolean') throw new TypeError(`${path}.paused: expected true or false`);
     return located(path, () => {
