@@ -113,7 +113,9 @@ describe('the links that releases shipped', () => {
   const shipped = [...new Set(Object.values(SHIPPED_LINKS).flat())];
 
   test('are listed for each recorded release', () => {
-    const recorded = [...paths].flatMap((path) => /^test\/fixtures\/releases\/([\d.]+)$/.exec(path)?.[1] ?? []);
+    const recorded = [...paths].flatMap(
+      (path) => /^test\/fixtures\/releases\/([\d.]+)$/.exec(path)?.[1] ?? [],
+    );
     expect(recorded).toContain('0.1.0');
     expect(Object.keys(SHIPPED_LINKS)).toEqual(expect.arrayContaining(recorded));
   });
