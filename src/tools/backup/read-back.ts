@@ -14,7 +14,18 @@ interface Checked {
   readonly files: readonly string[];
 }
 
-/** Checks repeatedly that the end of a store can be restored. Reads a file again only after the listing has changed. */
+/**
+ * Checks that the latest state in a store can be restored, because a successful write does not prove that.
+ *
+ * Example: a lifecycle rule of the bucket deletes an old log file. `backup follow` keeps writing new files, but no restore could
+ * reach them. The next check finds the gap, and `Keeper` writes a new base.
+ *
+ * A check reads the log that follows the newest base, with its blobs. The next check continues where that one ended, unless the base
+ * is another one, or the listing shows a change in one of the checked files.
+ *
+ * A file that is damaged after its check is therefore missed as long as its size, time and storage class stay the same.
+ * `backup verify` reads the files again.
+ */
 export class ReadBack {
   readonly #archive: Archive;
   #checked: Checked | null = null;

@@ -1,3 +1,4 @@
+/** Finds the times that a store can restore, and the damage that prevents others, by reading its bases and their log. */
 import type { BlobRef } from '../../cluster/state/types.js';
 import { type Archive, noBackup } from './archive.js';
 import { checkLogBlobs, drain, refOf } from './blobs.js';

@@ -17,8 +17,16 @@ import { mix32, mixId } from '../tables/hash.js';
 import { groupOf } from './members.js';
 
 /*
- * A job with the condition `each` is a template. It waits, is skipped and is revived like any member, so it stands for the jobs
- * that do not exist yet. Instead of running, it adds one job to its group for each element of its predecessor's result.
+ * A fan-out creates one job for each element of a result, so that a workflow can have a number of jobs that is unknown at its start.
+ *
+ * Example: the job `list` returns ["a.png", "b.png"]. A job `resize` with the condition `each` on `list` then adds two jobs `resize` to
+ * its group. Each has one element as its payload, and the position of that element as the metadata `index`.
+ *
+ * The job with the condition is a *template*, and never runs. Until the result exists, it stands for the future jobs: it waits, is
+ * skipped and is revived like any member. It then creates all jobs with its own options, and succeeds.
+ *
+ * Every node creates these jobs in one step and from its replicated state, so the list is limited and cannot be a large result. If
+ * the result is no such list, or the jobs would exceed a limit, the template fails with FAN_OUT and creates none.
  */
 
 /** One step creates all jobs, so that a fan-out is never partial. These limits bound its time and the copies of the metadata. */

@@ -1,3 +1,4 @@
+/** The *inputs* of a job are the jobs that it has waited for. Its worker reads them with the token of the lease. */
 import { findJob } from '../commands/job-id.js';
 import { GearmeshError } from '../errors.js';
 import { jobId } from '../inspect/by-id.js';

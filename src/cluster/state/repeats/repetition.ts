@@ -16,9 +16,17 @@ import { FOLLOWED_RETENTION_MS_MIN } from '../types.js';
 import { traceShareOf, withoutTrace } from './trace-share.js';
 
 /*
- * Decides whether a submission with a known id is a repetition. The digest from `batch-spec.ts` is the checksum of the stored
- * body, so it covers the traceparent and none of the options. Below `SINCE.repetitionComparesOptions` it decides alone. From that level on, the
- * traceparent is left out, because each try can have its own, and the options count.
+ * A submission with a known id is accepted as a repetition only if it describes the same job. Otherwise it is rejected with ID_REUSED.
+ *
+ * Example: a client gets no answer, and submits the job again in a new trace. That is a repetition, and returns the existing job. The
+ * same id with another payload or another delay is a mistake of the caller.
+ *
+ * The first submission may be gone, so only digests are compared. `SubmittedSpec.digest` is the checksum of the names, the keys, the
+ * priority and the stored body. It covers the traceparent, which must not count, and omits the other options, which must. So
+ * `repetitionDigest` removes the former (`trace-share.ts`) and adds `optionsDigest`. Below `SINCE.repetitionComparesOptions`, the
+ * plain digest decides alone.
+ *
+ * Digests can collide. That of the options has 18 bits, so one in about 260,000 differences in the options alone goes unnoticed.
  */
 
 type Content = Pick<SubmittedSpec, 'body' | InDigest> & {

@@ -1,3 +1,8 @@
+/**
+ * Computes the digest that a submission would have without its traceparent, because two tries of one job can have different traces.
+ * A second checksum would have to read the payload, which may be on disk. CRC-32 is linear, so the effect of the traceparent is
+ * computed from the head of the body and the length of the payload instead, and removed from the stored digest by XOR.
+ */
 import { crc32 } from 'node:zlib';
 import { ByteWriter } from '../../../shared/base/bytes.js';
 import { crcShift } from '../../../shared/base/crc-shift.js';

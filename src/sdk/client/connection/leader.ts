@@ -22,7 +22,7 @@ const AVOID_MS = 5_000;
 /** Time limit for the answer of one node, milliseconds. */
 const ANSWER_MS_MAX = 1_000;
 /**
- * Connection group of the lookups (see `EndpointPool`). Unary calls use the same connection group, so that most lookups need no connection of their
+ * Connection group of the lookups (see `EndpointPool`). Unary calls use it too, so that most lookups need no connection of their
  * own.
  */
 const GROUP = 0;

@@ -42,7 +42,7 @@ export interface TransferOptions extends Pick<UploadOptions, 'onUploaded'> {
   /** True if any number of tries may fail because the cluster is stalled or busy. */
   readonly outlastsDelays?: boolean;
   readonly signal?: AbortSignal;
-  /** Ticket for which the call waits after the upload. */
+  /** After the upload, the call waits until this ticket is due. */
   readonly ticket?: Ticket | null;
 }
 

@@ -19,7 +19,11 @@ interface Submitted {
   rows: number;
 }
 
-/** Follows the submissions of one client to groups, so that no group is closed before it has all its members. */
+/**
+ * A group must not be closed before it has all its members. Example: a caller submits 100 members without awaiting them, and closes the
+ * group. This class counts the pending submissions of each group, so that the closing can wait for them, and keeps the first rejection.
+ * It knows only the submissions of this client.
+ */
 export class Members {
   readonly #pending = new Map<string, Pending>();
   readonly #submitted = new Map<string, Submitted>();

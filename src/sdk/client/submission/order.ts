@@ -10,7 +10,7 @@ export interface CallLimits {
   readonly signal: AbortSignal | undefined;
 }
 
-/** Jobs that entered the submitters between two calls of `Order.submittersSettled`. */
+/** The jobs that entered a submitter between two calls of `Order.submittersSettled`. They share one counter. */
 export interface Generation {
   unsettled: number;
   onSettled: (() => void) | null;
@@ -20,11 +20,14 @@ export interface Generation {
  * The cluster must accept the jobs of a *line* in the order of their calls. A line is the jobs with the same function and key. Jobs
  * with rules for the same unique key form a further line, because the later one may replace the earlier one.
  *
- * A submitter keeps the order of its own jobs, so most jobs go straight there. A job that cannot, for example because its payload must
- * be uploaded, takes a `Ticket`. So do the later jobs of its line, until no ticket is left.
+ * Example: A and C have 100 bytes, and B has 2 MiB. A goes to a submitter at once. B is uploaded at once, but is submitted only after
+ * the answer to A. C goes to a submitter after the answer to B.
  *
- * Example: A and C have 100 bytes, and B has 2 MiB. A enters a submitter, and B and C take tickets. B is uploaded at once, but is submitted
- * only after the answer to A. C enters a submitter after the answer to B.
+ * A submitter keeps the order of its own jobs, so most jobs go straight there. A job that cannot, like B, takes a `Ticket`: a place in
+ * its line. The later jobs of that line take tickets too, until none is left.
+ *
+ * Jobs without a ticket are not recorded by line, because that would slow down every job. B therefore waits for all jobs that are in
+ * the submitters when its ticket is due, including those of other lines.
  */
 export class Order {
   /** Latest ticket of each line that has one. */
@@ -52,13 +55,13 @@ export class Order {
     return ticket;
   }
 
-  /** Counts a job that enters a submitter. */
+  /** Counts a job that enters a submitter. The job must decrement the returned counter when it leaves. */
   enterSubmitter(): Generation {
     this.#generation.unsettled++;
     return this.#generation;
   }
 
-  /** Resolves when the jobs that are now in the submitters have been settled. To follow each line instead would cost every job. */
+  /** Resolves when the jobs that are now in the submitters have been settled. */
   submittersSettled(): Promise<unknown> {
     const generation = this.#generation;
     if (generation.unsettled > 0) {

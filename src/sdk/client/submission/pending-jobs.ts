@@ -17,7 +17,7 @@ const CONDITION_BYTES = 36;
 /** Id of the accepted job, or the reason why the submission failed. */
 type End = string | GearmeshError;
 
-/** A submission that has not been answered. It may wait for its ticket and in a submitter, is sent once or more, and is settled once. */
+/** A submission that has not been answered. It may wait in its line and in a submitter, is sent once or more, and is settled once. */
 export abstract class PendingJob extends Delivery {
   spec: JobSpec;
   /** Estimated size in a frame, bytes. */
@@ -136,7 +136,7 @@ export interface Follower {
   event(event: JobEvent): void;
   /** The stream delivers no further events. Without an error, its node can still be used. */
   detached(opened: Opened, error: GearmeshError | null): void;
-  /** Submits the job with RunJob, after the upload of `source` and after the job's ticket, if there are any. Settles the job. */
+  /** Submits the job with RunJob, once any `source` is uploaded and any ticket of the job is due. Settles the job. */
   runApart(source: Source | null): void;
 }
 

@@ -9,8 +9,15 @@ interface Successors {
 }
 
 /**
- * The cluster rejects a job if its `after` names a job that does not exist yet. This class therefore keeps a job behind the pending
- * submissions that it names. A caller knows the id of a pending submission only if it has chosen that id, or from `Run.jobId`.
+ * A job must reach the cluster after the jobs that its `after` names, because the cluster rejects a condition on an unknown job.
+ *
+ * Example: a caller submits A with an id of its choice, and without awaiting it submits B with `after: A`. If A needs an upload, or
+ * uses another connection, B would arrive first.
+ *
+ * This class records the pending submissions whose ids a caller can know: it has chosen the id, or read it from `Run.jobId`. A successor
+ * waits for a ticket that passes when its predecessor is answered. If the id of a run has changed, the successor gets the new id.
+ *
+ * Only the submissions of this client are known. If a predecessor is rejected, its successor is still sent, and the cluster decides.
  */
 export class Predecessors {
   readonly #order: Order;

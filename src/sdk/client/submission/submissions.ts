@@ -36,14 +36,18 @@ interface SubmissionsHost extends Pick<RunHost, 'level' | 'ids' | 'large' | 'nam
 const NO_TICKETS: readonly Ticket[] = [];
 
 /**
- * Submits and follows the converted jobs of one client.
+ * Submits and follows the converted jobs of one client. A job reaches the cluster in one of two ways, and keeps its order in both.
  *
- * Messages on a shared stream cost the least, but cannot carry large payloads. So a job either goes into a submitter, which has such a
- * stream, or is sent *apart*: by a call of its own, after the upload of its payload. `Order` keeps one way from overtaking the other.
+ * Example: a client submits a job of 100 bytes, one of 20 MiB, and another of 100 bytes. The small jobs are messages on a shared
+ * stream, which costs the least. The large one is sent *apart*: its payload is uploaded, and a call of its own then submits it.
  *
- *     SubmitPipeline ──▶ its ticket, if it needs one ──▶ submitter (Submitter) ──▶ settled
- *                   │                            │ too large, or a medium payload has met an obstacle
- *                   └────────────────────────────┴──▶ apart (LargePayloads, Run) ──▶ settled
+ * Each `Submitter` has one such stream. A job that could overtake another, or be overtaken, first takes a `Ticket` from `Order`.
+ *
+ *     SubmitPipeline ──▶ ticket, if needed ──▶ Submitter ──▶ settled
+ *                           │                      │ too large, or a medium payload has met an obstacle
+ *                           └──────────────────────┴──▶ apart (LargePayloads, Run) ──▶ settled
+ *
+ * The order costs time: the third job of the example waits for the whole upload if it has the same function and key.
  */
 export class Submissions {
   readonly #level: LevelCheck;
@@ -299,7 +303,10 @@ export class Submissions {
     submitter.add(job);
   }
 
-  /** Counts a job of a submitter. Delays the submitter until it is known that the cluster supports the job; if not, its list fails. */
+  /**
+   * Counts a job as unsettled in `Order`. If it is unknown whether the cluster has the feature level that the job needs, the submitter
+   * pauses until a probe has answered. If the level is too low, the job fails, and with it all jobs of `list`.
+   */
   #admit(submitter: Submitter, job: PendingJob, list: readonly PendingJob[] | null): void {
     job.generation = this.#order.enterSubmitter();
     if (!this.#level.isNeededFor(job.spec)) return;
@@ -308,8 +315,8 @@ export class Submissions {
   }
 
   /**
-   * Returns the submitter for a submission. Jobs with a key or rules use the first submitter, so that they keep their order. All others of one
-   * turn of the event loop use the same submitter, so that they share frames. Each turn picks the submitter with the fewest unanswered jobs.
+   * Jobs with a key or rules use the first submitter, so that they keep their order. All others of one turn of the event loop use the
+   * same submitter, so that they share frames. Each turn picks the one with the fewest unanswered jobs.
    */
   #pickSubmitter(keepsOrder: boolean): Submitter {
     if (keepsOrder || this.#submitters.length === 1) return this.#submitters[0]!;

@@ -1,10 +1,18 @@
 /**
- * When an attempt ends early, its handler is *abandoned*: its steps never settle, so no `catch` takes a passing failure for a final
- * one. But a lock around such a step then stays taken, and JavaScript cannot run a `finally` without the `catch` beside it. To *unwind*
- * the handler runs both. By default, that is the last resort for a later attempt of the same job that *stalls* outside the steps, before
- * the abandoned one. That attempt is then *disturbed*: a `finally` may have removed what it uses, so it does not count.
- * The retry may never start here, because other jobs wait for the lock in all slots. A function that is *blocked* in this way is the only
- * reason to unwind the handler of another job.
+ * When an attempt ends at an open step, its handler is *abandoned*: the step never settles, so that no `catch` takes a temporary
+ * failure for a final one.
+ *
+ * Example: a handler takes a lock, awaits a step that fails and will be retried, and releases the lock in `finally`. That `finally`
+ * does not run, so the retry waits for the lock forever.
+ *
+ * The remedy is to *unwind* the abandoned handler: to reject its open steps. This runs its `catch` too, so by default it is the last
+ * resort, in two cases:
+ * - A later attempt of the same job *stalls* outside the steps, before the step at which the handler was abandoned. That attempt is then
+ *   *disturbed* and does not count, because the `finally` may have removed what it uses.
+ * - The function is *blocked*: other jobs stall, perhaps in all slots, so that the retry cannot start. Only then is the handler of
+ *   another job unwound.
+ *
+ * A stall is recognised only by its length, so slow code outside the steps looks like a wait for a lock.
  */
 // Deno has no `promiseHooks`, and would reject a named import.
 import * as v8 from 'node:v8';

@@ -8,7 +8,14 @@ interface Receiver {
   isBypassed: boolean;
 }
 
-/** Notices a `receive` whose message the handler does not read. A promise does not show that it has lost `Promise.race`. */
+/**
+ * Notices a `receive` whose message the handler does not read.
+ *
+ * Example: a `receive` loses `Promise.race` against a sleep. It stays open and takes the next message, which a later `receive` then lacks.
+ *
+ * A promise does not show that it has lost. So a `receive` counts as *bypassed* once the handler has gone on to a further step without
+ * it. A new `receive` for the same messages is then an error, until the handler awaits the old one or reads a field of its result.
+ */
 export class Inbox {
   /** By the name of the step, until the handler has its message. */
   readonly #open = new Map<string, Receiver>();

@@ -8,7 +8,10 @@ import { StepError } from './types.js';
 
 type Functions = Readonly<Record<string, () => unknown>>;
 
-/** The winner is recorded only if the handler continues, so that a retry by hand repeats a race whose error has failed the job. */
+/**
+ * Runs `step.race`; `racers.ts` explains races. The winner is recorded only if the handler continues,
+ * so that a retry by hand repeats a race whose error has failed the job.
+ */
 export function runRace<T>(replay: Replay, name: string, functions: Functions): Promise<T> {
   const { journal } = replay;
   const nested = replay.claim(EntryKind.RUN, name);

@@ -18,10 +18,19 @@ const BARRIER_TEXT = randomUUID();
 const BARRIER = packet(REQUEST_MAGIC, T.ECHO_REQ, [BARRIER_TEXT]);
 
 /**
- * The worker behind a relay. Its requests for jobs reach a node only in the stage `open`, and are otherwise answered with NO_JOB.
- * They must not wait for a session: the Perl worker closes its connection after half a second, even if a job is on its way.
+ * The state of a Gearman worker that connects through the agent. The worker keeps its connection when a node is lost, and each of its
+ * requests for a job gets a prompt answer.
+ *
+ * Example: the node fails while the worker is idle. The relay connects to another node, and this class repeats the worker's CAN_DO
+ * packets there. Meanwhile it answers GRAB_JOB with NO_JOB. A request must not wait for the new session: the Perl worker closes its
+ * connection after half a second, even if a job is on its way.
+ *
+ * Requests reach a node only in the stage `open`. It begins when the cluster has stored the functions, which the answer to an ECHO_REQ
+ * (a *barrier*) proves, and when the agent knows which local process owns the connection.
  *
  *     none ──connected──▶ connected ──first request──▶ confirming ──ECHO_RES──▶ confirmed ──owner known──▶ open
+ *
+ * A running job loses its lease with the connection to its node. The worker is not notified: its reports for that job are dropped.
  */
 export class RelayedWorker {
   /** Called after each change of the values below. */
