@@ -60,6 +60,17 @@ export const MODULES: Readonly<Record<string, Module>> = {
     imports: [],
     packages: ['node:crypto', 'node:events', 'node:net', '@bufbuild/protobuf'],
   },
+  'src/shared/tls': {
+    purpose: 'TLS for all ports: certificates, their reload, the budget of handshakes',
+    imports: ['base'],
+    packages: ['node:*'],
+  },
+  'src/shared/model': {
+    purpose:
+      'the values of the API as users see them: types, errors, definitions of jobs, conversions from and to protobuf, and JSON',
+    imports: ['proto'],
+    packages: ['node:*', '@grpc/grpc-js', '@bufbuild/protobuf'],
+  },
   'src/cluster/state': {
     purpose:
       'the replicated state machine: jobs, queues, leases, sessions, schedules. No clock, no randomness, no I/O',
@@ -75,11 +86,6 @@ export const MODULES: Readonly<Record<string, Module>> = {
     purpose:
       'the data directory: write-ahead log, snapshots, payload files, jobs that do not fit into memory',
     imports: ['base', 'type consensus/types', 'type state/stores'],
-    packages: ['node:*'],
-  },
-  'src/shared/tls': {
-    purpose: 'TLS for all ports: certificates, their reload, the budget of handshakes',
-    imports: ['base'],
     packages: ['node:*'],
   },
   'src/cluster/peer': {
@@ -351,20 +357,6 @@ export const MODULES: Readonly<Record<string, Module>> = {
     imports: [...API, 'api/common', 'model', 'schedule-file/declaration', 'api/http/request-access'],
     packages: ['node:*'],
   },
-  'src/dashboard': {
-    purpose: 'the pages of the dashboard, which run in a browser',
-    imports: [
-      'base/text/command-line',
-      'base/time/durations',
-      'base/time/retries',
-      'base/text/exact-signature',
-      'dashboard-backend/protocol',
-      'dashboard-backend/view-types',
-      'dashboard-backend/group-types',
-      'base/text/phrases',
-    ],
-    packages: ['preact', 'uplot'],
-  },
   'src/server/config': {
     purpose: 'the table of all settings, and how a node reads them',
     imports: ['base', 'state/settings/setting-bounds', 'state/types'],
@@ -411,11 +403,24 @@ export const MODULES: Readonly<Record<string, Module>> = {
     ],
     packages: ['node:*'],
   },
-  'src/shared/model': {
-    purpose:
-      'the values of the API as users see them: types, errors, definitions of jobs, conversions from and to protobuf, and JSON',
-    imports: ['proto'],
-    packages: ['node:*', '@grpc/grpc-js', '@bufbuild/protobuf'],
+  'src/server/schedule-file': {
+    purpose: 'reads the file that declares a set of schedules, for the command line and the HTTP API',
+    imports: ['base', 'model/payload', 'model/schedules/schedule-types', 'config/file-text'],
+    packages: ['yaml'],
+  },
+  'src/dashboard': {
+    purpose: 'the pages of the dashboard, which run in a browser',
+    imports: [
+      'base/text/command-line',
+      'base/time/durations',
+      'base/time/retries',
+      'base/text/exact-signature',
+      'dashboard-backend/protocol',
+      'dashboard-backend/view-types',
+      'dashboard-backend/group-types',
+      'base/text/phrases',
+    ],
+    packages: ['preact', 'uplot'],
   },
   'src/sdk/client': {
     purpose: 'the SDK for clients, `gearmesh/client`',
@@ -466,11 +471,6 @@ export const MODULES: Readonly<Record<string, Module>> = {
       'converts crontabs and the files of supervisord into entries of the file of the agent, and into schedules',
     imports: ['base', 'type model/schedules/schedule-types', 'agent/launcher'],
     packages: ['node:*', 'yaml'],
-  },
-  'src/server/schedule-file': {
-    purpose: 'reads the file that declares a set of schedules, for the command line and the HTTP API',
-    imports: ['base', 'model/payload', 'model/schedules/schedule-types', 'config/file-text'],
-    packages: ['yaml'],
   },
   'src/tools/outbox': {
     purpose: 'the table of the outbox in PostgreSQL, and the relay that moves its rows into the cluster',

@@ -67,6 +67,16 @@ describe('the rule that imports follow the table of modules', () => {
     expect(wrongImports([source])).toMatchObject([{ message: 'src/cluster must not import src/server' }]);
   });
 
+  test('docs/internals/code.md describes each folder with its imports, in the order of the modules', () => {
+    const page = all.find(({ path }) => path === 'docs/internals/code.md')!.text.replaceAll('\n  ', ' ');
+    const described = [...page.matchAll(/^- \*\*`(\w+)`\*\* .* It imports (.*)/gm)].map(
+      ([, folder, imports]) => [folder, imports!.match(/(?<=`)\w+(?=`)/g) ?? []],
+    );
+    expect(described).toEqual(Object.entries(FOLDERS));
+    const folders = Object.keys(MODULES).flatMap((module) => /^src\/(\w+)/.exec(module)?.[1] ?? []);
+    expect(folders.filter((folder, at) => folder !== folders[at - 1])).toEqual(Object.keys(FOLDERS));
+  });
+
   test('docs/internals/code.md shows the table of modules', () => {
     const page = all.find(({ path }) => path === 'docs/internals/code.md')!.text;
     const rows = Object.entries(MODULES).map(([module, { purpose }]) => `| \`${module}\` | ${purpose} |`);
