@@ -10,7 +10,7 @@ import {
 } from '../../server/dashboard-backend/view-types.js';
 import { labelOf, roughly } from '../../shared/base/text/phrases.js';
 import { parseMs, showMs } from '../../shared/base/time/durations.js';
-import { retriesOfFunction, retriesText } from '../../shared/base/time/retries.js';
+import { fromPermille, retriesOfFunction, retriesText, toPermille } from '../../shared/base/time/retries.js';
 import { decoded, readContent } from '../content.js';
 import { bytes, localInput, shortId } from '../format.js';
 import { functionHref, jobHref } from '../links.js';
@@ -144,8 +144,8 @@ const time = (minMs: number): Notation => ({
 
 const permille = (min: number, max: number): Notation => ({
   expected: `a number from ${min} to ${max}`,
-  parse: (text) => within(min * 1_000, max * 1_000, Math.round(Number(text) * 1_000)),
-  show: (value) => String(value / 1_000),
+  parse: (text) => within(toPermille(min), toPermille(max), toPermille(Number(text))),
+  show: (value) => String(fromPermille(value)),
 });
 
 /** The defaults of a function, with their flags of `gearmesh queues defaults`. */

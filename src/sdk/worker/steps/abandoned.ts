@@ -119,7 +119,7 @@ export class Abandoned {
   /** Removes and returns the handlers of a job. */
   take(jobId: string): Handler[] {
     const taken = this.#handlers.filter(({ attempt }) => attempt.ctx.job.id === jobId);
-    if (taken.length > 0) this.#handlers = this.#handlers.filter((one) => !taken.includes(one));
+    if (taken.length > 0) this.#remove(taken);
     return taken;
   }
 
@@ -209,8 +209,12 @@ export class Abandoned {
   }
 
   #unwindAll(handlers: readonly Handler[]): void {
-    this.#handlers = this.#handlers.filter((one) => !handlers.includes(one));
+    this.#remove(handlers);
     for (const handler of handlers) unwind(handler);
+  }
+
+  #remove(handlers: readonly Handler[]): void {
+    this.#handlers = this.#handlers.filter((one) => !handlers.includes(one));
   }
 }
 

@@ -40,6 +40,15 @@ const OF_DEFINITIONS = {
   fallbacks: ALL_FALLBACKS,
 };
 
+/** Converts a multiplier or a jitter of the API to the whole thousandths in which the cluster stores it. */
+export function toPermille(factor: number): number {
+  return Math.round(factor * 1_000);
+}
+
+export function fromPermille(permille: number): number {
+  return permille / 1_000;
+}
+
 /** The value that the submitter chose, else that of the function; undefined if there is neither. */
 function preferred(
   own: SubmittedRetry | null,

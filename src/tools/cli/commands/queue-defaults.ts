@@ -5,10 +5,12 @@ import {
   backoffOf,
   exceptionsText,
   type FunctionRetries,
+  fromPermille,
   retriedForMs,
   retriesOfFunction,
   retriesText,
   type SomeRetryValues,
+  toPermille,
   waitedMs,
 } from '../../../shared/base/time/retries.js';
 import { defaultsJson } from '../../../shared/model/json-shapes.js';
@@ -161,11 +163,10 @@ function changed(before: QueueDefaults, changes: DefaultsChanges): QueueDefaults
 }
 
 export function retriesOf(own: QueueDefaults, cluster: QueueDefaults): FunctionRetries {
-  const permille = (value: number | undefined): number | undefined => value && Math.round(value * 1_000);
   const [defaults, settings] = [own, cluster].map((values) => ({
     ...values,
-    multiplierPermille: permille(values.multiplier),
-    jitterPermille: permille(values.jitter),
+    multiplierPermille: values.multiplier && toPermille(values.multiplier),
+    jitterPermille: values.jitter && toPermille(values.jitter),
   }));
   return retriesOfFunction(defaults!, settings!);
 }
@@ -173,8 +174,8 @@ export function retriesOf(own: QueueDefaults, cluster: QueueDefaults): FunctionR
 function asDefaults({ multiplierPermille, jitterPermille, ...same }: SomeRetryValues): QueueDefaults {
   return {
     ...same,
-    multiplier: multiplierPermille && multiplierPermille / 1_000,
-    jitter: jitterPermille && jitterPermille / 1_000,
+    multiplier: multiplierPermille && fromPermille(multiplierPermille),
+    jitter: jitterPermille && fromPermille(jitterPermille),
   };
 }
 

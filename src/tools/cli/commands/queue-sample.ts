@@ -2,6 +2,7 @@
 
 import type { Client, GearmeshError, JobInfo } from '../../../sdk/client/index.js';
 import type { FunctionRetries, SomeRetryValues } from '../../../shared/base/time/retries.js';
+import { toPermille } from '../../../shared/base/time/retries.js';
 import { counted } from '../output/plural.js';
 import { retryText } from '../output/retry-text.js';
 
@@ -24,7 +25,7 @@ export async function newestJobs(client: Client, fn: string, signal: AbortSignal
 
 /** A value that the caller may not read counts as equal. */
 function follows({ retry }: JobInfo, values: SomeRetryValues): boolean {
-  const own = { ...retry, multiplierPermille: Math.round((retry.multiplier ?? 1) * 1_000) };
+  const own = { ...retry, multiplierPermille: toPermille(retry.multiplier ?? 1) };
   const names = ['maxAttempts', 'initialBackoffMs', 'maxBackoffMs', 'multiplierPermille'] as const;
   return names.every((name) => values[name] === undefined || values[name] === own[name]);
 }

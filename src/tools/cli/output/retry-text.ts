@@ -2,7 +2,7 @@
 
 import type { RetryPolicy } from '../../../sdk/client/index.js';
 import { longestUnit, showMs } from '../../../shared/base/time/durations.js';
-import { retriedForMs } from '../../../shared/base/time/retries.js';
+import { retriedForMs, toPermille } from '../../../shared/base/time/retries.js';
 import { counted } from './plural.js';
 
 export const ATTEMPTS_MAX = 10_000;
@@ -26,7 +26,7 @@ export function retryText(policy: RetryPolicy): string {
     maxAttempts,
     initialBackoffMs,
     maxBackoffMs,
-    multiplierPermille: Math.round(multiplier * 1_000),
+    multiplierPermille: toPermille(multiplier),
   };
   const span = isEndless ? '' : ` within about ${roughDuration(retriedForMs(values)!)}`;
   const range = `${showMs(initialBackoffMs)} to ${showMs(maxBackoffMs)}`;

@@ -1,6 +1,7 @@
 import type { Duration } from '../../../../../proto/gen/google/protobuf/duration.js';
 import type { Timestamp } from '../../../../../proto/gen/google/protobuf/timestamp.js';
 import { type FieldViolation, GearmeshError } from '../../../../cluster/state/errors.js';
+import { toPermille } from '../../../../shared/base/time/retries.js';
 import { isUlid } from '../../../../shared/common/ulid.js';
 import { NAME_BYTES_MAX } from '../limits.js';
 
@@ -138,7 +139,7 @@ export class Checker {
   /** Number from `min` to `max`, rounded to three decimals. Returned in per mille. */
   permille(field: string, value: number, min: number, max: number): number {
     if (!(value >= min && value <= max)) this.add(field, rangeMessage(min, max, ''));
-    return Math.round(value * 1000);
+    return toPermille(value);
   }
 
   /** Duration from `min` to `max`, milliseconds, rounded up. Returns `absent` if it is not set. */

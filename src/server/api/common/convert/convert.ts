@@ -35,6 +35,7 @@ import {
   type ScheduleView,
 } from '../../../../cluster/state/types.js';
 import { gearmanHandle } from '../../../../shared/base/gearman-handle.js';
+import { fromPermille } from '../../../../shared/base/time/retries.js';
 import type { Complete, Exhaustive } from '../../../../shared/common/fields.js';
 import { toJournal, toReplay } from '../calls/journal.js';
 import { toAfter } from './after-convert.js';
@@ -128,8 +129,8 @@ function toRetry(retry: RetryPolicy): ProtoRetry {
     maxAttempts: retry.maxAttempts,
     initialBackoff: toDuration(retry.initialBackoffMs),
     maxBackoff: toDuration(retry.maxBackoffMs),
-    multiplier: retry.multiplierPermille / 1000,
-    jitter: retry.jitterPermille / 1000,
+    multiplier: fromPermille(retry.multiplierPermille),
+    jitter: fromPermille(retry.jitterPermille),
   };
 }
 
@@ -298,14 +299,12 @@ export function toAssignment(assignment: Assignment): Complete<ProtoAssignment> 
 
 function toDefaults(defaults: QueueDefaults): ProtoDefaults {
   const duration = (ms?: number): Duration | undefined => (ms === undefined ? undefined : toDuration(ms));
-  const fraction = (permille?: number): number | undefined =>
-    permille === undefined ? undefined : permille / 1000;
   return {
     maxAttempts: defaults.maxAttempts,
     initialBackoff: duration(defaults.initialBackoffMs),
     maxBackoff: duration(defaults.maxBackoffMs),
-    multiplier: fraction(defaults.multiplierPermille),
-    jitter: fraction(defaults.jitterPermille),
+    multiplier: defaults.multiplierPermille && fromPermille(defaults.multiplierPermille),
+    jitter: defaults.jitterPermille && fromPermille(defaults.jitterPermille),
     runTimeout: duration(defaults.runTimeoutMs),
     retention: duration(defaults.retentionMs),
     failedRetention: duration(defaults.failedRetentionMs),
