@@ -34,6 +34,14 @@ const RELEASED = ['test', 'docs', 'examples', 'sdk/go/*_test.go'];
 /** The tests that must fail, each as `FILE: TITLE`. */
 const DIFFERENCES: string[] = [];
 
+/** Texts in the tests of 0.6.0, each with its counterpart after a rename. */
+const RENAMES = [
+  ["'../../src/*/index.ts'", "'../../src/sdk/*/index.ts'"],
+  ['src/front/front.js', 'src/shared/tls/terminator.js'],
+  ['openFront', 'openTerminator'],
+  ['front: plainPort()', 'terminator: plainPort()'],
+] as const;
+
 /** The tests of 0.6.0 name files of `src` without its six folders. Rewrites each such path that has one counterpart. */
 function followMoves(tests: string): void {
   const renamed: Record<string, string> = {
@@ -52,10 +60,8 @@ function followMoves(tests: string): void {
     ].find(exists) ?? old;
   for (const name of readdirSync(tests, { recursive: true, encoding: 'utf8' })) {
     if (!name.endsWith('.ts')) continue;
-    const text = readFileSync(join(tests, name), 'utf8').replaceAll(
-      "'../../src/*/index.ts'",
-      "'../../src/sdk/*/index.ts'",
-    );
+    let text = readFileSync(join(tests, name), 'utf8');
+    for (const [old, present] of RENAMES) text = text.replaceAll(old, present);
     writeFileSync(join(tests, name), text.replace(/src\/(edges\/api|[a-z-]+)\/([\w/-]+\.[jt]s)/g, moved));
   }
 }
