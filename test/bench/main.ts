@@ -80,8 +80,9 @@ async function bench(options: Options): Promise<number> {
     `on ${cpus().length} cores (${cpus()[0]?.model ?? 'unknown'}).\nAn \`fdatasync\` of 4 KiB took ${disk.p50.toFixed(2)} ms.`;
   print(conditions);
   const peers = await chosenPeers(options.peers, report);
-  const comparesFailover = peers.length > 0 && options.only.has('W6');
-  const failed = any(IN_TURNS) || comparesFailover ? await turns(context, peers) : [];
+  const jobServers = peers.filter(({ isStore }) => !isStore);
+  const comparesFailover = jobServers.length > 0 && options.only.has('W6');
+  const failed = any(IN_TURNS) || comparesFailover ? await turns(context, jobServers) : [];
   failed.push(...(await applications(context, peers)));
   for (const [names, run] of ONCE.filter(([names]) => any(names)))
     await run(context).catch((error: Error) => {

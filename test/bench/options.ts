@@ -10,7 +10,7 @@ const DEFAULT_SCALE = 1_000_000;
 
 export const HELP = `Measures a three-node cluster of real processes on this machine, with real fdatasync. Jobs have 100 bytes unless a
 size is given. Other installed systems run the same workloads in turn.
-    npm run bench                       all workloads except W7d, W20, W26, W27, W36, W37 and W45
+    npm run bench                       all workloads except W7d, W20, W26, W27, W36, W37, W45 and W46
     npm run bench:publish               measures the published figures, and writes their tables into the manual
     npm run bench -- --only W1,W3       only these workloads
     npm run bench -- --peers none       other systems to measure: none, a list of names (rabbitmq,gearmand), or all (default)
@@ -33,14 +33,17 @@ size is given. Other installed systems run the same workloads in turn.
   W2   whole cycles: jobs are submitted, run by workers, and completed
   W3   time from submission to start, one job at a time
   W3h  like W3, with whole cycles at half the rate of W2 in the background
-  Repeated, the loads of applications (connections × pending calls), with counts per job; "apps" selects them all:
-  W28  64 × 1 of 1 KiB: W28a acknowledged submissions, W28c whole cycles; also with gRPC instead of WebSockets, and with TLS
+  Repeated, the loads of applications (connections × pending calls), with counts per job; "apps" selects all but W46:
+  W28  64 × 1 of 1 KiB: W28a acknowledged submissions, W28c whole cycles; also with TLS, with gRPC instead of WebSockets,
+       with plain gRPC calls, and with HTTP
   W29  8 × 8 of 16 KiB: W29a acknowledged submissions, W29c whole cycles
   W30  like W28a, with 4 ms added to each sync
-  W31  64 × 1 without an SDK, only for Gearmesh: W31g SubmitJob, W31h HTTP
+  W31  64 × 1 of 1 KiB without an SDK: W31g SubmitJob beside Put of etcd, W31n workers with next; W31t and W31u the same with TLS;
+       W31h and W31m the same with HTTP
   W32  whole cycles, 8 × 4: W32s of 64 KiB, W32a of 250 KiB, W32c of 500 KiB; 4 × 2: W32d of 2 MiB
   W33  other submissions while jobs on disk (15 % of --scale, 2 KiB) become due in order and in random order; only for Gearmesh
   W38  a backlog of 2 GiB: bytes written, and other submissions during its purge; only for Gearmesh
+  W46  the ceiling: whole cycles of 512 × 1 at all nodes, each node with 0.2 cores (W46a) and with 0.4 (W46b); needs root
   Repeated, for Gearmesh and gearmand:
   W10  Gearman protocol, in turn with a gearmand that keeps its jobs in memory, if installed:
        W10a background submissions, W10b whole cycles, W10c round trip of a foreground job, one at a time,
@@ -70,17 +73,17 @@ size is given. Other installed systems run the same workloads in turn.
 `;
 
 const APPS = [...APPLICATIONS.map(({ workload }) => workload), 'W33', 'W38'];
-const APP_FAMILIES = ['W28', 'W29', 'W31', 'W32'];
+const APP_FAMILIES = ['W28', 'W29', 'W31', 'W32', 'W46'];
 const WORKLOADS = [
   ...'W1 W1b W2 W3 W3h W5 W5j W5f W5w W6 W6t W6s W7 W7d W8 W10 W10a W10b W10c W10d W10e W10f W10p'.split(' '),
   ...'W15 W19 W20 W23 W24 W25 W26 W27 W35 W36 W37 W39 W45'.split(' '),
   ...['apps', ...APP_FAMILIES, ...APPS],
 ];
 /** Workloads that run only if selected by name, because they take minutes. */
-const LONG: readonly string[] = ['W7d', 'W20', 'W26', 'W27', 'W36', 'W37', 'W45'];
+const LONG: readonly string[] = ['W7d', 'W20', 'W26', 'W27', 'W36', 'W37', 'W45', 'W46', 'W46a', 'W46b'];
 /** Names that stand for a group of workloads. */
 const FAMILIES: Readonly<Record<string, readonly string[]>> = {
-  apps: APPS,
+  apps: APPS.filter((name) => !LONG.includes(name)),
   ...Object.fromEntries(APP_FAMILIES.map((name) => [name, APPS.filter((one) => one.startsWith(name))])),
   W5: ['W5j', 'W5f', 'W5w'],
   W10: ['W10a', 'W10b', 'W10c', 'W10d', 'W10e', 'W10f', 'W10p'],

@@ -21,7 +21,7 @@ import { QueueServiceService } from '../../proto/gen/gearmesh/v1/queue.js';
 import { type JobOutcome, WorkerServiceService, type WorkFrame } from '../../proto/gen/gearmesh/v1/worker.js';
 import type { Status } from '../../proto/gen/google/rpc/status.js';
 import { DEFAULT_API_LIMITS } from '../../src/server/api/common/limits.js';
-import { http2ServerOf } from '../../src/server/api/grpc/transport/connections.js';
+import { http2ServerOf } from '../../src/server/api/grpc/transport/library.js';
 import { LINK_KEY, Link } from '../../src/server/api/grpc/transport/link.js';
 import { readOpening } from '../../src/server/api/grpc/transport/opening.js';
 import type { StreamMethod } from '../../src/server/api/grpc/transport/stream.js';

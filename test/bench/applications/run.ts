@@ -2,7 +2,9 @@ import { whyNoStalls } from '../../support/disk-stall.js';
 import type { Context } from '../context.js';
 import { quiet } from '../gauge.js';
 import type { Load, Peer, ShapedPeer } from '../peers/peer.js';
+import type { DriverName } from '../peers/shape.js';
 import { withSlowSyncs } from '../peers/slow-syncs.js';
+import { whyNoQuotas, withQuota } from '../quota.js';
 import { measureLoad } from '../turn.js';
 import { type Checkout, checkouts, startCheckout, VARIANTS } from './checkouts.js';
 import { APPLICATIONS, type Application, REPLICATED } from './table.js';
@@ -14,15 +16,20 @@ const TURNS = 2;
 /** Duration of the warm-up of Gearmesh, as a multiple of `--seconds`. */
 const WARM_LOADS = 5;
 
-/** Runs W28 to W32 on all systems. Returns the names of those that failed. */
+/** Runs the selected loads of `APPLICATIONS` on all systems. Returns the names of those that failed. */
 export async function applications(context: Context, peers: readonly Peer[]): Promise<string[]> {
-  const chosen = APPLICATIONS.filter(({ workload }) => context.options.only.has(workload));
-  const slow = chosen.filter((one) => one.hasSlowSyncs);
-  const usual = chosen.filter((one) => !one.hasSlowSyncs);
-  const failed = usual.length === 0 ? [] : await inTurns(context, peers, usual);
-  if (slow.length === 0) return failed;
-  if (whyNoStalls() !== '') context.report.add('W30', `skipped: ${whyNoStalls()}`, {});
-  else failed.push(...(await withSlowSyncs(SYNC_MS, () => inTurns(context, peers, slow))));
+  const { options, report } = context;
+  const chosen = APPLICATIONS.filter(({ workload }) => options.only.has(workload));
+  const failed: string[] = [];
+  for (const condition of new Set(chosen.map((one) => one.condition))) {
+    const loads = chosen.filter((one) => one.condition === condition);
+    const why = condition === 'slow syncs' ? whyNoStalls() : condition === 'quota' && whyNoQuotas();
+    const places = condition === 'quota' ? 'spread' : options.places;
+    const run = (): Promise<string[]> =>
+      inTurns({ report, options: { ...options, places } }, peers, loads, condition === 'TLS');
+    if (why) report.add(loads[0]!.workload, `skipped: ${why}`, {});
+    else failed.push(...(await (condition === 'slow syncs' ? withSlowSyncs(SYNC_MS, run) : run())));
+  }
   return failed;
 }
 
@@ -31,6 +38,7 @@ async function inTurns(
   context: Context,
   peers: readonly Peer[],
   loads: readonly Application[],
+  isSecure: boolean,
 ): Promise<string[]> {
   const { options, report } = context;
   const running = new Map<string, ShapedPeer>();
@@ -42,11 +50,14 @@ async function inTurns(
       await Promise.allSettled([running.get(side)?.stop()]);
       running.delete(side);
     });
-  const asPeer = (one: Checkout) => ({ name: one.side, start: () => startCheckout(one, options) });
+  const asPeer = (one: Checkout) => ({
+    name: one.side,
+    start: () => startCheckout({ isSecure, ...one }, options),
+  });
   const own = checkouts(options).map(asPeer);
   const variants = VARIANTS.map(asPeer);
   const start = async (peer: Pick<Peer, 'name' | 'start'>): Promise<ShapedPeer> => {
-    const system = await peer.start(options.places);
+    const system = await peer.start(options.places, isSecure);
     running.set(peer.name, system);
     // V8 needs longer to compile the nodes than the warm-up of one load takes.
     if (!peers.some((one) => one === peer))
@@ -55,7 +66,7 @@ async function inTurns(
   };
   for (const load of loads) {
     const others = [
-      ...(load.shape.driver === undefined ? peers.filter((peer) => isComparable(peer, load)) : []),
+      ...peers.filter((peer) => isComparable(peer, load)),
       ...variants.filter(({ name }) => load.variants?.includes(name)),
     ];
     for (let run = 1; run <= options.runs * TURNS; run++) {
@@ -64,7 +75,11 @@ async function inTurns(
         const side = peer.name;
         if ((failures.get(side) ?? 0) > 1) continue;
         await attempt(side, load.workload, async () => {
-          await measure(context, load, { side, run, system: running.get(side) ?? (await start(peer)) });
+          const system = running.get(side) ?? (await start(peer));
+          const driver = peers.some((one) => one === peer) ? undefined : load.shape.driver;
+          await measure(context, load, { side, run, system, driver });
+          for (const other of side === '' ? (load.drivers ?? []) : [])
+            await measure(context, load, { side: other, run, system, driver: other });
         });
       }
     }
@@ -77,27 +92,43 @@ async function inTurns(
 }
 
 /** Large payloads mostly measure the disk, which the three nodes of a cluster share. A single server would write a third. */
-function isComparable({ name }: Peer, { shape }: Application): boolean {
+function isComparable({ name, isStore }: Peer, { shape, peers }: Application): boolean {
+  if (peers !== undefined) return peers.includes(name);
+  if (isStore || shape.driver !== undefined) return false;
   return shape.payloadBytes <= 1_024 || REPLICATED.includes(name);
 }
 
+const KINDS = {
+  submit: { method: 'submitFor', unit: 'acknowledged submissions' },
+  cycles: { method: 'cyclesFor', unit: 'whole cycles' },
+  drain: { method: 'drainFor', unit: 'completed jobs' },
+} as const;
+
 async function measure(
   { options, report }: Context,
-  { workload, shape, hasWorkers, hasSlowSyncs }: Application,
-  { side, system, run }: { side: string; system: ShapedPeer; run: number },
+  { workload, shape, kind, condition, cores }: Application,
+  { side, system, run, driver }: { side: string; system: ShapedPeer; run: number; driver?: DriverName },
 ): Promise<void> {
-  const work = (seconds: number): Promise<Load> =>
-    hasWorkers ? system.cyclesFor(seconds, shape) : system.submitFor(seconds, shape);
+  const work = (seconds: number): Promise<Load> => system[KINDS[kind].method](seconds, { ...shape, driver });
   if (run === 1) await work(options.seconds);
-  const { connections, inFlight, payloadBytes, driver } = shape;
+  const { connections, inFlight, payloadBytes } = shape;
   const details = [
     `${connections} × ${inFlight} of ${payloadBytes < 1024 ? `${payloadBytes} B` : `${payloadBytes / 1024} KiB`}`,
     ...(driver === undefined ? [] : [driver]),
-    ...(hasSlowSyncs ? [`syncs + ${SYNC_MS} ms`] : []),
+    ...(condition === undefined
+      ? []
+      : [
+          { 'slow syncs': `syncs + ${SYNC_MS} ms`, TLS: 'TLS', quota: `${cores} cores for each server` }[
+            condition
+          ],
+        ]),
   ];
-  const unit = `${hasWorkers ? 'whole cycles' : 'acknowledged submissions'}/s (${details.join(', ')})`;
-  const seconds = options.seconds / TURNS;
-  await measureLoad({ report, side, running: system, run, seconds }, workload, unit, work);
-  if (!hasWorkers) await system.purge();
+  const unit = `${KINDS[kind].unit}/s (${details.join(', ')})`;
+  // With a quota, a job takes so long that the beginning and the end of a short turn would distort it.
+  const seconds = cores === undefined ? options.seconds / TURNS : options.seconds;
+  const measured = (): Promise<void> =>
+    measureLoad({ report, side, running: system, run, seconds }, workload, unit, work);
+  await (cores === undefined ? measured() : withQuota(system.pids, cores, measured));
+  if (kind === 'submit') await system.purge();
   await quiet(system.pids, (options.seconds * 1_000) / TURNS);
 }

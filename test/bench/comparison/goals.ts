@@ -14,10 +14,8 @@ export interface Goal {
 }
 
 const GOALS: readonly Goal[] = [
-  ...APPLICATIONS.flatMap(({ workload, least }) =>
-    least === undefined
-      ? []
-      : REPLICATED.map((side): Goal => ({ workload, figure: 'perSecond', side, least })),
+  ...APPLICATIONS.flatMap(({ workload, least, peers = REPLICATED }) =>
+    least === undefined ? [] : peers.map((side): Goal => ({ workload, figure: 'perSecond', side, least })),
   ),
   { workload: 'W1', figure: 'perSecond', side: 'nats-always', least: 1.2 },
   { workload: 'W1', figure: 'perSecond', side: 'rabbitmq', least: 3 },

@@ -12,6 +12,8 @@ export interface Producer {
 
 /** A connection that receives and completes jobs. */
 export interface Consumer {
+  /** Begins to ask for jobs. Absent if the consumer does so from its start. */
+  go?(): void;
   /**
    * Called after the last job. Resolves once the server has received all completions, or at once if the driver cannot find that
    * out.

@@ -1,5 +1,6 @@
 import { beanstalkd, beanstalkdSync } from './beanstalkd.js';
 import { bullmq, bullmqSync } from './bullmq.js';
+import { etcd } from './etcd.js';
 import { gearmand } from './gearmand.js';
 import { nats, natsSync } from './nats.js';
 import type { Peer } from './peer.js';
@@ -18,4 +19,5 @@ export const PEERS: readonly Peer[] = [
   bullmqSync,
   natsSync,
   rabbitmq,
+  etcd,
 ];

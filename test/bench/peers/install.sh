@@ -15,7 +15,7 @@ if command -v apt-get >/dev/null && command -v dpkg >/dev/null; then
   [ "$(id -u)" -ne 0 ] || apt-get update -qq || true
   rm -rf "$target/root" "$target/packages"/*.deb
   mkdir -p "$target/root"
-  for package in beanstalkd redis-server rabbitmq-server nats-server gearman-job-server; do
+  for package in beanstalkd redis-server rabbitmq-server nats-server gearman-job-server etcd-server; do
     # Missing packages, including dependencies, without those that only the system service or upgrades need.
     needed=$(apt-get install --simulate --no-install-recommends "$package" 2>/dev/null |
       sed -n 's/^Inst \([^ ]*\).*/\1/p' | grep -vxE 'logrotate|libpopt0|adduser|lsb-base|socat')
@@ -64,7 +64,7 @@ python3 -m venv "$target/python" &&
   "$target/python/bin/python" -m pip install --quiet --disable-pip-version-check 'celery[redis]==5.7.0' --editable sdk/python ||
   echo 'Celery and the Python SDK could not be installed' >&2
 
-for program in gearmand beanstalkd redis-server rabbitmq-server nats-server; do
+for program in gearmand beanstalkd redis-server rabbitmq-server nats-server etcd; do
   found=
   for folder in "$target/bin" "$target/root"/usr/{lib/rabbitmq/bin,bin,sbin} /usr/{local/,}{bin,sbin}; do
     [ -x "$folder/$program" ] && found=$folder/$program && break

@@ -3,9 +3,10 @@ import { beanstalkDriver } from './beanstalk-driver.js';
 import { bullmqDriver } from './bullmq-driver.js';
 import type { Driver } from './driver.js';
 import { gearmanDriver } from './gearman-driver.js';
-import { httpProducer, sdkDriver, stubProducer } from './gearmesh-drivers.js';
+import { type Sdk, sdkDriver } from './gearmesh-drivers.js';
 import type { LoadCommand, LoadConfig, LoadReport, Task } from './load-messages.js';
 import { natsDriver } from './nats-driver.js';
+import { etcdProducer, httpDriver, stubDriver } from './plain-drivers.js';
 import type { DriverName } from './shape.js';
 import { SubmitTask } from './submit-task.js';
 import { WorkTask } from './work-task.js';
@@ -14,16 +15,17 @@ import { WorkTask } from './work-task.js';
 // itself. For each load, the parent sends `open` with a configuration. The process opens connections, replies `ready`, and starts
 // the load at `go`. The process is reused, so that all loads after the first run code that is already compiled.
 
-const sdk = sdkDriver(JSON.parse(process.argv[2]!));
+const sdk: Sdk = JSON.parse(process.argv[2]!);
 const DRIVERS: Readonly<Record<DriverName, Driver>> = {
   amqp: amqpDriver,
   beanstalk: beanstalkDriver,
   bullmq: bullmqDriver,
   gearman: gearmanDriver,
   nats: natsDriver,
-  sdk,
-  stub: { ...sdk, producer: stubProducer },
-  http: { ...sdk, producer: httpProducer },
+  etcd: { producer: etcdProducer(sdk), consumer: () => Promise.reject(new Error('etcd has no workers')) },
+  sdk: sdkDriver(sdk),
+  stub: stubDriver(sdk),
+  http: httpDriver,
 };
 
 const send = (report: LoadReport): void => {

@@ -24,6 +24,8 @@ const WARM_SECONDS = 1;
 /** Time limit for two waits at the end of a load: for the next completed job, and for the expected job count on the servers. */
 const SETTLED_MS = 30_000;
 const CHECK_MS = 1;
+/** Clients with many pending jobs are about this many times as fast as workers with plain calls. */
+const FILL_FACTOR = 8;
 
 /** The servers of one system, and the operations that depend on the system. */
 export interface PeerServers {
@@ -36,7 +38,7 @@ export interface PeerServers {
    * become the bottleneck.
    */
   readonly clients: { readonly submit: number; readonly work: number };
-  /** Only for Gearmesh. */
+  /** The checkout of Gearmesh, and the credentials. */
   readonly sdk?: Sdk;
   counters?(): Promise<Counters>;
   pids(): readonly number[];
@@ -88,7 +90,7 @@ export class Loads implements ShapedPeer {
   static async start(servers: PeerServers): Promise<Loads> {
     const loads = new Loads(servers);
     try {
-      await loads.cyclesFor(WARM_SECONDS);
+      await (servers.clients.work === 0 ? loads.submitFor(WARM_SECONDS) : loads.cyclesFor(WARM_SECONDS));
     } catch (error) {
       await loads.stop();
       throw error;
@@ -112,6 +114,22 @@ export class Loads implements ShapedPeer {
     const backlog = Math.min(BACKLOG, BACKLOG_BYTES / shape.payloadBytes);
     const done = await this.#cycles({ ...shape, seconds, batch: 1, backlog }, null);
     return { ...loadOf(done.submitted, done.worked, done.seconds), counts: done.counts };
+  }
+
+  async drainFor(seconds: number, { connections, inFlight, payloadBytes, driver }: Shape): Promise<Load> {
+    if ((await this.#servers.left()) > 0) await this.purge();
+    const { jobs } = await this.submitFor(seconds / FILL_FACTOR, { ...PIPELINED, payloadBytes });
+    await this.#openWorkers(this.#workers, { connections, credits: inFlight, driver }, () => {});
+    const count = await this.#beginCounting({ connections, inFlight, payloadBytes });
+    sendAll(this.#workers, { type: 'go' });
+    const results = await this.#untilWorked(this.#workers, jobs);
+    const counts = await count(jobs);
+    await closed(this.#workers);
+    return {
+      ...loadOf(results, [], Math.max(...results.map((one) => one.seconds))),
+      waits: undefined,
+      counts,
+    };
   }
 
   async starts({ count, paceMs, background = 0 }: StartsOptions): Promise<readonly number[]> {
@@ -159,14 +177,15 @@ export class Loads implements ShapedPeer {
     const submitters = submit === null ? [] : this.#submitters;
     const workers = submit === null ? [] : this.#workers;
     const all = [...workers, ...submitters, ...(probe === null ? [] : [this.#prober])];
-    const worked = (): number => workers.reduce((jobs, one) => jobs + one.worked, 0);
-    let lastWorkedAt = performance.now();
-    const onWorked = (): void => {
-      lastWorkedAt = performance.now();
-      sendAll(submitters, { type: 'worked', jobs: worked() / submitters.length });
-    };
+    const onWorked = (): void =>
+      sendAll(submitters, { type: 'worked', jobs: workedBy(workers) / submitters.length });
     if (submit !== null) await this.#openSubmitters(submit);
-    await this.#openWorkers(workers, { connections: WORKERS, credits: CREDITS }, onWorked);
+    const driver = submit?.driver;
+    // A worker with plain calls holds one job, so there are as many as clients.
+    const crew = driver
+      ? { connections: submit.connections, credits: submit.inFlight }
+      : { connections: WORKERS, credits: CREDITS };
+    await this.#openWorkers(workers, { ...crew, driver }, onWorked);
     if (probe !== null) {
       await this.#openWorkers(
         [this.#prober],
@@ -185,21 +204,29 @@ export class Loads implements ShapedPeer {
     }
     const submitted = await resultsOf(submitters);
     const accepted = jobsOf(submitted);
-    const counts = (): string => `${accepted} jobs were accepted, ${worked()} completed`;
-    while (worked() < accepted) {
-      if (performance.now() - lastWorkedAt > SETTLED_MS)
+    const results = await this.#untilWorked(workers, accepted);
+    const seconds = (performance.now() - began) / 1_000;
+    const counted = await count(accepted);
+    await closed(all);
+    return { submitted, worked: results, seconds, times, counts: counted };
+  }
+
+  /** Stops the workers once they have completed `accepted` jobs. Rejects if they complete another number, or if a job is left. */
+  async #untilWorked(workers: readonly LoadProcess[], accepted: number): Promise<LoadResult[]> {
+    const counts = (): string => `${accepted} jobs were accepted, ${workedBy(workers)} completed`;
+    let last = { worked: 0, at: performance.now() };
+    while (workedBy(workers) < accepted) {
+      if (workedBy(workers) > last.worked) last = { worked: workedBy(workers), at: performance.now() };
+      if (performance.now() - last.at > SETTLED_MS)
         throw new Error(`${counts()}; no progress for ${SETTLED_MS / 1_000} s`);
       await new Promise((resolve) => setTimeout(resolve, CHECK_MS));
     }
     sendAll(workers, { type: 'stop' });
     const results = await resultsOf(workers);
     await this.#untilLeft(0, counts());
-    const seconds = (performance.now() - began) / 1_000;
-    const counted = await count(accepted);
-    await closed(all);
     if (jobsOf(results) !== accepted)
       throw new Error(`${accepted} jobs were accepted, but ${jobsOf(results)} completed`);
-    return { submitted, worked: results, seconds, times, counts: counted };
+    return results;
   }
 
   /** Divides the connections among the processes that submit, and opens them. */
@@ -226,13 +253,17 @@ export class Loads implements ShapedPeer {
 
   async #openWorkers(
     processes: readonly LoadProcess[],
-    { connections, ...work }: Pick<WorkConfig, 'connections' | 'credits'> & Partial<WorkConfig>,
+    {
+      connections,
+      driver = this.#servers.driver,
+      ...work
+    }: Pick<WorkConfig, 'connections' | 'credits'> & Partial<WorkConfig>,
     onWorked: () => void,
   ): Promise<void> {
     const addresses = await this.#servers.addresses();
     const config: WorkConfig = {
       kind: 'work',
-      driver: this.#servers.driver,
+      driver,
       queue: QUEUES[0],
       addresses,
       connections: connections / processes.length,
@@ -272,6 +303,10 @@ async function resultsOf(processes: readonly LoadProcess[]): Promise<LoadResult[
 async function closed(processes: readonly LoadProcess[]): Promise<void> {
   sendAll(processes, { type: 'close' });
   await Promise.all(processes.map((one) => one.next('closed')));
+}
+
+function workedBy(workers: readonly LoadProcess[]): number {
+  return workers.reduce((jobs, one) => jobs + one.worked, 0);
 }
 
 function jobsOf(results: readonly LoadResult[]): number {

@@ -10,14 +10,18 @@ export interface Peer {
   readonly durability: string;
   /** Returns the reason why the system cannot be measured on this machine; null if it can. */
   missing(): Promise<string | null>;
-  /** Starts the servers, and runs a load as warm-up. `places` has no effect on systems with a single server. */
-  start(places: Places): Promise<ShapedPeer>;
+  /** Starts the servers, and runs a load as warm-up. `places` has no effect with a single server. Only a store supports `isSecure`. */
+  start(places: Places, isSecure?: boolean): Promise<ShapedPeer>;
+  /** True if the system is no job server. It runs only the loads that name it. */
+  readonly isStore?: boolean;
 }
 
 /** A system whose loads can have any shape. The default is `PIPELINED`. */
 export interface ShapedPeer extends RunningPeer {
   submitFor(seconds: number, shape?: Shape): Promise<Load>;
   cyclesFor(seconds: number, shape?: Shape): Promise<Load>;
+  /** Fills the queue, and lets workers of this shape empty it. Their driver must have `Consumer.go`. */
+  drainFor(seconds: number, shape: Shape): Promise<Load>;
 }
 
 export interface RunningPeer {

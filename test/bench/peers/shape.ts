@@ -2,7 +2,16 @@ import { randomBytes } from 'node:crypto';
 import { PAYLOAD_BYTES } from './driver.js';
 
 /** Name of the driver for the protocol of a system. The last three are those of Gearmesh. */
-export type DriverName = 'gearman' | 'beanstalk' | 'bullmq' | 'nats' | 'amqp' | 'sdk' | 'stub' | 'http';
+export type DriverName =
+  | 'gearman'
+  | 'beanstalk'
+  | 'bullmq'
+  | 'nats'
+  | 'amqp'
+  | 'etcd'
+  | 'sdk'
+  | 'stub'
+  | 'http';
 
 /** How clients submit. */
 export interface Shape {
@@ -10,7 +19,7 @@ export interface Shape {
   /** Number of pending calls on each connection. */
   readonly inFlight: number;
   readonly payloadBytes: number;
-  /** Default: the usual driver of the system. */
+  /** For clients and workers. Default: the usual driver of the system. */
   readonly driver?: DriverName;
 }
 

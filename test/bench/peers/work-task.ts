@@ -50,6 +50,7 @@ export class WorkTask implements Task {
     this.#cpu = process.cpuUsage();
     this.#began = performance.now();
     this.#timer = setInterval(() => this.#reportProgress(), REPORT_MS);
+    for (const consumer of this.#consumers) consumer.go?.();
     if (this.#config.probe !== null) void this.#probe(this.#config.probe);
   }
 

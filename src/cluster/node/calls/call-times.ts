@@ -18,6 +18,8 @@ export class CallTimes {
   readonly #observer: NodeObserver;
   /** Lease tokens that were counted, in the order of their answers. */
   readonly #counted = new Set<number>();
+  /** A new iterator would first skip all tokens that were deleted since the set last grew. */
+  readonly #oldest = this.#counted.values();
 
   constructor(observer: NodeObserver) {
     this.#observer = observer;
@@ -30,10 +32,7 @@ export class CallTimes {
       this.#counted.add(token);
       this.#observer.started(core.waitedUs(token), job);
     }
-    for (const token of this.#counted) {
-      if (this.#counted.size <= COUNTED_MAX) return;
-      this.#counted.delete(token);
-    }
+    while (this.#counted.size > COUNTED_MAX) this.#counted.delete(this.#oldest.next().value!);
   }
 
   /** Counts the attempt of an outcome, and the job if it ends. A repeated outcome finds no lease, and is not counted again. */

@@ -1,13 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import type { Socket } from 'node:net';
-import {
-  getChannelzServiceDefinition,
-  type MethodDefinition,
-  Server,
-  type ServerInterceptingCall,
-  type ServerInterceptor,
-  status,
-} from '@grpc/grpc-js';
+import { getChannelzServiceDefinition, type MethodDefinition, Server } from '@grpc/grpc-js';
 import { AccessServiceService } from '../../../../proto/gen/gearmesh/v1/access.js';
 import { BackupServiceService } from '../../../../proto/gen/gearmesh/v1/backup.js';
 import { ClusterServiceService } from '../../../../proto/gen/gearmesh/v1/cluster.js';
@@ -23,7 +16,6 @@ import { HealthService } from '../../../../proto/gen/grpc/health/v1/health.js';
 import { ServerReflectionService } from '../../../../proto/gen/grpc/reflection/v1/reflection.js';
 import { ServerReflectionService as ServerReflectionServiceAlpha } from '../../../../proto/gen/grpc/reflection/v1alpha/reflection.js';
 import type { NodeApi } from '../../../cluster/node/contract/interface.js';
-import { inDoubt } from '../../../cluster/node/operations/in-doubt.js';
 import type { Log } from '../../../shared/base/log.js';
 import type { Clock } from '../../../shared/base/time/clock.js';
 import { systemClock } from '../../../shared/base/time/system-clock.js';
@@ -31,9 +23,8 @@ import { Transit } from '../../../shared/base/transit/transit.js';
 import type { FrontPort } from '../../../shared/tls/types.js';
 import type { Authenticator, Gate } from '../../access/types.js';
 import type { ApiMetrics, Deps } from '../common/deps.js';
-import { DETAILS_TRAILER, libraryError, toCallStatus } from '../common/errors.js';
 import { type ApiLimits, DEFAULT_API_LIMITS } from '../common/limits.js';
-import { type MethodPermissions, methodPermissions } from './method-permissions.js';
+import { methodPermissions } from './method-permissions.js';
 import { accessHandlers } from './services/access.js';
 import { backupHandlers } from './services/backup.js';
 import { channelzHandlers } from './services/channelz.js';
@@ -50,8 +41,10 @@ import { scheduleHandlers } from './services/schedules.js';
 import { addService, type ServiceHost } from './transport/add-service.js';
 import { Admission } from './transport/admission.js';
 import { Connections } from './transport/connections.js';
+import { DIRECT_PATHS, serveDirectly } from './transport/direct-calls.js';
+import { addErrorDetails } from './transport/library-status.js';
 import { Listener, type ListenerParts } from './transport/listener.js';
-import type { StreamMethod } from './transport/stream.js';
+import type { StreamMethod, UnaryMethod } from './transport/stream.js';
 import { WebSockets } from './transport/websockets.js';
 
 export interface GrpcServerOptions {
@@ -69,6 +62,8 @@ export interface GrpcServerOptions {
   readonly clock?: Clock;
   readonly transit?: Transit;
   readonly limitConnections?: ListenerParts['limitConnections'];
+  /** The unary methods that are served without grpc-js. Default: those that run for each job. */
+  readonly directPaths?: readonly string[];
 }
 
 export interface GrpcServer {
@@ -128,13 +123,21 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
   });
   const health = new Health(deps, SERVICES.map(serviceName));
   const methods = new Map<string, StreamMethod>();
-  addServices({ server, deps, permissions, methods }, health, options.diagnose);
+  const unaryMethods = new Map<string, UnaryMethod>();
+  addServices({ server, deps, permissions, methods, unaryMethods }, health, options.diagnose);
 
   const authenticatorOf = (socket: Socket): Authenticator => gate.connect('grpc', front.remoteOf(socket));
   const connections = new Connections({
     ...deps,
     server,
     onSession: (session, socket) => admission.watch(session, socket, authenticatorOf(socket)),
+  });
+  const { directPaths = DIRECT_PATHS } = options;
+  serveDirectly({
+    server,
+    deps,
+    admission,
+    methods: new Map(directPaths.map((path) => [path, unaryMethods.get(path)!])),
   });
   const webSockets = new WebSockets({
     ...deps,
@@ -229,39 +232,4 @@ const SERVICES = [
 function serviceName(service: object): string {
   const [method] = Object.values(service) as MethodDefinition<unknown, unknown>[];
   return method!.path.split('/')[1]!;
-}
-
-/** Adds details to the errors that grpc-js returns without running a handler. */
-function addErrorDetails(deps: Deps, permissions: MethodPermissions): ServerInterceptor {
-  return (method, call) => {
-    const sendStatus = call.sendStatus.bind(call);
-    let hasFailed = false;
-    call.sendStatus = (original) => {
-      // After an error, grpc-js sends a second status, which reports that the request message is missing. It is dropped.
-      if (hasFailed) return;
-      const hasDetails = original.metadata != null && original.metadata.get(DETAILS_TRAILER).length > 0;
-      if (original.code === status.OK || hasDetails) {
-        sendStatus(original);
-        return;
-      }
-      hasFailed = true;
-      const error = libraryError(
-        original.code as status,
-        original.details ?? '',
-        permissions.get(method.path) === 'open'
-          ? deps.limits.openMessageBytesMax
-          : deps.limits.messageBytesMax,
-      );
-      // Earlier messages of a stream in both directions may be applied, and get no answer now.
-      const isDuplex = method.requestStream && method.responseStream;
-      const described = toCallStatus(isDuplex ? inDoubt(error) : error, original.code as status);
-      deps.metrics?.error(described.reason);
-      // Handlers count their calls. For a call with a single request, the handler starts only once the request has been read, so
-      // a call that fails earlier must be counted here.
-      if (!method.requestStream) deps.metrics?.rpc(method.path.slice(1), status[described.code]);
-      sendStatus(described);
-    };
-    // Replacing `sendStatus` on the original call is faster than wrapping the call.
-    return call as ServerInterceptingCall;
-  };
 }

@@ -266,7 +266,10 @@ export function hasProgress(job: JobView): boolean {
 /** Fields of an assigned job that its worker does not need. */
 export type NotAssigned = 'seq' | 'state' | 'runTimeoutMs' | 'createdUs' | 'startedWall' | 'revision';
 
-export function toAssignment(assignment: Assignment): Complete<ProtoAssignment> {
+export function toAssignment(
+  assignment: Assignment,
+  lease?: ProtoAssignment['lease'],
+): Complete<ProtoAssignment> {
   const job: Exhaustive<AssignedJob, keyof ProtoAssignment, NotAssigned | 'replay' | 'id' | 'token'> =
     assignment.job;
   return {
@@ -292,7 +295,7 @@ export function toAssignment(assignment: Assignment): Complete<ProtoAssignment> 
     journal: job.journal && toReplay(job.journal, job.replay),
     snoozes: job.snoozes ?? 0,
     groupId: job.groupId ?? '',
-    lease: undefined,
+    lease,
   };
 }
 

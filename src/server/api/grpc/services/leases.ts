@@ -1,4 +1,3 @@
-import type { JobError } from '../../../../../proto/gen/gearmesh/v1/common.js';
 import {
   type AppendLogRequest,
   type AppendLogResponse,
@@ -29,6 +28,7 @@ import type { Duration } from '../../../../../proto/gen/google/protobuf/duration
 import type { Assignment, LeaseRequest } from '../../../../cluster/node/contract/interface.js';
 import { GearmeshError } from '../../../../cluster/state/errors.js';
 import type { Outcome } from '../../../../cluster/state/types.js';
+import type { Complete } from '../../../../shared/common/fields.js';
 import { listInputs } from '../../common/calls/inputs.js';
 import { releaseAll, settleAndLease } from '../../common/calls/job-steps.js';
 import { recordSteps } from '../../common/calls/journal.js';
@@ -134,10 +134,7 @@ async function toLeased(
   // released.
   if (call.isEnded && requestId === '') await releaseAll(deps.api, assignments);
   return {
-    assignments: assignments.map((one) => ({
-      ...toAssignment(one),
-      lease: toLeaseStatus(deps.api.leaseStatus(one.token)),
-    })),
+    assignments: assignments.map((one) => toAssignment(one, toLeaseStatus(deps.api.leaseStatus(one.token)))),
     serverTime: toTimestamp(deps.api.wallMs()),
     revision: assignments.length === 0 ? '' : toRevision(Math.max(...assignments.map((a) => a.job.revision))),
   };
@@ -178,7 +175,6 @@ interface JobLease {
 }
 
 const NO_BYTES = new Uint8Array(0);
-const NO_ERROR: JobError | undefined = undefined;
 
 /**
  * Checks the outcome in a unary call by the same rules as an outcome in a Work stream, and applies it. Throws if it is rejected.
@@ -197,30 +193,30 @@ async function settle(
     {
       leaseToken: request.leaseToken,
       jobId: request.jobId,
-      result: NO_BYTES,
-      resultContentType: '',
-      error: NO_ERROR,
-      retryable: false,
-      retryAfter: undefined,
-      reason: '',
-      dataCount: 0,
-      resultBlob: undefined,
-      pauseKey: undefined,
-      ...fields,
-    },
+      kind: fields.kind,
+      result: fields.result ?? NO_BYTES,
+      resultContentType: fields.resultContentType ?? '',
+      error: fields.error,
+      retryable: fields.retryable ?? false,
+      retryAfter: fields.retryAfter,
+      reason: fields.reason ?? '',
+      dataCount: fields.dataCount ?? 0,
+      resultBlob: fields.resultBlob,
+      pauseKey: fields.pauseKey,
+      cost: fields.cost,
+      pauseLimit: fields.pauseLimit,
+      suspension: fields.suspension,
+    } satisfies Complete<JobOutcome>,
     deps.api.settings(),
   );
   if (checked instanceof GearmeshError) throw checked;
-  const { jobId: id, ...rest } = checked;
-  const outcome = { ...rest, seq: 0 } as Outcome;
-  const { revision, jobs } = await settleAndLease(deps.api, { namespace, id }, outcome, next, {
+  const outcome: Outcome = Object.assign(checked, { seq: 0 });
+  const { revision, jobs } = await settleAndLease(deps.api, { namespace, id: checked.jobId }, outcome, next, {
     signal: call.signal,
     room: call,
   });
-  return {
-    revision: toRevision(revision),
-    ...(next !== null && jobs.length > 0 && { next: await toLeased(deps, next, jobs, call) }),
-  };
+  const leased = next !== null && jobs.length > 0 ? await toLeased(deps, next, jobs, call) : undefined;
+  return { revision: toRevision(revision), next: leased };
 }
 
 function completeJob(deps: Deps, request: CompleteJobRequest, call: Call): Promise<CompleteJobResponse> {

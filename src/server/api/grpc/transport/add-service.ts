@@ -20,7 +20,7 @@ import {
   serveUnary,
   type UnaryHandler,
 } from './call.js';
-import type { StreamMethod } from './stream.js';
+import type { StreamMethod, UnaryMethod } from './stream.js';
 
 interface Shape<Q, A> {
   readonly requestDeserialize: (bytes: Buffer) => Q;
@@ -48,6 +48,8 @@ export interface ServiceHost {
   readonly permissions: MethodPermissions;
   /** Gets the methods with a stream of answers, by path. */
   readonly methods: Map<string, StreamMethod>;
+  /** Gets the unary methods, by path. */
+  readonly unaryMethods: Map<string, UnaryMethod>;
 }
 
 /**
@@ -56,7 +58,7 @@ export interface ServiceHost {
  * method has no permission.
  */
 export function addService<S extends object>(
-  { server, deps, permissions, methods }: ServiceHost,
+  { server, deps, permissions, methods, unaryMethods }: ServiceHost,
   service: S,
   handlers: Handlers<S>,
 ): void {
@@ -81,6 +83,8 @@ export function addService<S extends object>(
     implementation[name] = serve(served, method, handlers[name]);
     if (method.responseStream)
       methods.set(method.path, { decode, serve: implementation[name] as StreamMethod['serve'] });
+    else if (!method.requestStream)
+      unaryMethods.set(method.path, { decode, serve: implementation[name] as UnaryMethod['serve'] });
   }
   server.addService(definition as ServiceDefinition, implementation as UntypedServiceImplementation);
 }

@@ -32,6 +32,16 @@ interface Origin extends Credential {
   readonly stream: ServerHttp2Stream;
   /** Running calls of open methods on the connection. */
   readonly openCalls: { count: number };
+  /** Returns or throws the result of `admitEarly`. A second check would count and log the call twice. Null: there was none. */
+  decided: (() => Caller | Promise<Caller>) | null;
+}
+
+/** A call that is admitted before grpc-js knows it. */
+export interface EarlyAdmission {
+  readonly metadata: Metadata;
+  readonly session: ServerHttp2Session;
+  /** Lets `serve` pass the call to grpc-js after all. */
+  handOver(serve: () => void): void;
 }
 
 export interface AdmissionParts {
@@ -65,7 +75,7 @@ export class Admission {
       const { authorization } = headers;
       // grpc-js must not get the secret: it prints headers with non-ASCII characters, and all headers while it traces.
       if (authorization !== undefined) headers.authorization = undefined;
-      this.#arriving = { session, socket, stream, openCalls, authenticator, authorization };
+      this.#arriving = { session, socket, stream, openCalls, authenticator, authorization, decided: null };
     });
     session.on('stream', () => {
       this.#arriving = null;
@@ -103,7 +113,7 @@ export class Admission {
           const meter = new RequestMeter({ clock, limits, link, call, isStream: requestStream, reject });
           start(linked(listener, caller, link, meter));
         };
-        const caller = admit(identify(origin), permission);
+        const caller = origin.decided?.() ?? admit(identify(origin), permission);
         if (caller instanceof Promise)
           caller.then(begin).catch((error: unknown) => this.#reject(path, call, origin, error));
         else begin(caller);
@@ -113,6 +123,33 @@ export class Admission {
     };
     return call as ServerInterceptingCall;
   };
+
+  /** Admits the arriving call of a method that needs a permission. Null if it is rejected or has to wait: grpc-js must get it at once. */
+  admitEarly(path: string): EarlyAdmission | null {
+    const origin = this.#arriving!;
+    const permission = this.#permissions.get(path) as Permission;
+    let caller: Caller | Promise<Caller>;
+    try {
+      caller = admit(identify(origin), permission);
+    } catch (error) {
+      origin.decided = () => {
+        throw error;
+      };
+      return null;
+    }
+    origin.decided = () => caller;
+    if (caller instanceof Promise) return null;
+    const { session, socket, stream } = origin;
+    return {
+      metadata: withCaller(new Metadata(), caller, new Link(this.#deps.transit, permission, socket, stream)),
+      session,
+      handOver: (serve) => {
+        this.#arriving = origin;
+        serve();
+        this.#arriving = null;
+      },
+    };
+  }
 
   /** Admits a call that has a connection to itself. Resolves with its metadata, or with its status if it is rejected. */
   async admitSocket(path: string, socket: Socket, credential: Credential): Promise<Metadata | CallStatus> {

@@ -1,12 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import { Readable } from 'node:stream';
-import {
-  type Metadata,
-  type ServerReadableStream,
-  type ServerUnaryCall,
-  type sendUnaryData,
-  status,
-} from '@grpc/grpc-js';
+import { type Metadata, type ServerReadableStream, type sendUnaryData, status } from '@grpc/grpc-js';
 import type { AnswerRoom } from '../../../../cluster/node/contract/call-options.js';
 import { inDoubt } from '../../../../cluster/node/operations/in-doubt.js';
 import { GearmeshError } from '../../../../cluster/state/errors.js';
@@ -19,7 +13,7 @@ import { type CallStatus, reportCallError } from '../../common/errors.js';
 import type { MethodPermission } from '../method-permissions.js';
 import { checkAgain, holdPermission } from './call-permission.js';
 import { type Link, linkOf } from './link.js';
-import type { AnyCall, DuplexCall, WritableCall } from './stream.js';
+import type { AnyCall, DuplexCall, UnaryMethod, WritableCall } from './stream.js';
 
 /** Takes the place of a request message that could not be decoded. The call then ends with `error`. */
 export class MalformedMessage {
@@ -181,7 +175,7 @@ export type UnaryHandler<Q, A> = (deps: Deps, request: Q, call: Call) => A | Pro
 export function serveUnary<Q, A>(
   { method, encode, permission, depsOf }: ServedMethod<A>,
   handler: UnaryHandler<Q, A>,
-): (call: ServerUnaryCall<Q | MalformedMessage, Buffer>, answer: sendUnaryData<Buffer>) => void {
+): UnaryMethod<Q | MalformedMessage>['serve'] {
   return (grpc, answer) => {
     const deps = depsOf(grpc.metadata);
     const call = new Call(deps, method, grpc);

@@ -1,4 +1,4 @@
-import type { Http2Server, Http2Session, ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
+import type { Http2Session, ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
 import { type ConnectionInjector, type Server, ServerCredentials } from '@grpc/grpc-js';
 import { ClusterServiceService } from '../../../../../proto/gen/gearmesh/v1/cluster.js';
@@ -16,6 +16,7 @@ import { OFFER } from '../../../../shared/common/stream-protocol.js';
 import type { ApiMetrics } from '../../common/deps.js';
 import type { ApiLimits } from '../../common/limits.js';
 import { keepAlive } from './keepalive.js';
+import { http2ServerOf } from './library.js';
 import { allowLongDeadlines } from './long-deadlines.js';
 import { receipts } from './receipts.js';
 import { trySendShutdownNotice } from './shutdown-notice.js';
@@ -299,13 +300,4 @@ function retire(connection: Connection): Promise<void> {
     else session.once('localSettings', begin);
   });
   return connection.retired;
-}
-
-/** Returns the HTTP/2 server inside grpc-js. There is no public API for it. */
-export function http2ServerOf(server: Server): Http2Server {
-  const servers: unknown = Reflect.get(server, 'http2Servers');
-  const [found] = servers instanceof Map ? (servers as Map<Http2Server, unknown>).keys() : [];
-  if (found === undefined)
-    throw new Error('unsupported version of @grpc/grpc-js: its HTTP/2 server was not found');
-  return found;
 }

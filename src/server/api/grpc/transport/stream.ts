@@ -1,6 +1,6 @@
 import type { Deadline, Metadata, StatusObject } from '@grpc/grpc-js';
 
-/** A call as its transport provides it. The calls of grpc-js have these members, and so does `WebSocketCall`. */
+/** A call as its transport provides it. The calls of grpc-js have these members, and so do `WebSocketCall` and `DirectCall`. */
 export interface AnyCall {
   readonly metadata: Metadata;
   getDeadline(): Deadline;
@@ -28,4 +28,14 @@ export interface DuplexCall<Q> extends WritableCall {
 export interface StreamMethod {
   decode(bytes: Buffer): unknown;
   serve(call: WritableCall): void;
+}
+
+export interface UnaryCall<Q = unknown> extends AnyCall {
+  readonly request: Q;
+}
+
+/** A method with one request and one answer, for grpc-js and for `serveDirectly`. */
+export interface UnaryMethod<Q = unknown> {
+  decode(bytes: Buffer): Q;
+  serve(call: UnaryCall<Q>, answer: (error: StatusObject | null, bytes?: Buffer) => void): void;
 }

@@ -1,0 +1,71 @@
+/** The parts of the server of grpc-js that have no public API. Each access throws at the start of a node if its part is missing. */
+import type { Http2Server, Http2Session } from 'node:http2';
+import type { Server } from '@grpc/grpc-js';
+
+function unsupported(part: string): Error {
+  return new Error(`unsupported version of @grpc/grpc-js: its ${part} was not found`);
+}
+
+export function http2ServerOf(server: Server): Http2Server {
+  const servers: unknown = Reflect.get(server, 'http2Servers');
+  const [found] = servers instanceof Map ? (servers as Map<Http2Server, unknown>).keys() : [];
+  if (found === undefined) throw unsupported('HTTP/2 server');
+  return found;
+}
+
+interface Tracker {
+  addCallStarted(): void;
+  addCallSucceeded(): void;
+  addCallFailed(): void;
+}
+
+/** What channelz reports about a connection. Times are milliseconds since 1970-01-01 UTC. */
+interface SessionCounts {
+  readonly streamTracker: Tracker;
+  messagesSent: number;
+  messagesReceived: number;
+  lastMessageSentTimestamp: number | null;
+  lastMessageReceivedTimestamp: number | null;
+}
+
+/** Counts one call for channelz, as grpc-js counts its own. */
+export class CallCounts {
+  readonly #server: Tracker;
+  /** Undefined if the connection has closed. */
+  readonly #session: SessionCounts | undefined;
+
+  constructor(server: Tracker, session: SessionCounts | undefined) {
+    this.#server = server;
+    this.#session = session;
+    server.addCallStarted();
+    session?.streamTracker.addCallStarted();
+  }
+
+  received(wallMs: number): void {
+    if (this.#session === undefined) return;
+    this.#session.messagesReceived++;
+    this.#session.lastMessageReceivedTimestamp = wallMs;
+  }
+
+  sent(wallMs: number): void {
+    if (this.#session === undefined) return;
+    this.#session.messagesSent++;
+    this.#session.lastMessageSentTimestamp = wallMs;
+  }
+
+  /** A stream counts as successful if it has carried a status, also that of an error. */
+  end(isOk: boolean, hasStatus: boolean): void {
+    if (isOk) this.#server.addCallSucceeded();
+    else this.#server.addCallFailed();
+    if (hasStatus) this.#session?.streamTracker.addCallSucceeded();
+    else this.#session?.streamTracker.addCallFailed();
+  }
+}
+
+/** Returns a function that begins to count a call on a connection. */
+export function callCounter(server: Server): (session: Http2Session) => CallCounts {
+  const calls = Reflect.get(server, 'callTracker') as Tracker | undefined;
+  const sessions: unknown = Reflect.get(server, 'sessions');
+  if (calls === undefined || !(sessions instanceof Map)) throw unsupported('record for channelz');
+  return (session) => new CallCounts(calls, sessions.get(session));
+}
