@@ -118,6 +118,7 @@ export async function measureLoad(
   }
   const figures: Figures = { ...done.counts?.figures, perSecond, serversUs, clientUs, busiestClient };
   if (done.waits === undefined) {
+    if (done.counts !== undefined) text += `; ${done.counts.text}`;
     report.add(workload, text, figures, { run, side, speed });
     return;
   }

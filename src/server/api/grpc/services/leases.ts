@@ -210,8 +210,9 @@ async function settle(
     deps.api.settings(),
   );
   if (checked instanceof GearmeshError) throw checked;
-  const outcome: Outcome = Object.assign(checked, { seq: 0 });
-  const { revision, jobs } = await settleAndLease(deps.api, { namespace, id: checked.jobId }, outcome, next, {
+  const { jobId: id, ...rest } = checked;
+  const outcome = { ...rest, seq: 0 } as Outcome;
+  const { revision, jobs } = await settleAndLease(deps.api, { namespace, id }, outcome, next, {
     signal: call.signal,
     room: call,
   });
