@@ -1,16 +1,21 @@
 /** The published figures: which workloads measure them, and the tables that show them. */
-import { REPLICATED } from '../applications/table.js';
+import { QUOTAS, REPLICATED } from '../applications/table.js';
 import { type Figure, type Results, rounded, type Tables, table } from './results.js';
 
 const NAMES: Readonly<Record<string, string>> = {
   '': 'Gearmesh, TypeScript SDK',
   tls: 'the same with TLS and access control',
-  grpc: 'Gearmesh with gRPC, which Python and Go use',
+  grpc: 'Gearmesh, gRPC streams, as in Python and Go',
+  stub: 'Gearmesh, plain gRPC calls, as from generated stubs',
+  http: 'Gearmesh, plain HTTP',
   'nats-always': 'NATS JetStream',
   rabbitmq: 'RabbitMQ',
   'bullmq-always': 'BullMQ on one Redis',
 };
 const PEERS = [...REPLICATED, 'bullmq-always'];
+
+/** A smaller ratio of two rates is within the noise of the machine. */
+const NOISE = 1.2;
 
 const PAYLOADS = {
   W29c: ['16 KiB', '8 × 8'],
@@ -47,10 +52,13 @@ const WORKERS = {
   'celery-prefork': 'Celery on Redis, two child processes',
 };
 
-const WORKLOADS = [...Object.keys({ ...PAYLOADS, ...GEARMAN }), 'W1,W2,W3,W6,W6s,W7,W26,W27,W28,W37,W45'];
+const WORKLOADS = [
+  ...Object.keys({ ...PAYLOADS, ...GEARMAN }),
+  'W1,W2,W3,W6,W6s,W7,W26,W27,W28,W31,W37,W45,W46',
+];
 
 export const ARGUMENTS: readonly string[] = [
-  ...['--only', WORKLOADS.join(), '--peers', PEERS.join()],
+  ...['--only', WORKLOADS.join(), '--peers', [...PEERS, 'etcd'].join()],
   ...['--sick', Object.keys(SICK).join(), '--minutes', '60'],
 ];
 
@@ -78,16 +86,50 @@ function singleJobs(r: Results, sides: readonly string[], hasTails: boolean): st
 }
 
 function wherePeersLead(r: Results): string {
-  const behind = Object.entries({ W28c: ['1 KiB'], ...PAYLOADS }).filter(([load]) => ratio(r, load) < 1);
+  const behind = Object.entries({ W28c: ['1 KiB'], ...PAYLOADS }).filter(
+    ([load]) => ratio(r, load) < 1 / NOISE,
+  );
   const list = (texts: Iterable<string>): string => new Intl.ListFormat('en-GB').format(texts);
-  if (behind.length === 0) return 'Neither of the two completes more jobs at any measured size, up to 2 MiB.';
+  if (behind.length === 0)
+    return 'At no size up to 2 MiB is one of the two faster than the TypeScript SDK by more than the noise.';
   const names = new Set(behind.map(([load]) => NAMES[bestPeer(r, load).side]!));
-  return `With payloads of ${list(behind.map(([, [size]]) => size))}, ${[...names].join(' or ')} is faster.`;
+  return `With payloads of ${list(behind.map(([, [size]]) => size))}, ${[...names].join(' or ')} is faster than the TypeScript SDK. Differences below a fifth are noise.`;
 }
 
 const PERFORMANCE: Tables = {
   conditions: (r) => r.output.conditions,
   single: (r) => singleJobs(r, Object.keys(NAMES), true),
+  plain: (r) =>
+    table(
+      [
+        'calls',
+        'accepted jobs/s',
+        'completed with `next`, jobs/s',
+        '`Put` of etcd, per second',
+        'accepted jobs to `Put`',
+        '`--only`',
+      ],
+      [
+        ...[
+          ['gRPC', 'W31g', 'W31n'],
+          ['gRPC with TLS', 'W31t', 'W31u'],
+        ].map(([text, submit, drain]) => {
+          const [ours, theirs]: [Figure, Figure] = [
+            [submit!, 'perSecond'],
+            [submit!, 'perSecond', 'etcd'],
+          ];
+          return [
+            text!,
+            r.range(ours),
+            r.range([drain!, 'perSecond']),
+            r.range(theirs),
+            (r.median(ours) / r.median(theirs)).toFixed(2),
+            `${submit},${drain}`,
+          ];
+        }),
+        ['HTTP', r.range(['W31h', 'perSecond']), r.range(['W31m', 'perSecond']), '', '', 'W31h,W31m'],
+      ],
+    ),
   payloads: (r) =>
     table(
       [
@@ -138,26 +180,37 @@ const PERFORMANCE: Tables = {
   ceiling: (r) =>
     table(
       [
-        'whole cycles',
-        "the leader's main thread, µs per job",
-        'estimated ceiling, jobs/s',
-        'all three nodes, µs per job',
+        'system',
+        ...Object.values(QUOTAS).map((cores) => `with ${cores} cores, jobs/s`),
+        'ratio of the two',
+        'estimate for one core, jobs/s',
       ],
+      ['', 'stub', ...REPLICATED].map((side) => {
+        const [less, more] = Object.keys(QUOTAS).map((load): Figure => [load, 'perSecond', side]) as [
+          Figure,
+          Figure,
+        ];
+        const estimate = Number((r.median(more) / QUOTAS.W46b).toPrecision(2));
+        return [
+          NAMES[side]!,
+          r.range(less),
+          r.range(more),
+          (r.median(more) / r.median(less)).toFixed(1),
+          rounded(estimate),
+        ];
+      }),
+    ),
+  costs: (r) =>
+    table(
+      ['whole cycles of 64 or fewer clients', 'CPU time of all three nodes per job, µs'],
       [
         ['1 KiB', 'W28c', ''],
         ['1 KiB with TLS', 'W28c', 'tls'],
-        ['1 KiB with gRPC', 'W28c', 'grpc'],
+        ['1 KiB with gRPC streams', 'W28c', 'grpc'],
+        ['1 KiB with plain HTTP', 'W28c', 'http'],
         ['16 KiB', 'W29c', ''],
         ['250 KiB', 'W32a', ''],
-      ].map(([text, load, side]) => {
-        const us = r.median([load!, 'leaderUs', side]);
-        return [
-          text!,
-          rounded(us),
-          rounded(Number((1e6 / us).toPrecision(2))),
-          one(r, load!, 'serversUs', side),
-        ];
-      }),
+      ].map(([text, load, side]) => [text!, one(r, load!, 'serversUs', side)]),
     ),
   backlog: (r) =>
     table(
@@ -220,7 +273,8 @@ const PERFORMANCE: Tables = {
 
 export const PAGES: Readonly<Record<string, Tables>> = {
   'README.md': {
-    rates: (r) => `${singleJobs(r, ['', 'tls', 'grpc', ...REPLICATED], false)}\n\n${wherePeersLead(r)}`,
+    rates: (r) =>
+      `${singleJobs(r, ['', 'tls', 'grpc', 'stub', 'http', ...REPLICATED], false)}\n\n${wherePeersLead(r)}`,
   },
   'docs/reference/performance.md': PERFORMANCE,
 };

@@ -27,7 +27,8 @@ test('each table has a place, and its workloads are selected', () => {
   const recorder = new (class extends Results {
     override median([workload, , side]: Figure): number {
       used.add(workload);
-      return workload === 'W32d' && side === 'rabbitmq' ? 2 : 1;
+      // The lead at the other sizes is within the noise.
+      return side === 'rabbitmq' ? (workload === 'W32d' ? 2 : 1.1) : 1;
     }
     override range(figure: Figure): string {
       return `${this.median(figure)}`;
@@ -36,7 +37,7 @@ test('each table has a place, and its workloads are selected', () => {
   const texts = Object.entries(PAGES).map(([page, tables]) =>
     withTables(readFileSync(join(ROOT, page), 'utf8'), tables, recorder),
   );
-  expect(texts[0]).toContain('With payloads of 2 MiB, RabbitMQ is faster.');
+  expect(texts[0]).toContain('With payloads of 2 MiB, RabbitMQ is faster than');
   const { only } = readOptions(ARGUMENTS)!;
   expect([...used].filter((workload) => !only.has(workload))).toEqual([]);
 });
