@@ -65,9 +65,6 @@ function heartbeatMsOf({ blockedMsMax }: WorkerOptions): number {
   throw new RangeError(`blockedMsMax: ${value} is not between ${least} and ${most}`);
 }
 
-/** Bytes that a node may send per round trip. The default of HTTP/2 is less than four jobs of 16 KiB. */
-const WINDOW_BYTES = 512 << 10;
-
 export function poolOf(options: WorkerOptions): EndpointPool {
   const endpoints = endpointList(options.endpoints);
   return new EndpointPool({
@@ -76,7 +73,7 @@ export function poolOf(options: WorkerOptions): EndpointPool {
     seeksFitNode: true,
     allowsWebSockets: allowsWebSockets(options),
     credentials: new Credentials(options, endpoints),
-    channelOptions: { 'grpc-node.flow_control_window': WINDOW_BYTES, ...options.channelOptions },
+    channelOptions: { ...options.channelOptions },
     connectTimeoutMs: positive('connectTimeoutMs', options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS),
   });
 }

@@ -21,6 +21,8 @@ import { BackupError } from './errors.js';
 const IDLE_MS = 60_000;
 const SNAPSHOT_IDLE_MS = 3_600_000;
 const CONNECT_MS = 2_000;
+/** Bytes that the node may send per round trip. A backup has at most two streams, so it can afford more than a client. */
+const WINDOW_BYTES = 4 << 20;
 
 export interface SourceOptions {
   readonly connection: ConstructorParameters<typeof Credentials>[0] & {
@@ -50,7 +52,7 @@ export class ClusterSource {
       new EndpointPool({
         endpoints,
         credentials,
-        channelOptions: {},
+        channelOptions: { 'grpc-node.flow_control_window': WINDOW_BYTES },
         connectTimeoutMs: CONNECT_MS,
         refusedMs,
       }),

@@ -65,6 +65,8 @@ const CHANNEL_OPTIONS: ChannelOptions = {
   // The SDK must know which calls were sent twice, so the SDK itself retries calls.
   'grpc.enable_retries': 0,
   'grpc.service_config_disable_resolution': 1,
+  // Bytes that a node may send per round trip. On a slow line, the answers to other calls wait behind that many.
+  'grpc-node.flow_control_window': 512 << 10,
 };
 
 /**

@@ -19,7 +19,7 @@ import { keepAlive } from './keepalive.js';
 import { allowLongDeadlines } from './long-deadlines.js';
 import { receipts } from './receipts.js';
 import { trySendShutdownNotice } from './shutdown-notice.js';
-import { type ConnectionFlow, newFlow, UploadWindows } from './upload-windows.js';
+import { type ConnectionFlow, newFlow, SINGLE_REQUEST_PATHS, UploadWindows } from './upload-windows.js';
 
 const UPLOAD_PATH = PayloadServiceService.uploadPayload.path;
 const WORK_PATH = WorkerServiceService.work.path;
@@ -115,6 +115,8 @@ export class Connections {
 
   /** Gives streams with much data their large windows and receipts, and a Work stream its exemption from the keepalive timeout. */
   callAdmitted(stream: ServerHttp2Stream, path: string): void {
+    if (SINGLE_REQUEST_PATHS.has(path))
+      this.#windows.lendToRequest(stream, this.#all.get(stream.session!)?.flow);
     if (!STAYING_PATHS.has(path) && !WAITING_PATHS.has(path)) return;
     // The call may have ended while it waited for its admission. A destroyed stream has no session.
     const connection = stream.session && this.#all.get(stream.session);

@@ -1,8 +1,21 @@
-import type { ServerHttp2Session } from 'node:http2';
+import type { ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
+import { GroupServiceService } from '../../../../../proto/gen/gearmesh/v1/group.js';
+import { JobServiceService } from '../../../../../proto/gen/gearmesh/v1/job.js';
+import { ScheduleServiceService } from '../../../../../proto/gen/gearmesh/v1/schedule.js';
+import { WorkerServiceService } from '../../../../../proto/gen/gearmesh/v1/worker.js';
 import type { Budget } from '../../../../shared/base/budget.js';
 
 /** Initial flow-control window of a call in HTTP/2, bytes. */
 export const DEFAULT_WINDOW_BYTES = 65_535;
+/** A larger window takes effect after one round trip, so only a request above this size gains from it. */
+const LARGE_REQUEST_BYTES = 2 * DEFAULT_WINDOW_BYTES;
+
+/** Methods with a single request message, of the services that accept payloads and results. */
+export const SINGLE_REQUEST_PATHS: ReadonlySet<string> = new Set(
+  [JobServiceService, WorkerServiceService, GroupServiceService, ScheduleServiceService].flatMap((service) =>
+    Object.values(service).flatMap(({ path, requestStream }) => (requestStream ? [] : [path])),
+  ),
+);
 
 /**
  * Flow control of one connection. A window is the number of bytes that a client may send before the server has read them. HTTP/2
@@ -12,7 +25,7 @@ export interface ConnectionFlow {
   readonly session: ServerHttp2Session;
   /** Number of running calls. */
   calls: number;
-  /** Number of running calls that are uploads. */
+  /** Number of running calls that are uploads, or whose large request is unread. */
   uploads: number;
   /** Number of calls of this connection that count towards the limit of large windows, at most `calls`. */
   largeWindows: number;
@@ -76,9 +89,29 @@ export class UploadWindows {
   }
 
   uploadEnded(flow: ConnectionFlow): void {
-    if (--flow.uploads > 0) return;
-    this.#resize(flow, DEFAULT_WINDOW_BYTES);
-    this.#setLargeWindows(flow, 0);
+    if (--flow.uploads === 0) this.#resize(flow, DEFAULT_WINDOW_BYTES);
+    if (flow.wantedBytes !== DEFAULT_WINDOW_BYTES || flow.isAnnouncing) return;
+    this.#setLargeWindows(flow, Math.min(flow.uploads, Math.max(0, flow.largeWindows - 1)));
+  }
+
+  /** Treats a call with a single large request as an upload, until that request has been read. */
+  lendToRequest(stream: ServerHttp2Stream, flow: ConnectionFlow | undefined): void {
+    stream.once('data', (first: Buffer) => {
+      // A message begins with a flag and its length.
+      const isLarge = first.length >= 5 && first.readUInt32BE(1) > LARGE_REQUEST_BYTES;
+      if (!isLarge || flow === undefined || stream.destroyed) return;
+      if (this.canLend(flow)) this.uploadBegan(flow);
+      else {
+        // The call can still fill a large window that its connection gets later, or is just giving up.
+        flow.uploads++;
+        if (flow.isAnnouncing) this.#setLargeWindows(flow, Math.max(1, flow.largeWindows));
+      }
+      const end = (): void => {
+        stream.off('end', end).off('close', end);
+        this.uploadEnded(flow);
+      };
+      stream.on('end', end).on('close', end);
+    });
   }
 
   /** Use of the share if all calls of the connection had a large window. */
@@ -111,7 +144,9 @@ export class UploadWindows {
     session.settings({ initialWindowSize: wantedBytes }, () => {
       flow.isAnnouncing = false;
       if (flow.wantedBytes !== flow.announcedBytes) this.#announce(flow);
-      else if (flow.announcedBytes === DEFAULT_WINDOW_BYTES) this.#setLargeWindows(flow, 0);
+      // Unread uploads keep the bytes that they have received with the large window.
+      else if (flow.announcedBytes === DEFAULT_WINDOW_BYTES)
+        this.#setLargeWindows(flow, Math.min(flow.largeWindows, flow.uploads));
     });
   }
 }

@@ -4,13 +4,18 @@ import { once } from 'node:events';
 import { connect } from 'node:http2';
 import { credentials } from '@grpc/grpc-js';
 import { afterEach, expect, test } from 'vitest';
-import { JobServiceService, SubmitFrame } from '../../../../../proto/gen/gearmesh/v1/job.js';
+import {
+  JobServiceService,
+  SubmitFrame,
+  SubmitJobRequest,
+} from '../../../../../proto/gen/gearmesh/v1/job.js';
 import {
   PayloadServiceClient,
   PayloadServiceService,
 } from '../../../../../proto/gen/gearmesh/v1/payloads.js';
 import { CHUNK_BYTES_MAX, DEFAULT_API_LIMITS } from '../../../../../src/server/api/common/limits.js';
 import { type Link, startLink } from '../../../../support/link.js';
+import { WAIT_MS } from '../../../../support/real-cluster.js';
 import { framed, type GrpcFixture, roundTrips, startGrpcFixture } from './harness.js';
 import { ManualClock } from './manual-clock.js';
 
@@ -135,4 +140,70 @@ test('a SubmitStream has a large window while it carries large payloads, and lea
   // The stream has sent more than the smaller window allows, and must still be able to continue.
   await first(100);
   expect(await second(200_000)).toBe(uploadWindowBytes);
+});
+
+/** Opens a connection on which each call of `begin` sends the first KiB of a SubmitJob, and returns a function that sends the rest. */
+function singleCalls() {
+  const { path, requestSerialize } = JobServiceService.submitJob;
+  const session = connect(`http://${fixture.server.address}`);
+  ends.push(() => session.destroy());
+  const ping = () => new Promise((resolve) => session.ping(resolve));
+  return {
+    session,
+    async begin(bytes: number) {
+      const job = { function: 'f', payload: Buffer.alloc(bytes) };
+      const message = framed(requestSerialize(SubmitJobRequest.fromPartial({ job })));
+      const stream = session.request({
+        ':method': 'POST',
+        ':path': path,
+        'content-type': 'application/grpc',
+      });
+      await new Promise((resolve) => stream.on('error', () => {}).write(message.subarray(0, 1_024), resolve));
+      // The second ping follows the confirmation of new settings.
+      await ping().then(ping);
+      return () => once(stream.end(message.subarray(1_024)).resume(), 'close');
+    },
+  };
+}
+
+const usedWindows = () => expect.poll(() => fixture.transit.windows.used, { timeout: WAIT_MS });
+
+test('a single call has a large window while its large request is unread', async () => {
+  const { uploadWindowBytes } = DEFAULT_API_LIMITS;
+  fixture = await startGrpcFixture({ plan: { windows: 2 * uploadWindowBytes } });
+  const [first, second] = [singleCalls(), singleCalls()];
+  const small = await first.begin(100_000);
+  expect(fixture.transit.windows.used).toBe(0);
+  await small();
+  const large = await first.begin(200_000);
+  await expect
+    .poll(() => first.session.remoteSettings.initialWindowSize, { timeout: WAIT_MS })
+    .toBe(uploadWindowBytes);
+  expect(first.session.state.remoteWindowSize).toBeGreaterThan(uploadWindowBytes / 2);
+  // The other half remains for uploads.
+  await second.begin(200_000);
+  expect(second.session.remoteSettings.initialWindowSize).toBe(DEFAULT_WINDOW_BYTES);
+  await large();
+  await usedWindows().toBe(0);
+  expect(first.session.remoteSettings.initialWindowSize).toBe(DEFAULT_WINDOW_BYTES);
+  await first.begin(200_000);
+  await usedWindows().toBe(uploadWindowBytes);
+  first.session.destroy();
+  await usedWindows().toBe(0);
+});
+
+test('unread requests that had a large window count until they are read, and later ones do not', async () => {
+  const { uploadWindowBytes } = DEFAULT_API_LIMITS;
+  fixture = await startGrpcFixture({ plan: { windows: 2 * uploadWindowBytes } });
+  const { begin, session } = singleCalls();
+  const early = [await begin(200_000), await begin(200_000), await begin(200_000)];
+  await expect
+    .poll(() => session.remoteSettings.initialWindowSize, { timeout: WAIT_MS })
+    .toBe(DEFAULT_WINDOW_BYTES);
+  await begin(200_000);
+  for (const finish of early) {
+    await usedWindows().toBe((early.length - early.indexOf(finish)) * uploadWindowBytes);
+    await finish();
+  }
+  await usedWindows().toBe(0);
 });
