@@ -1,4 +1,4 @@
-// Checks the contents of a bundle with esbuild's metafile, collects the licences of its packages, and finds the files that a
+// Checks the contents of a bundle with esbuild's metafile, lists its packages and their licences, and finds the files that a
 // module imports.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
@@ -42,6 +42,48 @@ export function licences(root, folders) {
   });
   const head = 'The program and the dashboard contain these packages.';
   return `${[head, ...parts].join(`\n\n${'-'.repeat(80)}\n\n`)}\n`;
+}
+
+/**
+ * Returns a CycloneDX document with the packages, because scanners cannot find them in a bundle. It has neither a time nor a serial
+ * number, so that each build writes the same bytes. The optional dependencies are listed as far as they are installed.
+ */
+export function billOfMaterials(root, folders) {
+  const read = (folder) => JSON.parse(readFileSync(join(root, folder, 'package.json'), 'utf8'));
+  const describe = ({ name, version, license }, type, scope) => {
+    const purl = `pkg:npm/${name.replace('@', '%40')}@${encodeURIComponent(version)}`;
+    const [, group, plain] = /^(?:(@.+)\/)?(.+)$/.exec(name);
+    return {
+      type,
+      'bom-ref': purl,
+      group,
+      name: plain,
+      version,
+      scope,
+      licenses: [{ expression: license }],
+      purl,
+    };
+  };
+  const own = read('.');
+  const optional = Object.keys(own.optionalDependencies)
+    .map((name) => `node_modules/${name}`)
+    .filter((folder) => existsSync(join(root, folder)));
+  const byUrl = new Map(
+    [...optional, ...folders]
+      .map((folder) => describe(read(folder), 'library', optional.includes(folder) ? 'optional' : 'required'))
+      .map((one) => [one.purl, one]),
+  );
+  const urls = [...byUrl.keys()].sort();
+  const component = describe(own, 'application');
+  const document = {
+    bomFormat: 'CycloneDX',
+    specVersion: '1.6',
+    version: 1,
+    metadata: { component },
+    components: urls.map((url) => byUrl.get(url)),
+    dependencies: [{ ref: component.purl, dependsOn: urls }],
+  };
+  return `${JSON.stringify(document, null, 2)}\n`;
 }
 
 /**

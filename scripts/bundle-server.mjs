@@ -7,7 +7,7 @@ import { isBuiltin } from 'node:module';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
-import { licences, packageFolders, unwanted } from './bundle-contents.mjs';
+import { billOfMaterials, licences, packageFolders, unwanted } from './bundle-contents.mjs';
 import { bundleDashboard } from './bundle-dashboard.mjs';
 import { cacheKey, compile, EXPORT, exportsOf } from './program-loader.mjs';
 
@@ -40,6 +40,12 @@ const REPLACED = [
     request: /^msgpackr-extract$/,
     from: /\/msgpackr\//,
     contents: 'module.exports = undefined;',
+  },
+  {
+    // Kerberos at a proxy, which Gearmesh does not offer. It would load a native addon.
+    request: /^proxy-agent-negotiate$/,
+    from: /https-proxy-agent/,
+    contents: 'exports.createNegotiateAuth = undefined;',
   },
 ];
 
@@ -94,8 +100,8 @@ const withoutProgram = {
 };
 
 /**
- * Writes gearmesh.mjs, program.mjs, dashboard/ and THIRD-PARTY-LICENSES into the folder `out`. `protos` is the path from there
- * to the protos.
+ * Writes gearmesh.mjs, program.mjs, dashboard/, THIRD-PARTY-LICENSES and sbom.cdx.json into the folder `out`. `protos` is the
+ * path from there to the protos.
  * Throws if the bundle would import a package at run time, or contain more of the Raft package than its port.
  */
 export async function bundleServer({ out, protos }) {
@@ -148,6 +154,7 @@ export async function bundleServer({ out, protos }) {
   replaceFile(join(out, PROGRAM), `${text}// ${createHash('sha256').update(text).digest('hex')}`, 0o644);
   replaceFile(join(out, 'gearmesh.mjs'), entry.outputFiles[0].contents, 0o755);
   replaceFile(join(out, 'THIRD-PARTY-LICENSES'), licences(root, packageFolders(inputs)), 0o644);
+  replaceFile(join(out, 'sbom.cdx.json'), billOfMaterials(root, packageFolders(inputs)), 0o644);
 }
 
 /** Writes program.cache beside the program in the folder `out`. It contains the functions that run while the modules load. */

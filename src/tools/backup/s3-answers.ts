@@ -17,13 +17,14 @@ const TEMPORARY =
 const OF_OBJECT = /^(InvalidObjectState|AccessDenied|InternalError|KMS\..*)$/;
 
 /** Returns null for a success. Only a GET has content, so an error document in another response is one even with the status 200. */
-export function failureOf(
+export async function failureOf(
   method: string,
   { ok, status, headers }: Response,
   content: Buffer,
-): Failure | null {
+): Promise<Failure | null> {
   if (ok && (method === 'GET' || !content.includes('<Error'))) return null;
-  const [code = '', message] = ['Code', 'Message'].map((tag) => textOf(content.toString(), tag) ?? '');
+  const document = await parse(content.toString());
+  const [code = '', message] = ['Code', 'Message'].map((tag) => textOf(document, tag) ?? '');
   return { status, code, headers, text: `${status} ${code} ${message}`.trim().slice(0, 300) };
 }
 
@@ -65,29 +66,45 @@ function hintOf(failure: Failure): string {
 }
 
 /** Reads a response of ListObjectsV2. `next` is the token of the next page. Returns null if the response is incomplete. */
-export function readListing(xml: string): { files: StoredFile[]; next: string | null } | null {
-  if (!xml.includes('</ListBucketResult>')) return null;
-  const files = xml
-    .split('<Contents>')
-    .slice(1)
-    .map((entry) => ({
-      name: textOf(entry, 'Key') ?? '',
-      bytes: Number(textOf(entry, 'Size') ?? Number.NaN),
-      modified: Date.parse(textOf(entry, 'LastModified') ?? ''),
-      storageClass: textOf(entry, 'StorageClass') ?? undefined,
-    }));
+export async function readListing(xml: string): Promise<{ files: StoredFile[]; next: string | null } | null> {
+  const listing = childOf(await parse(xml), 'ListBucketResult');
+  if (listing === undefined) return null;
+  const files = [childOf(listing, 'Contents') ?? []].flat().map((entry) => ({
+    name: textOf(entry, 'Key') ?? '',
+    bytes: Number(textOf(entry, 'Size') ?? Number.NaN),
+    modified: Date.parse(textOf(entry, 'LastModified') ?? ''),
+    storageClass: textOf(entry, 'StorageClass'),
+  }));
   if (files.some(({ name, bytes, modified }) => name === '' || Number.isNaN(bytes + modified))) return null;
-  if (textOf(xml, 'IsTruncated') !== 'true') return { files, next: null };
-  const next = textOf(xml, 'NextContinuationToken');
+  if (textOf(listing, 'IsTruncated') !== 'true') return { files, next: null };
+  const next = textOf(listing, 'NextContinuationToken');
   return next ? { files, next } : null;
 }
 
-const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
+/** Uses the parser of Amazon's own client. Returns undefined for text that is not XML, such as the error page of a proxy. */
+async function parse(xml: string): Promise<unknown> {
+  const { parseXML } = await import('@aws-sdk/xml-builder');
+  try {
+    // The parser rejects a byte order mark.
+    return parseXML(xml.trimStart());
+  } catch {
+    return undefined;
+  }
+}
 
-/** Returns the text of the first element with this tag. */
-function textOf(xml: string, tag: string): string | null {
-  const text = new RegExp(`<${tag}>([^<]*)</${tag}>`).exec(xml)?.[1];
-  const decode = (_: string, name?: string, number?: string): string =>
-    name === undefined ? String.fromCharCode(Number(`0${number}`)) : ENTITIES[name]!;
-  return text?.replace(/&(?:(amp|lt|gt|quot|apos)|#(\d+|x[\da-fA-F]+));/g, decode) ?? null;
+/** Returns an array if the tag is repeated. */
+const childOf = (element: unknown, tag: string): unknown =>
+  (element as Record<string, unknown> | undefined)?.[tag];
+
+/** Returns the text of the first element with this tag, at any depth. */
+function textOf(element: unknown, tag: string): string | undefined {
+  if (typeof element !== 'object') return undefined;
+  const child = childOf(element, tag);
+  if (child === undefined)
+    return Object.values(element!).reduce<string | undefined>(
+      (text, one) => text ?? textOf(one, tag),
+      undefined,
+    );
+  // An element with attributes is an object.
+  return typeof child === 'string' ? child : textOf(child, '#text');
 }

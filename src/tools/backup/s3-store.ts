@@ -79,7 +79,7 @@ export class S3Store implements Store {
     const first = `/?list-type=2&prefix=${encodeURIComponent(this.#prefix + prefix)}`;
     const tokens = new Set<string | null>();
     for (let query = first + (after && `&start-after=${encodeURIComponent(this.#prefix + after)}`); ; ) {
-      const page = readListing(String(await this.#request('GET', prefix, query)));
+      const page = await readListing(String(await this.#request('GET', prefix, query)));
       if (page === null || tokens.has(page.next))
         throw new BackupError('STORE_FAILED', `${this.#bucket} returned an invalid list of objects`);
       for (const file of page.files) files.push({ ...file, name: file.name.slice(this.#prefix.length) });
@@ -178,7 +178,7 @@ export class S3Store implements Store {
           progress();
         }
         const content = Buffer.concat(chunks);
-        return failureOf(method, response, content) ?? content;
+        return (await failureOf(method, response, content)) ?? content;
       });
     } catch (error) {
       ended.abort();

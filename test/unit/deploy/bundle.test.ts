@@ -1,12 +1,15 @@
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Ajv } from 'ajv';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { ROOT } from '../../support/root.js';
 import { script } from './scripts.js';
 
-const { unwanted, packageFolders, reachable } = await script<{
+const { billOfMaterials, unwanted, packageFolders, reachable } = await script<{
+  billOfMaterials(root: string, folders: readonly string[]): string;
   unwanted(inputs: readonly string[]): string[];
   packageFolders(inputs: readonly string[]): string[];
   reachable(entries: readonly string[]): { readonly files: string[]; readonly packages: string[] };
@@ -41,6 +44,11 @@ describe('the contents of a bundle', () => {
       'node_modules/a/node_modules/@b/c/d.js',
     ];
     expect(packageFolders(inputs)).toEqual(['node_modules/a/node_modules/@b/c', 'node_modules/ws']);
+  });
+
+  it('give the same bill of materials in any order, and with a repeated package', () => {
+    const [ws, jose] = ['node_modules/ws', 'node_modules/jose'];
+    expect(billOfMaterials(ROOT, [ws, jose, ws])).toBe(billOfMaterials(ROOT, [jose, ws]));
   });
 });
 
@@ -120,6 +128,24 @@ describe('the bundle', () => {
     expect(text).not.toMatch(/\n(rxjs|sqlite3|@coaty\/core) /);
   });
 
+  it('lists its packages and the one for checksums in a valid CycloneDX file', () => {
+    const json = (...path: string[]) => JSON.parse(readFileSync(join(...path), 'utf8'));
+    const library = createRequire(import.meta.url).resolve('@cyclonedx/cyclonedx-library');
+    const schema = (name: string) => json(library, `../../res/schema/${name}.SNAPSHOT.schema.json`);
+    const ajv = new Ajv({ strict: false, validateFormats: false, code: { optimize: false } });
+    for (const name of ['spdx', 'jsf-0.82'])
+      ajv.addSchema(schema(name), `http://cyclonedx.org/schema/${name}.SNAPSHOT.schema.json`);
+    const bom = json(out, 'sbom.cdx.json');
+    ajv.validate(schema('bom-1.6'), bom);
+    expect(ajv.errors).toBeNull();
+    expect([bom.serialNumber, bom.metadata.timestamp]).toEqual([undefined, undefined]);
+    const licences = readFileSync(join(out, 'THIRD-PARTY-LICENSES'), 'utf8');
+    const packages = new Set(licences.match(/^\S+ \d+\.\d+\.\S+(?= \()/gm));
+    packages.add(`@node-rs/crc32 ${json(out, 'node_modules/@node-rs/crc32/package.json').version}`);
+    const urls = [...packages].map((one) => `pkg:npm/${one.replace('@', '%40').replace(' ', '@')}`);
+    expect(bom.components.map(({ purl }: { purl: string }) => purl)).toEqual(urls.sort());
+  });
+
   it('runs from cached bytecode, unless the program has changed', () => {
     const copy = mkdtempSync(join(tmpdir(), 'gearmesh-cached-'));
     onTestFinished(() => rmSync(copy, { recursive: true }));
@@ -145,7 +171,7 @@ describe('the bundle', () => {
   it('contains only the server, the dashboard, the protos, the licences and the package for checksums', () => {
     expect(readdirSync(out).sort()).toEqual([
       ...['LICENSE', 'NOTICE', 'THIRD-PARTY-LICENSES', 'dashboard', 'gearmesh.mjs', 'node_modules'],
-      ...['package.json', 'program.mjs', 'proto'],
+      ...['package.json', 'program.mjs', 'proto', 'sbom.cdx.json'],
     ]);
     expect(readFileSync(join(out, 'NOTICE'), 'utf8')).toContain('etcd');
     expect(readdirSync(join(out, 'proto'))).not.toContain('gen');

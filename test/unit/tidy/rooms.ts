@@ -276,7 +276,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
   'src/server/access/credentials': {
     purpose: 'credentials from outside the cluster: the file of administrator tokens, and JWTs',
     imports: ['base', 'state/errors', 'state/access/names', 'type access/types'],
-    packages: ['node:*', 'jose'],
+    packages: ['node:*', 'jose', 'https-proxy-agent'],
   },
   'src/server/health': {
     purpose:
@@ -505,6 +505,7 @@ export const ROOMS: Readonly<Record<string, Room>> = {
       'aws4fetch',
       '@aws-sdk/credential-provider-http',
       '@aws-sdk/credential-provider-web-identity',
+      '@aws-sdk/xml-builder',
     ],
   },
   'src/tools/cli': {

@@ -1,10 +1,8 @@
 import { type ClientRequest, get as getHttp } from 'node:http';
 import { get as getHttps } from 'node:https';
-import { isIP, type Socket } from 'node:net';
-import { connect } from 'node:tls';
 import type { Clock } from '../../../shared/base/time/clock.js';
 import { decodeText } from '../../../shared/common/decode-text.js';
-import { openTunnel, proxyFor, withoutBrackets } from './egress-proxy.js';
+import { proxyFor, tunnelAgent } from './egress-proxy.js';
 import type { Environment } from './oidc-options.js';
 
 const BYTES_MAX = 1024 * 1024;
@@ -44,26 +42,24 @@ async function attempt(url: URL, proxy: string, options: DownloadOptions): Promi
   const end = (): void => ended.abort();
   options.signal.addEventListener('abort', end);
   const timer = clock.setTimer(TIMEOUT_MS, end);
-  let tunnel: Socket | undefined;
+  /** Status with which the proxy has answered CONNECT. */
+  let tunnel: number | undefined;
   try {
     const headers = {
-      host: url.host,
       accept: 'application/json, application/jwk-set+json',
       'user-agent': 'gearmesh',
       ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
     };
-    if (proxy !== '') tunnel = await openTunnel(proxy, url, signal);
-    const host = withoutBrackets(url.hostname);
+    const agent = proxy !== '' && (await tunnelAgent(proxy, signal));
     const tls = { ca, allowPartialTrustChain: ca !== undefined, rejectUnauthorized: true };
-    const servername = isIP(host) === 0 ? host : undefined;
-    const connection =
-      tunnel === undefined
-        ? { agent: false, ...tls }
-        : { createConnection: () => connect({ socket: tunnel, host, servername, ...tls }) };
-    const get = url.protocol === 'https:' ? getHttps : getHttp;
-    return await bodyOf(get(url, { headers, signal, ...connection }));
+    const request = (url.protocol === 'https:' ? getHttps : getHttp)(url, { headers, signal, agent, ...tls });
+    request.on('proxyConnect', ({ statusCode }: { statusCode: number }) => {
+      tunnel = statusCode;
+    });
+    return await bodyOf(request);
   } catch (error) {
     if (signal.aborted) throw new Error(`no complete response within ${TIMEOUT_MS} ms`);
+    if ((tunnel ?? 200) !== 200) throw new Error(`the proxy answered CONNECT with status ${tunnel}`);
     const { code = '', message } = error as NodeJS.ErrnoException;
     if (!/SELF_SIGNED|^UNABLE_TO_/.test(code)) throw new Error(message || code);
     const setting = proxy !== '' && tunnel === undefined ? 'NODE_EXTRA_CA_CERTS' : 'oidc-ca';
@@ -72,7 +68,6 @@ async function attempt(url: URL, proxy: string, options: DownloadOptions): Promi
     timer.cancel();
     options.signal.removeEventListener('abort', end);
     end();
-    tunnel?.destroy();
   }
 }
 

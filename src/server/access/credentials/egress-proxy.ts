@@ -1,8 +1,6 @@
 /** The proxy for requests to the issuer, by the environment variables `https_proxy` and `no_proxy`. */
-import { once } from 'node:events';
-import { type IncomingMessage, request as requestHttp } from 'node:http';
-import { request as requestHttps } from 'node:https';
-import { BlockList, isIP, type Socket } from 'node:net';
+import type { Agent } from 'node:http';
+import { BlockList, isIP } from 'node:net';
 import { unescape as percentDecode } from 'node:querystring';
 import type { Environment } from './oidc-options.js';
 
@@ -34,32 +32,18 @@ function covers(entry: string, url: URL): boolean {
   return network.check(host, family);
 }
 
-export function withoutBrackets(host: string): string {
+function withoutBrackets(host: string): string {
   return host.replace(/^\[(.*)\]$/, '$1');
 }
 
-/** Opens a tunnel to the server of `url` (RFC 9110, 9.3.6). No error contains `proxy`, which can have a password. */
-export async function openTunnel(proxy: string, url: URL, signal: AbortSignal): Promise<Socket> {
+/** Returns an agent whose requests use a tunnel. `signal` closes it. No error contains `proxy`, which can have a password. */
+export async function tunnelAgent(proxy: string, signal: AbortSignal): Promise<Agent> {
   const text = proxy.includes('://') ? proxy : `http://${proxy}`;
   if (!/^https?:/i.test(text) || !URL.canParse(text)) throw new Error('expected an http or https URL');
-  const { protocol, hostname, port, username, password } = new URL(text);
-  const host = withoutBrackets(hostname);
-  const target = `${url.hostname}:${url.port || 443}`;
+  const { origin, username, password } = new URL(text);
+  // The library gets no URL with a password: it prints that with DEBUG=*, and rejects a single "%".
   const basic = Buffer.from(percentDecode(`${username}:${password}`)).toString('base64');
-  const request = (protocol === 'https:' ? requestHttps : requestHttp)({
-    host,
-    port,
-    // The default would be the name in the header Host.
-    servername: isIP(host) === 0 ? host : '',
-    method: 'CONNECT',
-    path: target,
-    headers: { host: target, ...(username === '' ? {} : { 'proxy-authorization': `Basic ${basic}` }) },
-    agent: false,
-    rejectUnauthorized: true,
-    signal,
-  });
-  const [{ statusCode = 0 }, socket] = (await once(request.end(), 'connect')) as [IncomingMessage, Socket];
-  if (statusCode >= 200 && statusCode < 300) return socket;
-  socket.destroy();
-  throw new Error(`the proxy answered CONNECT with status ${statusCode}`);
+  const headers = username === '' ? {} : { 'proxy-authorization': `Basic ${basic}` };
+  const { HttpsProxyAgent } = await import('https-proxy-agent');
+  return new HttpsProxyAgent(origin, { headers, rejectUnauthorized: true, signal });
 }

@@ -143,17 +143,40 @@ it('lists all pages, and does not take a page of a web server for an empty list'
   await expect(store.list('log/')).rejects.toThrow('invalid list of objects');
 });
 
-it.each(seeds(1, 5))('reads any complete listing, and no shortened one (seed %i)', (seed) => {
+it.each(seeds(1, 5))('reads any complete listing, and no shortened one (seed %i)', async (seed) => {
   const text = fc.string({ minLength: 1 });
-  const holds = fc.property(fc.array(text), fc.option(text), fc.nat(), (keys, next, cut) => {
+  const holds = fc.asyncProperty(fc.array(text), fc.option(text), fc.nat(), async (keys, next, cut) => {
     const xml = listing(keys, next);
-    expect(readListing(xml)).toEqual({
+    expect(await readListing(xml)).toEqual({
       files: keys.map((name, bytes) => ({ name, bytes, modified: 1_000 })),
       next,
     });
-    expect(readListing(xml.slice(0, cut % xml.length))).toBeNull();
+    expect(await readListing(xml.slice(0, cut % xml.length))).toBeNull();
   });
-  fc.assert(holds, { seed });
+  await fc.assert(holds, { seed });
+});
+
+it('reads a listing with a byte order mark, line breaks, attributes and CDATA', async () => {
+  const xml = `\uFEFF<?xml version="1.0"?>
+    <ListBucketResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/">
+      <IsTruncated xmlns="">true</IsTruncated>
+      <NextContinuationToken>007</NextContinuationToken>
+      <Contents>
+        <Key><![CDATA[a<b]]></Key><Size>2</Size><LastModified>1970-01-01T00:00:01Z</LastModified>
+        <StorageClass>GLACIER</StorageClass>
+      </Contents>
+    </ListBucketResult>`;
+  const files = [{ name: 'a<b', bytes: 2, modified: 1_000, storageClass: 'GLACIER' }];
+  expect(await readListing(xml)).toEqual({ files, next: '007' });
+});
+
+it.each([
+  ['<ErrorResponse><Error><Code>No</Code><Message>a & b</Message></Error></ErrorResponse>', '400 No a & b'],
+  ['<html><body><hr>proxy</body></html>', '400'],
+  ['', '400'],
+])('reports the error document "%s" as "%s"', async (body, text) => {
+  const { store } = await storeWith((response) => response.writeHead(400).end(body));
+  await expect(store.get('a')).rejects.toThrow(new RegExp(`: ${text}$`));
 });
 
 it('derives the address of a bucket at Amazon from the region', () => {

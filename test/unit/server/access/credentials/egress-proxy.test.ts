@@ -75,10 +75,14 @@ it('discovery document and keys come through the proxy, which gets its password'
   expect(await verify(`http://user:p%40ss@${proxy.address}`)).toMatchObject(ALICE);
   expect(proxy.requests).toEqual(Array(2).fill(`issuer.test:${port} Basic ${btoa('user:p@ss')}`));
   expect(await verify(proxy.address)).toMatchObject(ALICE);
+  expect(proxy.requests.at(-1)).toBe(`issuer.test:${port} undefined`);
+  expect(await verify(`user:100%@${proxy.address}`)).toMatchObject(ALICE);
+  expect(proxy.requests.at(-1)).toBe(`issuer.test:${port} Basic ${btoa('user:100%')}`);
 });
 
 it.each([
   ['the proxy answered CONNECT with status 407', 'http', 407, {}],
+  ['the proxy answered CONNECT with status 302', 'http', 302, {}],
   ["does not match certificate's altnames", 'http', 200, { certifiedHost: '127.0.0.1' }],
   ['set NODE_EXTRA_CA_CERTS', 'https', 200, { hasTls: true }],
   ['expected an http or https URL', 'socks5', 200, {}],
