@@ -130,7 +130,8 @@ describe('the bundle', () => {
 
   it('lists its packages and the one for checksums in a valid CycloneDX file', () => {
     const json = (...path: string[]) => JSON.parse(readFileSync(join(...path), 'utf8'));
-    const library = createRequire(import.meta.url).resolve('@cyclonedx/cyclonedx-library');
+    const require = createRequire(import.meta.url);
+    const library = require.resolve('@cyclonedx/cyclonedx-library');
     const schema = (name: string) => json(library, `../../res/schema/${name}.SNAPSHOT.schema.json`);
     const ajv = new Ajv({ strict: false, validateFormats: false, code: { optimize: false } });
     for (const name of ['spdx', 'jsf-0.82'])
