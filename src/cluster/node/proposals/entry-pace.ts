@@ -12,7 +12,10 @@ const QUICK_COMMITS = { busyBytes: 512, fullBytes: 4 << 10 };
 /** Instead: a slow disk must have its next entries when a sync ends. */
 const SLOW_SYNCS = { ...USUAL, busyBytes: 128 << 10 };
 
-/** Decides whether the leader gathers more batches for an entry. The overhead of one entry equals the cost of about a hundred jobs. */
+/**
+ * Decides whether the leader gathers more batches for an entry. The overhead of one entry equals the cost of about a hundred jobs. No fixed
+ * rule suits all loads: a single uncommitted entry helps with small jobs but slows clients with many pending ones, and any wait hurts with slow syncs.
+ */
 export class EntryPace {
   /** Numbers of measurements since the last quick one. */
   #slowSyncs = 0;

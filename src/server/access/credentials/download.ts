@@ -53,8 +53,10 @@ async function attempt(url: URL, proxy: string, options: DownloadOptions): Promi
     const agent = proxy !== '' && (await tunnelAgent(proxy, signal));
     const tls = { ca, allowPartialTrustChain: ca !== undefined, rejectUnauthorized: true };
     const request = (url.protocol === 'https:' ? getHttps : getHttp)(url, { headers, signal, agent, ...tls });
-    request.on('proxyConnect', ({ statusCode }: { statusCode: number }) => {
-      tunnel = statusCode;
+    request.on('proxyConnect', (answer: { statusCode: number }) => {
+      // Any 2xx opens the tunnel (RFC 9110, 9.3.6), but the library accepts only 200.
+      if (answer.statusCode > 200 && answer.statusCode < 300) answer.statusCode = 200;
+      tunnel = answer.statusCode;
     });
     return await bodyOf(request);
   } catch (error) {

@@ -153,3 +153,9 @@ it('no other entry of no_proxy hides the entry of a host', () => {
     { seed: 1, numRuns: 1_000 },
   );
 });
+
+it('any status 2xx opens the tunnel', async () => {
+  const { proxy, verify } = await setUp();
+  proxy.status = 204;
+  expect(await verify(proxy.address)).toMatchObject(ALICE);
+});
