@@ -1,6 +1,8 @@
 /** Goal: an application works with definitions, middleware and tracing on a real node, which `gearmesh/testing` starts. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { context, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api';
@@ -197,6 +199,21 @@ it('a node listens at a chosen address', async () => {
   const second = await startNode({ flags: [`--listen-grpc=${first.endpoint}`] });
   await second.stop();
   expect(second.endpoint).toEqual(first.endpoint);
+});
+
+it('a new node takes less than 20 MiB of disk space', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'gearmesh-small-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  vi.stubEnv('TMPDIR', folder);
+  const small = await startNode().finally(() => vi.unstubAllEnvs());
+  onTestFinished(() => small.stop());
+  await small.client.submit('small', 'job');
+  const sizes = readdirSync(folder, { recursive: true, encoding: 'utf8' }).map(
+    (name) => statSync(join(folder, name), { throwIfNoEntry: false })?.size ?? 0,
+  );
+  const mebibytes = sizes.reduce((sum, size) => sum + size, 0) / 2 ** 20;
+  expect(mebibytes).toBeGreaterThan(1);
+  expect(mebibytes).toBeLessThan(20);
 });
 
 it('a node that cannot start shows its reason', async () => {

@@ -17,6 +17,7 @@ export class Violation extends Error {}
 
 export interface Setting {
   readonly segmentBytes: number;
+  readonly firstSegmentBytes?: number;
   /** Source of ids and nonces. All processes of a run share it, so that no value repeats. */
   readonly random: Random;
   /** Counter from which workloads derive unique data. All processes of a run share it. */
@@ -26,14 +27,19 @@ export interface Setting {
 /** Opens all parts in the same order as a node's start. Logged messages are appended to `messages`. */
 export async function openAll(
   disk: Disk,
-  { segmentBytes, random }: Setting,
+  { segmentBytes, firstSegmentBytes, random }: Setting,
   messages: string[] = [],
 ): Promise<Opened> {
   const log = logTo(({ level, message }) => messages.push(`${level}: ${message}`));
   const directory = await openDataDirectory(disk, DIRECTORY, { ...OWNER, random });
   try {
     const store = await openSnapshots(disk, directory.snapshotsPath, { log, fileBytes: 8_000 });
-    const { wal, recovery } = await openWal(disk, directory.walPath, { segmentBytes, random, log });
+    const { wal, recovery } = await openWal(disk, directory.walPath, {
+      segmentBytes,
+      firstSegmentBytes,
+      random,
+      log,
+    });
     const spill = await openSpill(disk, directory.spillPath, {
       clock: new ManualClock(),
       log,

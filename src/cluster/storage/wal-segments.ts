@@ -35,6 +35,7 @@ export class SegmentPool {
   readonly #disk: Disk;
   readonly #directory: string;
   readonly #segmentBytes: number;
+  readonly #firstSegmentBytes: number;
   readonly #random: Random;
   readonly #log: Log;
   #nextNumber: number;
@@ -48,13 +49,14 @@ export class SegmentPool {
   constructor(
     disk: Disk,
     directory: string,
-    options: { segmentBytes: number; random: Random; log: Log },
+    options: { segmentBytes: number; firstSegmentBytes: number; random: Random; log: Log },
     nextNumber: number,
     prepared: Segment | null,
   ) {
     this.#disk = disk;
     this.#directory = directory;
     this.#segmentBytes = options.segmentBytes;
+    this.#firstSegmentBytes = options.firstSegmentBytes;
     this.#random = options.random;
     this.#log = options.log;
     this.#nextNumber = nextNumber;
@@ -131,17 +133,16 @@ export class SegmentPool {
   async #prepare(gently: boolean): Promise<Segment> {
     const number = this.#nextNumber;
     const spare = this.#spares.shift();
+    // Only files of the full size are recycled.
+    const grown = spare === undefined ? this.#firstSegmentBytes * 2 ** (number - 1) : Infinity;
+    const capacity = Math.min(grown, this.#segmentBytes);
     const from = `${this.#directory}/${spare ?? `${SPARE}${number}`}`;
     const path = `${this.#directory}/${segmentName(number)}`;
     try {
       const newFile = await this.#disk.open(from, { create: spare === undefined });
-      const header = {
-        number,
-        capacity: this.#segmentBytes,
-        nonce: newNonce(this.#random.bytes(8)),
-      };
+      const header = { number, capacity, nonce: newNonce(this.#random.bytes(8)) };
       try {
-        if (spare === undefined) await this.#fill(newFile, gently);
+        if (spare === undefined) await this.#fill(newFile, capacity, gently);
         await newFile.write([encodeSegmentHeader(header)], 0);
         await newFile.sync();
       } finally {
@@ -159,11 +160,11 @@ export class SegmentPool {
     }
   }
 
-  async #fill(file: DiskFile, gently: boolean): Promise<void> {
-    const zeroes = Buffer.alloc(Math.min(FILL_BYTES, this.#segmentBytes));
-    for (let at = 0; at < this.#segmentBytes; at += zeroes.length) {
+  async #fill(file: DiskFile, bytes: number, gently: boolean): Promise<void> {
+    const zeroes = Buffer.alloc(Math.min(FILL_BYTES, bytes));
+    for (let at = 0; at < bytes; at += zeroes.length) {
       if (this.#closed) throw new StorageError('CLOSED', 'the log is closed');
-      await file.write([zeroes.subarray(0, Math.min(zeroes.length, this.#segmentBytes - at))], at);
+      await file.write([zeroes.subarray(0, Math.min(zeroes.length, bytes - at))], at);
       if (gently) await file.sync();
     }
   }

@@ -21,6 +21,8 @@ import { type Segment, SegmentPool } from './wal-segments.js';
 export interface WalOptions {
   /** Size of one segment file in bytes: a multiple of 4096, at least 16 KiB. Default: 64 MiB. */
   readonly segmentBytes?: number;
+  /** Size of segment 1, with the same rules. Each further one has twice the size, up to `segmentBytes`. Default: `segmentBytes`. */
+  readonly firstSegmentBytes?: number;
   /** Maximum size in bytes of the committed entries that `openWal` returns; it selects the newest ones. Default: no limit. */
   readonly keepBytes?: number;
   /** Source of the nonces that distinguish records of this log from other data, such as payloads. */
@@ -372,9 +374,11 @@ export async function openWal(
   directory: string,
   options: WalOptions,
 ): Promise<{ wal: Wal; recovery: WalRecovery }> {
-  const { segmentBytes = SEGMENT_BYTES, keepBytes, random, log } = options;
-  invariant(segmentBytes >= 4 * BLOCK, 'a log segment has at least four blocks', { segmentBytes });
-  invariant(segmentBytes % BLOCK === 0, 'the segment size is a multiple of the block size', { segmentBytes });
+  const { segmentBytes = SEGMENT_BYTES, firstSegmentBytes = segmentBytes, keepBytes, random, log } = options;
+  for (const bytes of [segmentBytes, firstSegmentBytes]) {
+    invariant(bytes >= 4 * BLOCK, 'a log segment has at least four blocks', { bytes });
+    invariant(bytes % BLOCK === 0, 'the segment size is a multiple of the block size', { bytes });
+  }
   try {
     await disk.makeDirectory(directory);
     // A killed process may have created files without syncing the directory. Without this sync, a power failure could remove such
@@ -383,7 +387,7 @@ export async function openWal(
     const recovered = await recoverLog(disk, directory, keepBytes);
     const { damage, tornBytes, segments, prepared } = recovered;
     if (damage !== null) log.error('log.damaged', {}, damage.message);
-    const settings = { segmentBytes, random, log };
+    const settings = { segmentBytes, firstSegmentBytes, random, log };
     const pool = new SegmentPool(disk, directory, settings, recovered.nextNumber, prepared);
     for (const name of recovered.spareNames) await pool.adopt(name);
     await pool.retire(recovered.obsolete);

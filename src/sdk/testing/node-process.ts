@@ -68,7 +68,11 @@ export class NodeProcess {
     const inherited = Object.entries(process.env).filter(
       ([name]) => !/^(GEARMESH_|NODE_OPTIONS$)/.test(name),
     );
-    const env = { ...Object.fromEntries(inherited), GEARMESH_STOP_WITH_PARENT: 'true' };
+    const env = {
+      ...Object.fromEntries(inherited),
+      GEARMESH_STOP_WITH_PARENT: 'true',
+      GEARMESH_GROW_SEGMENTS: 'true',
+    };
     this.#child = spawn(process.execPath, args, { env, stdio: ['ignore', 'pipe', 'pipe', 'ipc'] });
     for (const output of [this.#child.stdout, this.#child.stderr])
       output?.setEncoding('utf8').on('data', (text: string) => this.#read(text));

@@ -187,6 +187,10 @@ export const OPTIONS = {
     max: GiB,
     help: 'Size of each file of the write-ahead log.',
   }),
+  'grow-segments': onOff(false, {
+    section: 'Storage',
+    help: 'Begin the log with a file of 1 MiB, and double the size of each further file up to segment-bytes. A node with little work then needs little disk space, but has also reserved less for the time when its disk is full. "gearmesh dev", "gearmesh demo" and startNode turn it on.',
+  }),
   'snapshot-log-bytes': bytes(256 * MiB, {
     section: 'Storage',
     min: MiB,

@@ -306,6 +306,7 @@ function wireNode(
       clockSkewMaxMs: values['clock-skew-max-ms'],
     },
     segmentBytes: values['segment-bytes'],
+    firstSegmentBytes: values['grow-segments'] ? 2 ** 20 : undefined,
     snapshotLogBytes: values['snapshot-log-bytes'],
     keepLogBytes: values['keep-log-bytes'],
     logMemoryBytes: values['log-memory-bytes'],

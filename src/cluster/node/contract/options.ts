@@ -129,6 +129,8 @@ export interface NodeOptions {
   readonly timings: NodeTimings;
   /** Size of a file of the log. */
   readonly segmentBytes: number;
+  /** See `WalOptions`. */
+  readonly firstSegmentBytes?: number;
   /** Minimum growth of the log since the last snapshot before the next one is due. */
   readonly snapshotLogBytes: number;
   /** Size of the newest log entries that stay on disk after a snapshot. A node that lags slightly can catch up from them. */

@@ -106,6 +106,7 @@ export async function boot(options: NodeOptions, directory: DataDirectory): Prom
   }
   const { wal, recovery } = await openWal(options.disk, directory.walPath, {
     segmentBytes: options.segmentBytes,
+    firstSegmentBytes: options.firstSegmentBytes,
     keepBytes: options.logMemoryBytes,
     random: options.random,
     log,

@@ -54,13 +54,18 @@ export const SMALL_SEGMENT_BYTES = 16 * 4096;
 
 export function openLog(
   disk: Disk,
-  options: { seed?: number; segmentBytes?: number; path?: string; keepBytes?: number } = {},
+  options: {
+    seed?: number;
+    segmentBytes?: number;
+    firstSegmentBytes?: number;
+    path?: string;
+    keepBytes?: number;
+  } = {},
 ): Promise<{ wal: Wal; recovery: WalRecovery }> {
-  const { seed = 1, segmentBytes = SMALL_SEGMENT_BYTES, path = '/wal', keepBytes } = options;
+  const { seed = 1, segmentBytes = SMALL_SEGMENT_BYTES, path = '/wal', ...more } = options;
   // The mount ends with the process, and so does the background work of its log.
   const mounted = disk instanceof MemoryDisk ? disk.mount() : disk;
-  const kept = keepBytes === undefined ? {} : { keepBytes };
-  return openWal(mounted, path, { segmentBytes, ...kept, random: seeded(seed), log: SILENT_LOG });
+  return openWal(mounted, path, { segmentBytes, ...more, random: seeded(seed), log: SILENT_LOG });
 }
 
 /** Reads all entries of this range, in as many pieces as needed. */

@@ -1,7 +1,8 @@
 /** Tests of the log's files: their number, their size on disk, and unique names. */
 import { describe, expect, it } from 'vitest';
+import type { Wal } from '../../../../src/cluster/storage/types.js';
 import { MemoryDisk } from '../../../simulator/memory-disk.js';
-import { disks, entries, entry, openLog, SMALL_SEGMENT_BYTES, state } from './support.js';
+import { disks, entries, entry, openLog, plain, SMALL_SEGMENT_BYTES, state } from './support.js';
 
 const BLOCK = 4096;
 
@@ -35,6 +36,55 @@ for (const { name, use } of disks) {
       }));
   });
 }
+
+describe('segments that grow', () => {
+  const GROWING = { firstSegmentBytes: 4 * BLOCK, segmentBytes: 24 * BLOCK };
+  const blocksOf = (disk: MemoryDisk): number[] =>
+    disk
+      .paths()
+      .sort()
+      .map((path) => disk.contentOf(path).length / BLOCK);
+
+  async function writeUntil(wal: Wal, from: number, segments: number): Promise<number> {
+    for (let index = from; ; index++) {
+      wal.append(state(1), [entry(index)]);
+      await wal.sync();
+      if (wal.segments >= segments) return index;
+    }
+  }
+
+  it('double up to the full size, and only those of the full size are reused', async () => {
+    const disk = new MemoryDisk();
+    const { wal } = await openLog(disk, GROWING);
+    const last = await writeUntil(wal, 1, 5);
+    await expect.poll(() => blocksOf(disk)).toEqual([4, 8, 16, 24, 24, 24]);
+    await wal.release({ index: last, term: 1 });
+    expect(blocksOf(disk)).toEqual([24, 24, 24]);
+    expect(disk.paths()).toContain('/wal/spare-used-4');
+  });
+
+  it('hold an entry that is larger than they are', async () => {
+    const disk = new MemoryDisk();
+    const written = entries(1, 3, 1, 20 * BLOCK);
+    const { wal } = await openLog(disk, GROWING);
+    wal.append(state(1), written);
+    await wal.sync();
+    disk.stop();
+    expect(plain((await openLog(disk, { ...GROWING, seed: 2 })).recovery.entries)).toEqual(plain(written));
+  });
+
+  it('can be turned on and off between two starts', async () => {
+    const disk = new MemoryDisk();
+    const FIXED = { segmentBytes: GROWING.segmentBytes };
+    let last = 0;
+    for (const [i, options] of [GROWING, FIXED, GROWING, FIXED].entries()) {
+      const { wal, recovery } = await openLog(disk, { ...options, seed: i + 1 });
+      expect([recovery.damage, recovery.entries.length]).toEqual([null, last]);
+      last = await writeUntil(wal, last + 1, i + 1);
+      disk.stop();
+    }
+  });
+});
 
 describe('files that are kept for reuse', () => {
   // A process that is killed while it creates segment N leaves a complete file `spare-N`. The next process may be turning that
