@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -46,12 +46,12 @@ export function demoCommand(context: CliContext): CliCommand {
 async function demo(context: CliContext, flags: DemoFlags): Promise<void> {
   const basePort = flags.basePort ?? (await freeBasePort(NODES, FIRST_PORT));
   if (basePort === null) throw new CliError('FAILED', 'no free ports found', 'choose ports with --base-port');
-  const directory = mkdtempSync(join(tmpdir(), 'gearmesh-demo-'));
   try {
     const cluster = await DevCluster.start({
       nodes: NODES,
       basePort,
-      directory,
+      directory: mkdtempSync(join(tmpdir(), 'gearmesh-demo-')),
+      isTemporary: true,
       clusterName: 'demo',
       entry: context.entry,
       environment: withoutSecurity(context.environment),
@@ -70,8 +70,6 @@ async function demo(context: CliContext, flags: DemoFlags): Promise<void> {
   } catch (error) {
     if (!context.signal.aborted) throw error;
     throw new CliError('INTERRUPTED', 'stopped');
-  } finally {
-    rmSync(directory, { recursive: true, force: true });
   }
 }
 

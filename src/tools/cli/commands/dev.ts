@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { memoryPerNode } from '../../../server/process/memory/server-memory.js';
@@ -25,6 +25,7 @@ const NOTES = `The nodes are called n1, n2, n3, … With the default --base-port
 7732 (HTTP) and 7733 (Gearman). The ports of each further node are 10 higher: n2 listens on 7740 to 7743. Each node is a separate
 process that can be killed for tests. The log of n1 is the file n1.log in --data-dir. Ctrl-C stops the nodes one after the other.
 If this command is killed, its nodes stop too. Each node serves the dashboard on its HTTP port.
+To keep an idle cluster light, the nodes have the defaults --grow-segments and --heartbeat-ms 100.
 
 With --json the command prints one line when the cluster is ready:
 {"ready":true,"cluster":"…","nodes":[{"id","pid","grpc","peer","http","gearman","data_dir","args"},…],"leader":"…"}
@@ -62,6 +63,7 @@ async function dev(context: CliContext, flags: DevFlags, serverFlags: readonly s
       nodes: flags.nodes,
       basePort: flags.basePort,
       directory,
+      isTemporary: temporary,
       clusterName: flags.clusterName,
       entry: context.entry,
       environment: context.environment,
@@ -98,7 +100,6 @@ async function dev(context: CliContext, flags: DevFlags, serverFlags: readonly s
     if (!context.signal.aborted) throw error;
   } finally {
     clearInterval(alive);
-    if (temporary) rmSync(directory, { recursive: true, force: true });
   }
 }
 

@@ -20,6 +20,7 @@ import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { print, printNotice } from '../context.js';
+import { rejectWindows } from '../reject-windows.js';
 
 const NOTES = `Settings come from flags, GEARMESH_… environment variables and the YAML file, in this order of precedence.
 docs/reference/configuration.md describes them. Settings marked "replicated" take effect only when the cluster forms; change
@@ -55,6 +56,7 @@ export function serverCommand(context: CliContext): CliCommand {
     const config = loadServerConfig({ flags, environment: context.environment, file }, hostname());
     const memory = serverMemory({ ...config, warnings: [...server.repetitions!, ...config.warnings] });
     if (given.check === true) return check(context, memory.config);
+    rejectWindows();
     if (canReadAgain(file ?? context.environment.GEARMESH_CONFIG)) restartIfNeeded(context, memory.plan);
     context.catchSignals?.();
     // Loaded only here, so that the other commands start faster.

@@ -1,14 +1,16 @@
 import type { ChildProcess } from 'node:child_process';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from 'node:fs';
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { environmentNameOf, OPTIONS } from '../../../server/config/index.js';
 import { engineFlags } from '../../../server/process/engine-flags.js';
 import { type MemoryPlan, planMemory } from '../../../server/process/memory/memory-plan.js';
 import { CliError } from '../cli-error.js';
+import { rejectWindows } from '../reject-windows.js';
 import { portError } from './dev-ports.js';
+import { onSuddenEnd } from './sudden-end.js';
 
 export interface DevClusterOptions {
   readonly nodes: number;
@@ -16,6 +18,8 @@ export interface DevClusterOptions {
   readonly basePort: number;
   /** Contains the data directory (n1) and the log file (n1.log) of each node. */
   readonly directory: string;
+  /** True if `directory` was made for this cluster. It is then deleted with the cluster, also if this process ends suddenly. */
+  readonly isTemporary: boolean;
   readonly clusterName: string;
   /** Path of the script of this program. */
   readonly entry: string;
@@ -57,6 +61,8 @@ const READY_TIMEOUT_MS = 60_000;
 const LEADER_TIMEOUT_MS = 10_000;
 const STOP_TIMEOUT_MS = 30_000;
 const RESTART_DELAY_MS = 500;
+/** The longest interval that the default election timeout allows. Heartbeats are the largest part of the work of an idle cluster. */
+const HEARTBEAT_MS = OPTIONS['election-timeout-ms'].default / 4;
 const HOST = '127.0.0.1';
 
 /** Cluster on the loopback interface. Each node is a separate process, which stops when this process ends. */
@@ -65,11 +71,13 @@ export class DevCluster {
   readonly #running: Running[] = [];
   /** Division of the memory of each node; null without a limit. */
   readonly #plan: MemoryPlan | null;
+  readonly #removeListeners: (() => void) | null;
   #stopping = false;
 
   private constructor(options: DevClusterOptions) {
     this.#options = options;
     this.#plan = options.memoryBytes === null ? null : planMemory(options.memoryBytes);
+    this.#removeListeners = options.isTemporary ? onSuddenEnd(() => this.#discard()) : null;
   }
 
   /** Starts all nodes and waits until they are ready. If one fails to start, stops all of them and rejects. */
@@ -81,6 +89,7 @@ export class DevCluster {
     } catch (error) {
       cluster.kill();
       await Promise.all(cluster.#running.map((r) => r.ended));
+      cluster.#discard();
       throw error;
     }
   }
@@ -132,6 +141,7 @@ export class DevCluster {
       killTimer.abort();
       await killed;
     }
+    this.#discard();
   }
 
   /** Kills all nodes immediately. */
@@ -140,7 +150,17 @@ export class DevCluster {
     for (const running of this.#running) running.process.kill('SIGKILL');
   }
 
+  /** Deletes a temporary cluster, without waiting for its nodes. */
+  #discard(): void {
+    if (!this.#options.isTemporary) return;
+    this.kill();
+    // A node may still create a file before the signal ends it.
+    rmSync(this.#options.directory, { recursive: true, force: true, maxRetries: 3 });
+    this.#removeListeners?.();
+  }
+
   async #start(): Promise<void> {
+    rejectWindows();
     const { nodes, basePort } = this.#options;
     for (let i = 0; i < nodes; i++) {
       for (const port of [0, 1, 2, 3]) await assertFree(basePort + 10 * i + port);
@@ -192,7 +212,7 @@ export class DevCluster {
       const child = spawn(program!, args, {
         stdio: ['ignore', log, log, 'ipc'],
         detached: true,
-        env: { ...this.#plan?.allocator, ...nodeEnvironment(this.#options.environment) },
+        env: { ...this.#plan?.allocator, ...nodeEnvironment(this.#options) },
       });
       node.pid = child.pid ?? 0;
       return child;
@@ -257,8 +277,13 @@ function isAlive(child: ChildProcess): boolean {
 }
 
 /** Returns the environment of a node, without the variables for the configuration file, names, directories and addresses. */
-function nodeEnvironment(environment: DevClusterOptions['environment']): NodeJS.ProcessEnv {
+function nodeEnvironment({ environment, serverFlags }: DevClusterOptions): NodeJS.ProcessEnv {
   const result: NodeJS.ProcessEnv = { ...environment, GEARMESH_STOP_WITH_PARENT: 'true' };
+  result.GEARMESH_GROW_SEGMENTS ||= 'true';
+  // A shorter election timeout would not allow this interval, and a variable would override a file.
+  const isTimed = serverFlags.some((flag) => /^--(election-timeout-ms|config)\b/.test(flag));
+  if (!isTimed && !environment.GEARMESH_ELECTION_TIMEOUT_MS)
+    result.GEARMESH_HEARTBEAT_MS ||= String(HEARTBEAT_MS);
   delete result.GEARMESH_CONFIG;
   for (const [key, option] of Object.entries(OPTIONS)) {
     const isPerNode = option.section === 'Node' || option.section === 'Addresses' || key === 'peers';

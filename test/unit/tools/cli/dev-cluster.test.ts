@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -37,6 +37,7 @@ const options = async (more: Partial<DevClusterOptions> = {}): Promise<DevCluste
   nodes: 2,
   basePort: await freeDevPort(2),
   directory,
+  isTemporary: false,
   clusterName: 'test',
   entry: FAKE,
   environment: { PATH: process.env.PATH, GEARMESH_ID: 'other', GEARMESH_LOG_LEVEL: 'debug' },
@@ -157,31 +158,65 @@ test('the start fails with the number of a port that is in use', async () => {
   server.close();
 });
 
-test('nodes stop when their parent process is killed', async () => {
-  const script = join(directory, 'parent.mjs');
-  const bundle = join(directory, 'dev-cluster.mjs');
-  buildSync({
-    entryPoints: [SOURCE],
-    outfile: bundle,
-    bundle: true,
-    platform: 'node',
-    format: 'esm',
-    banner: {
-      js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);",
-    },
-  });
-  const { report: _, signal: __, ...plain } = await options();
-  writeFileSync(
-    script,
-    `import { DevCluster } from ${JSON.stringify(pathToFileURL(bundle).href)};
+test.each([
+  [{}, [], '100'],
+  [{ GEARMESH_HEARTBEAT_MS: '20' }, [], '20'],
+  [{ GEARMESH_ELECTION_TIMEOUT_MS: '200' }, [], 'undefined'],
+  [{}, ['--election-timeout-ms=200'], 'undefined'],
+  [{}, ['--config', 'node.yaml'], 'undefined'],
+])(
+  'with the variables %j and the flags %j, the variable of the heartbeat is %s',
+  async (environment, serverFlags, value) => {
+    await start({ nodes: 1, environment, serverFlags });
+    expect(readFileSync(join(directory, 'n1.log'), 'utf8')).toContain(`heartbeat: ${value}\n`);
+  },
+);
+
+test('a temporary directory is deleted after a stop, and after a failed start', async () => {
+  await (await start({ isTemporary: true })).stop();
+  expect(existsSync(directory)).toBe(false);
+  const failed = start({ isTemporary: true, serverFlags: ['--fail'] });
+  await expect(failed).rejects.toMatchObject({ hint: expect.stringContaining('cannot go on') });
+  expect(existsSync(directory)).toBe(false);
+});
+
+test.each([
+  { end: 'SIGKILL', isTemporary: false },
+  { end: 'SIGHUP', isTemporary: false },
+  { end: 'SIGHUP', isTemporary: true },
+  { end: 'an error', isTemporary: false },
+  { end: 'an error', isTemporary: true },
+] as const)(
+  'nodes stop when $end ends their parent; their data is deleted: $isTemporary',
+  async ({ end, isTemporary }) => {
+    const script = join(directory, 'parent.mjs');
+    const bundle = join(directory, 'dev-cluster.mjs');
+    buildSync({
+      entryPoints: [SOURCE],
+      outfile: bundle,
+      bundle: true,
+      platform: 'node',
+      format: 'esm',
+      banner: {
+        js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);",
+      },
+    });
+    const { report: _, signal: __, ...plain } = await options({ isTemporary });
+    writeFileSync(
+      script,
+      `import { DevCluster } from ${JSON.stringify(pathToFileURL(bundle).href)};
      const cluster = await DevCluster.start({ ...${JSON.stringify(plain)}, report() {}, signal: new AbortController().signal });
      console.log(JSON.stringify(cluster.nodes.map((n) => n.pid)));
-     setInterval(() => {}, 1000);`,
-  );
-  const parent = spawn(process.execPath, [script], { stdio: ['ignore', 'pipe', 'inherit'] });
-  const [output] = (await once(parent.stdout, 'data')) as [Buffer];
-  const pids = JSON.parse(output.toString()) as number[];
-  expect(pids.map(isRunning)).toEqual([true, true]);
-  parent.kill('SIGKILL');
-  await expect.poll(() => pids.map(isRunning), { timeout: 5_000 }).toEqual([false, false]);
-});
+     process.stdin.on('data', () => Promise.reject(new Error('sudden')));`,
+    );
+    const parent = spawn(process.execPath, [script], { stdio: ['pipe', 'pipe', 'ignore'] });
+    const [output] = (await once(parent.stdout, 'data')) as [Buffer];
+    const pids = JSON.parse(output.toString()) as number[];
+    expect(pids.map(isRunning)).toEqual([true, true]);
+    if (end === 'an error') parent.stdin.write('fail');
+    else parent.kill(end);
+    expect(await once(parent, 'exit')).toEqual(end === 'an error' ? [1, null] : [null, end]);
+    await expect.poll(() => pids.map(isRunning)).toEqual([false, false]);
+    expect(existsSync(directory)).toBe(!isTemporary);
+  },
+);
