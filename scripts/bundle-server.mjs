@@ -43,12 +43,15 @@ const REPLACED = [
   },
 ];
 
-const replace = {
+/** Plugins get the paths of files with the separator of the system. The metafile always has slashes. */
+const withSlashes = (path) => path.replaceAll('\\', '/');
+
+export const replace = {
   name: 'replace',
   setup(bundler) {
     REPLACED.forEach(({ request, from, contents }, index) => {
       bundler.onResolve({ filter: request }, ({ importer }) =>
-        from.test(importer) ? { path: String(index), namespace: 'replaced' } : null,
+        from.test(withSlashes(importer)) ? { path: String(index), namespace: 'replaced' } : null,
       );
       bundler.onLoad({ filter: new RegExp(`^${index}$`), namespace: 'replaced' }, () => ({
         contents,
@@ -59,10 +62,10 @@ const replace = {
 };
 
 /** Changes the path from which grpc-js reads the proto of channelz. The bundle reads it from the folder `protos`. */
-const channelz = (protos) => ({
+export const channelz = (protos) => ({
   name: 'channelz',
   setup(bundler) {
-    bundler.onLoad({ filter: /@grpc\/grpc-js\/build\/src\/channelz\.js$/ }, ({ path }) => {
+    bundler.onLoad({ filter: /grpc-js[\\/]build[\\/]src[\\/]channelz\.js$/ }, ({ path }) => {
       const text = readFileSync(path, 'utf8');
       const moved = text.replace('/../../proto`', `/${protos}/grpc/channelz/v1\``);
       if (moved === text)

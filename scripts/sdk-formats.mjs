@@ -1,6 +1,6 @@
 // Writes the SDK for loaders that cannot use its ES modules as they are. The conditions in package.json select a format.
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { join, relative, sep } from 'node:path';
 import { build } from 'esbuild';
 import { reachable } from './bundle-contents.mjs';
 
@@ -40,7 +40,7 @@ async function writeCommonJs(dist) {
     write: false,
   });
   for (const { path, text } of outputFiles) {
-    const original = JSON.stringify(relative(path, join(dist, relative(outdir, path))));
+    const original = JSON.stringify(relative(path, join(dist, relative(outdir, path))).replaceAll(sep, '/'));
     const url = `require("node:url").pathToFileURL(require("node:path").join(__filename, ${original}))`;
     mkdirSync(join(path, '..'), { recursive: true });
     // The package.json of this folder has no `imports`, which older versions of Jest would ignore.

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, posix, win32 } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { ROOT } from '../../support/root.js';
 import { script } from './scripts.js';
@@ -41,6 +41,32 @@ describe('the contents of a bundle', () => {
       'node_modules/a/node_modules/@b/c/d.js',
     ];
     expect(packageFolders(inputs)).toEqual(['node_modules/a/node_modules/@b/c', 'node_modules/ws']);
+  });
+});
+
+describe.each([posix, win32])('the plugins of the bundle, with the separator $sep', async (path) => {
+  type Hook = (options: { filter: RegExp }, handle: (file: { importer: string }) => unknown) => void;
+  type Plugin = { setup(bundler: { onResolve: Hook; onLoad: Hook }): void };
+  const { replace, channelz } = await script<{ replace: Plugin; channelz(protos: string): Plugin }>(
+    'bundle-server.mjs',
+  );
+  const inPackage = (file: string): string => path.resolve('/checkout/node_modules', file);
+
+  it.each([
+    ['../non-ported/raft-controller', '@coaty/consensus.raft/ported/raft.js'],
+    ['msgpackr-extract', 'msgpackr/node-index.js'],
+  ])('replace %s', (request, importer) => {
+    const results: unknown[] = [];
+    const onResolve: Hook = ({ filter }, handle) =>
+      filter.test(request) && results.push(handle({ importer: inPackage(importer) }));
+    replace.setup({ onResolve, onLoad: () => {} });
+    expect(results).toMatchObject([{ namespace: 'replaced' }]);
+  });
+
+  it('find the module of channelz', () => {
+    const filters: RegExp[] = [];
+    channelz('proto').setup({ onResolve: () => {}, onLoad: ({ filter }) => filters.push(filter) });
+    expect(inPackage('@grpc/grpc-js/build/src/channelz.js')).toMatch(filters[0]!);
   });
 });
 
@@ -90,6 +116,17 @@ describe('the bundle', () => {
     const { stderr, status } = node('--import', pretend, join(out, 'gearmesh.mjs'), 'version');
     expect(stderr).toMatch(/^warning: Node.js 23.1.0 is not supported: use Node.js 20 /);
     expect(status).toBe(0);
+  });
+
+  it('names WSL instead of starting a node on Windows, and still checks settings there', () => {
+    const pretend = "data:text/javascript,Object.defineProperty(process,'platform',{value:'win32'})";
+    const onWindows = (...args: string[]) => node('--import', pretend, join(out, 'gearmesh.mjs'), ...args);
+    for (const command of [['server'], ['dev', '--restart'], ['demo']])
+      expect(onWindows(...command)).toMatchObject({
+        status: 1,
+        stderr: expect.stringMatching(/on Windows\n.*WSL/),
+      });
+    expect(onWindows('server', '--check').status).toBe(0);
   });
 
   it('creates certificates, and loads the packages for that only then', () => {
