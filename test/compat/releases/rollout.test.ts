@@ -10,13 +10,12 @@ import { Load } from '../../support/load.js';
 import { parseMetrics } from '../../support/prometheus.js';
 import { refusal } from '../../support/raw.js';
 import { RealCluster, type RealNode, until } from '../../support/real-cluster.js';
-import { releases, unpackProgram } from '../../support/releases/recorded.js';
+import { forProcedure, unpackProgram } from '../../support/releases/recorded.js';
 import { ENTRY } from '../../support/root.js';
 import { SecureCluster } from '../../support/secure-cluster.js';
-import { byTier } from '../../support/tier.js';
 
 /** The first release has no TLS, so its way is the longest. upgrade.test.ts restarts the last release under load too. */
-const VERSIONS = byTier(releases().slice(0, 1), releases());
+const VERSIONS = forProcedure('oldest');
 const FUNCTION = 'reverse';
 /** Number of jobs that the cluster must accept after each step. */
 const JOBS_BETWEEN = 50;

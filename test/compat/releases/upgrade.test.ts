@@ -11,9 +11,8 @@ import { longestGap } from '../../chaos/summary.js';
 import { examine } from '../../checker/index.js';
 import { SeededRandom } from '../../simulator/random.js';
 import { findDivergence, RealCluster, type RealNode, until } from '../../support/real-cluster.js';
-import { LEVELS, releases, unpackProgram } from '../../support/releases/recorded.js';
+import { forProcedure, LEVELS, unpackProgram } from '../../support/releases/recorded.js';
 import { ENTRY } from '../../support/root.js';
-import { byTier } from '../../support/tier.js';
 
 /** Number of client calls per second. */
 const RATE = 60;
@@ -28,7 +27,7 @@ const END_MS = 120_000;
  * continue meanwhile, and nodes are killed between the restarts. Afterwards the checker verifies the history of all
  * clients and workers.
  */
-describe.each(byTier(releases().slice(-1), releases()))('a cluster of release %s', (version) => {
+describe.each(forProcedure('newest'))('a cluster of release %s', (version) => {
   let directory: string;
   let cluster: RealCluster;
   /**

@@ -84,6 +84,15 @@ export function sampled(versions: readonly string[], upTo = versions[0]!): reado
   );
 }
 
+/**
+ * Returns the releases with which an operator's procedure is tested: `usual`, and in the long tier the oldest and the newest. A new
+ * release therefore adds no time to any tier.
+ */
+export function forProcedure(usual: 'oldest' | 'newest'): readonly string[] {
+  const ends = { oldest: releases()[0]!, newest: releases().at(-1)! };
+  return byTier([ends[usual]], Object.values(ends));
+}
+
 /** Returns the names of the recordings of data directories of a release. */
 export function directoriesOf(version: string): string[] {
   return ['one', 'three', 'torn', 'backup'].filter((part) => releasesWith(part).includes(version));
