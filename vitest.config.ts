@@ -2,14 +2,19 @@ import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { defineConfig, type Plugin } from 'vitest/config';
+import { DefaultReporter, type TestCase, type TestModule, type TestModuleState } from 'vitest/node';
 
-/** Files that need a process and modules of their own. Other files without servers share them, which saves most imports. */
-const ISOLATED = [
-  // They replace modules.
+/** Files that replace modules. They import the sources in every mode, because Vitest cannot replace what Node.js loads. */
+const MOCKING = [
   'test/unit/tools/agent/peers.test.ts',
   'test/unit/cluster/storage/real-directories.test.ts',
   'test/torture/checksums-off.test.ts',
   'test/unit/server/access/credentials/egress-proxy.test.ts',
+];
+
+/** Files that need a process and modules of their own. Other files without servers share them, which saves most imports. */
+const ISOLATED = [
+  ...MOCKING,
   // They count executed blocks of code, measure the heap, or change flags of V8.
   'test/unit/cluster/state/{flow-cost,jobs,matching,memory,queue-pages}.test.ts',
   'test/unit/cluster/node/access-source.test.ts',
@@ -28,16 +33,20 @@ const SLOW_UNIT = [
   'test/unit/sdk/client/many-calls.test.ts',
   'test/unit/cluster/consensus/archived-entries.test.ts',
   'test/unit/deploy/{alerts-fire,bundle}.test.ts',
-  'test/unit/cluster/node/{blob-reading,blobs,come-back,formation-wiped}.test.ts',
-  'test/unit/cluster/state/{flow-backlog,schedule-random,spill-limits,tables}.test.ts',
+  'test/unit/cluster/node/{ahead,archive,blob-reading,blob-stalls,blobs,come-back,formation-wiped,stop}.test.ts',
+  'test/unit/cluster/state/{flow-backlog,schedule-random,spill-limits,tables,workflow-properties}.test.ts',
   'test/unit/cluster/storage/{salvage,wal-model}.test.ts',
+  'test/unit/releases/{hashes,surface}.test.ts',
+  'test/unit/server/api/gearman/large.test.ts',
+  'test/unit/tidy/summary.test.ts',
+  'test/unit/tools/agent/importers/crontab.test.ts',
 ];
 
 /** The short simulations of single rules. */
 const RULES = ['test/sim-runs/rules/*.test.ts'];
 
-/** The tests of real clusters in `npm test`. */
-const SMOKE = ['test/integration/{basics,leader-loss}.test.ts'];
+/** The test of a real cluster in `npm test`. */
+const SMOKE = ['test/integration/leader-loss.test.ts'];
 
 /** Tests of real clusters that run one at a time. */
 const TIMED = [
@@ -71,12 +80,15 @@ const compiledImports: Plugin = {
   enforce: 'pre',
   resolveId(path, importer) {
     if (importer === undefined || !path.startsWith('.')) return null;
-    const compiled = join(DIST, relative(import.meta.dirname, dirname(importer)), path);
+    const from = relative(import.meta.dirname, importer);
+    // Any other importer is a source that a file of `MOCKING` has imported.
+    if (MOCKING.includes(from) || !from.endsWith('.test.ts')) return null;
+    const compiled = join(DIST, dirname(from), path);
     return path.endsWith('.js') && existsSync(compiled) ? compiled : null;
   },
 };
 
-/** Tests of the build. Unit tests import the sources instead, so that they run without a build. */
+/** Tests of the build. Unit tests use it only with `--mode built`, so that a single one runs without a build. */
 const BUILT = {
   globalSetup: 'test/support/build.ts',
   server: { deps: { external: [/\/dist\/(src|proto|test)\//] } },
@@ -135,45 +147,61 @@ const STARVING = ['browser', 'agent'];
 /** Number of files with real processes that run at once. Each keeps about half a core busy. */
 const OVERLAPPING = availableParallelism() + 2;
 
+/** Prints only the tests that fail. A terminal also shows the progress. */
+class ShortReporter extends DefaultReporter {
+  protected override printTestModule(file: TestModule): void {
+    if (file.state() === 'failed') super.printTestModule(file);
+  }
+
+  protected override printTestCase(state: TestModuleState, test: TestCase): void {
+    if (test.result().state === 'failed') super.printTestCase(state, test);
+  }
+}
+
 /** Each test file is in exactly one project, and each project in a tier: test/unit/tidy/tiers.test.ts. */
-export default defineConfig({
-  test: {
-    // Most tests spend a part of their time waiting, so one more file runs than there are cores.
-    maxWorkers: availableParallelism() + 1,
-    // Many tests fail jobs on purpose, and their workers print those failures.
-    onConsoleLog: (text) => !text.startsWith('gearmesh worker '),
-    projects: [
-      project('unit', 1, [...below('unit'), ...RULES], IN_PROCESS),
-      project('unit-isolated', 1, ISOLATED, { ...IN_PROCESS, isolate: true }),
-      project('smoke', 1, SMOKE, { ...PROCESSES, env: CROWDED }),
-      project('unit-slow', 3, SLOW_UNIT, { ...IN_PROCESS, testTimeout: 300_000, maxWorkers: OVERLAPPING }),
-      project('random', 2, below('random'), COMPUTING),
-      project('simulation', 2, below('sim-runs'), COMPUTING),
-      project('torture', 2, below('torture'), COMPUTING),
-      project('fault', 3, below('fault'), {
-        ...PROCESSES,
-        env: { ...CROWDED, ...SMALL_LOG },
-        maxWorkers: OVERLAPPING,
-      }),
-      ...['integration', 'browser', 'examples', 'compat', 'agent'].map((name) =>
-        project(name, 3, below(name), {
+export default defineConfig(({ mode }) => {
+  const isBuilt = mode === 'built';
+  const unit = { ...IN_PROCESS, ...(isBuilt && BUILT) };
+  return {
+    test: {
+      // Most tests spend a part of their time waiting, so one more file runs than there are cores.
+      maxWorkers: availableParallelism() + 1,
+      // Many tests fail jobs on purpose, and their workers print those failures.
+      onConsoleLog: (text) => !text.startsWith('gearmesh worker '),
+      ...(isBuilt && { reporters: [new ShortReporter({ silent: 'passed-only' })] }),
+      projects: [
+        project('unit', 1, [...below('unit'), ...RULES], unit),
+        project('unit-isolated', 1, ISOLATED, { ...unit, isolate: true }),
+        project('smoke', 1, SMOKE, { ...PROCESSES, env: CROWDED }),
+        project('unit-slow', 3, SLOW_UNIT, { ...unit, testTimeout: 300_000, maxWorkers: OVERLAPPING }),
+        project('random', 2, below('random'), COMPUTING),
+        project('simulation', 2, below('sim-runs'), COMPUTING),
+        project('torture', 2, below('torture'), COMPUTING),
+        project('fault', 3, below('fault'), {
           ...PROCESSES,
-          env: { ...CALM, ...SMALL_LOG, ...(STARVING.includes(name) && CROWDED) },
+          env: { ...CROWDED, ...SMALL_LOG },
           maxWorkers: OVERLAPPING,
         }),
-      ),
-      project('install', 3, INSTALL, { ...PROCESSES, env: SMALL_LOG, maxWorkers: OVERLAPPING }),
-      // The scenarios of one file mostly wait, so many run at once. Some wait for the cluster of another one.
-      project('conformance', 6, below('conformance'), {
-        ...PROCESSES,
-        env: SMALL_LOG,
-        maxConcurrency: 8 * availableParallelism(),
-        testTimeout: 900_000,
-      }),
-      // Each file runs a control plane and up to five nodes.
-      project('kubernetes', 5, below('kubernetes'), { ...PROCESSES, maxWorkers: availableParallelism() }),
-      project('timed', 4, TIMED, { ...PROCESSES, maxWorkers: 1 }),
-      project('long', 7, LONG, { ...PROCESSES, maxWorkers: availableParallelism() }),
-    ],
-  },
+        ...['integration', 'browser', 'examples', 'compat', 'agent'].map((name) =>
+          project(name, 3, below(name), {
+            ...PROCESSES,
+            env: { ...CALM, ...SMALL_LOG, ...(STARVING.includes(name) && CROWDED) },
+            maxWorkers: OVERLAPPING,
+          }),
+        ),
+        project('install', 3, INSTALL, { ...PROCESSES, env: SMALL_LOG, maxWorkers: OVERLAPPING }),
+        // The scenarios of one file mostly wait, so many run at once. Some wait for the cluster of another one.
+        project('conformance', 6, below('conformance'), {
+          ...PROCESSES,
+          env: SMALL_LOG,
+          maxConcurrency: 8 * availableParallelism(),
+          testTimeout: 900_000,
+        }),
+        // Each file runs a control plane and up to five nodes.
+        project('kubernetes', 5, below('kubernetes'), { ...PROCESSES, maxWorkers: availableParallelism() }),
+        project('timed', 4, TIMED, { ...PROCESSES, maxWorkers: 1 }),
+        project('long', 7, LONG, { ...PROCESSES, maxWorkers: availableParallelism() }),
+      ],
+    },
+  };
 });

@@ -84,7 +84,7 @@ limited() {
 
 # tests NAME ARGUMENT…: a step that runs vitest with these arguments. Through npx, vitest would outlive its time limit.
 tests() {
-  step "$1" limited node_modules/.bin/vitest run "${counted[@]}" "${@:2}"
+  step "$1" limited node_modules/.bin/vitest run --mode built "${counted[@]}" "${@:2}"
 }
 
 # start FUNCTION: runs the steps of the function in the background, in a process group of their own.

@@ -4,6 +4,11 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
+    inputs:
+      part:
+        description: A part of the long tier, which runs instead of the usual checks.
+        type: string
+        default: ""
 permissions:
   contents: read
 jobs:
@@ -18,6 +23,8 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          # The long tier reads the tests and guides of releases from the history.
+          fetch-depth: ${{ inputs.part && '0' || '1' }}
       - uses: actions/setup-go@v6
         with:
           go-version-file: sdk/go/go.mod
@@ -27,4 +34,32 @@ jobs:
           init-shell: none
       # The checkout belongs to the user of the runner.
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
+      - run: .ci/run ${PART:+long "$PART"}
+        env:
+          PART: ${{ inputs.part }}
+  macos:
+    if: ${{ !inputs.part }}
+    runs-on: macos-15
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - run: npm ci && npm test
+  # Windows runs no node, but builds the package for an installation from git.
+  windows:
+    if: ${{ !inputs.part }}
+    runs-on: windows-2025
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - run: npm ci
+      - run: node dist/gearmesh.mjs version

@@ -13,6 +13,7 @@ import { SeededRandom } from '../../simulator/random.js';
 import { findDivergence, RealCluster, type RealNode, until } from '../../support/real-cluster.js';
 import { forProcedure, LEVELS, unpackProgram } from '../../support/releases/recorded.js';
 import { ENTRY } from '../../support/root.js';
+import { byTier } from '../../support/tier.js';
 
 /** Number of client calls per second. */
 const RATE = 60;

@@ -67,7 +67,8 @@ describe('the parser for PromQL', () => {
 });
 
 describe('the dashboard', () => {
-  it('uses only existing metrics and labels', () => {
+  // Only Linux has the metrics of open files.
+  it.runIf(process.platform === 'linux')('uses only existing metrics and labels', () => {
     expect(queries.length).toBeGreaterThan(40);
     expect(queries.flatMap((query) => queryFaults(query, OF_PROMETHEUS))).toEqual([]);
     expect(queries.flatMap(withoutMax)).toEqual([]);

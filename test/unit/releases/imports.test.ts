@@ -34,7 +34,8 @@ describe.each(releasesWith('imports'))("the agent's file that release %s has imp
     });
   });
 
-  it.each([
+  // Like the agent, the import needs Linux.
+  it.runIf(process.platform === 'linux').each([
     ['crontab', ['--system', '--any-host', '--zone', 'UTC'], 4],
     ['supervisord', [], 2],
   ])('gets only the keys of the emulation in another import of the same %s', async (kind, flags, entries) => {

@@ -1,9 +1,9 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { ROOT } from '../../support/root.js';
 
-export const ROOT = join(fileURLToPath(import.meta.url), '../../../..');
+export { ROOT };
 
 /** One text file; `path` is relative to the repository, with `/`. */
 export interface Source {

@@ -3,8 +3,11 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { ROOT } from './source.js';
+
+/** The steps need `timeout` and Bash 4, which macOS lacks. */
+const it = test.runIf(process.platform === 'linux');
 
 const TESTS = `import { describe, it } from 'vitest';
 describe('chosen', () => {

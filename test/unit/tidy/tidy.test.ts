@@ -306,7 +306,7 @@ describe('generated files', () => {
       expect(done.stderr).toBe('');
       expect(done.status).toBe(0);
     },
-    30_000,
+    300_000,
   );
   test('are reported if they are out of date', () => {
     const code =

@@ -100,7 +100,8 @@ describe('the checks of Origin and Host', () => {
 });
 
 describe('a caller on another machine', () => {
-  it.each([
+  // Only Linux has the address 127.0.0.2.
+  it.runIf(process.platform === 'linux').each([
     { mode: 'off', isOpen: false, token: undefined, isAccepted: false },
     { mode: 'off', isOpen: true, token: undefined, isAccepted: true },
     { mode: 'count', isOpen: false, token: 'wrong', isAccepted: false },
