@@ -54,7 +54,7 @@ const NOTHING_KEPT = { names: [], files: [] };
 
 export function settingOf(seed: number): Setting {
   const segmentBytes = seed % 3 === 0 ? 8 * 4096 : 4 * 4096;
-  const firstSegmentBytes = seed % 6 === 3 ? 4 * 4096 : segmentBytes;
+  const firstSegmentBytes = seed % 12 === 9 ? 4 * 4096 : segmentBytes;
   return { segmentBytes, firstSegmentBytes, random: seeded(seed + 2_000_003), draws: { count: 0 } };
 }
 

@@ -68,6 +68,8 @@ func start(t testing.TB, program string, flags []string) (*Node, string) {
 	}, flags...)...)
 	// The variables of the application must not configure the node.
 	command.Env = slices.DeleteFunc(os.Environ(), func(pair string) bool { return strings.HasPrefix(pair, "GEARMESH_") })
+	// An older program would reject the flag, but only warns about the variable.
+	command.Env = append(command.Env, "GEARMESH_GROW_SEGMENTS=true")
 	log := &nodeLog{elected: make(chan struct{})}
 	command.Stdout, command.Stderr, command.WaitDelay = log, log, time.Second
 	untie, err := startTied(command)

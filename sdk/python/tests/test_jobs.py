@@ -548,3 +548,10 @@ def test_a_worker_warns_once_of_a_function_with_a_higher_concurrency(app, caplog
     Worker(app, concurrency=2).offer(["above"])
     (record,) = caplog.records
     assert "above: the function has the concurrency 10, but that of the worker, 2, applies" in record.message
+
+
+def test_a_local_node_takes_little_disk_space(tmp_path, monkeypatch):
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    with local_node(command=GEARMESH):
+        newest = max(tmp_path.glob("*/data/wal/*.wal"))
+        assert newest.stat().st_size <= 4 * 2**20

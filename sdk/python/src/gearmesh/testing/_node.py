@@ -33,7 +33,8 @@ def local_node(
     # The variables of the application must configure neither the node nor its clients.
     environment = {name: value for name, value in os.environ.items() if not name.startswith("GEARMESH_")}
     with contextlib.ExitStack() as cleanup:
-        endpoint = _start(cleanup, command, flags, environment)
+        # An older program would reject the flag, but only warns about the variable.
+        endpoint = _start(cleanup, command, flags, {**environment, "GEARMESH_GROW_SEGMENTS": "true"})
         cleanup.enter_context(
             mock.patch.dict(os.environ, {**environment, "GEARMESH_ENDPOINT": endpoint}, clear=True)
         )
