@@ -27,19 +27,21 @@ const ISOLATED = [
   'test/unit/shared/tls/*.test.ts',
 ];
 
-/** Unit tests that `npm test` leaves to `.ci/run`, because they work through much data or need another program. */
+/** Unit tests that `npm test` leaves to `.ci/run`, because they simulate clusters, work through much data or need another program. */
 const SLOW_UNIT = [
   'test/unit/shared/base/cron-reference.test.ts',
   'test/unit/sdk/client/many-calls.test.ts',
   'test/unit/cluster/consensus/archived-entries.test.ts',
   'test/unit/deploy/{alerts-fire,bundle}.test.ts',
-  'test/unit/cluster/node/{ahead,archive,blob-reading,blob-stalls,blobs,come-back,formation-wiped,stop}.test.ts',
+  'test/unit/cluster/node/!(access-source).test.ts',
+  'test/unit/cluster/state/{conditions,due-from-disk}.test.ts',
   'test/unit/cluster/state/{flow-backlog,schedule-random,spill-limits,tables,workflow-properties}.test.ts',
   'test/unit/cluster/storage/{salvage,wal-model}.test.ts',
   'test/unit/releases/{hashes,surface}.test.ts',
   'test/unit/server/api/gearman/large.test.ts',
   'test/unit/tidy/summary.test.ts',
   'test/unit/tools/agent/importers/crontab.test.ts',
+  'test/unit/tools/cli/{client-commands,exit-codes}.test.ts',
 ];
 
 /** The short simulations of single rules. */

@@ -119,7 +119,8 @@ describe('the bundle', () => {
   });
 
   it('names WSL instead of starting a node on Windows, and still checks settings there', () => {
-    const pretend = "data:text/javascript,Object.defineProperty(process,'platform',{value:'win32'})";
+    const windows = `Object.defineProperty(process,'platform',{value:'win32'});process.env.TEMP=${JSON.stringify(tmpdir())}`;
+    const pretend = `data:text/javascript,${encodeURIComponent(windows)}`;
     const onWindows = (...args: string[]) => node('--import', pretend, join(out, 'gearmesh.mjs'), ...args);
     for (const command of [['server'], ['dev', '--restart'], ['demo']])
       expect(onWindows(...command)).toMatchObject({
