@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, posix, win32 } from 'node:path';
 import { Ajv } from 'ajv';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { ROOT } from '../../support/root.js';
@@ -52,6 +52,32 @@ describe('the contents of a bundle', () => {
   });
 });
 
+describe.each([posix, win32])('the plugins of the bundle, with the separator $sep', async (path) => {
+  type Hook = (options: { filter: RegExp }, handle: (file: { importer: string }) => unknown) => void;
+  type Plugin = { setup(bundler: { onResolve: Hook; onLoad: Hook }): void };
+  const { replace, channelz } = await script<{ replace: Plugin; channelz(protos: string): Plugin }>(
+    'bundle-server.mjs',
+  );
+  const inPackage = (file: string): string => path.resolve('/checkout/node_modules', file);
+
+  it.each([
+    ['../non-ported/raft-controller', '@coaty/consensus.raft/ported/raft.js'],
+    ['msgpackr-extract', 'msgpackr/node-index.js'],
+  ])('replace %s', (request, importer) => {
+    const results: unknown[] = [];
+    const onResolve: Hook = ({ filter }, handle) =>
+      filter.test(request) && results.push(handle({ importer: inPackage(importer) }));
+    replace.setup({ onResolve, onLoad: () => {} });
+    expect(results).toMatchObject([{ namespace: 'replaced' }]);
+  });
+
+  it('find the module of channelz', () => {
+    const filters: RegExp[] = [];
+    channelz('proto').setup({ onResolve: () => {}, onLoad: ({ filter }) => filters.push(filter) });
+    expect(inPackage('@grpc/grpc-js/build/src/channelz.js')).toMatch(filters[0]!);
+  });
+});
+
 describe('the files of an SDK entry', () => {
   const folder = mkdtempSync(join(tmpdir(), 'gearmesh-reachable-'));
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -98,6 +124,18 @@ describe('the bundle', () => {
     const { stderr, status } = node('--import', pretend, join(out, 'gearmesh.mjs'), 'version');
     expect(stderr).toMatch(/^warning: Node.js 23.1.0 is not supported: use Node.js 20 /);
     expect(status).toBe(0);
+  });
+
+  it('names WSL instead of starting a node on Windows, and still checks settings there', () => {
+    const windows = `Object.defineProperty(process,'platform',{value:'win32'});process.env.TEMP=${JSON.stringify(tmpdir())}`;
+    const pretend = `data:text/javascript,${encodeURIComponent(windows)}`;
+    const onWindows = (...args: string[]) => node('--import', pretend, join(out, 'gearmesh.mjs'), ...args);
+    for (const command of [['server'], ['dev', '--restart'], ['demo']])
+      expect(onWindows(...command)).toMatchObject({
+        status: 1,
+        stderr: expect.stringMatching(/on Windows\n.*WSL/),
+      });
+    expect(onWindows('server', '--check').status).toBe(0);
   });
 
   it('creates certificates, and loads the packages for that only then', () => {
