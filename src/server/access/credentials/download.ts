@@ -60,8 +60,9 @@ async function attempt(url: URL, proxy: string, options: DownloadOptions): Promi
     });
     return await bodyOf(request);
   } catch (error) {
-    if (signal.aborted) throw new Error(`no complete response within ${TIMEOUT_MS} ms`);
+    if (Number.isNaN(tunnel)) throw new Error('the proxy did not answer CONNECT with HTTP');
     if ((tunnel ?? 200) !== 200) throw new Error(`the proxy answered CONNECT with status ${tunnel}`);
+    if (signal.aborted) throw new Error(`no complete response within ${TIMEOUT_MS} ms`);
     const { code = '', message } = error as NodeJS.ErrnoException;
     if (!/SELF_SIGNED|^UNABLE_TO_/.test(code)) throw new Error(message || code);
     const setting = proxy !== '' && tunnel === undefined ? 'NODE_EXTRA_CA_CERTS' : 'oidc-ca';

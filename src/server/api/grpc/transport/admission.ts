@@ -107,6 +107,12 @@ export class Admission {
           return;
         }
         const begin = (caller: Caller): void => {
+          const { closed, destroyed, headersSent } = origin.stream;
+          // grpc-js discards the request of a call that has ended, and calls no listener that could return its room.
+          if (closed || destroyed || headersSent) {
+            start(listener);
+            return;
+          }
           this.#onAdmitted(origin.stream, path);
           const { clock, limits } = this.#deps;
           const reject = (error: unknown): void => this.#reject(path, call, origin, error);

@@ -1,7 +1,8 @@
 /** Goal: large requests of all kinds take turns, small ones pass them, and each returns its room. */
 import { once } from 'node:events';
+import { connect } from 'node:http2';
 import { compressionAlgorithms, credentials, Metadata } from '@grpc/grpc-js';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import {
   JobServiceClient,
@@ -10,7 +11,8 @@ import {
   SubmitJobRequest,
 } from '../../../../../proto/gen/gearmesh/v1/job.js';
 import { STREAM_HEADER } from '../../../../../src/shared/common/stream-protocol.js';
-import { errorOf, type GrpcFixture, roundTrips, startGrpcFixture, unary } from './harness.js';
+import { Gate } from '../../../../support/gate.js';
+import { errorOf, framed, type GrpcFixture, roundTrips, startGrpcFixture, unary } from './harness.js';
 import { ManualClock } from './manual-clock.js';
 
 const SIZE = 200_000;
@@ -94,3 +96,35 @@ test('a WebSocket that waits gets reports of fitness, and all its frames follow'
   expect(transit.receiving.used).toBe(0);
   ws.terminate();
 });
+
+test.each(['deadline', 'reset'])(
+  'a call that ends by a %s while it waits for its admission takes no room',
+  async (end) => {
+    const { transit } = await start();
+    const { source, server } = fixture;
+    const caughtUp = new Gate();
+    source.setEnforced(true);
+    const authorization = `Bearer ${source.createToken('app')}`;
+    const catchUp = vi.spyOn(source, 'catchUp').mockReturnValue(caughtUp.passed);
+    const session = connect(`http://${server.address}`);
+    const headers = {
+      ':method': 'POST',
+      ':path': JobServiceService.submitJob.path,
+      'content-type': 'application/grpc',
+    };
+    const timeout = end === 'deadline' ? { 'grpc-timeout': '1m' } : {};
+    const stream = session.request({ ...headers, ...timeout, authorization }).on('error', () => {});
+    const beginning = framed(Buffer.alloc(SIZE)).subarray(0, 100);
+    if (end === 'deadline') await once(stream, 'response');
+    else stream.write(beginning, () => stream.close());
+    await roundTrips(fixture, 3);
+    expect(catchUp).toHaveBeenCalled();
+    source.grant('token:app', 'submitter');
+    caughtUp.open();
+    await roundTrips(fixture, 3);
+    if (stream.writable) stream.write(beginning);
+    await roundTrips(fixture, 3);
+    session.destroy();
+    await expect.poll(() => transit.receiving.used).toBe(0);
+  },
+);
