@@ -23,7 +23,9 @@ export async function failureOf(
   content: Buffer,
 ): Promise<Failure | null> {
   if (ok && (method === 'GET' || !content.includes('<Error'))) return null;
-  const document = await parse(content.toString());
+  const xml = content.toString();
+  // The code decides on a retry, so it also counts in a document that is cut off or not well-formed.
+  const document = (await parse(xml)) ?? { Code: /<Code>([^<]*)<\/Code>/.exec(xml)?.[1] };
   const [code = '', message] = ['Code', 'Message'].map((tag) => textOf(document, tag) ?? '');
   return { status, code, headers, text: `${status} ${code} ${message}`.trim().slice(0, 300) };
 }
