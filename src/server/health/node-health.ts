@@ -32,7 +32,7 @@ export class LeaderClock {
     this.#seenMs = clock.monotonicMs();
   }
 
-  /** Records a reading. `leader` is '' if the node knows none. */
+  /** Records a reading. `leader` is '' if the node's view has no leader. */
   observe(leader: string): void {
     const nowMs = this.#clock.monotonicMs();
     if (leader !== '') this.#seenMs = nowMs;
