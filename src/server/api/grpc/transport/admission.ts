@@ -13,7 +13,7 @@ import type { Authenticator, Caller, Gate } from '../../../access/types.js';
 import type { Deps } from '../../common/deps.js';
 import { type CallStatus, reportCallError } from '../../common/errors.js';
 import type { MethodPermissions } from '../method-permissions.js';
-import { LINK_KEY, Link } from './link.js';
+import { claimStatusOf, LINK_KEY, Link } from './link.js';
 import { type CallListener, limitRequest } from './open-requests.js';
 import { RequestMeter } from './request-meter.js';
 
@@ -93,6 +93,7 @@ export class Admission {
         if (origin === null)
           throw new Error('unsupported version of @grpc/grpc-js: the connection of a call is unknown');
         const link = new Link(this.#deps.transit, permission, origin.socket, origin.stream);
+        Reflect.set(call, LINK_KEY, link);
         if (permission === 'open') {
           this.#admitOpen(origin);
           this.#onAdmitted(origin.stream, path);
@@ -194,15 +195,15 @@ export class Admission {
     stream.once('close', () => timer.cancel());
   }
 
-  #countRejection(path: string, error: unknown): CallStatus {
+  #countRejection(path: string, error: unknown, isFirstStatus = true): CallStatus {
     const method = path.slice(1);
     const callStatus = reportCallError(this.#deps, method, error);
-    this.#deps.metrics?.rpc(method, status[callStatus.code]);
+    if (isFirstStatus) this.#deps.metrics?.rpc(method, status[callStatus.code]);
     return callStatus;
   }
 
   #reject(path: string, call: ServerInterceptingCallInterface, origin: Origin | null, error: unknown): void {
-    call.sendStatus(this.#countRejection(path, error));
+    call.sendStatus(this.#countRejection(path, error, claimStatusOf(call)));
     if (origin === null) return;
     this.#closeSoon(origin.stream);
     // The connection accepts no further calls. It still delivers this status, and running calls continue.

@@ -50,6 +50,8 @@ export class Call implements AnswerRoom {
     this.method = method;
     this.#deps = deps;
     this.link = linkOf(call.metadata);
+    // From now on, `finish` counts the status.
+    this.link.claimStatus();
     this.#deadline = Number(call.getDeadline());
     if (Number.isFinite(this.#deadline)) this.#setTimer();
     call.once('cancelled', () => this.#cancelled());

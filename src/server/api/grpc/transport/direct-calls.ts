@@ -39,6 +39,8 @@ const ANSWER_HEADERS = {
 };
 const OK_TRAILERS = { 'grpc-status': status.OK, 'grpc-message': 'OK' };
 const WITH_TRAILERS = { waitForTrailers: true };
+/** Each part of a request copies the earlier ones, so grpc-js gets a request that arrives in more parts. */
+const REQUEST_PARTS_MAX = 8;
 
 type StreamListener = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void;
 
@@ -91,6 +93,7 @@ class DirectCall implements UnaryCall {
   #timer: Timer | null = null;
   /** The request so far, with its prefix. Null once the handler or grpc-js has the call. */
   #received: Buffer | null = NO_BYTES;
+  #receivedParts = 0;
   /** Null until the call is counted for channelz, and after its status. */
   #counts: CallCounts | null = null;
   #trailers: OutgoingHttpHeaders = OK_TRAILERS;
@@ -135,7 +138,8 @@ class DirectCall implements UnaryCall {
     if (bytes.length < PREFIX_BYTES) return;
     const length = bytes.readUInt32BE(1);
     const lengthMax = Math.min(FREE_BYTES, this.#parts.deps.limits.messageBytesMax);
-    if (bytes[0] !== 0 || length > lengthMax || bytes.length > PREFIX_BYTES + length) this.#handOver();
+    const isUsual = bytes[0] === 0 && length <= lengthMax && bytes.length <= PREFIX_BYTES + length;
+    if (!isUsual || ++this.#receivedParts > REQUEST_PARTS_MAX) this.#handOver();
   };
 
   #ended(method: UnaryMethod): void {
@@ -204,7 +208,7 @@ class DirectCall implements UnaryCall {
       this.#handOver();
       return;
     }
-    const method = { path: this.#headers[':path']!, requestStream: false, responseStream: false };
+    const method = { requestStream: false, responseStream: false };
     const { deps } = this.#parts;
     this.#fail(
       describeLibraryStatus(deps, method, { code: status.DEADLINE_EXCEEDED }, deps.limits.messageBytesMax),

@@ -4,10 +4,11 @@ import { inDoubt } from '../../../../cluster/node/operations/in-doubt.js';
 import type { Deps } from '../../common/deps.js';
 import { type CallStatus, DETAILS_TRAILER, libraryError, toCallStatus } from '../../common/errors.js';
 import type { MethodPermissions } from '../method-permissions.js';
+import { claimStatusOf } from './link.js';
 
-type Method = Pick<Parameters<ServerInterceptor>[0], 'path' | 'requestStream' | 'responseStream'>;
+type Method = Pick<Parameters<ServerInterceptor>[0], 'requestStream' | 'responseStream'>;
 
-/** Returns the status with its details, and counts it. `bytesMax` is the limit of the method for a message. */
+/** Returns the status with its details, and counts its error. `bytesMax` is the limit of the method for a message. */
 export function describeLibraryStatus(
   { metrics }: Deps,
   method: Method,
@@ -19,9 +20,6 @@ export function describeLibraryStatus(
   const isDuplex = method.requestStream && method.responseStream;
   const described = toCallStatus(isDuplex ? inDoubt(error) : error, code);
   metrics?.error(described.reason);
-  // Handlers count their calls. For a call with a single request, the handler starts only once the request has been read, so
-  // a call that fails earlier must be counted here.
-  if (!method.requestStream) metrics?.rpc(method.path.slice(1), status[described.code]);
   return described;
 }
 
@@ -40,7 +38,12 @@ export function addErrorDetails(deps: Deps, permissions: MethodPermissions): Ser
       hasFailed = true;
       const { openMessageBytesMax, messageBytesMax } = deps.limits;
       const bytesMax = permissions.get(method.path) === 'open' ? openMessageBytesMax : messageBytesMax;
-      sendStatus(describeLibraryStatus(deps, method, original, bytesMax));
+      const described = describeLibraryStatus(deps, method, original, bytesMax);
+      // Handlers count their calls. For a call with a single request, the handler starts only once the request has been read, so
+      // a call that fails earlier must be counted here.
+      if (!method.requestStream && claimStatusOf(call))
+        deps.metrics?.rpc(method.path.slice(1), status[described.code]);
+      sendStatus(described);
     };
     // Replacing `sendStatus` on the original call is faster than wrapping the call.
     return call as ServerInterceptingCall;

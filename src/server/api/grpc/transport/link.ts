@@ -1,6 +1,6 @@
 import { constants, type ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
-import type { Metadata } from '@grpc/grpc-js';
+import type { Metadata, ServerInterceptingCallInterface } from '@grpc/grpc-js';
 import { type BudgetUser, type ClientEnd, FREE_BYTES } from '../../../../shared/base/transit/holder.js';
 import { Inflow } from '../../../../shared/base/transit/inflow.js';
 import { Outflow } from '../../../../shared/base/transit/outflow.js';
@@ -19,6 +19,7 @@ export class Link {
   readonly #socket: Socket;
   readonly #permission: string;
   #outflow: Outflow | null = null;
+  #isClaimed = false;
 
   constructor(transit: Transit, permission: string, socket: Socket, stream: Link['stream'] = socket) {
     this.transit = transit;
@@ -35,6 +36,13 @@ export class Link {
     if (this.stream.destroyed) outflow.close();
     else this.stream.once('close', () => outflow.close());
     return outflow;
+  }
+
+  /** The handler, the admission and grpc-js can each end a call. Returns true only to the first caller, which counts the status. */
+  claimStatus(): boolean {
+    if (this.#isClaimed) return false;
+    this.#isClaimed = true;
+    return true;
   }
 
   /** True if a single answer of this size need not be counted. */
@@ -66,6 +74,11 @@ export class Link {
       isOnlyCall ? stream.close(constants.NGHTTP2_CANCEL) : ofSocket.cut(false);
     return { ...ofSocket, cut, isShared: true };
   }
+}
+
+/** As `Link.claimStatus`, for a call of grpc-js. It has no link only if its admission has failed at once. */
+export function claimStatusOf(call: ServerInterceptingCallInterface): boolean {
+  return (Reflect.get(call, LINK_KEY) as Link | undefined)?.claimStatus() ?? true;
 }
 
 export function linkOf(metadata: Metadata): Link {

@@ -77,6 +77,8 @@ const CALL = fc.record({
   body: mostly('usual', ...Object.keys(BODIES)),
   /** Number of bytes that are sent before the rest. */
   cut: mostly(0, 1, 4, 5, 6, 30),
+  /** Number of frames for those bytes, at most. */
+  frames: mostly(1, 30),
   type: mostly(
     'application/grpc',
     'application/grpc+proto',
@@ -108,6 +110,7 @@ const USUAL: Omit<Call, 'path'> = {
     fn: 'resize',
     payloadBytes: 100,
     body: 'usual',
+    frames: 1,
     cut: 0,
     type: 'application/grpc',
     encoding: undefined,
@@ -230,11 +233,15 @@ async function observe(call: Call, directPaths: readonly string[]) {
 
     const message = REQUESTS[call.path.split('/')[2]!]!(call.fn, Buffer.alloc(call.payloadBytes));
     const body = BODIES[call.body]!(Buffer.from(message));
-    if (call.cut > 0) stream.write(body.subarray(0, Math.min(call.cut, body.length - 1)));
+    const cut = Math.max(0, Math.min(call.cut, body.length - 1));
+    for (let at = 0, step = Math.ceil(cut / call.frames); at < cut && stream.writable; at += step) {
+      stream.write(body.subarray(at, Math.min(cut, at + step)));
+      await settled();
+    }
     await settled();
     if (call.caller === 'revoked meanwhile') fixture.source.revokeToken('app');
     await happen(call.meanwhile);
-    if (stream.writable) stream.end(body.subarray(call.cut > 0 ? Math.min(call.cut, body.length - 1) : 0));
+    if (stream.writable) stream.end(body.subarray(cut));
     await settled();
     if (call.finally !== 'disconnect') await happen(call.finally);
     slow.open();
@@ -273,9 +280,14 @@ test(
   'rule: direct calls - each call has the same effects with and without grpc-js',
   async () => {
     const property = fc.asyncProperty(CALL, async (call) => {
-      expect(await observe(call, DIRECT_PATHS)).toEqual(await observe(call, []));
+      const direct = await observe(call, DIRECT_PATHS);
+      expect(direct).toEqual(await observe(call, []));
+      const name = call.path.split('/')[2]!;
+      expect(direct.counted.filter((one) => one.startsWith(`${name} `)).length).toBeLessThan(2);
     });
     const examples = Object.keys(BODIES).map((body): [Call] => [{ ...USUAL, path: DIRECT_PATHS[0]!, body }]);
+    const late = { ...USUAL, path: DIRECT_PATHS[0]!, timeout: '2S', finally: 'the deadline passes' } as const;
+    examples.push([{ ...late, node: 'hangs' }], [{ ...late, cut: 30, frames: 30 }]);
     await fc.assert(property, {
       seed: PROPERTY_SEED,
       numRuns: byTier(60, 1_200),
