@@ -10,15 +10,22 @@ export async function writeSdkFormats(dist) {
   await writeCommonJs(dist);
   writeBundlerEntries(join(dist, 'bundlers'));
   await writeWsForWebpack(dist);
-  for (const name of ['client', 'worker']) writeReleasedPath(dist, name);
+  for (const name of ENTRIES) writeReleasedPaths(dist, name);
 }
 
-/** Programs import the SDK of a checkout by the path that it has in the releases up to 0.6.0. */
-function writeReleasedPath(dist, name) {
-  const folder = join(dist, 'src', name);
-  mkdirSync(folder, { recursive: true });
-  for (const file of ['index.js', 'index.d.ts'])
-    writeFileSync(join(folder, file), `export * from '../sdk/${name}/index.js';\n`);
+/** Programs import the SDK of a checkout by the paths that it has in the releases up to 0.6.0. */
+function writeReleasedPaths(dist, name) {
+  const present = `'../sdk/${name}/index.js'`;
+  const exported = `export * from ${present};\n`;
+  for (const [format, code] of [
+    ['src', exported],
+    ['commonjs/src', `module.exports = require(${present});\n`],
+  ]) {
+    const folder = join(dist, format, name);
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(join(folder, 'index.js'), code);
+    writeFileSync(join(folder, 'index.d.ts'), exported);
+  }
 }
 
 /**
