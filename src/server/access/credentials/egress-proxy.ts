@@ -45,5 +45,8 @@ export async function tunnelAgent(proxy: string, signal: AbortSignal): Promise<A
   const basic = Buffer.from(percentDecode(`${username}:${password}`)).toString('base64');
   const headers = username === '' ? {} : { 'proxy-authorization': `Basic ${basic}` };
   const { HttpsProxyAgent } = await import('https-proxy-agent');
-  return new HttpsProxyAgent(origin, { headers, rejectUnauthorized: true, signal });
+  const agent = new HttpsProxyAgent(origin, { headers, rejectUnauthorized: true, signal });
+  // The library would guess the protocol from a stack trace, which `--stack-trace-limit` can shorten.
+  agent.protocol = 'https:';
+  return agent;
 }

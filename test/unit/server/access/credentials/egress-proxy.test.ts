@@ -80,6 +80,14 @@ it('discovery document and keys come through the proxy, which gets its password'
   expect(proxy.requests.at(-1)).toBe(`issuer.test:${port} Basic ${btoa('user:100%')}`);
 });
 
+it('the tunnel works in a process without stack traces', async () => {
+  const { proxy, verify } = await setUp();
+  const { stackTraceLimit } = Error;
+  onTestFinished(() => void Object.assign(Error, { stackTraceLimit }));
+  Error.stackTraceLimit = 0;
+  expect(await verify(proxy.address)).toMatchObject(ALICE);
+});
+
 it.each([
   ['the proxy answered CONNECT with status 407', 'http', 407, {}],
   ['the proxy answered CONNECT with status 302', 'http', 302, {}],
