@@ -69,9 +69,9 @@ function hintOf(failure: Failure): string {
 
 /** Reads a response of ListObjectsV2. `next` is the token of the next page. Returns null if the response is incomplete. */
 export async function readListing(xml: string): Promise<{ files: StoredFile[]; next: string | null } | null> {
-  const listing = childOf(await parse(xml), 'ListBucketResult');
+  const listing = find(await parse(xml), 'ListBucketResult');
   if (listing === undefined) return null;
-  const files = [childOf(listing, 'Contents') ?? []].flat().map((entry) => ({
+  const files = childrenOf(listing, 'Contents').map((entry) => ({
     name: textOf(entry, 'Key') ?? '',
     bytes: Number(textOf(entry, 'Size') ?? Number.NaN),
     modified: Date.parse(textOf(entry, 'LastModified') ?? ''),
@@ -94,19 +94,20 @@ async function parse(xml: string): Promise<unknown> {
   }
 }
 
-/** Returns an array if the tag is repeated. */
-const childOf = (element: unknown, tag: string): unknown =>
-  (element as Record<string, unknown> | undefined)?.[tag];
+/** Returns the children with this tag. The parser has an array only for a repeated tag. */
+function childrenOf(element: unknown, tag: string): unknown[] {
+  return [(element as Record<string, unknown>)[tag] ?? []].flat();
+}
 
-/** Returns the text of the first element with this tag, at any depth. */
-function textOf(element: unknown, tag: string): string | undefined {
+/** Returns the first element with this tag, at any depth. */
+function find(element: unknown, tag: string): unknown {
   if (typeof element !== 'object') return undefined;
-  const child = childOf(element, tag);
-  if (child === undefined)
-    return Object.values(element!).reduce<string | undefined>(
-      (text, one) => text ?? textOf(one, tag),
-      undefined,
-    );
+  const [child] = childrenOf(element, tag);
+  return child ?? Object.values(element!).reduce((found, one) => found ?? find(one, tag), undefined);
+}
+
+function textOf(element: unknown, tag: string): string | undefined {
+  const found = find(element, tag);
   // An element with attributes is an object.
-  return typeof child === 'string' ? child : textOf(child, '#text');
+  return typeof found === 'object' ? textOf(found, '#text') : (found as string | undefined);
 }
