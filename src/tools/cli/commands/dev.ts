@@ -25,7 +25,8 @@ const NOTES = `The nodes are called n1, n2, n3, … With the default --base-port
 7732 (HTTP) and 7733 (Gearman). The ports of each further node are 10 higher: n2 listens on 7740 to 7743. Each node is a separate
 process that can be killed for tests. The log of n1 is the file n1.log in --data-dir. Ctrl-C stops the nodes one after the other.
 If this command is killed, its nodes stop too. Each node serves the dashboard on its HTTP port.
-To keep an idle cluster light, the nodes have the defaults --grow-segments and --heartbeat-ms 100.
+To keep an idle cluster light, the nodes have the defaults --grow-segments and --heartbeat-ms 100,
+unless they get --config.
 
 With --json the command prints one line when the cluster is ready:
 {"ready":true,"cluster":"…","nodes":[{"id","pid","grpc","peer","http","gearman","data_dir","args"},…],"leader":"…"}

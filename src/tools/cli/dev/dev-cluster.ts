@@ -279,11 +279,14 @@ function isAlive(child: ChildProcess): boolean {
 /** Returns the environment of a node, without the variables for the configuration file, names, directories and addresses. */
 function nodeEnvironment({ environment, serverFlags }: DevClusterOptions): NodeJS.ProcessEnv {
   const result: NodeJS.ProcessEnv = { ...environment, GEARMESH_STOP_WITH_PARENT: 'true' };
-  result.GEARMESH_GROW_SEGMENTS ||= 'true';
-  // A shorter election timeout would not allow this interval, and a variable would override a file.
-  const isTimed = serverFlags.some((flag) => /^--(election-timeout-ms|config)\b/.test(flag));
-  if (!isTimed && !environment.GEARMESH_ELECTION_TIMEOUT_MS)
-    result.GEARMESH_HEARTBEAT_MS ||= String(HEARTBEAT_MS);
+  const hasFlag = (name: string): boolean => serverFlags.some((flag) => flag.split('=')[0] === name);
+  // A variable would override the configuration file.
+  if (!hasFlag('--config')) {
+    result.GEARMESH_GROW_SEGMENTS ||= 'true';
+    // A shorter election timeout would not allow this interval.
+    if (!hasFlag('--election-timeout-ms') && !environment.GEARMESH_ELECTION_TIMEOUT_MS)
+      result.GEARMESH_HEARTBEAT_MS ||= String(HEARTBEAT_MS);
+  }
   delete result.GEARMESH_CONFIG;
   for (const [key, option] of Object.entries(OPTIONS)) {
     const isPerNode = option.section === 'Node' || option.section === 'Addresses' || key === 'peers';

@@ -159,16 +159,16 @@ test('the start fails with the number of a port that is in use', async () => {
 });
 
 test.each([
-  [{}, [], '100'],
-  [{ GEARMESH_HEARTBEAT_MS: '20' }, [], '20'],
-  [{ GEARMESH_ELECTION_TIMEOUT_MS: '200' }, [], 'undefined'],
-  [{}, ['--election-timeout-ms=200'], 'undefined'],
-  [{}, ['--config', 'node.yaml'], 'undefined'],
+  [{}, [], '100 true'],
+  [{ GEARMESH_HEARTBEAT_MS: '20', GEARMESH_GROW_SEGMENTS: 'false' }, [], '20 false'],
+  [{ GEARMESH_ELECTION_TIMEOUT_MS: '200' }, [], 'undefined true'],
+  [{}, ['--election-timeout-ms=200'], 'undefined true'],
+  [{}, ['--config', 'node.yaml'], 'undefined undefined'],
 ])(
-  'with the variables %j and the flags %j, the variable of the heartbeat is %s',
+  'with the variables %j and the flags %j, the variables of the heartbeat and of grow-segments are %s',
   async (environment, serverFlags, value) => {
     await start({ nodes: 1, environment, serverFlags });
-    expect(readFileSync(join(directory, 'n1.log'), 'utf8')).toContain(`heartbeat: ${value}\n`);
+    expect(readFileSync(join(directory, 'n1.log'), 'utf8')).toContain(`defaults: ${value}\n`);
   },
 );
 
