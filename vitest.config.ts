@@ -124,11 +124,14 @@ const COMPUTING = {
   hookTimeout: 1_500_000,
 };
 
+/** Only ends a hang. In the long tier, one test or hook can do twenty times the usual work. */
+const PROCESSES_MS = process.env.TEST_LONG ? 1_800_000 : 600_000;
+
 /** Tests that start the built program. */
 const PROCESSES = {
   ...BUILT,
-  testTimeout: 600_000,
-  hookTimeout: 600_000,
+  testTimeout: PROCESSES_MS,
+  hookTimeout: PROCESSES_MS,
 };
 
 /**
