@@ -30,8 +30,8 @@ unless they get --config.
 
 With --json the command prints one line when the cluster is ready:
 {"ready":true,"cluster":"…","nodes":[{"id","pid","grpc","peer","http","gearman","data_dir","args"},…],"leader":"…"}
-"args" is the complete command line that restarts the node, beginning with the path of Node.js. "leader" is null if the nodes
-check their callers, for example because of --admin-token-file.`;
+"args" is a command line that restarts the node, without the two defaults above. It begins with the path of Node.js. "leader" is
+null if the nodes check their callers, for example because of --admin-token-file.`;
 
 export function devCommand(context: CliContext): CliCommand {
   return command('dev', 'Run a cluster of several nodes on this machine, for development and tests.')

@@ -1,7 +1,7 @@
 import type { ChildProcess } from 'node:child_process';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync } from 'node:fs';
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { environmentNameOf, OPTIONS } from '../../../server/config/index.js';
@@ -52,6 +52,9 @@ export interface DevNode {
 interface Running {
   readonly node: DevNode;
   readonly logFile: string;
+  /** Size of the log file before the first start by this cluster, bytes. */
+  readonly logStart: number;
+  wasReady: boolean;
   process: ChildProcess;
   /** Resolves when the process ends. */
   ended: Promise<void>;
@@ -161,11 +164,15 @@ export class DevCluster {
 
   async #start(): Promise<void> {
     rejectWindows();
-    const { nodes, basePort } = this.#options;
+    const { nodes, basePort, directory, report } = this.#options;
     for (let i = 0; i < nodes; i++) {
       for (const port of [0, 1, 2, 3]) await assertFree(basePort + 10 * i + port);
     }
-    mkdirSync(this.#options.directory, { recursive: true });
+    mkdirSync(directory, { recursive: true });
+    let stored = nodes;
+    while (existsSync(join(directory, `n${stored + 1}`))) stored++;
+    if (stored > nodes)
+      report(`${directory} has the data of ${stored} nodes; if no majority starts, use --nodes ${stored}`);
     for (let i = 0; i < nodes; i++) this.#running.push(this.#launch(this.#describe(i)));
     await Promise.all(this.#running.map((running) => this.#untilReady(running)));
   }
@@ -197,8 +204,10 @@ export class DevCluster {
 
   #launch(node: DevNode): Running {
     const logFile = join(this.#options.directory, `${node.id}.log`);
+    const logStart = statSync(logFile, { throwIfNoEntry: false })?.size ?? 0;
     const child = this.#spawn(node, logFile);
-    const running: Running = { node, logFile, process: child, ended: Promise.resolve() };
+    const ended = Promise.resolve();
+    const running: Running = { node, logFile, logStart, wasReady: false, process: child, ended };
     this.#watch(running);
     return running;
   }
@@ -235,7 +244,7 @@ export class DevCluster {
     const { node } = running;
     const how = child.signalCode ?? `exit code ${child.exitCode}`;
     if (!this.#options.restart) {
-      this.#options.report(`${node.id} (pid ${child.pid}) ended: ${how}; log: ${running.logFile}`);
+      this.#options.report(`${node.id} (pid ${child.pid}) ended: ${how}${this.#logOf(running)}`);
       return;
     }
     this.#options.report(`${node.id} (pid ${child.pid}) ended: ${how}; restarting it`);
@@ -253,13 +262,14 @@ export class DevCluster {
     while (Date.now() < deadline) {
       this.#options.signal.throwIfAborted();
       if (!isAlive(running.process) && !this.#options.restart) {
-        throw new CliError('FAILED', `node ${node.id} failed to start`, lastLines(running.logFile));
+        throw new CliError('FAILED', `node ${node.id} failed to start`, this.#lastLines(running));
       }
       const answer = await fetch(`http://${node.http}/readyz`, { signal: AbortSignal.timeout(2_000) }).catch(
         () => null,
       );
       if (answer !== null) {
         reason = (await answer.text()).trim();
+        running.wasReady = answer.ok;
         if (answer.ok) return;
       }
       await sleep(25);
@@ -267,8 +277,20 @@ export class DevCluster {
     throw new CliError(
       'TIMEOUT',
       `node ${node.id} is not ready after ${READY_TIMEOUT_MS / 1_000} s: ${reason}`,
-      lastLines(running.logFile),
+      this.#lastLines(running),
     );
+  }
+
+  /** A failed start deletes a temporary directory, so its messages name no file there. */
+  #logOf({ logFile, wasReady }: Running): string {
+    return wasReady || !this.#options.isTemporary ? `; log: ${logFile}` : '';
+  }
+
+  #lastLines({ logFile, logStart }: Running): string {
+    if (!existsSync(logFile)) return '';
+    const lines = readFileSync(logFile).toString('utf8', logStart).trimEnd().split('\n');
+    const place = this.#options.isTemporary ? '' : ` (${logFile})`;
+    return `last lines of its log${place}:\n${lines.slice(-10).join('\n')}`;
   }
 }
 
@@ -303,10 +325,4 @@ async function assertFree(port: number): Promise<void> {
     `port ${port} cannot be used: ${why}`,
     'choose other ports with --base-port, or stop the program that uses this port',
   );
-}
-
-function lastLines(path: string): string {
-  if (!existsSync(path)) return '';
-  const lines = readFileSync(path, 'utf8').trimEnd().split('\n');
-  return `last lines of its log (${path}):\n${lines.slice(-10).join('\n')}`;
 }

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -149,6 +149,19 @@ test('the error for a node that fails to start contains the last lines of its lo
   });
 });
 
+test('the error omits the log of earlier starts', async () => {
+  writeFileSync(join(directory, 'n1.log'), 'the node is ready\n');
+  const error = await start({ nodes: 1, serverFlags: ['--fail'] }).catch((thrown) => thrown);
+  expect(error.hint).toContain('cannot go on');
+  expect(error.hint).not.toContain('the node is ready');
+});
+
+test('a start with fewer nodes than the directory has is reported', async () => {
+  for (const id of ['n1', 'n2', 'n3']) mkdirSync(join(directory, id));
+  await start({ nodes: 1 });
+  expect(lines).toEqual([`${directory} has the data of 3 nodes; if no majority starts, use --nodes 3`]);
+});
+
 test('the start fails with the number of a port that is in use', async () => {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -176,7 +189,8 @@ test('a temporary directory is deleted after a stop, and after a failed start', 
   await (await start({ isTemporary: true })).stop();
   expect(existsSync(directory)).toBe(false);
   const failed = start({ isTemporary: true, serverFlags: ['--fail'] });
-  await expect(failed).rejects.toMatchObject({ hint: expect.stringContaining('cannot go on') });
+  await expect(failed).rejects.toMatchObject({ hint: expect.stringMatching(/^[^/]*log:\n.*cannot go on/s) });
+  expect(lines.join()).not.toContain(directory);
   expect(existsSync(directory)).toBe(false);
 });
 
