@@ -163,7 +163,7 @@ const startJoiners = async (): Promise<undefined> => {
     nodes: 5,
     flags: ['--join', '--peers', `n1=${cluster.node('n1').peer}`],
   });
-  cluster.onRemove(() => void others.remove());
+  cluster.onRemove(() => others.remove());
   for (const name of ['n4', 'n5']) others.node(name).start();
   return undefined;
 };

@@ -214,7 +214,7 @@ export class RealCluster {
   readonly nodes: readonly RealNode[];
   readonly directory: string;
   #credentials: TestCredentials = {};
-  readonly #cleanups: (() => void)[] = [];
+  readonly #cleanups: (() => unknown)[] = [];
 
   private constructor(nodes: readonly RealNode[], directory: string) {
     this.nodes = nodes;
@@ -294,7 +294,7 @@ export class RealCluster {
   }
 
   /** Registers an action for `remove`. */
-  onRemove(cleanup: () => void): void {
+  onRemove(cleanup: () => unknown): void {
     this.#cleanups.push(cleanup);
   }
 
@@ -424,7 +424,7 @@ export class RealCluster {
       await node.end('SIGKILL');
     }
     rmSync(this.directory, { recursive: true, force: true });
-    for (const cleanup of this.#cleanups.splice(0)) cleanup();
+    for (const cleanup of this.#cleanups.splice(0)) await cleanup();
   }
 }
 
