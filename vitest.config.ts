@@ -67,7 +67,7 @@ const LONG = [
   'test/compat/differential/{python-own-tests,released-tests}.test.ts',
   'test/compat/guides/*.test.ts',
   'test/compat/php/faults.test.ts',
-  'test/fault/{backup-follow,catch-up,checkpoints,damage,deep-queue,groups,membership,outbox,steps}.test.ts',
+  'test/fault/{backup-follow,catch-up,checkpoints,damage,deep-queue,groups,membership,outbox,set-aside,steps}.test.ts',
   'test/integration/{backup-histories,grafana}.test.ts',
   'test/kubernetes/{backup,deletion,from-chart,from-release}.test.ts',
 ];

@@ -28,6 +28,8 @@ describe.skipIf(NO_KUBERNETES)('the value replicas', () => {
     await cluster.expectIntact();
   });
 
+  if (!IS_LONG) return;
+
   it('grows to five without a restart', async () => {
     const pods = cluster.kubelet.nodes;
     await cluster.follow('replicas=5');
@@ -43,8 +45,6 @@ describe.skipIf(NO_KUBERNETES)('the value replicas', () => {
     expect(await cluster.voters()).toBe('0 1 2');
     await cluster.expectIntact();
   });
-
-  if (!IS_LONG) return;
 
   it('grows again with the old claims', async () => {
     await cluster.run('kubectl -n $ns get pvc data-gearmesh-3 data-gearmesh-4');

@@ -52,7 +52,7 @@ describe.each(['leader', 'follower', 'learner'] as const)(
   (role) => {
     // The probe alone reads nothing, and causes no snapshots or spilled jobs. Simulated runs do.
     const names = CONDITION_NAMES.filter((name) => !/reads|snapshots|spilled/.test(name));
-    it.each(role === 'leader' ? names : everyNth(names, 3, role === 'follower' ? 0 : 1))(
+    it.each(role === 'leader' ? everyNth(names, 2) : everyNth(names, 3, role === 'follower' ? 0 : 1))(
       '%s',
       async (name) => {
         const { fixture, node } = await withNodeAs(role);

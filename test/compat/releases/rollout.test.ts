@@ -13,6 +13,7 @@ import { RealCluster, type RealNode, until } from '../../support/real-cluster.js
 import { forProcedure, unpackProgram } from '../../support/releases/recorded.js';
 import { ENTRY } from '../../support/root.js';
 import { SecureCluster } from '../../support/secure-cluster.js';
+import { IS_LONG } from '../../support/tier.js';
 
 /** The first release has no TLS, so its way is the longest. upgrade.test.ts restarts the last release under load too. */
 const VERSIONS = forProcedure('oldest');
@@ -34,7 +35,7 @@ interface Application {
 /**
  * Goal: the rollout in docs/operating/move-to-tls.md works without downtime, and its two metrics show when the next step is safe.
  */
-describe.concurrent.each(VERSIONS)('a plain-text cluster of release %s', (version) => {
+describe.runIf(IS_LONG).concurrent.each(VERSIONS)('a plain-text cluster of release %s', (version) => {
   let directory: string;
   let cluster: RealCluster;
   let secure: SecureCluster;
