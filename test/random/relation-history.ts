@@ -65,6 +65,7 @@ export class RelationHistory extends History {
       const { elapsedUs, wall } = core;
       model.apply({ index, at: 0, elapsedUs, wall, hasWorkLeft: core.nextDue().hasWork, events });
       expect(model.violations).toEqual([]);
+      for (const event of events) if (event.type === 'joined') this.checker.noteGuest(event.job);
       for (const event of events)
         this.seen.add(
           event.type === 'ended' ? (event.isSuperseded ? 'superseded' : event.ending) : event.type,

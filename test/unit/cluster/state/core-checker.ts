@@ -17,7 +17,7 @@ export class CoreChecker {
   readonly #exempt = new Set<number>();
   /** Jobs that were skipped. Limits do not apply to their revival. */
   readonly #skipped = new Set<number>();
-  /** Ids of the jobs that conditions have named. They may be kept beyond `retainedJobsMax`, as may members of groups. */
+  /** Ids of guests, and of the jobs that conditions have named. They may be kept beyond `retainedJobsMax`, as may members of groups. */
   readonly #awaited = new Set<string>();
   #lastToken = 0;
   /** The queues before the entry; null from its first batch on. Schedules fire before the batches, under the former limits. */
@@ -36,6 +36,11 @@ export class CoreChecker {
       if (this.#core.session(id) !== null) ids.push(id);
     }
     return ids;
+  }
+
+  /** The views do not show that a job is the guest of a group. */
+  noteGuest(id: string): void {
+    this.#awaited.add(id);
   }
 
   check(lines: readonly string[]): void {
