@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events';
 import { connect, constants } from 'node:http2';
-import { deflateSync, gzipSync } from 'node:zlib';
+import zlib, { deflateSync, gzipSync } from 'node:zlib';
 import { getChannelzHandlers, Metadata } from '@grpc/grpc-js';
 import fc from 'fast-check';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -175,6 +175,18 @@ function tokenFor({ source }: GrpcFixture, caller: Call['caller'], slow: Gate): 
   return `Bearer ${token}`;
 }
 
+/** The decompressions that grpc-js has begun. They run in other threads, so no frame shows their end. */
+const decompressions: Promise<unknown>[] = [];
+
+function watchDecompressions(name: 'createGunzip' | 'createInflate'): void {
+  const create = zlib[name];
+  vi.spyOn(zlib, name).mockImplementation(() => {
+    const stream = create();
+    decompressions.push(new Promise((resolve) => stream.once('close', resolve)));
+    return stream;
+  });
+}
+
 /** Makes the call to a new server. The clocks stand still unless the call lets time pass. */
 async function observe(call: Call, directPaths: readonly string[]) {
   vi.setSystemTime(1_700_000_000_000);
@@ -200,6 +212,7 @@ async function observe(call: Call, directPaths: readonly string[]) {
         await new Promise((resolve) =>
           session.once('close', resolve).settings({}, () => resolve(session.off('close', resolve))),
         );
+        if ((await Promise.all(decompressions.splice(0))).length > 0) calm = -1;
         const now = received.length + client.length + node.length + stream.writableLength;
         if (now !== before) calm = -1;
         before = now;
@@ -263,7 +276,11 @@ async function observe(call: Call, directPaths: readonly string[]) {
   }
 }
 
-beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'Date'] }));
+beforeEach(() => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'Date'] });
+  watchDecompressions('createGunzip');
+  watchDecompressions('createInflate');
+});
 afterEach(() => {
   vi.useRealTimers();
   vi.restoreAllMocks();
@@ -288,6 +305,7 @@ test(
     const examples = Object.keys(BODIES).map((body): [Call] => [{ ...USUAL, path: DIRECT_PATHS[0]!, body }]);
     const late = { ...USUAL, path: DIRECT_PATHS[0]!, timeout: '2S', finally: 'the deadline passes' } as const;
     examples.push([{ ...late, node: 'hangs' }], [{ ...late, cut: 30, frames: 30 }]);
+    examples.push([{ ...late, body: 'gzip', payloadBytes: MESSAGE_BYTES_MAX }]);
     await fc.assert(property, {
       seed: PROPERTY_SEED,
       numRuns: byTier(60, 1_200),
