@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { Client } from '@grpc/grpc-js';
 import {
   AccessServiceService,
   ListAuditRequest,
@@ -30,7 +31,8 @@ import {
 } from '../../../proto/gen/gearmesh/v1/queue.js';
 import { ListSchedulesRequest, ScheduleServiceService } from '../../../proto/gen/gearmesh/v1/schedule.js';
 import { SINCE } from '../../../src/cluster/state/levels.js';
-import { rawCall } from '../raw.js';
+import { channelOf, rawCall } from '../raw.js';
+import { until, WAIT_MS } from '../real-cluster.js';
 
 /** Credentials of the administrator of all recorded clusters. */
 export const ADMIN = { token: 'the-administrator-of-recorded-releases' };
@@ -66,6 +68,22 @@ export interface Contents {
 
 /** Reads the whole state of all namespaces, and the payloads outside the log. */
 export async function readContents(endpoint: string): Promise<Contents> {
+  // A node closes a connection whose handshake takes 5 s, and concurrent tests can block this process for longer. All calls
+  // therefore share the connection that this client keeps open. The first answer shows that its handshake has ended.
+  const connected = new Client(...channelOf(endpoint, {}));
+  try {
+    await until(WAIT_MS, async () => {
+      connected.getChannel().getConnectivityState(true);
+      await clusterAt(endpoint);
+      return true;
+    });
+    return await readAll(endpoint);
+  } finally {
+    connected.close();
+  }
+}
+
+async function readAll(endpoint: string): Promise<Contents> {
   const consistency = Consistency.LINEARIZABLE;
   const view = JobView.FULL;
   const [settings] = await rawCall(
