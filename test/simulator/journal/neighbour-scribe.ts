@@ -23,9 +23,7 @@ export class NeighbourScribe implements Scribe<never> {
     this.entries.length = 0;
     let evictions = evictionCount(core);
     return {
-      assigned: (session, _epoch, seq, token) => {
-        if (core.level >= SINCE.absentFunctionFirst) this.#checkTurn(core, session, seq, token);
-      },
+      assigned: (session, _epoch, seq, token) => this.#checkTurn(core, session, seq, token),
       job: (seq, kind) => {
         if (kind !== 'deleted' || evictionCount(core) === evictions) return;
         evictions++;
@@ -53,6 +51,8 @@ export class NeighbourScribe implements Scribe<never> {
     const leases = [...this.#leases.values()];
     const { function: name, id, priority } = core.job(seq, false)!;
     this.#leases.set(token, { name, session });
+    // Leases of a lower level are noted too, because they outlast the raise.
+    if (core.level < SINCE.absentFunctionFirst) return;
     const { namespace, resumable, reserves, functions } = core.session(session)!;
     const held = new Set(leases.filter((one) => one.session === session).map((one) => one.name));
     if (!resumable || reserves || core.isAhead(seq) || core.queue(namespace, name)!.flow !== undefined)
