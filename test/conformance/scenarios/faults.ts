@@ -123,7 +123,8 @@ export const FAULTS: Record<string, Scenario> = {
     await client.cluster.changeSettings({ sessionGraceMs: 100 });
     await node().end('SIGKILL');
     await scene.until('the end of the lease', async () => (await client.get(jobId)).state !== 'running');
-    await client.cluster.changeSettings(PATIENT);
+    // The worker can also leave its next stream before the welcome. The second attempt then waits for the end of that session.
+    await client.cluster.changeSettings({ ...PATIENT, sessionGraceMs: scene.waitMs / 4 });
     adapter.signal('SIGCONT');
     await scene.rule(async () =>
       expect((await adapter.event('aborted', { token: old.token })).why).toBe('lease-lost'),
