@@ -72,6 +72,9 @@ const LONG = [
   'test/kubernetes/{backup,deletion,from-chart,from-release}.test.ts',
 ];
 
+/** `.ci/run` omits tests with this tag. The long tier runs their projects whole. */
+const TAGS = [{ name: 'long', description: 'a costly test of a feature that has other tests' }];
+
 const below = (...folders: string[]): string[] => folders.map((folder) => `test/${folder}/**/*.test.ts`);
 
 const DIST = join(import.meta.dirname, 'dist');
@@ -104,7 +107,10 @@ function project(name: string, groupOrder: number, include: string[], options: R
   const plugins = 'globalSetup' in options ? [compiledImports] : [];
   // The default limit of `expect.poll` is one second.
   const expect = { poll: { timeout: 45_000 } };
-  return { plugins, test: { name, include, exclude, expect, sequence: { groupOrder }, ...options } };
+  return {
+    plugins,
+    test: { name, include, exclude, expect, tags: TAGS, sequence: { groupOrder }, ...options },
+  };
 }
 
 /** Tests in one process. A large young generation and a collector without threads save a fifth of their CPU time. */

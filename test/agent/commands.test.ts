@@ -316,7 +316,9 @@ describe.skipIf(lacks())('commands (tested only as root)', () => {
     expect(isAlive(pid!)).toBe(false);
   });
 
-  it('streams 150 MiB in both directions, past root and without holding them in memory', async () => {
+  it('streams 150 MiB in both directions, past root and without holding them in memory', {
+    tags: 'long',
+  }, async () => {
     const agent = (await host.status()).agent_pid;
     const peak = (): number => Number.parseInt(statusFields(procFile(agent, 'status')).VmHWM!, 10) * 1_024;
     const readByRoot = (): number =>

@@ -215,7 +215,7 @@ describe.skipIf(lacks())('stops and crashes (tested only as root)', () => {
 describe.skipIf(lacks())('without a connection (tested only as root)', () => {
   const at = new Fixture({ flags: ['--workers-session-grace-ms', '1s'] });
 
-  it('kills its commands after the grace period, and can be stopped', async () => {
+  it('kills its commands after the grace period, and can be stopped', { tags: 'long' }, async () => {
     const host = await at
       .host()
       .configure({ cut: sh(FAMILY) })

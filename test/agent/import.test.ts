@@ -73,7 +73,7 @@ describe.skipIf(lacks('php'))('imports (tested only as root, with PHP)', () => {
     expect(await host.lines('booted')).toEqual(['{copy} {a} b']);
   });
 
-  it('updates the entries and schedules of a crontab, and nothing else', async () => {
+  it('updates the entries and schedules of a crontab, and nothing else', { tags: 'long' }, async () => {
     const own =
       '# Mine.\nfunctions:\n  mine: &mine\n    run: [/bin/cat] # kept\n    as: bin\n    umask: 027\n  too: *mine\n';
     const host = named('again', own);
@@ -198,7 +198,7 @@ describe.skipIf(lacks('php'))('imports (tested only as root, with PHP)', () => {
     expect(isAlive((await host.lines('pid'))[0]!)).toBe(false);
   });
 
-  it('fails a cron line that a stop interrupts, instead of repeating it', async () => {
+  it('fails a cron line that a stop interrupts, instead of repeating it', { tags: 'long' }, async () => {
     const host = at.host();
     await host.configure({ once: sh('sleep 300 & echo $! >pid', { emulate: 'cron' }) }).start();
     const { jobId } = await at.client.submit('once', '');

@@ -74,7 +74,9 @@ describe.skipIf(lacks())('the output and the processes of commands (tested only 
     await eventually(() => /log-agent \w+\| warning: .* were killed: (sh|sleep) \(\d+\)/.test(host.log));
   });
 
-  it('keeps the slot of "gearmesh work" while a command outlasts its run timeout', async () => {
+  it('keeps the slot of "gearmesh work" while a command outlasts its run timeout', {
+    tags: 'long',
+  }, async () => {
     const host = at.host();
     work('hang', '--concurrency', '1', '--kill-grace', '10m');
     const script = `cd ${host.shared}; trap "" TERM; until [ -e go ]; do echo; sleep 0.05; done`;

@@ -127,7 +127,9 @@ describe.skipIf(NO_CHROMIUM)('the dashboard of a secured cluster', () => {
     await tab.shows('Sign in to Gearmesh');
   });
 
-  test('continues with each fresh JWT of a proxy, and stops when the proxy has none', async () => {
+  test('continues with each fresh JWT of a proxy, and stops when the proxy has none', {
+    tags: 'long',
+  }, async () => {
     const { tab, cluster } = stage;
     await secure.grant('oidc:alice', [{ role: 'viewer' }]);
     const tokens: string[] = [];

@@ -101,7 +101,7 @@ describe.skipIf(NO_CHROMIUM)('an open page', () => {
     await tab.inspect('node-offline');
   });
 
-  test('leaves a node that hangs, and does not repeat an unanswered action', async () => {
+  test('leaves a node that hangs, and does not repeat an unanswered action', { tags: 'long' }, async () => {
     const { tab, cluster, shop } = stage;
     const node = (await cluster.followers())[0]!;
     await openAt(node);

@@ -108,7 +108,9 @@ describe('SUBMIT_JOB_SCHED', () => {
     expect(await raw.packetsSoFar()).toEqual([]);
   });
 
-  it('submits one job in the scheduled minute after the leader was killed, and none if cancelled', async () => {
+  it('submits one job in the scheduled minute after the leader was killed, and none if cancelled', {
+    tags: 'long',
+  }, async () => {
     const [fn, cancelled] = [newFunction(), newFunction()];
     const minute = Math.ceil((Date.now() + MARGIN_MS) / MINUTE_MS) * MINUTE_MS;
     const minuteOfHour = String(new Date(minute).getUTCMinutes());

@@ -162,6 +162,7 @@ describe(`gearmesh import gearmand${missing === '' ? '' : ` (skipped: ${missing}
 
   it.runIf(missing === '')(
     'neither loses nor duplicates a job if it is killed, stopped and started again',
+    { tags: 'long' },
     async () => {
       const jobs = someJobs(JOBS);
       await submitToGearmand(jobs);

@@ -358,6 +358,7 @@ describe.for(byTier<Language[]>(['python'], ['python', 'java', 'ruby', 'rust', '
 
     it.skipIf(isMissing).concurrent.for(WAYS)(
       `passes the faults of a node with $security and $way${skipped}`,
+      { tags: 'long' },
       async ({ security, way }, context) => {
         const split = await prepareSplitCluster();
         context.onTestFinished(() => split.cluster.remove());

@@ -200,6 +200,7 @@ describe.runIf(process.platform === 'linux').each(byTier([384], [384, 2_048]))(
   (limitMiB) => {
     it.each(byTier(['functions'], Object.keys(KINDS)))(
       'rejects too many %s, and starts again',
+      { tags: 'long' },
       async (kind) => {
         const cluster = await limitedTo(limitMiB);
         const node = cluster.node('n1');

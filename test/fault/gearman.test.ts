@@ -112,7 +112,9 @@ describe('the Gearman port', () => {
     expect(argsOf(await (await open(left!.name)).send('CAN_DO', 'f').grab(), 3)[2]).toBe('x');
   });
 
-  it('handles tens of thousands of mutated packets without leaking memory or files', async () => {
+  it('handles tens of thousands of mutated packets without leaking memory or files', {
+    tags: 'long',
+  }, async () => {
     const seed = ONLY_SEED ?? FRESH_SEED ?? 20_261_125;
     process.stderr.write(`TEST_SEED=${seed}\n`);
     const mutations = new Mutations(seed);

@@ -69,7 +69,9 @@ describe('a node with a low limit of open files', () => {
     await client.close();
   });
 
-  it('answers probes and scrapes while waiting calls fill its HTTP port, and gives their places away when they are idle', async () => {
+  it('answers probes and scrapes while waiting calls fill its HTTP port, and gives their places away when they are idle', {
+    tags: 'long',
+  }, async () => {
     const secure = await SecureCluster.start(LOW_LIMIT);
     cluster = secure.cluster;
     const node = cluster.nodes[0]!;
@@ -128,7 +130,7 @@ describe('a node with a low limit of open files', () => {
     await client.close();
   });
 
-  it('closes idle gRPC connections for new ones, and keeps those with a call', async () => {
+  it('closes idle gRPC connections for new ones, and keeps those with a call', { tags: 'long' }, async () => {
     cluster = await RealCluster.start({ ...LOW_LIMIT, flags: ['--node-sick-ms', '600'] });
     const node = cluster.nodes[0]!;
     const watching = connectHttp2(`http://${node.grpc}`);

@@ -27,7 +27,9 @@ describe('a cluster with a frozen node', () => {
     return { ...info.nodes.find((one) => one.name === name)!, leader: info.leader, term: info.term };
   }
 
-  it('keeps working while a follower is frozen for 5 s, and the follower catches up', async () => {
+  it('keeps working while a follower is frozen for 5 s, and the follower catches up', {
+    tags: 'long',
+  }, async () => {
     // The election timer of the frozen node expires, but a short delay of the leader causes no election.
     cluster = await RealCluster.start({ flags: ['--election-timeout-ms', String(GAP_MAX_MS)] });
     const frozen = (await cluster.followers())[0]!;

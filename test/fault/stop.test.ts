@@ -124,7 +124,7 @@ describe('stopping with SIGTERM', () => {
     for (const client of clients) client.close();
   });
 
-  it('stops a whole cluster, which has all jobs after a restart', async () => {
+  it('stops a whole cluster, which has all jobs after a restart', { tags: 'long' }, async () => {
     cluster = await RealCluster.start();
     const client = cluster.client();
     const load = new Load([client], 'reverse', 16);

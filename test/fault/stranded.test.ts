@@ -130,7 +130,9 @@ describe('connections of a node', () => {
   });
 });
 
-it('a node keeps its Gearman connections while it can see that too few other nodes run', async () => {
+it('a node keeps its Gearman connections while it can see that too few other nodes run', {
+  tags: 'long',
+}, async () => {
   const cluster = await RealCluster.start({ flags: ['--redirect-ms', '1200', '--node-sick-ms', '60000'] });
   onTestFinished(() => cluster.remove());
   const [node, dead, frozen] = cluster.nodes as [RealNode, RealNode, RealNode];

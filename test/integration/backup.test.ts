@@ -285,7 +285,9 @@ describe('an encrypted store with a base, a log and a wrong purge', () => {
   });
 });
 
-it('backs up a stopped node of release 0.2.0, and the upgraded node below level 5', async () => {
+it('backs up a stopped node of release 0.2.0, and the upgraded node below level 5', {
+  tags: 'long',
+}, async () => {
   const cluster = await RealCluster.start({ nodes: 1, program: unpackProgram('0.2.0', at('0.2.0')) });
   const [client, node] = [clientOf(cluster), cluster.node('n1')];
   for (const payload of ['small', randomBytes(LARGE_BYTES)]) await client.submit('mail', payload);
@@ -334,7 +336,9 @@ it('reads from the upgraded node of a cluster with two releases', async () => {
   }
 });
 
-it('leaves out a payload file that the cluster has lost, and keeps jobs on disk while it loads a base', async () => {
+it('leaves out a payload file that the cluster has lost, and keeps jobs on disk while it loads a base', {
+  tags: 'long',
+}, async () => {
   const cluster = await RealCluster.start({ nodes: 1 });
   const [client, node] = [clientOf(cluster), cluster.node('n1')];
   await client.submit('mail', randomBytes(LARGE_BYTES));
@@ -368,7 +372,7 @@ describe.skipIf(NO_SEAWEED)('S3 (skipped without SeaweedFS)', () => {
   });
   afterAll(() => s3?.remove());
 
-  it('follows, prunes meanwhile, verifies and restores', async () => {
+  it('follows, prunes meanwhile, verifies and restores', { tags: 'long' }, async () => {
     const { environment } = s3;
     const store = withKey('s3://backups/prod/eu');
     const cluster = await RealCluster.start({ nodes: 1 });

@@ -183,7 +183,7 @@ describe('gearmesh doctor', () => {
     );
   });
 
-  it('finds conflicting logs, data that was set aside, and a second cluster', async () => {
+  it('finds conflicting logs, data that was set aside, and a second cluster', { tags: 'long' }, async () => {
     const [cluster, n1, n2, n3] = await started();
     const copy = join(cluster.directory, 'copy');
     await n3.end('SIGKILL');
@@ -227,7 +227,7 @@ describe('gearmesh doctor', () => {
     await finds([n1, n2], /error leader n\d: belongs to the cluster/);
   });
 
-  it('leads from a restore to a cluster of two voters', async () => {
+  it('leads from a restore to a cluster of two voters', { tags: 'long' }, async () => {
     const cluster = await prepared({ nodes: 2 });
     const [n1, n2] = cluster.nodes as [RealNode, RealNode];
     const store = join(cluster.directory, 'store');
@@ -263,7 +263,7 @@ describe('gearmesh doctor', () => {
     await finds([n1], /warning voters -: 2 voters/, /ok members/);
   });
 
-  it('finds the faults of certificates, and explains a missing credential', async () => {
+  it('finds the faults of certificates, and explains a missing credential', { tags: 'long' }, async () => {
     const secure = await SecureCluster.prepare({ nodes: 2, flags: FLAGS });
     onTestFinished(() => secure.remove());
     const [n1, n2] = secure.cluster.nodes as [RealNode, RealNode];

@@ -110,7 +110,7 @@ it('limits of a function and of its keys are exact over workers at three nodes a
   expect(most).toEqual({ all: 5, perKey: 2 });
 });
 
-it('no window contains more than N starts while several leaders fail', async () => {
+it('no window contains more than N starts while several leaders fail', { tags: 'long' }, async () => {
   // The window is longer than an election, so a leader that forgot earlier starts would exceed the limit.
   const rate = { starts: 4, perMs: 2_000 };
   await client.queues.limit('rated', { all: rate });

@@ -155,7 +155,7 @@ it('a waiting call returns when the cluster has given up its node, instead of mi
   await cluster.ready();
 });
 
-it('all nodes count a worker that is busy or sleeps, and stop counting it', async () => {
+it('all nodes count a worker that is busy or sleeps, and stop counting it', { tags: 'long' }, async () => {
   await client.submit('counted', '');
   const counts = async (expected: number) => {
     const line = `gearmesh_queue_workers{namespace="default",function="counted"} ${expected}\n`;

@@ -112,7 +112,7 @@ describe.skipIf(NO_PGBOUNCER)('the outbox in a hosted database', () => {
     expect(await jobsOf('shown')).toBe(2);
   });
 
-  it('takes over from a relay that freezes while it gets rows', async () => {
+  it('takes over from a relay that freezes while it gets rows', { tags: 'long' }, async () => {
     await db.query(schemaSql('frozen'));
     const frozen = relayOf(postgres.url, 'frozen');
     await frozen.printed('active');
@@ -155,7 +155,9 @@ describe.skipIf(NO_PGBOUNCER)('the outbox in a hosted database', () => {
     await expect(status(url, 'hidden')).rejects.toThrow('row-level security can hide rows');
   });
 
-  it('connects to the same server as psql, with the same encryption, or fails as psql does', async () => {
+  it('connects to the same server as psql, with the same encryption, or fails as psql does', {
+    tags: 'long',
+  }, async () => {
     const sql = `SELECT concat(inet_server_port(), ssl, version, current_setting('search_path'))
       FROM pg_stat_ssl WHERE pid = pg_backend_pid()`;
     const ours = async (url: string) => {

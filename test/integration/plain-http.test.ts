@@ -603,7 +603,9 @@ describe('large bodies', () => {
     expect(await attempt(as(), '', MIB)).toEqual([401, false]);
   });
 
-  it('pass through less memory than their size, and return to the queue after a broken download', async () => {
+  it('pass through less memory than their size, and return to the queue after a broken download', {
+    tags: 'long',
+  }, async () => {
     const before = node.residentBytes();
     let peak = before;
     const [sent, received] = [createHash('sha256'), createHash('sha256')];

@@ -91,7 +91,7 @@ for (const name of ['nginx', 'traefik'] as const) {
       expect([lease.body.length, lease.headers['gearmesh-meta']?.length]).toEqual([3 * MB, 6_006]);
     });
 
-    it('a worker and a client continue when the node of the worker is killed', async () => {
+    it('a worker and a client continue when the node of the worker is killed', { tags: 'long' }, async () => {
       const { client, nodes } = await connect(proxy, `${name}-failover`);
       const node = secure.cluster.node(nodes[0]!);
       await node.end('SIGKILL');

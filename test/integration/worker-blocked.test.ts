@@ -65,7 +65,7 @@ it.each(['compute', 'load-and-compute'])(
   },
 );
 
-it('a job that kills each of its workers fails after its last attempt', async () => {
+it('a job that kills each of its workers fails after its last attempt', { tags: 'long' }, async () => {
   await startWorker(1);
   await startWorker(1);
   const run = client.run('crash', '', { resultRetentionMs: 60_000, retry: { maxAttempts: 2 } });

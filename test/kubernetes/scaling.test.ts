@@ -4,7 +4,7 @@ import { AWAIT_ROLLOUT, START_UPGRADE, UPGRADE, useCluster } from '../support/ku
 import { NO_KUBERNETES, until } from '../support/kubernetes/control-plane.js';
 import { IS_LONG } from '../support/tier.js';
 
-describe.skipIf(NO_KUBERNETES)('the value replicas', () => {
+describe.skipIf(NO_KUBERNETES)('the value replicas', { tags: 'long' }, () => {
   const cluster = useCluster();
 
   async function expectVoters(ordinals: string): Promise<void> {

@@ -7,7 +7,7 @@ import { byTier, PROPERTY_SEED } from '../support/tier.js';
 import { History, step } from './history.js';
 
 /** Number of histories. */
-const RUNS = byTier(5, 40);
+const RUNS = byTier(3, 40);
 
 describe('random histories', () => {
   it('have the same effects on a replica that is restored repeatedly, and keep all guarantees', () => {

@@ -42,7 +42,7 @@ describe('a cluster without faults', () => {
 });
 
 describe('a cluster under faults', () => {
-  it.each(SEEDS)('violates no guarantee with seed %i', async (seed) => {
+  it.each(SEEDS)('violates no guarantee with seed %i', { tags: 'long' }, async (seed) => {
     const plan = planOf(seed);
     const report = await runPlan(plan);
     expect(report.violations).toEqual([]);

@@ -29,7 +29,7 @@ async function observe(producer: string, consumer: string): Promise<Observed> {
   return JSON.parse(stdout);
 }
 
-describe.runIf(hasGo() || REQUIRED)('the Go SDK', () => {
+describe.runIf(hasGo() || REQUIRED)('the Go SDK', { tags: 'long' }, () => {
   beforeAll(async () => {
     cluster = await RealCluster.start({ nodes: 1 });
     for (const version of [...sampled(releasesWithSdk('go')), PRESENT]) {

@@ -147,8 +147,8 @@ function without(effects: Effects, pattern: RegExp): Effects {
 
 const IS_INSTALLED = { typescript: true, python: HAS_PYTHONS, go: hasGo() };
 
-for (const language of ['typescript', 'python', 'go'] as const)
-  describe.runIf(IS_INSTALLED[language] || REQUIRED)(`step programs in ${language}`, () => {
+for (const [language, ...tags] of [['typescript'], ['python'], ['go', 'long']] as const)
+  describe.runIf(IS_INSTALLED[language] || REQUIRED)(`step programs in ${language}`, { tags }, () => {
     const commands: Record<string, Command> = {};
     const alone: Record<string, Effects> = {};
     const isTypeScript = language === 'typescript';

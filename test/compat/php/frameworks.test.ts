@@ -138,7 +138,9 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP', () => {
       expect(await app.histories()).toEqual(['succeeded', 'cancelled CANCELLED']);
     });
 
-    it('loses no job in a deploy, with a killed worker and a killed leader', async (test) => {
+    it('loses no job in a deploy, with a killed worker and a killed leader', {
+      tags: 'long',
+    }, async (test) => {
       const three = await RealCluster.start();
       test.onTestFinished(() => three.remove());
       const app = await open(framework, test, three);

@@ -1,6 +1,8 @@
 /**
  * Goal: generated jobs have the same runs, events, callbacks and failures on Gearmesh as on Redis, in Laravel and in Messenger.
  * docs/using/php.md lists the differences.
+ *
+ * @module-tag long
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { basename, join } from 'node:path';

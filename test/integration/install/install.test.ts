@@ -248,7 +248,7 @@ describe.skipIf(!HAS_REGISTRY)('the package (tested only if an npm registry is r
     });
   });
 
-  it('works in Jest without a configuration', () => {
+  it.runIf(IS_LONG)('works in Jest without a configuration', () => {
     const folder = project('commonjs', 'commonjs');
     writeFileSync(join(folder, 'jobs.test.js'), JEST_TEST);
     const jest = join(tool('jest', '30.5.2'), 'bin/jest.js');

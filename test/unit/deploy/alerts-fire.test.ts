@@ -15,6 +15,8 @@ import {
 /**
  * Goal: each alert fires when its condition holds, names the right cluster and node, and ends with the condition. No alert
  * fires while an operator restarts a healthy cluster node by node. Prometheus' own promtool evaluates the rules.
+ *
+ * @module-tag long
  */
 const missing = whyNoPromtool();
 const { alerts } = readRules();

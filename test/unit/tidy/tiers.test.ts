@@ -24,6 +24,18 @@ it('each test file is in exactly one project', () => {
   );
 });
 
+it('a test with the tag long is in a project that a part of the long tier runs whole', () => {
+  const run = text('.ci/run');
+  const whole = [
+    ...run.matchAll(/^(?:serial_)?processes\(\) \{[^}]+|^ {4}(?:seeds|torture)\)[^;]+;;/gm),
+  ].flatMap(([commands]) => projectsIn(commands));
+  const tagged = listed.filter(({ file }) =>
+    /\btags\b.*'long'|@module-tag\slong/.test(readFileSync(file, 'utf8')),
+  );
+  expect(tagged.length).toBeGreaterThan(0);
+  expect(tagged.filter(({ projectName }) => !whole.includes(projectName))).toEqual([]);
+});
+
 it('each project is run once, by npm test or by .ci/run', () => {
   const { scripts } = JSON.parse(text('package.json')) as { readonly scripts: { readonly test: string } };
   const [checks, long] = text('.ci/run').split('\nlong() {');

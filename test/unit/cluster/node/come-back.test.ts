@@ -116,7 +116,7 @@ describe('a restart', () => {
     expect(peak).toBeLessThan(24 * MiB);
   });
 
-  it('does so too while a snapshot that does not fit fills the disk', async () => {
+  it('does so too while a snapshot that does not fit fills the disk', { tags: 'long' }, async () => {
     const cluster = await formed({ snapshotLogBytes: 256 * MiB, diskReserveBytes: 64 * MiB }, rejectLinks);
     const node = cluster.nodes[0]!;
     await backlog(cluster, 128 * MiB, [250_000]);
@@ -275,7 +275,7 @@ describe('dead bytes are freed without new writes', () => {
   });
 });
 
-describe('the volume that the manual asks for', () => {
+describe('the volume that the manual asks for', { tags: 'long' }, () => {
   const text = readFileSync(join(ROOT, 'docs/operating/sizes.md'), 'utf8');
   const [, fixed, large, small] = /(\d+) GiB \+ (\d+) × large \+ (\d+) × small/.exec(text)!.map(Number);
   const RECORD_BYTES = Number(/plus (\d+) bytes for each job/.exec(text)![1]);

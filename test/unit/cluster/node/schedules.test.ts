@@ -116,7 +116,9 @@ describe('a schedule', () => {
     expect(fixture.core(lonely!).counts().schedules).toBe(0);
   });
 
-  it('creates one job for each minute, even if leaders crash just before or after the minute begins', async () => {
+  it('creates one job for each minute, even if leaders crash just before or after the minute begins', {
+    tags: 'long',
+  }, async () => {
     const fixture = await SimFixture.started(4, { snapshotLogBytes: 16 * 1024, keepLogBytes: 2 * 1024 });
     const node = fixture.follower;
     await fixture.settled(

@@ -21,7 +21,7 @@ function fill(f: CoreFixture, jobs: number, keyOf: (i: number) => string): void 
   while (core.spillPages());
 }
 
-it("a tenant's million jobs do not delay another tenant's first", () => {
+it("a tenant's million jobs do not delay another tenant's first", { tags: 'long' }, () => {
   const f = withFlow({ all: { runningMax: 4 } });
   fill(f, 1_000_000, () => 'large');
   expect(take(f, 9)).toEqual([1, 2, 3, 4]);

@@ -158,7 +158,7 @@ it('a crontab has the same entries however it was saved', () => {
     expect(entriesOf(bytes)).toEqual(expected);
 });
 
-it.each(seeds(3, 20))(
+it.each(seeds(1, 22))(
   'any command reaches the shell unchanged, and any other line is named (seed %i)',
   (seed) => {
     const random = new SeededRandom(seed);
