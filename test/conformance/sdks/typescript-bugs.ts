@@ -89,13 +89,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   logs: [inWorker('worker', 'running.jobLog?.resend();')],
   checkpoint: [inWorker('checkpoints', '++this.#number', '1')],
   functions: [inWorker('worker', 'else if (this.#changed) this.#sendQueue.functions(this.#functionList());')],
-  future: [
-    inWorker(
-      'worker',
-      'of frame.leasesLost) this',
-      'of frame.leasesLost) if (LEASE_LOST_MESSAGES[lost.reason]) this',
-    ),
-  ],
+  future: [inWorker('running-jobs', " ?? 'the lease was lost';", '; if (why === undefined) return;')],
   expiry: [inWorker('connection', 'redirect?.endpoints.length === 0 &&', 'false &&')],
   'paused-worker': [inWorker('connection', "error.reason === 'SESSION_UNKNOWN' ||")],
 
