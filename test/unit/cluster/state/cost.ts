@@ -1,4 +1,5 @@
 import { Session } from 'node:inspector/promises';
+import { setFlagsFromString } from 'node:v8';
 
 /**
  * Highest `costRatio` for an operation that must not scan all its data. It leaves room for logarithmic cost, as in a heap or a
@@ -8,6 +9,9 @@ export const COST_RATIO_MAX = 3;
 /** Number of times that `costRatio` runs each operation. */
 export const RUNS = 200;
 
+// Optimised code does not count all calls, so the counts would depend on the moment of each compilation.
+setFlagsFromString('--no-opt');
+setFlagsFromString('--no-maglev');
 // V8 counts the blocks of a function only if counting was started before the function's first call.
 const session = new Session();
 session.connect();
