@@ -3,17 +3,22 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { Agent, type IncomingHttpHeaders, request } from 'node:http';
 import { connect } from 'node:http2';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import { JobServiceService, SubmitJobRequest } from '../../../proto/gen/gearmesh/v1/job.js';
 import * as wire from '../../../proto/gen/gearmesh/v1/worker.js';
+import { systemRandom } from '../../../src/shared/common/random.js';
+import { UlidSource } from '../../../src/shared/common/ulid.js';
 import type { Consumer, Driver, JobListener } from './driver.js';
 import { addressesOf, type Sdk, singly } from './gearmesh-drivers.js';
 
 /** Longest wait of a worker for a job, seconds. */
 const WAIT_SECONDS = 20;
+/** ABORTED and UNAVAILABLE. A node that its quota starves returns them while it counts as sick. */
+const TEMPORARY_STATUSES = ['10', '14'];
 
 interface Channel {
-  /** Rejects unless the status is OK. */
+  /** Repeats the call after a temporary status, as docs/using/grpc.md requires. Rejects after any other status but OK. */
   call(path: string, message: Uint8Array): Promise<Buffer>;
   close(): void;
 }
@@ -46,6 +51,8 @@ async function channelTo(address: string, { tls, token }: Sdk['options']): Promi
         .on('error', reject)
         .on('end', () => {
           if (status['grpc-status'] === '0') resolve(Buffer.concat(parts).subarray(5));
+          else if (TEMPORARY_STATUSES.includes(`${status['grpc-status']}`))
+            resolve(sleep(100 + Math.random() * 400).then(() => call(path, message)));
           else reject(new Error(`${path} failed: ${status['grpc-message']}`));
         })
         .end(frame);
@@ -94,6 +101,7 @@ function consumerOf(worker: PlainWorker, slots: number, listener: JobListener): 
 }
 
 export function stubDriver({ options }: Sdk): Driver {
+  const ids = new UlidSource(systemRandom);
   return {
     async producer(server, queue) {
       const { call, close } = await channelTo(addressesOf(server).grpc, options);
@@ -102,7 +110,9 @@ export function stubDriver({ options }: Sdk): Driver {
         (payload, accepted) =>
           void call(
             path,
-            requestSerialize(SubmitJobRequest.create({ job: { function: queue, payload } })),
+            requestSerialize(
+              SubmitJobRequest.create({ job: { id: ids.next(Date.now()), function: queue, payload } }),
+            ),
           ).then(accepted),
         async () => close(),
       );
