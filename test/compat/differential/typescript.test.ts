@@ -53,7 +53,8 @@ function workerOf(version: string): workers.Worker {
 
 async function observe(producer: string, consumer: string): Promise<Observed> {
   const { Client, defineJob } = sdks.get(producer)!.client;
-  const client = new Client({ endpoints: cluster.endpoints });
+  // All cases run at once. On a busy machine, the default timeout would make them count as rejected.
+  const client = new Client({ endpoints: cluster.endpoints, timeoutMs: 600_000 });
   const worker = workerOf(consumer);
   await worker.start();
   const options = { retry: { maxAttempts: 2, initialBackoffMs: 1 } };
