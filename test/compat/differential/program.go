@@ -141,7 +141,7 @@ func must[T any](v T, err error) T {
 
 func main() {
 	random = rand.New(rand.NewSource(must(strconv.ParseInt(os.Args[2], 10, 64))))
-	client = must(gearmesh.Connect(gearmesh.Config{}))
+	client = must(gearmesh.Connect(gearmesh.Config{Timeout: 10 * time.Minute}))
 	worker = gearmesh.NewWorker(client, gearmesh.WorkerConfig{Concurrency: 100, Logger: slog.New(slog.DiscardHandler)})
 	declareCases()
 	if os.Args[1] == "work" {
