@@ -31,21 +31,24 @@ const ISOLATED = [
 const SLOW_UNIT = [
   'test/unit/shared/base/cron-reference.test.ts',
   'test/unit/sdk/client/many-calls.test.ts',
-  'test/unit/cluster/consensus/archived-entries.test.ts',
-  'test/unit/deploy/{alerts-fire,bundle}.test.ts',
+  'test/unit/cluster/consensus/{archived-entries,raft-consensus}.test.ts',
+  'test/unit/deploy/{alerts-fire,bundle,manifests}.test.ts',
   'test/unit/cluster/node/!(access-source).test.ts',
-  'test/unit/cluster/state/{conditions,due-from-disk}.test.ts',
+  'test/unit/cluster/state/{access,conditions,due-from-disk,error-signature,large-bodies,schedules,snapshot}.test.ts',
   'test/unit/cluster/state/{flow-backlog,schedule-random,spill-limits,tables,workflow-properties}.test.ts',
-  'test/unit/cluster/storage/{salvage,wal-model}.test.ts',
-  'test/unit/releases/{hashes,surface}.test.ts',
-  'test/unit/server/api/gearman/large.test.ts',
+  'test/unit/cluster/storage/{blobs,salvage,spill-store,wal-model,wal-read}.test.ts',
+  'test/unit/mutants/mutants.test.ts',
+  'test/unit/releases/{hashes,imports,surface}.test.ts',
+  'test/unit/server/api/gearman/{decoder,large}.test.ts',
+  'test/unit/server/api/grpc/direct-calls.test.ts',
   'test/unit/tidy/summary.test.ts',
   'test/unit/tools/agent/importers/crontab.test.ts',
-  'test/unit/tools/cli/{client-commands,exit-codes}.test.ts',
+  'test/unit/tools/backup/prune.test.ts',
+  'test/unit/tools/cli/{access-commands,client-commands,exit-codes,help,shown-retries}.test.ts',
 ];
 
-/** The short simulations of single rules. */
-const RULES = ['test/sim-runs/rules/*.test.ts'];
+/** The short simulations of single rules. The longer ones run with the other simulations. */
+const RULES = ['test/sim-runs/rules/!(failover|members|stop-turns).test.ts'];
 
 /** The test of a real cluster in `npm test`. */
 const SMOKE = ['test/integration/leader-loss.test.ts'];
