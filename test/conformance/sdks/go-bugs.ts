@@ -92,7 +92,7 @@ export const GO_BUGS: Record<string, Edit[]> = {
   rotation: [edit('config.go', 'value = next', '_ = next')],
   refusal: [edit('pool.go', 'return r.pool.hasNextCredential(ctx, r.stream)', 'return true')],
   proxy: [edit('dial.go', 'given == "" || isLoopback(address)', 'given == ""')],
-  'killed-nodes': [edit('pool.go', 'p.current = n.next', '')],
+  'killed-nodes': [edit('session.go', 'HeldTokens: held', 'HeldTokens: held[:0]')],
   'unfit-node': [edit('monitor.go', 'max(m.late, unfitLate)', '-time.Hour')],
   'no-fit-node': [edit('monitor.go', 'm.late = false,', 'm.late = true,')],
   'expired-report': [edit('monitor.go', ' && time.Now().Before(m.expiresAt)', '')],
