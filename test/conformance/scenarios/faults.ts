@@ -123,13 +123,18 @@ export const FAULTS: Record<string, Scenario> = {
     await client.cluster.changeSettings({ sessionGraceMs: 100 });
     await node().end('SIGKILL');
     await scene.until('the end of the lease', async () => (await client.get(jobId)).state !== 'running');
-    // The worker can also leave its next stream before the welcome. The second attempt then waits for the end of that session.
-    await client.cluster.changeSettings({ ...PATIENT, sessionGraceMs: scene.waitMs / 4 });
+    // The worker can also leave its next stream before the welcome, when the job is already assigned to that session. The timeout
+    // for the acknowledgement must then return the job, because the end of the session would count an attempt that no handler saw.
+    await client.cluster.changeSettings({ ...PATIENT, ackTimeoutMs: scene.waitMs / 4 });
     adapter.signal('SIGCONT');
     await scene.rule(async () =>
       expect((await adapter.event('aborted', { token: old.token })).why).toBe('lease-lost'),
     );
     const { token } = await adapter.event('job', { id: jobId, attempt: 2 });
+    // A worker that kills the process of the old handler also releases the new attempt, and gets the job again.
+    adapter.onEvent = (event) => {
+      if (event.is === 'job') adapter.finish(event.token, 'new');
+    };
     adapter.finish(old.token, 'old');
     adapter.finish(token, 'new');
     const result = await client.watch(jobId, { signal: AbortSignal.timeout(scene.waitMs) }).result;
