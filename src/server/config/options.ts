@@ -331,7 +331,7 @@ export const OPTIONS = {
   'workers.ack-timeout-ms': ms(initial.ackTimeoutMs, {
     section: 'Workers',
     ...SETTING_BOUNDS.ackTimeoutMs,
-    help: 'Time after which a job returns to its queue if its worker is silent or disconnected, and has not acknowledged it. Large payloads get more time.',
+    help: 'Time after which a job returns to its queue if its worker is silent or disconnected, and has not acknowledged it. That costs no attempt, unless workers.session-grace-ms ends first. Large payloads get more time.',
   }),
 
   'gearman-job-retries': count(0, {
