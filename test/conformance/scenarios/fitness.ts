@@ -61,8 +61,13 @@ export const FITNESS: Record<string, Scenario> = {
     await scene.until('a request for reports', () =>
       nodes.fitnessStreams.some(({ node }) => node === stream.node),
     );
-    await scene.observe(500);
-    const [from, earlier] = [performance.now(), nodes.fitnessStreams.length];
+    // A slow start can begin a search. A busy machine serves its connections late, and they must not count as a new search.
+    let earlier = 0;
+    while (earlier < nodes.fitnessStreams.length) {
+      earlier = nodes.fitnessStreams.length;
+      await scene.observe(2_000);
+    }
+    const from = performance.now();
     nodes.fitness.fill('unfit');
     const probes = () => nodes.fitnessStreams.slice(earlier).filter(({ node }) => node !== stream.node);
     await scene.rule(async () => {
