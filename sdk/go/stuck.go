@@ -14,12 +14,9 @@ const (
 	stuckAfter = 10 * time.Second
 	// handlersPerJob is the number of handlers that one job may have in any case. The second one lets a job succeed whose first
 	// handler hangs.
-	handlersPerJob = 2
-	// lostPatience is the time after the latest loss of a job's handlers in which its refused attempts do not count.
-	lostPatience    = 10 * time.Minute
+	handlersPerJob  = 2
 	refusalDelayMin = time.Second
 	refusalDelayMax = 30 * time.Second
-	codeStuck       = "HANDLER_STUCK"
 )
 
 // Stuck returns the number of handlers that still run 10 s or more after the end of their attempts. Each keeps a slot until it
@@ -30,35 +27,24 @@ func (w *Worker) Stuck() int {
 	return w.stuck
 }
 
-// hasTooManyHandlers reports whether a further handler of the job could take a slot that other jobs need. It needs the mutex.
+// hasTooManyHandlers reports whether the earlier handlers of the job hold all slots but the last one. It needs the mutex.
 func (w *Worker) hasTooManyHandlers(jobID string) bool {
-	if w.lost[jobID] < handlersPerJob {
-		return false
-	}
-	all := 0
-	for _, count := range w.lost {
-		all += count
-	}
-	return 2*(all+1) > w.config.Concurrency
+	return w.lost[jobID] >= max(handlersPerJob, w.config.Concurrency-1)
 }
 
-// refuse snoozes an attempt while the earlier handlers of its job may still end, and fails it afterwards. It needs the mutex.
+// refuse snoozes an attempt. The delay grows with the time since the latest loss, because a handler that is only slow ends soon.
+// It needs the mutex.
 func (w *Worker) refuse(a *Assignment) (warning string) {
-	waited := lostPatience
+	delay := refusalDelayMax
 	for _, other := range w.running {
 		if other.stuckTimer != nil && other.wire.JobId == a.wire.JobId {
-			waited = min(waited, time.Since(other.lostAt))
+			delay = min(delay, max(refusalDelayMin, time.Since(other.lostAt)/2))
 		}
 	}
 	message := fmt.Sprintf("the handlers of %d earlier attempts still run on this worker, so it starts no further one", w.lost[a.wire.JobId])
-	if waited == lostPatience {
-		w.report(a, &pb.JobOutcome{Kind: pb.OutcomeKind_OUTCOME_KIND_FAIL, Retryable: true, Error: &pb.JobError{Code: codeStuck, Message: message}})
-		return "gearmesh: an attempt fails with " + codeStuck + ", because earlier handlers of its job still run"
-	}
 	// A snooze has no reason, but `jobs explain` shows the last line of the log.
 	line := []byte(message + "\n")
 	a.log = &jobLog{job: a, token: a.wire.LeaseToken, tail: line, end: len(line)}
-	delay := min(refusalDelayMax, max(refusalDelayMin, waited/2))
 	w.report(a, &pb.JobOutcome{Kind: pb.OutcomeKind_OUTCOME_KIND_SNOOZE, RetryAfter: durationpb.New(delay)})
 	return "gearmesh: a job is snoozed, because its earlier handlers still run: end a handler when its context ends"
 }

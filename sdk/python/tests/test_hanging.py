@@ -1,15 +1,15 @@
-"""A job whose handlers hang loses no attempt while they may still end, and does not wait for ever."""
+"""A job whose handlers hang leaves one slot to other jobs, and loses no attempt for that."""
 
 from unittest.mock import Mock
 
 import pytest
 
 from gearmesh._worker.session import Session
-from gearmesh.v1.worker_pb2 import ServeFrame, WorkerHello
+from gearmesh.v1.worker_pb2 import OUTCOME_KIND_SNOOZE, ServeFrame, WorkerHello
 
 
-@pytest.mark.parametrize(("waited", "delay", "code"), [(120, 30, ""), (600, 0, "HANDLER_STUCK")])
-def test_the_refusal_depends_on_the_latest_loss(waited, delay, code):
+@pytest.mark.parametrize(("waited", "delay"), [(0, 1), (86_400, 30)])
+def test_the_snooze_depends_on_the_latest_loss(waited, delay):
     session = Session(Mock(), WorkerHello(functions=[{"name": "f"}]), 3)
     session.executor = Mock()
 
@@ -17,11 +17,11 @@ def test_the_refusal_depends_on_the_latest_loss(waited, delay, code):
         session.receive(ServeFrame(assignments=[{"lease_token": token, "job_id": "j", "function": "f"}]))
 
     with session.lock:
-        for token, seconds in enumerate((3_600, waited), 1):
+        for token, seconds in enumerate((100_000, waited), 1):
             assign(token)
             session.start([session.running[token]])
             session.receive(ServeFrame(leases_lost=[{"lease_token": token}]))
             session.running[token].lost_at -= seconds
         assign(3)
     [outcome] = session.send_queue.outcomes
-    assert (outcome.retry_after.seconds, outcome.error.code) == (delay, code)
+    assert (outcome.kind, outcome.retry_after.seconds) == (OUTCOME_KIND_SNOOZE, delay)

@@ -8,8 +8,6 @@ import type { Running, RunningHost } from './running.js';
 const STUCK_MS = 10_000;
 /** Number of handlers that one job may have in any case. The second one lets a job succeed whose first handler hangs. */
 const HANDLERS_PER_JOB = 2;
-/** Time after the latest loss of a job's handlers in which its refused attempts do not count, milliseconds. */
-const PATIENCE_MS = 600_000;
 const SNOOZE_MS_MIN = 1_000;
 const SNOOZE_MS_MAX = 30_000;
 
@@ -35,14 +33,13 @@ export class RunningJobs extends Map<number, Running> {
     return this.#stuck.size;
   }
 
-  /** Gives an attempt a slot, and ends the previous lease of its job. If the job has too many handlers, returns the end of the attempt. */
-  add(running: Running, concurrency: number): Error | null {
+  /** Gives an attempt a slot, and ends the previous lease of its job. Returns a snooze if that job's handlers hold all other slots. */
+  add(running: Running, concurrency: number): Snooze | null {
     const { job } = running;
     const earlier = this.#latest.get(job.id);
     if (earlier?.live) this.lose(earlier, 'the job was assigned again');
     const handlers = this.#lostOfJob.get(job.id) ?? 0;
-    if (handlers >= HANDLERS_PER_JOB && this.#lost.size + 1 > concurrency / 2)
-      return this.#refuse(running, handlers);
+    if (handlers >= Math.max(HANDLERS_PER_JOB, concurrency - 1)) return this.#refuse(running, handlers);
     if (handlers > 0) this.#reporter.handler(job, 'starts again while its earlier handler still runs');
     this.#latest.set(job.id, running);
     this.set(running.leaseToken, running);
@@ -91,17 +88,16 @@ export class RunningJobs extends Map<number, Running> {
     for (const { timer } of this.#lost.values()) clearTimeout(timer);
   }
 
-  /** Returns a snooze while the earlier handlers may still end, and a failure afterwards. */
-  #refuse(running: Running, handlers: number): Error {
+  /** The snooze grows with the time since the latest loss, because a handler that is only slow ends soon. */
+  #refuse(running: Running, handlers: number): Snooze {
     const { job } = running;
     let latestMs = 0;
     for (const [other, { atMs }] of this.#lost) if (other.job.id === job.id) latestMs = atMs;
     const waitedMs = performance.now() - latestMs;
-    const message = `the handlers of ${handlers} earlier attempts still run on this worker, so it starts no further one`;
-    if (waitedMs >= PATIENCE_MS)
-      return Object.assign(new Error(message), { code: 'HANDLER_STUCK', stack: '' });
     // A snooze has no reason, but `jobs explain` shows the last line of the log.
-    running.log(message);
+    running.log(
+      `the handlers of ${handlers} earlier attempts still run on this worker, so it starts no further one`,
+    );
     this.#reporter.handler(job, `is snoozed, because ${handlers} of its earlier handlers still run`);
     return new Snooze(Math.round(Math.min(SNOOZE_MS_MAX, Math.max(SNOOZE_MS_MIN, waitedMs / 2))));
   }

@@ -397,8 +397,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
     }
     running.finish();
     const thrown = readThrown(refusal);
-    const error = thrown.type === 'failed' ? refusal : undefined;
-    this.#outcomes.add(running, running.outcomeOf(thrown), thrown.type, error);
+    this.#outcomes.add(running, running.outcomeOf(thrown), thrown.type);
     this.#credit.add(1);
   }
 

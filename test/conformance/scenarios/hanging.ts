@@ -16,7 +16,7 @@ async function hang(w: Working, fields: { jobId?: string } = {}): Promise<number
 
 export const HANGING: Record<string, Scenario> = {
   async 'hanging-job'(scene) {
-    const w = await Working.start(scene, { concurrency: 6 });
+    const w = await Working.start(scene, { concurrency: 4 });
     /** Assigns the job again. Resolves with the token, and with the outcome unless a handler starts. */
     const attempt = async () => {
       const token = w.stream.assign({ jobId });
@@ -32,24 +32,27 @@ export const HANGING: Record<string, Scenario> = {
     };
     const first = await hang(w, { jobId });
     await hang(w, { jobId });
-    // A third lost handler would fill half of the slots, and no more.
+    const other = await hang(w);
+    // The handler of another job does not count, although the attempt takes the last slot.
     await scene.rule(succeeds);
-    await hang(w);
+    w.adapter.finish(other);
+    await w.credit(6);
+    await hang(w, { jobId });
     await scene.rule(async () => {
-      for (const credit of [8, 9]) {
+      for (const credit of [7, 8]) {
         const { token, refusal } = await attempt();
         expect(refusal).toMatchObject({ kind: OutcomeKind.SNOOZE });
         expect(refusal!.retryAfter!.seconds).toBeGreaterThanOrEqual(1);
         expect(w.stream.all('logs').at(-1)).toMatchObject({
           leaseToken: token,
-          text: expect.stringContaining('2 earlier attempts still run'),
+          text: expect.stringContaining('3 earlier attempts still run'),
         });
         expect(await w.credit(credit)).toBe(credit);
       }
       await hang(w);
-      expect(w.stream.credit).toBe(9);
+      expect(w.stream.credit).toBe(8);
       w.adapter.finish(first);
-      await w.credit(10);
+      await w.credit(9);
       await succeeds();
     });
   },

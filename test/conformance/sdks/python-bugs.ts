@@ -68,7 +68,7 @@ export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
   functions: [session('self._has_changed_functions = True', 'pass')],
   future: [session('_LOST_MESSAGES.get(lost.reason, "the lease was lost")', '_LOST_MESSAGES[lost.reason]')],
   expiry: [connection('while not self._renew(stream, level):', 'while False:')],
-  'hanging-job': [session('_PATIENCE_SECONDS = 600.0', '_PATIENCE_SECONDS = 0.0')],
+  'hanging-job': [session('self._slots - 1', 'self._slots // 2')],
   'stuck-slots': [
     session('send_queue.sent_credit = send_queue.sent_stuck = 0', 'send_queue.sent_credit = 0'),
   ],

@@ -44,7 +44,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   'second-lease': [
     inWorker('running-jobs', "if (earlier?.live) this.lose(earlier, 'the job was assigned again');"),
   ],
-  'hanging-job': [inWorker('running-jobs', 'handlers >= HANDLERS_PER_JOB', 'false')],
+  'hanging-job': [inWorker('running-jobs', 'concurrency - 1', 'concurrency')],
   'stuck-slots': [inWorker('worker', 'if (this.stuck > 0) this.#sendQueue.stuck(this.stuck);')],
   cancellation: [
     inWorker(

@@ -106,9 +106,7 @@ function adviceFor({ function: fn, key, held }: JobInfo, command: Formats['comma
 
 /** True if a worker has refused the job, because its earlier handlers still run. The SDKs log that reason before a snooze. */
 export function isHanging(job: JobInfo): boolean {
-  return isSnoozed(job)
-    ? job.log.endsWith('so it starts no further one\n')
-    : job.error?.code === 'HANDLER_STUCK';
+  return isSnoozed(job) && job.log.endsWith('so it starts no further one\n');
 }
 
 /** True if the latest start of a scheduled job ended with a snooze. Such a start is not among the attempts. */

@@ -1,13 +1,12 @@
-/** Goal: a job whose handlers hang loses no attempt while they may still end, and does not wait for ever. */
+/** Goal: a job whose handlers hang leaves one slot to other jobs, and loses no attempt for that. */
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { Snooze } from '../../../../src/sdk/worker/errors.js';
 import type { Reporter } from '../../../../src/sdk/worker/reporter.js';
 import { Running, type RunningHost } from '../../../../src/sdk/worker/running.js';
 import { RunningJobs } from '../../../../src/sdk/worker/running-jobs.js';
 import { SendQueue } from '../../../../src/sdk/worker/send-queue.js';
 import { assignment } from './work-session.js';
 
-it('snoozes a job for longer and longer, and fails it 10 minutes after its latest loss', () => {
+it('snoozes a job for longer and longer, and never fails it', () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
   onTestFinished(() => void vi.useRealTimers());
   const host = { sendQueue: new SendQueue(), produced() {} } as RunningHost;
@@ -16,18 +15,19 @@ it('snoozes a job for longer and longer, and fails it 10 minutes after its lates
   const attempt = (jobId: string) => new Running(host, assignment(++token, { jobId }), undefined, 0);
   const hang = (jobId: string) => {
     const running = Object.assign(attempt(jobId), { isCalled: true });
-    expect(jobs.add(running, 3)).toBeNull();
+    // Even on a worker with two slots, a job gets its second handler.
+    expect(jobs.add(running, 2)).toBeNull();
     jobs.lose(running, 'timeout');
   };
-  const refusalAfter = (ms: number) => {
+  const delayAfter = (ms: number) => {
     vi.advanceTimersByTime(ms);
-    const refusal = jobs.add(attempt('job'), 3);
-    return refusal instanceof Snooze ? refusal.delayMs : refusal;
+    return jobs.add(attempt('job'), 3)?.delayMs;
   };
   hang('job');
   vi.advanceTimersByTime(3_600_000);
   hang('job');
-  expect([0, 10_000, 589_999].map(refusalAfter)).toEqual([1_000, 5_000, 30_000]);
+  expect([0, 10_000].map(delayAfter)).toEqual([1_000, 5_000]);
+  vi.advanceTimersByTime(86_400_000);
   hang('other');
-  expect(refusalAfter(1)).toMatchObject({ code: 'HANDLER_STUCK' });
+  expect(delayAfter(0)).toBe(30_000);
 });

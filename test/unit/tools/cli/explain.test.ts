@@ -76,12 +76,11 @@ test('the explanation of a snooze contains the last line of the log', () => {
   expect(explainJob(job, null, formats)[0]!.text).toContain('and last logged: the reason; it is due');
 });
 
-test.each([
-  [7, error, /^attempt 7 failed: E why; the last attempt is due at /],
-  [3, { ...error, code: 'HANDLER_STUCK' }, /it may hang again .*: jobs cancel$/],
-])('the explanation of a backoff after attempt %i promises nothing false', (attempt, error, expected) => {
-  const job = { ...JOB, state: 'scheduled' as const, dueAt: AT, attempt, attempts: [last], error };
-  expect(explainJob(job, null, formats)[0]!.text).toMatch(expected);
+test('the explanation of a backoff names the last attempt', () => {
+  const job = { ...JOB, state: 'scheduled' as const, dueAt: AT, attempt: 7, attempts: [last], error };
+  expect(explainJob(job, null, formats)[0]!.text).toMatch(
+    /^attempt 7 failed: E why; the last attempt is due at /,
+  );
 });
 
 test('the explanation of a backoff contains the last error and the time of the next attempt', () => {

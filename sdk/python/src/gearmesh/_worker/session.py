@@ -40,8 +40,6 @@ _STUCK_SECONDS = 10.0
 _STUCK = "job %s of %s is stuck, and keeps a slot: end a handler that is interrupted"
 #: Number of handlers that one job may have in any case. The second one lets a job succeed whose first handler hangs.
 _HANDLERS_PER_JOB = 2
-#: Time after the latest loss of a job's handlers in which its refused attempts do not count.
-_PATIENCE_SECONDS = 600.0
 _SNOOZE_SECONDS_MIN = 1.0
 _SNOOZE_SECONDS_MAX = 30.0
 _REFUSAL = "the handlers of {} earlier attempts still run on this worker, so it starts no further one"
@@ -296,7 +294,7 @@ class Session:
             self._lose(earlier, "the job was assigned again")
         if job.function not in self._functions:
             self._end(lease, outcomes.released(job, has_started=False))
-        elif self._lost[job.job_id] >= _HANDLERS_PER_JOB and self._lost.total() + 1 > self._slots / 2:
+        elif self._lost[job.job_id] >= max(_HANDLERS_PER_JOB, self._slots - 1):
             self._end(lease, self._refuse(lease))
         else:
             if self._lost[job.job_id]:
@@ -305,14 +303,11 @@ class Session:
                 lease.deadline = time.monotonic() + to_seconds(job.deadline) - self._transport.now()
 
     def _refuse(self, lease: Lease) -> JobOutcome:
-        """Returns a snooze while the earlier handlers may still end, and a failure afterwards."""
+        """The snooze grows with the time since the latest loss, because a slow handler ends soon."""
         job = lease.job
         losses = [one.lost_at for one in self.running.values() if one.job.job_id == job.job_id]
         waited = time.monotonic() - max(at for at in losses if at is not None)
         message = _REFUSAL.format(self._lost[job.job_id])
-        if waited >= _PATIENCE_SECONDS:
-            log.warning("job %s of %s failed: %s", job.job_id, job.function, message)
-            return outcomes.failed(job, "HANDLER_STUCK", message, retryable=True)
         log.warning("job %s of %s is snoozed: %s", job.job_id, job.function, message)
         # A snooze has no reason, but `jobs explain` shows the last line of the log.
         lease.log = JobLog()

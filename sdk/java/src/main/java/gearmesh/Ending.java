@@ -12,7 +12,8 @@ sealed interface Ending {
   /** {@code delayMs} replaces the backoff, unless it is null. */
   record Fail(JobError error, boolean retryable, @Nullable Long delayMs) implements Ending {}
 
-  record Snooze(long delayMs) implements Ending {}
+  /** {@code reason} goes to the log of the job, unless it is null. */
+  record Snooze(long delayMs, @Nullable String reason) implements Ending {}
 
   record Release(String reason) implements Ending {}
 
@@ -38,7 +39,7 @@ sealed interface Ending {
       StackTraceElement[] frames = link.getStackTrace();
       for (int i = 0; i < Math.min(frames.length, Math.max(10, 120 / chain.size())); i++) stack.append("\tat ").append(frames[i]).append('\n');
     }
-    if (control != null && control.kind == JobFailure.Kind.SNOOZE) return new Snooze(control.delayMs);
+    if (control != null && control.kind == JobFailure.Kind.SNOOZE) return new Snooze(control.delayMs, null);
     String code = control != null ? control.code : thrown.getClass().getSimpleName();
     var error = JobError.newBuilder().setCode(code.isBlank() ? "ERROR" : cut(code.replaceAll("\\p{Cc}", " "), 80))
         .setMessage(cut(message.toString(), 4_000)).setStack(cut(stack.toString(), 16_000)).build();

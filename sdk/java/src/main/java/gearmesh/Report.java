@@ -2,6 +2,7 @@ package gearmesh;
 
 import static gearmesh.Nodes.LOG;
 
+import gearmesh.v1.AppendLogRequest;
 import gearmesh.v1.Assignment;
 import gearmesh.v1.Blob;
 import gearmesh.v1.CompleteJobRequest;
@@ -51,6 +52,7 @@ final class Report {
   void deliver() {
     try {
       Leases.sendProgress(nodes, attempt);
+      if (ending instanceof Ending.Snooze snooze && snooze.reason() != null) log(snooze.reason());
       for (int corrections = 0; ; corrections++) {
         try {
           returnNext(new Call(nodes, Call.UNLIMITED).repeating(this::repeats).run(this::send).getAssignmentsList());
@@ -63,6 +65,16 @@ final class Report {
       }
     } finally {
       returnNext(List.of());
+    }
+  }
+
+  /** Makes one try, because the outcome matters more than the line. */
+  private void log(String line) {
+    var request = AppendLogRequest.newBuilder().setLeaseToken(attempt.job.getLeaseToken()).setText(line + "\n").build();
+    try {
+      new Call(nodes, Call.UNLIMITED).repeating(error -> false).run(channel -> WorkerServiceGrpc.newBlockingStub(channel).appendLog(request));
+    } catch (GearmeshException e) {
+      LOG.debug("the log of job {} was not sent", attempt.job.getJobId(), e);
     }
   }
 

@@ -34,8 +34,6 @@ public class Worker implements AutoCloseable {
   private static final long PATIENCE_MS = 3_000;
   /** Time after which a job that the executor has not begun returns to its queue, and a stopped handler counts as stuck. */
   private static final long OVERDUE_MS = 10_000;
-  /** Time after the latest interruption of a job's handlers in which its refused attempts do not count. */
-  private static final long HANGING_MS = 600_000;
   /** Time for each of the last two steps of {@link #close}: the end of interrupted handlers, and the answers to their outcomes. */
   private static final long LAST_STEP_MS = 3_000;
 
@@ -181,16 +179,14 @@ public class Worker implements AutoCloseable {
     }
   }
 
-  /**
-   * Keeps a job that hangs at each attempt from taking all slots. Returns a snooze while its earlier handlers may still end, a failure
-   * afterwards, or null if the job may start.
-   */
+  /** Keeps a job that hangs at each attempt from taking the last slot. Returns a snooze, or null if the job may start. */
   static @Nullable Ending refusal(String id, Set<Attempt> overdue, int concurrency, long now) {
     var own = overdue.stream().filter(other -> other.job.getJobId().equals(id)).mapToLong(other -> other.overdueMs(now))
         .filter(ms -> ms >= 0).summaryStatistics();
-    if (own.getCount() < 2 || 2 * (overdue.size() + 1) <= concurrency) return null;
-    if (own.getMin() < HANGING_MS) return new Ending.Snooze(Math.min(30_000, Math.max(1_000, own.getMin() / 2)));
-    return Ending.fail("HANDLER_STUCK", own.getCount() + " earlier handlers of the job still run in this worker", true);
+    if (own.getCount() < Math.max(2, concurrency - 1)) return null;
+    // `jobs explain` recognises this text.
+    return new Ending.Snooze(Math.min(30_000, Math.max(1_000, own.getMin() / 2)),
+        "the handlers of " + own.getCount() + " earlier attempts still run on this worker, so it starts no further one");
   }
 
   /** Stops the handlers whose leases have ended, and returns the jobs that the executor does not begin. It never waits. */

@@ -149,6 +149,11 @@ final class ScriptedNode implements AutoCloseable, JobServiceGrpc.AsyncService, 
   }
 
   @Override
+  public void appendLog(AppendLogRequest request, StreamObserver<AppendLogResponse> call) {
+    answer(request, call, AppendLogResponse.getDefaultInstance());
+  }
+
+  @Override
   public void reportProgress(ReportProgressRequest request, StreamObserver<ReportProgressResponse> call) {
     answer(request, call, ReportProgressResponse.getDefaultInstance());
   }

@@ -195,8 +195,8 @@ class WorkerTest {
   }
 
   @Test
-  void snoozesAHangingJobThatWouldTakeMostSlots() throws Exception {
-    client.worker(4).handle(F, (text, job) -> {
+  void snoozesAHangingJobThatWouldTakeTheLastSlot() throws Exception {
+    client.worker(3).handle(F, (text, job) -> {
       while (gate.getCount() > 0) {
         node.extension = token -> LeaseExtension.newBuilder().setError(ScriptedNode.status(Code.FAILED_PRECONDITION, "LEASE_LOST")).build();
         swallowing(text, job);
@@ -209,10 +209,12 @@ class WorkerTest {
     }
     node.add("hangs");
     assertEquals("hangs", node.await(SnoozeJobRequest.class, 1).getJobId());
+    assertEquals("the handlers of 2 earlier attempts still run on this worker, so it starts no further one\n",
+        node.await(AppendLogRequest.class, 1).getText());
   }
 
   @Test
-  void givesAHangingJobHalfOfTheSlotsAndTenMinutes() {
+  void givesAHangingJobAllSlotsButOneAndNeverFailsIt() {
     var overdue = new HashSet<Attempt>();
     for (String id : List.of("hangs", "hangs", "other")) {
       var attempt = new Attempt(Assignment.newBuilder().setJobId(id).build());
@@ -223,10 +225,8 @@ class WorkerTest {
     }
     long now = Times.now();
     assertNull(Worker.refusal("other", overdue, 1, now));
-    assertNull(Worker.refusal("hangs", overdue, 8, now));
-    assertEquals(new Ending.Snooze(30_000), Worker.refusal("hangs", overdue, 7, now + 120_000));
-    var failure = assertInstanceOf(Ending.Fail.class, Worker.refusal("hangs", overdue, 7, now + 600_000));
-    assertEquals("HANDLER_STUCK", failure.error().getCode());
+    assertNull(Worker.refusal("hangs", overdue, 4, now));
+    assertEquals(30_000, assertInstanceOf(Ending.Snooze.class, Worker.refusal("hangs", overdue, 3, now + 86_400_000)).delayMs());
   }
 
   @Test
