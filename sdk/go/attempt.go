@@ -20,11 +20,11 @@ func (w *Worker) accept(m *pb.Assignment) (a *Assignment, warning string) {
 	a = newAssignment(w, m)
 	h := w.handlers[m.Function]
 	w.lose(w.latest[m.JobId])
-	switch {
+	switch delay := w.snoozeFor(m.JobId); {
 	case w.phase != phaseRunning, h == nil:
 		w.report(a, a.release())
-	case w.hasTooManyHandlers(m.JobId):
-		warning = w.refuse(a)
+	case delay > 0:
+		warning = w.refuse(a, delay)
 	default:
 		a.live, a.handler = true, h.run
 		a.ctx, a.cancel = context.WithCancelCause(w.values)

@@ -14,7 +14,10 @@ const (
 	stuckAfter = 10 * time.Second
 	// handlersPerJob is the number of handlers that one job may have in any case. The second one lets a job succeed whose first
 	// handler hangs.
-	handlersPerJob  = 2
+	handlersPerJob = 2
+	// lostPatience is the time after the latest loss of a job's handlers from which it gets the last slot, because its next attempt
+	// may succeed.
+	lostPatience    = 10 * time.Minute
 	refusalDelayMin = time.Second
 	refusalDelayMax = 30 * time.Second
 )
@@ -27,20 +30,26 @@ func (w *Worker) Stuck() int {
 	return w.stuck
 }
 
-// hasTooManyHandlers reports whether the earlier handlers of the job hold all slots but the last one. It needs the mutex.
-func (w *Worker) hasTooManyHandlers(jobID string) bool {
-	return w.lost[jobID] >= max(handlersPerJob, w.config.Concurrency-1)
-}
-
-// refuse snoozes an attempt. The delay grows with the time since the latest loss, because a handler that is only slow ends soon.
-// It needs the mutex.
-func (w *Worker) refuse(a *Assignment) (warning string) {
-	delay := refusalDelayMax
+// snoozeFor returns the delay of a job whose earlier handlers hold all slots but the last one, or 0 if the job may start. The delay
+// grows with the time since the latest loss, because a handler that is only slow ends soon. It needs the mutex.
+func (w *Worker) snoozeFor(jobID string) time.Duration {
+	if w.lost[jobID] < max(handlersPerJob, w.config.Concurrency-1) {
+		return 0
+	}
+	waited := lostPatience
 	for _, other := range w.running {
-		if other.stuckTimer != nil && other.wire.JobId == a.wire.JobId {
-			delay = min(delay, max(refusalDelayMin, time.Since(other.lostAt)/2))
+		if other.stuckTimer != nil && other.wire.JobId == jobID {
+			waited = min(waited, time.Since(other.lostAt))
 		}
 	}
+	if waited == lostPatience {
+		return 0
+	}
+	return min(refusalDelayMax, max(refusalDelayMin, waited/2))
+}
+
+// refuse snoozes an attempt without calling its handler. It needs the mutex.
+func (w *Worker) refuse(a *Assignment, delay time.Duration) (warning string) {
 	message := fmt.Sprintf("the handlers of %d earlier attempts still run on this worker, so it starts no further one", w.lost[a.wire.JobId])
 	// A snooze has no reason, but `jobs explain` shows the last line of the log.
 	line := []byte(message + "\n")

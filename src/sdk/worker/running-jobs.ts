@@ -8,6 +8,8 @@ import type { Running, RunningHost } from './running.js';
 const STUCK_MS = 10_000;
 /** Number of handlers that one job may have in any case. The second one lets a job succeed whose first handler hangs. */
 const HANDLERS_PER_JOB = 2;
+/** Time after the latest loss of a job's handlers from which it gets the last slot, because its next attempt may succeed, milliseconds. */
+const PATIENCE_MS = 600_000;
 const SNOOZE_MS_MIN = 1_000;
 const SNOOZE_MS_MAX = 30_000;
 
@@ -33,13 +35,14 @@ export class RunningJobs extends Map<number, Running> {
     return this.#stuck.size;
   }
 
-  /** Gives an attempt a slot, and ends the previous lease of its job. Returns a snooze if that job's handlers hold all other slots. */
+  /** Gives an attempt a slot, and ends the previous lease of its job. Returns a snooze while the last slot is kept from that job. */
   add(running: Running, concurrency: number): Snooze | null {
     const { job } = running;
     const earlier = this.#latest.get(job.id);
     if (earlier?.live) this.lose(earlier, 'the job was assigned again');
     const handlers = this.#lostOfJob.get(job.id) ?? 0;
-    if (handlers >= Math.max(HANDLERS_PER_JOB, concurrency - 1)) return this.#refuse(running, handlers);
+    const snooze = handlers >= Math.max(HANDLERS_PER_JOB, concurrency - 1) && this.#snooze(running, handlers);
+    if (snooze) return snooze;
     if (handlers > 0) this.#reporter.handler(job, 'starts again while its earlier handler still runs');
     this.#latest.set(job.id, running);
     this.set(running.leaseToken, running);
@@ -88,12 +91,13 @@ export class RunningJobs extends Map<number, Running> {
     for (const { timer } of this.#lost.values()) clearTimeout(timer);
   }
 
-  /** The snooze grows with the time since the latest loss, because a handler that is only slow ends soon. */
-  #refuse(running: Running, handlers: number): Snooze {
+  /** The snooze grows with the time since the latest loss, because a handler that is only slow ends soon. Null: the job may start. */
+  #snooze(running: Running, handlers: number): Snooze | null {
     const { job } = running;
     let latestMs = 0;
     for (const [other, { atMs }] of this.#lost) if (other.job.id === job.id) latestMs = atMs;
     const waitedMs = performance.now() - latestMs;
+    if (waitedMs >= PATIENCE_MS) return null;
     // A snooze has no reason, but `jobs explain` shows the last line of the log.
     running.log(
       `the handlers of ${handlers} earlier attempts still run on this worker, so it starts no further one`,

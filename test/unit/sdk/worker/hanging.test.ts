@@ -1,4 +1,4 @@
-/** Goal: a job whose handlers hang leaves one slot to other jobs, and loses no attempt for that. */
+/** Goal: a job whose handlers hang leaves one slot to other jobs for a while, and neither fails nor waits for ever. */
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { Reporter } from '../../../../src/sdk/worker/reporter.js';
 import { Running, type RunningHost } from '../../../../src/sdk/worker/running.js';
@@ -6,7 +6,7 @@ import { RunningJobs } from '../../../../src/sdk/worker/running-jobs.js';
 import { SendQueue } from '../../../../src/sdk/worker/send-queue.js';
 import { assignment } from './work-session.js';
 
-it('snoozes a job for longer and longer, and never fails it', () => {
+it('snoozes a job for longer and longer, and starts it 10 minutes after its latest loss', () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
   onTestFinished(() => void vi.useRealTimers());
   const host = { sendQueue: new SendQueue(), produced() {} } as RunningHost;
@@ -21,13 +21,12 @@ it('snoozes a job for longer and longer, and never fails it', () => {
   };
   const delayAfter = (ms: number) => {
     vi.advanceTimersByTime(ms);
-    return jobs.add(attempt('job'), 3)?.delayMs;
+    return jobs.add(attempt('job'), 3)?.delayMs ?? 'starts';
   };
   hang('job');
   vi.advanceTimersByTime(3_600_000);
   hang('job');
-  expect([0, 10_000].map(delayAfter)).toEqual([1_000, 5_000]);
-  vi.advanceTimersByTime(86_400_000);
+  expect([0, 10_000, 589_999].map(delayAfter)).toEqual([1_000, 5_000, 30_000]);
   hang('other');
-  expect(delayAfter(0)).toBe(30_000);
+  expect(delayAfter(1)).toBe('starts');
 });

@@ -40,6 +40,8 @@ _STUCK_SECONDS = 10.0
 _STUCK = "job %s of %s is stuck, and keeps a slot: end a handler that is interrupted"
 #: Number of handlers that one job may have in any case. The second one lets a job succeed whose first handler hangs.
 _HANDLERS_PER_JOB = 2
+#: Time after the latest loss of a job's handlers from which it gets the last slot. It may still succeed.
+_PATIENCE_SECONDS = 600.0
 _SNOOZE_SECONDS_MIN = 1.0
 _SNOOZE_SECONDS_MAX = 30.0
 _REFUSAL = "the handlers of {} earlier attempts still run on this worker, so it starts no further one"
@@ -294,19 +296,23 @@ class Session:
             self._lose(earlier, "the job was assigned again")
         if job.function not in self._functions:
             self._end(lease, outcomes.released(job, has_started=False))
-        elif self._lost[job.job_id] >= max(_HANDLERS_PER_JOB, self._slots - 1):
-            self._end(lease, self._refuse(lease))
+        elif (snooze := self._snooze(lease)) is not None:
+            self._end(lease, snooze)
         else:
             if self._lost[job.job_id]:
                 log.warning(_OVERLAP, job.job_id, job.function)
             if job.HasField("deadline"):
                 lease.deadline = time.monotonic() + to_seconds(job.deadline) - self._transport.now()
 
-    def _refuse(self, lease: Lease) -> JobOutcome:
-        """The snooze grows with the time since the latest loss, because a slow handler ends soon."""
+    def _snooze(self, lease: Lease) -> JobOutcome | None:
+        """Keeps the last slot from a job whose handlers hold all others. None: the job may start."""
         job = lease.job
+        if self._lost[job.job_id] < max(_HANDLERS_PER_JOB, self._slots - 1):
+            return None
         losses = [one.lost_at for one in self.running.values() if one.job.job_id == job.job_id]
         waited = time.monotonic() - max(at for at in losses if at is not None)
+        if waited >= _PATIENCE_SECONDS:
+            return None
         message = _REFUSAL.format(self._lost[job.job_id])
         log.warning("job %s of %s is snoozed: %s", job.job_id, job.function, message)
         # A snooze has no reason, but `jobs explain` shows the last line of the log.

@@ -12,6 +12,7 @@ import gearmesh.v1.PayloadPart;
 import gearmesh.v1.WorkerServiceGrpc;
 import io.grpc.Context;
 import java.time.Duration;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -34,6 +35,8 @@ public class Worker implements AutoCloseable {
   private static final long PATIENCE_MS = 3_000;
   /** Time after which a job that the executor has not begun returns to its queue, and a stopped handler counts as stuck. */
   private static final long OVERDUE_MS = 10_000;
+  /** Time after the latest interruption of a job's handlers from which it gets the last slot, because its next attempt may succeed. */
+  private static final long HANGING_MS = 600_000;
   /** Time for each of the last two steps of {@link #close}: the end of interrupted handlers, and the answers to their outcomes. */
   private static final long LAST_STEP_MS = 3_000;
 
@@ -161,7 +164,8 @@ public class Worker implements AutoCloseable {
   private void receive(List<Assignment> jobs) {
     for (Attempt attempt : slots.fill(jobs)) {
       String id = attempt.job.getJobId();
-      Ending refusal = overdue.isEmpty() ? null : refusal(id, overdue, concurrency, Times.now());
+      boolean hangs = !overdue.isEmpty() && overdue.stream().anyMatch(other -> other.job.getJobId().equals(id));
+      Ending refusal = hangs ? refusal(attempt, slots.busy(), concurrency, Times.now()) : null;
       if (slots.isClosing()) {
         withdraw(attempt, Ending.NOT_STARTED);
       } else if (refusal != null) {
@@ -179,11 +183,12 @@ public class Worker implements AutoCloseable {
     }
   }
 
-  /** Keeps a job that hangs at each attempt from taking the last slot. Returns a snooze, or null if the job may start. */
-  static @Nullable Ending refusal(String id, Set<Attempt> overdue, int concurrency, long now) {
-    var own = overdue.stream().filter(other -> other.job.getJobId().equals(id)).mapToLong(other -> other.overdueMs(now))
-        .filter(ms -> ms >= 0).summaryStatistics();
-    if (own.getCount() < Math.max(2, concurrency - 1)) return null;
+  /** Keeps the last slot from a job whose earlier handlers hold all others. Returns a snooze, or null if the job may start. */
+  static @Nullable Ending refusal(Attempt next, Collection<Attempt> busy, int concurrency, long now) {
+    // The job can arrive again before this worker has noticed the end of its latest lease.
+    var own = busy.stream().filter(other -> other != next && other.job.getJobId().equals(next.job.getJobId()))
+        .mapToLong(other -> Math.max(0, other.overdueMs(now))).summaryStatistics();
+    if (own.getCount() < Math.max(2, concurrency - 1) || own.getMin() >= HANGING_MS) return null;
     // `jobs explain` recognises this text.
     return new Ending.Snooze(Math.min(30_000, Math.max(1_000, own.getMin() / 2)),
         "the handlers of " + own.getCount() + " earlier attempts still run on this worker, so it starts no further one");

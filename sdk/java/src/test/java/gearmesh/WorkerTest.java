@@ -214,19 +214,27 @@ class WorkerTest {
   }
 
   @Test
-  void givesAHangingJobAllSlotsButOneAndNeverFailsIt() {
-    var overdue = new HashSet<Attempt>();
+  void keepsTheLastSlotFromAHangingJobForTenMinutes() {
+    var busy = new HashSet<Attempt>();
     for (String id : List.of("hangs", "hangs", "other")) {
       var attempt = new Attempt(Assignment.newBuilder().setJobId(id).build());
       attempt.begin();
       attempt.stop(JobContext.Stop.TIMEOUT);
       assertTrue(Thread.interrupted());
-      overdue.add(attempt);
+      busy.add(attempt);
     }
+    var next = new Attempt(Assignment.newBuilder().setJobId("hangs").build());
+    busy.add(next);
     long now = Times.now();
-    assertNull(Worker.refusal("other", overdue, 1, now));
-    assertNull(Worker.refusal("hangs", overdue, 4, now));
-    assertEquals(30_000, assertInstanceOf(Ending.Snooze.class, Worker.refusal("hangs", overdue, 3, now + 86_400_000)).delayMs());
+    assertNull(Worker.refusal(new Attempt(Assignment.newBuilder().setJobId("other").build()), busy, 2, now));
+    assertNull(Worker.refusal(next, busy, 4, now));
+    assertEquals(30_000, assertInstanceOf(Ending.Snooze.class, Worker.refusal(next, busy, 3, now + 120_000)).delayMs());
+    assertNull(Worker.refusal(next, busy, 3, now + 600_000));
+
+    var unnoticed = new Attempt(Assignment.newBuilder().setJobId("hangs").build());
+    unnoticed.begin();
+    busy.add(unnoticed);
+    assertEquals(1_000, assertInstanceOf(Ending.Snooze.class, Worker.refusal(next, busy, 4, now + 600_000)).delayMs());
   }
 
   @Test
