@@ -11,5 +11,6 @@ const changed = mutant === undefined ? new Map<string, string>() : mutated(mutan
 export default defineConfig({
   root: ROOT,
   plugins: [{ name: 'plant', enforce: 'pre', load: (path: string) => changed.get(relative(ROOT, path)) }],
-  test: { include: ['test/**/*.test.ts'], testTimeout: 240_000 },
+  // By default, a file does not load if it uses a tag that this configuration lacks.
+  test: { include: ['test/**/*.test.ts'], testTimeout: 240_000, strictTags: false },
 });
