@@ -1,5 +1,5 @@
 /** Types and limits for jobs that go wrong: retry policies, defaults of functions, errors, logs and checkpoints. */
-import { ALL_FALLBACKS, type SubmittedRetry } from '../../shared/base/time/retries.js';
+import { ALL_FALLBACKS, type RetryDefaults, type SubmittedRetry } from '../../shared/base/time/retries.js';
 
 export { ALL_FALLBACKS, FALLBACK } from '../../shared/base/time/retries.js';
 
@@ -18,7 +18,7 @@ export const IN_PLACE_REASON = 'KEEP_PLACE';
 /** `maxAttempts` can be `AT_MOST_ONCE`. The jitter is derived from the job's `seed` and the number of the attempt. */
 export type RetryPolicy = SubmittedRetry;
 
-/** Retries at once, without a limit. Gearman jobs use this policy. A job's record stores it as a single flag. */
+/** Retries without a limit; below `SINCE.noTightRetries` also without a backoff. Gearman jobs use it. A record stores it as a flag. */
 export const ENDLESS_RETRY: RetryPolicy = {
   maxAttempts: 2 ** 32 - 1,
   initialBackoffMs: 0,
@@ -42,7 +42,7 @@ export const DEFAULT_NAMES = [
 export type DefaultName = (typeof DEFAULT_NAMES)[number];
 
 /** Values for the jobs of a function whose submissions set none. Where a value is absent, the setting of the cluster applies. */
-export type QueueDefaults = { readonly [Name in DefaultName]?: number | undefined };
+export type QueueDefaults = { readonly [Name in DefaultName]?: number | undefined } & RetryDefaults;
 
 export interface JobError {
   /** Chosen by the worker, or one of TIMEOUT, LEASE_LOST, WORKER_LOST, INTERRUPTED, EXPIRED, CANCELLED. */

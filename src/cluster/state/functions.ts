@@ -1,10 +1,12 @@
 import type { ByteReader } from '../../shared/base/bytes.js';
 import type { Scope } from './access/types.js';
+import { defaultsInForce } from './defaults.js';
 import { converted, count, f64, list, repeated, text } from './encoding/format.js';
-import { bit, flags, record, storedIf, unless } from './encoding/record-format.js';
+import { bit, fieldsIf, flags, record, storedIf, unless } from './encoding/record-format.js';
 import { QUEUE_DEFAULTS } from './encoding/shared-formats.js';
 import { FLOW, Flow } from './flow/flow.js';
 import type { Lanes } from './flow/lanes.js';
+import { EVICTION_CAUSE, type EvictionCause } from './jobs/evictions.js';
 import { F_FIELDS, F_ORDER, SUCCEEDED } from './jobs/fields.js';
 import { JobList, type JobTable } from './jobs/table.js';
 import type { ClassPlace } from './matching/class.js';
@@ -50,8 +52,13 @@ export class FunctionState {
   failedEvicted = 0;
   /** Counted starts whose jobs were returned. A total never decreases, so as many later starts are not counted. Replicated. */
   startsUndone = 0;
-  /** Replicated; null: none. */
+  /** Replicated; null: none. Change them with `setDefaults`. */
+  defaultsByHand: QueueDefaults | null = null;
+  declaredDefaults: QueueDefaults | null = null;
+  /** Those in force; derived. */
   defaults: QueueDefaults | null = null;
+  /** The latest evicted job that had succeeded. Replicated; null: none. */
+  evictedResult: { readonly finishedWall: number; readonly cause: EvictionCause } | null = null;
   /** Derived: see `FailureGroups`. */
   unacknowledged = 0;
   /** Number of unfinished jobs with recorded steps. Workers without steps get no job meanwhile: they would repeat work. Derived. */
@@ -96,6 +103,17 @@ export class FunctionState {
 
   get hasFlow(): boolean {
     return this.flow !== null;
+  }
+
+  /** True if the stored record has a second byte of flags. */
+  get hasMoreFlags(): boolean {
+    return this.declaredDefaults !== null || this.evictedResult !== null;
+  }
+
+  setDefaults(byHand: QueueDefaults | null, declared: QueueDefaults | null): void {
+    this.defaultsByHand = byHand;
+    this.declaredDefaults = declared;
+    this.defaults = defaultsInForce(byHand, declared);
   }
 
   /** Number of queued jobs without a key that no session holds. */
@@ -201,11 +219,19 @@ const FUNCTION = record(
     paused: bit,
     dropped: bit,
     hasFlow: bit,
-    defaults: unless(null, QUEUE_DEFAULTS),
+    defaultsByHand: unless(null, QUEUE_DEFAULTS),
     failedEvicted: unless(0, f64),
     pausedByRestore: bit,
     startsUndone: unless(0, f64),
+    hasMoreFlags: bit,
   }),
+  fieldsIf(
+    'hasMoreFlags',
+    flags({
+      declaredDefaults: unless(null, QUEUE_DEFAULTS),
+      evictedResult: unless(null, record({ finishedWall: f64, cause: EVICTION_CAUSE })),
+    }),
+  ),
   { jobsMax: JOBS_MAX, totals: repeated(f64, TOTALS) },
   storedIf('hasFlow', 'flow', FLOW),
 );
@@ -298,8 +324,10 @@ export class FunctionTable {
 
   restore(number: number, reader: ByteReader, version: number, lanes: Lanes): void {
     const page = this.#functionPages.restore(number, version);
-    for (const { id, namespace, name, totals, flow, hasFlow: _, ...fields } of list(FUNCTION).read(reader)) {
-      const fn = Object.assign(new FunctionState(id, namespace, name, page), fields);
+    for (const stored of list(FUNCTION).read(reader)) {
+      const { id, namespace, name, totals, flow, hasFlow: _, hasMoreFlags: __, ...fields } = stored;
+      const fn: FunctionState = Object.assign(new FunctionState(id, namespace, name, page), fields);
+      fn.setDefaults(fn.defaultsByHand, fn.declaredDefaults);
       fn.totals.set(totals);
       if (flow !== null) fn.flow = new Flow(lanes).restore(flow);
       this.#insert(fn);

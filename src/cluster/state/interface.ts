@@ -371,6 +371,8 @@ export interface Core {
     /** Number of payloads and results outside the log that jobs refer to. */
     readonly blobs: number;
     readonly blobBytes: number;
+    /** The part of `blobBytes` that is evicted when new blobs need its room. */
+    readonly spareBlobBytes: number;
   };
 
   /** All blobs that jobs refer to, in no particular order. */

@@ -157,6 +157,12 @@ const BEHAVIOURS = {
   markedSegments: 10,
   /** The history of the log has the last applied index of each term. */
   termEnds: 10,
+  /** The command `declareDefaults`, the defaults `retryForMs` and `atMostOnce`, and `FunctionSpec.atMostOnce`. */
+  declaredDefaults: 10,
+  /** Gearman jobs have the backoff of the cluster, and so has a job that keeps losing its workers. */
+  noTightRetries: 10,
+  /** Eviction protects only failed jobs that need attention, and their files. Functions store their latest evicted result. */
+  attentionEvictedLast: 10,
 };
 
 /** The first level with each behaviour. `INTRODUCED` in settings.ts has the levels of the settings. */

@@ -5,7 +5,13 @@ import { hasUnsettled } from './groups/settle.js';
 import type { NextDue } from './interface.js';
 import { LEASE_ENDED, loseLease, loseUnacknowledged, TIMED_OUT } from './jobs/attempts.js';
 import { deleteEnded, evictFrom, evictOverCount } from './jobs/ended.js';
-import { fetchedWall, firstEndedWall, groupOverBytes, groupOverCount } from './jobs/eviction-order.js';
+import {
+  fetchedWall,
+  firstEndedWall,
+  groupOverBytes,
+  groupOverCount,
+  groupOverFiles,
+} from './jobs/eviction-order.js';
 import { EXPIRED, QUEUED, RUNNING, SCHEDULED } from './jobs/fields.js';
 import { unqueue } from './jobs/lifecycle.js';
 import { endWaiting, queueAt } from './jobs/queueing.js';
@@ -66,6 +72,9 @@ export function fireDue(state: State): void {
   while (byteLimitDueWall(state) <= state.wall && state.stepsLeft-- > 0) {
     evictFrom(state, groupOverBytes(state)!, 'limits.retained-bytes-max');
   }
+  while (groupOverFiles(state) !== null && state.stepsLeft-- > 0) {
+    evictFrom(state, groupOverFiles(state)!, 'limits.retained-bytes-max');
+  }
   state.dedupe.expire(state.wall, state.settings);
   if (state.opened.length > 0) matchAll(state);
 }
@@ -96,7 +105,8 @@ export function nextDue(state: State): NextDue {
     hasUnsettled(state) ||
     elapsedUs <= state.elapsedUs ||
     Math.min(wall, expiryWall) <= state.wall ||
-    groupOverCount(state) !== null;
+    groupOverCount(state) !== null ||
+    groupOverFiles(state) !== null;
   return { elapsedUs, wall, expiryWall, hasWork };
 }
 

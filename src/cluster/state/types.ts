@@ -4,6 +4,7 @@ import type { Attempt, Checkpoint, JobError, QueueDefaults, RetryPolicy } from '
 import type { FlowView, Held, LimitUse } from './flow/types.js';
 import type { AfterView, InputPosition, Relations } from './groups/types.js';
 import type { Disposition, JobState } from './job-states.js';
+import type { EvictionCause } from './jobs/evictions.js';
 import type { SetReport } from './schedules/sets.js';
 import type { ScheduleOptions, ScheduleStatus } from './schedules/types.js';
 import type { EntryView, ReplayView } from './steps/types.js';
@@ -125,6 +126,8 @@ export interface FunctionSpec {
   readonly runTimeoutMs: number;
   /** True if the worker replays journals. Needs `SINCE.durableSteps`. */
   readonly steps?: true;
+  /** True if the jobs that the session gets must never start twice. Needs `SINCE.declaredDefaults`. */
+  readonly atMostOnce?: true;
 }
 
 /** Result of an attempt, as reported by its worker. */
@@ -188,6 +191,10 @@ export interface AssignedJob {
   readonly traceparent: string;
   readonly uniqueKey: string;
   readonly maxAttempts: number;
+  /** Bits of `UNSET` for the options that neither the submission nor the function sets. */
+  readonly unsetOptions?: number | undefined;
+  /** True if the submission has chosen the number of attempts. */
+  readonly hasOwnAttempts?: boolean | undefined;
   /** Run timeout of the running attempt: the worker's if it has set one, else the job's. 0: none. */
   readonly runTimeoutMs: number;
   readonly attempt: number;
@@ -319,7 +326,11 @@ export interface QueueView {
   readonly totals: QueueTotals;
   /** Absent if the function has neither keys nor limits. */
   readonly flow?: FlowView | undefined;
+  /** Those in force. With `retryForMs`, `maxAttempts` is the result for the backoff of the cluster. */
   readonly defaults?: QueueDefaults | undefined;
+  readonly declaredDefaults?: QueueDefaults | undefined;
+  /** Present if a result was evicted that would still be within its retention. `keptMs`: the time since the end of the latest one. */
+  readonly resultEviction?: { readonly keptMs: number; readonly cause: EvictionCause } | undefined;
 }
 
 export interface QueueTotals {

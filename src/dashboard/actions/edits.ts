@@ -174,17 +174,23 @@ export function inForceText(name: DefaultName, own: QueueDefaults, cluster: Queu
     return values[name] === undefined ? '' : show(values[name]);
   });
   if (ofDefinitions === ofOthers) return ofOthers!;
-  return `${ofDefinitions} for definitions, else ${ofOthers || 'as in the cluster'}`;
+  return `${ofDefinitions} for ${own.isDeclared ? 'background jobs' : 'definitions'}, else ${ofOthers || 'as in the cluster'}`;
 }
 
 /** Sentences with the attempts and the sum of their backoffs. */
 export function retrySpan(own: QueueDefaults, cluster: QueueDefaults): string {
-  return retriesText(retriesOfFunction(own, cluster), roughly).join(' ');
+  return retriesText(own, cluster, roughly).join(' ');
 }
 
 export function defaultsEdits(fn: FunctionDetail): Edit[] {
   const { namespace, defaults } = fn;
-  const { own, cluster } = defaults;
+  const { own, declared, cluster } = defaults;
+  /** The defaults in force after a change. Null removes a value, and a declared one then applies again. */
+  const changed = (before: QueueDefaults, name: DefaultName, value: number | null): QueueDefaults => {
+    const isDeclared = value === null || (name === 'maxAttempts' && declared.atMostOnce);
+    const { retryForMs, atMostOnce } = name !== 'maxAttempts' ? before : isDeclared ? declared : {};
+    return { ...before, [name]: isDeclared ? declared[name] : value, retryForMs, atMostOnce };
+  };
   return defaults.actions.map((action) => ({
     label: 'Edit defaults',
     title: `Change the defaults of ${labelOf(fn)}`,
@@ -197,19 +203,19 @@ export function defaultsEdits(fn: FunctionDetail): Edit[] {
         label,
         kind: 'text',
         value: own[name] === undefined ? '' : show(own[name]),
-        placeholder: inForceText(name, { ...own, [name]: undefined }, cluster),
+        placeholder: inForceText(name, changed(own, name, null), cluster),
       })),
     change(values) {
       const changes: { [Name in DefaultName]?: number | null } = {};
       const flags: Record<string, string> = {};
-      const next = { ...own };
+      let next = own;
       for (const { name, label, flag, expected, parse, show } of DEFAULTS) {
         const text = values[name]?.trim();
         if (text === undefined) continue;
         const value = text === '' ? null : parse(text);
         if (value === undefined) throw new Error(`${label}: enter ${expected}.`);
         changes[name] = value;
-        next[name] = value ?? undefined;
+        next = changed(next, name, value);
         flags[flag] = value === null ? 'none' : show(value);
       }
       if ((next.initialBackoffMs ?? 0) > (next.maxBackoffMs ?? Number.POSITIVE_INFINITY))

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import type { FunctionDetail, FunctionName } from '../../server/dashboard-backend/view-types.js';
-import { capitalized, counted, labelOf } from '../../shared/base/text/phrases.js';
+import { capitalized, counted, labelOf, roughly } from '../../shared/base/text/phrases.js';
 import { exceptionsText } from '../../shared/base/time/retries.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { backoffActions, functionActions } from '../actions/catalog.js';
@@ -191,12 +191,18 @@ function Keys({ of: fn }: { of: FunctionDetail }): VNode {
 }
 
 function Defaults({ of: fn }: { of: FunctionDetail }): VNode {
-  const { own, cluster } = fn.defaults;
+  const { own, declared, cluster } = fn.defaults;
   return (
     <Card title="Defaults" tools={<EditButtons edits={defaultsEdits(fn)} />}>
       <p class="card-body muted">
         {retrySpan(own, cluster)} {exceptionsText(own)}
       </p>
+      {fn.resultEviction && (
+        <p class="card-body warn">
+          Results last only {roughly(Math.max(1_000, fn.resultEviction.keptMs))}, less than their retention,
+          because of {fn.resultEviction.cause}.
+        </p>
+      )}
       <Facts
         of={DEFAULTS.map(({ name, label }) => {
           const unset = name === 'runTimeoutMs' ? 'None' : 'As in the cluster';
@@ -207,7 +213,10 @@ function Defaults({ of: fn }: { of: FunctionDetail }): VNode {
               text
             ) : (
               <span key={name}>
-                <strong>{text}</strong> <small>set for this function</small>
+                <strong>{text}</strong>{' '}
+                <small>
+                  {declared[name] === own[name] ? 'declared by its definition' : 'set for this function'}
+                </small>
               </span>
             ),
           ];

@@ -1,4 +1,4 @@
-import type { WorkerFunction } from '../../../proto/gen/gearmesh/v1/worker.js';
+import type { Assignment, WorkerFunction } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { GearmeshError } from '../../shared/model/errors.js';
 import { toDuration } from '../../shared/model/jobs/convert.js';
 import { functionName, isDefinition, type JobDefinition } from '../../shared/model/jobs/definition.js';
@@ -7,6 +7,7 @@ import { warnOnce } from '../../shared/model/warnings.js';
 import { positive } from '../client/client.js';
 import { isAccessError } from '../client/connection/status.js';
 import { handlerOf } from './defined-handler.js';
+import { secondStart, warnOfUnsetOptions } from './definition-check.js';
 import { type HandlerMiddleware, withMiddleware } from './middleware.js';
 import { Abandoned } from './steps/abandoned.js';
 import { withSteps } from './steps/steps.js';
@@ -16,6 +17,7 @@ import type { HandleOptions, Handler } from './types.js';
 interface Handled {
   readonly handler: Handler;
   readonly options: HandleOptions;
+  readonly definition: JobDefinition | undefined;
   readonly steps: true | undefined;
   /** Number of the first update that contains the function. An update is one transmission of the function list to the cluster. */
   readonly update: number;
@@ -56,10 +58,13 @@ export class Functions {
     return [...this.#all.values()].some(({ steps }) => steps);
   }
 
-  /** Returns the handler inside the middleware. */
-  handler(fn: string): Handler | undefined {
-    const handled = this.#all.get(fn);
-    return handled && withMiddleware(this.#chain, handled.handler);
+  /** Returns the handler of a job inside the middleware. */
+  handler(assignment: Assignment): Handler | undefined {
+    const handled = this.#all.get(assignment.function);
+    if (handled === undefined) return undefined;
+    const { definition, handler } = handled;
+    if (definition !== undefined) warnOfUnsetOptions(definition, assignment);
+    return (definition && secondStart(definition, assignment)) ?? withMiddleware(this.#chain, handler);
   }
 
   use(middleware: HandlerMiddleware): void {
@@ -82,6 +87,7 @@ export class Functions {
     this.#unchecked.set(fn, concurrency ?? 0);
     this.#all.set(fn, {
       handler: handlerOf(given, steps ? withSteps(given, handler, new Abandoned(options.unwind)) : handler),
+      definition: isDefinition(given) ? given : undefined,
       steps,
       options: { concurrency, runTimeoutMs },
       update: this.#all.get(fn)?.update ?? this.#update,
@@ -103,9 +109,10 @@ export class Functions {
           `concurrency of ${fn}`,
         );
     this.#unchecked.clear();
-    return Array.from(this.#all, ([name, { options, steps }]) => ({
+    return Array.from(this.#all, ([name, { options, steps, definition }]) => ({
       name,
       steps,
+      atMostOnce: definition?.retry?.atMostOnce || undefined,
       concurrency: Math.ceil(options.concurrency ?? 0),
       runTimeout: toDuration(options.runTimeoutMs),
     }));

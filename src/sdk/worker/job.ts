@@ -61,7 +61,7 @@ export class Job {
     assignment: Exhaustive<
       Assignment,
       keyof Job | keyof JobContext,
-      'jobId' | 'payloadBlob' | 'journal' | 'lease'
+      'jobId' | 'payloadBlob' | 'journal' | 'lease' | 'unsetOptions' | 'hasOwnAttempts'
     >,
     host: PayloadHost,
   ) {

@@ -382,7 +382,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
     if (this.#running.has(assignment.leaseToken)) return;
     const deadlineMs = assignment.deadline === undefined ? undefined : timestampMs(assignment.deadline);
     const running = new Running(this.#host, assignment, deadlineMs, this.#connection.serverNow());
-    const handler = this.#functions.handler(assignment.function);
+    const handler = this.#functions.handler(assignment);
     const isFull = this.#credit.isExcessive && this.#running.size >= this.#concurrency;
     if (this.#phase !== 'running' || handler === undefined || isFull) {
       running.finish();

@@ -233,9 +233,11 @@ export interface FunctionDetail extends FunctionRow {
   readonly errors: readonly (ErrorText & { readonly count: number; readonly lastAt: number })[];
   /** The 20 keys with the most waiting jobs. */
   readonly keys: List<KeyRow>;
-  /** The values that the function sets, and the settings that apply otherwise. `cluster` is empty unless the caller may read it. */
+  readonly resultEviction?: { readonly keptMs: number; readonly cause: string } | undefined;
+  /** The values that the function sets, those of them that a definition has declared, and the settings that apply otherwise. `cluster` is empty unless the caller may read it. */
   readonly defaults: {
     readonly own: QueueDefaults;
+    readonly declared: QueueDefaults;
     readonly cluster: QueueDefaults;
     readonly actions: readonly 'defaults'[];
   };

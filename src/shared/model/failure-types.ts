@@ -81,6 +81,13 @@ export interface Failures {
 
 /** Values for the jobs of a function whose submissions set none. Where a value is absent, the setting of the cluster applies. */
 export interface QueueDefaults extends Omit<RetryPolicy, 'atMostOnce'> {
+  /**
+   * Gives each job as many attempts as its backoffs need to span this time, milliseconds. `maxAttempts`, `retryForMs` and `atMostOnce`
+   * are one default, and each replaces the others. A queue then shows the resulting `maxAttempts`. Needs feature level 10.
+   */
+  readonly retryForMs?: number;
+  /** As in `RetryPolicy`. Needs feature level 10. */
+  readonly atMostOnce?: boolean;
   readonly runTimeoutMs?: number;
   /** Time for which a job is kept after it has succeeded, expired or been cancelled, milliseconds. 0: deleted at once. */
   readonly retentionMs?: number;
@@ -89,4 +96,4 @@ export interface QueueDefaults extends Omit<RetryPolicy, 'atMostOnce'> {
 }
 
 /** Null removes a default. Absent fields stay unchanged. */
-export type DefaultsChanges = { readonly [Name in keyof QueueDefaults]?: number | null };
+export type DefaultsChanges = { readonly [Name in keyof QueueDefaults]?: QueueDefaults[Name] | null };

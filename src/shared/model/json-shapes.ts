@@ -71,6 +71,8 @@ export function failuresJson({ groups, omitted }: Failures): object {
 export function defaultsJson(defaults: QueueDefaults): object {
   return {
     max_attempts: defaults.maxAttempts ?? null,
+    retry_for_ms: defaults.retryForMs ?? null,
+    at_most_once: defaults.atMostOnce ?? false,
     initial_backoff_ms: defaults.initialBackoffMs ?? null,
     max_backoff_ms: defaults.maxBackoffMs ?? null,
     multiplier: defaults.multiplier ?? null,
@@ -306,6 +308,10 @@ export function queueJson(queue: QueueInfo): object {
     held: queue.held,
     keys: queue.keys,
     defaults: defaultsJson(queue.defaults),
+    declared_defaults: queue.declaredDefaults ? defaultsJson(queue.declaredDefaults) : null,
+    result_eviction: queue.resultEviction
+      ? { kept_for_ms: queue.resultEviction.keptForMs, cause: queue.resultEviction.cause }
+      : null,
     unacknowledged: queue.unacknowledged,
     totals: {
       submitted: totals.submitted,

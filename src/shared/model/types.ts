@@ -312,8 +312,12 @@ export interface QueueInfo {
   readonly sharedLimit?: SharedLimitInfo | undefined;
   /** Number of keys in use. */
   readonly keys: number;
-  /** As set with `queues.setDefaults`. */
+  /** Those in force, from `queues.setDefaults` and `queues.declareDefaults`. */
   readonly defaults: QueueDefaults;
+  /** The options that `queues.declareDefaults` has stored. Absent: there is no declaration. */
+  readonly declaredDefaults?: QueueDefaults;
+  /** Present while results are evicted before the end of their retention: how long they last, and the limit or `memory` as the cause. */
+  readonly resultEviction?: { readonly keptForMs: number; readonly cause: string };
   /** Number of failed jobs that need attention. */
   readonly unacknowledged: number;
   /** Counters since the queue was created. */

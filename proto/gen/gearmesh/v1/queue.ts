@@ -103,7 +103,7 @@ export interface Queue {
    * count against a rate limit.
    */
   keys: number;
-  /** Defaults of the function. Absent: none. */
+  /** Defaults of the function that are in force, from SetQueueDefaults and DeclareQueueDefaults. Absent: none. */
   defaults:
     | QueueDefaults
     | undefined;
@@ -131,11 +131,32 @@ export interface Queue {
     | undefined;
   /** Names of up to five of these workers, those with the most stuck slots first. Empty if the caller may not read workers. */
   stuckWorkers: string[];
+  /** The values of DeclareQueueDefaults. Absent: none are declared. */
+  declaredDefaults:
+    | QueueDefaults
+    | undefined;
+  /** Set if a result was evicted that would still be within its retention. */
+  resultEviction: ResultEviction | undefined;
+}
+
+/** The latest eviction of a succeeded job of a function. */
+export interface ResultEviction {
+  /** Time since that job has ended, and so the time for which results really last. */
+  keptFor:
+    | Duration
+    | undefined;
+  /** `limits.retained-jobs-max`, `limits.retained-bytes-max` or `memory`. */
+  cause: string;
 }
 
 /** Defaults of a function. For an absent field, the setting of the cluster applies. */
 export interface QueueDefaults {
-  /** As in RetryPolicy. If it is set, WORK_FAIL and WORK_EXCEPTION of Gearman workers are retried too. */
+  /**
+   * As in RetryPolicy. If it is set, WORK_FAIL and WORK_EXCEPTION of Gearman workers are retried too. `max_attempts`, `retry_for`
+   * and `at_most_once` are one default: setting one replaces the others, and removing `max_attempts` removes all three. With one of
+   * the other two, a response has the resulting number, and a request's number is ignored. Send 0 in that case: nodes up to
+   * release 0.7.0 then reject the request, and do not ignore the new field.
+   */
   maxAttempts?:
     | number
     | undefined;
@@ -167,7 +188,18 @@ export interface QueueDefaults {
     | Duration
     | undefined;
   /** As `retention`, for failed jobs. */
-  failedRetention: Duration | undefined;
+  failedRetention:
+    | Duration
+    | undefined;
+  /**
+   * Gives each job as many attempts as its own backoffs need to span this time, up to 1,000,000. 1 ms to 365 days. Requires feature
+   * level 10.
+   */
+  retryFor:
+    | Duration
+    | undefined;
+  /** True: as ATTEMPTS_AT_MOST_ONCE. If it is declared, SetQueueDefaults cannot override it. Requires feature level 10. */
+  atMostOnce?: boolean | undefined;
 }
 
 /** Concurrency limit and rate limit. */
@@ -415,6 +447,27 @@ export interface SetQueueDefaultsResponse {
   revision: string;
 }
 
+/** Request message for DeclareQueueDefaults. */
+export interface DeclareQueueDefaultsRequest {
+  /** Namespace of the queue. Default `default`. */
+  namespace: string;
+  /** Function of the queue. Required. */
+  function: string;
+  /**
+   * The options that the definition sets; the message can be empty. For the others, background jobs get 36 attempts with a backoff
+   * from 1 s to 1 hour, and foreground jobs the settings of the cluster. Absent: the declaration is removed.
+   */
+  defaults: QueueDefaults | undefined;
+}
+
+/** Response message for DeclareQueueDefaults. */
+export interface DeclareQueueDefaultsResponse {
+  /** Log position of the change. Opaque. */
+  revision: string;
+  /** Names of the declared fields that are not in force, because SetQueueDefaults has set another value. */
+  overridden: string[];
+}
+
 /** Request message for SetKeyLimits. It must contain at least one change. */
 export interface SetKeyLimitsRequest {
   /** Namespace of the queue. Default `default`. */
@@ -640,6 +693,8 @@ function createBaseQueue(): Queue {
     sharedLimit: undefined,
     stuckSlots: undefined,
     stuckWorkers: [],
+    declaredDefaults: undefined,
+    resultEviction: undefined,
   };
 }
 
@@ -734,6 +789,12 @@ export const Queue: MessageFns<Queue> = {
     }
     for (const v of message.stuckWorkers) {
       writer.uint32(242).string(v!);
+    }
+    if (message.declaredDefaults !== undefined) {
+      QueueDefaults.encode(message.declaredDefaults, writer.uint32(250).fork()).join();
+    }
+    if (message.resultEviction !== undefined) {
+      ResultEviction.encode(message.resultEviction, writer.uint32(258).fork()).join();
     }
     return writer;
   },
@@ -991,6 +1052,22 @@ export const Queue: MessageFns<Queue> = {
             message.stuckWorkers.push(reader.string(true));
             continue;
           }
+          case 31: {
+            if (tag !== 250) {
+              break;
+            }
+
+            message.declaredDefaults = QueueDefaults.decode(reader, reader.uint32());
+            continue;
+          }
+          case 32: {
+            if (tag !== 258) {
+              break;
+            }
+
+            message.resultEviction = ResultEviction.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1046,6 +1123,81 @@ export const Queue: MessageFns<Queue> = {
       : undefined;
     message.stuckSlots = object.stuckSlots ?? undefined;
     message.stuckWorkers = object.stuckWorkers?.map((e) => e) || [];
+    message.declaredDefaults = (object.declaredDefaults !== undefined && object.declaredDefaults !== null)
+      ? QueueDefaults.fromPartial(object.declaredDefaults)
+      : undefined;
+    message.resultEviction = (object.resultEviction !== undefined && object.resultEviction !== null)
+      ? ResultEviction.fromPartial(object.resultEviction)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseResultEviction(): ResultEviction {
+  return { keptFor: undefined, cause: "" };
+}
+
+export const ResultEviction: MessageFns<ResultEviction> = {
+  encode(message: ResultEviction, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.keptFor !== undefined) {
+      Duration.encode(message.keptFor, writer.uint32(10).fork()).join();
+    }
+    if (message.cause !== "") {
+      writer.uint32(18).string(message.cause);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ResultEviction {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseResultEviction();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.keptFor = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.cause = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ResultEviction>): ResultEviction {
+    return ResultEviction.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ResultEviction>): ResultEviction {
+    const message = createBaseResultEviction();
+    message.keptFor = (object.keptFor !== undefined && object.keptFor !== null)
+      ? Duration.fromPartial(object.keptFor)
+      : undefined;
+    message.cause = object.cause ?? "";
     return message;
   },
 };
@@ -1060,6 +1212,8 @@ function createBaseQueueDefaults(): QueueDefaults {
     runTimeout: undefined,
     retention: undefined,
     failedRetention: undefined,
+    retryFor: undefined,
+    atMostOnce: undefined,
   };
 }
 
@@ -1088,6 +1242,12 @@ export const QueueDefaults: MessageFns<QueueDefaults> = {
     }
     if (message.failedRetention !== undefined) {
       Duration.encode(message.failedRetention, writer.uint32(66).fork()).join();
+    }
+    if (message.retryFor !== undefined) {
+      Duration.encode(message.retryFor, writer.uint32(74).fork()).join();
+    }
+    if (message.atMostOnce !== undefined) {
+      writer.uint32(80).bool(message.atMostOnce);
     }
     return writer;
   },
@@ -1169,6 +1329,22 @@ export const QueueDefaults: MessageFns<QueueDefaults> = {
             message.failedRetention = Duration.decode(reader, reader.uint32());
             continue;
           }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.retryFor = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.atMostOnce = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1204,6 +1380,10 @@ export const QueueDefaults: MessageFns<QueueDefaults> = {
     message.failedRetention = (object.failedRetention !== undefined && object.failedRetention !== null)
       ? Duration.fromPartial(object.failedRetention)
       : undefined;
+    message.retryFor = (object.retryFor !== undefined && object.retryFor !== null)
+      ? Duration.fromPartial(object.retryFor)
+      : undefined;
+    message.atMostOnce = object.atMostOnce ?? undefined;
     return message;
   },
 };
@@ -2959,6 +3139,154 @@ export const SetQueueDefaultsResponse: MessageFns<SetQueueDefaultsResponse> = {
   },
 };
 
+function createBaseDeclareQueueDefaultsRequest(): DeclareQueueDefaultsRequest {
+  return { namespace: "", function: "", defaults: undefined };
+}
+
+export const DeclareQueueDefaultsRequest: MessageFns<DeclareQueueDefaultsRequest> = {
+  encode(message: DeclareQueueDefaultsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.function !== "") {
+      writer.uint32(18).string(message.function);
+    }
+    if (message.defaults !== undefined) {
+      QueueDefaults.encode(message.defaults, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DeclareQueueDefaultsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDeclareQueueDefaultsRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.function = reader.string(true);
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.defaults = QueueDefaults.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DeclareQueueDefaultsRequest>): DeclareQueueDefaultsRequest {
+    return DeclareQueueDefaultsRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DeclareQueueDefaultsRequest>): DeclareQueueDefaultsRequest {
+    const message = createBaseDeclareQueueDefaultsRequest();
+    message.namespace = object.namespace ?? "";
+    message.function = object.function ?? "";
+    message.defaults = (object.defaults !== undefined && object.defaults !== null)
+      ? QueueDefaults.fromPartial(object.defaults)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseDeclareQueueDefaultsResponse(): DeclareQueueDefaultsResponse {
+  return { revision: "", overridden: [] };
+}
+
+export const DeclareQueueDefaultsResponse: MessageFns<DeclareQueueDefaultsResponse> = {
+  encode(message: DeclareQueueDefaultsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.revision !== "") {
+      writer.uint32(10).string(message.revision);
+    }
+    for (const v of message.overridden) {
+      writer.uint32(18).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DeclareQueueDefaultsResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDeclareQueueDefaultsResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.revision = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.overridden.push(reader.string(true));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DeclareQueueDefaultsResponse>): DeclareQueueDefaultsResponse {
+    return DeclareQueueDefaultsResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DeclareQueueDefaultsResponse>): DeclareQueueDefaultsResponse {
+    const message = createBaseDeclareQueueDefaultsResponse();
+    message.revision = object.revision ?? "";
+    message.overridden = object.overridden?.map((e) => e) || [];
+    return message;
+  },
+};
+
 function createBaseSetKeyLimitsRequest(): SetKeyLimitsRequest {
   return {
     namespace: "",
@@ -4442,6 +4770,22 @@ export const QueueServiceService = {
     responseDeserialize: (value: Buffer): SetQueueDefaultsResponse => fromBuffer(SetQueueDefaultsResponse, value),
   },
   /**
+   * Stores the options of an SDK's definition, and replaces those of the previous call. Each job of the function is then retried
+   * as if it had been submitted with that definition. The values of SetQueueDefaults stay, and take precedence. Requires feature
+   * level 10. Errors: as for SetQueueFlow.
+   */
+  declareQueueDefaults: {
+    path: "/gearmesh.v1.QueueService/DeclareQueueDefaults" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: DeclareQueueDefaultsRequest): Buffer =>
+      toBuffer(DeclareQueueDefaultsRequest, value),
+    requestDeserialize: (value: Buffer): DeclareQueueDefaultsRequest => fromBuffer(DeclareQueueDefaultsRequest, value),
+    responseSerialize: (value: DeclareQueueDefaultsResponse): Buffer =>
+      toBuffer(DeclareQueueDefaultsResponse, value),
+    responseDeserialize: (value: Buffer): DeclareQueueDefaultsResponse => fromBuffer(DeclareQueueDefaultsResponse, value),
+  },
+  /**
    * Returns a page of the keys of a function that are in use. Requires feature level 4. Errors: INVALID_FIELD, NOT_FOUND,
    * WRONG_STATE, NO_LEADER.
    */
@@ -4534,6 +4878,12 @@ export interface QueueServiceServer extends UntypedServiceImplementation {
    * already waiting. Requires feature level 5. Errors: as for SetQueueFlow.
    */
   setQueueDefaults: handleUnaryCall<SetQueueDefaultsRequest, SetQueueDefaultsResponse>;
+  /**
+   * Stores the options of an SDK's definition, and replaces those of the previous call. Each job of the function is then retried
+   * as if it had been submitted with that definition. The values of SetQueueDefaults stay, and take precedence. Requires feature
+   * level 10. Errors: as for SetQueueFlow.
+   */
+  declareQueueDefaults: handleUnaryCall<DeclareQueueDefaultsRequest, DeclareQueueDefaultsResponse>;
   /**
    * Returns a page of the keys of a function that are in use. Requires feature level 4. Errors: INVALID_FIELD, NOT_FOUND,
    * WRONG_STATE, NO_LEADER.
@@ -4767,6 +5117,26 @@ export interface QueueServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: SetQueueDefaultsResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Stores the options of an SDK's definition, and replaces those of the previous call. Each job of the function is then retried
+   * as if it had been submitted with that definition. The values of SetQueueDefaults stay, and take precedence. Requires feature
+   * level 10. Errors: as for SetQueueFlow.
+   */
+  declareQueueDefaults(
+    request: DeclareQueueDefaultsRequest,
+    callback: (error: ServiceError | null, response: DeclareQueueDefaultsResponse) => void,
+  ): ClientUnaryCall;
+  declareQueueDefaults(
+    request: DeclareQueueDefaultsRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: DeclareQueueDefaultsResponse) => void,
+  ): ClientUnaryCall;
+  declareQueueDefaults(
+    request: DeclareQueueDefaultsRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: DeclareQueueDefaultsResponse) => void,
   ): ClientUnaryCall;
   /**
    * Returns a page of the keys of a function that are in use. Requires feature level 4. Errors: INVALID_FIELD, NOT_FOUND,

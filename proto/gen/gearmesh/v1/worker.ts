@@ -182,7 +182,14 @@ export interface WorkerFunction {
    * True if the worker replays `Assignment.journal`. While an unfinished job of the function has recorded steps, only such workers
    * get its jobs. Nodes that report no `WorkerLimits.journal_bytes_max` ignore or reject it.
    */
-  steps?: boolean | undefined;
+  steps?:
+    | boolean
+    | undefined;
+  /**
+   * True if a job must not start twice. A job that this worker gets then becomes ATTEMPTS_AT_MOST_ONCE, unless its submission has
+   * chosen its attempts. Ignored below feature level 10, so also reject a later attempt without `Assignment.has_own_attempts`.
+   */
+  atMostOnce?: boolean | undefined;
 }
 
 /** Session to continue, as described in its latest `welcome`. */
@@ -429,7 +436,18 @@ export interface Assignment {
     | Journal
     | undefined;
   /** State of the lease. Only for jobs leased with LeaseJobs. */
-  lease?: LeaseStatus | undefined;
+  lease?:
+    | LeaseStatus
+    | undefined;
+  /**
+   * The options that neither the submission nor the defaults of the function set: the sum of the bits of `RetryPolicy.fallbacks`, 32
+   * for the run timeout and 64 for the retention. Nodes up to release 0.7.0 send none.
+   */
+  unsetOptions?:
+    | number
+    | undefined;
+  /** True if the submission has chosen the number of attempts. Nodes up to release 0.7.0 do not send it. */
+  hasOwnAttempts?: boolean | undefined;
 }
 
 export interface Assignment_MetadataEntry {
@@ -586,7 +604,11 @@ export interface LeaseJobsRequest {
    */
   maxBytes: number;
   /** As in WorkerFunction. */
-  steps?: boolean | undefined;
+  steps?:
+    | boolean
+    | undefined;
+  /** Those of `functions` for which `WorkerFunction.at_most_once` holds. */
+  atMostOnce: string[];
 }
 
 /** Response message for LeaseJobs. */
@@ -1323,7 +1345,7 @@ export const WorkerHello: MessageFns<WorkerHello> = {
 };
 
 function createBaseWorkerFunction(): WorkerFunction {
-  return { name: "", concurrency: 0, runTimeout: undefined, steps: undefined };
+  return { name: "", concurrency: 0, runTimeout: undefined, steps: undefined, atMostOnce: undefined };
 }
 
 export const WorkerFunction: MessageFns<WorkerFunction> = {
@@ -1339,6 +1361,9 @@ export const WorkerFunction: MessageFns<WorkerFunction> = {
     }
     if (message.steps !== undefined) {
       writer.uint32(32).bool(message.steps);
+    }
+    if (message.atMostOnce !== undefined) {
+      writer.uint32(40).bool(message.atMostOnce);
     }
     return writer;
   },
@@ -1388,6 +1413,14 @@ export const WorkerFunction: MessageFns<WorkerFunction> = {
             message.steps = reader.bool();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.atMostOnce = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1411,6 +1444,7 @@ export const WorkerFunction: MessageFns<WorkerFunction> = {
       ? Duration.fromPartial(object.runTimeout)
       : undefined;
     message.steps = object.steps ?? undefined;
+    message.atMostOnce = object.atMostOnce ?? undefined;
     return message;
   },
 };
@@ -2459,6 +2493,8 @@ function createBaseAssignment(): Assignment {
     groupId: "",
     journal: undefined,
     lease: undefined,
+    unsetOptions: undefined,
+    hasOwnAttempts: undefined,
   };
 }
 
@@ -2532,6 +2568,12 @@ export const Assignment: MessageFns<Assignment> = {
     }
     if (message.lease !== undefined) {
       LeaseStatus.encode(message.lease, writer.uint32(202).fork()).join();
+    }
+    if (message.unsetOptions !== undefined) {
+      writer.uint32(208).uint32(message.unsetOptions);
+    }
+    if (message.hasOwnAttempts !== undefined) {
+      writer.uint32(216).bool(message.hasOwnAttempts);
     }
     return writer;
   },
@@ -2736,6 +2778,22 @@ export const Assignment: MessageFns<Assignment> = {
             message.lease = LeaseStatus.decode(reader, reader.uint32());
             continue;
           }
+          case 26: {
+            if (tag !== 208) {
+              break;
+            }
+
+            message.unsetOptions = reader.uint32();
+            continue;
+          }
+          case 27: {
+            if (tag !== 216) {
+              break;
+            }
+
+            message.hasOwnAttempts = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2798,6 +2856,8 @@ export const Assignment: MessageFns<Assignment> = {
     message.lease = (object.lease !== undefined && object.lease !== null)
       ? LeaseStatus.fromPartial(object.lease)
       : undefined;
+    message.unsetOptions = object.unsetOptions ?? undefined;
+    message.hasOwnAttempts = object.hasOwnAttempts ?? undefined;
     return message;
   },
 };
@@ -3729,6 +3789,7 @@ function createBaseLeaseJobsRequest(): LeaseJobsRequest {
     requestId: "",
     maxBytes: 0,
     steps: undefined,
+    atMostOnce: [],
   };
 }
 
@@ -3760,6 +3821,9 @@ export const LeaseJobsRequest: MessageFns<LeaseJobsRequest> = {
     }
     if (message.steps !== undefined) {
       writer.uint32(72).bool(message.steps);
+    }
+    for (const v of message.atMostOnce) {
+      writer.uint32(82).string(v!);
     }
     return writer;
   },
@@ -3849,6 +3913,14 @@ export const LeaseJobsRequest: MessageFns<LeaseJobsRequest> = {
             message.steps = reader.bool();
             continue;
           }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.atMostOnce.push(reader.string(true));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3877,6 +3949,7 @@ export const LeaseJobsRequest: MessageFns<LeaseJobsRequest> = {
     message.requestId = object.requestId ?? "";
     message.maxBytes = object.maxBytes ?? 0;
     message.steps = object.steps ?? undefined;
+    message.atMostOnce = object.atMostOnce?.map((e) => e) || [];
     return message;
   },
 };

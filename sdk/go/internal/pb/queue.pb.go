@@ -107,6 +107,8 @@ type Queue struct {
 	SharedLimit        *SharedLimit           `protobuf:"bytes,28,opt,name=shared_limit,json=sharedLimit,proto3" json:"shared_limit,omitempty"`
 	StuckSlots         *uint64                `protobuf:"varint,29,opt,name=stuck_slots,json=stuckSlots,proto3,oneof" json:"stuck_slots,omitempty"`
 	StuckWorkers       []string               `protobuf:"bytes,30,rep,name=stuck_workers,json=stuckWorkers,proto3" json:"stuck_workers,omitempty"`
+	DeclaredDefaults   *QueueDefaults         `protobuf:"bytes,31,opt,name=declared_defaults,json=declaredDefaults,proto3" json:"declared_defaults,omitempty"`
+	ResultEviction     *ResultEviction        `protobuf:"bytes,32,opt,name=result_eviction,json=resultEviction,proto3" json:"result_eviction,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -351,6 +353,72 @@ func (x *Queue) GetStuckWorkers() []string {
 	return nil
 }
 
+func (x *Queue) GetDeclaredDefaults() *QueueDefaults {
+	if x != nil {
+		return x.DeclaredDefaults
+	}
+	return nil
+}
+
+func (x *Queue) GetResultEviction() *ResultEviction {
+	if x != nil {
+		return x.ResultEviction
+	}
+	return nil
+}
+
+type ResultEviction struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	KeptFor       *durationpb.Duration   `protobuf:"bytes,1,opt,name=kept_for,json=keptFor,proto3" json:"kept_for,omitempty"`
+	Cause         string                 `protobuf:"bytes,2,opt,name=cause,proto3" json:"cause,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResultEviction) Reset() {
+	*x = ResultEviction{}
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResultEviction) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResultEviction) ProtoMessage() {}
+
+func (x *ResultEviction) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResultEviction.ProtoReflect.Descriptor instead.
+func (*ResultEviction) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ResultEviction) GetKeptFor() *durationpb.Duration {
+	if x != nil {
+		return x.KeptFor
+	}
+	return nil
+}
+
+func (x *ResultEviction) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
 type QueueDefaults struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	MaxAttempts     *uint32                `protobuf:"varint,1,opt,name=max_attempts,json=maxAttempts,proto3,oneof" json:"max_attempts,omitempty"`
@@ -361,13 +429,15 @@ type QueueDefaults struct {
 	RunTimeout      *durationpb.Duration   `protobuf:"bytes,6,opt,name=run_timeout,json=runTimeout,proto3" json:"run_timeout,omitempty"`
 	Retention       *durationpb.Duration   `protobuf:"bytes,7,opt,name=retention,proto3" json:"retention,omitempty"`
 	FailedRetention *durationpb.Duration   `protobuf:"bytes,8,opt,name=failed_retention,json=failedRetention,proto3" json:"failed_retention,omitempty"`
+	RetryFor        *durationpb.Duration   `protobuf:"bytes,9,opt,name=retry_for,json=retryFor,proto3" json:"retry_for,omitempty"`
+	AtMostOnce      *bool                  `protobuf:"varint,10,opt,name=at_most_once,json=atMostOnce,proto3,oneof" json:"at_most_once,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *QueueDefaults) Reset() {
 	*x = QueueDefaults{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[1]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -379,7 +449,7 @@ func (x *QueueDefaults) String() string {
 func (*QueueDefaults) ProtoMessage() {}
 
 func (x *QueueDefaults) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[1]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -392,7 +462,7 @@ func (x *QueueDefaults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueDefaults.ProtoReflect.Descriptor instead.
 func (*QueueDefaults) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{1}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *QueueDefaults) GetMaxAttempts() uint32 {
@@ -451,6 +521,20 @@ func (x *QueueDefaults) GetFailedRetention() *durationpb.Duration {
 	return nil
 }
 
+func (x *QueueDefaults) GetRetryFor() *durationpb.Duration {
+	if x != nil {
+		return x.RetryFor
+	}
+	return nil
+}
+
+func (x *QueueDefaults) GetAtMostOnce() bool {
+	if x != nil && x.AtMostOnce != nil {
+		return *x.AtMostOnce
+	}
+	return false
+}
+
 type Limit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	RunningMax    *uint32                `protobuf:"varint,1,opt,name=running_max,json=runningMax,proto3,oneof" json:"running_max,omitempty"`
@@ -462,7 +546,7 @@ type Limit struct {
 
 func (x *Limit) Reset() {
 	*x = Limit{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[2]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -474,7 +558,7 @@ func (x *Limit) String() string {
 func (*Limit) ProtoMessage() {}
 
 func (x *Limit) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[2]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -487,7 +571,7 @@ func (x *Limit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limit.ProtoReflect.Descriptor instead.
 func (*Limit) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{2}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Limit) GetRunningMax() uint32 {
@@ -523,7 +607,7 @@ type QueueFlow struct {
 
 func (x *QueueFlow) Reset() {
 	*x = QueueFlow{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[3]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -535,7 +619,7 @@ func (x *QueueFlow) String() string {
 func (*QueueFlow) ProtoMessage() {}
 
 func (x *QueueFlow) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[3]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -548,7 +632,7 @@ func (x *QueueFlow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueFlow.ProtoReflect.Descriptor instead.
 func (*QueueFlow) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{3}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *QueueFlow) GetAll() *Limit {
@@ -596,7 +680,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[4]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -608,7 +692,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[4]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -621,7 +705,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{4}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Key) GetKey() string {
@@ -706,7 +790,7 @@ type QueueTotals struct {
 
 func (x *QueueTotals) Reset() {
 	*x = QueueTotals{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[5]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -718,7 +802,7 @@ func (x *QueueTotals) String() string {
 func (*QueueTotals) ProtoMessage() {}
 
 func (x *QueueTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[5]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -731,7 +815,7 @@ func (x *QueueTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueueTotals.ProtoReflect.Descriptor instead.
 func (*QueueTotals) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{5}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *QueueTotals) GetSubmitted() uint64 {
@@ -825,7 +909,7 @@ type ListQueuesRequest struct {
 
 func (x *ListQueuesRequest) Reset() {
 	*x = ListQueuesRequest{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[6]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -837,7 +921,7 @@ func (x *ListQueuesRequest) String() string {
 func (*ListQueuesRequest) ProtoMessage() {}
 
 func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[6]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -850,7 +934,7 @@ func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesRequest.ProtoReflect.Descriptor instead.
 func (*ListQueuesRequest) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{6}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListQueuesRequest) GetNamespace() string {
@@ -905,7 +989,7 @@ type ListQueuesResponse struct {
 
 func (x *ListQueuesResponse) Reset() {
 	*x = ListQueuesResponse{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[7]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -917,7 +1001,7 @@ func (x *ListQueuesResponse) String() string {
 func (*ListQueuesResponse) ProtoMessage() {}
 
 func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[7]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -930,7 +1014,7 @@ func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesResponse.ProtoReflect.Descriptor instead.
 func (*ListQueuesResponse) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{7}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListQueuesResponse) GetQueues() []*Queue {
@@ -965,7 +1049,7 @@ type SharedLimit struct {
 
 func (x *SharedLimit) Reset() {
 	*x = SharedLimit{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[8]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -977,7 +1061,7 @@ func (x *SharedLimit) String() string {
 func (*SharedLimit) ProtoMessage() {}
 
 func (x *SharedLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[8]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -990,7 +1074,7 @@ func (x *SharedLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedLimit.ProtoReflect.Descriptor instead.
 func (*SharedLimit) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{8}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SharedLimit) GetName() string {
@@ -1080,7 +1164,7 @@ type SetSharedLimitRequest struct {
 
 func (x *SetSharedLimitRequest) Reset() {
 	*x = SetSharedLimitRequest{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[9]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1092,7 +1176,7 @@ func (x *SetSharedLimitRequest) String() string {
 func (*SetSharedLimitRequest) ProtoMessage() {}
 
 func (x *SetSharedLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[9]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1105,7 +1189,7 @@ func (x *SetSharedLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSharedLimitRequest.ProtoReflect.Descriptor instead.
 func (*SetSharedLimitRequest) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{9}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SetSharedLimitRequest) GetNamespace() string {
@@ -1180,7 +1264,7 @@ type SetSharedLimitResponse struct {
 
 func (x *SetSharedLimitResponse) Reset() {
 	*x = SetSharedLimitResponse{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[10]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1192,7 +1276,7 @@ func (x *SetSharedLimitResponse) String() string {
 func (*SetSharedLimitResponse) ProtoMessage() {}
 
 func (x *SetSharedLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[10]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1205,7 +1289,7 @@ func (x *SetSharedLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSharedLimitResponse.ProtoReflect.Descriptor instead.
 func (*SetSharedLimitResponse) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{10}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SetSharedLimitResponse) GetRevision() string {
@@ -1225,7 +1309,7 @@ type DeleteSharedLimitRequest struct {
 
 func (x *DeleteSharedLimitRequest) Reset() {
 	*x = DeleteSharedLimitRequest{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[11]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1237,7 +1321,7 @@ func (x *DeleteSharedLimitRequest) String() string {
 func (*DeleteSharedLimitRequest) ProtoMessage() {}
 
 func (x *DeleteSharedLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[11]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1250,7 +1334,7 @@ func (x *DeleteSharedLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSharedLimitRequest.ProtoReflect.Descriptor instead.
 func (*DeleteSharedLimitRequest) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{11}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DeleteSharedLimitRequest) GetNamespace() string {
@@ -1276,7 +1360,7 @@ type DeleteSharedLimitResponse struct {
 
 func (x *DeleteSharedLimitResponse) Reset() {
 	*x = DeleteSharedLimitResponse{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[12]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1288,7 +1372,7 @@ func (x *DeleteSharedLimitResponse) String() string {
 func (*DeleteSharedLimitResponse) ProtoMessage() {}
 
 func (x *DeleteSharedLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[12]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1301,7 +1385,7 @@ func (x *DeleteSharedLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSharedLimitResponse.ProtoReflect.Descriptor instead.
 func (*DeleteSharedLimitResponse) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{12}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DeleteSharedLimitResponse) GetRevision() string {
@@ -1327,7 +1411,7 @@ type ListKeysRequest struct {
 
 func (x *ListKeysRequest) Reset() {
 	*x = ListKeysRequest{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[13]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1339,7 +1423,7 @@ func (x *ListKeysRequest) String() string {
 func (*ListKeysRequest) ProtoMessage() {}
 
 func (x *ListKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[13]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1352,7 +1436,7 @@ func (x *ListKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeysRequest.ProtoReflect.Descriptor instead.
 func (*ListKeysRequest) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{13}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListKeysRequest) GetNamespace() string {
@@ -1421,7 +1505,7 @@ type ListKeysResponse struct {
 
 func (x *ListKeysResponse) Reset() {
 	*x = ListKeysResponse{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[14]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1433,7 +1517,7 @@ func (x *ListKeysResponse) String() string {
 func (*ListKeysResponse) ProtoMessage() {}
 
 func (x *ListKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[14]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1446,7 +1530,7 @@ func (x *ListKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeysResponse.ProtoReflect.Descriptor instead.
 func (*ListKeysResponse) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{14}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListKeysResponse) GetKeys() []*Key {
@@ -1467,7 +1551,7 @@ var File_gearmesh_sdk_queue_proto protoreflect.FileDescriptor
 
 const file_gearmesh_sdk_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x18gearmesh/sdk/queue.proto\x12\fgearmesh.sdk\x1a\x19gearmesh/sdk/common.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xcf\b\n" +
+	"\x18gearmesh/sdk/queue.proto\x12\fgearmesh.sdk\x1a\x19gearmesh/sdk/common.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe0\t\n" +
 	"\x05Queue\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1a\n" +
 	"\bfunction\x18\x02 \x01(\tR\bfunction\x12!\n" +
@@ -1503,9 +1587,14 @@ const file_gearmesh_sdk_queue_proto_rawDesc = "" +
 	"\fshared_limit\x18\x1c \x01(\v2\x19.gearmesh.sdk.SharedLimitR\vsharedLimit\x12$\n" +
 	"\vstuck_slots\x18\x1d \x01(\x04H\x01R\n" +
 	"stuckSlots\x88\x01\x01\x12#\n" +
-	"\rstuck_workers\x18\x1e \x03(\tR\fstuckWorkersB\t\n" +
+	"\rstuck_workers\x18\x1e \x03(\tR\fstuckWorkers\x12H\n" +
+	"\x11declared_defaults\x18\x1f \x01(\v2\x1b.gearmesh.sdk.QueueDefaultsR\x10declaredDefaults\x12E\n" +
+	"\x0fresult_eviction\x18  \x01(\v2\x1c.gearmesh.sdk.ResultEvictionR\x0eresultEvictionB\t\n" +
 	"\a_demandB\x0e\n" +
-	"\f_stuck_slots\"\xdf\x03\n" +
+	"\f_stuck_slots\"\\\n" +
+	"\x0eResultEviction\x124\n" +
+	"\bkept_for\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\akeptFor\x12\x14\n" +
+	"\x05cause\x18\x02 \x01(\tR\x05cause\"\xcf\x04\n" +
 	"\rQueueDefaults\x12&\n" +
 	"\fmax_attempts\x18\x01 \x01(\rH\x00R\vmaxAttempts\x88\x01\x01\x12B\n" +
 	"\x0finitial_backoff\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x0einitialBackoff\x12:\n" +
@@ -1518,10 +1607,15 @@ const file_gearmesh_sdk_queue_proto_rawDesc = "" +
 	"\vrun_timeout\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\n" +
 	"runTimeout\x127\n" +
 	"\tretention\x18\a \x01(\v2\x19.google.protobuf.DurationR\tretention\x12D\n" +
-	"\x10failed_retention\x18\b \x01(\v2\x19.google.protobuf.DurationR\x0ffailedRetentionB\x0f\n" +
+	"\x10failed_retention\x18\b \x01(\v2\x19.google.protobuf.DurationR\x0ffailedRetention\x126\n" +
+	"\tretry_for\x18\t \x01(\v2\x19.google.protobuf.DurationR\bretryFor\x12%\n" +
+	"\fat_most_once\x18\n" +
+	" \x01(\bH\x03R\n" +
+	"atMostOnce\x88\x01\x01B\x0f\n" +
 	"\r_max_attemptsB\r\n" +
 	"\v_multiplierB\t\n" +
-	"\a_jitter\"\x9d\x01\n" +
+	"\a_jitterB\x0f\n" +
+	"\r_at_most_once\"\x9d\x01\n" +
 	"\x05Limit\x12$\n" +
 	"\vrunning_max\x18\x01 \x01(\rH\x00R\n" +
 	"runningMax\x88\x01\x01\x12\"\n" +
@@ -1649,69 +1743,74 @@ func file_gearmesh_sdk_queue_proto_rawDescGZIP() []byte {
 }
 
 var file_gearmesh_sdk_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gearmesh_sdk_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_gearmesh_sdk_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_gearmesh_sdk_queue_proto_goTypes = []any{
 	(KeyOrder)(0),                     // 0: gearmesh.sdk.KeyOrder
 	(*Queue)(nil),                     // 1: gearmesh.sdk.Queue
-	(*QueueDefaults)(nil),             // 2: gearmesh.sdk.QueueDefaults
-	(*Limit)(nil),                     // 3: gearmesh.sdk.Limit
-	(*QueueFlow)(nil),                 // 4: gearmesh.sdk.QueueFlow
-	(*Key)(nil),                       // 5: gearmesh.sdk.Key
-	(*QueueTotals)(nil),               // 6: gearmesh.sdk.QueueTotals
-	(*ListQueuesRequest)(nil),         // 7: gearmesh.sdk.ListQueuesRequest
-	(*ListQueuesResponse)(nil),        // 8: gearmesh.sdk.ListQueuesResponse
-	(*SharedLimit)(nil),               // 9: gearmesh.sdk.SharedLimit
-	(*SetSharedLimitRequest)(nil),     // 10: gearmesh.sdk.SetSharedLimitRequest
-	(*SetSharedLimitResponse)(nil),    // 11: gearmesh.sdk.SetSharedLimitResponse
-	(*DeleteSharedLimitRequest)(nil),  // 12: gearmesh.sdk.DeleteSharedLimitRequest
-	(*DeleteSharedLimitResponse)(nil), // 13: gearmesh.sdk.DeleteSharedLimitResponse
-	(*ListKeysRequest)(nil),           // 14: gearmesh.sdk.ListKeysRequest
-	(*ListKeysResponse)(nil),          // 15: gearmesh.sdk.ListKeysResponse
-	(*timestamppb.Timestamp)(nil),     // 16: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),       // 17: google.protobuf.Duration
-	(*Held)(nil),                      // 18: gearmesh.sdk.Held
-	(Consistency)(0),                  // 19: gearmesh.sdk.Consistency
+	(*ResultEviction)(nil),            // 2: gearmesh.sdk.ResultEviction
+	(*QueueDefaults)(nil),             // 3: gearmesh.sdk.QueueDefaults
+	(*Limit)(nil),                     // 4: gearmesh.sdk.Limit
+	(*QueueFlow)(nil),                 // 5: gearmesh.sdk.QueueFlow
+	(*Key)(nil),                       // 6: gearmesh.sdk.Key
+	(*QueueTotals)(nil),               // 7: gearmesh.sdk.QueueTotals
+	(*ListQueuesRequest)(nil),         // 8: gearmesh.sdk.ListQueuesRequest
+	(*ListQueuesResponse)(nil),        // 9: gearmesh.sdk.ListQueuesResponse
+	(*SharedLimit)(nil),               // 10: gearmesh.sdk.SharedLimit
+	(*SetSharedLimitRequest)(nil),     // 11: gearmesh.sdk.SetSharedLimitRequest
+	(*SetSharedLimitResponse)(nil),    // 12: gearmesh.sdk.SetSharedLimitResponse
+	(*DeleteSharedLimitRequest)(nil),  // 13: gearmesh.sdk.DeleteSharedLimitRequest
+	(*DeleteSharedLimitResponse)(nil), // 14: gearmesh.sdk.DeleteSharedLimitResponse
+	(*ListKeysRequest)(nil),           // 15: gearmesh.sdk.ListKeysRequest
+	(*ListKeysResponse)(nil),          // 16: gearmesh.sdk.ListKeysResponse
+	(*timestamppb.Timestamp)(nil),     // 17: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),       // 18: google.protobuf.Duration
+	(*Held)(nil),                      // 19: gearmesh.sdk.Held
+	(Consistency)(0),                  // 20: gearmesh.sdk.Consistency
 }
 var file_gearmesh_sdk_queue_proto_depIdxs = []int32{
-	16, // 0: gearmesh.sdk.Queue.oldest_waiting_since:type_name -> google.protobuf.Timestamp
-	6,  // 1: gearmesh.sdk.Queue.totals:type_name -> gearmesh.sdk.QueueTotals
-	4,  // 2: gearmesh.sdk.Queue.flow:type_name -> gearmesh.sdk.QueueFlow
-	2,  // 3: gearmesh.sdk.Queue.defaults:type_name -> gearmesh.sdk.QueueDefaults
-	9,  // 4: gearmesh.sdk.Queue.shared_limit:type_name -> gearmesh.sdk.SharedLimit
-	17, // 5: gearmesh.sdk.QueueDefaults.initial_backoff:type_name -> google.protobuf.Duration
-	17, // 6: gearmesh.sdk.QueueDefaults.max_backoff:type_name -> google.protobuf.Duration
-	17, // 7: gearmesh.sdk.QueueDefaults.run_timeout:type_name -> google.protobuf.Duration
-	17, // 8: gearmesh.sdk.QueueDefaults.retention:type_name -> google.protobuf.Duration
-	17, // 9: gearmesh.sdk.QueueDefaults.failed_retention:type_name -> google.protobuf.Duration
-	17, // 10: gearmesh.sdk.Limit.per:type_name -> google.protobuf.Duration
-	3,  // 11: gearmesh.sdk.QueueFlow.all:type_name -> gearmesh.sdk.Limit
-	3,  // 12: gearmesh.sdk.QueueFlow.per_key:type_name -> gearmesh.sdk.Limit
-	16, // 13: gearmesh.sdk.Key.oldest_waiting_since:type_name -> google.protobuf.Timestamp
-	3,  // 14: gearmesh.sdk.Key.limit:type_name -> gearmesh.sdk.Limit
-	16, // 15: gearmesh.sdk.Key.paused_until:type_name -> google.protobuf.Timestamp
-	18, // 16: gearmesh.sdk.Key.held:type_name -> gearmesh.sdk.Held
-	19, // 17: gearmesh.sdk.ListQueuesRequest.consistency:type_name -> gearmesh.sdk.Consistency
-	1,  // 18: gearmesh.sdk.ListQueuesResponse.queues:type_name -> gearmesh.sdk.Queue
-	17, // 19: gearmesh.sdk.SharedLimit.per:type_name -> google.protobuf.Duration
-	16, // 20: gearmesh.sdk.SharedLimit.paused_until:type_name -> google.protobuf.Timestamp
-	17, // 21: gearmesh.sdk.SetSharedLimitRequest.per:type_name -> google.protobuf.Duration
-	17, // 22: gearmesh.sdk.SetSharedLimitRequest.pause:type_name -> google.protobuf.Duration
-	0,  // 23: gearmesh.sdk.ListKeysRequest.order:type_name -> gearmesh.sdk.KeyOrder
-	19, // 24: gearmesh.sdk.ListKeysRequest.consistency:type_name -> gearmesh.sdk.Consistency
-	5,  // 25: gearmesh.sdk.ListKeysResponse.keys:type_name -> gearmesh.sdk.Key
-	7,  // 26: gearmesh.sdk.QueueService.ListQueues:input_type -> gearmesh.sdk.ListQueuesRequest
-	10, // 27: gearmesh.sdk.QueueService.SetSharedLimit:input_type -> gearmesh.sdk.SetSharedLimitRequest
-	12, // 28: gearmesh.sdk.QueueService.DeleteSharedLimit:input_type -> gearmesh.sdk.DeleteSharedLimitRequest
-	14, // 29: gearmesh.sdk.QueueService.ListKeys:input_type -> gearmesh.sdk.ListKeysRequest
-	8,  // 30: gearmesh.sdk.QueueService.ListQueues:output_type -> gearmesh.sdk.ListQueuesResponse
-	11, // 31: gearmesh.sdk.QueueService.SetSharedLimit:output_type -> gearmesh.sdk.SetSharedLimitResponse
-	13, // 32: gearmesh.sdk.QueueService.DeleteSharedLimit:output_type -> gearmesh.sdk.DeleteSharedLimitResponse
-	15, // 33: gearmesh.sdk.QueueService.ListKeys:output_type -> gearmesh.sdk.ListKeysResponse
-	30, // [30:34] is the sub-list for method output_type
-	26, // [26:30] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	17, // 0: gearmesh.sdk.Queue.oldest_waiting_since:type_name -> google.protobuf.Timestamp
+	7,  // 1: gearmesh.sdk.Queue.totals:type_name -> gearmesh.sdk.QueueTotals
+	5,  // 2: gearmesh.sdk.Queue.flow:type_name -> gearmesh.sdk.QueueFlow
+	3,  // 3: gearmesh.sdk.Queue.defaults:type_name -> gearmesh.sdk.QueueDefaults
+	10, // 4: gearmesh.sdk.Queue.shared_limit:type_name -> gearmesh.sdk.SharedLimit
+	3,  // 5: gearmesh.sdk.Queue.declared_defaults:type_name -> gearmesh.sdk.QueueDefaults
+	2,  // 6: gearmesh.sdk.Queue.result_eviction:type_name -> gearmesh.sdk.ResultEviction
+	18, // 7: gearmesh.sdk.ResultEviction.kept_for:type_name -> google.protobuf.Duration
+	18, // 8: gearmesh.sdk.QueueDefaults.initial_backoff:type_name -> google.protobuf.Duration
+	18, // 9: gearmesh.sdk.QueueDefaults.max_backoff:type_name -> google.protobuf.Duration
+	18, // 10: gearmesh.sdk.QueueDefaults.run_timeout:type_name -> google.protobuf.Duration
+	18, // 11: gearmesh.sdk.QueueDefaults.retention:type_name -> google.protobuf.Duration
+	18, // 12: gearmesh.sdk.QueueDefaults.failed_retention:type_name -> google.protobuf.Duration
+	18, // 13: gearmesh.sdk.QueueDefaults.retry_for:type_name -> google.protobuf.Duration
+	18, // 14: gearmesh.sdk.Limit.per:type_name -> google.protobuf.Duration
+	4,  // 15: gearmesh.sdk.QueueFlow.all:type_name -> gearmesh.sdk.Limit
+	4,  // 16: gearmesh.sdk.QueueFlow.per_key:type_name -> gearmesh.sdk.Limit
+	17, // 17: gearmesh.sdk.Key.oldest_waiting_since:type_name -> google.protobuf.Timestamp
+	4,  // 18: gearmesh.sdk.Key.limit:type_name -> gearmesh.sdk.Limit
+	17, // 19: gearmesh.sdk.Key.paused_until:type_name -> google.protobuf.Timestamp
+	19, // 20: gearmesh.sdk.Key.held:type_name -> gearmesh.sdk.Held
+	20, // 21: gearmesh.sdk.ListQueuesRequest.consistency:type_name -> gearmesh.sdk.Consistency
+	1,  // 22: gearmesh.sdk.ListQueuesResponse.queues:type_name -> gearmesh.sdk.Queue
+	18, // 23: gearmesh.sdk.SharedLimit.per:type_name -> google.protobuf.Duration
+	17, // 24: gearmesh.sdk.SharedLimit.paused_until:type_name -> google.protobuf.Timestamp
+	18, // 25: gearmesh.sdk.SetSharedLimitRequest.per:type_name -> google.protobuf.Duration
+	18, // 26: gearmesh.sdk.SetSharedLimitRequest.pause:type_name -> google.protobuf.Duration
+	0,  // 27: gearmesh.sdk.ListKeysRequest.order:type_name -> gearmesh.sdk.KeyOrder
+	20, // 28: gearmesh.sdk.ListKeysRequest.consistency:type_name -> gearmesh.sdk.Consistency
+	6,  // 29: gearmesh.sdk.ListKeysResponse.keys:type_name -> gearmesh.sdk.Key
+	8,  // 30: gearmesh.sdk.QueueService.ListQueues:input_type -> gearmesh.sdk.ListQueuesRequest
+	11, // 31: gearmesh.sdk.QueueService.SetSharedLimit:input_type -> gearmesh.sdk.SetSharedLimitRequest
+	13, // 32: gearmesh.sdk.QueueService.DeleteSharedLimit:input_type -> gearmesh.sdk.DeleteSharedLimitRequest
+	15, // 33: gearmesh.sdk.QueueService.ListKeys:input_type -> gearmesh.sdk.ListKeysRequest
+	9,  // 34: gearmesh.sdk.QueueService.ListQueues:output_type -> gearmesh.sdk.ListQueuesResponse
+	12, // 35: gearmesh.sdk.QueueService.SetSharedLimit:output_type -> gearmesh.sdk.SetSharedLimitResponse
+	14, // 36: gearmesh.sdk.QueueService.DeleteSharedLimit:output_type -> gearmesh.sdk.DeleteSharedLimitResponse
+	16, // 37: gearmesh.sdk.QueueService.ListKeys:output_type -> gearmesh.sdk.ListKeysResponse
+	34, // [34:38] is the sub-list for method output_type
+	30, // [30:34] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_gearmesh_sdk_queue_proto_init() }
@@ -1721,17 +1820,17 @@ func file_gearmesh_sdk_queue_proto_init() {
 	}
 	file_gearmesh_sdk_common_proto_init()
 	file_gearmesh_sdk_queue_proto_msgTypes[0].OneofWrappers = []any{}
-	file_gearmesh_sdk_queue_proto_msgTypes[1].OneofWrappers = []any{}
 	file_gearmesh_sdk_queue_proto_msgTypes[2].OneofWrappers = []any{}
 	file_gearmesh_sdk_queue_proto_msgTypes[3].OneofWrappers = []any{}
-	file_gearmesh_sdk_queue_proto_msgTypes[9].OneofWrappers = []any{}
+	file_gearmesh_sdk_queue_proto_msgTypes[4].OneofWrappers = []any{}
+	file_gearmesh_sdk_queue_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gearmesh_sdk_queue_proto_rawDesc), len(file_gearmesh_sdk_queue_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

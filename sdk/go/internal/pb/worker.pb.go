@@ -361,6 +361,7 @@ type WorkerFunction struct {
 	Concurrency   uint32                 `protobuf:"varint,2,opt,name=concurrency,proto3" json:"concurrency,omitempty"`
 	RunTimeout    *durationpb.Duration   `protobuf:"bytes,3,opt,name=run_timeout,json=runTimeout,proto3" json:"run_timeout,omitempty"`
 	Steps         *bool                  `protobuf:"varint,4,opt,name=steps,proto3,oneof" json:"steps,omitempty"`
+	AtMostOnce    *bool                  `protobuf:"varint,5,opt,name=at_most_once,json=atMostOnce,proto3,oneof" json:"at_most_once,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -419,6 +420,13 @@ func (x *WorkerFunction) GetRunTimeout() *durationpb.Duration {
 func (x *WorkerFunction) GetSteps() bool {
 	if x != nil && x.Steps != nil {
 		return *x.Steps
+	}
+	return false
+}
+
+func (x *WorkerFunction) GetAtMostOnce() bool {
+	if x != nil && x.AtMostOnce != nil {
+		return *x.AtMostOnce
 	}
 	return false
 }
@@ -1116,32 +1124,34 @@ func (x *WorkerLimits) GetJournalBytesMax() uint64 {
 }
 
 type Assignment struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	LeaseToken    uint64                 `protobuf:"varint,1,opt,name=lease_token,json=leaseToken,proto3" json:"lease_token,omitempty"`
-	JobId         string                 `protobuf:"bytes,2,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
-	Namespace     string                 `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Function      string                 `protobuf:"bytes,4,opt,name=function,proto3" json:"function,omitempty"`
-	Payload       []byte                 `protobuf:"bytes,5,opt,name=payload,proto3" json:"payload,omitempty"`
-	ContentType   string                 `protobuf:"bytes,6,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"`
-	Metadata      map[string]string      `protobuf:"bytes,7,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Attempt       uint32                 `protobuf:"varint,8,opt,name=attempt,proto3" json:"attempt,omitempty"`
-	MaxAttempts   uint32                 `protobuf:"varint,9,opt,name=max_attempts,json=maxAttempts,proto3" json:"max_attempts,omitempty"`
-	Deadline      *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=deadline,proto3" json:"deadline,omitempty"`
-	Traceparent   string                 `protobuf:"bytes,11,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
-	Priority      Priority               `protobuf:"varint,12,opt,name=priority,proto3,enum=gearmesh.sdk.Priority" json:"priority,omitempty"`
-	CreatedAt     *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UniqueKey     string                 `protobuf:"bytes,14,opt,name=unique_key,json=uniqueKey,proto3" json:"unique_key,omitempty"`
-	PayloadBlob   *Blob                  `protobuf:"bytes,15,opt,name=payload_blob,json=payloadBlob,proto3" json:"payload_blob,omitempty"`
-	Key           string                 `protobuf:"bytes,16,opt,name=key,proto3" json:"key,omitempty"`
-	NominalAt     *timestamppb.Timestamp `protobuf:"bytes,19,opt,name=nominal_at,json=nominalAt,proto3" json:"nominal_at,omitempty"`
-	ScheduleId    string                 `protobuf:"bytes,21,opt,name=schedule_id,json=scheduleId,proto3" json:"schedule_id,omitempty"`
-	Checkpoint    *Checkpoint            `protobuf:"bytes,22,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
-	Snoozes       uint32                 `protobuf:"varint,23,opt,name=snoozes,proto3" json:"snoozes,omitempty"`
-	GroupId       string                 `protobuf:"bytes,18,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	Journal       *Journal               `protobuf:"bytes,24,opt,name=journal,proto3,oneof" json:"journal,omitempty"`
-	Lease         *LeaseStatus           `protobuf:"bytes,25,opt,name=lease,proto3,oneof" json:"lease,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	LeaseToken     uint64                 `protobuf:"varint,1,opt,name=lease_token,json=leaseToken,proto3" json:"lease_token,omitempty"`
+	JobId          string                 `protobuf:"bytes,2,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
+	Namespace      string                 `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Function       string                 `protobuf:"bytes,4,opt,name=function,proto3" json:"function,omitempty"`
+	Payload        []byte                 `protobuf:"bytes,5,opt,name=payload,proto3" json:"payload,omitempty"`
+	ContentType    string                 `protobuf:"bytes,6,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"`
+	Metadata       map[string]string      `protobuf:"bytes,7,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Attempt        uint32                 `protobuf:"varint,8,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	MaxAttempts    uint32                 `protobuf:"varint,9,opt,name=max_attempts,json=maxAttempts,proto3" json:"max_attempts,omitempty"`
+	Deadline       *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=deadline,proto3" json:"deadline,omitempty"`
+	Traceparent    string                 `protobuf:"bytes,11,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	Priority       Priority               `protobuf:"varint,12,opt,name=priority,proto3,enum=gearmesh.sdk.Priority" json:"priority,omitempty"`
+	CreatedAt      *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	UniqueKey      string                 `protobuf:"bytes,14,opt,name=unique_key,json=uniqueKey,proto3" json:"unique_key,omitempty"`
+	PayloadBlob    *Blob                  `protobuf:"bytes,15,opt,name=payload_blob,json=payloadBlob,proto3" json:"payload_blob,omitempty"`
+	Key            string                 `protobuf:"bytes,16,opt,name=key,proto3" json:"key,omitempty"`
+	NominalAt      *timestamppb.Timestamp `protobuf:"bytes,19,opt,name=nominal_at,json=nominalAt,proto3" json:"nominal_at,omitempty"`
+	ScheduleId     string                 `protobuf:"bytes,21,opt,name=schedule_id,json=scheduleId,proto3" json:"schedule_id,omitempty"`
+	Checkpoint     *Checkpoint            `protobuf:"bytes,22,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
+	Snoozes        uint32                 `protobuf:"varint,23,opt,name=snoozes,proto3" json:"snoozes,omitempty"`
+	GroupId        string                 `protobuf:"bytes,18,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
+	Journal        *Journal               `protobuf:"bytes,24,opt,name=journal,proto3,oneof" json:"journal,omitempty"`
+	Lease          *LeaseStatus           `protobuf:"bytes,25,opt,name=lease,proto3,oneof" json:"lease,omitempty"`
+	UnsetOptions   *uint32                `protobuf:"varint,26,opt,name=unset_options,json=unsetOptions,proto3,oneof" json:"unset_options,omitempty"`
+	HasOwnAttempts *bool                  `protobuf:"varint,27,opt,name=has_own_attempts,json=hasOwnAttempts,proto3,oneof" json:"has_own_attempts,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Assignment) Reset() {
@@ -1333,6 +1343,20 @@ func (x *Assignment) GetLease() *LeaseStatus {
 		return x.Lease
 	}
 	return nil
+}
+
+func (x *Assignment) GetUnsetOptions() uint32 {
+	if x != nil && x.UnsetOptions != nil {
+		return *x.UnsetOptions
+	}
+	return 0
+}
+
+func (x *Assignment) GetHasOwnAttempts() bool {
+	if x != nil && x.HasOwnAttempts != nil {
+		return *x.HasOwnAttempts
+	}
+	return false
 }
 
 type LeaseStatus struct {
@@ -2532,14 +2556,17 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"sdkVersion\x123\n" +
 	"\x06resume\x18\x06 \x01(\v2\x1b.gearmesh.sdk.ResumeSessionR\x06resume\x12H\n" +
 	"\x12heartbeat_interval\x18\a \x01(\v2\x19.google.protobuf.DurationR\x11heartbeatInterval\x12\x1c\n" +
-	"\tephemeral\x18\b \x01(\bR\tephemeral\"\xa7\x01\n" +
+	"\tephemeral\x18\b \x01(\bR\tephemeral\"\xdf\x01\n" +
 	"\x0eWorkerFunction\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vconcurrency\x18\x02 \x01(\rR\vconcurrency\x12:\n" +
 	"\vrun_timeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\n" +
 	"runTimeout\x12\x19\n" +
-	"\x05steps\x18\x04 \x01(\bH\x00R\x05steps\x88\x01\x01B\b\n" +
-	"\x06_steps\"g\n" +
+	"\x05steps\x18\x04 \x01(\bH\x00R\x05steps\x88\x01\x01\x12%\n" +
+	"\fat_most_once\x18\x05 \x01(\bH\x01R\n" +
+	"atMostOnce\x88\x01\x01B\b\n" +
+	"\x06_stepsB\x0f\n" +
+	"\r_at_most_once\"g\n" +
 	"\rResumeSession\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x16\n" +
@@ -2616,7 +2643,7 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"\x0fframe_bytes_max\x18\x04 \x01(\x04R\rframeBytesMax\x12$\n" +
 	"\x0eblob_bytes_max\x18\x05 \x01(\x04R\fblobBytesMax\x12/\n" +
 	"\x11journal_bytes_max\x18\x06 \x01(\x04H\x00R\x0fjournalBytesMax\x88\x01\x01B\x14\n" +
-	"\x12_journal_bytes_max\"\xf7\a\n" +
+	"\x12_journal_bytes_max\"\xf7\b\n" +
 	"\n" +
 	"Assignment\x12\x1f\n" +
 	"\vlease_token\x18\x01 \x01(\x04R\n" +
@@ -2649,13 +2676,17 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"\asnoozes\x18\x17 \x01(\rR\asnoozes\x12\x19\n" +
 	"\bgroup_id\x18\x12 \x01(\tR\agroupId\x124\n" +
 	"\ajournal\x18\x18 \x01(\v2\x15.gearmesh.sdk.JournalH\x00R\ajournal\x88\x01\x01\x124\n" +
-	"\x05lease\x18\x19 \x01(\v2\x19.gearmesh.sdk.LeaseStatusH\x01R\x05lease\x88\x01\x01\x1a;\n" +
+	"\x05lease\x18\x19 \x01(\v2\x19.gearmesh.sdk.LeaseStatusH\x01R\x05lease\x88\x01\x01\x12(\n" +
+	"\runset_options\x18\x1a \x01(\rH\x02R\funsetOptions\x88\x01\x01\x12-\n" +
+	"\x10has_own_attempts\x18\x1b \x01(\bH\x03R\x0ehasOwnAttempts\x88\x01\x01\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\n" +
 	"\n" +
 	"\b_journalB\b\n" +
-	"\x06_lease\"\xa9\x01\n" +
+	"\x06_leaseB\x10\n" +
+	"\x0e_unset_optionsB\x13\n" +
+	"\x11_has_own_attempts\"\xa9\x01\n" +
 	"\vLeaseStatus\x12)\n" +
 	"\x10cancel_requested\x18\x01 \x01(\bR\x0fcancelRequested\x126\n" +
 	"\bdeadline\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\x127\n" +

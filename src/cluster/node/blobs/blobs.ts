@@ -132,7 +132,8 @@ export class Blobs {
     if (call.signal?.aborted) throw new GearmeshError('CANCELLED');
     const { settings } = core;
     if (size > settings.blobBytesMax) throw limitError(settings, 'blobBytesMax');
-    if (core.counts().blobBytes + Math.max(0, size) > settings.blobsTotalBytesMax) {
+    const { blobBytes, spareBlobBytes } = core.counts();
+    if (blobBytes - spareBlobBytes + Math.max(0, size) > settings.blobsTotalBytesMax) {
       throw limitError(settings, 'blobsTotalBytesMax');
     }
     if (cluster.isDiskLow || !(await this.#hasSpace(size))) throw diskFullError(diskReserveBytes);

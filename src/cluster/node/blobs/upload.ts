@@ -180,7 +180,8 @@ export class Upload implements BlobWriter {
     if (this.#declared >= 0 && this.#received > this.#declared) {
       return invalid(`received more than the ${this.#declared} bytes that were announced`);
     }
-    const total = this.#host.parts.core.counts().blobBytes + this.#received;
+    const { blobBytes, spareBlobBytes } = this.#host.parts.core.counts();
+    const total = blobBytes - spareBlobBytes + this.#received;
     return total > settings.blobsTotalBytesMax ? limitError(settings, 'blobsTotalBytesMax') : null;
   }
 

@@ -89,7 +89,7 @@ export class OperationCalls {
       running().engine.memory.refusal(subject.namespace);
     if (refusal) throw refusal;
     const isAtMostOnce = plan.jobs?.some((job) => job?.retry?.maxAttempts === AT_MOST_ONCE);
-    const level = Math.max(command.level, isAtMostOnce ? SINCE.atMostOnce : 0);
+    const level = Math.max(command.level, plan.level ?? 0, isAtMostOnce ? SINCE.atMostOnce : 0);
     if (running().booted.core.level < level) {
       // Another node may just have raised the level.
       await running().engine.reads.linearizable(call.signal);

@@ -54,7 +54,9 @@ export interface Plan<Result> {
   /** It must have one answer. */
   readonly command: Command;
   readonly target?: AuditTarget;
-  /** Names the request in the error for a feature level below that of the command. */
+  /** The feature level that the fields of the command need, if it is above that of the command. */
+  readonly level?: number;
+  /** Names the request in the error for a feature level that is too low. */
   readonly feature?: string;
   /** True if the request is rejected while too many disks are nearly full, or memory is low. */
   readonly needsDiskSpace?: boolean;

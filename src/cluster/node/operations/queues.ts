@@ -2,6 +2,7 @@ import type { Scope } from '../../state/access/types.js';
 import type { FieldsOf } from '../../state/commands/declare.js';
 import { keyFlow, queueFlow } from '../../state/commands/flow.js';
 import {
+  declareDefaults,
   pause,
   purge,
   queueCreate,
@@ -9,16 +10,18 @@ import {
   queueDrop,
   queueLimits,
 } from '../../state/commands/queues.js';
+import { overridden } from '../../state/defaults.js';
 import type { LimitChange } from '../../state/flow/types.js';
-import { DEFAULT_NAMES } from '../../state/types.js';
+import { SINCE } from '../../state/levels.js';
+import { DEFAULT_NAMES, type QueueDefaults } from '../../state/types.js';
 import { queueError } from './answers.js';
 import type { AuditTarget, Operation, Row } from './operation.js';
 
 /** The audit record and the errors of an operation on a queue name its function. */
-function onQueue<Request extends Scope>(
-  row: Row<Request, unknown>,
+function onQueue<Request extends Scope, Result = unknown>(
+  row: Row<Request, Result>,
   kind: 'queue' | 'function' = 'queue',
-): Operation<Request, unknown> {
+): Operation<Request, Result> {
   return {
     ...row,
     subject: ({ namespace, fn }) => ({ kind, namespace, fn }),
@@ -30,6 +33,15 @@ function onQueue<Request extends Scope>(
       return { ...plan, target, needsMemory, explain: (error) => queueError(error, fn) };
     },
   };
+}
+
+function defaultsTarget(defaults: QueueDefaults, clear: readonly string[]): AuditTarget {
+  return Object.fromEntries(
+    [...DEFAULT_NAMES, 'retryForMs' as const, 'atMostOnce' as const].map((name) => [
+      name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`),
+      defaults[name] ?? (clear.includes(name) ? 'cleared' : undefined),
+    ]),
+  );
 }
 
 export const QUEUE_OPERATIONS = {
@@ -98,14 +110,28 @@ export const QUEUE_OPERATIONS = {
     repeatable: 'same effect',
     plan(request: FieldsOf<typeof queueDefaults>) {
       const { defaults, clear } = request;
-      const changes = DEFAULT_NAMES.map((name) => [
-        name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`),
-        defaults[name] ?? (clear.includes(name) ? 'cleared' : undefined),
-      ]);
+      const isNewer = defaults.atMostOnce || defaults.retryForMs !== undefined;
       return {
         command: queueDefaults(request),
-        target: Object.fromEntries(changes),
-        feature: 'a default of a function',
+        target: defaultsTarget(defaults, clear),
+        level: isNewer ? SINCE.declaredDefaults : 0,
+        feature: isNewer ? 'a default for at-most-once or retry-for' : 'a default of a function',
+      };
+    },
+  }),
+  declareQueueDefaults: onQueue({
+    permission: 'operate',
+    action: 'queue.declare',
+    repeatable: 'same effect',
+    plan(request: FieldsOf<typeof declareDefaults>) {
+      const { namespace, fn, defaults } = request;
+      return {
+        command: declareDefaults(request),
+        target: defaults === null ? { removed: true } : defaultsTarget(defaults, []),
+        feature: 'a declaration of defaults',
+        result: (_, core) => ({
+          overridden: defaults === null ? [] : overridden(defaults, core.queue(namespace, fn)!.defaults!),
+        }),
       };
     },
   }),

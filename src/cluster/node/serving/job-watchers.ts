@@ -1,6 +1,8 @@
 import type { Clock, Timer } from '../../../shared/base/time/clock.js';
+import { evictionHint } from '../../../shared/common/eviction-text.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
+import { missingJob } from '../../state/jobs/evictions.js';
 import type { JobEventKind, JobView } from '../../state/types.js';
 import type { JobEventKindForWatchers, JobWatcher, Watch } from '../contract/interface.js';
 import { type LiveData, type LiveSink, REPLAY_AFTER_END_MS } from './live-data.js';
@@ -153,7 +155,7 @@ export class JobWatchers implements LiveSink {
       return;
     }
     if (kind === 'deleted') {
-      this.#fail(seq, entry, new GearmeshError('NOT_FOUND', { message: 'the job was deleted' }));
+      this.#fail(seq, entry, deleted(this.#parts.core));
       return;
     }
     if (kind === 'progress') return; // the worker's node sends progress directly
@@ -226,7 +228,7 @@ export class JobWatchers implements LiveSink {
       const job = this.#parts.core.job(seq);
       if (entry.end !== null) continue; // its end will be reported
       if (job === null) {
-        this.#fail(seq, entry, new GearmeshError('NOT_FOUND', { message: 'the job was deleted' }));
+        this.#fail(seq, entry, deleted(this.#parts.core));
       } else if (isEnded(job)) {
         this.#end(seq, entry, job);
       } else if (job.state === 'running') {
@@ -385,4 +387,10 @@ function isEnded(job: JobView): boolean {
     job.state === 'cancelled' ||
     job.state === 'expired'
   );
+}
+
+function deleted(core: Core): GearmeshError {
+  return new GearmeshError('NOT_FOUND', {
+    message: `the job was deleted${evictionHint(missingJob('', core))}`,
+  });
 }

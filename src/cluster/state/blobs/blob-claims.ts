@@ -1,3 +1,4 @@
+import { spareBlobBytes } from '../jobs/eviction-order.js';
 import type { Extras } from '../jobs/extras.js';
 import type { State } from '../state.js';
 import type { BlobRef, Refusal, Settings } from '../types.js';
@@ -11,7 +12,7 @@ export function blobLimit(state: State, claim: BlobClaim, more = 0): keyof Setti
   // After a restore with damaged pages, the log is replayed without assigning jobs. Jobs that had ended in the cluster then stay
   // live and keep their blobs. So existing blobs are not counted in that case. Otherwise the limit could refuse a blob that the
   // cluster had accepted.
-  const total = (state.lostData === null ? blobs.bytes : 0) + more + claim.size;
+  const total = (state.lostData === null ? blobs.bytes - spareBlobBytes(state) : 0) + more + claim.size;
   return total > settings.blobsTotalBytesMax ? 'blobsTotalBytesMax' : null;
 }
 

@@ -5,6 +5,7 @@ import { evict } from '../jobs/ended.js';
 import { endedCount, FETCH_MS } from '../jobs/eviction-order.js';
 import { FAILED } from '../jobs/fields.js';
 import { recordOf } from '../jobs/record.js';
+import type { JobList } from '../jobs/table.js';
 import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import { declare } from './declare.js';
@@ -35,11 +36,13 @@ export const makeRoom = declare({
       deleteGroup(state, group);
     }
     const { byJobs } = state.retained;
-    const candidates = state.level >= SINCE.failedEvictedLast ? byJobs.others : byJobs;
     for (let left = endedCount(state) / PART; left > 0 && pinnedRows(state) > spared; left--) {
-      const largest = candidates.largest(state.functions);
+      const largest =
+        state.level >= SINCE.failedEvictedLast
+          ? byJobs.others.largest(state.functions)
+          : byJobs.largest(state.functions, 'failed');
       if (largest === null) break;
-      const job = recordOf(state, largest.head);
+      const job = recordOf(state, (largest as JobList).head);
       if (job.state === FAILED || job.finishedWall + FETCH_MS > state.wall) break;
       evict(state, job, 'memory');
     }

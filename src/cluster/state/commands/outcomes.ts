@@ -2,6 +2,7 @@ import type { ByteReader } from '../../../shared/base/bytes.js';
 import { MalformedBytesError } from '../../../shared/base/bytes.js';
 import { blobLimit, blobRefusal, takeBlob } from '../blobs/blob-claims.js';
 import { BLOB_CLAIM, type BlobClaim } from '../blobs/blob-refs.js';
+import { isSet } from '../defaults.js';
 import { bodyLength, hasContent } from '../encoding/bodies.js';
 import { OUTCOME, RETRYABLE } from '../encoding/codec.js';
 import { bytes, list, readCount, text } from '../encoding/format.js';
@@ -209,7 +210,9 @@ function applyOutcome(state: State, seq: number): void {
   } else {
     job.dataCount = reported.dataCount;
     const { retryable } = reported;
-    const mayRetry = retryable === 'by-defaults' ? job.fn.defaults?.maxAttempts !== undefined : retryable;
+    const { defaults, declaredDefaults } = job.fn;
+    const mayRetry =
+      retryable === 'by-defaults' ? isSet(defaults, 'maxAttempts') || declaredDefaults !== null : retryable;
     failAttempt(state, job, reported.error!, mayRetry, reported.retryAfterMs);
   }
   removeIfDone(state, session);

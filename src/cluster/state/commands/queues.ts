@@ -1,4 +1,5 @@
-import { bool, list, oneOf, text, u32 } from '../encoding/format.js';
+import { combined, hasOrderedBackoffs, isSet } from '../defaults.js';
+import { bool, list, oneOf, optional, text, u32 } from '../encoding/format.js';
 import { record } from '../encoding/record-format.js';
 import { QUEUE_DEFAULTS } from '../encoding/shared-formats.js';
 import { leaveShared } from '../flow/shared.js';
@@ -13,7 +14,7 @@ import type { State } from '../state.js';
 import { groupsRead } from '../steps/children.js';
 import { dropPurges } from '../sweeps/purge.js';
 import { addSweep, CLOSES, PACED, SWEEP } from '../sweeps/sweep.js';
-import { DEFAULT_NAMES, type QueueDefaults } from '../types.js';
+import { DEFAULT_NAMES } from '../types.js';
 import { declare } from './declare.js';
 import { answer, refuse, refuseLimit } from './result.js';
 import { functionsFull } from './submit.js';
@@ -87,21 +88,36 @@ export const queueDefaults = declare({
   answers: 1,
   apply(state, { namespace, fn: name, defaults, clear }) {
     const known = state.functions.find(namespace, name);
-    const values = DEFAULT_NAMES.map(
-      (one) => [one, defaults[one] ?? (clear.includes(one) ? undefined : known?.defaults?.[one])] as const,
-    );
-    const changed: QueueDefaults = Object.fromEntries(values);
-    if ((changed.initialBackoffMs ?? 0) > (changed.maxBackoffMs ?? Number.POSITIVE_INFINITY)) {
+    const before = known?.defaultsByHand ?? null;
+    const changed = combined((one) => (isSet(defaults, one) || clear.includes(one) ? defaults : before));
+    if (!hasOrderedBackoffs(changed)) {
       refuse(state, 'INVALID_FIELD');
       return;
     }
-    const isEmpty = values.every(([, value]) => value === undefined);
+    const isEmpty = !DEFAULT_NAMES.some((one) => isSet(changed, one));
     // A command that only removes defaults does not create the function.
     if (known !== null || !isEmpty) {
       const fn = findOrCreate(state, namespace, name);
       if (fn === null) return;
       state.pages.touch(fn.page);
-      fn.defaults = isEmpty ? null : changed;
+      fn.setDefaults(isEmpty ? null : changed, fn.declaredDefaults);
+    }
+    answer(state, {});
+  },
+});
+
+/** Replaces the declared defaults; null removes them. */
+export const declareDefaults = declare({
+  number: 108,
+  level: SINCE.declaredDefaults,
+  fields: record(QUEUE, { defaults: optional(QUEUE_DEFAULTS, null) }),
+  answers: 1,
+  apply(state, { namespace, fn: name, defaults }) {
+    if (defaults !== null || state.functions.find(namespace, name) !== null) {
+      const fn = findOrCreate(state, namespace, name);
+      if (fn === null) return;
+      state.pages.touch(fn.page);
+      fn.setDefaults(fn.defaultsByHand, defaults);
     }
     answer(state, {});
   },

@@ -102,6 +102,18 @@ export function storedIf<Flag extends string, Name extends string, R, W>(
   return dependent(name, (earlier: Record<Flag, boolean>) => (earlier[flag] ? present : constant(null)));
 }
 
+/** Fields that are stored only if the earlier field `flag` is true. Otherwise they are absent. */
+export function fieldsIf<R, W>(flag: string, fields: Fields<R, W>): Fields<Partial<R>, W> {
+  return new Fields(
+    (out, value) => {
+      if ((value as Values)[flag]) fields.write(out, value);
+    },
+    (reader, into) => {
+      if (into[flag]) fields.readInto(reader, into as W);
+    },
+  );
+}
+
 /** A field of `flags` that is stored only if it differs from `usual`. */
 export function unless<const Usual, R, W>(usual: Usual, format: Format<R, W>): Flagged<R | Usual, W | Usual> {
   return { ...(format as Format<R | Usual, W | Usual>), usual };

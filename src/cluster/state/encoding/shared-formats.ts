@@ -2,7 +2,13 @@
 import type { Calendar } from '../../../shared/base/time/calendar.js';
 import { isUlid, ULID_BYTES, ulidToBytes } from '../../../shared/common/ulid.js';
 import type { JobId } from '../tables/hash.js';
-import { DEFAULT_NAMES, type FunctionSpec, type QueueDefaults, type RetryPolicy } from '../types.js';
+import {
+  AT_MOST_ONCE,
+  DEFAULT_NAMES,
+  type FunctionSpec,
+  type QueueDefaults,
+  type RetryPolicy,
+} from '../types.js';
 import { converted, count, type Format, f64, list, text, u32 } from './format.js';
 import { flags, record, unless } from './record-format.js';
 
@@ -20,17 +26,26 @@ export const ID: Format<JobId, string> = {
   read: ID_WORDS.read,
 };
 
-/** Bit of the stored concurrency, which no release allows above a million. */
+/** Bits of the stored concurrency, which no release allows above a million. */
 const HAS_STEPS = 2 ** 31;
+const IS_AT_MOST_ONCE = 2 ** 30;
 
 export const FUNCTION_SPECS: Format<FunctionSpec[], readonly FunctionSpec[]> = list(
   converted(
     record({ name: text, concurrency: u32, runTimeoutMs: count }),
-    (spec: FunctionSpec) => (spec.steps ? { ...spec, concurrency: spec.concurrency + HAS_STEPS } : spec),
+    (spec: FunctionSpec) => ({
+      ...spec,
+      concurrency: spec.concurrency + (spec.steps ? HAS_STEPS : 0) + (spec.atMostOnce ? IS_AT_MOST_ONCE : 0),
+    }),
     (spec): FunctionSpec =>
-      spec.concurrency < HAS_STEPS
+      spec.concurrency < IS_AT_MOST_ONCE
         ? spec
-        : { ...spec, concurrency: spec.concurrency - HAS_STEPS, steps: true },
+        : {
+            ...spec,
+            concurrency: spec.concurrency % IS_AT_MOST_ONCE,
+            ...((spec.concurrency & HAS_STEPS) !== 0 && { steps: true }),
+            ...((spec.concurrency & IS_AT_MOST_ONCE) !== 0 && { atMostOnce: true }),
+          },
   ),
 );
 
@@ -75,6 +90,20 @@ export function withFallbacks(policy: RetryPolicy, fallbacks: number): RetryPoli
   return { maxAttempts, initialBackoffMs, maxBackoffMs, multiplierPermille, jitterPermille, fallbacks };
 }
 
-export const QUEUE_DEFAULTS: Format<QueueDefaults> = flags(
-  Object.fromEntries(DEFAULT_NAMES.map((name) => [name, unless(undefined, count)])),
+/** The stored `maxAttempts` of defaults is `AT_MOST_ONCE`, or this number plus `retryForMs`, if they have one of these. */
+const RETRY_FOR = 2 ** 32;
+
+export const QUEUE_DEFAULTS: Format<QueueDefaults> = converted(
+  flags(Object.fromEntries(DEFAULT_NAMES.map((name) => [name, unless(undefined, count)]))),
+  ({ atMostOnce, retryForMs, isDeclared: _, ...values }: QueueDefaults) => {
+    if (atMostOnce) return { ...values, maxAttempts: AT_MOST_ONCE };
+    return retryForMs === undefined ? values : { ...values, maxAttempts: RETRY_FOR + retryForMs };
+  },
+  (stored): QueueDefaults => {
+    const { maxAttempts = 0 } = stored;
+    if (maxAttempts === AT_MOST_ONCE) return { ...stored, maxAttempts: 1, atMostOnce: true };
+    return maxAttempts < RETRY_FOR
+      ? stored
+      : { ...stored, maxAttempts: undefined, retryForMs: maxAttempts - RETRY_FOR };
+  },
 );

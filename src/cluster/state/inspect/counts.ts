@@ -1,6 +1,6 @@
 import { liveJobs } from '../commands/submit.js';
 import type { Core } from '../interface.js';
-import { endedCount } from '../jobs/eviction-order.js';
+import { endedBytes, endedCount, spareBlobBytes } from '../jobs/eviction-order.js';
 import type { State } from '../state.js';
 
 /** Returns the sizes and totals of the state. Reads only counters. */
@@ -9,7 +9,7 @@ export function countsOf(state: State): ReturnType<Core['counts']> {
     jobs: state.jobs.size,
     liveJobs: liveJobs(state),
     endedJobs: endedCount(state),
-    endedBytes: state.retained.byBytes.total,
+    endedBytes: endedBytes(state),
     waiting: state.byState[1]!,
     running: state.byState[2]!,
     sessions: state.sessions.size,
@@ -37,5 +37,6 @@ export function countsOf(state: State): ReturnType<Core['counts']> {
     },
     blobs: state.blobs.size,
     blobBytes: state.blobs.bytes,
+    spareBlobBytes: spareBlobBytes(state),
   };
 }

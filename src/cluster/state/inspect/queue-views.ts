@@ -1,3 +1,4 @@
+import { attemptsInForce } from '../../../shared/base/time/retries.js';
 import { demandOf } from '../flow/demand.js';
 import { flowView } from '../flow/views.js';
 import type { FunctionState } from '../functions.js';
@@ -22,14 +23,28 @@ export function queueView(state: State, fn: FunctionState): QueueView {
 
 function detailsOf(state: State, fn: FunctionState): QueueDetails | null {
   const flow = flowView(state, fn);
-  const { defaults, pausedByRestore, jobsWithSteps } = fn;
-  if (flow === null && defaults === null && !pausedByRestore && jobsWithSteps === 0) return null;
+  const { defaults, declaredDefaults, pausedByRestore, jobsWithSteps } = fn;
+  const resultEviction = resultEvictionOf(state, fn);
+  if (!(flow || defaults || resultEviction || pausedByRestore || jobsWithSteps !== 0)) return null;
+  const maxAttempts = defaults?.retryForMs && attemptsInForce(null, defaults, state.settings);
   return {
     ...(flow && { flow }),
-    ...(defaults && { defaults }),
+    ...(defaults && { defaults: maxAttempts ? { ...defaults, maxAttempts } : defaults }),
+    ...(declaredDefaults && { declaredDefaults }),
+    ...(resultEviction && { resultEviction }),
     ...(pausedByRestore && { pausedByRestore }),
     ...(jobsWithSteps !== 0 && { jobsWithSteps }),
   };
+}
+
+function resultEvictionOf(
+  state: State,
+  { evictedResult, defaults }: FunctionState,
+): QueueView['resultEviction'] {
+  if (evictedResult === null) return undefined;
+  const keptMs = state.wall - evictedResult.finishedWall;
+  const retentionMs = defaults?.retentionMs ?? state.settings.retentionMs;
+  return keptMs < retentionMs ? { keptMs, cause: evictedResult.cause } : undefined;
 }
 
 /** The queues of a namespace (null: of all namespaces), ascending by namespace and function. */

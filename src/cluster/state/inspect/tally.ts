@@ -20,7 +20,10 @@ export const COLUMN = {
 export const COLUMNS = 30;
 
 /** The fields of a queue that are no counters, and that few queues have. */
-export type QueueDetails = Pick<QueueView, 'flow' | 'defaults' | 'pausedByRestore' | 'jobsWithSteps'>;
+export type QueueDetails = Pick<
+  QueueView,
+  'flow' | 'defaults' | 'declaredDefaults' | 'resultEviction' | 'pausedByRestore' | 'jobsWithSteps'
+>;
 
 /** Counters of queues in rows of numbers, so that no object is created for each queue. */
 export class QueueCounters {

@@ -1,4 +1,5 @@
 import { NO_BYTES } from '../../../shared/base/bytes.js';
+import { isChosen } from '../../../shared/base/time/retries.js';
 import type { Complete, Exhaustive } from '../../../shared/common/fields.js';
 import type { Submission } from '../encoding/bodies.js';
 import { readResult, readSubmission } from '../encoding/bodies.js';
@@ -12,7 +13,7 @@ import { attemptsIn } from '../jobs/history.js';
 import { runTimeoutOf } from '../jobs/leases.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import { checkpointOf } from '../jobs/reports.js';
-import { isAtMostOnce, maxAttemptsOf, retryOf } from '../jobs/retry-policy.js';
+import { isAtMostOnce, maxAttemptsOf, ownRetry, retryOf, unsetOptionsOf } from '../jobs/retry-policy.js';
 import { waiterCount } from '../jobs/waiters.js';
 import type { Session } from '../matching/class.js';
 import { ALIAS, Dedupe } from '../repeats/dedupe.js';
@@ -59,6 +60,8 @@ export function jobView(state: State, seq: number, withBodies = true): Complete<
     traceparent: assigned.traceparent,
     uniqueKey: assigned.uniqueKey,
     maxAttempts: assigned.maxAttempts,
+    unsetOptions: assigned.unsetOptions,
+    hasOwnAttempts: assigned.hasOwnAttempts,
     runTimeoutMs: job.runTimeoutMs,
     attempt: assigned.attempt,
     token: assigned.token,
@@ -130,6 +133,8 @@ export function assignedJob(state: State, seq: number, withPayload = true): Comp
     traceparent: submission.traceparent,
     uniqueKey: extras?.uniqueKey ?? '',
     maxAttempts: maxAttemptsOf(state, job),
+    unsetOptions: unsetOptionsOf(job),
+    hasOwnAttempts: isChosen(ownRetry(job), 'maxAttempts'),
     runTimeoutMs: assignedTimeoutMs(state, job),
     attempt: job.attempt,
     token: job.token,

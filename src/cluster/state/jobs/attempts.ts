@@ -44,6 +44,11 @@ export const WORKER_LOST = lostLease('WORKER_LOST', 'the worker was lost', -1);
 
 export const LEASE_ENDED = lostLease('LEASE_LOST', 'the lease ended before an outcome came', -1);
 
+const LOSS_CODES = [WORKER_LOST.error.code, LEASE_ENDED.error.code];
+
+/** After this many attempts, a second loss in a row is followed by a backoff, because the job may be what kills its workers. */
+const QUICK_ATTEMPTS = 5;
+
 const INTERRUPTED: JobError = {
   code: 'INTERRUPTED',
   message: 'the attempt was interrupted, and the job must not start twice: check its effects before a retry',
@@ -226,7 +231,7 @@ function waitAgain(state: State, job: JobRecord, delayMs: number, event: JobEven
 /**
  * Handles a failed attempt whose lease has ended. The job is retried if the error is retryable, attempts are left, and the job is
  * not abandoned (`JobRecord.isAbandoned`). Otherwise it fails. `retryAfterMs` is the delay before the next attempt: 0 selects the
- * job's backoff, and -1 means no delay.
+ * job's backoff, and -1 means no delay, unless the job keeps losing its workers.
  */
 export function failAttempt(
   state: State,
@@ -235,6 +240,7 @@ export function failAttempt(
   retryable: boolean,
   retryAfterMs: number,
 ): void {
+  const wasLost = LOSS_CODES.includes(job.extras?.error?.code ?? '');
   recordAttempt(state, job, error);
   addToTotal(state, job.fn, TOTAL.failedAttempts);
   state.failures.add(job.fn, error, state.wall);
@@ -246,8 +252,9 @@ export function failAttempt(
   }
   addToTotal(state, job.fn, TOTAL.retried);
   if (job.ties !== null) indexMember(state, job);
-  const delayMs =
-    retryAfterMs !== 0 ? Math.max(0, retryAfterMs) : backoffMs(state, policy, attempt, job.seed);
+  let delayMs = retryAfterMs !== 0 ? Math.max(0, retryAfterMs) : backoffMs(state, policy, attempt, job.seed);
+  if (retryAfterMs < 0 && wasLost && attempt > QUICK_ATTEMPTS && state.level >= SINCE.noTightRetries)
+    delayMs = backoffMs(state, policy, attempt - QUICK_ATTEMPTS, job.seed);
   waitAgain(state, job, delayMs, 'attempt-failed');
 }
 

@@ -7,19 +7,21 @@ import type { JobList } from './table.js';
 
 /* The lists and amounts in which an ended job is counted. */
 
-/** Size in bytes of an ended job's payload and result, as bodies and as blobs, and of its attachments. */
-function retainedBytes(state: State, job: JobRecord): number {
+/** Size in bytes of an ended job's payload and result as bodies, and of its attachments. */
+function inlineBytes(state: State, job: JobRecord): number {
   let bytes = 0;
   for (let column = 0; column < 2; column++) {
     const handle = job.body(column);
     if (handle !== 0) bytes += state.payloads.length(handle);
   }
-  const { extras } = job;
-  if (extras === null) return bytes;
+  if (job.extras === null) return bytes;
   const { page, seq, row } = job;
-  bytes +=
-    page.attachments.bytesOf(seq - page.first, page.attachmentIds(row)) + (extras.journal?.blobBytes ?? 0);
-  return bytes + (extras.payloadBlob?.size ?? 0) + (extras.resultBlob?.size ?? 0);
+  return bytes + page.attachments.bytesOf(seq - page.first, page.attachmentIds(row));
+}
+
+function blobBytes({ extras }: JobRecord): number {
+  if (extras === null) return 0;
+  return (extras.payloadBlob?.size ?? 0) + (extras.resultBlob?.size ?? 0) + (extras.journal?.blobBytes ?? 0);
 }
 
 /** True if the retention for failed jobs applies. A skipped job needs it, because the retry of its predecessor revives it. */
@@ -35,7 +37,8 @@ function endedList(state: State, job: JobRecord): JobList {
 /** Adds a listed job to the amounts of ended jobs, or subtracts it. */
 export function countEnded(state: State, job: JobRecord, jobs: 1 | -1): void {
   if (!job.isSpared) {
-    state.retained.change(job.fn, job.state, jobs, retainedBytes(state, job));
+    const inBlobs = blobBytes(job);
+    state.retained.change(job, jobs, inlineBytes(state, job) + inBlobs, inBlobs);
     return;
   }
   const list = job.fn.endedList(FAILED);

@@ -19,7 +19,7 @@ import { NO_WAITERS } from './extras.js';
 import { CANCELLED, FAILED, FLAG_FOREGROUND, FLAG_KEPT, FLAG_SPARED, SUCCEEDED } from './fields.js';
 import { addToTotal, clearRunner, enterState } from './lifecycle.js';
 import { type JobRecord, recordOf } from './record.js';
-import type { JobList } from './table.js';
+import { type Group, SettledJobs } from './retained.js';
 
 /*
  * Ended jobs (see lifecycle.ts for all states of a job): they are kept for their retention, or deleted earlier when a limit
@@ -98,13 +98,13 @@ function retentionOf(state: State, job: JobRecord): number {
 }
 
 /** Evicts a job of the result of `groupOverCount`. At feature level 1, it evicts the job that ended first in the whole cluster. */
-export function evictOverCount(state: State, group: JobList): void {
+export function evictOverCount(state: State, group: Group): void {
   if (state.level >= SINCE.evictionFromLargest) evictFrom(state, group, 'limits.retained-jobs-max');
   else deleteEnded(state, firstEnded(state));
 }
 
 /** Deletes the oldest job of a group. A job that stops its key is spared instead, because its deletion would continue the key. */
-export function evictFrom(state: State, group: JobList, cause: EvictionCause): void {
+export function evictFrom(state: State, group: Group, cause: EvictionCause): void {
   const job = recordOf(state, firstCounted(state, group));
   if (state.level < SINCE.keyStopperSpared || !job.stopsKey) {
     evict(state, job, cause);
@@ -112,7 +112,9 @@ export function evictFrom(state: State, group: JobList, cause: EvictionCause): v
   }
   state.pages.touch(job.page);
   countEnded(state, job, -1);
-  job.flags |= FLAG_SPARED;
+  // Spared jobs are the first of their list, which a settled job need not be.
+  if (group instanceof SettledJobs) job.ensureExtras().hasStoppedKey = true;
+  else job.flags |= FLAG_SPARED;
   countEnded(state, job, 1);
 }
 
@@ -121,6 +123,10 @@ export function evict(state: State, job: JobRecord, cause: EvictionCause): void 
   if (state.level >= SINCE.jobRepairs && job.state === FAILED) {
     state.pages.touch(job.fn.page);
     job.fn.failedEvicted++;
+  }
+  if (state.level >= SINCE.attentionEvictedLast && job.state === SUCCEEDED) {
+    state.pages.touch(job.fn.page);
+    job.fn.evictedResult = { finishedWall: job.finishedWall, cause };
   }
   if (state.level >= SINCE.failedEvictedLast) {
     const evictions = evictionsOf(state.evictions, cause, job.state === FAILED);
@@ -153,7 +159,10 @@ export function acknowledgeFailure(state: State, job: JobRecord): boolean {
   if (!job.isUnacknowledged) return false;
   state.pages.touch(job.page);
   state.failureGroups.countUnacknowledged(job, -1);
+  const isCounted = !job.isKept && !job.isSpared;
+  if (isCounted) countEnded(state, job, -1);
   job.ensureExtras().isFailureAcknowledged = true;
+  if (isCounted) countEnded(state, job, 1);
   job.revision = state.index;
   return true;
 }

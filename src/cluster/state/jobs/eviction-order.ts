@@ -1,36 +1,35 @@
 import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import { recordOf } from './record.js';
-import type { JobList } from './table.js';
+import { type Group, type RetainedJobs, SettledJobs } from './retained.js';
 
 /*
- * Chooses the ended jobs that are deleted when `retainedJobsMax` or `retainedBytesMax` is exceeded. The jobs with one function and end
- * state form a group. A large group loses its oldest job, so that a busy function does not evict the results of the others.
+ * Chooses the ended jobs that are deleted when `retainedJobsMax` or `retainedBytesMax` is exceeded. A large group loses its oldest job,
+ * so that a busy function does not evict the results of the others.
  *
- * A failed job may be the only record of work that was not done. From `SINCE.failedEvictedLast` on, it is therefore evicted only if the
- * failed jobs alone exceed a limit. The other jobs then keep some room above the limit, so that callers can still read results.
+ * A job that needs attention may be the only record of work that was not done. Such jobs are therefore evicted only if they alone exceed
+ * a limit. The other jobs keep half of the limit in any case, so that callers can still read results.
  */
 
 /** Time after the end of a job in which its caller is expected to fetch the result. */
 export const FETCH_MS = 60_000;
-/** Divisors of a limit: the room that failed jobs cannot take from the other jobs, and from those that ended within `FETCH_MS`. */
-const ROOM = 10;
-const FRESH_ROOM = 2;
 /** Divisor of `retainedJobsMax`. A smaller group does not lose its old jobs for the fresh jobs of a larger one. */
 const SMALL = 100;
 
-/** The first job of a list of ended jobs that is not spared. */
-export function firstCounted(state: State, list: JobList): number {
-  return list.lastSpared === 0 ? list.head : state.jobs.next(list, list.lastSpared);
+/** The first job of a group that is not spared. */
+export function firstCounted(state: State, group: Group): number {
+  if (group instanceof SettledJobs) return group.first;
+  return group.lastSpared === 0 ? group.head : state.jobs.next(group, group.lastSpared);
 }
 
 /** Wall ms at which `firstCounted` ended. That job must exist. */
-export function firstEndedWall(state: State, list: JobList): number {
-  if (list.lastSpared !== 0) return recordOf(state, firstCounted(state, list)).finishedWall;
-  if (list.firstEndedWall === 0) {
-    list.firstEndedWall = recordOf(state, list.head).finishedWall;
+export function firstEndedWall(state: State, group: Group): number {
+  if (group instanceof SettledJobs) return group.firstEndedWall;
+  if (group.lastSpared !== 0) return recordOf(state, firstCounted(state, group)).finishedWall;
+  if (group.firstEndedWall === 0) {
+    group.firstEndedWall = recordOf(state, group.head).finishedWall;
   }
-  return list.firstEndedWall;
+  return group.firstEndedWall;
 }
 
 /** Number of ended jobs that count for `retainedJobsMax`. */
@@ -38,39 +37,76 @@ export function endedCount(state: State): number {
   return state.endedDefault.size + state.endedFailed.size + state.endedCustom.size - state.retained.spared;
 }
 
-/** The group that must lose a job now because of `retainedJobsMax`; null: none. */
-export function groupOverCount(state: State): JobList | null {
-  const max = state.settings.retainedJobsMax;
-  if (endedCount(state) <= max) return null;
-  const { functions } = state;
-  const { byJobs } = state.retained;
-  if (state.level < SINCE.failedEvictedLast) return byJobs.largest(functions);
-  const { failed, others } = byJobs;
-  if (failed.total > max) return failed.largest(functions);
-  if (others.total <= max / ROOM) return null;
-  const largest = others.largest(functions)!;
-  if (isFetched(state, largest)) return largest;
-  const old = others.largestOf(functions, max / SMALL, (group) => isFetched(state, group));
-  return old ?? (others.total > max / FRESH_ROOM ? largest : null);
+/** Size of the ended jobs that counts for `retainedBytesMax`. */
+export function endedBytes({ level, retained }: State): number {
+  return retained.byBytes.total - (level < SINCE.attentionEvictedLast ? 0 : retained.files.total);
 }
 
-function isFetched(state: State, group: JobList): boolean {
+/** The group that must lose a job now because of `retainedJobsMax`; null: none. */
+export function groupOverCount(state: State): Group | null {
+  const max = state.settings.retainedJobsMax;
+  if (endedCount(state) <= max) return null;
+  const { functions, level } = state;
+  const { byJobs } = state.retained;
+  if (level < SINCE.failedEvictedLast) return byJobs.largest(functions, 'failed');
+  const { guarded, rest, largest } = partsOf(state, byJobs, max);
+  if (guarded !== null || largest === null) return guarded;
+  if (isFetched(state, largest)) return largest;
+  const isOld = (group: Group): boolean => isFetched(state, group);
+  const old = byJobs.others.largestOf(functions, max / SMALL, isOld);
+  if (level < SINCE.attentionEvictedLast) return old ?? (rest > max / 2 ? largest : null);
+  return byJobs.settled.largestOf(functions, max / SMALL, isOld) ?? old ?? largest;
+}
+
+/** The group that must lose a job at its `fetchedWall` because of `retainedBytesMax`; null: none. */
+export function groupOverBytes(state: State): Group | null {
+  const max = state.settings.retainedBytesMax;
+  const { byBytes } = state.retained;
+  if (max === 0 || endedBytes(state) <= max) return null;
+  if (state.level < SINCE.failedEvictedLast) return byBytes.largest(state.functions, 'failed');
+  const { guarded, largest } = partsOf(state, byBytes, max);
+  return fetchedWall(state, guarded) < fetchedWall(state, largest) ? guarded : largest;
+}
+
+/**
+ * For an exceeded limit: the largest group of protected jobs if these alone exceed it, the amount of the other jobs, and their largest
+ * group if they exceed their room. Below `SINCE.attentionEvictedLast` all failed jobs are protected, and the room is a tenth.
+ */
+function partsOf(
+  { functions, level }: State,
+  measure: RetainedJobs['byJobs'],
+  max: number,
+): { guarded: Group | null; rest: number; largest: Group | null } {
+  const { failed, others, attention, settled } = measure;
+  const isOlder = level < SINCE.attentionEvictedLast;
+  const last = isOlder ? failed : attention;
+  const guarded = last.total > max ? last.largest(functions) : null;
+  const rest = others.total + (isOlder ? 0 : settled.total);
+  if (rest <= max / (isOlder ? 10 : 2)) return { guarded, rest, largest: null };
+  return {
+    guarded,
+    rest,
+    largest: isOlder ? others.largest(functions) : measure.largest(functions, 'settled'),
+  };
+}
+
+/** Size of the blobs that give way to new ones: those of jobs that need attention, beyond `retainedBytesMax`. */
+export function spareBlobBytes({ level, settings, retained }: State): number {
+  const max = settings.retainedBytesMax;
+  return level < SINCE.attentionEvictedLast || max === 0 ? 0 : Math.max(0, retained.files.total - max);
+}
+
+/** The group that must lose a job now because new blobs need the room of its spare ones; null: none. */
+export function groupOverFiles(state: State): Group | null {
+  const isFull = state.blobs.bytes > state.settings.blobsTotalBytesMax;
+  return isFull && spareBlobBytes(state) > 0 ? state.retained.files.largest(state.functions) : null;
+}
+
+function isFetched(state: State, group: Group): boolean {
   return fetchedWall(state, group) <= state.wall;
 }
 
 /** Wall ms from which the first job of the group is no longer fresh. Infinity for null. */
-export function fetchedWall(state: State, group: JobList | null): number {
+export function fetchedWall(state: State, group: Group | null): number {
   return group === null ? Number.POSITIVE_INFINITY : firstEndedWall(state, group) + FETCH_MS;
-}
-
-/** The group that must lose a job at its `fetchedWall` because of `retainedBytesMax`; null: none. */
-export function groupOverBytes(state: State): JobList | null {
-  const max = state.settings.retainedBytesMax;
-  const { byBytes } = state.retained;
-  if (max === 0 || byBytes.total <= max) return null;
-  const { functions } = state;
-  if (state.level < SINCE.failedEvictedLast) return byBytes.largest(functions);
-  const failed = byBytes.failed.total > max ? byBytes.failed.largest(functions) : null;
-  const other = byBytes.others.total > max / ROOM ? byBytes.others.largest(functions) : null;
-  return fetchedWall(state, failed) < fetchedWall(state, other) ? failed : other;
 }

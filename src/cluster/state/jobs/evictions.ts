@@ -1,9 +1,11 @@
-import { converted, f64, repeated } from '../encoding/format.js';
+import { evictedBecause } from '../../../shared/common/eviction-text.js';
+import { converted, f64, oneOf, repeated } from '../encoding/format.js';
 import { record } from '../encoding/record-format.js';
 
 /** Reasons for which an ended job is deleted before its retention ends. The positions are stored. */
 const CAUSES = ['limits.retained-jobs-max', 'limits.retained-bytes-max', 'memory'] as const;
 export type EvictionCause = (typeof CAUSES)[number];
+export const EVICTION_CAUSE = oneOf('cause of an eviction', CAUSES);
 
 /** The evictions with one cause since the cluster reached `SINCE.failedEvictedLast`, of failed jobs or of all others. */
 export interface Evictions {
@@ -49,5 +51,5 @@ export function missingJob(
   );
   if (!recent?.length) return `job ${id} not found`;
   const causes = [...new Set(recent.map(({ cause }) => causeText(cause)))].join(' and ');
-  return `job ${id} not found; if it had ended, it may have been deleted, or evicted before the end of its retention, because of ${causes}`;
+  return `job ${id} not found; if it had ended, it may have been deleted, or ${evictedBecause(causes)}`;
 }

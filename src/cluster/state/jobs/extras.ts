@@ -38,7 +38,11 @@ export interface Extras {
     readonly lingers: boolean;
   } | null;
   snoozes: number;
+  /** True if a worker with `FunctionSpec.atMostOnce` has received the job. */
+  hasOnceWorker: boolean;
   isFailureAcknowledged: boolean;
+  /** True if the acknowledged job stopped its key when its turn for eviction came. It then needs attention again. */
+  hasStoppedKey: boolean;
   /** True if the retention in the row of this ended job is the default of its function. */
   hasDefaultRetention: boolean;
   /** `repetitionDigestOfJob` from before the first update of the payload or priority; null: there was none. */
@@ -80,7 +84,9 @@ export function newExtras(): Extras {
     checkpoint: null,
     journal: null,
     snoozes: 0,
+    hasOnceWorker: false,
     isFailureAcknowledged: false,
+    hasStoppedKey: false,
     hasDefaultRetention: false,
     submissionDigest: null,
     cancelReason: '',
@@ -157,5 +163,7 @@ export const EXTRAS: Fields<Extras> = record(
         }),
       ),
     ),
+    hasOnceWorker: bit,
+    hasStoppedKey: bit,
   }),
 );

@@ -1,42 +1,100 @@
 import type { FunctionState, FunctionTable } from '../functions.js';
 import { TimerHeap } from '../tables/timer-heap.js';
 import { FAILED, SUCCEEDED } from './fields.js';
+import type { JobRecord } from './record.js';
 import type { JobList } from './table.js';
 
 const END_STATES = 4;
 
+/** The ended jobs of a function from which the oldest is evicted: those of one end state, or the failed ones without a need of attention. */
+export type Group = JobList | SettledJobs;
+
 /**
- * The amounts of the ended jobs, in groups by function and end state. Derived from the records only, so all replicas get the same
- * results, even after a restore.
+ * The amounts of the ended jobs, in groups. Derived from the records only, so all replicas get the same results, even after a
+ * restore.
  */
 export class RetainedJobs {
   /** Number of jobs with `FLAG_SPARED`. No other amount includes them. */
   spared = 0;
-  readonly byJobs = new Measure();
-  /** Size of the payloads, results and attachments. */
-  readonly byBytes = new Measure();
+  /** By the id of their function. */
+  readonly #settled = new Map<number, SettledJobs>();
+  readonly byJobs = new Measure(this.#settled);
+  /** Size of the payloads, results and attachments. `attention` lacks the blobs. */
+  readonly byBytes = new Measure(this.#settled);
+  /** Size of the blobs of the jobs that need attention. */
+  readonly files = new Ranking(listOf);
 
-  /** Updates the amounts for one ended job. `jobs` is 1 if the job is added, -1 if it is removed. */
-  change(fn: FunctionState, endState: number, jobs: 1 | -1, bytes: number): void {
-    const key = fn.id * END_STATES + endState - SUCCEEDED;
-    const part = endState === FAILED ? 'failed' : 'others';
+  /** Updates the amounts for one ended job. `jobs` is 1 if the job is added, -1 if it is removed. `bytes` includes `blobBytes`. */
+  change(job: JobRecord, jobs: 1 | -1, bytes: number, blobBytes: number): void {
+    const { fn, state } = job;
+    const key = fn.id * END_STATES + state - SUCCEEDED;
+    this.#add(state === FAILED ? 'failed' : 'others', key, jobs, bytes);
+    if (state !== FAILED) return;
+    if (job.isUnacknowledged || job.extras?.hasStoppedKey === true) {
+      this.#add('attention', key, jobs, bytes - blobBytes);
+      this.files.add(key, jobs * blobBytes);
+      return;
+    }
+    this.#add('settled', key, jobs, bytes);
+    this.#changeSettled(fn, job, jobs);
+  }
+
+  #add(part: 'failed' | 'others' | 'attention' | 'settled', key: number, jobs: 1 | -1, bytes: number): void {
     this.byJobs[part].add(key, jobs);
     if (bytes !== 0) this.byBytes[part].add(key, jobs * bytes);
   }
+
+  #changeSettled({ id }: FunctionState, job: JobRecord, jobs: 1 | -1): void {
+    const settled = this.#settled.get(id) ?? new SettledJobs();
+    if (jobs === 1) settled.add(job);
+    else settled.remove(job);
+    if (settled.first === 0) this.#settled.delete(id);
+    else this.#settled.set(id, settled);
+  }
 }
 
-/** The groups of failed jobs and of all other ended jobs, in one unit. */
+/** The failed jobs of a function that need no attention, sorted by their ends. They stay in the list of its failed jobs. */
+export class SettledJobs {
+  readonly #heap = new TimerHeap(4);
+  readonly #handles = new Map<number, number>();
+
+  /** Seq of the job that ended first; 0: none. */
+  get first(): number {
+    return this.#heap.key;
+  }
+
+  get firstEndedWall(): number {
+    return this.#heap.due;
+  }
+
+  add({ seq, finishedWall }: JobRecord): void {
+    this.#handles.set(seq, this.#heap.add(finishedWall, seq));
+  }
+
+  remove({ seq }: JobRecord): void {
+    this.#heap.remove(this.#handles.get(seq)!);
+    this.#handles.delete(seq);
+  }
+}
+
+/** The groups of failed jobs and of all other ended jobs, in one unit. `attention` and `settled` are the two parts of `failed`. */
 class Measure {
-  readonly failed = new Ranking();
-  readonly others = new Ranking();
+  readonly failed = new Ranking(listOf);
+  readonly others = new Ranking(listOf);
+  readonly attention = new Ranking(listOf);
+  readonly settled: Ranking<SettledJobs>;
+
+  constructor(settled: ReadonlyMap<number, SettledJobs>) {
+    this.settled = new Ranking((_, key) => settled.get(Math.floor(key / END_STATES))!);
+  }
 
   get total(): number {
     return this.failed.total + this.others.total;
   }
 
-  /** As `Ranking.largest`, among all groups. */
-  largest(functions: FunctionTable): JobList | null {
-    return (this.failed.precedes(this.others) ? this.failed : this.others).largest(functions);
+  /** As `Ranking.largest`, among the groups of `others` and of this part. */
+  largest(functions: FunctionTable, part: 'failed' | 'settled'): Group | null {
+    return (this[part].precedes(this.others) ? this[part] : this.others).largest(functions);
   }
 }
 
@@ -44,12 +102,14 @@ class Measure {
  * Sorts groups by an amount. Amounts are rounded down to a power of two before they are compared, so the order is exact only to within
  * a factor of two. In a tie, the smaller function id wins.
  */
-class Ranking {
+class Ranking<G extends Group> {
   total = 0;
   readonly #heap = new TimerHeap();
   /** Amount of each group, and its handle in `#heap`. */
   #amounts = new Float64Array(64 * END_STATES);
   #handles = new Uint32Array(64 * END_STATES);
+
+  constructor(private readonly groupOf: (functions: FunctionTable, key: number) => G) {}
 
   add(key: number, more: number): void {
     if (key >= this.#amounts.length) this.#grow(key + 1);
@@ -63,19 +123,22 @@ class Ranking {
     if (after > 0) this.#handles[key] = this.#heap.add(rank, key);
   }
 
-  /** The list of the largest group; null if there is none. The list starts with the job that ended first. */
-  largest(functions: FunctionTable): JobList | null {
-    return listOf(functions, this.#heap.key);
+  /** Null if there is no group. */
+  largest(functions: FunctionTable): G | null {
+    const { key } = this.#heap;
+    return key === 0 ? null : this.groupOf(functions, key);
   }
 
   /** As `largest`, among the groups above the amount `least` that pass the test. Reads only groups above half of that amount. */
-  largestOf(functions: FunctionTable, least: number, test: (group: JobList) => boolean): JobList | null {
-    const passes = (key: number): boolean => this.#amounts[key]! > least && test(listOf(functions, key)!);
-    return listOf(functions, this.#heap.find(rankOf(Math.ceil(least)), passes));
+  largestOf(functions: FunctionTable, least: number, test: (group: G) => boolean): G | null {
+    const passes = (key: number): boolean =>
+      this.#amounts[key]! > least && test(this.groupOf(functions, key));
+    const key = this.#heap.find(rankOf(Math.ceil(least)), passes);
+    return key === 0 ? null : this.groupOf(functions, key);
   }
 
   /** True if the largest group of this ranking comes before that of the other. */
-  precedes(other: Ranking): boolean {
+  precedes(other: Ranking<Group>): boolean {
     const { due, key } = other.#heap;
     return this.#heap.due < due || (this.#heap.due === due && this.#heap.key < key);
   }
@@ -90,10 +153,8 @@ class Ranking {
   }
 }
 
-function listOf(functions: FunctionTable, key: number): JobList | null {
-  return key === 0
-    ? null
-    : functions.byId(Math.floor(key / END_STATES)).endedList((key % END_STATES) + SUCCEEDED);
+function listOf(functions: FunctionTable, key: number): JobList {
+  return functions.byId(Math.floor(key / END_STATES)).endedList((key % END_STATES) + SUCCEEDED);
 }
 
 /**

@@ -1,10 +1,20 @@
-import { attemptsInForce, retryInForce } from '../../../shared/base/time/retries.js';
+import {
+  attemptsInForce,
+  fallbackOfDefinitions,
+  isChosen,
+  retryInForce,
+  UNSET,
+  withFallback,
+} from '../../../shared/base/time/retries.js';
+import { isSet } from '../defaults.js';
 import { withFallbacks } from '../encoding/shared-formats.js';
 import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
-import { AT_MOST_ONCE, ENDLESS_RETRY, type RetryPolicy } from '../types.js';
-import { FLAG_ENDLESS } from './fields.js';
+import { ALL_FALLBACKS, AT_MOST_ONCE, ENDLESS_RETRY, type RetryPolicy } from '../types.js';
+import { FLAG_ENDLESS, FLAG_FOREGROUND } from './fields.js';
 import type { JobRecord } from './record.js';
+
+const UNSET_NAMES = Object.keys(UNSET) as (keyof typeof UNSET)[];
 
 /**
  * True for a policy equal to `ENDLESS_RETRY`. Compares the values, because a policy read from a snapshot is a different object.
@@ -25,9 +35,13 @@ export function retryToStore(state: State, retry: RetryPolicy | null): RetryPoli
   return retry === null || state.level >= SINCE.queueDefaults ? retry : withFallbacks(retry, 0);
 }
 
-/** True if the job must never start twice. */
-export function isAtMostOnce(job: JobRecord): boolean {
-  return job.extras?.retry?.maxAttempts === AT_MOST_ONCE;
+/** True if the job must never start twice. The attempts of its submission take precedence over its function and its worker. */
+export function isAtMostOnce({ extras, fn }: JobRecord): boolean {
+  const own = extras?.retry ?? null;
+  if (own?.maxAttempts === AT_MOST_ONCE) return true;
+  return (
+    (extras?.hasOnceWorker === true || fn.defaults?.atMostOnce === true) && !isChosen(own, 'maxAttempts')
+  );
 }
 
 export function ownRetry(job: JobRecord): RetryPolicy | null {
@@ -35,12 +49,44 @@ export function ownRetry(job: JobRecord): RetryPolicy | null {
   return job.extras?.retry ?? null;
 }
 
-/** As `retryOf(state, job).maxAttempts`, without creating an object. */
+/** The policy of the submission, with the fallback that applies to the job. */
+function withJobFallback({ level, settings }: State, job: JobRecord): RetryPolicy | null {
+  const own = ownRetry(job);
+  if (job.fn.defaults?.isDeclared)
+    return withFallback(own, fallbackOfDefinitions(settings, (job.flags & FLAG_FOREGROUND) !== 0));
+  if (own?.maxBackoffMs !== 0 || level < SINCE.noTightRetries) return own;
+  // The Gearman port sets only the attempts.
+  const { initialBackoffMs, maxBackoffMs, multiplierPermille, jitterPermille } = settings;
+  const { maxAttempts } = own;
+  const fallbacks = ALL_FALLBACKS;
+  return { maxAttempts, initialBackoffMs, maxBackoffMs, multiplierPermille, jitterPermille, fallbacks };
+}
+
+/** As `retryOf(state, job).maxAttempts`. It creates no object for a function without defaults. */
 export function maxAttemptsOf(state: State, job: JobRecord): number {
-  return isAtMostOnce(job) ? 1 : attemptsInForce(ownRetry(job), job.fn.defaults, state.settings);
+  if (isAtMostOnce(job)) return 1;
+  const { defaults } = job.fn;
+  return attemptsInForce(
+    defaults === null ? ownRetry(job) : withJobFallback(state, job),
+    defaults,
+    state.settings,
+  );
 }
 
 export function retryOf(state: State, job: JobRecord): RetryPolicy {
-  const policy = retryInForce(ownRetry(job), job.fn.defaults, state.settings);
+  const policy = retryInForce(withJobFallback(state, job), job.fn.defaults, state.settings);
   return isAtMostOnce(job) ? { ...policy, maxAttempts: 1 } : policy;
+}
+
+/** The bits of `UNSET` for the options that neither the submission nor the function sets. */
+export function unsetOptionsOf(job: JobRecord): number {
+  const own = ownRetry(job);
+  let unset = own === null ? ALL_FALLBACKS : (own.fallbacks ?? 0);
+  if (!isChosen(own, 'maxAttempts')) unset |= UNSET.maxAttempts;
+  if (isAtMostOnce(job)) unset &= ~UNSET.maxAttempts;
+  if (job.runTimeoutMs === 0) unset |= UNSET.runTimeoutMs;
+  if (job.ownRetentionMs < 0) unset |= UNSET.retentionMs;
+  const { defaults } = job.fn;
+  if (defaults !== null) for (const name of UNSET_NAMES) if (isSet(defaults, name)) unset &= ~UNSET[name];
+  return unset;
 }

@@ -32,7 +32,7 @@ export function fillAhead(state: State, session: Session, count: number): void {
     const job = recordOf(state, fn.head(priority, state.jobs));
     // Deadlines and conditions end a queued job as "not started".
     if (job.ties !== null || (job.extras?.startDeadlineWall ?? 0) !== 0) return;
-    if (isAtMostOnce(job)) return;
+    if (isAtMostOnce(job) || session.cls.isAtMostOnce(fn)) return;
     state.assignmentsLeft--;
     state.pages.touch(job.page);
     unqueue(state, job);

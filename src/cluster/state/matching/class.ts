@@ -51,6 +51,8 @@ export class SessionClass {
   /** Number of running and reserved jobs of each function, indexed like `functions`. Null if no function has a limit. */
   readonly running: Uint32Array | null;
   readonly #locals: Map<number, number> | null;
+  /** Ids of the functions with `FunctionSpec.atMostOnce`; null: none. */
+  readonly #once: Set<number> | null;
 
   constructor(
     readonly key: string,
@@ -69,6 +71,12 @@ export class SessionClass {
     this.running = limits === null ? null : new Uint32Array(count);
     this.#locals =
       limits === null && runTimeouts === null ? null : new Map(functions.map((fn, local) => [fn.id, local]));
+    const once = functions.filter((_, local) => specs[local]!.atMostOnce);
+    this.#once = once.length === 0 ? null : new Set(once.map(({ id }) => id));
+  }
+
+  isAtMostOnce(fn: OfferedFunction): boolean {
+    return this.#once?.has(fn.id) === true;
   }
 
   /** Index of the function within this class; -1 if it is not in the class, or if the class has neither limits nor timeouts. */

@@ -42,6 +42,7 @@ export function joinClass(state: State, session: Session, specs: readonly Functi
   const timed = members.some(({ spec }) => spec.runTimeoutMs > 0);
   let key = members.map(({ fn, spec }) => (timed ? `${fn.id}:${spec.runTimeoutMs}` : fn.id)).join();
   for (const { fn, spec } of members) if (spec.steps) key += `+${fn.id}`;
+  for (const { fn, spec } of members) if (spec.atMostOnce) key += `!${fn.id}`;
   if (limited) key += `/${session.id}/${session.epoch}`;
   key = `${session.namespace}\u0000${key}`;
   let cls = state.classes.get(key);

@@ -2,6 +2,7 @@
 import type { UpdateJobRequest } from '../../../../proto/gen/gearmesh/v1/job.js';
 import type { SetQueueDefaultsRequest } from '../../../../proto/gen/gearmesh/v1/queue.js';
 import { toCount, toDuration, toPriority, toTimestamp } from '../../../shared/model/jobs/convert.js';
+import type { JobDefinition } from '../../../shared/model/jobs/definition.js';
 import { type Known, rejectUnknown } from '../../../shared/model/known-options.js';
 import { isStream, ownPayload } from '../../../shared/model/payload.js';
 import type { DefaultsChanges, JobChanges, QueueDefaults } from '../../../shared/model/types.js';
@@ -42,6 +43,8 @@ export function toUpdate(
 /** Names of the defaults in the protocol. */
 const DEFAULT_FIELDS: Readonly<Record<keyof QueueDefaults, string>> = {
   maxAttempts: 'max_attempts',
+  retryForMs: 'max_attempts',
+  atMostOnce: 'max_attempts',
   initialBackoffMs: 'initial_backoff',
   maxBackoffMs: 'max_backoff',
   multiplier: 'multiplier',
@@ -55,14 +58,25 @@ const DEFAULTS = Object.fromEntries(DEFAULT_NAMES.map((name) => [name, true])) a
 
 export function toDefaults(changes: DefaultsChanges): Pick<SetQueueDefaultsRequest, 'defaults' | 'clear'> {
   rejectUnknown('defaults', changes, DEFAULTS);
-  const given = (name: keyof QueueDefaults): number | undefined => {
+  const given = (name: Exclude<keyof QueueDefaults, 'atMostOnce'>): number | undefined => {
     const value = changes[name] ?? undefined;
     if (value === undefined || Number.isFinite(value)) return value;
     throw new TypeError(`defaults.${name}: expected a number, or null to remove it`);
   };
+  const { atMostOnce } = changes;
+  if (typeof (atMostOnce ?? false) !== 'boolean')
+    throw new TypeError('defaults.atMostOnce: expected true or false, or null to remove it');
+  const retryFor = toDuration(given('retryForMs'));
+  // Older nodes reject the 0, and so do not ignore the newer fields.
+  const maxAttempts = atMostOnce || retryFor ? 0 : toCount('maxAttempts', given('maxAttempts'));
+  const isRemoved = (name: keyof QueueDefaults): boolean =>
+    (changes[name] === null || changes[name] === false) &&
+    (DEFAULT_FIELDS[name] !== 'max_attempts' || maxAttempts === undefined);
   return {
     defaults: {
-      maxAttempts: toCount('maxAttempts', given('maxAttempts')),
+      maxAttempts,
+      retryFor,
+      atMostOnce: atMostOnce || undefined,
       initialBackoff: toDuration(given('initialBackoffMs')),
       maxBackoff: toDuration(given('maxBackoffMs')),
       multiplier: given('multiplier'),
@@ -71,6 +85,25 @@ export function toDefaults(changes: DefaultsChanges): Pick<SetQueueDefaultsReque
       retention: toDuration(given('retentionMs')),
       failedRetention: toDuration(given('failedRetentionMs')),
     },
-    clear: DEFAULT_NAMES.filter((name) => changes[name] === null).map((name) => DEFAULT_FIELDS[name]),
+    clear: DEFAULT_NAMES.filter(isRemoved).map((name) => DEFAULT_FIELDS[name]),
   };
+}
+
+/** The options of a definition that the cluster can store. As in a submission, 0 stands for an absent value, except for two. */
+export function toDeclared({
+  retry = {},
+  runTimeoutMs,
+  resultRetentionMs,
+}: JobDefinition): SetQueueDefaultsRequest['defaults'] {
+  return toDefaults({
+    maxAttempts: retry.maxAttempts || undefined,
+    atMostOnce: retry.atMostOnce,
+    initialBackoffMs: retry.initialBackoffMs || undefined,
+    maxBackoffMs: retry.maxBackoffMs || undefined,
+    multiplier: retry.multiplier || undefined,
+    jitter: retry.jitter,
+    runTimeoutMs: runTimeoutMs || undefined,
+    retentionMs: resultRetentionMs,
+    failedRetentionMs: resultRetentionMs,
+  }).defaults;
 }

@@ -30,6 +30,7 @@ export const unaryOfLevel5 = unaryOfNewer('this call needs feature level 5');
 export const unaryOfLevel6 = unaryOfNewer('this call needs feature level 6');
 export const unaryOfLevel7 = unaryOfNewer('this call needs feature level 7');
 export const unaryOfLevel8 = unaryOfNewer('this call needs feature level 8');
+export const unaryOfLevel10 = unaryOfNewer('this call needs feature level 10');
 
 const unaryOfRules = unaryOfNewer(
   'debounce, throttle, idempotency keys, groups and after need feature level 5',

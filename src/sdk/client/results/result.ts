@@ -1,5 +1,6 @@
 import { JobState } from '../../../../proto/gen/gearmesh/v1/common.js';
 import type { JobEvent } from '../../../../proto/gen/gearmesh/v1/job.js';
+import { evictionHint } from '../../../shared/common/eviction-text.js';
 import {
   GearmeshError,
   JobCancelledError,
@@ -94,7 +95,7 @@ export function explainJoin(error: GearmeshError, hasJoinedWindow: boolean): Gea
     return error;
   const message =
     'the submission joined an earlier job with the same key, which is no longer stored; no new job was created. ' +
-    'To get its result, set resultRetentionMs to at least the window';
+    `To get its result, set resultRetentionMs to at least the window${evictionHint(error.message)}`;
   return new GearmeshError(error.code, error.reason, message, {
     cause: error,
     outcome: hasJoinedWindow ? 'NOT_APPLIED' : error.outcome,

@@ -7,6 +7,7 @@ import { GearmeshError } from '../../../cluster/state/errors.js';
 import type { JobView } from '../../../cluster/state/types.js';
 import { NO_BYTES } from '../../../shared/base/bytes.js';
 import type { Outflow } from '../../../shared/base/transit/outflow.js';
+import { evictionHint } from '../../../shared/common/eviction-text.js';
 import { lengthOf } from '../../../shared/common/parts.js';
 
 /** Memory for an event that waits, besides its content. A change of state with no more content than this need not wait. */
@@ -192,10 +193,11 @@ const SENT: WaitingEvent = { bytes: 0, source: {}, keptBytes: 0, send: () => {} 
 function readingAgain({ api, watcher }: PacedWatcherParts, job: JobView): () => Promise<void> {
   const message = `job ${job.id} has succeeded, but was deleted while its result waited for room at this node: keep its result longer`;
   // For NOT_FOUND, a Gearman client would get a failure of the job.
-  const deleted = (): void => watcher.failed(new GearmeshError('WRONG_STATE', { message }));
+  const deleted = (cause = ''): void =>
+    watcher.failed(new GearmeshError('WRONG_STATE', { message: message + evictionHint(cause) }));
   return () =>
     api.getJob(job.namespace, job.id, { consistency: 'eventual', minRevision: 0 }).then(
       ({ seq, result }) => (seq === job.seq ? watcher.state('ended', { ...job, result }) : deleted()),
-      (error: GearmeshError) => (error.code === 'NOT_FOUND' ? deleted() : watcher.failed(error)),
+      (error: GearmeshError) => (error.code === 'NOT_FOUND' ? deleted(error.message) : watcher.failed(error)),
     );
 }

@@ -141,8 +141,10 @@ export function* functionDetail(context: ViewContext, name: FunctionName): Steps
     chart: chart(fn.hour, FUNCTION_SERIES, SCALES['1h'], board.now),
     errors: board.errors.of(fn, board.now - 3_600_000),
     keys,
+    resultEviction: queue.resultEviction,
     defaults: {
       own: queue.defaults ?? {},
+      declared: queue.declaredDefaults ?? {},
       cluster: audience.rights.somewhere('readCluster') ? clusterDefaults(core.settings) : {},
       actions: core.level >= SINCE.queueDefaults ? audience.offer('operate', fn, 'defaults') : [],
     },

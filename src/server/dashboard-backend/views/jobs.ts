@@ -186,6 +186,8 @@ type LeftOut =
   | 'foreground'
   | 'retry'
   | 'atMostOnce'
+  | 'unsetOptions'
+  | 'hasOwnAttempts'
   | 'runTimeoutMs'
   | 'retentionMs'
   | 'lastToken'

@@ -18,6 +18,17 @@ export interface SubmittedRetry extends RetryValues {
 }
 
 export type SomeRetryValues = { readonly [Name in keyof RetryValues]?: number | undefined };
+
+/** The retries in the defaults of a function. */
+export interface RetryDefaults extends SomeRetryValues {
+  /** Replaces `maxAttempts`: each job has as many attempts as its backoffs need to span this time. */
+  readonly retryForMs?: number | undefined;
+  /** With it, `maxAttempts` is 1. */
+  readonly atMostOnce?: boolean | undefined;
+  /** True if a definition has declared the defaults. Each job then has the fallback of a definition instead of its own. */
+  readonly isDeclared?: boolean | undefined;
+}
+
 export type Backoff = Pick<RetryValues, 'initialBackoffMs' | 'maxBackoffMs' | 'multiplierPermille'>;
 
 export const FALLBACK = {
@@ -29,6 +40,12 @@ export const FALLBACK = {
 } as const;
 export const ALL_FALLBACKS = 31;
 
+/** Bits of `Assignment.unset_options`. */
+export const UNSET = { ...FALLBACK, runTimeoutMs: 32, retentionMs: 64 } as const;
+
+/** Most attempts that `retryForMs` gives to a job. */
+export const SPANNING_ATTEMPTS_MAX = 1_000_000;
+
 const NAMES = Object.keys(FALLBACK) as (keyof RetryValues)[];
 
 /** The fallback that all SDKs give to the background jobs of a definition. */
@@ -37,7 +54,6 @@ const OF_DEFINITIONS = {
   initialBackoffMs: 1_000,
   maxBackoffMs: 3_600_000,
   multiplierPermille: 2_000,
-  fallbacks: ALL_FALLBACKS,
 };
 
 /** Converts a multiplier or a jitter of the API to the whole thousandths in which the cluster stores it. */
@@ -49,64 +65,85 @@ export function fromPermille(permille: number): number {
   return permille / 1_000;
 }
 
-/** The value that the submitter chose, else that of the function; undefined if there is neither. */
-function preferred(
-  own: SubmittedRetry | null,
-  defaults: SomeRetryValues | null,
-  name: keyof RetryValues,
-): number | undefined {
-  return own === null || ((own.fallbacks ?? 0) & FALLBACK[name]) !== 0 ? defaults?.[name] : own[name];
+/** True if the submitter chose this value. */
+export function isChosen(own: SubmittedRetry | null, name: keyof RetryValues): boolean {
+  if (own === null || ((own.fallbacks ?? 0) & FALLBACK[name]) !== 0) return false;
+  return name !== 'maxAttempts' || own.maxAttempts !== 0;
 }
 
-/** As `retryInForce(…).maxAttempts`, without creating an object. */
+/** Replaces the values that the submitter did not choose. */
+export function withFallback(own: SubmittedRetry | null, fallback: RetryValues): SubmittedRetry {
+  let fallbacks = 0;
+  const values = mapped((name) => {
+    if (isChosen(own, name)) return own![name];
+    fallbacks |= FALLBACK[name];
+    return fallback[name];
+  });
+  return { ...values, fallbacks };
+}
+
+/** The fallback that a definition gives to a job. */
+export function fallbackOfDefinitions(cluster: RetryValues, isForeground: boolean): RetryValues {
+  return isForeground ? cluster : { ...OF_DEFINITIONS, jitterPermille: cluster.jitterPermille };
+}
+
+/** As `retryInForce(…).maxAttempts`. It creates no object unless the function has `retryForMs`. */
 export function attemptsInForce(
   own: SubmittedRetry | null,
-  defaults: SomeRetryValues | null,
+  defaults: RetryDefaults | null,
   cluster: RetryValues,
 ): number {
-  return (
-    preferred(own, defaults, 'maxAttempts') ||
-    defaults?.maxAttempts ||
-    own?.maxAttempts ||
-    cluster.maxAttempts
-  );
+  if (isChosen(own, 'maxAttempts')) return own!.maxAttempts;
+  if (defaults?.retryForMs !== undefined)
+    return attemptsSpanning(backoffInForce(own, defaults, cluster), defaults.retryForMs);
+  return defaults?.maxAttempts || own?.maxAttempts || cluster.maxAttempts;
 }
 
 /** Each value is the first of: the submitter's choice, the function's default, the job's fallback, the cluster's setting. */
 export function retryInForce(
   own: SubmittedRetry | null,
-  defaults: SomeRetryValues | null,
+  defaults: RetryDefaults | null,
   cluster: RetryValues,
 ): RetryValues {
+  return { maxAttempts: attemptsInForce(own, defaults, cluster), ...backoffInForce(own, defaults, cluster) };
+}
+
+function backoffInForce(
+  own: SubmittedRetry | null,
+  defaults: RetryDefaults | null,
+  cluster: RetryValues,
+): Omit<RetryValues, 'maxAttempts'> {
   // Without a backoff, the attempts that a function allows would be used up at once.
   const needsBackoff = own?.maxBackoffMs === 0 && NAMES.some((name) => defaults?.[name] !== undefined);
   const fallback = own === null || needsBackoff ? cluster : own;
-  const initial = preferred(own, defaults, 'initialBackoffMs');
+  const preferred = (name: keyof RetryValues): number | undefined =>
+    (isChosen(own, name) ? own : defaults)?.[name];
+  const initial = preferred('initialBackoffMs');
   return {
-    maxAttempts: attemptsInForce(own, defaults, cluster),
     initialBackoffMs: initial ?? fallback.initialBackoffMs,
-    maxBackoffMs: preferred(own, defaults, 'maxBackoffMs') ?? Math.max(fallback.maxBackoffMs, initial ?? 0),
-    multiplierPermille: preferred(own, defaults, 'multiplierPermille') ?? fallback.multiplierPermille,
-    jitterPermille: preferred(own, defaults, 'jitterPermille') ?? fallback.jitterPermille,
+    maxBackoffMs: preferred('maxBackoffMs') ?? Math.max(fallback.maxBackoffMs, initial ?? 0),
+    multiplierPermille: preferred('multiplierPermille') ?? fallback.multiplierPermille,
+    jitterPermille: preferred('jitterPermille') ?? fallback.jitterPermille,
   };
 }
 
 /** The policies of the jobs of a function whose submissions choose no value. */
 export interface FunctionRetries {
-  /** Of the background jobs of an SDK's definition. */
+  /** Of the background jobs of an SDK's definition. If the function's defaults are declared: of all background jobs. */
   readonly definitions: SomeRetryValues;
   readonly others: SomeRetryValues;
 }
 
 /** A value is undefined if it depends on one that `cluster` lacks, because the caller may not read the settings. */
-export function retriesOfFunction(defaults: SomeRetryValues, cluster: SomeRetryValues): FunctionRetries {
+export function retriesOfFunction(defaults: RetryDefaults, cluster: SomeRetryValues): FunctionRetries {
   // NaN stands for an unknown value, because it passes through every step of `retryInForce`.
   const settings = mapped((name) => cluster[name] ?? Number.NaN);
-  const known = (own: SubmittedRetry | null): SomeRetryValues => {
+  const known = (isForeground: boolean): SomeRetryValues => {
+    const own = withFallback(null, fallbackOfDefinitions(settings, isForeground));
     const values = retryInForce(own, defaults, settings);
     return mapped((name) => (Number.isNaN(values[name]) ? undefined : values[name]));
   };
-  return { definitions: known({ ...settings, ...OF_DEFINITIONS }), others: known(null) };
+  return { definitions: known(false), others: known(true) };
 }
 
 function mapped<T>(valueFor: (name: keyof RetryValues) => T): Record<keyof RetryValues, T> {
@@ -127,12 +164,30 @@ function nextBackoff({ maxBackoffMs, multiplierPermille }: Backoff, ms: number):
   return Math.min(Math.floor((ms * multiplierPermille) / 1000), maxBackoffMs);
 }
 
-/** For each attempt up to `attempts`, the sum of the backoffs before it. The jitter is 0 on average. */
-export function waitedMs(policy: Backoff, attempts: number): number[] {
-  const sums = [0];
-  for (let backoff = backoffAfter(policy, 1); sums.length < attempts; backoff = nextBackoff(policy, backoff))
-    sums.push(sums.at(-1)! + backoff);
-  return sums;
+/** The least number of attempts whose backoffs span this time, up to `SPANNING_ATTEMPTS_MAX`. NaN if a value of the policy is. */
+export function attemptsSpanning(policy: Backoff, ms: number): number {
+  const { attempts, waitedMs, backoffMs } = whileGrowing(policy, (_, sum) => sum < ms);
+  return Math.min(attempts + Math.max(0, Math.ceil((ms - waitedMs) / backoffMs)), SPANNING_ATTEMPTS_MAX);
+}
+
+/** The sum of the backoffs before this attempt. The jitter is 0 on average. */
+export function waitedBefore(policy: Backoff, attempt: number): number {
+  const { attempts, waitedMs, backoffMs } = whileGrowing(policy, (count) => count < attempt);
+  return waitedMs + (attempt - attempts) * backoffMs;
+}
+
+/** Adds attempts as long as the backoff grows and `goesOn` holds. `backoffMs` is the backoff after the last of them. */
+function whileGrowing(
+  policy: Backoff,
+  goesOn: (attempts: number, waitedMs: number) => boolean,
+): { attempts: number; waitedMs: number; backoffMs: number } {
+  let [attempts, waitedMs, backoffMs] = [1, 0, backoffAfter(policy, 1)];
+  for (let before = 0; backoffMs > before && goesOn(attempts, waitedMs); attempts++) {
+    waitedMs += backoffMs;
+    before = backoffMs;
+    backoffMs = nextBackoff(policy, backoffMs);
+  }
+  return { attempts, waitedMs, backoffMs };
 }
 
 /** Undefined if a value is unknown. */
@@ -149,14 +204,17 @@ export function backoffOf({
 /** Time from the first attempt to the last, without the run times. Undefined if a value is unknown. */
 export function retriedForMs(values: SomeRetryValues): number | undefined {
   const backoff = backoffOf(values);
-  return backoff && values.maxAttempts && waitedMs(backoff, values.maxAttempts).at(-1);
+  return backoff && values.maxAttempts && waitedBefore(backoff, values.maxAttempts);
 }
 
 /** Sentences on the retries of a function's jobs: one for each kind of job, or one for all if they are equal. */
 export function retriesText(
-  { definitions, others }: FunctionRetries,
+  defaults: RetryDefaults,
+  cluster: SomeRetryValues,
   duration: (ms: number) => string,
 ): string[] {
+  if (defaults.atMostOnce) return ['Jobs start at most once.'];
+  const { definitions, others } = retriesOfFunction(defaults, cluster);
   const [ofDefinitions, ofOthers] = [definitions, others].map((values) => {
     if (values.maxAttempts === 1) return 'are not retried';
     const ms = retriedForMs(values);
@@ -164,12 +222,15 @@ export function retriesText(
     return `have ${values.maxAttempts} attempts, and are retried for about ${duration(ms)}`;
   });
   if (ofDefinitions === ofOthers) return [`Jobs ${ofOthers}.`];
+  if (defaults.isDeclared) return [`Background jobs ${ofDefinitions}.`, `Foreground jobs ${ofOthers}.`];
   return [`Background jobs of an SDK's definition ${ofDefinitions}.`, `Other jobs ${ofOthers}.`];
 }
 
 /** Names the jobs for which `retriesText` does not hold. */
-export function exceptionsText({ maxAttempts }: SomeRetryValues): string {
+export function exceptionsText({ maxAttempts, isDeclared }: RetryDefaults): string {
   const gearman =
-    maxAttempts === undefined ? ', and jobs from the Gearman port have the retries of that port' : '';
+    maxAttempts === undefined && !isDeclared
+      ? ', and jobs from the Gearman port have the attempts of that port'
+      : '';
   return `Values that a submission or a definition sets take precedence${gearman}.`;
 }

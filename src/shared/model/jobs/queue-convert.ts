@@ -46,6 +46,8 @@ function fromSharedLimit(limit: NonNullable<WireQueue['sharedLimit']>): SharedLi
 function fromDefaults(defaults: Partial<WireDefaults> = {}): QueueDefaults {
   const all: Complete<QueueDefaults> = {
     maxAttempts: defaults.maxAttempts,
+    retryForMs: fromDuration(defaults.retryFor),
+    atMostOnce: defaults.atMostOnce,
     initialBackoffMs: fromDuration(defaults.initialBackoff),
     maxBackoffMs: fromDuration(defaults.maxBackoff),
     multiplier: defaults.multiplier,
@@ -89,6 +91,13 @@ export function fromQueue(queue: WireQueue): QueueInfo {
     held: queue.held,
     keys: queue.keys,
     defaults: fromDefaults(queue.defaults),
+    ...(queue.declaredDefaults && { declaredDefaults: fromDefaults(queue.declaredDefaults) }),
+    ...(queue.resultEviction && {
+      resultEviction: {
+        keptForMs: fromDuration(queue.resultEviction.keptFor) ?? 0,
+        cause: queue.resultEviction.cause,
+      },
+    }),
     unacknowledged: queue.unacknowledged,
     totals: queue.totals ?? NO_TOTALS,
   };

@@ -1,17 +1,26 @@
 import { Option } from 'commander';
-import type { DefaultsChanges, GearmeshError, QueueDefaults } from '../../../sdk/client/index.js';
+import type {
+  Change,
+  Client,
+  DefaultsChanges,
+  GearmeshError,
+  QueueDefaults,
+  QueueInfo,
+} from '../../../sdk/client/index.js';
 import { showMs } from '../../../shared/base/time/durations.js';
 import {
+  attemptsSpanning,
   backoffOf,
   exceptionsText,
   type FunctionRetries,
   fromPermille,
+  type RetryDefaults,
   retriedForMs,
   retriesOfFunction,
   retriesText,
   type SomeRetryValues,
   toPermille,
-  waitedMs,
+  waitedBefore,
 } from '../../../shared/base/time/retries.js';
 import { defaultsJson } from '../../../shared/model/json-shapes.js';
 import { CliError } from '../cli-error.js';
@@ -23,14 +32,15 @@ import { addRetryFlags, type RetryFlags, retryOfFlags } from '../flags/retry-fla
 import { durationWithUnit, ifAnyGiven, orNone, positiveDuration } from '../flags/values.js';
 import { changeQueue } from '../new-queue.js';
 import { ATTEMPTS_MAX, roughDuration } from '../output/retry-text.js';
-import { kindOf, newestJobs, ownRetriesText } from './queue-sample.js';
+import { newestJobs, ownRetriesText } from './queue-sample.js';
 
 type Value = number | 'none';
-type Name = keyof QueueDefaults;
-type Changes = { -readonly [N in Name]?: DefaultsChanges[N] };
+type Name = Exclude<keyof QueueDefaults, 'retryForMs' | 'atMostOnce'>;
 
 interface DefaultsFlags extends ClusterFlags, RetryFlags<Value> {
-  readonly retryFor?: number;
+  readonly retryFor?: Value;
+  readonly atMostOnce?: boolean;
+  readonly undeclare?: boolean;
   readonly runTimeout?: Value;
   readonly keep?: Value;
   readonly keepFailed?: Value;
@@ -50,12 +60,14 @@ const LABELS: Readonly<Record<Name, string>> = {
 };
 const NAMES = Object.keys(LABELS) as Name[];
 
-const SAME_BACKOFF = 'Add --backoff and --backoff-max to give all the same.';
+const SAME_BACKOFF =
+  'below feature level 10, --retry-for cannot fit all jobs, because their backoffs differ. Add --backoff and --backoff-max to give all the same.';
+const DECLARED_ONCE =
+  'the attempts are stored, but not in force, because the definition has declared at-most-once.';
 
 const NOTES = `A default applies wherever the submission of a job has set no value, also to jobs that already wait. The value "none"
-removes a default. The background jobs of an SDK's definition then have their own retries, which the column "definitions" shows. For
-other jobs, the setting of the cluster applies. Without a default for --attempts, the Gearman port sets the attempts of its jobs
-(docs/using/failures.md).
+removes a default; --attempts, --retry-for and --at-most-once are one default. What a definition has declared applies next, then the
+retries of background jobs in the fourth column, then the setting of the cluster (docs/using/failures.md).
 
 With --json: {"function","defaults":{"max_attempts",…},"retried_for_ms","definitions":{"max_attempts","retried_for_ms"},"revision"}.
 "retried_for_ms" is the sum of the backoffs; it is null if it depends on settings of the cluster that you may not read. "definitions"
@@ -70,11 +82,12 @@ export function defaultsCommand(context: CliContext): CliCommand {
     .addOption(
       new Option(
         '--retry-for <DURATION>',
-        'Set as many attempts as the backoff needs to span this time, e.g. 2d.',
+        'Give each job as many attempts as its backoffs need to span this time, e.g. 2d.',
       )
-        .argParser(positiveDuration)
+        .argParser(orNone(positiveDuration))
         .conflicts('attempts'),
-    );
+    )
+    .addOption(new Option('--at-most-once', 'Never start a job twice.').conflicts(['attempts', 'retryFor']));
   addRetryFlags(defaults, orNone)
     .option('--run-timeout <DURATION>', 'Longest duration of an attempt.', orNone(positiveDuration))
     .option(
@@ -83,7 +96,11 @@ export function defaultsCommand(context: CliContext): CliCommand {
       orNone(durationWithUnit),
     )
     .option('--keep-failed <DURATION>', 'How long a failed job is kept.', orNone(durationWithUnit))
-    .option('--reset', 'Remove all defaults that no other flag sets.');
+    .option(
+      '--reset',
+      'Remove all defaults that no other flag sets, except those that a definition has declared.',
+    )
+    .option('--undeclare', 'Remove the defaults that a definition has declared.');
   return addClusterFlags(defaults)
     .note(NOTES)
     .example(
@@ -101,59 +118,52 @@ export function defaultsCommand(context: CliContext): CliCommand {
           ? await client.cluster.getSettings({ signal })
           : {};
         const changes = changesOf(flags);
-        if (flags.retryFor !== undefined) {
-          const before = await client.queues.get(fn, { signal }).catch((error: GearmeshError) => {
-            if (error.reason !== 'NOT_FOUND') throw error;
-            return null;
-          });
-          const kind = kindOf(
-            await newestJobs(client, fn, signal),
-            retriesOf(before?.defaults ?? {}, cluster),
-          );
-          const after = changed(before?.defaults ?? {}, changes);
-          changes.maxAttempts = attemptsSpanning(flags.retryFor, retriesOf(after, cluster)[kind]);
-        }
+        const undeclared = flags.undeclare && (await client.queues.undeclareDefaults(fn, { signal }));
         const change =
           ifAnyGiven(changes) &&
           (await changeQueue(context, flags, client, fn, () =>
-            client.queues.setDefaults(fn, changes, { signal }),
+            setDefaults(client, fn, changes, cluster, signal),
           ));
-        const own = (await client.queues.get(fn, { signal })).defaults;
+        const queue = await client.queues.get(fn, { signal });
+        const own = queue.defaults;
         const { definitions, others } = retriesOf(own, cluster);
         const exception = ownRetriesText(await newestJobs(client, fn, signal), { definitions, others });
         if (exception !== '') printNotice(context, `warning: ${exception}`);
-        else if (flags.retryFor !== undefined && retriedForMs(definitions) !== retriedForMs(others)) {
-          const spans = retriesText({ definitions, others }, roughDuration).join(' ');
-          printNotice(
-            context,
-            `warning: --retry-for cannot fit all jobs, because their backoffs differ. ${spans} ${SAME_BACKOFF}`,
-          );
-        }
-        if (!flags.json) return print(context, defaultsReport(own, cluster));
+        if (own.atMostOnce && !flags.atMostOnce && (changes.maxAttempts || changes.retryForMs))
+          printNotice(context, `warning: ${DECLARED_ONCE}`);
+        else if (
+          changes.retryForMs &&
+          own.retryForMs === undefined &&
+          retriedForMs(definitions) !== retriedForMs(others)
+        )
+          printNotice(context, `warning: ${SAME_BACKOFF}`);
+        if (!flags.json) return print(context, defaultsReport(queue, cluster));
         printJson(context, {
           function: fn,
           defaults: defaultsJson(own),
           retried_for_ms: retriedForMs(others) ?? null,
           definitions: { max_attempts: definitions.maxAttempts, retried_for_ms: retriedForMs(definitions) },
-          revision: change?.revision ?? null,
+          revision: (change || undeclared || null)?.revision ?? null,
         });
       }),
     );
 }
 
-function changesOf(flags: DefaultsFlags): Changes {
+function changesOf(flags: DefaultsFlags): DefaultsChanges {
   const given: Record<Name, Value | undefined> = {
     ...retryOfFlags(flags),
     runTimeoutMs: flags.runTimeout,
     retentionMs: flags.keep,
     failedRetentionMs: flags.keepFailed,
   };
-  return Object.fromEntries(
-    NAMES.map((name) => {
-      const value = given[name] ?? (flags.reset ? 'none' : undefined);
-      return [name, value === 'none' ? null : value];
-    }),
-  );
+  const changeOf = (value: Value | undefined): number | null | undefined => (value === 'none' ? null : value);
+  return {
+    ...Object.fromEntries(
+      NAMES.map((name) => [name, changeOf(given[name] ?? (flags.reset ? 'none' : undefined))]),
+    ),
+    retryForMs: changeOf(flags.retryFor),
+    atMostOnce: flags.atMostOnce,
+  };
 }
 
 function changed(before: QueueDefaults, changes: DefaultsChanges): QueueDefaults {
@@ -162,13 +172,42 @@ function changed(before: QueueDefaults, changes: DefaultsChanges): QueueDefaults
   );
 }
 
-export function retriesOf(own: QueueDefaults, cluster: QueueDefaults): FunctionRetries {
-  const [defaults, settings] = [own, cluster].map((values) => ({
+/** Below feature level 10, the number of attempts that the backoff of the cluster needs takes the place of `retryForMs`. */
+async function setDefaults(
+  client: Client,
+  fn: string,
+  changes: DefaultsChanges,
+  cluster: QueueDefaults,
+  signal: AbortSignal,
+): Promise<Change> {
+  const { retryForMs, ...others } = changes;
+  try {
+    return await client.queues.setDefaults(fn, changes, { signal });
+  } catch (error) {
+    if (!retryForMs || (error as GearmeshError).reason !== 'WRONG_STATE') throw error;
+  }
+  const before = await client.queues.get(fn, { signal }).catch((error: GearmeshError) => {
+    if (error.reason !== 'NOT_FOUND') throw error;
+    return null;
+  });
+  const defaults = changed(before?.defaults ?? {}, others);
+  const maxAttempts = attemptsFor(retryForMs, retriesOf(defaults, cluster).others);
+  return client.queues.setDefaults(fn, { ...others, maxAttempts }, { signal });
+}
+
+type WithDefaults = Pick<QueueInfo, 'defaults' | 'declaredDefaults'>;
+
+function inPermille(values: QueueDefaults): RetryDefaults {
+  const { multiplier, jitter } = values;
+  return {
     ...values,
-    multiplierPermille: values.multiplier && toPermille(values.multiplier),
-    jitterPermille: values.jitter && toPermille(values.jitter),
-  }));
-  return retriesOfFunction(defaults!, settings!);
+    multiplierPermille: multiplier && toPermille(multiplier),
+    jitterPermille: jitter && toPermille(jitter),
+  };
+}
+
+function retriesOf(defaults: QueueDefaults, cluster: QueueDefaults): FunctionRetries {
+  return retriesOfFunction(inPermille(defaults), inPermille(cluster));
 }
 
 function asDefaults({ multiplierPermille, jitterPermille, ...same }: SomeRetryValues): QueueDefaults {
@@ -180,7 +219,7 @@ function asDefaults({ multiplierPermille, jitterPermille, ...same }: SomeRetryVa
 }
 
 /** The least number of attempts whose backoffs span this time. */
-export function attemptsSpanning(ms: number, retry: SomeRetryValues): number {
+function attemptsFor(ms: number, retry: SomeRetryValues): number {
   const backoff = backoffOf(retry);
   if (backoff === undefined) {
     throw new CliError(
@@ -189,12 +228,11 @@ export function attemptsSpanning(ms: number, retry: SomeRetryValues): number {
       'add --backoff, --backoff-max and --backoff-multiplier',
     );
   }
-  const waited = waitedMs(backoff, ATTEMPTS_MAX);
-  const attempts = waited.findIndex((sum) => sum >= ms) + 1;
-  if (attempts > 0) return attempts;
+  const attempts = attemptsSpanning(backoff, ms);
+  if (attempts <= ATTEMPTS_MAX) return attempts;
   throw new CliError(
     'USAGE',
-    `--retry-for ${showMs(ms)}: the maximum of ${ATTEMPTS_MAX} attempts spans only ${roughDuration(waited.at(-1)!)}`,
+    `--retry-for ${showMs(ms)}: the maximum of ${ATTEMPTS_MAX} attempts spans only ${roughDuration(waitedBefore(backoff, ATTEMPTS_MAX))}`,
     'lengthen the backoff with --backoff-max, --backoff or --backoff-multiplier',
   );
 }
@@ -203,29 +241,44 @@ function valueText(name: Name, value: number): string {
   return name.endsWith('Ms') ? showMs(value) : String(value);
 }
 
-/** For example "attempts 60, backoff-max 1h"; '' without defaults. */
-export function defaultsText(defaults: QueueDefaults): string {
-  return NAMES.flatMap((name) => {
-    const value = defaults[name];
-    return value === undefined ? [] : `${LABELS[name]} ${valueText(name, value)}`;
-  }).join(', ');
+/** The label and the text of a default; undefined if it is not set. */
+function shown(defaults: QueueDefaults, name: Name): [label: string, text: string] | undefined {
+  const value = defaults[name];
+  if (name === 'maxAttempts' && defaults.atMostOnce) return ['at-most-once', 'yes'];
+  if (name === 'maxAttempts' && defaults.retryForMs) return ['retry-for', showMs(defaults.retryForMs)];
+  return value === undefined ? undefined : [LABELS[name], valueText(name, value)];
 }
 
-export function defaultsReport(own: QueueDefaults, cluster: QueueDefaults): string {
+/** For example "attempts 60, backoff-max 1h"; '' without defaults. */
+export function defaultsText({ defaults, declaredDefaults }: WithDefaults): string {
+  const values = NAMES.flatMap((name) => shown(defaults, name)?.join(' ') ?? []);
+  return [...(declaredDefaults ? ['declared by a definition'] : []), ...values].join(', ');
+}
+
+export function defaultsReport(queue: WithDefaults, cluster: QueueDefaults): string {
+  const { defaults: own, declaredDefaults: declared } = queue;
   const retries = retriesOf(own, cluster);
   const values = { ...changed(cluster, own), ...asDefaults(retries.others) };
   const ofDefinitions = { ...values, ...asDefaults(retries.definitions) };
   const rows = NAMES.map((name) => {
+    const set = shown(own, name);
+    if (set !== undefined)
+      return [...set, String(declared && shown(declared, name)) === String(set) ? 'definition' : 'function'];
     const [value, other] = [values[name], ofDefinitions[name]];
     if (value === undefined && name === 'runTimeoutMs') return [LABELS[name], 'none'];
     return [
       LABELS[name],
       value === undefined ? '?' : valueText(name, value),
-      own[name] === undefined ? 'cluster' : 'function',
+      'cluster',
       ...(other === undefined || other === value ? [] : [valueText(name, other)]),
     ];
   });
-  const head = ['default', 'value', 'set by', ...(rows.some((row) => row.length > 3) ? ['definitions'] : [])];
-  const sentences = retriesText(retries, roughDuration);
-  return [table(head, rows), ...sentences, exceptionsText(own)].join('\n');
+  const fourth = rows.some((row) => row.length > 3) ? [declared ? 'background' : 'definitions'] : [];
+  const defaults = { ...inPermille(own), isDeclared: declared !== undefined };
+  const sentences = retriesText(defaults, inPermille(cluster), roughDuration);
+  return [
+    table(['default', 'value', 'set by', ...fourth], rows),
+    ...sentences,
+    exceptionsText(defaults),
+  ].join('\n');
 }

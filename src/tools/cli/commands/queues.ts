@@ -9,6 +9,7 @@ import { fieldsText, print, printJson, table } from '../context.js';
 import { someOf } from '../flags/values.js';
 import { changeQueue } from '../new-queue.js';
 import { counted } from '../output/plural.js';
+import { roughDuration } from '../output/retry-text.js';
 import { timeText } from '../output/terminal.js';
 import { defaultsCommand, defaultsText } from './queue-defaults.js';
 import { keyCommand, keysCommand, limitCommand, limitFields } from './queue-limits.js';
@@ -79,8 +80,9 @@ export function queueTable(
   return table(withNamespace ? ['namespace', ...head] : head, rows);
 }
 
-function remarks({ paused, pausedByRestore, held, unacknowledged, defaults }: QueueInfo): string {
-  const own = defaultsText(defaults);
+function remarks(queue: QueueInfo): string {
+  const { paused, pausedByRestore, held, unacknowledged } = queue;
+  const own = defaultsText(queue);
   const parts = [
     pausedByRestore ? 'paused by a restore' : paused ? 'paused' : held > 0 && `${held} held by limits`,
     unacknowledged > 0 && counted(unacknowledged, 'unacknowledged failure'),
@@ -120,10 +122,17 @@ function queueText(context: CliContext, flags: ClusterFlags, queue: QueueInfo): 
     'oldest queued': timeText(context, queue.oldestWaitingSince),
     'ended so far': `${totals.succeeded} succeeded, ${totals.failed} failed, ${totals.cancelled} cancelled or skipped, ${totals.expired} expired`,
     'failed jobs': `${kept.failed} kept, ${queue.unacknowledged} unacknowledged, ${totals.failedEvicted} evicted`,
+    results: evictionText(queue),
     ...limitFields(queue),
-    defaults: defaultsText(queue.defaults) || 'none',
+    defaults: defaultsText(queue) || 'none',
     next: kept.failed === 0 ? '' : nextCommand(context, flags, failures),
   });
+}
+
+function evictionText({ resultEviction }: QueueInfo): string {
+  if (resultEviction === undefined) return '';
+  const { keptForMs, cause } = resultEviction;
+  return `last only ${roughDuration(Math.max(1_000, keptForMs))}, less than their retention, because of ${cause}`;
 }
 
 function pauseCommand(context: CliContext): CliCommand {

@@ -2,7 +2,7 @@
 
 import type { RetryPolicy } from '../../../sdk/client/index.js';
 import { longestUnit, showMs } from '../../../shared/base/time/durations.js';
-import { retriedForMs, toPermille } from '../../../shared/base/time/retries.js';
+import { retriedForMs, SPANNING_ATTEMPTS_MAX, toPermille } from '../../../shared/base/time/retries.js';
 import { counted } from './plural.js';
 
 export const ATTEMPTS_MAX = 10_000;
@@ -19,7 +19,7 @@ export function roughDuration(ms: number): string {
 export function retryText(policy: RetryPolicy): string {
   const { maxAttempts = 1, initialBackoffMs = 0, maxBackoffMs = 0, multiplier = 1, jitter = 0 } = policy;
   if (maxAttempts === 1) return policy.atMostOnce ? 'none; starts at most once' : 'none';
-  const isEndless = maxAttempts > ATTEMPTS_MAX;
+  const isEndless = maxAttempts > SPANNING_ATTEMPTS_MAX;
   const attempts = isEndless ? 'any number of attempts' : counted(maxAttempts, 'attempt');
   if (maxBackoffMs === 0) return `${attempts} without backoff`;
   const values = {

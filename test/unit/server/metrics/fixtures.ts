@@ -48,6 +48,7 @@ export function stateOf(): StateReading {
       endedBytes: 0,
       keys: 0,
       blobs: 0,
+      spareBlobBytes: 0,
       blobBytes: 0,
       waiting: 2,
       running: 3,

@@ -8,14 +8,10 @@ import { defineJob, type QueueDefaults } from '../../../../src/sdk/client/index.
 import { Checker } from '../../../../src/server/api/common/checks/validate.js';
 import { checkJobSpec } from '../../../../src/server/api/common/checks/validate-job.js';
 import { showMs } from '../../../../src/shared/base/time/durations.js';
-import { retriesOfFunction, retriesText } from '../../../../src/shared/base/time/retries.js';
+import { retriesText } from '../../../../src/shared/base/time/retries.js';
 import { toSpec } from '../../../../src/shared/model/jobs/convert.js';
 import { prepare } from '../../../../src/shared/model/jobs/prepare.js';
-import {
-  attemptsSpanning,
-  defaultsReport,
-  retriesOf,
-} from '../../../../src/tools/cli/commands/queue-defaults.js';
+import { defaultsReport } from '../../../../src/tools/cli/commands/queue-defaults.js';
 import { roughDuration } from '../../../../src/tools/cli/output/retry-text.js';
 import { SeededRandom } from '../../../simulator/random.js';
 import { CoreFixture, fail } from '../../cluster/state/fixture.js';
@@ -84,8 +80,8 @@ it.each(SEEDS)('the values shown are those in force: seed %i', async (seed) => {
   const random = new SeededRandom(seed);
   const cluster = draw(random, true);
   const own = seed === 0 ? {} : draw(random, false);
-  const report = defaultsReport(own, cluster);
-  const sentences = retriesText(retriesOfFunction(stored(own), stored(cluster)), roughDuration);
+  const report = defaultsReport({ defaults: own }, cluster);
+  const sentences = retriesText(stored(own), stored(cluster), roughDuration);
   for (const kind of KINDS) {
     const { backoffs, keptMs } = await observe(kind, own, cluster);
     const shown = (label: string): string => cell(report, label, kind);
@@ -121,16 +117,15 @@ it.each(SEEDS)(
     const cluster = draw(random, true);
     const own = { ...draw(random, false), jitter: 0 };
     const ms = (own.multiplier ?? cluster.multiplier) === 1 ? 200 : 4_000_000;
-    for (const kind of KINDS) {
-      const after = { ...own, maxAttempts: attemptsSpanning(ms, retriesOf(own, cluster)[kind]) };
-      const { backoffs } = await observe(kind, after, cluster);
+    for (const kind of [...KINDS, 'gearman'] as const) {
+      const { backoffs } = await observe(kind, { ...own, maxAttempts: undefined, retryForMs: ms }, cluster);
       expect([sum(backoffs.slice(0, -1)) < ms, sum(backoffs) >= ms], kind).toEqual([true, true]);
     }
   },
 );
 
 it('without the settings of the cluster, only the jobs of a definition have known values', () => {
-  const report = defaultsReport({ maxBackoffMs: 60_000 }, {});
+  const report = defaultsReport({ defaults: { maxBackoffMs: 60_000 } }, {});
   expect(KINDS.map((kind) => cell(report, 'attempts', kind))).toEqual(['36', '?']);
   expect(report).toMatch(/36 attempts, and are retried for about 30m 3s\.\nOther jobs depend on settings/);
 });

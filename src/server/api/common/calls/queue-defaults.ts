@@ -1,11 +1,18 @@
 import type {
+  DeclareQueueDefaultsRequest,
   QueueDefaults as ProtoDefaults,
   SetQueueDefaultsRequest,
 } from '../../../../../proto/gen/gearmesh/v1/queue.js';
 import type { Duration } from '../../../../../proto/gen/google/protobuf/duration.js';
 import type { CallOptions, ChangeResult, NodeApi } from '../../../../cluster/node/contract/interface.js';
+import { hasOrderedBackoffs, isSet } from '../../../../cluster/state/defaults.js';
 import { GearmeshError } from '../../../../cluster/state/errors.js';
-import { DEFAULT_NAMES, type DefaultName, type QueueDefaults } from '../../../../cluster/state/types.js';
+import {
+  AT_MOST_ONCE,
+  DEFAULT_NAMES,
+  type DefaultName,
+  type QueueDefaults,
+} from '../../../../cluster/state/types.js';
 import type { Checker } from '../checks/validate.js';
 import { ATTEMPTS_MAX, DURATION_MS_MAX, MULTIPLIER_MAX } from '../limits.js';
 
@@ -21,13 +28,25 @@ const FIELDS: Readonly<Record<DefaultName, string>> = {
   failedRetentionMs: 'failed_retention',
 };
 
+function checkAttempts(checker: Checker, given: Partial<ProtoDefaults>): QueueDefaults {
+  const { maxAttempts, retryFor } = given;
+  if (given.atMostOnce || maxAttempts === AT_MOST_ONCE) {
+    if (retryFor !== undefined) checker.add('retry_for', 'cannot be combined with at_most_once');
+    return { maxAttempts: 1, atMostOnce: true };
+  }
+  if (retryFor !== undefined)
+    return { retryForMs: checker.duration('retry_for', retryFor, 1, DURATION_MS_MAX, 0) };
+  return maxAttempts === undefined
+    ? {}
+    : { maxAttempts: checker.count('max_attempts', maxAttempts, 1, ATTEMPTS_MAX) };
+}
+
 function checkDefaults(checker: Checker, given: Partial<ProtoDefaults>): QueueDefaults {
-  const { maxAttempts, multiplier, jitter } = given;
+  const { multiplier, jitter } = given;
   const duration = (name: DefaultName, value: Duration | undefined, min: number): number | undefined =>
     value && checker.duration(FIELDS[name], value, min, DURATION_MS_MAX, 0);
   return {
-    maxAttempts:
-      maxAttempts === undefined ? undefined : checker.count('max_attempts', maxAttempts, 1, ATTEMPTS_MAX),
+    ...checkAttempts(checker, given),
     initialBackoffMs: duration('initialBackoffMs', given.initialBackoff, 1),
     maxBackoffMs: duration('maxBackoffMs', given.maxBackoff, 1),
     multiplierPermille:
@@ -55,9 +74,9 @@ export async function setQueueDefaults(
   const fields = Object.values(FIELDS);
   if (request.clear.some((field) => !fields.includes(field)))
     checker.add('clear', `must be among ${fields.join(', ')}`);
-  else if (clear.some((name) => defaults[name] !== undefined))
+  else if (clear.some((name) => isSet(defaults, name)))
     checker.add('clear', 'names a field that is also set');
-  else if (clear.length === 0 && DEFAULT_NAMES.every((name) => defaults[name] === undefined))
+  else if (clear.length === 0 && !DEFAULT_NAMES.some((name) => isSet(defaults, name)))
     checker.add('defaults', 'must have at least one value');
   checker.throwIfInvalid();
   try {
@@ -69,4 +88,26 @@ export async function setQueueDefaults(
     checker.add('max_backoff', 'would be shorter than initial_backoff');
     throw checker.takeError();
   }
+}
+
+/** Checks and stores the options of a definition. `overridden` has the names of the API. */
+export async function declareQueueDefaults(
+  api: NodeApi,
+  checker: Checker,
+  request: DeclareQueueDefaultsRequest,
+  call: CallOptions,
+): Promise<{ revision: number; overridden: string[] }> {
+  const namespace = checker.namespace('namespace', request.namespace);
+  const fn = checker.name('function', request.function);
+  checker.within('defaults');
+  const defaults = request.defaults === undefined ? null : checkDefaults(checker, request.defaults);
+  if (defaults !== null && !hasOrderedBackoffs(defaults))
+    checker.add('max_backoff', 'is shorter than initial_backoff');
+  checker.throwIfInvalid();
+  const { revision, overridden } = await api.change(
+    'declareQueueDefaults',
+    { namespace, fn, defaults },
+    call,
+  );
+  return { revision, overridden: overridden.map((name) => FIELDS[name]) };
 }

@@ -51,6 +51,7 @@ export function checkFunctions(
     }
     return {
       ...(fn.steps && { steps: true as const }),
+      ...(fn.atMostOnce && api.featureLevel() >= SINCE.declaredDefaults && { atMostOnce: true as const }),
       name: checker.name('name', fn.name),
       concurrency: checker.count('concurrency', fn.concurrency, 0, 1_000_000),
       runTimeoutMs: checker.duration('run_timeout', fn.runTimeout, 0, DURATION_MS_MAX, 0),

@@ -150,7 +150,15 @@ export function toChosenRetry(retry: RetryPolicy | null): ProtoRetry | undefined
 }
 
 /** Fields of a job that only the server uses, and fields that `Job` has in another form. */
-type Internal = 'replay' | 'lastToken' | 'createdUs' | 'startedUs' | 'session' | 'waiters';
+type Internal =
+  | 'replay'
+  | 'lastToken'
+  | 'createdUs'
+  | 'startedUs'
+  | 'session'
+  | 'waiters'
+  | 'unsetOptions'
+  | 'hasOwnAttempts';
 type Reshaped = 'seq' | 'token' | 'maxAttempts' | 'retentionMs';
 
 export function toJob(
@@ -297,6 +305,8 @@ export function toAssignment(
     snoozes: job.snoozes ?? 0,
     groupId: job.groupId ?? '',
     lease,
+    unsetOptions: job.unsetOptions || undefined,
+    hasOwnAttempts: job.hasOwnAttempts || undefined,
   };
 }
 
@@ -311,6 +321,8 @@ function toDefaults(defaults: QueueDefaults): ProtoDefaults {
     runTimeout: duration(defaults.runTimeoutMs),
     retention: duration(defaults.retentionMs),
     failedRetention: duration(defaults.failedRetentionMs),
+    retryFor: duration(defaults.retryForMs),
+    atMostOnce: defaults.atMostOnce,
   };
 }
 
@@ -343,6 +355,11 @@ export function toQueue(queue: QueueView): Queue {
     held: queue.flow?.held ?? 0,
     keys: queue.flow?.keys ?? 0,
     defaults: queue.defaults && toDefaults(queue.defaults),
+    declaredDefaults: queue.declaredDefaults && toDefaults(queue.declaredDefaults),
+    resultEviction: queue.resultEviction && {
+      keptFor: toDuration(queue.resultEviction.keptMs),
+      cause: queue.resultEviction.cause,
+    },
     unacknowledged: queue.unacknowledged,
     stuckWorkers: [],
   };

@@ -14,6 +14,7 @@ import type {
 import { GearmeshError } from '../../../../cluster/state/errors.js';
 import type { JobView } from '../../../../cluster/state/types.js';
 import type { Outflow } from '../../../../shared/base/transit/outflow.js';
+import { evictionHint } from '../../../../shared/common/eviction-text.js';
 import { readOptions } from '../../common/checks/read-options.js';
 import { Checker } from '../../common/checks/validate.js';
 import { DISPOSITIONS, hasProgress, STATES, toBlob, toJobError } from '../../common/convert/convert.js';
@@ -47,7 +48,7 @@ export async function runJob(
     if (!isGone || result.disposition !== 'coalesced' || request.job?.unique?.window === undefined)
       throw error;
     out.mayBeApplied = null;
-    const message = `job.unique_key: the submission joined job ${result.jobId}, which is no longer stored`;
+    const message = `job.unique_key: the submission joined job ${result.jobId}, which is no longer stored${evictionHint(error.message)}`;
     throw new GearmeshError('NOT_FOUND', { message, metadata: { field: 'unique_key' } });
   }
 }

@@ -92,12 +92,16 @@ function checkLease(deps: Deps, checker: Checker, at: string, request: LeaseJobs
   const namespace = checker.namespace(`${at}namespace`, request.namespace);
   const worker = checker.name(`${at}worker_name`, request.workerName);
   if (request.functions.length === 0) checker.add(`${at}functions`, 'is required');
+  const once = new Set(request.atMostOnce);
   const wanted = request.functions.map((name) => ({
     name,
     concurrency: 0,
     runTimeout: undefined,
     steps: request.steps,
+    atMostOnce: once.has(name),
   }));
+  if (wanted.filter(({ atMostOnce }) => atMostOnce).length < once.size)
+    checker.add(`${at}at_most_once`, 'must be among functions');
   const functions = checkFunctions(checker, `${at}functions`, wanted, deps.api);
   const maxJobs = checker.count(`${at}max_jobs`, request.maxJobs, 0, LEASES_MAX) || 1;
   const maxBytes =

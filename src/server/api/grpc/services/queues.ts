@@ -17,7 +17,7 @@ import type {
 } from '../../../../../proto/gen/gearmesh/v1/queue.js';
 import { Queue } from '../../../../../proto/gen/gearmesh/v1/queue.js';
 import { nextTurn } from '../../../../shared/base/time/clock.js';
-import { setQueueDefaults } from '../../common/calls/queue-defaults.js';
+import { declareQueueDefaults, setQueueDefaults } from '../../common/calls/queue-defaults.js';
 import { checkStates } from '../../common/checks/job-filter.js';
 import { namespaceOrAll, readOptions } from '../../common/checks/read-options.js';
 import { Checker } from '../../common/checks/validate.js';
@@ -47,6 +47,10 @@ export const queueHandlers: Handlers<typeof QueueServiceService> = {
   async setQueueDefaults({ api }, request, { signal }) {
     const { revision } = await setQueueDefaults(api, new Checker(), request, { signal });
     return { revision: toRevision(revision) };
+  },
+  async declareQueueDefaults({ api }, request, { signal }) {
+    const { revision, overridden } = await declareQueueDefaults(api, new Checker(), request, { signal });
+    return { revision: toRevision(revision), overridden };
   },
   listKeys,
   setSharedLimit,

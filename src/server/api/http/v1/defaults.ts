@@ -20,7 +20,7 @@ export const DEFAULT_FIELDS = {
   'keep-failed': 'failed_retention',
 };
 
-export const DEFAULTS_OPTIONS = [...Object.keys(DEFAULT_FIELDS), 'clear'];
+export const DEFAULTS_OPTIONS = [...Object.keys(DEFAULT_FIELDS), 'retry-for', 'at-most-once', 'clear'];
 
 export async function getDefaults({ exchange, api, namespace, target }: Call): Promise<Reply> {
   const queue = await exchange.step((step) => api.getQueue(namespace, target, { ...LATEST, ...step }));
@@ -33,7 +33,14 @@ export async function setDefaults({ exchange, api, options, namespace, target }:
     runTimeout: options.readDuration('run-timeout'),
     retention: options.readDuration('keep'),
     failedRetention: options.readDuration('keep-failed'),
+    retryFor: options.readDuration('retry-for'),
+    atMostOnce: options.readFlag('at-most-once'),
   };
+  if (
+    defaults.maxAttempts !== undefined &&
+    (defaults.retryFor || (defaults.atMostOnce && defaults.maxAttempts > 1))
+  )
+    options.add('attempts', 'cannot be combined with retry-for or at-most-once');
   const request = {
     namespace,
     function: target,

@@ -115,7 +115,15 @@ type Reshaped =
   | 'payload'
   | 'payloadBlob'
   | 'contentType';
-type LeftOut = 'journal' | 'replay' | 'namespace' | 'priority' | 'uniqueKey' | 'createdWall';
+type LeftOut =
+  | 'journal'
+  | 'replay'
+  | 'namespace'
+  | 'priority'
+  | 'uniqueKey'
+  | 'createdWall'
+  | 'unsetOptions'
+  | 'hasOwnAttempts';
 
 export function assignmentHeaders({ job, token, attempt, deadlineWall }: Assignment): Headers {
   const meta = job.metadata.map((pair) => pair.map(encodeURIComponent).join('=')).join('&');

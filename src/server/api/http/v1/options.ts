@@ -35,6 +35,7 @@ const OPTION_OF_FIELD: ReadonlyMap<string, string> = new Map([
   ['retention', 'keep'],
   ['retry.max_backoff', 'backoff-max'],
   ['retry_after', 'after'],
+  ['retry_for', 'retry-for'],
   ['run_at', 'at'],
   ['run_timeout', 'run-timeout'],
   ['schedule_id', 'schedule'],

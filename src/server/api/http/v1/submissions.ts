@@ -2,6 +2,7 @@ import type { SubmitResult } from '../../../../cluster/node/contract/interface.j
 import { inDoubt } from '../../../../cluster/node/operations/in-doubt.js';
 import { GearmeshError } from '../../../../cluster/state/errors.js';
 import type { JobSpec } from '../../../../cluster/state/types.js';
+import { evictionHint } from '../../../../shared/common/eviction-text.js';
 import { errorJson } from '../../../../shared/model/json-shapes.js';
 import { toJobError } from '../../common/convert/convert.js';
 import { toRevision } from '../../common/convert/revision.js';
@@ -69,7 +70,7 @@ export async function run(call: Call): Promise<Reply | null> {
   } catch (error) {
     if (!(error instanceof GearmeshError) || call.exchange.response.headersSent) throw error;
     if (error.code === 'NOT_FOUND' && disposition === 'coalesced' && spec.relations?.unique?.windowMs) {
-      const message = `the submission joined job ${id}, which is no longer stored; no new job was created. To get its result, set keep to at least the window`;
+      const message = `the submission joined job ${id}, which is no longer stored; no new job was created. To get its result, set keep to at least the window${evictionHint(error.message)}`;
       throw new GearmeshError('NOT_FOUND', { message });
     }
     // The job exists. An answer that invites a retry, or states that nothing was applied, would lead to a second job.

@@ -94,6 +94,7 @@ const OPTIONS: Readonly<Record<string, Parameter>> = {
   retention: of(duration, 'Time for which the group is stored after its end.'),
   retry: of(flag, 'False fails the job although attempts are left.'),
   round: required(whole, '`round` of the journal.'),
+  'retry-for': of(duration, 'Time that the backoffs between all attempts of a job span.'),
   'run-timeout': of(duration, 'Longest duration of one attempt.'),
   schedule: of(text, 'Selects the jobs of this schedule id.'),
   signal: of(list(text), 'Names of the signals for which the step waits.'),

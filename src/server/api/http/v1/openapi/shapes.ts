@@ -150,7 +150,8 @@ export const SHAPES = {
   InputPage: object({ inputs: list(ref('Input')), next }),
   Defaults: object({
     ...backoff,
-    ...all(orNull(whole), 'max_attempts run_timeout_ms retention_ms failed_retention_ms'),
+    ...all(orNull(whole), 'max_attempts retry_for_ms run_timeout_ms retention_ms failed_retention_ms'),
+    at_most_once: flag,
   }),
   Queue: object({
     ...all(text, 'namespace function'),
@@ -171,6 +172,8 @@ export const SHAPES = {
       }),
     ),
     defaults: ref('Defaults'),
+    declared_defaults: orNull(ref('Defaults')),
+    result_eviction: orNull(object({ kept_for_ms: whole, cause: text })),
     totals: object({
       ...all(whole, 'submitted coalesced started succeeded failed_attempts failed retried'),
       ...all(whole, 'cancelled expired leases_lost failed_evicted'),

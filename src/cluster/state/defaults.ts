@@ -1,0 +1,43 @@
+/*
+ * A function has two sets of defaults. A deployment declares the options of its definition, and an operator sets values by hand, for
+ * example during an outage. The latter take precedence, so that the next start of a program does not undo them.
+ */
+import { DEFAULT_NAMES, type DefaultName, type QueueDefaults } from './failure-types.js';
+
+/** True if the defaults set this value. `maxAttempts` stands for `retryForMs` and `atMostOnce` too. */
+export function isSet(defaults: QueueDefaults | null, name: DefaultName): boolean {
+  return defaults?.[name] !== undefined || (name === 'maxAttempts' && defaults?.retryForMs !== undefined);
+}
+
+/** Takes each value from the defaults that `sourceOf` returns for it. */
+export function combined(sourceOf: (name: DefaultName) => QueueDefaults | null): QueueDefaults {
+  const { retryForMs, atMostOnce } = sourceOf('maxAttempts') ?? {};
+  return {
+    ...Object.fromEntries(DEFAULT_NAMES.map((name) => [name, sourceOf(name)?.[name]])),
+    ...(retryForMs !== undefined && { retryForMs }),
+    ...(atMostOnce && { atMostOnce }),
+  };
+}
+
+/** A declared `atMostOnce` stays in force, because only the author of the handler knows what a second start does. */
+export function defaultsInForce(
+  byHand: QueueDefaults | null,
+  declared: QueueDefaults | null,
+): QueueDefaults | null {
+  if (declared === null) return byHand;
+  const isByHand = (name: DefaultName): boolean =>
+    isSet(byHand, name) && !(name === 'maxAttempts' && declared.atMostOnce);
+  return { ...combined((name) => (isByHand(name) ? byHand : declared)), isDeclared: true };
+}
+
+/** The names of the declared values that differ from those in force. */
+export function overridden(declared: QueueDefaults, inForce: QueueDefaults): DefaultName[] {
+  const differ = (name: keyof QueueDefaults): boolean => declared[name] !== inForce[name];
+  return DEFAULT_NAMES.filter(
+    (name) => isSet(declared, name) && (differ(name) || (name === 'maxAttempts' && differ('retryForMs'))),
+  );
+}
+
+export function hasOrderedBackoffs({ initialBackoffMs, maxBackoffMs }: QueueDefaults): boolean {
+  return (initialBackoffMs ?? 0) <= (maxBackoffMs ?? Number.POSITIVE_INFINITY);
+}
