@@ -10,6 +10,7 @@ import { handlerOf } from './defined-handler.js';
 import { secondStart, warnOfUnsetOptions } from './definition-check.js';
 import { type HandlerMiddleware, withMiddleware } from './middleware.js';
 import { Abandoned } from './steps/abandoned.js';
+import { RejectionGuard } from './steps/rejection-guard.js';
 import { withSteps } from './steps/steps.js';
 import type { DurableOptions } from './steps/types.js';
 import type { HandleOptions, Handler } from './types.js';
@@ -42,6 +43,7 @@ export function refusalOf(names: readonly string[], cause: GearmeshError): Gearm
 
 /** Functions that a worker offers, with their handlers. */
 export class Functions {
+  readonly guard = new RejectionGuard();
   readonly #all = new Map<string, Handled>();
   /** Number of the next update. */
   #update = 0;
@@ -86,8 +88,11 @@ export class Functions {
     if (runTimeoutMs !== undefined && runTimeoutMs !== 0) positive('runTimeoutMs', runTimeoutMs);
     this.#unchecked.set(fn, concurrency ?? 0);
     this.#all.set(fn, {
-      handler: handlerOf(given, steps ? withSteps(given, handler, new Abandoned(options.unwind)) : handler),
       definition: isDefinition(given) ? given : undefined,
+      handler: handlerOf(
+        given,
+        steps ? withSteps(given, handler, new Abandoned(options.unwind, this.guard)) : handler,
+      ),
       steps,
       options: { concurrency, runTimeoutMs },
       update: this.#all.get(fn)?.update ?? this.#update,

@@ -193,7 +193,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
    * As `handle`, for a handler with durable steps. Call it before `start`, which rejects below feature level 6.
    *
    * @example
-   * worker.durable(order, async (job, step) => step.run('charge', ({ id }) => bank.charge(job.input, id)));
+   * worker.durable(order, async (job, step) => step.run('charge', ({ id }) => bank.charge(job.input, id)), { unwind: false });
    */
   durable<Fn extends string | JobDefinition>(
     fn: Fn,
@@ -306,6 +306,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
     this.#running.close();
     this.#pool.close();
     await this.#host.steps.close();
+    this.#functions.guard.close();
     this.#started?.reject(closedError('NOT_APPLIED'));
     this.#started = null;
   }

@@ -14,12 +14,11 @@
  *
  * A stall is recognised only by its length, so slow code outside the steps looks like a wait for a lock.
  */
-// Deno has no `promiseHooks`, and would reject a named import.
-import * as v8 from 'node:v8';
 import { warnOnce } from '../../../shared/model/warnings.js';
 import type { Running } from '../running.js';
 import { AttemptEnded, notify } from './endings.js';
-import { type Scope, scope } from './scope.js';
+import { RejectionGuard } from './rejection-guard.js';
+import type { Scope } from './scope.js';
 
 const TICK_MS = 1_000;
 /** Length of a stall that causes the unwinding, in addition to twice the time of the abandoned attempt. */
@@ -74,16 +73,18 @@ export class Abandoned {
   #timer: NodeJS.Timeout | undefined;
   /** The warning for a long stall. Undefined until a handler was left, which may hold a lock. */
   #warning: string | undefined;
+  readonly #guard: RejectionGuard;
 
-  constructor(unwinds?: boolean) {
+  constructor(unwinds?: boolean, guard = new RejectionGuard()) {
     if (unwinds !== undefined && typeof unwinds !== 'boolean')
       throw new TypeError('unwind: expected a boolean');
     this.#unwinds = unwinds;
+    this.#guard = guard;
   }
 
   add(handler: Handler): void {
     const { ctx, state, startMs } = handler.attempt;
-    if (this.#unwinds || state.isUnwound) unwind(handler);
+    if (this.#unwinds || state.isUnwound) this.#unwind(handler);
     else if (this.#unwinds === undefined) {
       warnOnce(
         `${ctx.job.function}: an attempt has ended at an open step, so the catch and finally around that step do not run. ` +
@@ -131,7 +132,7 @@ export class Abandoned {
     const { handlers, atMs } = attempt.disturbance!;
     if (performance.now() - atMs <= PROOF_MS || handlers.some(({ disturbance }) => disturbance)) {
       attempt.state.isUnwound = true;
-      for (const other of this.take(attempt.ctx.job.id)) handlers.push(unwind(other));
+      for (const other of this.take(attempt.ctx.job.id)) handlers.push(this.#unwind(other));
     }
     const unwound = [...handlers, attempt].filter(({ state }) => state.isUnwound);
     await new Promise<void>((resolve) => {
@@ -173,7 +174,7 @@ export class Abandoned {
     if (at < 0) return false;
     const handler = this.#handlers.splice(at, 1)[0]!;
     notify(stalled.ctx, handler.steps[0]!.name, UNWOUND);
-    const handlers = [...(stalled.disturbance?.handlers ?? []), unwind(handler)];
+    const handlers = [...(stalled.disturbance?.handlers ?? []), this.#unwind(handler)];
     stalled.disturbance = { handlers, atMs: performance.now() };
     return true;
   }
@@ -208,38 +209,24 @@ export class Abandoned {
     return this.#handlers.filter(({ attempt }) => !running.has(attempt.ctx.job.id));
   }
 
+  /** Returns the error for a step of an unwound handler. */
+  rejectionOf(state: Attempt['state']): AttemptEnded {
+    this.#guard.cover(state);
+    return new AttemptEnded();
+  }
+
+  #unwind({ attempt, steps }: Handler): Attempt {
+    attempt.state.isUnwound = true;
+    for (const { reject } of steps) reject(this.rejectionOf(attempt.state));
+    return attempt;
+  }
+
   #unwindAll(handlers: readonly Handler[]): void {
     this.#remove(handlers);
-    for (const handler of handlers) unwind(handler);
+    for (const handler of handlers) this.#unwind(handler);
   }
 
   #remove(handlers: readonly Handler[]): void {
     this.#handlers = this.#handlers.filter((one) => !handlers.includes(one));
   }
 }
-
-function unwind({ attempt, steps }: Handler): Attempt {
-  attempt.state.isUnwound = true;
-  handleRejections();
-  for (const { reject } of steps) reject(new AttemptEnded());
-  return attempt;
-}
-
-let isHandling = false;
-
-/** A branch that an unwound handler would have awaited later rejects unseen, which must not end the process. */
-function handleRejections(): void {
-  if (isHandling) return;
-  isHandling = true;
-  const own = new WeakSet<Promise<unknown>>();
-  try {
-    v8.promiseHooks.onSettled((promise: Promise<unknown>) => {
-      if (!scope.getStore()?.attempt.isUnwound || own.has(promise)) return;
-      queueMicrotask(() => own.add(Promise.prototype.then.call(promise, ignore, ignore)));
-    });
-  } catch {
-    // Bun and Deno have no such hooks.
-  }
-}
-
-function ignore(): void {}

@@ -180,7 +180,7 @@ export class Replay {
 
   patched(name: string): boolean {
     this.claim(EntryKind.RUN, name);
-    if (this.#root.attempt.isUnwound) throw new AttemptEnded();
+    if (this.#root.attempt.isUnwound) throw this.#abandoned.rejectionOf(this.#root.attempt);
     const count = this.journal.queued.length;
     const isNew = this.journal.patched(name, this.#latest, this.#called);
     if (this.#end !== null) this.journal.queued.length = count;
