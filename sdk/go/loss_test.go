@@ -60,3 +60,26 @@ func TestFloatNumbers(t *testing.T) {
 	gearmeshtest.RunWorker(t, worker)
 	equal(t, must(f.Run(t.Context(), client, int64(1<<60+1))), any(float64(1<<60)))
 }
+
+func TestMiddlewareReplacesAPayload(t *testing.T) {
+	t.Parallel()
+	submit := func(next gearmesh.SubmitFunc) gearmesh.SubmitFunc {
+		return func(ctx context.Context, jobs []*gearmesh.Submission) ([]gearmesh.SubmitResult, error) {
+			jobs[0].Payload.Data = []byte("2")
+			return next(ctx, jobs)
+		}
+	}
+	handle := func(next gearmesh.HandlerFunc) gearmesh.HandlerFunc {
+		return func(ctx context.Context, job *gearmesh.Assignment) error {
+			job.Payload.Data = append([]byte("3"), job.Payload.Data...)
+			return next(ctx, job)
+		}
+	}
+	endpoints := []string{gearmeshtest.StartNode(t).Endpoint}
+	client := connect(t, gearmesh.Config{Endpoints: endpoints, Middleware: []gearmesh.SubmitMiddleware{submit}})
+	worker := gearmesh.NewWorker(client, gearmesh.WorkerConfig{Middleware: []gearmesh.HandlerMiddleware{handle}})
+	f := gearmesh.Function[int, int]("echo")
+	f.Handle(worker, func(_ context.Context, job *gearmesh.Job[int]) (int, error) { return job.Input, nil })
+	gearmeshtest.RunWorker(t, worker)
+	equal(t, must(f.Run(t.Context(), client, 1)), 32)
+}

@@ -3,11 +3,15 @@ import { MismatchError, readJson, writeJson } from '../../shared/model/jobs/sche
 import { JSON_TYPE } from '../../shared/model/payload.js';
 import { NonRetryableError, throwIfOutcome } from './errors.js';
 import type { Job, JobContext } from './job.js';
+import { warnOfAssignment } from './middleware.js';
 import type { Running } from './running.js';
 import type { Handler } from './types.js';
 
 /** Handler of any definition. */
 type DefinedHandler = (job: Job & { readonly input: unknown }, ctx: JobContext) => unknown;
+
+/** Jobs that have reached their handler. Middleware can call `next` again. */
+const started = new WeakSet<Job>();
 
 /** Returns the handler that the worker calls for a function. */
 export function handlerOf(fn: string | JobDefinition, handler: unknown): Handler {
@@ -22,6 +26,8 @@ function definedHandler(definition: JobDefinition, handler: DefinedHandler): Han
   const { name } = definition;
   return async (job, ctx) => {
     const { strictValues } = ctx as Running;
+    if ('input' in job && !started.has(job)) warnOfAssignment('input');
+    started.add(job);
     const input = await checked('INVALID_INPUT', () =>
       readJson(name, 'input', definition.input, job.text(), strictValues),
     );

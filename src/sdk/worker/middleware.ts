@@ -1,4 +1,5 @@
-import type { Job, JobContext } from './job.js';
+import { warnOnce } from '../../shared/model/warnings.js';
+import { Job, type JobContext } from './job.js';
 import type { Handler } from './types.js';
 
 /**
@@ -10,10 +11,29 @@ import type { Handler } from './types.js';
  */
 export type HandlerMiddleware = (job: Job, ctx: JobContext, next: () => Promise<void>) => unknown;
 
+export function warnOfAssignment(field: 'payload' | 'input'): void {
+  warnOnce(
+    `an assignment to job.${field} cannot replace the ${field}: convert it in the handler, or in the schema of the input`,
+    'GEARMESH_ASSIGNMENT_IGNORED',
+  );
+}
+
+/**
+ * Prototype of a job in middleware. An assignment to `payload` throws in strict mode, and has no effect in other code. A setter could not
+ * keep both.
+ */
+const WATCHED_JOB: Job = new Proxy(Object.create(Job.prototype), {
+  set(target, field, value, job) {
+    if (field === 'payload') warnOfAssignment(field);
+    return Reflect.set(target, field, value, job);
+  },
+});
+
 /** Returns the handler itself if the chain is empty. */
 export function withMiddleware(chain: readonly HandlerMiddleware[], handler: Handler): Handler {
   if (chain.length === 0) return handler;
   return async (job, ctx) => {
+    Object.setPrototypeOf(job, WATCHED_JOB);
     let result: Awaited<ReturnType<Handler>>;
     const step = async (at: number): Promise<void> => {
       if (at === chain.length) {

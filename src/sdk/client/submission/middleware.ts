@@ -2,6 +2,7 @@ import type { JobSpec } from '../../../../proto/gen/gearmesh/v1/job.js';
 import { exposeBytes } from '../../../shared/common/free-bytes.js';
 import { GearmeshError } from '../../../shared/model/errors.js';
 import { converted, copyMetadata } from '../../../shared/model/jobs/convert.js';
+import { warnOnce } from '../../../shared/model/warnings.js';
 
 /** A job on its way to the cluster, as middleware sees it. Middleware may change `metadata` and `traceparent` before `next`. */
 export interface Submission {
@@ -90,7 +91,14 @@ export async function throughChain<A extends Answer>(
   return sent;
 }
 
-function changed(spec: JobSpec, { metadata, traceparent }: Submission): JobSpec {
+function changed(spec: JobSpec, job: Submission): JobSpec {
+  const { metadata, traceparent } = job;
+  for (const field of ['payload', 'contentType', 'function', 'key'] as const)
+    if (job[field] !== (spec[field] ?? ''))
+      warnOnce(
+        `a middleware has assigned job.${field}, which is ignored: it can change only metadata and traceparent. Pass the new value to submit or run`,
+        'GEARMESH_ASSIGNMENT_IGNORED',
+      );
   if (typeof traceparent !== 'string') throw new TypeError('traceparent: expected a string');
   return { ...spec, metadata: copyMetadata(metadata), traceparent };
 }
