@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"encoding"
 	"encoding/json"
+	"fmt"
 	"math"
 	"reflect"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -128,13 +130,25 @@ func findLossInFields(v reflect.Value, depth int) (worst *loss, hasExported, has
 // unmarshal is json.Unmarshal, but an integer in an interface becomes an int64 or a json.Number if a float64 would round it.
 func (r *valueRules) unmarshal(data []byte, target any) error {
 	if r.floatNumbers || !hasLongNumber(data) || !json.Valid(data) {
-		return json.Unmarshal(data, target)
+		return withoutContent(json.Unmarshal(data, target))
 	}
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.UseNumber()
 	err := decoder.Decode(target)
 	convertNumbers(reflect.ValueOf(target))
 	return err
+}
+
+var quotedCharacter = regexp.MustCompile(`^invalid character '.[^ ]*'`)
+
+// withoutContent replaces the character that a syntax error quotes by its position. The result still wraps a *json.SyntaxError.
+func withoutContent(err error) error {
+	syntax, ok := err.(*json.SyntaxError)
+	if !ok || !quotedCharacter.MatchString(err.Error()) {
+		return err
+	}
+	expectation := quotedCharacter.ReplaceAllString(err.Error(), "")
+	return fmt.Errorf("invalid character at byte %d%s%w", syntax.Offset, expectation, &json.SyntaxError{Offset: syntax.Offset})
 }
 
 // hasLongNumber reports whether 16 digits follow one another. A float64 holds each shorter integer.

@@ -120,7 +120,20 @@ export function decodeText(bytes: Uint8Array): string {
 
 /** Parses bytes as JSON. Throws SyntaxError. The type `T` is not checked. */
 export function decodeJson<T = unknown>(bytes: Uint8Array): T {
-  return JSON.parse(decodeText(bytes)) as T;
+  return parseJson(decodeText(bytes)) as T;
+}
+
+/** The messages of `JSON.parse` that quote no content. */
+const WITHOUT_CONTENT = /^(?!Unexpected token)[^"]* JSON (input|at position \d+[^"]*)$/;
+
+/** As `JSON.parse`, but its SyntaxError never quotes the text, because errors reach more readers than payloads do. */
+export function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch (error) {
+    const { message } = error as Error;
+    throw new SyntaxError(WITHOUT_CONTENT.test(message) ? message : 'Unexpected token in JSON');
+  }
 }
 
 /**

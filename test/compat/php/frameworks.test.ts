@@ -415,8 +415,11 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP', () => {
         ['batch of 3'],
         ['succeeded', 'scheduled DomainException', 'succeeded'],
       ]);
-      await app.client.submit('default', 'no envelope');
-      await app.start(...work).ended;
+      const { jobId } = await app.client.submit('default', 'no envelope}');
+      const { output } = await app.start(...work).ended;
+      const { error } = await app.client.get(jobId);
+      expect(error?.message).toContain('Could not decode');
+      expect(JSON.stringify([error, output])).not.toContain('no envelope');
       expect((await app.histories())[3]).toMatch(/^failed .*MessageDecodingFailedException$/);
     });
   });

@@ -6,6 +6,7 @@ namespace Gearmesh\Messenger;
 
 use Gearmesh\Internal\Response;
 use Symfony\Component\Messenger\Envelope;
+use Symfony\Component\Messenger\Exception\MessageDecodingFailedException;
 use Symfony\Component\Messenger\Stamp\TransportMessageIdStamp;
 use Symfony\Component\Messenger\Transport\Serialization\SerializerInterface;
 
@@ -47,6 +48,20 @@ final class Codec
 
     /** @param array<string, string> $metadata the headers of a job that another program has submitted */
     public function decode(Response $response, array $metadata): Envelope
+    {
+        try {
+            return $this->unpack($response, $metadata);
+        } catch (MessageDecodingFailedException | \JsonException $error) {
+            // Symfony appends the body to this message, and the stack of the original error has its start as an argument.
+            $message = (string) preg_replace('/(?<=PHP serialization): .*/s', '.', $error->getMessage());
+            throw $error instanceof \JsonException
+                ? new \JsonException($message, $error->getCode())
+                : new MessageDecodingFailedException($message);
+        }
+    }
+
+    /** @param array<string, string> $metadata */
+    private function unpack(Response $response, array $metadata): Envelope
     {
         [$type, $payload] = [$response->header('Content-Type'), $response->body];
         if ($type === self::PACKED) {

@@ -275,7 +275,7 @@ class Codec:
             advice = advice_on_null(error.errors()[:_LISTED_MAX]) if is_foreign and data else ""
             raise InvalidPayload(f"{subject}: {'; '.join(problems)}{advice}", "INVALID_FIELD") from None
         except UnicodeDecodeError as error:
-            raise InvalidPayload(f"{subject}: {error}", "INVALID_FIELD") from None
+            raise InvalidPayload(f"{subject}: invalid UTF-8 at byte {error.start}", "INVALID_FIELD") from None
 
     def _validate(self, data: bytes) -> Any:
         if self._schema.has_write_aliases:

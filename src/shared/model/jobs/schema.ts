@@ -2,6 +2,7 @@
 
 import { type FieldViolation, GearmeshError } from '../errors.js';
 import { checkRounded, LossError, stringify } from '../json.js';
+import { parseJson } from '../payload.js';
 
 /** A schema of any library that implements Standard Schema 1 (standardschema.dev), such as zod, valibot or arktype. */
 export interface Schema<Input = unknown, Output = Input> {
@@ -145,7 +146,7 @@ export function readJson(
 ): Eventual<unknown> {
   let value: unknown;
   try {
-    value = text ? JSON.parse(text) : undefined;
+    value = text ? parseJson(text) : undefined;
   } catch (cause) {
     throw new MismatchError(
       fn,

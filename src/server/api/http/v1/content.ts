@@ -5,6 +5,7 @@ import { GearmeshError } from '../../../../cluster/state/errors.js';
 import type { BlobRef } from '../../../../cluster/state/types.js';
 import { NO_BYTES } from '../../../../shared/base/bytes.js';
 import { TextEnds } from '../../../../shared/base/text/report-text.js';
+import { parseJson as parseText } from '../../../../shared/model/payload.js';
 import { invalid } from '../../common/checks/validate.js';
 import { blobTooLarge } from '../../common/checks/validate-payload.js';
 import { TEXT_BYTES_MAX } from '../../common/limits.js';
@@ -52,7 +53,7 @@ export async function readInline(call: Call, bytesMax: number, what: string): Pr
 
 export function parseJson(body: Buffer): unknown {
   try {
-    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(body));
+    return parseText(new TextDecoder('utf-8', { fatal: true }).decode(body));
   } catch (error) {
     throw invalid('body', `is not JSON in UTF-8: ${(error as Error).message}`);
   }

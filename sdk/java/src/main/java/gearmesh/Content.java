@@ -1,5 +1,8 @@
 package gearmesh;
 
+import com.fasterxml.jackson.core.JsonFactory;
+import com.fasterxml.jackson.core.JsonParser;
+import com.fasterxml.jackson.core.exc.StreamConstraintsException;
 import com.google.protobuf.ByteString;
 import java.io.IOException;
 import java.lang.reflect.Type;
@@ -33,7 +36,26 @@ record Content(ByteString bytes, String type) {
     try {
       return bytes.isEmpty() ? null : json.read(bytes.newInput(), wanted);
     } catch (IOException | RuntimeException e) {
-      throw new IllegalArgumentException(what + " is no " + wanted.getTypeName() + ": " + e.getMessage(), e);
+      String problem = what + " is no " + wanted.getTypeName() + ": ";
+      String syntax = syntaxError();
+      throw syntax != null ? new IllegalArgumentException(problem + syntax) : new IllegalArgumentException(problem + e.getMessage(), e);
+    }
+  }
+
+  /** Returns null if the content is JSON. Unlike the errors of Jackson, the result quotes no content. */
+  private @Nullable String syntaxError() {
+    try (JsonParser parser = new JsonFactory().createParser(bytes.newInput())) {
+      try {
+        parser.nextToken();
+        if (parser.skipChildren().nextToken() == null) return null;
+      } catch (StreamConstraintsException e) {
+        return null;
+      } catch (IOException e) {
+        // The parser has stopped at the error.
+      }
+      return "it is not JSON at line " + parser.currentLocation().getLineNr() + ", column " + parser.currentLocation().getColumnNr();
+    } catch (IOException e) {
+      return "it is not JSON";
     }
   }
 }

@@ -58,6 +58,18 @@ class ValuesTest {
   }
 
   @Test
+  void quotesNoContentThatIsNotJson() {
+    for (Json json : List.of(JSON, new Jackson3(new JsonMapper()))) {
+      for (String text : List.of("x4711", "4711 4711", "{\"large\":x4711}", "{\"large\":\"x4711\",", "\"x4711")) {
+        var error = assertThrows(IllegalArgumentException.class, () -> new Content(ByteString.copyFromUtf8(text), "").as(json, Row.class, "it"));
+        assertTrue(error.getMessage().matches("it is no \\S+: it is not JSON at line 1, column \\d\\d?"), error.getMessage());
+        assertNull(error.getCause());
+      }
+    }
+    assertNotNull(assertThrows(IllegalArgumentException.class, () -> read("{\"large\":1.5}")).getCause());
+  }
+
+  @Test
   void theFakeRecordsJobsOfAnySizeWithTheApplicationsMapper() {
     var mapper = JsonMapper.builder().propertyNamingStrategy(PropertyNamingStrategies.SNAKE_CASE).build();
     try (var fake = new FakeGearmesh(Gearmesh.builder().jackson3(mapper))) {
