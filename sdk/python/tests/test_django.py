@@ -248,6 +248,15 @@ def test_gunicorn(flags, tasks, start):
         assert default_task_backend.app.job(get("/enqueue/4")["id"]).result(WAIT) == 5
 
 
+def test_a_task_with_a_new_argument_waits_for_a_new_worker(tasks, start):
+    work(start)
+    newer = [tasks.add.enqueue(1, 2, 3), tasks.shout.enqueue("a", times=2), tasks.book.enqueue(1, note="")]
+    for result in newer:
+        until(lambda id=result.id: get_app().job(id).info().state == "scheduled")
+    for result in (tasks.add.enqueue(1), tasks.book.enqueue("1")):
+        assert finished(result).errors[0].exception_class is TypeError
+
+
 def test_wrong_settings_are_explained(tasks, start):
     with pytest.raises(ImproperlyConfigured, match=r"TASKS\['other'\].*ENDPOINT: unknown option"):
         Backend("other", {"OPTIONS": {"ENDPOINT": "n1:7730"}})

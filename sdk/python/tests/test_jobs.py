@@ -3,6 +3,7 @@
 import asyncio
 import logging
 import os
+import re
 import socket
 import sys
 import threading
@@ -190,6 +191,55 @@ def test_a_retry_continues_at_the_checkpoint(app):
     assert "KeyError: 'column'" in first.failure.stack and "runner.py" not in first.failure.stack
     assert first.failure.stack.endswith("\nbuiltins.OSError")
     assert (second.number, second.failure) == (2, None)
+
+
+@pytest.mark.parametrize("options", [{"attempts": 1}, {"at_most_once": True}])
+def test_a_job_with_a_new_argument_waits_for_a_new_worker(app, options, monkeypatch):
+    @app.function("refund")
+    def old(order: int, reason: str) -> str:
+        return "everything"
+
+    with gearmesh.App(timeout=WAIT) as deployed:
+
+        @deployed.function("refund", **options)
+        def new(order: int, reason: str, cents: int = 0) -> str:
+            return f"{cents} cents"
+
+        with Worker(app):
+            job = new.submit(7, "late", cents=5)
+            until(lambda: job.info().state == "scheduled")
+            misspelt = app.declare("refund").submit({"order": 7, "raeson": ""})
+            assert failure_of(misspelt).code == "INVALID_INPUT"
+        with Worker(deployed):
+            assert job.result(timeout=WAIT) == "5 cents"
+        monkeypatch.setattr("gearmesh._newer._SNOOZES_MAX", 1)
+        with Worker(app):
+            assert failure_of(new.submit(7, "late", cents=5)).code == "INVALID_INPUT"
+
+
+@pytest.mark.parametrize("payload", [b"s3cret", b'{"to": s3cret}', b"s3cret\xfe"])
+def test_errors_quote_no_payload_that_is_not_json(app, payload, caplog):
+    @app.function("mail")
+    def mail(mail: Mail) -> None: ...
+
+    @app.function("text")
+    def text(text: str) -> None:
+        raise gearmesh.PermanentError("it is text")
+
+    with Worker(app):
+        stored = [failure_of(app.declare(name).submit(payload)) for name in ("mail", "text")]
+    assert stored[0].code == "INVALID_INPUT"
+    assert not re.search("s3cret|0xfe", f"{[(one.message, one.stack) for one in stored]} {caplog.text}")
+
+
+def test_middleware_cannot_assign_a_payload(app):
+    @app.around_submit
+    def replace(job):
+        job.payload = b"other"
+        yield
+
+    with pytest.raises(AttributeError, match="payload"):
+        app.declare("f").submit(1)
 
 
 def test_errors_that_a_retry_would_repeat(app):

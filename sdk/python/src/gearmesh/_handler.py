@@ -12,6 +12,7 @@ import pydantic
 from gearmesh._codec import JSON, Codec
 from gearmesh._context import Context
 from gearmesh._errors import InvalidPayload, PermanentError
+from gearmesh._newer import leave_to_newer_worker
 from gearmesh._signature import Signature
 from gearmesh._steps.parallel import AsyncReplay
 from gearmesh._steps.steps import Steps
@@ -76,6 +77,8 @@ class Definition:
             elif self.has_several:
                 arguments = self.decode(job.payload, job.content_type)
         except InvalidPayload as error:
+            if self.has_several and _has_only_surplus(error):
+                leave_to_newer_worker(ctx, str(error))
             raise PermanentError(str(error), code="INVALID_INPUT") from None
         if self.signature.steps is not None:
             arguments[self.signature.steps] = Steps(replay := AsyncReplay(ctx), self._encode_arguments)
@@ -145,6 +148,13 @@ class Definition:
         except (NameError, pydantic.PydanticUserError) as error:
             reason = str(error).partition(". ")[0]
             raise TypeError(f"{subject} needs a type that can be written as JSON: {reason}") from error
+
+
+def _has_only_surplus(error: InvalidPayload) -> bool:
+    """True if the arguments would be valid without the unknown ones."""
+    return isinstance(error.__context__, pydantic.ValidationError) and all(
+        one["type"] == "extra_forbidden" and len(one["loc"]) == 1 for one in error.__context__.errors()
+    )
 
 
 class Handlers:

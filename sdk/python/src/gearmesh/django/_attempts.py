@@ -8,6 +8,7 @@ import contextlib
 import contextvars
 import inspect
 import os
+import re
 import socket
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -19,6 +20,7 @@ from django.utils import timezone
 
 from gearmesh import Context, GearmeshError, InvalidPayload, PermanentError
 from gearmesh._job import read_job
+from gearmesh._newer import leave_to_newer_worker
 from gearmesh._values import to_datetime
 from gearmesh.django._api import Task, TaskContext, TaskResult, TaskResultStatus, normalize_json, signals
 from gearmesh.django._backend import Backend
@@ -79,6 +81,8 @@ class Attempts:
                 value = task.call(*args, **call.kwargs)
             attempt.value, attempt.has_returned = _as_json(value), True
         except BaseException as error:
+            if isinstance(error, TypeError) and _is_surplus(error, task.func, args, call.kwargs):
+                leave_to_newer_worker(ctx, str(error))
             attempt.error = error
             raise
         return attempt.value
@@ -140,6 +144,20 @@ class Attempts:
             return read_job(self._backend.app._transport(), job_id)
         except GearmeshError:
             return None
+
+
+def _is_surplus(error: TypeError, function: Any, args: list[Any], kwargs: dict[str, Any]) -> bool:
+    """True if the task has not begun because of an argument that it lacks.
+
+    The signature alone cannot show this, because a decorator may consume the argument.
+    """
+    name = re.escape(getattr(function, "__qualname__", ""))
+    if re.match(rf"{name}\(\) (got an unexpected keyword|takes .* positional) argument", str(error)):
+        try:
+            inspect.signature(function).bind_partial(*args, **kwargs)
+        except TypeError:
+            return True
+    return False
 
 
 async def _interruptible(ctx: Context, call: Any) -> Any:

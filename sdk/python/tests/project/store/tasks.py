@@ -6,7 +6,7 @@ import time
 
 from api import signals, task
 from asgiref.sync import sync_to_async
-from django.db import connection
+from django.db import connection, transaction
 from django.dispatch import receiver
 
 import gearmesh
@@ -21,6 +21,12 @@ def announce(task_result, **_):
 @task
 def add(x, y):
     return x + y
+
+
+@task
+@transaction.atomic
+def book(cents):
+    return cents + 1
 
 
 @task
