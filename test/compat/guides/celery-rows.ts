@@ -33,7 +33,7 @@ export const CELERY: Readonly<Record<string, Comparison>> = {
     ours: ['succeeded', 2],
   },
   time_limit: { rows: { '`time_limit`': 'is retried' }, theirs: ['failed', 1], ours: ['succeeded', 2] },
-  expires: { rows: { '`countdown`, `eta`, `expires`': '`start_deadline`' }, both: ['not run', 0] },
+  expires: { rows: { '`expires`': 'only the first attempt' }, both: ['not run', 0] },
   task_id: { rows: { '`task_id` against duplicates': 'Celery itself runs both' }, theirs: 2, ours: 1 },
   ignore_result: {
     rows: { '`result_expires`, `ignore_result`': 'raises `NOT_FOUND`' },
