@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"net"
 	"net/netip"
 	"os"
@@ -62,11 +63,18 @@ type settings struct {
 	tls   func() *tls.Config
 }
 
+var namespaceWarning sync.Once
+
 func (c Config) settings() (*settings, error) {
 	getenv, source, endpoints := func(string) string { return "" }, "Config.Endpoints", c.Endpoints
 	if endpoints == nil {
 		getenv, source = os.Getenv, "GEARMESH_ENDPOINT"
 		endpoints = strings.Split(cmp.Or(strings.Trim(getenv(source), ", \t\r\n"), "127.0.0.1:7730"), ",")
+	} else if ignored := os.Getenv("GEARMESH_NAMESPACE"); c.Namespace == "" && ignored != "" && ignored != "default" {
+		namespaceWarning.Do(func() {
+			slog.Warn("gearmesh: GEARMESH_NAMESPACE is ignored because the code sets Config.Endpoints: "+
+				"set Config.Namespace too, or replace Config.Endpoints by GEARMESH_ENDPOINT", "ignored", ignored, "namespace", "default")
+		})
 	}
 	s := &settings{namespace: cmp.Or(c.Namespace, getenv("GEARMESH_NAMESPACE"), "default"), timeout: cmp.Or(c.Timeout, 30*time.Second)}
 	if s.timeout < 0 {

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"log"
 	"log/slog"
 	"math/rand/v2"
 	"net/url"
@@ -16,6 +18,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -121,6 +124,38 @@ func TestIDsAreULIDsWithTheTimeOfTheCluster(t *testing.T) {
 func clearEnvironment(t *testing.T) {
 	for _, name := range []string{"ENDPOINT", "NAMESPACE", "TOKEN", "TOKEN_FILE", "TLS_CA", "CLIENT_CERT", "CLIENT_KEY"} {
 		t.Setenv("GEARMESH_"+name, "")
+	}
+}
+
+func TestAnIgnoredNamespaceIsLoggedOnce(t *testing.T) {
+	clearEnvironment(t)
+	t.Setenv("GEARMESH_NAMESPACE", "staging")
+	var logged strings.Builder
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&logged)
+	namespaceWarning = sync.Once{}
+	explicit := Config{Endpoints: []string{"a:1"}}
+	for i, config := range []Config{{}, {Endpoints: explicit.Endpoints, Namespace: "own"}, explicit, explicit} {
+		s, err := config.settings()
+		if err != nil || (s.namespace == "default") != (i >= 2) || strings.Count(logged.String(), "ignored=staging") != i/2 {
+			t.Errorf("configuration %d: %v, %v, %q", i, s, err, logged.String())
+		}
+	}
+}
+
+func TestASyntaxErrorQuotesNoContent(t *testing.T) {
+	for data, want := range map[string]string{
+		`{"a":secret}`: "invalid character at byte 6 looking for beginning of value",
+		`'secret'`:     "invalid character at byte 1 looking for beginning of value",
+		`1 secret`:     "invalid character at byte 3 after top-level value",
+		`- 1`:          "invalid character at byte 2 in numeric literal",
+		"\xff":         "invalid character at byte 1 looking for beginning of value",
+		`["secret"`:    "unexpected end of JSON input",
+	} {
+		err := new(valueRules).decode(Payload{Data: []byte(data)}, new(any))
+		if _, ok := errors.AsType[*json.SyntaxError](err); !ok || err.Error() != want {
+			t.Errorf("%q: %v", data, err)
+		}
 	}
 }
 

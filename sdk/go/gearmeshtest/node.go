@@ -87,7 +87,7 @@ func start(t testing.TB, program string, flags []string) (*Node, string) {
 	// The log shows that this node has the port. Calls then wait until it is ready.
 	select {
 	case <-log.elected:
-		return &Node{addresses[0], connect(t, gearmesh.Config{Endpoints: addresses[:1]})}, ""
+		return &Node{addresses[0], connect(t, gearmesh.Config{Endpoints: addresses[:1], Namespace: "default"})}, ""
 	case <-ended:
 	case <-time.After(startTimeout):
 	}

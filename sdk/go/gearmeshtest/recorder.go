@@ -29,7 +29,7 @@ func NewRecorder(t testing.TB, middleware ...gearmesh.SubmitMiddleware) *Recorde
 	t.Helper()
 	r := &Recorder{t: t}
 	// The client never connects to this address.
-	r.Client = connect(t, gearmesh.Config{Endpoints: []string{"recorder.invalid:1"}, Middleware: middleware})
+	r.Client = connect(t, gearmesh.Config{Endpoints: []string{"recorder.invalid:1"}, Namespace: "default", Middleware: middleware})
 	standin.Detach(r.Client, &r.cluster)
 	return r
 }

@@ -24,7 +24,9 @@ final class Client
     /** @param array<mixed> $options defaults for the options of the URL */
     public function __construct(#[\SensitiveParameter] string $url, #[\SensitiveParameter] array $options = [])
     {
-        $this->connection = new Connection(new Settings($url, $options));
+        $settings = new Settings($url, $options);
+        $settings->warnOfIgnoredNamespace();
+        $this->connection = new Connection($settings);
     }
 
     /** Returns a new ULID, for the option `id`. */

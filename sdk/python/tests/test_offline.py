@@ -173,6 +173,18 @@ def test_a_token_file_of_windows(tmp_path):
         assert settings.credentials().token == "secret"
 
 
+def test_an_ignored_namespace_is_logged_once(caplog):
+    for endpoints, namespace, variable in [
+        (None, None, "a"),
+        ("n1:1", "own", "b"),
+        ("n1:1", None, "default"),
+    ]:
+        resolve(endpoints, namespace, None, None, 1, {"GEARMESH_NAMESPACE": variable})
+    for _ in range(2):
+        resolve("n1:1", None, None, None, 1, {"GEARMESH_NAMESPACE": "staging"})
+    assert [message.split()[0] for message in caplog.messages] == ["GEARMESH_NAMESPACE=staging"]
+
+
 def test_explicit_endpoints_ignore_the_environment():
     settings = resolve("n1:7730", None, None, None, 1, {"GEARMESH_TOKEN": "t", "GEARMESH_NAMESPACE": "n"})
     assert (settings.token, settings.namespace) == (None, "")

@@ -50,7 +50,12 @@ export class RecordingClient extends Client {
   constructor(options: { readonly namespace?: string; readonly strictValues?: boolean } = {}) {
     rejectUnknown('options', options, { namespace: true, strictValues: true });
     const recorder = new Recorder(options.namespace || 'default');
-    const all = { ...options, endpoints: 'recording.invalid:7730', [STAND_IN]: recorder };
+    const all = {
+      ...options,
+      namespace: options.namespace ?? '',
+      endpoints: 'recording.invalid:7730',
+      [STAND_IN]: recorder,
+    };
     super(all);
     this.#recorder = recorder;
   }

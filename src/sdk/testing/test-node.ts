@@ -55,7 +55,7 @@ export async function startNode(
   rejectUnknown('options', options, { flags: true });
   const node = await NodeProcess.start(options.flags ?? []);
   const endpoints = node.grpc;
-  const client = new Client({ endpoints });
+  const client = new Client({ endpoints, namespace: '' });
   const workers: Worker[] = [];
   /** The drain has its own clients, because a test may close `client`. */
   const clients = new Map<string, Client>();
@@ -79,7 +79,7 @@ export async function startNode(
     url: `http://${node.http}`,
     client,
     worker(workerOptions = {}) {
-      const worker = new Worker({ ...workerOptions, endpoints });
+      const worker = new Worker({ ...workerOptions, endpoints, namespace: workerOptions.namespace ?? '' });
       workers.push(worker);
       return worker;
     },

@@ -56,6 +56,19 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('the client for PHP', () => {
     ).stdout;
   }
 
+  it.each([
+    ['', 'staging', 1],
+    ['?namespace=own', 'staging', 0],
+    ['', 'default', 0],
+  ])('with the query "%s", warns of GEARMESH_NAMESPACE=%s %i times', async (query, namespace, times) => {
+    const program = `require 'vendor/autoload.php'; new Gearmesh\\Client($argv[1]); new Gearmesh\\Client($argv[1]);`;
+    const { stderr } = await promisify(execFile)(PHP[0], ['-r', program, `gearmesh://${address}${query}`], {
+      cwd: app,
+      env: { ...process.env, GEARMESH_NAMESPACE: namespace },
+    });
+    expect(stderr.split('is ignored').length - 1).toBe(times);
+  });
+
   /** Returns the address of a plain-text proxy to the node that withholds the answers on its first connections. */
   async function mute(connections: number): Promise<string> {
     let left = connections;

@@ -12,6 +12,8 @@ final class Settings
     private const SECONDS = ['timeout' => [10, 1], 'lease' => [30, 3], 'block_for' => [0, 0]];
     private const ENDPOINT = '/^([\w.-]+|\[[\da-f:]+\])(:\d+)?$/iD';
 
+    private static bool $hasWarned = false;
+
     /** @var list<string> scheme, host and port of each node */
     public readonly array $origins;
     /** @var array<string, string> */
@@ -32,6 +34,16 @@ final class Settings
             }
         }
         $this->origins = array_map(fn (string $one): string => $this->originOf($one, $tls !== ''), explode(',', $endpoints));
+    }
+
+    /** Uses `error_log`, because frameworks turn a warning of PHP into an exception. */
+    public function warnOfIgnoredNamespace(): void
+    {
+        $ignored = trim($_ENV['GEARMESH_NAMESPACE'] ?? (string) getenv('GEARMESH_NAMESPACE'));
+        if (!self::$hasWarned && !isset($this->options['namespace']) && $ignored !== '' && $ignored !== 'default') {
+            self::$hasWarned = true;
+            error_log("Gearmesh: GEARMESH_NAMESPACE=$ignored is ignored, so the namespace is \"default\": add namespace=$ignored to the URL");
+        }
     }
 
     /** @param key-of<self::SECONDS> $name */

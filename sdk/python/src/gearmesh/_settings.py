@@ -2,11 +2,12 @@
 
 import codecs
 import ipaddress
+import logging
 import os
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 
 PathLike = str | os.PathLike[str]
@@ -76,6 +77,11 @@ def resolve(
     else:
         variables = {}
         listed = _endpoints("endpoints", endpoints)
+        if not namespace and (ignored := environment.get("GEARMESH_NAMESPACE", "").strip()) not in (
+            "",
+            "default",
+        ):
+            _warn_once_of(ignored)
     # Nodes prefer a token to a certificate, so a token from the environment would override the argument.
     if token is None and (tls is None or tls.cert is None):
         if "GEARMESH_TOKEN" in variables:
@@ -93,6 +99,15 @@ def resolve(
         raise ValueError(f"a token is not sent to {remote} without TLS: set GEARMESH_TLS_CA, or pass tls")
     namespace = namespace or variables.get("GEARMESH_NAMESPACE", "")
     return Settings(listed, namespace, token, tls, timeout, sources)
+
+
+@cache
+def _warn_once_of(namespace: str) -> None:
+    logging.getLogger("gearmesh").warning(
+        'GEARMESH_NAMESPACE=%s is ignored because the code passes endpoints, so the namespace is "default": '
+        "pass namespace too, or replace endpoints by GEARMESH_ENDPOINT",
+        namespace,
+    )
 
 
 def is_loopback(endpoint: str) -> bool:

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { decodeText } from '../../../shared/common/decode-text.js';
 import type { SecurityOptions } from '../../../shared/model/security-options.js';
 import type { ClientOptions } from '../../../shared/model/types.js';
+import { warnOnce } from '../../../shared/model/warnings.js';
 import { addressProblem, isLoopback } from './addresses.js';
 import { type GivenFile, tlsInFiles, tokenInFile, tokenInText } from './credential-files.js';
 
@@ -22,8 +23,16 @@ export function withEnvironment<Options extends Partial<Connection>>(
   if (typeof options !== 'object' || options === null)
     throw new TypeError("options: expected an object, e.g. { endpoints: '127.0.0.1:7730' }");
   if ('endpoints' in options) {
-    if (options.endpoints !== undefined) return options as Options & Connection;
-    throw new TypeError('endpoints: is undefined; omit the option to use GEARMESH_ENDPOINT');
+    if (options.endpoints === undefined)
+      throw new TypeError('endpoints: is undefined; omit the option to use GEARMESH_ENDPOINT');
+    const ignored = environment.GEARMESH_NAMESPACE;
+    if (options.namespace === undefined && ignored && ignored !== 'default')
+      warnOnce(
+        `GEARMESH_NAMESPACE=${ignored} is ignored because the code passes endpoints, so the namespace is "default": ` +
+          'pass namespace too, or replace endpoints by GEARMESH_ENDPOINT',
+        'GEARMESH_NAMESPACE_IGNORED',
+      );
+    return options as Options & Connection;
   }
   const endpoints = endpointsOf(environment);
   const tls = options.tls ?? (options.credentials === undefined ? tlsOf(environment) : undefined);

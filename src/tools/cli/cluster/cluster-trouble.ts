@@ -13,7 +13,13 @@ const STATUS_TIMEOUT_MS = 1_000;
  */
 export async function clusterTrouble(connection: Connection): Promise<string | null> {
   const { Client, GearmeshError } = await import('../../../sdk/client/index.js');
-  const client = new Client({ ...connection, order: 'listed', timeoutMs: STATUS_TIMEOUT_MS, refusedMs: 1 });
+  const client = new Client({
+    ...connection,
+    namespace: '',
+    order: 'listed',
+    timeoutMs: STATUS_TIMEOUT_MS,
+    refusedMs: 1,
+  });
   try {
     const status = await leaderlessStatus(client);
     return status === null ? null : `no leader: ${status}`;

@@ -86,14 +86,20 @@ async function runDemo(context: CliContext, cluster: DevCluster, jobs: number): 
   const leader = (await cluster.leader())!;
   print(context, `Three nodes are running: ${endpoints.join(', ')}. The leader is ${leader}.`);
 
-  const worker = new Worker({ endpoints, name: 'demo', concurrency: 64, printFailures: false });
+  const worker = new Worker({
+    endpoints,
+    namespace: '',
+    name: 'demo',
+    concurrency: 64,
+    printFailures: false,
+  });
   worker.handle('reverse', async (job) => {
     await sleep(WORK_MS);
     return [...job.text()].reverse().join('');
   });
   worker.handle('join', async (_job, ctx) => (await ctx.inputs().values()).join(' '));
   await worker.start();
-  const client = new Client({ endpoints });
+  const client = new Client({ endpoints, namespace: '' });
   try {
     print(context, '\nA foreground job: reverse "Hello World!"');
     const result = await client.run('reverse', 'Hello World!', { signal: context.signal }).result;

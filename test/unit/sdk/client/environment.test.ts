@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { withEnvironment } from '../../../../src/sdk/client/connection/environment.js';
 import { Client } from '../../../../src/sdk/client/index.js';
+import { RecordingClient } from '../../../../src/sdk/testing/index.js';
 import { Worker } from '../../../../src/sdk/worker/index.js';
 import { ScriptedNode } from './scripted-node.js';
 
@@ -63,4 +64,22 @@ test.each([
 
 test('endpoints that are undefined by mistake do not select another cluster', () => {
   expect(() => new Client({ endpoints: undefined })).toThrow('omit the option');
+});
+
+test('an ignored GEARMESH_NAMESPACE causes one warning', () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => {
+    warn.mockRestore();
+    vi.unstubAllEnvs();
+  });
+  const endpoints = 'n1.invalid:7730';
+  withEnvironment({ endpoints }, { GEARMESH_NAMESPACE: 'default' });
+  vi.stubEnv('GEARMESH_NAMESPACE', 'staging');
+  new Worker();
+  new Worker({ endpoints, namespace: 'own' });
+  new RecordingClient();
+  expect(warn).not.toHaveBeenCalled();
+  new Worker({ endpoints });
+  expect(new Client({ endpoints }).namespace).toBe('');
+  expect(warn.mock.calls.map(([text]) => text)).toEqual([expect.stringContaining('=staging is ignored')]);
 });

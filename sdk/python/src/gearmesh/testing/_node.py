@@ -40,7 +40,7 @@ def local_node(
         )
         for app in apps:
             cleanup.enter_context(
-                replaced(app, Submitter(Transport(resolve(endpoint, None, None, None, 60))))
+                replaced(app, Submitter(Transport(resolve(endpoint, None, None, None, 60, {}))))
             )
         yield endpoint
 

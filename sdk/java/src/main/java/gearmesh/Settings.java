@@ -20,6 +20,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
 import java.util.regex.Pattern;
@@ -32,6 +33,7 @@ final class Settings {
   /** With a name of several nodes, a new connection then does not always lead to the same node. */
   private static final Map<String, ?> SHUFFLED =
       Map.of("loadBalancingConfig", List.of(Map.of("pick_first", Map.of("shuffleAddressList", true))));
+  private static final AtomicBoolean HAS_WARNED = new AtomicBoolean();
 
   final List<String> endpoints;
   final String namespace;
@@ -48,6 +50,11 @@ final class Settings {
     this.endpoints = endpoints != null ? checked("endpoints", endpoints)
         : checked("GEARMESH_ENDPOINT", Arrays.asList(variable("GEARMESH_ENDPOINT", "127.0.0.1:7730").split(",")));
     this.namespace = namespace != null ? namespace : variable("GEARMESH_NAMESPACE", "default");
+    String ignored = isExplicit && namespace == null ? environment.getOrDefault("GEARMESH_NAMESPACE", "") : "";
+    if (!ignored.isBlank() && !ignored.equals("default") && !HAS_WARNED.getAndSet(true)) {
+      Nodes.LOG.warn("GEARMESH_NAMESPACE={} is ignored because the code sets endpoints, so the namespace is \"default\": "
+          + "set namespace too, or replace endpoints by GEARMESH_ENDPOINT", ignored);
+    }
     this.credentials = tls != null ? () -> tls : tlsOfEnvironment();
     // Nodes prefer a token to a certificate, so a token from the environment would override a certificate from the code.
     boolean hasCertificate = tls instanceof TlsChannelCredentials given && (given.getPrivateKey() != null || given.getKeyManagers() != null);
