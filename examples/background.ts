@@ -5,8 +5,7 @@
  */
 import { Client, GearmeshError, JobCancelledError } from 'gearmesh/client';
 
-const endpoints = process.env.GEARMESH_ENDPOINT ?? '127.0.0.1:7730,127.0.0.1:7740,127.0.0.1:7750';
-const client = new Client({ endpoints });
+const client = new Client();
 
 try {
   // Jobs submitted in one turn of the event loop are sent together. Each promise resolves once its job is on disk on a

@@ -9,7 +9,6 @@
 import { Client, defineJob } from 'gearmesh/client';
 import { type JobContext, Worker } from 'gearmesh/worker';
 
-const endpoints = process.env.GEARMESH_ENDPOINT ?? '127.0.0.1:7730,127.0.0.1:7740,127.0.0.1:7750';
 const DAY = 86_400_000;
 const REMINDER_MS = Number(process.env.REMINDER_MS ?? DAY);
 
@@ -25,7 +24,7 @@ function askModel({ input }: { input: string }, ctx: JobContext): string {
   return `${input.split('.')[0]}.`;
 }
 
-const client = new Client({ endpoints });
+const client = new Client();
 await client.limits.set('model', {
   functions: [summarise, entitle],
   running: 20,
@@ -34,27 +33,29 @@ await client.limits.set('model', {
 });
 await client.close();
 
-const worker = new Worker({ endpoints, concurrency: 20 })
-  .handle(summarise, askModel)
-  .handle(entitle, askModel);
+const worker = new Worker({ concurrency: 20 }).handle(summarise, askModel).handle(entitle, askModel);
 
-worker.durable(publish, async ({ id, input: pages }, step) => {
-  const summary = (await step.map('pages', summarise, pages)).join(' ');
-  const title = await step.call('title', entitle, summary);
+worker.durable(
+  publish,
+  async ({ id, input: pages }, step) => {
+    const summary = (await step.map('pages', summarise, pages)).join(' ');
+    const title = await step.call('title', entitle, summary);
 
-  await step.run('request', () =>
-    console.log(`please approve "${title}": gearmesh jobs signal ${id} approval true`),
-  );
-  let approval = await step.wait<boolean>('approval', { timeoutMs: REMINDER_MS });
-  if (approval.timedOut) {
-    await step.run('reminder', () => console.log(`reminder: "${title}" still waits`));
-    approval = await step.wait<boolean>('late approval', { signals: ['approval'], timeoutMs: 7 * DAY });
-  }
-  if (approval.value !== true) return 'not approved';
+    await step.run('request', () =>
+      console.log(`please approve "${title}": gearmesh jobs signal ${id} approval true`),
+    );
+    let approval = await step.wait<boolean>('approval', { timeoutMs: REMINDER_MS });
+    if (approval.timedOut) {
+      await step.run('reminder', () => console.log(`reminder: "${title}" still waits`));
+      approval = await step.wait<boolean>('late approval', { signals: ['approval'], timeoutMs: 7 * DAY });
+    }
+    if (approval.value !== true) return 'not approved';
 
-  await step.run('publish', () => console.log(`published: ${summary}`));
-  return 'published';
-});
+    await step.run('publish', () => console.log(`published: ${summary}`));
+    return 'published';
+  },
+  { unwind: false },
+);
 
 await worker.start();
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => worker.stop());

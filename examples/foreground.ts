@@ -5,11 +5,10 @@
  */
 import { Client, JobFailedError } from 'gearmesh/client';
 
-const endpoints = process.env.GEARMESH_ENDPOINT ?? '127.0.0.1:7730,127.0.0.1:7740,127.0.0.1:7750';
-const client = new Client({ endpoints });
+const client = new Client();
 
 try {
-  // If the node of this client fails, the client continues at another node.
+  // If the node of this client fails, the client continues at another node of GEARMESH_ENDPOINT.
   const run = client.run('primes', { below: 1_000_000 });
   let primes = 0;
   for await (const event of run) {

@@ -8,12 +8,11 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { NonRetryableError, Worker } from 'gearmesh/worker';
 
-/** List all nodes, so that the worker can continue its jobs if a node fails. */
-const endpoints = process.env.GEARMESH_ENDPOINT ?? '127.0.0.1:7730,127.0.0.1:7740,127.0.0.1:7750';
 /** Count of numbers that are tested between two progress reports. */
 const SLICE = 50_000;
 
-const worker = new Worker({ endpoints, concurrency: 4 });
+// List all nodes in GEARMESH_ENDPOINT, so that the worker can continue its jobs if a node fails.
+const worker = new Worker({ concurrency: 4 });
 
 worker.handle('primes', async (job, ctx) => {
   const { below } = job.json<{ below: number }>();

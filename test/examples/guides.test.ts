@@ -40,8 +40,7 @@ let folder: string;
 let outboxUrl = '';
 
 const pageOf = (guide: string): string => readFileSync(join(ROOT, `docs/using/${guide}.md`), 'utf8');
-const programOf = (guide: string): string =>
-  codeBlocks(pageOf(guide), 'ts').join('\n').replaceAll('127.0.0.1:7730', cluster.endpoints[0]!);
+const programOf = (guide: string): string => codeBlocks(pageOf(guide), 'ts').join('\n');
 
 async function outputOf(script: string): Promise<string> {
   const environment = {
