@@ -10,24 +10,63 @@ export function isLossCode(code: string, atMostOnce = false): boolean {
   return LOSS_CODES.has(code) || (atMostOnce && code === 'INTERRUPTED');
 }
 
-export function isAtMostOnce(history: JobHistory): boolean {
-  return history.creators.some((one) => one.atMostOnce);
+/** Attempts of a background job whose function has declared defaults without any. */
+const DEFINITION_ATTEMPTS = 36;
+
+type Creator = JobHistory['creators'][number];
+/** The defaults of an operator and of a definition. */
+type Defaults = readonly [byHand: DefaultsChange | null, declared: DefaultsChange | null];
+
+function hasOwnAttempts({ maxAttempts, isFallback }: Creator): boolean {
+  return maxAttempts > 0 && isFallback !== true;
 }
 
-/** The defaults that the function may have had while the job was live. Null: none. */
-function defaultsOf(history: JobHistory): (DefaultsChange | null)[] {
-  if (history.defaults.length === 0) return [null];
+function isOnce([byHand, declared]: Defaults): boolean {
+  return byHand?.atMostOnce === true || declared?.atMostOnce === true;
+}
+
+/** True if the job was at most once all its life. */
+export function isAtMostOnce(history: JobHistory): boolean {
+  if (history.creators.some((one) => one.atMostOnce)) return true;
+  if (history.hasUnknownSpec || history.creators.some(hasOwnAttempts)) return false;
+  return defaultsOf(history).every(isOnce);
+}
+
+export function mayBeAtMostOnce(history: JobHistory): boolean {
+  if (history.hasUnknownSpec || isAtMostOnce(history)) return true;
+  if (history.creators.every(hasOwnAttempts)) return false;
+  return history.defaults.some(({ source }) => source === 'worker') || defaultsOf(history).some(isOnce);
+}
+
+/** The defaults that the function may have had while the job was live. */
+function defaultsOf(history: JobHistory): Defaults[] {
+  if (history.defaults.length === 0) return [[null, null]];
   const isRetried = history.retriedBefore(Number.POSITIVE_INFINITY);
   const end = isRetried ? Number.POSITIVE_INFINITY : endedBy(history);
-  return mayBeCurrent(history.defaults, history.createdAfter, end);
+  const from = (source: DefaultsChange['source']): (DefaultsChange | null)[] =>
+    mayBeCurrent(
+      history.defaults.filter((one) => one.source === source),
+      history.createdAfter,
+      end,
+    );
+  return from(undefined).flatMap((byHand) =>
+    from('definition').map((declared): Defaults => [byHand, declared?.isRemoval ? null : declared]),
+  );
 }
 
 /** The limits of attempts that the job may have had, over all its possible submissions. */
 function attemptLimitsOf(history: JobHistory, guarantees: Guarantees): number[] {
-  return history.creators.flatMap(({ maxAttempts, isFallback }) =>
-    maxAttempts > 0 && isFallback !== true
-      ? [maxAttempts]
-      : defaultsOf(history).map((one) => one?.maxAttempts ?? (maxAttempts || guarantees.maxAttempts)),
+  const limitsWith = (defaults: Defaults, fallback: number): number[] => {
+    if (isOnce(defaults)) return [1];
+    const first = defaults.find((one) => one?.maxAttempts !== undefined || one?.hasRetryFor);
+    if (first) return first.hasRetryFor ? [2, Number.POSITIVE_INFINITY] : [first.maxAttempts!];
+    return defaults[1] ? [DEFINITION_ATTEMPTS, guarantees.maxAttempts] : [fallback || guarantees.maxAttempts];
+  };
+  const ofWorkers = history.defaults.some(({ source }) => source === 'worker') ? [1] : [];
+  return history.creators.flatMap((creator) =>
+    hasOwnAttempts(creator)
+      ? [creator.maxAttempts]
+      : [...ofWorkers, ...defaultsOf(history).flatMap((one) => limitsWith(one, creator.maxAttempts))],
   );
 }
 
@@ -81,7 +120,11 @@ function possibleEndsOf(history: JobHistory, { skewMs }: Guarantees): PossibleEn
 
 function retentionOf(history: JobHistory, state: SeenState, guarantees: Guarantees): number {
   const name = state === 'failed' ? 'failedRetentionMs' : 'retentionMs';
-  const common = Math.min(...defaultsOf(history).map((one) => one?.[name] ?? guarantees[name]));
+  const common = Math.min(
+    ...defaultsOf(history).map(
+      ([byHand, declared]) => byHand?.[name] ?? declared?.[name] ?? guarantees[name],
+    ),
+  );
   return Math.min(...history.creators.map((one) => (one.retentionMs >= 0 ? one.retentionMs : common)));
 }
 

@@ -102,11 +102,18 @@ export interface Update extends Call {
   readonly payload?: string | undefined;
 }
 
-/** A request to replace all defaults of a function. Where a value is absent, that of `Guarantees` applies. */
+/** A request to replace all defaults of a function from one source. Where no source has a value, that of `Guarantees` applies. */
 export interface DefaultsChange extends Call {
   readonly type: 'defaults';
   readonly function: string;
+  /** Absent: an operator. A worker sets only `atMostOnce`, for the jobs that it gets. */
+  readonly source?: 'definition' | 'worker';
+  /** True if a definition's defaults are removed. */
+  readonly isRemoval?: boolean;
   readonly maxAttempts?: number | undefined;
+  /** True if the attempts are given as a duration. */
+  readonly hasRetryFor?: boolean;
+  readonly atMostOnce?: boolean | undefined;
   readonly retentionMs?: number | undefined;
   readonly failedRetentionMs?: number | undefined;
 }

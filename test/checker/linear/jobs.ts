@@ -1,4 +1,4 @@
-import { fewestAttemptsOf, isAtMostOnce, maxAttemptsOf, mayBeAbandoned, mayBeGone } from '../ending.js';
+import { fewestAttemptsOf, maxAttemptsOf, mayBeAbandoned, mayBeAtMostOnce, mayBeGone } from '../ending.js';
 import type { Guarantees, HistoryEvent, SeenJob, Violation } from '../history.js';
 import {
   endOf,
@@ -28,7 +28,7 @@ export function notLinearizable(
   const maxAttempts = maxAttemptsOf(history, guarantees);
   const model = new JobModel({
     maxAttempts,
-    atMostOnce: isAtMostOnce(history),
+    atMostOnce: mayBeAtMostOnce(history),
     fewestAttempts: fewestAttemptsOf(history, guarantees),
     mayExpire: history.creators.some((one) => one.startDeadline !== 0),
     mayBeAbandoned: mayBeAbandoned(history),

@@ -1,4 +1,4 @@
-import { fewestAttemptsOf, isAtMostOnce, isLossCode, maxAttemptsOf, mayBeAbandoned } from '../ending.js';
+import { fewestAttemptsOf, isLossCode, maxAttemptsOf, mayBeAbandoned, mayBeAtMostOnce } from '../ending.js';
 import type { Guarantees, Rule, SeenJob, Violation } from '../history.js';
 import {
   isFinalState,
@@ -125,7 +125,7 @@ function missingCauseOfFailure(
   guarantees: Guarantees,
 ): MissingCause | null {
   const hasNoAttemptsLeft = mayBeAbandoned(history) || seen.attempt >= fewestAttemptsOf(history, guarantees);
-  if (isLossCode(seen.errorCode, isAtMostOnce(history)) && hasNoAttemptsLeft) return null;
+  if (isLossCode(seen.errorCode, mayBeAtMostOnce(history)) && hasNoAttemptsLeft) return null;
   const fails = history.settles.filter((one) => one.outcome === 'fail' && one.begin <= at);
   if (fails.some((one) => mayHaveApplied(one) && (hasNoAttemptsLeft || !one.retryable))) return null;
   if (fails.some(mayHaveApplied)) {

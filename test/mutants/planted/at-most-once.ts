@@ -9,6 +9,27 @@ export const AT_MOST_ONCE: readonly Mutant[] = [
     foundBy: 'started-twice',
     edits: [{ text: 'isAtMostOnce(job) && !keepsPlace && !isUnstarted', replacement: 'false' }],
   },
+  ...shownBy('test/unit/cluster/state/function-policy.test.ts', [
+    ['a worker cannot declare at-most-once', 'a worker - never', 'extras?.hasOnceWorker === true ||', ''],
+    [
+      'jobs of such a worker are reserved ahead',
+      'a worker - gets no job ahead',
+      ' || session.cls.isAtMostOnce(fn)',
+      '',
+    ],
+    [
+      'attempts by hand override at-most-once',
+      'declared defaults - yield',
+      "(name === 'maxAttempts' && declared.atMostOnce)",
+      'false',
+    ],
+    [
+      'a lost job never pauses',
+      'no tight loop - a job that keeps losing',
+      'attempt > QUICK_ATTEMPTS',
+      'false',
+    ],
+  ]),
   ...shownBy('test/unit/cluster/node/unsent-leases.test.ts', [
     ['a repeated poll loses its jobs', 'unsent - a repetition', ' && session.epoch === 1', ''],
     [

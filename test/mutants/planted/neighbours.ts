@@ -10,14 +10,14 @@ function shownBy(file: string, name: string, rule: string, ...edits: Edit[]): Mu
 /** Bugs by which the jobs of one function harm those of another. */
 export const NEIGHBOURS: readonly Mutant[] = [
   shownBy(EVICTION, 'successes evict failed jobs', 'failed jobs are evicted last', {
-    text: 'const largest = others.largest(functions)!;',
-    replacement: 'const largest = byJobs.largest(functions)!;',
+    text: "isOlder ? others.largest(functions) : measure.largest(functions, 'settled')",
+    replacement: "measure.largest(functions, 'failed')",
   }),
   {
     name: 'failed jobs are evicted first',
     rule: 'failed jobs are evicted last',
     foundBy: 'eviction',
-    edits: [{ text: 'if (failed.total > max) return', replacement: 'if (failed.total > 0) return' }],
+    edits: [{ text: 'last.total > max ?', replacement: 'last.total > 0 ?' }],
   },
   {
     name: 'a worker ignores the functions that it holds',
@@ -25,6 +25,14 @@ export const NEIGHBOURS: readonly Mutant[] = [
     foundBy: 'function-turns',
     edits: [{ text: 'state.level < SINCE.absentFunctionFirst\n', replacement: 'true\n' }],
   },
+  shownBy(EVICTION, 'acknowledged failures evict results', 'only jobs that need attention are protected', {
+    text: 'if (job.isUnacknowledged || job.extras',
+    replacement: 'if (true || job.extras',
+  }),
+  shownBy(EVICTION, 'files of failed jobs are never evicted', 'a job that needs attention keeps its file', {
+    text: 'isFull && spareBlobBytes(state) > 0',
+    replacement: 'false',
+  }),
   shownBy(EVICTION, 'fresh results evicted first', 'old results are evicted before fresh ones', {
     text: 'if (isFetched(state, largest)) return largest;',
     replacement: 'return largest;',

@@ -33,16 +33,20 @@ export class NeighbourScribe implements Scribe<never> {
   }
 
   #checkEviction(core: Core, seq: number): void {
-    const { id, state } = core.job(seq, false)!;
+    const { id, state, unacknowledged } = core.job(seq, false)!;
     this.reports.evicted(id, state === 'failed');
-    let [failed, others] = [0, 0];
+    let [failed, attention, others] = [0, 0, 0];
     for (const queue of core.queues(null)) {
       failed += queue.failed;
+      attention += queue.unacknowledged;
       others += queue.succeeded + queue.cancelled + queue.expired;
     }
     const max = core.settings.retainedJobsMax;
-    if (state === 'failed' ? failed > max : failed + others > max && others > max / 10) return;
-    const counts = `${failed} failed and ${others} other ended jobs, at a limit of ${max}`;
+    if (core.level < SINCE.attentionEvictedLast) {
+      if (state === 'failed' ? failed > max : failed + others > max && others > max / 10) return;
+    } else if (state === 'failed' && attention > max) return;
+    else if (!unacknowledged && failed + others > max && failed - attention + others > max / 2) return;
+    const counts = `${failed} failed jobs, of which ${attention} need attention, and ${others} other ended jobs, at a limit of ${max}`;
     this.reports.violated('eviction', `the ${state} job ${id} was evicted with ${counts}`);
   }
 

@@ -1,3 +1,4 @@
+import { SINCE } from '../../../src/cluster/state/levels.js';
 import { DEFAULT_NAMES, type QueueDefaults } from '../../../src/cluster/state/types.js';
 import type { SeededRandom } from '../random.js';
 import { ignoreReply, type WorkloadContext } from './context.js';
@@ -28,33 +29,43 @@ export class RepairOperator {
     }
   }
 
-  /** Replaces all defaults of a function. The other functions keep the limits of the cluster, which the checker knows exactly. */
+  /** Replaces all defaults of a function, by hand or as its definition. The other functions keep the limits of the cluster, which the checker knows exactly. */
   async #setDefaults(): Promise<void> {
     const context = this.#context;
     const random = this.#random;
     const fn = random.pick(RESERVED_FUNCTIONS);
+    const canDeclare = context.hasLevel(SINCE.declaredDefaults);
+    const newer = canDeclare ? [{ retryForMs: 2_500 }, { maxAttempts: 1, atMostOnce: true }] : [];
     const values: QueueDefaults = {
-      maxAttempts: random.pick([undefined, 1, 2, 8]),
+      ...random.pick([{}, { maxAttempts: 1 }, { maxAttempts: 2 }, { maxAttempts: 8 }, ...newer]),
       initialBackoffMs: random.pick([undefined, 20]),
       maxBackoffMs: 1_000,
       runTimeoutMs: random.pick([undefined, undefined, 800]),
       retentionMs: random.pick([undefined, 200, 10_000]),
       failedRetentionMs: random.pick([undefined, 2_000, 3_600_000]),
     };
-    const defaults = random.chance(200) ? {} : values;
-    const { maxAttempts, retentionMs, failedRetentionMs } = defaults;
+    const isRemoval = random.chance(200);
+    const isDeclared = canDeclare && random.chance(400);
+    const defaults = isRemoval ? {} : values;
+    const { maxAttempts, retryForMs, atMostOnce, retentionMs, failedRetentionMs } = defaults;
+    const queue = { namespace: NAMESPACE, fn };
     await context.callAnyNode(
       USER,
       random,
       (node, call) =>
-        node.change('setQueueDefaults', { namespace: NAMESPACE, fn, defaults, clear: DEFAULT_NAMES }, call),
+        isDeclared
+          ? node.change('declareQueueDefaults', { ...queue, defaults: isRemoval ? null : defaults }, call)
+          : node.change('setQueueDefaults', { ...queue, defaults, clear: DEFAULT_NAMES }, call),
       ({ value: _, ...call }) =>
         context.record({
           type: 'defaults',
           by: USER,
           ...call,
           function: fn,
+          ...(isDeclared && { source: 'definition', isRemoval }),
           maxAttempts,
+          hasRetryFor: retryForMs !== undefined,
+          atMostOnce,
           retentionMs,
           failedRetentionMs,
         }),

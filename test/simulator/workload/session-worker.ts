@@ -4,6 +4,7 @@ import type {
   SessionPort,
   WorkerSession,
 } from '../../../src/cluster/node/index.js';
+import { SINCE } from '../../../src/cluster/state/levels.js';
 import type { FunctionSpec } from '../../../src/cluster/state/types.js';
 import type { SimNode } from '../cluster.js';
 import type { SeededRandom } from '../random.js';
@@ -176,7 +177,26 @@ export class SessionWorker {
       name,
       concurrency: random.chance(200) ? 2 : 0,
       runTimeoutMs: random.chance(100) ? 1_000 : 0,
+      ...(name === RESERVED_FUNCTIONS[0] && this.#declaresOnce(name) && { atMostOnce: true as const }),
     }));
+  }
+
+  /** Rare, because the checker then knows less about the attempts of the function. */
+  #declaresOnce(fn: string): boolean {
+    const context = this.#context;
+    if (!context.repairs || !context.hasLevel(SINCE.declaredDefaults) || !this.#random.chance(50))
+      return false;
+    const call = { by: `${this.#name} ${context.world.now}`, node: '', begin: context.world.now, end: null };
+    context.record({
+      type: 'defaults',
+      ...call,
+      fate: 'unknown',
+      error: '',
+      function: fn,
+      source: 'worker',
+      atMostOnce: true,
+    });
+    return true;
   }
 
   #changeFunctions(connection: WorkerConnection, session: WorkerSession): void {

@@ -1,11 +1,14 @@
 import { describe, expect, it } from 'vitest';
+import { queueFlow } from '../../../../src/cluster/state/commands/flow.js';
+import { acknowledgeJob } from '../../../../src/cluster/state/commands/jobs.js';
 import type { Settings } from '../../../../src/cluster/state/index.js';
 import { missingJob } from '../../../../src/cluster/state/jobs/evictions.js';
 import { SINCE } from '../../../../src/cluster/state/levels.js';
-import { CoreFixture, complete, fail } from './fixture.js';
+import { blob, CoreFixture, complete, fail } from './fixture.js';
 
 const MINUTE = 60_000;
 const DAY = 86_400_000;
+const LEVEL = SINCE.attentionEvictedLast;
 
 function cluster(settings: Partial<Settings>, level = SINCE.failedEvictedLast): CoreFixture {
   const f = new CoreFixture({ retentionMs: DAY, maxAttempts: 1 });
@@ -24,6 +27,11 @@ function run(f: CoreFixture, name: string, count: number, end: 'succeed' | 'fail
   });
   f.do((b) => b.sessionClose(session, 1));
   return seqs;
+}
+
+function acknowledge(f: CoreFixture, seqs: readonly number[]): void {
+  for (const seq of seqs)
+    f.do((b) => acknowledgeJob({ namespace: 'default', id: f.core.job(seq)!.id }).encode(b));
 }
 
 const kept = (f: CoreFixture, ...lists: number[][]): number[] =>
@@ -82,6 +90,93 @@ describe('failed jobs are evicted last', () => {
   });
 });
 
+describe('only jobs that need attention are protected', () => {
+  it('the function with the most acknowledged failures loses its oldest ones, whatever the order of their acknowledgements', () => {
+    const f = cluster({ retainedJobsMax: 100 }, LEVEL);
+    const results = run(f, 'report', 20, 'succeed');
+    const unseen = run(f, 'check', 5, 'fail');
+    const seen = run(f, 'check', 75, 'fail');
+    acknowledge(f, [...seen].reverse());
+    f.advance(MINUTE);
+    const more = run(f, 'check', 30, 'fail');
+    expect(kept(f, results, unseen, more, seen, seen.slice(30))).toEqual([20, 5, 30, 45, 45]);
+    expect(f.core.queue('default', 'check')!.totals.failedEvicted).toBe(30);
+  });
+
+  it('they leave half of each limit to the others', () => {
+    const f = cluster({ retainedJobsMax: 100 }, LEVEL);
+    const failed = run(f, 'invoice', 100, 'fail');
+    const results = run(f, 'mail', 70, 'succeed');
+    f.advance(MINUTE);
+    expect(kept(f, failed, results, results.slice(-50))).toEqual([100, 50, 50]);
+    const g = cluster({ retainedBytesMax: 100_000 }, LEVEL);
+    const large = [run(g, 'invoice', 9, 'fail', 10_000), run(g, 'mail', 9, 'succeed', 9_000)];
+    g.advance(MINUTE);
+    expect(kept(g, ...large)).toEqual([9, 5]);
+  });
+
+  it('an acknowledged job that stops its key stays', () => {
+    const f = cluster({ retainedJobsMax: 4 }, LEVEL);
+    const change = { ordered: true, stopAfterFailure: true };
+    f.do((b) => queueFlow({ namespace: 'default', fn: 'f', change }).encode(b));
+    const session = f.open(100);
+    const seqs = ['', 'acme', '', '', '', '', ''].map((key) => {
+      const seq = f.submit({ key });
+      f.outcome(session, fail(seq, f.token(seq)));
+      acknowledge(f, [seq]);
+      return seq;
+    });
+    expect(seqs.map((seq) => f.core.job(seq) !== null)).toEqual([
+      false,
+      true,
+      false,
+      false,
+      true,
+      true,
+      true,
+    ]);
+    expect(f.replica().core.stateHash()).toBe(f.core.stateHash());
+  });
+});
+
+it('a job that needs attention keeps its file until a new file needs the room', () => {
+  const f = cluster({ retainedBytesMax: 2_500_000, blobsTotalBytesMax: 10_000_000 }, LEVEL);
+  const session = f.open(1_000, ['resize']);
+  const failed = Array.from({ length: 10 }, (_, i) => {
+    const seq = f.submit({ function: 'resize', payloadBlob: blob(i) });
+    f.outcome(session, fail(seq, f.token(seq)));
+    return seq;
+  });
+  f.advance(DAY);
+  expect(kept(f, failed)).toEqual([10]);
+  const waiting = (from: number, count: number): number =>
+    Array.from({ length: count }, (_, i) => f.submit({ payloadBlob: blob(from + i) })).filter(Boolean).length;
+  expect(waiting(10, 3)).toBe(3);
+  f.ticks();
+  expect(kept(f, failed, failed.slice(3))).toEqual([7, 7]);
+  // Files within limits.retained-bytes-max never give way.
+  expect(waiting(20, 9)).toBe(4);
+  f.ticks();
+  expect([kept(f, failed)[0], f.core.counts().blobBytes]).toEqual([3, 10_000_000]);
+});
+
+it('a queue shows how long its results last, as long as that is less than their retention', () => {
+  const f = cluster({ retainedJobsMax: 10 }, LEVEL);
+  const eviction = (name: string) => f.core.queue('default', name)!.resultEviction;
+  run(f, 'nightly', 1, 'succeed');
+  for (let i = 0; i < 20; i++) {
+    run(f, 'mail', 1, 'succeed');
+    f.advance(MINUTE);
+  }
+  expect([eviction('mail'), eviction('nightly')]).toEqual([
+    { keptMs: 10 * MINUTE, cause: 'limits.retained-jobs-max' },
+    undefined,
+  ]);
+  expect(f.replica().core.queue('default', 'mail')).toEqual(f.core.queue('default', 'mail'));
+  f.advance(DAY);
+  expect(eviction('mail')).toBeUndefined();
+});
+
 it('old results are evicted before fresh ones, except those of a small function', () => {
   const f = cluster({ retainedJobsMax: 300 });
   const nightly = run(f, 'nightly', 2, 'succeed');
@@ -93,11 +188,12 @@ it('old results are evicted before fresh ones, except those of a small function'
   expect(kept(f, nightly, old, [...burst, ...more])).toEqual([2, 9, 289]);
 });
 
-it('a restored replica has the same counts, and evicts the same jobs', () => {
-  const f = cluster({ retainedJobsMax: 30, retainedBytesMax: 9_000 });
+it.each([SINCE.failedEvictedLast, LEVEL])('a restored replica evicts the same jobs at level %i', (level) => {
+  const f = cluster({ retainedJobsMax: 30, retainedBytesMax: 9_000 }, level);
   const work = (one: CoreFixture): void => {
     for (let i = 0; i < 30; i++) {
-      run(one, `f${i % 7}`, 1 + (i % 5), i % 3 === 0 ? 'fail' : 'succeed', 40 * i);
+      const seqs = run(one, `f${i % 7}`, 1 + (i % 5), i % 3 === 0 ? 'fail' : 'succeed', 40 * i);
+      if (i % 9 === 0) acknowledge(one, seqs.slice(1).reverse());
       one.advance(11_000);
     }
   };

@@ -1,0 +1,186 @@
+/** Goal: the retries of a job depend on its function and on the choices of its submitter, never on the way of its submission. */
+import { describe, expect, it } from 'vitest';
+import { reserveAhead } from '../../../../src/cluster/state/commands/leases.js';
+import { declareDefaults, queueDefaults } from '../../../../src/cluster/state/commands/queues.js';
+import { overridden } from '../../../../src/cluster/state/defaults.js';
+import { SINCE } from '../../../../src/cluster/state/levels.js';
+import {
+  ALL_FALLBACKS,
+  DEFAULT_NAMES,
+  type DefaultName,
+  ENDLESS_RETRY,
+  type JobSpec,
+  type QueueDefaults,
+} from '../../../../src/cluster/state/types.js';
+import {
+  attemptsSpanning,
+  backoffAfter,
+  UNSET,
+  waitedBefore,
+} from '../../../../src/shared/base/time/retries.js';
+import { SeededRandom } from '../../../simulator/random.js';
+import { CoreFixture, fail, release } from './fixture.js';
+
+const QUEUE = { namespace: 'default', fn: 'f' };
+const BACKOFF = {
+  initialBackoffMs: 1_000,
+  maxBackoffMs: 3_600_000,
+  multiplierPermille: 2_000,
+  jitterPermille: 0,
+};
+const ONCE = { name: 'f', concurrency: 3, runTimeoutMs: 0, atMostOnce: true } as const;
+/** What the edges store for a submission without options. */
+const SUBMITTERS: Record<string, Partial<JobSpec>> = {
+  name: {},
+  definition: { retry: { ...BACKOFF, maxAttempts: 36, fallbacks: ALL_FALLBACKS } },
+  gearman: { retry: ENDLESS_RETRY },
+  'gearman with retries': { retry: { ...ENDLESS_RETRY, maxAttempts: 9 } },
+};
+
+function cluster(level = SINCE.declaredDefaults): CoreFixture {
+  const f = new CoreFixture({ jitterPermille: 0 });
+  f.do((b) => b.level(level));
+  return f;
+}
+
+const declare = (f: CoreFixture, defaults: QueueDefaults | null) =>
+  f.do((b) => declareDefaults({ ...QUEUE, defaults }).encode(b));
+const set = (f: CoreFixture, defaults: QueueDefaults, clear: readonly DefaultName[] = []) =>
+  f.do((b) => queueDefaults({ ...QUEUE, defaults, clear }).encode(b));
+const pauseOf = (f: CoreFixture, seq: number): number =>
+  f.state(seq) === 'scheduled' ? f.core.job(seq)!.dueWall - f.wall : 0;
+
+describe('declared defaults', () => {
+  it.each(Object.keys(SUBMITTERS))('give a job by %s the retries of the definition', (kind) => {
+    const f = cluster();
+    const [background, foreground] = [false, true].map((foreground) =>
+      f.submit({ ...SUBMITTERS[kind], foreground }),
+    );
+    const retries = () => [background!, foreground!].map((seq) => f.core.job(seq)!.retry);
+    declare(f, {});
+    expect(retries()).toEqual([
+      { ...BACKOFF, maxAttempts: 36 },
+      { ...BACKOFF, maxAttempts: 5, maxBackoffMs: 300_000 },
+    ]);
+    declare(f, { maxAttempts: 3, maxBackoffMs: 4_000 });
+    expect(retries()).toEqual(Array(2).fill({ ...BACKOFF, maxAttempts: 3, maxBackoffMs: 4_000 }));
+    expect(f.core.job(background!)!.unsetOptions! & 7).toBe(UNSET.initialBackoffMs);
+  });
+
+  it('yield to values that are set by hand, except for at-most-once, and both yield to a submission', () => {
+    const f = cluster();
+    const [plain, chosen] = [f.submit(), f.submit({ retry: { ...BACKOFF, maxAttempts: 2 } })];
+    const attempts = (one = f) => [plain, chosen].map((seq) => one.core.job(seq)!.maxAttempts);
+    set(f, { retryForMs: 7_200_000 });
+    declare(f, { maxAttempts: 3, runTimeoutMs: 50 });
+    expect([attempts(), attempts(f.replica())]).toEqual([
+      [14, 2],
+      [14, 2],
+    ]);
+    const { declaredDefaults, defaults } = f.core.queue('default', 'f')!;
+    expect(overridden(declaredDefaults!, defaults!)).toEqual(['maxAttempts']);
+    set(f, {}, DEFAULT_NAMES);
+    expect(attempts()).toEqual([3, 2]);
+    set(f, { maxAttempts: 8 });
+    declare(f, { maxAttempts: 1, atMostOnce: true });
+    expect([plain, chosen].map((seq) => f.replica().core.job(seq)!.atMostOnce)).toEqual([true, undefined]);
+    declare(f, null);
+    expect([attempts(), f.core.queue('default', 'f')!.defaults!.runTimeoutMs]).toEqual([[8, 2], undefined]);
+  });
+
+  it('make the failures of Gearman workers retryable', () => {
+    const f = cluster();
+    const session = f.open(10);
+    const states = [null, {}].map((defaults) => {
+      declare(f, defaults);
+      const seq = f.submit(SUBMITTERS.gearman);
+      f.outcome(session, fail(seq, f.token(seq), { retryable: 'by-defaults' }));
+      return f.state(seq);
+    });
+    expect(states).toEqual(['failed', 'scheduled']);
+  });
+});
+
+describe('a worker', () => {
+  const ENDINGS: Record<string, (f: CoreFixture, session: number, seq: number) => unknown> = {
+    'an error': (f, session, seq) => f.outcome(session, fail(seq, f.token(seq))),
+    'a release': (f, session, seq) => f.outcome(session, release(seq, f.token(seq))),
+    'its stop': (f, session) => f.do((b) => b.sessionClose(session, 1)),
+    'its loss': (f, session) => f.do((b) => b.sessionDetach(session, 1)),
+  };
+  const cells = Object.keys(SUBMITTERS).flatMap((kind) => Object.keys(ENDINGS).map((end) => [kind, end]));
+
+  it.each(cells)('never starts an at-most-once job by %s again after %s', (kind, end) => {
+    let f = cluster();
+    set(f, { maxAttempts: 9 });
+    const session = f.open(10, [ONCE], false);
+    const own = f.submit({ retry: { ...BACKOFF, maxAttempts: 2 } });
+    f = f.replica();
+    const seq = f.submit(SUBMITTERS[kind!]);
+    expect(f.core.job(seq)).toMatchObject({ maxAttempts: 1, atMostOnce: true, hasOwnAttempts: false });
+    f = f.replica();
+    for (const one of [own, seq]) if (f.state(one) === 'running') ENDINGS[end!]!(f, session, one);
+    expect([f.state(seq), f.state(own) === 'failed']).toEqual(['failed', false]);
+  });
+
+  it('gets no job ahead that it must not start twice', () => {
+    const ahead = [ONCE, { ...ONCE, atMostOnce: undefined }].map((spec) => {
+      const f = cluster();
+      const session = f.open(0, [{ ...spec, concurrency: 0 }]);
+      const seq = f.submit();
+      f.do((b) => reserveAhead({ session, epoch: 1, count: 5 }).encode(b));
+      return f.core.isAhead(seq);
+    });
+    expect(ahead).toEqual([false, true]);
+  });
+});
+
+describe('no tight loop', () => {
+  it.each([
+    [SINCE.noTightRetries, [1_000, 2_000, 4_000]],
+    [SINCE.noTightRetries - 1, [0, 0, 0]],
+  ])('at level %i, a Gearman job pauses for %j ms after its failures', (level, expected) => {
+    const f = cluster(level);
+    const session = f.open(10);
+    const seq = f.submit(SUBMITTERS.gearman);
+    const pauses = expected.map(() => {
+      f.outcome(session, fail(seq, f.token(seq)));
+      const ms = pauseOf(f, seq);
+      f.advance(ms);
+      return ms;
+    });
+    expect([pauses, f.core.job(seq)!.maxAttempts]).toEqual([expected, ENDLESS_RETRY.maxAttempts]);
+  });
+
+  it('a job that keeps losing its workers pauses after its fifth attempt, but not after a single loss', () => {
+    const f = cluster();
+    const seq = f.submit(SUBMITTERS.gearman);
+    const pauses = [...'LLLLLLLFLL'].map((end) => {
+      const session = f.open(1, ['f'], false);
+      f.do((b) => b.acks(session, 1, [f.token(seq)]));
+      if (end === 'F') f.outcome(session, fail(seq, f.token(seq)));
+      f.do((b) => b.sessionDetach(session, 1));
+      const ms = pauseOf(f, seq);
+      f.advance(ms);
+      return ms / 1_000;
+    });
+    expect(pauses).toEqual([0, 0, 0, 0, 0, 1, 2, 128, 0, 16]);
+  });
+});
+
+it('the attempts that span a time equal those of a plain sum of the backoffs', () => {
+  const random = new SeededRandom(7);
+  for (let i = 0; i < 300; i++) {
+    const policy = {
+      initialBackoffMs: random.pick([1, 7, 1_000, 90_000]),
+      maxBackoffMs: random.pick([500, 60_000, 3_600_000]),
+      multiplierPermille: random.pick([1_000, 1_001, 1_500, 2_000, 1_000_000]),
+    };
+    let sum = 0;
+    for (let attempt = 1; attempt < 60; attempt++) {
+      expect([waitedBefore(policy, attempt), attemptsSpanning(policy, sum + 1)]).toEqual([sum, attempt + 1]);
+      sum += backoffAfter(policy, attempt);
+      expect(attemptsSpanning(policy, sum)).toBe(attempt + 1);
+    }
+  }
+});
