@@ -74,7 +74,7 @@ export interface Checkpoint {
 export interface FailureGroup {
   readonly namespace: string;
   readonly function: string;
-  /** '' for the jobs whose signatures found no room in a group of their own. */
+  /** The filter for exactly these jobs. `OTHER_ERRORS` for those whose signatures found no room in a group of their own. */
   readonly signature: string;
   readonly jobs: number;
   readonly unacknowledged: number;

@@ -16,7 +16,7 @@ import type {
   ScheduleRow,
 } from '../../server/dashboard-backend/view-types.js';
 import type { Command } from '../../shared/base/text/command-line.js';
-import { exactSignature } from '../../shared/base/text/exact-signature.js';
+import { OTHER_ERRORS } from '../../shared/base/text/other-errors.js';
 import { counted, cut, labelOf, whole } from '../../shared/base/text/phrases.js';
 import { shortId } from '../format.js';
 import { functionHref, groupHref, jobHref, listHref } from '../links.js';
@@ -121,16 +121,13 @@ export function selectionActions(selected: readonly JobRow[]): Action[] {
 
 /** The actions select the unacknowledged jobs, because somebody has dealt with the others. Without any, they select all. */
 export function failureActions(group: FailureRow, { asOf }: FailureList): Action[] {
-  const { namespace, function: fn, scope } = group;
-  const signature = group.signature || undefined;
-  const unacknowledged = scope.unacknowledged > 0;
-  const jobs = scope.unacknowledged || scope.jobs;
-  const since = signature === undefined ? 0 : group.firstAt;
+  const { namespace, function: fn, signature, firstAt: since } = group;
+  const unacknowledged = group.unacknowledged > 0;
+  const jobs = group.unacknowledged || group.jobs;
+  const errors = signature === OTHER_ERRORS ? signature : `the error "${cut(signature, 200)}"`;
   const selection = [
-    signature === undefined
-      ? 'This selects the failed jobs of all groups of the function, whatever their error.'
-      : `This selects the ${unacknowledged ? '' : 'acknowledged '}jobs with the error "${cut(signature, 200)}".`,
-    jobs < scope.jobs && `It leaves out ${counted(scope.jobs - jobs, 'acknowledged job')}.`,
+    `This selects the ${unacknowledged ? '' : 'acknowledged '}jobs with ${errors}.`,
+    jobs < group.jobs && `It leaves out ${counted(group.jobs - jobs, 'acknowledged job')}.`,
     'Jobs that fail from now on are not affected.',
   ];
   const wordings: Record<FailureAction, readonly [verb: string, done: string, effect: string]> = {
@@ -149,7 +146,7 @@ export function failureActions(group: FailureRow, { asOf }: FailureList): Action
   return group.actions.map((action) => {
     const [verb, done, effect] = wordings[action];
     return {
-      label: `${verb} ${signature === undefined ? 'all ' : ''}${whole(jobs)}`,
+      label: `${verb} ${whole(jobs)}`,
       title: `${verb} ${counted(jobs, 'failed job')} of ${labelOf(group)}`,
       consequence: [effect, ...selection].filter(Boolean).join(' '),
       destroys: action === 'delete-failures',
@@ -170,9 +167,9 @@ export function failureActions(group: FailureRow, { asOf }: FailureList): Action
         flags: {
           function: fn,
           state: 'failed',
-          signature: signature && exactSignature(signature),
+          signature,
           unacknowledged,
-          until: signature && new Date(group.lastAt + 1).toISOString(),
+          until: new Date(group.lastAt + 1).toISOString(),
           yes: action === 'delete-failures',
           namespace,
         },

@@ -96,12 +96,7 @@ export function FailureTable({ of: list, query }: { of: FailureList; query?: str
           width: 8.5,
           cell: (group) => (
             <>
-              <a
-                href={jobsHref(group)}
-                title={group.signature === '' ? 'All failed jobs of the function' : undefined}
-              >
-                {counted(group.jobs, 'job')}
-              </a>
+              <a href={jobsHref(group)}>{counted(group.jobs, 'job')}</a>
               {group.unacknowledged < group.jobs && (
                 <small class="below">
                   {group.unacknowledged === 0 ? 'all' : whole(group.jobs - group.unacknowledged)} acknowledged
@@ -133,13 +128,7 @@ function Cause({ of: group }: { of: FailureRow }): VNode {
         <strong>{labelOf(group)}</strong>
         {exampleId !== '' && <Onward to={jobHref(exampleId, group.namespace)}>View example</Onward>}
       </div>
-      {signature === '' && (
-        <small class="below">
-          Various errors, for which no further group had room. They cannot be selected on their own, so the
-          link and the actions cover all failed jobs of the function.
-        </small>
-      )}
-      {signature !== '' && <code title={signature}>{cut(signature, LABEL_LENGTH)}</code>}
+      <code title={signature}>{cut(signature, LABEL_LENGTH)}</code>
       {!signature.startsWith(latest.replace(/…$/, '').trimEnd()) && (
         <small class="below">The latest: {latest}</small>
       )}

@@ -1,7 +1,6 @@
 import type { BulkPosition, BulkRequest } from '../../cluster/node/contract/bulk.js';
 import type { CallOptions, NodeApi } from '../../cluster/node/contract/interface.js';
 import { GearmeshError } from '../../cluster/state/errors.js';
-import { exactSignature } from '../../shared/base/text/exact-signature.js';
 import type { Clock } from '../../shared/base/time/clock.js';
 import type { BulkAsk, Done } from './protocol.js';
 
@@ -21,8 +20,7 @@ function filterOf(ask: BulkAsk): BulkRequest['filter'] {
   if (ask.do === 'end-backoff') return { ...all, states: ['scheduled'], function: ask.function ?? '' };
   if (ask.do === 'retry-members')
     return { ...all, states: ['failed', 'cancelled', 'expired'], groupId: ask.group, countsAsFailed: true };
-  const { function: fn, signature = '', unacknowledged, since: sinceWall } = ask;
-  const errorSignature = exactSignature(signature);
+  const { function: fn, signature: errorSignature, unacknowledged, since: sinceWall } = ask;
   return { ...all, states: ['failed'], function: fn, errorSignature, unacknowledged, sinceWall };
 }
 

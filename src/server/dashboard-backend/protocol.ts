@@ -91,8 +91,7 @@ interface BackoffAsk {
 interface FailuresAsk {
   readonly do: FailureAction;
   readonly function: string;
-  /** Absent: all failed jobs of the function. */
-  readonly signature?: string;
+  readonly signature: string;
   readonly unacknowledged: boolean;
   /** Earliest end of a job. */
   readonly since: number;

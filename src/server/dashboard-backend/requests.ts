@@ -7,6 +7,7 @@ import {
   JOB_STATES,
   STEP_NAME_BYTES_MAX,
 } from '../../cluster/state/types.js';
+import { isSignatureFilter } from '../../shared/base/text/other-errors.js';
 import { isUlid } from '../../shared/common/ulid.js';
 import { type Ask, isJson, LIMITS } from './protocol.js';
 import { FUNCTION_SORTS, PRIORITIES, type Query, type ViewName } from './view-types.js';
@@ -52,7 +53,7 @@ const BOOLEAN = oneOf([true, false]);
 const TIME = number(0, 253_402_300_799_999);
 const SIGNATURE = text(
   `the code of an error, a colon and its message, at most ${LIMITS.signatureLength} characters`,
-  (value) => value.includes(':') && value.length <= LIMITS.signatureLength,
+  (value) => isSignatureFilter(value) && value.length <= LIMITS.signatureLength,
 );
 const ENTRY = text('name=value', (value) => value.indexOf('=') > 0 && value.length <= LIMITS.textLength);
 const LIST = { namespace: TEXT, find: TEXT, from: number(0, LIMITS.from), rows: number(1, LIMITS.rows) };
@@ -71,7 +72,7 @@ const FAILURES = {
   ...FUNCTION,
   // An empty name would select all functions.
   function: text('the name of a function', (value) => value !== '' && TEXT.accepts(value)),
-  ...optional({ signature: SIGNATURE }),
+  signature: SIGNATURE,
   unacknowledged: BOOLEAN,
   since: TIME,
   ...BULK,

@@ -251,7 +251,7 @@ export interface FailedCounts {
 
 /** The failed jobs of one function with the same error signature. */
 export interface FailureRow extends FunctionName, FailedCounts {
-  /** '' for the jobs that found no room in a group of their own. No filter selects exactly these. */
+  /** The filter for exactly these jobs. */
   readonly signature: string;
   readonly firstAt: number;
   readonly lastAt: number;
@@ -259,7 +259,7 @@ export interface FailureRow extends FunctionName, FailedCounts {
   readonly error: ErrorText;
   /** '': none is known. */
   readonly exampleId: string;
-  /** What the actions select from: the group, or all failed jobs of the function if `signature` is ''. */
+  /** The counts of the row again, for open pages of releases up to 0.7.0. */
   readonly scope: FailedCounts;
   readonly actions: readonly FailureAction[];
 }

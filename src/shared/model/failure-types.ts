@@ -57,7 +57,7 @@ export interface CheckpointInfo {
 /** The stored failed jobs of one function with the same error signature. */
 export interface FailureGroup {
   readonly function: string;
-  /** '' for the remaining jobs of a function with too many different signatures. */
+  /** Selects exactly this group in a filter. 'various other errors' for the remaining jobs of a function with too many signatures. */
   readonly errorSignature: string;
   readonly jobs: number;
   /** Number of these jobs that need attention. */

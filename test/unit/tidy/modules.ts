@@ -414,7 +414,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       'base/text/command-line',
       'base/time/durations',
       'base/time/retries',
-      'base/text/exact-signature',
+      'base/text/other-errors',
       'dashboard-backend/protocol',
       'dashboard-backend/view-types',
       'dashboard-backend/group-types',

@@ -1,7 +1,7 @@
-import { plainSignature } from '../../../shared/base/text/exact-signature.js';
 import type { Clock } from '../../../shared/base/time/clock.js';
 import { changeJobs } from '../../state/commands/change-jobs.js';
 import type { JobFilter } from '../../state/inspect/job-filter.js';
+import { plainSignature } from '../../state/jobs/error-signature.js';
 import { SINCE } from '../../state/levels.js';
 import { type BulkPosition, type BulkRequest, type BulkStep, DEFERRED_MAX } from '../contract/bulk.js';
 import type { CallOptions } from '../contract/interface.js';
@@ -81,8 +81,10 @@ async function takeStep(running: () => Running, request: BulkRequest, call: Call
   const skipped = before.skipped + due.length + found.seqs.length - seqs.length;
   if (seqs.length === 0) return { ...scanned, deferred: stillDeferred, skipped };
 
-  const { states, errorCode = '', errorSignature = '' } = filter;
-  const conditions = { states, revisionMax, errorCode, errorSignature: plainSignature(errorSignature) };
+  const { states, errorCode = '' } = filter;
+  // For the other actions, `revisionMax` already excludes a job with a new error.
+  const errorSignature = isCancel ? plainSignature(filter.errorSignature ?? '') : '';
+  const conditions = { states, revisionMax, errorCode, errorSignature };
   const command = changeJobs({ action, seqs, ...conditions, reason, graceMs, sparesHolders });
   const isFirst = before.changed + before.skipped + before.deferred.length === 0;
   const audited = isFirst

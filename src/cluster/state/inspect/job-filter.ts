@@ -1,11 +1,12 @@
 /** The one filter of lists and bulk changes, and the search for the jobs that it selects. */
 
+import { OTHER_ERRORS } from '../../../shared/base/text/other-errors.js';
 import { readSubmission } from '../encoding/bodies.js';
 import { converted, u32 } from '../encoding/format.js';
 import { endingOf } from '../groups/conditions.js';
 import type { Ties } from '../groups/format.js';
 import { errorTest } from '../jobs/error-signature.js';
-import { JOBS_PER_PAGE, PAYLOAD, RESULT, SCHEDULED } from '../jobs/fields.js';
+import { FAILED, JOBS_PER_PAGE, PAYLOAD, RESULT, SCHEDULED } from '../jobs/fields.js';
 import { findRecord, type JobRecord, recordIn } from '../jobs/record.js';
 import type { State } from '../state.js';
 import { JOB_STATES, type JobState } from '../types.js';
@@ -98,7 +99,8 @@ export class Matcher {
     const guests = group === null ? [] : state.guests.within(group);
     this.guests = new Set(guests.flatMap(({ seq, ending }) => (ending === 'succeeded' ? [] : seq)));
     this.states = stateMask(filter.states.length === 0 ? JOB_STATES : filter.states);
-    this.#hasError = errorTest(filter.errorCode ?? '', filter.errorSignature ?? '');
+    const { errorCode = '', errorSignature = '' } = filter;
+    this.#hasError = errorTest(errorCode, errorSignature === OTHER_ERRORS ? '' : errorSignature);
   }
 
   matches(job: JobRecord): boolean {
@@ -150,6 +152,11 @@ export class Matcher {
     const error = extras?.error ?? null;
     if (errorSignature && error !== null) this.cost += MESSAGE_COST + (error.message.length >> 3);
     if (!this.#hasError(error)) return false;
+    if (
+      errorSignature === OTHER_ERRORS &&
+      (job.state !== FAILED || !this.#state.failureGroups.isAmongOthers(job))
+    )
+      return false;
     if (metadata === undefined || metadata.length === 0) return true;
     const body = job.body(PAYLOAD);
     if (body === 0) return false;

@@ -1,4 +1,3 @@
-import { plainSignature } from '../../../shared/base/text/exact-signature.js';
 import type { JobError } from '../types.js';
 
 /*
@@ -19,10 +18,14 @@ const TERM =
 const VARYING =
   /\d|:\/\/|.@.|^[a-f]{8,}$|\.(?:com|net|org|edu|gov|cloud|local|internal|svc|example|invalid|(?!id|js|ts|py|rb|go|sh)[a-z]{2})$/i;
 
+/** Words after which any number is a status: "status code 404", "statusCode=404", "HTTP/1.1 404", "HTTP Error 404", "Error code: 404". */
+const STATUS_LABEL =
+  /(?:[a-z_.]{0,20}status(?:[ _-]?code)?|http(?:\/\d(?:\.\d)?)?(?: ?error| code)?|(?:error|response)[ _]?code)(?: of)?["']?[ :=("']{1,4}/
+    .source;
+
 /** A status with the words that identify it. It consists of whole terms. */
 const STATUS = [
-  // "status code 404", "statusCode=404", "HTTP/1.1 404", "HTTP Error 404", "Error code: 404"
-  /(?:[a-z_.]{0,20}status(?:[ _-]?code)?|http(?:\/\d(?:\.\d)?)?(?: ?error| code)?|(?:error|response)[ _]?code)(?: of)?["']?[ :=("']{1,4}\d+/,
+  new RegExp(`${STATUS_LABEL}\\d+`),
   // After these words, other numbers are usually counts or ids.
   /(?:returned|responded|response|answered|replied|received|got|failed|error|code)(?: with)?(?: an?)?[ :=(]{1,3}[45]\d\d(?! (?!from|for|with|on|at|in|error|response|-)[a-z])/,
   // "POST /orders -> 403"
@@ -42,6 +45,11 @@ const STATUS_OR_TERM = new RegExp(
 /** The first digits of a status, with a wildcard for the others. */
 const PARTIAL_STATUS = /\b([1-5]\d?)(?:\*{1,2}|x{1,2})(?![\w*])/gi;
 
+/** A wildcard for any status. Elsewhere, a `*` is usually a masked id or count, so it stands for no status. */
+const ANY_STATUS = new RegExp(`${STATUS_LABEL}\\*`, 'i');
+/** In a filter, this prefix selects only the errors with exactly the signature after it. */
+export const EXACT = '=';
+
 /** Replaces numbers, ids and addresses by `*`, except for statuses if `terms` is `STATUS_OR_TERM`. A second call changes nothing. */
 function masked(message: string, terms: RegExp): string {
   const words = message.split(SPACES).filter((word) => word !== '');
@@ -58,22 +66,44 @@ export function errorSignature({ code, message }: Failure): string {
 
 type ErrorTest = (error: Failure | null) => boolean;
 
+/** Splits a filter after the code. Returns the code with its colon, and the message. A code may contain colons. */
+function partsOf(filter: string): [code: string, message: string] {
+  const start = (filter.includes(': ') ? filter.indexOf(': ') : filter.indexOf(':')) + 1;
+  return [filter.slice(0, start), filter.slice(start)];
+}
+
+function hasAnyStatus(message: string): boolean {
+  return ANY_STATUS.test(message) && masked(message, STATUS_OR_TERM) === masked(message, TERM);
+}
+
+/** True if a filter is neither a pattern nor an example, and has no `EXACT`. */
+function isSignature(filter: string): boolean {
+  if (filter.startsWith(EXACT)) return false;
+  if (!filter.includes(': ')) return filter.endsWith(':');
+  const [code, message] = partsOf(filter);
+  return !hasAnyStatus(message) && `${code} ${masked(message, STATUS_OR_TERM)}` === filter;
+}
+
+/** Returns the filter for exactly the errors with a signature. The API returns only this form, which is usually the signature itself. */
+export function exactSignature(signature: string): string {
+  return isSignature(signature) ? signature : EXACT + signature;
+}
+
+/** Returns the signature in a filter. */
+export function plainSignature(filter: string): string {
+  return filter.startsWith(EXACT) ? filter.slice(EXACT.length) : filter;
+}
+
 /**
- * Returns a test for errors with this code and this signature; '' stands for any. The signature need not be masked yet. If all its
- * statuses are masked, it selects the errors with any status, unless it comes from `exactSignature`. `4xx` and `50*` select those statuses.
+ * Returns a test for errors with this code and this signature; '' stands for any. The filter is a result of `exactSignature`, the
+ * unmasked text of an error, or a pattern with `4xx`, `50*` or `ANY_STATUS` in place of a status.
  */
-export function errorTest(code: string, signature: string): ErrorTest {
-  const plain = plainSignature(signature);
-  const found = partialStatusIn(plain);
-  if (found === null) {
-    return testWith(code, plain, (message) =>
-      plain === signature && masked(message, STATUS_OR_TERM) === masked(message, TERM)
-        ? TERM
-        : STATUS_OR_TERM,
-    );
-  }
+export function errorTest(code: string, filter: string): ErrorTest {
+  if (filter.startsWith(EXACT) || isSignature(filter)) return exactTest(code, plainSignature(filter));
+  const found = partialStatusIn(filter);
+  if (found === null) return testWith(code, filter, hasAnyStatus(partsOf(filter)[1]) ? TERM : STATUS_OR_TERM);
   const { partial, prefix, first, lowest } = found;
-  const [isLowest, isLiteral] = [lowest, plain].map((text) => testWith(code, text, () => STATUS_OR_TERM));
+  const [isLowest, isLiteral] = [lowest, filter].map((text) => testWith(code, text, STATUS_OR_TERM));
   const lowered = (message: string): string =>
     message.replace(/\b\d{3}\b/g, (status) => (status.startsWith(prefix) ? first : status));
   return (error) =>
@@ -89,9 +119,8 @@ export function errorTest(code: string, signature: string): ErrorTest {
 function partialStatusIn(
   signature: string,
 ): Record<'partial' | 'prefix' | 'first' | 'lowest', string> | null {
-  // The message follows the code, which may contain colons.
-  const start = (signature.includes(': ') ? signature.indexOf(': ') + 1 : signature.indexOf(':')) + 1;
-  const message = signature.slice(start).split(SPACES).join(' ');
+  const [code, text] = partsOf(signature);
+  const message = text.split(SPACES).join(' ');
   const firstOf = (prefix: string): string => prefix.padEnd(3, '0');
   const completed = message.replace(PARTIAL_STATUS, (_, prefix: string) => firstOf(prefix));
   const statusEnds = new Set<number>();
@@ -103,7 +132,7 @@ function partialStatusIn(
     const [first, end] = [firstOf(prefix), index + partial.length];
     growth += first.length - partial.length;
     if (!statusEnds.has(end + growth)) continue;
-    const lowest = signature.slice(0, start) + message.slice(0, index) + first + message.slice(end);
+    const lowest = code + message.slice(0, index) + first + message.slice(end);
     return { partial, prefix, first, lowest };
   }
   return null;
@@ -111,13 +140,25 @@ function partialStatusIn(
 
 /** As `errorTest`, but ignores the statuses, and accepts only a `plainSignature`. */
 export function broadErrorTest(code: string, signature: string): ErrorTest {
-  return testWith(code, signature, () => TERM);
+  return testWith(code, signature, TERM);
 }
 
-function testWith(code: string, signature: string, termsFor: (message: string) => RegExp): ErrorTest {
+function exactTest(code: string, signature: string): ErrorTest {
+  // The jobs of one outage often have the same error.
+  let last: (Failure & { matches: boolean }) | null = null;
+  return (error) => {
+    if (error === null || (code !== '' && error.code !== code)) return false;
+    if (!signature.startsWith(error.code)) return false;
+    if (last?.message !== error.message || last.code !== error.code)
+      last = { code: error.code, message: error.message, matches: errorSignature(error) === signature };
+    return last.matches;
+  };
+}
+
+function testWith(code: string, signature: string, terms: RegExp): ErrorTest {
   if (code === '' && signature === '') return () => true;
   // A code may contain a colon, so only the code of an error shows where the message of the signature begins.
-  let wanted: { code: string; terms: RegExp; message: string } | null = null;
+  let wanted: { code: string; message: string } | null = null;
   // The jobs of one outage often have the same message.
   let last: { message: string; matches: boolean } | null = null;
   return (error) => {
@@ -125,13 +166,11 @@ function testWith(code: string, signature: string, termsFor: (message: string) =
     if (signature === '') return true;
     if (!signature.startsWith(`${error.code}:`)) return false;
     if (wanted?.code !== error.code) {
-      const message = signature.slice(error.code.length + 1);
-      const terms = termsFor(message);
-      wanted = { code: error.code, terms, message: masked(message, terms) };
+      wanted = { code: error.code, message: masked(signature.slice(error.code.length + 1), terms) };
       last = null;
     }
     if (last?.message !== error.message)
-      last = { message: error.message, matches: masked(error.message, wanted.terms) === wanted.message };
+      last = { message: error.message, matches: masked(error.message, terms) === wanted.message };
     return last.matches;
   };
 }

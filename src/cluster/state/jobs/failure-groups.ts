@@ -1,18 +1,21 @@
+import { OTHER_ERRORS } from '../../../shared/base/text/other-errors.js';
 import { ulidOf } from '../encoding/ulid-words.js';
 import type { FunctionState } from '../functions.js';
+import { mixText } from '../tables/hash.js';
 import type { FailureGroup, JobError } from '../types.js';
-import { errorSignature } from './error-signature.js';
+import { errorSignature, exactSignature } from './error-signature.js';
 
 /** Limits on the groups with a signature. They bound the memory if the masks miss a varying part of a message. */
 const GROUPS_PER_FUNCTION_MAX = 100;
 const GROUPS_MAX = 2_000;
 const EXAMPLES_MAX = 8;
+/** Bounds the size of `Group.hashes`. A collision only keeps a signature in the group of other errors. */
+const HASH_MASK = 2 ** 20 - 1;
 
 /** The part of `JobRecord` that the groups read. */
 interface FailedJob {
   readonly fn: FunctionState;
   readonly seq: number;
-  readonly order: number;
   readonly finishedWall: number;
   readonly extras: { readonly error: JobError | null } | null;
   readonly isUnacknowledged: boolean;
@@ -20,8 +23,10 @@ interface FailedJob {
 }
 
 interface Group {
-  /** `JobRecord.order` of its first job. An earlier job with its signature is in the group without a signature. */
-  readonly firstOrder: number;
+  /** The filter that selects its jobs. */
+  readonly signature: string;
+  /** Only in the group of other errors: the number of its jobs by the hash of their signature. */
+  readonly hashes: Map<number, number> | null;
   firstWall: number;
   lastWall: number;
   jobs: number;
@@ -32,30 +37,57 @@ interface Group {
   readonly examples: { readonly seq: number; readonly id: string }[];
 }
 
-/** Counts the failed jobs by function and error signature. Derived from the records and node-local: apply never reads it. */
+const hashOf = (signature: string): number => mixText(signature, 0) & HASH_MASK;
+
+function countHash({ hashes }: Group, signature: string, change: 1 | -1): void {
+  if (hashes === null) return;
+  const hash = hashOf(signature);
+  const jobs = (hashes.get(hash) ?? 0) + change;
+  if (jobs === 0) hashes.delete(hash);
+  else hashes.set(hash, jobs);
+}
+
+/**
+ * Counts the failed jobs by function and error signature. All jobs of a function with one signature are in the same group. Derived
+ * from the records and node-local: apply never reads it.
+ */
 export class FailureGroups {
   readonly #byFunction = new Map<FunctionState, Map<string, Group>>();
   /** Number of groups with a signature. */
   #size = 0;
   #last: { readonly error: JobError | null; readonly signature: string } = { error: null, signature: '' };
 
-  /** Jobs must be added in ascending `order`. For a job that was kept, that is not the order of their ends. */
+  /** Jobs must be added in ascending `JobRecord.order`. For a job that was kept, that is not the order of their ends. */
   add(job: FailedJob): void {
     const { fn, seq, finishedWall: lastWall } = job;
     const groups = this.#byFunction.get(fn) ?? new Map<string, Group>();
     this.#byFunction.set(fn, groups);
     const own = this.#signatureOf(job);
     const hasRoom = this.#size < GROUPS_MAX && groups.size < GROUPS_PER_FUNCTION_MAX;
-    const signature = hasRoom || groups.has(own) ? own : '';
+    const hasOwn = groups.has(own) || (hasRoom && !groups.get('')?.hashes?.has(hashOf(own)));
+    const signature = hasOwn ? own : '';
     const { code = '', message = '' } = job.extras?.error ?? {};
     let group = groups.get(signature);
     if (group === undefined) {
-      const first = { firstOrder: job.order, firstWall: lastWall };
-      group = { ...first, lastWall, jobs: 0, unacknowledged: 0, code, message, examples: [] };
+      const kind =
+        signature === ''
+          ? { signature: OTHER_ERRORS, hashes: new Map<number, number>() }
+          : { signature: exactSignature(signature), hashes: null };
+      group = {
+        ...kind,
+        firstWall: lastWall,
+        lastWall,
+        jobs: 0,
+        unacknowledged: 0,
+        code,
+        message,
+        examples: [],
+      };
       groups.set(signature, group);
       if (signature !== '') this.#size++;
     }
     group.jobs++;
+    countHash(group, own, 1);
     group.firstWall = Math.min(group.firstWall, lastWall);
     if (lastWall >= group.lastWall) Object.assign(group, { lastWall, code, message });
     if (group.examples.push({ seq, id: ulidOf((word) => job.idWord(word)) }) > EXAMPLES_MAX)
@@ -66,6 +98,7 @@ export class FailureGroups {
   remove(job: FailedJob): void {
     this.countUnacknowledged(job, -1);
     const { groups, signature, group } = this.#find(job);
+    countHash(group, this.#signatureOf(job), -1);
     const at = group.examples.findIndex(({ seq }) => seq === job.seq);
     if (at >= 0) group.examples.splice(at, 1);
     if (--group.jobs > 0) return;
@@ -81,13 +114,18 @@ export class FailureGroups {
     job.fn.unacknowledged += jobs;
   }
 
+  /** True if this failed job is in the group of other errors. */
+  isAmongOthers(job: FailedJob): boolean {
+    return this.#byFunction.get(job.fn)?.has('') === true && this.#find(job).signature === '';
+  }
+
   /** The groups with the most unacknowledged jobs come first, then those with the most jobs. */
   list(among: (namespace: string, fn: string) => boolean): FailureGroup[] {
     const found: FailureGroup[] = [];
     for (const [{ namespace, name, dropped }, groups] of this.#byFunction) {
       if (dropped || !among(namespace, name)) continue;
-      for (const [signature, { examples, firstOrder: _, ...group }] of groups)
-        found.push({ namespace, function: name, signature, ...group, exampleId: examples.at(-1)?.id ?? '' });
+      for (const { examples, hashes: _, ...group } of groups.values())
+        found.push({ namespace, function: name, ...group, exampleId: examples.at(-1)?.id ?? '' });
     }
     return found.sort(
       (a, b) => b.unacknowledged - a.unacknowledged || b.jobs - a.jobs || b.lastWall - a.lastWall,
@@ -97,7 +135,7 @@ export class FailureGroups {
   #find(job: FailedJob): { groups: Map<string, Group>; signature: string; group: Group } {
     const groups = this.#byFunction.get(job.fn)!;
     const own = this.#signatureOf(job);
-    const signature = job.order >= (groups.get(own)?.firstOrder ?? Number.POSITIVE_INFINITY) ? own : '';
+    const signature = groups.has(own) ? own : '';
     return { groups, signature, group: groups.get(signature)! };
   }
 

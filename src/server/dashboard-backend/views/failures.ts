@@ -1,8 +1,8 @@
-import { errorSignature } from '../../../cluster/state/jobs/error-signature.js';
+import { errorSignature, exactSignature } from '../../../cluster/state/jobs/error-signature.js';
 import { SINCE } from '../../../cluster/state/levels.js';
 import type { FailureGroup } from '../../../cluster/state/types.js';
 import { cut } from '../../../shared/base/text/phrases.js';
-import type { FailedCounts, FailureAction, FailureList, FailureRow, Query } from '../view-types.js';
+import type { FailureAction, FailureList, FailureRow, Query } from '../view-types.js';
 import { each, type Steps, type ViewContext } from './context.js';
 import { accepts, DEFAULT_ROWS, finder, fitting } from './lists.js';
 
@@ -42,21 +42,15 @@ function groupTest(
   }
   const job = core.inspector.job(query.job);
   if (job?.state !== 'failed' || job.error === null || !audience.may('readJobs', job)) return () => false;
-  const signature = errorSignature(job.error);
+  const signature = exactSignature(errorSignature(job.error));
   return (group) =>
-    group.signature === signature &&
-    group.function === job.function &&
-    group.namespace === job.namespace &&
-    group.firstWall <= job.finishedWall;
+    group.signature === signature && group.function === job.function && group.namespace === job.namespace;
 }
 
 function failureRow({ core, audience }: ViewContext, group: FailureGroup): FailureRow {
   const { namespace, function: fn, signature, jobs, unacknowledged, exampleId } = group;
-  const queue = signature === '' ? core.queue(namespace, fn) : null;
-  const scope: FailedCounts =
-    queue === null ? { jobs, unacknowledged } : { jobs: queue.failed, unacknowledged: queue.unacknowledged };
   const actions: FailureAction[] =
-    scope.unacknowledged > 0
+    unacknowledged > 0
       ? ['retry-failures', 'acknowledge-failures', 'delete-failures']
       : ['retry-failures', 'delete-failures'];
   return {
@@ -69,7 +63,7 @@ function failureRow({ core, audience }: ViewContext, group: FailureGroup): Failu
     lastAt: group.lastWall,
     error: { code: group.code, message: cut(group.message, MESSAGE_LENGTH) },
     exampleId,
-    scope,
+    scope: { jobs, unacknowledged },
     actions: core.level >= SINCE.jobRepairs ? audience.offer('operate', group, ...actions) : [],
   };
 }

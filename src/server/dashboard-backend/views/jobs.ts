@@ -8,7 +8,6 @@ import {
   type JobView,
   STACK_BYTES_MAX,
 } from '../../../cluster/state/types.js';
-import { exactSignature } from '../../../shared/base/text/exact-signature.js';
 import { cut } from '../../../shared/base/text/phrases.js';
 import { characterStart, cutBytes } from '../../../shared/common/cut-text.js';
 import type { Exhaustive } from '../../../shared/common/fields.js';
@@ -59,7 +58,7 @@ export function* jobs(context: ViewContext, query: JobsQuery): Steps<JobList, Jo
       countsAsFailed: query.countsAsFailed ?? false,
       onlyBackoff: query.inBackoff ?? false,
       errorCode: code,
-      errorSignature: signature && exactSignature(signature),
+      errorSignature: signature,
       unacknowledged,
       metadata: meta === undefined ? [] : [[meta.slice(0, at), meta.slice(at + 1)]],
       sinceWall: since,

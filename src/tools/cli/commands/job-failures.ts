@@ -1,7 +1,7 @@
-import { errorSignature, errorTest } from '../../../cluster/state/jobs/error-signature.js';
+import { EXACT, errorSignature } from '../../../cluster/state/jobs/error-signature.js';
 import type { FailureGroup } from '../../../sdk/client/index.js';
 import type { Flags } from '../../../shared/base/text/command-line.js';
-import { exactSignature } from '../../../shared/base/text/exact-signature.js';
+import { OTHER_ERRORS } from '../../../shared/base/text/other-errors.js';
 import { printable } from '../../../shared/common/printable.js';
 import { failuresJson } from '../../../shared/model/json-shapes.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
@@ -50,33 +50,28 @@ export function failuresCommand(context: CliContext): CliCommand {
         if (flags.json) return printJson(context, failuresJson({ groups, omitted }));
         const formats = formatsOf(context, flags);
         const none = `no ${flags.unacknowledged ? 'unacknowledged ' : ''}failed jobs`;
-        print(context, groups.map((group) => groupText(group, found.groups, formats)).join('\n\n') || none);
+        print(context, groups.map((group) => groupText(group, formats)).join('\n\n') || none);
         if (omitted > 0)
           printNotice(context, `${counted(omitted, 'further group')}: raise --limit, or add --function`);
       }),
     );
 }
 
-/** Returns the filter for the jobs of a group. Releases up to 0.6.0 do not know exact signatures, so it is one only where needed. */
-function filterOf(group: FailureGroup, all: readonly FailureGroup[]): string {
-  const { errorSignature: signature, errorCode: code } = group;
-  const selects = errorTest('', signature);
-  const isForeign = (message: string): boolean =>
-    selects({ code, message }) && errorSignature({ code, message }) !== signature;
-  // Such a release has put all statuses into this group.
-  if (isForeign(group.errorMessage)) return signature;
-  const others = all.filter((one) => one.function === group.function && one.errorCode === code);
-  // A job can fail with a status before the command runs.
+/**
+ * Returns the filter for the jobs of a group. For a node of release 0.7.0, each `*` also stands for a status unless the filter has
+ * `EXACT`. Older nodes do not know that prefix, so it is added only where a status could stand.
+ */
+function filterOf({ errorSignature: signature, errorCode: code, errorMessage }: FailureGroup): string {
+  const isOwn = (message: string): boolean => errorSignature({ code, message }) === signature;
   const withStatus = signature.slice(code.length + 1).replaceAll('*', '503');
-  const isAmbiguous = [withStatus, ...others.map(({ errorMessage }) => errorMessage)].some(isForeign);
-  return isAmbiguous ? exactSignature(signature) : signature;
+  return isOwn(errorMessage) && !isOwn(withStatus) ? EXACT + signature : signature;
 }
 
-function groupText(group: FailureGroup, all: readonly FailureGroup[], { time, command }: Formats): string {
+function groupText(group: FailureGroup, { time, command }: Formats): string {
   const { errorSignature: signature, unacknowledged, exampleJobId } = group;
   const latest = errorLine({ code: group.errorCode, message: group.errorMessage });
-  const selection: Flags = { function: group.function, state: 'failed', signature: filterOf(group, all) };
-  // Without a signature, the filter would also select the jobs of the function's other groups.
+  const selection: Flags = { function: group.function, state: 'failed', signature: filterOf(group) };
+  // Nodes up to release 0.7.0 have no filter for the group of other errors, and return no signature for it.
   const change = (name: string): string =>
     signature === '' ? '' : command({ name: `jobs ${name}`, flags: selection });
   const fields = fieldsText({
@@ -90,5 +85,5 @@ function groupText(group: FailureGroup, all: readonly FailureGroup[], { time, co
     acknowledge: unacknowledged === 0 ? '' : change('acknowledge'),
     delete: change('delete'),
   });
-  return `${printable(`${group.function}: ${signature || 'various other errors'}`)}\n${indented(fields)}`;
+  return `${printable(`${group.function}: ${signature || OTHER_ERRORS}`)}\n${indented(fields)}`;
 }

@@ -70,16 +70,19 @@ it('signatures above the limit share a group, which stays correct when room appe
     Array.from({ length: 103 }, (_, i) => word(i)),
   );
   expect(groups(f)).toHaveLength(101);
-  expect(groups(f)[0]).toEqual(['', 3, 3]);
+  expect(groups(f)[0]).toEqual(['various other errors', 3, 3]);
   for (const seq of [1, 2]) f.do((b) => b.delete('default', idOf(f, seq)));
-  failAll(f, [word(102)]);
+  failAll(f, [word(102), word(103)]);
   f.do((b) => b.delete('default', idOf(f, 103)));
   expect(groups(f)).toEqual(
     expect.arrayContaining([
-      ['', 2, 2],
-      [`E: ${word(102)}`, 1, 1],
+      ['various other errors', 3, 3],
+      [`E: ${word(103)}`, 1, 1],
     ]),
   );
+  f.do((b) => b.delete('default', idOf(f, 104)));
+  failAll(f, [word(102)]);
+  expect(groups(f)).toContainEqual([`E: ${word(102)}`, 1, 1]);
   f.do((b) => b.purge('default', 'f', ['failed']));
   expect([groups(f), queueOf(f).unacknowledged]).toEqual([[], 0]);
 });

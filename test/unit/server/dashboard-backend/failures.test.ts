@@ -68,7 +68,7 @@ describe('failed jobs in the dashboard', () => {
     expect(seen[0]!.problems).toEqual([]);
   });
 
-  it('have the whole function as the scope of the group without a signature, and are counted when evicted', async () => {
+  it('share a row above the limit, and are counted when evicted', async () => {
     const f = await started(new CoreFixture({ retainedJobsMax: 103 }));
     failJobs(
       f,
@@ -79,10 +79,7 @@ describe('failed jobs in the dashboard', () => {
     expect(list).toMatchObject({
       jobs: 103,
       evicted: 2,
-      rows: [
-        { signature: '', jobs: 5, scope: { jobs: 103 } },
-        { jobs: 1, scope: { jobs: 1 } },
-      ],
+      rows: [{ signature: 'various other errors', jobs: 5 }, { jobs: 1 }],
     });
   });
 

@@ -1,6 +1,7 @@
 import { type ListJobsRequest, JobFilter as WireFilter } from '../../../../../proto/gen/gearmesh/v1/job.js';
 import type { JobFilter } from '../../../../cluster/state/inspect/job-filter.js';
 import type { JobState } from '../../../../cluster/state/types.js';
+import { isSignatureFilter } from '../../../../shared/base/text/other-errors.js';
 import type { Exhaustive } from '../../../../shared/common/fields.js';
 import { fromState } from '../convert/convert.js';
 import { METADATA_BYTES_MAX, NAME_BYTES_MAX, TEXT_BYTES_MAX, UNIQUE_KEY_BYTES_MAX } from '../limits.js';
@@ -68,7 +69,7 @@ export function checkFilter(
     untilWall: checker.timestamp('until', filter.until),
   };
   const { errorSignature, metadata = [], sinceWall = 0, untilWall = 0 } = checked;
-  if (errorSignature && !errorSignature.includes(':'))
+  if (errorSignature && !isSignatureFilter(errorSignature))
     checker.add('error_signature', 'must begin with the code of the error and a colon');
   if (utf8Length(metadata.flat().join('')) > METADATA_BYTES_MAX)
     checker.add('metadata', `is larger than ${METADATA_BYTES_MAX} bytes`);

@@ -17,7 +17,7 @@ import {
 } from '../../../../../proto/gen/gearmesh/v1/worker.js';
 import type { Duration } from '../../../../../proto/gen/google/protobuf/duration.js';
 import type { Assignment, PlacedJob } from '../../../../cluster/node/contract/interface.js';
-import { errorSignature } from '../../../../cluster/state/jobs/error-signature.js';
+import { errorSignature, exactSignature } from '../../../../cluster/state/jobs/error-signature.js';
 import {
   type AssignedJob,
   type Attempt,
@@ -211,7 +211,7 @@ export function toJob(
     resultSize: job.resultBlob?.size ?? job.result.length,
     resultContentType: job.resultContentType,
     error: toJobError(job.error, full),
-    errorSignature: job.error === null ? '' : errorSignature(job.error),
+    errorSignature: job.error === null ? '' : exactSignature(errorSignature(job.error)),
     dataCount: job.dataCount,
     gearmanHandle: gearmanHandle(cluster, job.seq),
     revision: toRevision(job.revision),
