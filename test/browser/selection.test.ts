@@ -55,6 +55,26 @@ describe.skipIf(NO_CHROMIUM)('a list of jobs', () => {
     expect(await states([ids[0]!, ids[2]!])).toEqual(['queued', 'queued']);
   });
 
+  test('a search reports the large payload that it has not read', async () => {
+    const { tab, shop } = stage;
+    await shop.client.submit('photo', `${'x'.repeat(3_000_000)} Müller`);
+    await tab.go('jobs', { function: 'photo', find: 'Müller' });
+    await tab.shows(/1 large payload was not searched.*No match in the part that was searched/);
+    await tab.inspect('unread-payload');
+  });
+
+  test('the table of functions leads to the jobs in backoff', async () => {
+    const { tab } = stage;
+    await tab.go('functions');
+    const link = tab.page.getByRole('link', { name: /^1 job of .* in backoff$/ });
+    await link.waitFor();
+    await tab.look({ theme: 'light', width: 1120 });
+    await tab.inspect('functions-backoff');
+    await tab.inspectAllLooks('functions-backoff');
+    await link.click();
+    await tab.shows('the API is down', 'tbody');
+  });
+
   test('selects a whole page, and forgets the selection with the filter', async () => {
     const { tab, shop } = stage;
     await shop.client.submitMany(Array.from({ length: 60 }, () => ({ function: 'flood' })));

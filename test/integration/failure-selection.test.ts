@@ -53,7 +53,7 @@ async function cli<T>(...words: string[]): Promise<T> {
 }
 
 async function http<T>(path: string, query: Record<string, string>): Promise<T> {
-  const url = `http://${cluster.node('n1').http}/v1/namespaces/default/${path}?${new URLSearchParams(query)}`;
+  const url = `http://${cluster.node('n1').http}/v1/${path}?${new URLSearchParams(query)}`;
   return (await (await fetch(url)).json()) as T;
 }
 
@@ -105,5 +105,5 @@ it('an empty signature is rejected', async () => {
   await expect(client.deleteMany({ function: 'f1', errorSignature: '' })).rejects.toThrow(
     /must not be empty/,
   );
-  expect(JSON.stringify(await http('jobs', { signature: '' }))).toMatch(/empty/);
+  expect(await http('jobs', { signature: '' })).toMatchObject({ reason: 'INVALID_FIELD' });
 });

@@ -305,6 +305,7 @@ describe('the WebSocket of the dashboard', () => {
       do: 'delete-failures',
       namespace,
       function: 'mail',
+      signature: 'Error: down',
       unacknowledged: false,
       ...position,
     } as const;

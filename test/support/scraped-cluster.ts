@@ -62,6 +62,7 @@ const STATE_SERIES: Readonly<Record<string, number>> = {
   'gearmesh_node_overloaded{}': 0,
   'gearmesh_queue_oldest_age_seconds{namespace="default",function="resize"}': 0,
   'gearmesh_queue_workers{namespace="default",function="resize"}': 2,
+  'gearmesh_queue_failing{namespace="default",function="resize"}': 0,
   'gearmesh_queue_unacknowledged_jobs{namespace="default",function="resize"}': 0,
 };
 

@@ -262,6 +262,22 @@ spec:
               returns or the worker is restarted.
             runbook_url: docs/operating/troubleshooting.md#worker-slots-are-stuck
 
+        - alert: GearmeshFunctionFailing
+          expr: |
+            max by (job, namespace, function) (
+              gearmesh_queue_failing unless on (job, instance) job_instance:gearmesh_outdated:group
+            ) > 0
+          for: 5m
+          labels:
+            severity: warning
+            exported_namespace: "{{ $labels.namespace }}"
+          annotations:
+            summary: Function {{ $labels.function }} in {{ $labels.job }} is failing.
+            description: >-
+              Jobs of function {{ $labels.function }} in namespace {{ $labels.namespace }} wait for a retry, and none has succeeded
+              for at least 5 minutes.
+            runbook_url: docs/operating/troubleshooting.md#a-function-is-failing
+
         - alert: GearmeshJobsFailed
           expr: |
             max by (job, namespace, function) (

@@ -1,4 +1,4 @@
-# Gives the two alerts about jobs the Kubernetes namespace as their label "namespace", like all other alerts:
+# Gives the three alerts about jobs the Kubernetes namespace as their label "namespace", like all other alerts:
 # docs/operating/kubernetes.md#route-alerts. List this component after components/monitoring.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
@@ -11,5 +11,6 @@ replacements:
       - select: { kind: PrometheusRule, name: gearmesh }
         fieldPaths:
           - spec.groups.0.rules.[alert=GearmeshJobsWithoutWorkers].labels.namespace
+          - spec.groups.0.rules.[alert=GearmeshFunctionFailing].labels.namespace
           - spec.groups.0.rules.[alert=GearmeshJobsFailed].labels.namespace
         options: { create: true }

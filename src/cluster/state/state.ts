@@ -14,6 +14,7 @@ import { GuestTable } from './groups/guest-table.js';
 import { PredecessorTable } from './groups/predecessors.js';
 import { GroupTable } from './groups/table.js';
 import { RecentFailures } from './inspect/failures.js';
+import { Outages } from './inspect/outages.js';
 import { EVICTIONS, noEvictions } from './jobs/evictions.js';
 import { FailureGroups } from './jobs/failure-groups.js';
 import { U_FIELDS, U_ID } from './jobs/fields.js';
@@ -148,6 +149,7 @@ export class State {
   readonly failureGroups = new FailureGroups();
   /** Node-local. */
   readonly failures = new RecentFailures();
+  readonly outages = new Outages();
   readonly classes = new Map<string, SessionClass>();
 
   /**

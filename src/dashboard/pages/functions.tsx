@@ -36,6 +36,23 @@ const COLUMNS: readonly Column<FunctionRow>[] = [
   { title: 'Running', kind: 'number', width: 5.5, sort: '-running', cell: (fn) => <Count of={fn.running} /> },
   { title: 'Workers', kind: 'number', width: 5.5, sort: '-workers', cell: (fn) => <Count of={fn.workers} /> },
   {
+    title: 'Backoff',
+    kind: 'number',
+    width: 5.5,
+    cell: (fn) =>
+      fn.inBackoff === 0 ? (
+        <Count of={0} />
+      ) : (
+        <a
+          class="count"
+          href={listHref('jobs', fn, { state: 'retrying' })}
+          aria-label={`${counted(fn.inBackoff, 'job')} of ${labelOf(fn)} in backoff`}
+        >
+          {number(fn.inBackoff)}
+        </a>
+      ),
+  },
+  {
     title: 'Failed jobs',
     kind: 'number',
     width: 6,

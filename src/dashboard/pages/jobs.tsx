@@ -216,6 +216,7 @@ export function JobsPage({ params }: { params: Params }): VNode {
       <Listing
         view={isSearching ? { query: view.query } : view}
         plural="jobs"
+        isPartial={skippedText(data?.search) !== ''}
         empty={
           <FirstSteps
             title="No jobs"
@@ -250,10 +251,21 @@ function TimeFilter({ name, label, at }: { name: string; label: string; at: numb
 
 function summaryOf({ total, search }: JobList): string {
   if (search?.done === false) return `Searched ${number(search.searched)} of ${counted(search.of, 'job')}…`;
-  const skipped = search?.onDisk
-    ? `. ${counted(search.onDisk, 'job on disk was', 'jobs on disk were')} not searched: add a period, a key or metadata to include them.`
-    : '';
-  return `${total === null ? 'Matching jobs' : counted(total, 'job')}${(total ?? 2) > 1 ? ', newest first' : ''}${skipped}`;
+  const found = `${total === null ? 'Matching jobs' : counted(total, 'job')}${(total ?? 2) > 1 ? ', newest first' : ''}`;
+  return [found, skippedText(search)].filter(Boolean).join('. ');
+}
+
+/** Names what a search has not read; '' if it has read everything. */
+function skippedText(search: JobList['search'] = null): string {
+  const { onDisk = 0, unreadPayloads = 0 } = search ?? {};
+  return [
+    onDisk > 0 &&
+      `${counted(onDisk, 'job on disk was', 'jobs on disk were')} not searched: add a period, a key or metadata to include them.`,
+    unreadPayloads > 0 &&
+      `${counted(unreadPayloads, 'large payload was', 'large payloads were')} not searched.`,
+  ]
+    .filter(Boolean)
+    .join(' ');
 }
 
 export function JobTable({ rows, query }: { rows: readonly JobRow[]; query?: string }): VNode {

@@ -116,13 +116,15 @@ function Pager({ list }: { list: Page<unknown> }): VNode | null {
 interface ListingProps<Row> {
   readonly view: View<Page<Row>>;
   readonly plural: string;
+  /** True if the search has skipped something, so that an empty list proves nothing. */
+  readonly isPartial?: boolean;
   /** Shown if the list is empty without any filter. */
   readonly empty: VNode;
   readonly children: (rows: readonly Row[]) => VNode;
 }
 
 /** A card with one page of a list, or with the reason why there are no rows. */
-export function Listing<Row>({ view, plural, empty, children }: ListingProps<Row>): VNode {
+export function Listing<Row>({ view, plural, isPartial, empty, children }: ListingProps<Row>): VNode {
   const { page, params } = route.value;
   if (view.data === undefined)
     return (
@@ -140,7 +142,7 @@ export function Listing<Row>({ view, plural, empty, children }: ListingProps<Row
   if (Object.keys(params).every((name) => name === 'sort')) return <Card>{empty}</Card>;
   return (
     <Card>
-      <Empty title={`No ${plural} match`}>
+      <Empty title={isPartial ? 'No match in the part that was searched' : `No ${plural} match`}>
         <a href={href(page)}>Remove all filters</a>
       </Empty>
     </Card>

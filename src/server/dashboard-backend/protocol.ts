@@ -18,7 +18,7 @@ import type {
  */
 
 /** Increases with each incompatible change. A node refuses a page with another number. */
-export const PROTOCOL = 2;
+export const PROTOCOL = 3;
 
 /** `gearmesh top` sends this number, and so works with the nodes of other releases. With it, only these views are served. */
 export const TOP_PROTOCOL = 1;

@@ -26,7 +26,10 @@ export interface FunctionFacts extends FunctionName {
   /** Failed attempts, and all ended attempts, in the last minute. */
   readonly failedPerMinute: number;
   readonly attemptsPerMinute: number;
-  /** Most frequent error of the last minute. */
+  readonly inBackoff?: number;
+  /** Time since which jobs have been in backoff without a success in between (`Outages`); 0: no outage. */
+  readonly outageSince?: number;
+  /** Most frequent error of the last minute, or else of the outage. */
   readonly topError?: string;
   /** Failed jobs that need attention, and the time since which there have been some. */
   readonly unacknowledged?: number;
@@ -72,6 +75,8 @@ export interface Finding extends Problem {
 
 const FAILED_SHARE = 0.2;
 const FAILED_PER_MINUTE = 10;
+/** A busy function with some errors has short outages by chance. Below a minute, so that it follows `failsOften` without a gap. */
+const OUTAGE_MS = 30_000;
 /** A shorter time without a worker is normal between two polls, and during the restart of a worker. */
 const UNSERVED_MS = 3_000;
 /** Within this time, a node acknowledges a failure that it has delivered to a waiting caller. */
@@ -140,14 +145,12 @@ function functionProblems(fn: FunctionFacts, now: number): Finding[] {
     found.push({ kind, severity, text: `${labelOf(fn)} ${text}.`, since, target, key, weight });
   };
   const { failedPerMinute: failed, attemptsPerMinute: attempts, waiting, oldestAt, topError = '' } = fn;
-  if (isFailing(fn)) {
+  if (isFailing(fn, now)) {
     const cause = topError === '' ? '' : ` (${cut(topError, 80)})`;
-    add(
-      'failing',
-      `is failing: ${whole(failed)} of ${whole(attempts)} attempts in the last minute${cause}`,
-      failed,
-      fn.failingSince || now,
-    );
+    const evidence = failsOften(fn)
+      ? `${whole(failed)} of ${whole(attempts)} attempts in the last minute`
+      : `no job has succeeded for ${roughly(now - fn.outageSince!)}, and ${jobsAre(fn.inBackoff ?? 0)} in backoff`;
+    add('failing', `is failing: ${evidence}${cause}`, failed, fn.failingSince || now);
   }
   if (hasFailedJobs(fn, now)) {
     const { unacknowledged = 0, failedSince = now, failures = [] } = fn;
@@ -169,7 +172,11 @@ function functionProblems(fn: FunctionFacts, now: number): Finding[] {
   return found;
 }
 
-export function isFailing({ failedPerMinute: failed, attemptsPerMinute: attempts }: FunctionFacts): boolean {
+export function isFailing(fn: FunctionFacts, now: number): boolean {
+  return failsOften(fn) || now - (fn.outageSince || now) >= OUTAGE_MS;
+}
+
+function failsOften({ failedPerMinute: failed, attemptsPerMinute: attempts }: FunctionFacts): boolean {
   return failed > FAILED_PER_MINUTE && failed > attempts * FAILED_SHARE;
 }
 

@@ -244,7 +244,7 @@ export interface FunctionDetail extends FunctionRow {
 }
 
 /** Numbers of failed jobs. */
-export interface FailedCounts {
+interface FailedCounts {
   readonly jobs: number;
   readonly unacknowledged: number;
 }
@@ -259,8 +259,6 @@ export interface FailureRow extends FunctionName, FailedCounts {
   readonly error: ErrorText;
   /** '': none is known. */
   readonly exampleId: string;
-  /** The counts of the row again, for open pages of releases up to 0.7.0. */
-  readonly scope: FailedCounts;
   readonly actions: readonly FailureAction[];
 }
 
@@ -322,6 +320,8 @@ export interface JobList {
     readonly searched: number;
     readonly of: number;
     readonly onDisk: number;
+    /** Jobs without a match whose payloads were not searched, because they are files. */
+    readonly unreadPayloads: number;
     readonly done: boolean;
   } | null;
 }

@@ -1,3 +1,4 @@
+import { BACKOFF_METRICS } from './backoff-metrics.js';
 import { FLOW_METRICS } from './flow-metrics.js';
 import { GROUP_METRICS } from './group-metrics.js';
 import { LOAD_METRICS } from './load-metrics.js';
@@ -127,6 +128,7 @@ const jobs: readonly ScrapedMetric[] = [
     'Jobs that are waiting for their start time, their conditions or the next attempt.',
     (q) => q.scheduled,
   ),
+  ...BACKOFF_METRICS,
   perFunction('gearmesh_queue_running_jobs', 'Running jobs.', (q) => q.running),
   perFunction(
     'gearmesh_queue_unacknowledged_jobs',

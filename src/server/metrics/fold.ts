@@ -13,7 +13,14 @@ export interface FunctionReading
   readonly paused: number;
 }
 
-type JobFigure = 'waiting' | 'scheduled' | 'running' | 'unacknowledged' | 'oldestWaitingWall' | 'totals';
+type JobFigure =
+  | 'waiting'
+  | 'scheduled'
+  | 'inBackoff'
+  | 'running'
+  | 'unacknowledged'
+  | 'oldestWaitingWall'
+  | 'totals';
 
 /**
  * Limits the number of series. The first `functionsMax` functions get their own series; all others are summed. A deleted function

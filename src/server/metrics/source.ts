@@ -65,6 +65,8 @@ export interface StateReading {
     readonly firings: Readonly<Record<'created' | 'coalesced' | 'skipped' | 'missed' | 'overlapped', number>>;
   };
   readonly evictions: Core['evictions'];
+  /** The functions whose jobs keep failing. */
+  readonly outages: readonly { readonly namespace: string; readonly function: string }[];
   readonly schedules: {
     /** Time by which the latest firing was late. */
     readonly lateMs: number;

@@ -55,6 +55,7 @@ function state(node: GearmeshNode, clock: Clock, cpu: CpuReading): StateReading 
   return {
     counts: { ...counts, firings: { ...counts.firings, missed, overlapped } },
     evictions: booted.core.evictions,
+    outages: booted.core.inspector.outages(),
     schedules: { lateMs, zoneVersions: { cluster: [...versions], node: [ICU_ZONE_DATA.version] } },
     local: {
       sessions: engine.sessions.size,

@@ -360,6 +360,14 @@ const CASES: readonly Case[] = [
     ended: END + 1,
   },
   {
+    what: 'jobs stay in backoff without a success',
+    alert: 'GearmeshFunctionFailing',
+    clusters: clustersWith({ [`gearmesh_queue_failing${queue}`]: lasting(1, 0) }),
+    at: BEGIN + 6 * MINUTE,
+    fired: [{ labels: { job: 'gearmesh', namespace: 'default', function: 'resize' }, value: '1' }],
+    ended: END + 1,
+  },
+  {
     what: 'old jobs wait and no worker offers their function',
     alert: 'GearmeshJobsWithoutWorkers',
     clusters: clustersWith({

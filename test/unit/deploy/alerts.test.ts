@@ -76,6 +76,7 @@ describe('the alert rules', () => {
         'gearmesh_jobs_started_total',
         'gearmesh_queue_waiting_jobs',
         'gearmesh_queue_unacknowledged_jobs',
+        'gearmesh_queue_failing',
         // Absent while no function has limits or keys.
         'gearmesh_queue_held_jobs',
       ].sort(),

@@ -502,7 +502,7 @@ export interface JobFilter {
     | undefined;
   /**
    * The job's `error_signature`. `CODE: message` of an error selects all errors with its signature.
-   * A `*` also stands for an HTTP status, unless the text begins with `=`.
+   * The value of a `FailureGroup` selects exactly that group. `4xx`, `50*` and `status *` select several HTTP statuses.
    */
   errorSignature?:
     | string
@@ -705,7 +705,7 @@ export interface FailureGroup {
   function: string;
   /**
    * `error_signature` of the jobs. A node tells apart 100 signatures for each function, and 2,000 in total. The further jobs of
-   * a function form a group with an empty signature.
+   * a function form the group `various other errors`. Nodes up to release 0.7.0 return an empty text for it.
    */
   errorSignature: string;
   /** Number of jobs. */

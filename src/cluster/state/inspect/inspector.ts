@@ -75,6 +75,8 @@ function createInspector(state: State): Inspector {
       }
       return latest && latest.finishedWall - latest.startedWall;
     },
+    outageOf: (namespace, fn) => state.outages.of(state.functions.find(namespace, fn)),
+    outages: () => state.outages.list(),
     takeFailures: () => state.failures.take(),
   };
 }

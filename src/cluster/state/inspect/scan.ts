@@ -29,7 +29,14 @@ import { jobView } from './views.js';
 /** Work between two yields, in units of about a microsecond. */
 const STEP = 200;
 const PAYLOAD_BYTES_PER_UNIT = 500;
+const ESCAPED_BYTES_PER_UNIT = 50;
 const CURSORS_PER_UNIT = 100;
+
+/** An escape sequence of JSON. The halves of a surrogate pair join when both are replaced. */
+const ESCAPE = /\\(?:u([\da-fA-F]{4})|(["\\/bfnrt]))/g;
+const CONTROLS: Readonly<Record<string, string>> = { b: '\b', f: '\f', n: '\n', r: '\r', t: '\t' };
+/** JSON inside a string of JSON is escaped twice. */
+const ESCAPE_DEPTH = 2;
 
 const ENDED_STATES = [SUCCEEDED, FAILED, CANCELLED, EXPIRED];
 /** Sets of states have one bit for each state. */
@@ -66,6 +73,7 @@ export class Scan implements JobScan {
   candidates = 0;
   examined = 0;
   onDisk = 0;
+  unreadPayloads = 0;
   readonly #state: State;
   readonly #search: JobSearch;
   /** The requested states. */
@@ -280,15 +288,17 @@ export class Scan implements JobScan {
 
   #hasText(job: JobView): boolean {
     const find = this.#find;
-    const has = (text: string): boolean => text.toLowerCase().includes(find);
+    const has = (text: string): boolean => contains(text, find);
     const texts: Exhaustive<Texts, (typeof SEARCHED)[number], Unsearched> = job;
     if (SEARCHED.some((field) => has(texts[field] ?? ''))) return true;
     if (errorHas(job.error, find) || job.metadata.some((pair) => pair.some(has))) return true;
     if (job.attempts.some(({ worker, error }) => has(worker) || errorHas(error, find))) return true;
     if (!this.#search.inPayloads) return false;
+    if (job.payloadBlob) this.unreadPayloads++;
     const { buffer, byteOffset, length } = job.payload;
-    this.#work += length / PAYLOAD_BYTES_PER_UNIT;
-    return has(Buffer.from(buffer, byteOffset, length).toString());
+    const payload = Buffer.from(buffer, byteOffset, length).toString();
+    this.#work += length / (payload.includes('\\') ? ESCAPED_BYTES_PER_UNIT : PAYLOAD_BYTES_PER_UNIT);
+    return has(payload);
   }
 
   /** Invalidates the records that earlier calls have returned. */
@@ -322,8 +332,16 @@ export class Scan implements JobScan {
   }
 }
 
-function errorHas(error: JobError | null, text: string): boolean {
-  return (
-    error !== null && (error.code.toLowerCase().includes(text) || error.message.toLowerCase().includes(text))
+/** True if a text contains `part` as it is, or with the escapes of JSON. `part` must be in lower case. */
+function contains(text: string, part: string, depth = ESCAPE_DEPTH): boolean {
+  if (text.toLowerCase().includes(part)) return true;
+  if (depth === 0 || !text.includes('\\')) return false;
+  const plain = text.replace(ESCAPE, (_, hex: string | undefined, sign: string) =>
+    hex === undefined ? (CONTROLS[sign] ?? sign) : String.fromCharCode(Number.parseInt(hex, 16)),
   );
+  return contains(plain, part, depth - 1);
+}
+
+function errorHas(error: JobError | null, text: string): boolean {
+  return error !== null && (contains(error.code, text) || contains(error.message, text));
 }

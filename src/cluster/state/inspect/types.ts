@@ -2,6 +2,7 @@ import type { GroupState, JobState, JobView, SessionView } from '../types.js';
 import type { Pollers } from '../workers/pollers.js';
 import type { FailedAttempt } from './failures.js';
 import type { JobFilter } from './job-filter.js';
+import type { Outage } from './outages.js';
 
 export interface JobSearch {
   /** Selects the functions. `only`: no other function than this one is selected. */
@@ -37,6 +38,8 @@ export interface JobScan {
   readonly candidates: number;
   readonly examined: number;
   readonly onDisk: number;
+  /** Examined jobs that could still match by their payload, which is a file and was not read. */
+  readonly unreadPayloads: number;
   /** Yields the jobs, the newest first, and undefined after each short step without a match. */
   jobs(): Iterable<JobView | undefined>;
 }
@@ -74,5 +77,7 @@ export interface Inspector {
   heldJobs(session: number, most: number): HeldJob[];
   /** Run time of the latest succeeded job of a function; null if that job is not in memory. */
   lastRunMs(namespace: string, fn: string): number | null;
+  outageOf(namespace: string, fn: string): Outage | null;
+  outages(): Outage[];
   takeFailures(): readonly FailedAttempt[];
 }

@@ -50,6 +50,7 @@ export function countEnded(state: State, job: JobRecord, jobs: 1 | -1): void {
 /** Appends an ended job to the lists of ended jobs. Jobs must be added in ascending `JobRecord.order`. */
 export function listEnded(state: State, job: JobRecord): void {
   if (job.state === FAILED) state.failureGroups.add(job);
+  state.outages.add(job);
   if (job.ties !== null) listSkipped(state, job, true);
   if (job.isKept) {
     state.jobs.push(job.fn.keptList(job.state), job);

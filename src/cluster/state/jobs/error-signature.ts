@@ -66,9 +66,9 @@ export function errorSignature({ code, message }: Failure): string {
 
 type ErrorTest = (error: Failure | null) => boolean;
 
-/** Splits a filter after the code. Returns the code with its colon, and the message. A code may contain colons. */
+/** Splits a filter after the code. Returns the code with its separator, and the message. A code may contain colons. */
 function partsOf(filter: string): [code: string, message: string] {
-  const start = (filter.includes(': ') ? filter.indexOf(': ') : filter.indexOf(':')) + 1;
+  const start = (filter.includes(': ') ? filter.indexOf(': ') + 1 : filter.indexOf(':')) + 1;
   return [filter.slice(0, start), filter.slice(start)];
 }
 
@@ -81,7 +81,7 @@ function isSignature(filter: string): boolean {
   if (filter.startsWith(EXACT)) return false;
   if (!filter.includes(': ')) return filter.endsWith(':');
   const [code, message] = partsOf(filter);
-  return !hasAnyStatus(message) && `${code} ${masked(message, STATUS_OR_TERM)}` === filter;
+  return !hasAnyStatus(message) && (code + masked(message, STATUS_OR_TERM)).trimEnd() === filter;
 }
 
 /** Returns the filter for exactly the errors with a signature. The API returns only this form, which is usually the signature itself. */

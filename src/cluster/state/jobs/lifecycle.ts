@@ -65,7 +65,10 @@ export function unqueue(state: State, job: JobRecord): void {
   clearTimer(state, job);
   if (job.state === SCHEDULED) {
     state.jobs.unlink(fn.scheduled, job);
-    if (job.isInBackoff) fn.inBackoff--;
+    if (job.isInBackoff) {
+      fn.inBackoff--;
+      state.outages.remove(job);
+    }
     if (job.isBlocked) unblock(state, job);
   } else if (job.rankHandle !== 0) unrank(fn.returned, job);
   else if (job.key === null) state.jobs.unlink(fn.waiting[job.priority], job);

@@ -22,6 +22,7 @@ export function schedule(state: State, job: JobRecord): void {
   job.order = ++state.lastOrder;
   state.jobs.push(job.fn.scheduled, job);
   if (job.isInBackoff) job.fn.inBackoff++;
+  state.outages.add(job);
   setTimer(state, job);
 }
 

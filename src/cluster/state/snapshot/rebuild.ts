@@ -190,6 +190,7 @@ function listJob(state: State, seq: number): void {
   if (job.state === SCHEDULED) {
     state.jobs.push(fn.scheduled, job);
     if (job.isInBackoff) fn.inBackoff++;
+    state.outages.add(job);
     if (job.isBlocked) listBlocked(state, job);
   } else if (job.state === QUEUED && job.key !== null) {
     job.laneEntry = fn.flow!.add(job.key, job.priority, job.order, seq);

@@ -152,6 +152,7 @@ export class Board {
     const interval = { now, share, recentSeconds: this.#minute.recent(SECONDS) };
     const steps = this.functions.update(reading, interval, seconds, {
       lastRunMs: (namespace, fn) => core.inspector.lastRunMs(namespace, fn),
+      outageOf: (namespace, fn) => core.inspector.outageOf(namespace, fn),
     });
     let step = steps.next();
     for (; step.done !== true; step = steps.next()) await nextTurn(source.clock);

@@ -15,6 +15,8 @@ export interface Interval {
   readonly recentSeconds: number;
 }
 
+export type FigureSource = Pick<Inspector, 'lastRunMs' | 'outageOf'>;
+
 /** Columns of the last minute. `ENDED` counts jobs of all end states. */
 const [ACCEPTED, SUCCEEDED, FAILED, ENDED] = [0, 1, 2, 3];
 const MINUTE_MS = 60_000;
@@ -55,6 +57,7 @@ export class FunctionFigures implements Figures, FunctionFacts {
   heldAt = 0;
   /** Last time at which a total grew. */
   activeAt = 0;
+  outageSince = 0;
   failingSince = 0;
   failedSince = 0;
   hasFailedJobs = false;
@@ -84,7 +87,7 @@ export class FunctionFigures implements Figures, FunctionFacts {
   }
 
   /** `queue` is null if the counters have not changed. */
-  update(queue: QueueView | null, interval: Interval, inspector: Pick<Inspector, 'lastRunMs'>): void {
+  update(queue: QueueView | null, interval: Interval, inspector: FigureSource): void {
     const { now } = interval;
     this.accepted = 0;
     this.succeeded = 0;
@@ -92,11 +95,12 @@ export class FunctionFigures implements Figures, FunctionFacts {
     if (queue !== null) {
       if (interval.share > 0) this.#count(queue, interval, inspector);
       this.#copy(queue);
+      this.outageSince = inspector.outageOf(this.namespace, this.function)?.sinceWall ?? 0;
     }
     if (this.#minute !== null) this.#computeRates(this.#minute, interval);
     if (this.workers > 0 || this.running > 0) this.servedAt = now;
     if (this.held > 0 || this.paused) this.heldAt = now;
-    this.failingSince = isFailing(this) ? this.failingSince || now : 0;
+    this.failingSince = isFailing(this, now) ? this.failingSince || this.outageSince || now : 0;
     this.failedSince = this.unacknowledged > 0 ? this.failedSince || now : 0;
     this.hasFailedJobs = hasFailedJobs(this, now);
     const found = queueProblem(this, now);
@@ -106,9 +110,9 @@ export class FunctionFigures implements Figures, FunctionFacts {
   }
 
   /** Returns a copy with newer counters. Its rates are still those of the last reading, which was at `now`. */
-  withCounters(queue: QueueView, now: number): FunctionFigures {
+  withCounters(queue: QueueView, now: number, inspector: FigureSource): FunctionFigures {
     const copy = Object.assign(new FunctionFigures(queue), this);
-    copy.update(queue, { now, share: 0, recentSeconds: 0 }, { lastRunMs: () => null });
+    copy.update(queue, { now, share: 0, recentSeconds: 0 }, inspector);
     return copy;
   }
 
@@ -128,7 +132,7 @@ export class FunctionFigures implements Figures, FunctionFacts {
     this.unacknowledged = queue.unacknowledged;
   }
 
-  #count(queue: QueueView, { now, share }: Interval, inspector: Pick<Inspector, 'lastRunMs'>): void {
+  #count(queue: QueueView, { now, share }: Interval, inspector: FigureSource): void {
     const grown = (counter: keyof QueueTotals): number => {
       const [before, after] = [this.queue.totals[counter], queue.totals[counter]];
       // A counter decreases if its function was dropped and created again.

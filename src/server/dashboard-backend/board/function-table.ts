@@ -1,8 +1,7 @@
 import type { QueueReading } from '../../../cluster/node/contract/interface.js';
-import type { Inspector } from '../../../cluster/state/inspect/types.js';
 import { isQueueBefore } from '../../../shared/base/queue-order.js';
 import { FUNCTION_SERIES, type FunctionName } from '../view-types.js';
-import { FunctionFigures, type Interval } from './function-figures.js';
+import { type FigureSource, FunctionFigures, type Interval } from './function-figures.js';
 import { Series } from './series.js';
 
 const ROWS_PER_TURN = 2_000;
@@ -53,7 +52,7 @@ export class FunctionTable {
     reading: QueueReading,
     interval: Interval,
     seconds: number,
-    inspector: Pick<Inspector, 'lastRunMs'>,
+    inspector: FigureSource,
   ): Generator<void, number[]> {
     const { names, number, changedIn } = reading;
     const { now } = interval;

@@ -63,7 +63,6 @@ function failureRow({ core, audience }: ViewContext, group: FailureGroup): Failu
     lastAt: group.lastWall,
     error: { code: group.code, message: cut(group.message, MESSAGE_LENGTH) },
     exampleId,
-    scope: { jobs, unacknowledged },
     actions: core.level >= SINCE.jobRepairs ? audience.offer('operate', group, ...actions) : [],
   };
 }

@@ -11,6 +11,7 @@ import { FunctionFigures } from '../board/function-figures.js';
 import { type Finding, verdict } from '../verdict.js';
 import {
   type Backoff,
+  type ErrorText,
   FUNCTION_SERIES,
   type FunctionAction,
   type FunctionDetail,
@@ -96,7 +97,7 @@ export function backoffsOf({ core, audience }: ViewContext, some: readonly Funct
   return [...sums].slice(0, 3).map(([namespace, jobs]) => ({ namespace, jobs, asOf }));
 }
 
-function errorText(error?: FunctionDetail['errors'][number]): string {
+function errorText(error?: ErrorText | null): string {
   return [error?.code, error?.message.split('\n')[0]].filter(Boolean).join(': ');
 }
 
@@ -108,7 +109,12 @@ export function findingsOf(
   const groups = names.size === 0 ? [] : core.failureGroups((_, fn) => names.has(fn));
   const facts = some.map((fn) => ({
     ...fn,
-    topError: fn.failingSince === 0 ? '' : errorText(errors.of(fn, now - 60_000)[0]),
+    topError:
+      fn.failingSince === 0
+        ? ''
+        : errorText(
+            errors.of(fn, now - 60_000)[0] ?? core.inspector.outageOf(fn.namespace, fn.function)?.error,
+          ),
     failures: groups.filter(
       (group) =>
         group.unacknowledged > 0 && group.function === fn.function && group.namespace === fn.namespace,
@@ -129,7 +135,7 @@ export function* functionDetail(context: ViewContext, name: FunctionName): Steps
     throw new GearmeshError('NOT_FOUND', { message: `function ${name.function} not found` });
   const read = board.functions.find(name);
   if (read !== undefined) board.functions.keepHistory(read, true);
-  const fn = (read ?? new FunctionFigures(queue)).withCounters(queue, board.now);
+  const fn = (read ?? new FunctionFigures(queue)).withCounters(queue, board.now, core.inspector);
   const keys = fn.queue.flow === undefined ? { rows: [], total: 0 } : yield* topKeys(context, name);
   const { succeeded, failed, cancelled, expired } = fn.queue;
   return {

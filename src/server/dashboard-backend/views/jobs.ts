@@ -68,7 +68,7 @@ export function* jobs(context: ViewContext, query: JobsQuery): Steps<JobList, Jo
   const found: JobRow[] = [];
   let matches = 0;
   const list = (done = false): JobList => {
-    const { isSearch, candidates, examined, onDisk } = scan;
+    const { isSearch, candidates, examined, onDisk, unreadPayloads } = scan;
     const rows = fitting(found);
     const counted = done && matches <= from + most ? matches : null;
     return {
@@ -76,7 +76,9 @@ export function* jobs(context: ViewContext, query: JobsQuery): Steps<JobList, Jo
       total: isSearch || !done ? counted : candidates,
       hasMore: matches > from + rows.length,
       search:
-        isSearch || !done ? { searched: Math.min(examined, candidates), of: candidates, onDisk, done } : null,
+        isSearch || !done
+          ? { searched: Math.min(examined, candidates), of: candidates, onDisk, unreadPayloads, done }
+          : null,
     };
   };
   for (const job of scan.jobs()) {

@@ -62,6 +62,8 @@ function figuresJson(figures: Figures): object {
     waiting: figures.waiting,
     held: figures.held,
     scheduled: figures.scheduled,
+    // Nodes up to release 0.3.0 do not send this number.
+    in_backoff: figures.inBackoff ?? null,
     running: figures.running,
     oldest_waiting_since: isoTime(figures.oldestAt),
     accepted_per_second: figures.acceptedPerSecond,

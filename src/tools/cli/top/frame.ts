@@ -35,18 +35,22 @@ const NONE = '–';
 const BLANK: Line = { text: '' };
 
 interface Column {
-  readonly sort: FunctionSort;
+  readonly sort?: FunctionSort;
   readonly title: string;
   /** Includes the space before the column. */
   readonly width: number;
   readonly value: (row: FunctionRow, now: number) => string;
 }
 
+// Nodes up to release 0.3.0 do not send this number.
+const BACKOFF: Column = { title: 'Backoff', width: 9, value: (row) => whole(row.inBackoff ?? 0) };
+
 const COLUMNS: readonly Column[] = [
   { sort: 'waiting', title: 'Waiting', width: 11, value: (row) => whole(row.waiting) },
   { sort: 'oldest', title: 'Oldest', width: 9, value: (row, now) => age(row.oldestAt, now) },
   { sort: 'running', title: 'Running', width: 9, value: (row) => whole(row.running) },
   { sort: 'workers', title: 'Workers', width: 9, value: (row) => whole(row.workers) },
+  BACKOFF,
   { sort: 'failed', title: 'Failed/min', width: 12, value: (row) => whole(row.failedPerMinute) },
   { sort: 'accepted', title: 'Jobs/s', width: 8, value: (row) => rate(row.acceptedPerSecond) },
 ];
@@ -158,7 +162,9 @@ function chartLines({ history }: Board, width: number): Line[] {
 function tableLines(rows: readonly FunctionRow[], sort: FunctionSort, now: number, width: number): Line[] {
   const columns = [...COLUMNS];
   const room = (): number => columns.reduce((left, column) => left - column.width, width);
-  // A narrow terminal loses columns from the right, but never the sorted one.
+  // A narrow terminal first loses an empty column for the backoff, and then columns from the right, but never the sorted one.
+  if (room() < NAME_WIDTH_MIN && !rows.some((row) => row.inBackoff > 0))
+    columns.splice(columns.indexOf(BACKOFF), 1);
   while (columns.length > 1 && room() < NAME_WIDTH_MIN)
     columns.splice(columns.at(-1)!.sort === sort ? -2 : -1, 1);
   const hasLastHour = room() >= 2 * NAME_WIDTH_MIN + LAST_HOUR_WIDTH;

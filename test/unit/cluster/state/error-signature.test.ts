@@ -62,7 +62,9 @@ it.each([
     [true, false],
     [false, true],
   ]);
-  const hasLabel = /(status|HTTP|error code|response code).*N/i.test(text.replace(/https:\S+/, ''));
+  const hasLabel = /(status|HTTP|error code|response code).* N\b|status(code":|=)N/i.test(
+    text.replace(/https:\S+/, ''),
+  );
   expect(selected('*')).toEqual([hasLabel, hasLabel]);
 });
 

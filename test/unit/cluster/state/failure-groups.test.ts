@@ -80,7 +80,7 @@ it('signatures above the limit share a group, which stays correct when room appe
       [`E: ${word(103)}`, 1, 1],
     ]),
   );
-  f.do((b) => b.delete('default', idOf(f, 104)));
+  for (const seq of [3, 104]) f.do((b) => b.delete('default', idOf(f, seq)));
   failAll(f, [word(102)]);
   expect(groups(f)).toContainEqual([`E: ${word(102)}`, 1, 1]);
   f.do((b) => b.purge('default', 'f', ['failed']));

@@ -98,7 +98,7 @@ describe('the board', () => {
     expect(f.live.board.functions.find({ ...query, function: 'g' })!.paused).toBe(false);
   });
 
-  it('names the error of attempts that will be retried, and forgets it after a minute', async () => {
+  it('names the error of attempts that will be retried, also after a minute of backoff', async () => {
     const f = await started();
     const { seen } = await f.watch({ view: 'status' });
     const session = f.state.open(12);
@@ -106,13 +106,18 @@ describe('the board', () => {
       const seq = f.state.submit();
       f.state.outcome(session, fail(seq, f.state.token(seq), { retryAfterMs: 600_000 }));
     }
-    const since = f.clock.wallMs() + 1_000;
+    const since = f.clock.wallMs();
     await f.pass(50);
     expect(seen[0]!.problems).toMatchObject([
       { text: 'f is failing: 12 of 12 attempts in the last minute (BROKEN: it broke).', since },
     ]);
     await f.pass(11);
-    expect(seen[0]!.problems).toEqual([]);
+    expect(seen[0]!.problems).toMatchObject([
+      {
+        text: 'f is failing: no job has succeeded for 61 s, and 12 jobs are in backoff (BROKEN: it broke).',
+        since,
+      },
+    ]);
   });
 
   it('finds the worker that is stuck, and the queue behind it', async () => {

@@ -68,6 +68,23 @@ describe('a scan of the jobs', () => {
       expect(seqs(scan(f, search)), JSON.stringify(search)).toEqual(expected);
   });
 
+  it.each([
+    ['Müller', String.raw`{"name":"M\u00fcller"}`],
+    ['müller', String.raw`{"name":"M\u00DCLLER"}`],
+    ['https://a/b', String.raw`"https:\/\/a\/b"`],
+    ['hi 😀', String.raw`"hi \ud83d\uDE00"`],
+    ['<b> & "c"', String.raw`"\u003cb\u003e \u0026 \"c\""`],
+    ['App\\new', String.raw`"App\\new"`],
+    ['Müller', String.raw`{"body":"{\"name\":\"M\\u00fcller\"}"}`],
+    ['m\\u00fc', String.raw`"M\u00fcller"`],
+  ])('finds %s in %s', (find, text) => {
+    const f = new CoreFixture();
+    const inPayload = f.submit({ payload: Buffer.from(text) });
+    const inMetadata = f.submit({ metadata: [['about', text]] });
+    f.submit({ payload: Buffer.from(String.raw`"M\u00f6ller \u12 \x \\"`) });
+    expect(seqs(scan(f, { find }))).toEqual([inMetadata, inPayload]);
+  });
+
   it('lists failures by their end, without a visit to the backlog', () => {
     const f = new CoreFixture();
     const jobs = failed(f, [{}, { retentionMs: 9_000 }, {}]);

@@ -73,6 +73,7 @@ export function stateOf(): StateReading {
     },
     evictions: noEvictions().map((one, at) => ({ ...one, jobs: 40 + at })),
     schedules: { lateMs: 1_500, zoneVersions: { cluster: ['2025b'], node: ['2025c'] } },
+    outages: [{ namespace: 'default', function: 'resize' }],
     local: { sessions: 8, credits: 9, stuckSlots: 2 },
     raft: {
       role: 'leader',

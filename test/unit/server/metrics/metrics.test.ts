@@ -91,6 +91,7 @@ describe('a scrape', () => {
     ).toEqual([0.75, 120, 0.2, 90, 30]);
     expect(of(`gearmesh_jobs_succeeded_total${resize}`)).toBe(13);
     expect(of(`gearmesh_queue_unacknowledged_jobs${resize}`)).toBe(8);
+    expect(of(`gearmesh_queue_failing${resize}`)).toBe(1);
     expect(of(`gearmesh_jobs_failed_evicted_total${resize}`)).toBe(20);
     expect(of('gearmesh_retention_used{limit="limits.retained-jobs-max"}')).toBe(12);
     expect(of('gearmesh_jobs_evicted_total{cause="limits.retained-bytes-max",state="failed"}')).toBe(43);

@@ -107,3 +107,9 @@ test('the loopback address of a remote node is not used', () => {
   expect(isReachableFrom('n1.example:7730', '127.0.0.1:7732')).toBe(false);
   expect(isReachableFrom('localhost:7730', '127.0.0.1:7732')).toBe(true);
 });
+
+test('jobs in backoff have a column, also in 80 columns', () => {
+  const lines = linesOf('sync', 80, 22, { row: { inBackoff: 200 }, problem: {} });
+  expect(lines).toContainEqual(expect.stringMatching(/Workers +Backoff +↓Failed\/min$/));
+  expect(lines.at(-1)).toMatch(/ 1,000 +200 +84$/);
+});
