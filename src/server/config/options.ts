@@ -367,12 +367,12 @@ export const OPTIONS = {
   'limits.retained-jobs-max': count(initial.retainedJobsMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.retainedJobsMax,
-    help: 'Maximum number of ended jobs that are kept with their results. Ended jobs with the same function and state form a group. Above the limit, the cluster deletes the oldest job of one of the largest groups. At feature level 1, it ignores the groups and deletes the job that ended first. From level 9 on, failed jobs are deleted only if they alone exceed the limit. The other jobs then keep a tenth of the limit, or half of it in the minute after their end, so the total can exceed the limit by that much.',
+    help: 'Maximum number of ended jobs that are kept with their results. Ended jobs with the same function and state form a group. Above the limit, the cluster deletes the oldest job of one of the largest groups. Unacknowledged failed jobs are deleted only if they alone exceed the limit. The other jobs keep half of the limit, so the total can exceed it by that much. Lower feature levels have other rules (docs/operating/upgrades.md).',
   }),
   'limits.retained-bytes-max': bytes(initial.retainedBytesMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.retainedBytesMax,
-    help: 'Largest total size of the payloads, results, stacks, logs and checkpoints of ended jobs. 0: no limit. Ended jobs with the same function and state form a group. Above the limit, the cluster picks one of the groups with the most bytes and deletes its oldest job. Jobs that ended within the last minute are kept. Needs feature level 2. From level 9 on, failed jobs are deleted only if they alone exceed the limit, and the other jobs keep a tenth of the limit in addition.',
+    help: 'Largest total size of the payloads, results, stacks, logs and checkpoints of ended jobs. 0: no limit. Ended jobs with the same function and state form a group. Above the limit, the cluster picks one of the groups with the most bytes and deletes its oldest job. Jobs that ended within the last minute are kept. Needs feature level 2. Unacknowledged failed jobs are protected as for limits.retained-jobs-max, and their files count only when limits.blobs-total-bytes-max is reached.',
   }),
   'limits.dedupe-entries-max': count(initial.dedupeEntriesMax, {
     section: 'Limits',

@@ -129,7 +129,8 @@ export function evict(state: State, job: JobRecord, cause: EvictionCause): void 
     job.fn.evictedResult = { finishedWall: job.finishedWall, cause };
   }
   if (state.level >= SINCE.failedEvictedLast) {
-    const evictions = evictionsOf(state.evictions, cause, job.state === FAILED);
+    const isFailed = state.level < SINCE.attentionEvictedLast ? job.state === FAILED : job.isUnacknowledged;
+    const evictions = evictionsOf(state.evictions, cause, isFailed);
     evictions.jobs++;
     evictions.lastWall = state.wall;
     evictions.lastKeptMs = state.wall - job.finishedWall;

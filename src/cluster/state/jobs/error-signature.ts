@@ -18,14 +18,10 @@ const TERM =
 const VARYING =
   /\d|:\/\/|.@.|^[a-f]{8,}$|\.(?:com|net|org|edu|gov|cloud|local|internal|svc|example|invalid|(?!id|js|ts|py|rb|go|sh)[a-z]{2})$/i;
 
-/** Words after which any number is a status: "status code 404", "statusCode=404", "HTTP/1.1 404", "HTTP Error 404", "Error code: 404". */
-const STATUS_LABEL =
-  /(?:[a-z_.]{0,20}status(?:[ _-]?code)?|http(?:\/\d(?:\.\d)?)?(?: ?error| code)?|(?:error|response)[ _]?code)(?: of)?["']?[ :=("']{1,4}/
-    .source;
-
 /** A status with the words that identify it. It consists of whole terms. */
 const STATUS = [
-  new RegExp(`${STATUS_LABEL}\\d+`),
+  // "status code 404", "statusCode=404", "HTTP/1.1 404", "HTTP Error 404", "Error code: 404"
+  /(?:[a-z_.]{0,20}status(?:[ _-]?code)?|http(?:\/\d(?:\.\d)?)?(?: ?error| code)?|(?:error|response)[ _]?code)(?: of)?["']?[ :=("']{1,4}\d+/,
   // After these words, other numbers are usually counts or ids.
   /(?:returned|responded|response|answered|replied|received|got|failed|error|code)(?: with)?(?: an?)?[ :=(]{1,3}[45]\d\d(?! (?!from|for|with|on|at|in|error|response|-)[a-z])/,
   // "POST /orders -> 403"
@@ -45,8 +41,6 @@ const STATUS_OR_TERM = new RegExp(
 /** The first digits of a status, with a wildcard for the others. */
 const PARTIAL_STATUS = /\b([1-5]\d?)(?:\*{1,2}|x{1,2})(?![\w*])/gi;
 
-/** A wildcard for any status. Elsewhere, a `*` is usually a masked id or count, so it stands for no status. */
-const ANY_STATUS = new RegExp(`${STATUS_LABEL}\\*`, 'i');
 /** In a filter, this prefix selects only the errors with exactly the signature after it. */
 export const EXACT = '=';
 
@@ -72,8 +66,10 @@ function partsOf(filter: string): [code: string, message: string] {
   return [filter.slice(0, start), filter.slice(start)];
 }
 
+/** True if the message has no status, and a `*` where one can stand. As a filter, it selects any status there. */
 function hasAnyStatus(message: string): boolean {
-  return ANY_STATUS.test(message) && masked(message, STATUS_OR_TERM) === masked(message, TERM);
+  const hasStatus = (text: string): boolean => masked(text, STATUS_OR_TERM) !== masked(text, TERM);
+  return message.includes('*') && !hasStatus(message) && hasStatus(message.replaceAll('*', '503'));
 }
 
 /** True if a filter is neither a pattern nor an example, and has no `EXACT`. */
@@ -86,17 +82,18 @@ function isSignature(filter: string): boolean {
 
 /** Returns the filter for exactly the errors with a signature. The API returns only this form, which is usually the signature itself. */
 export function exactSignature(signature: string): string {
-  return isSignature(signature) ? signature : EXACT + signature;
+  if (isSignature(signature)) return signature;
+  return /^[= ]/.test(signature) ? `${EXACT} ${signature}` : EXACT + signature;
 }
 
-/** Returns the signature in a filter. */
+/** Returns the signature in a filter. A caller may have put a further `EXACT` before a result of `exactSignature`. */
 export function plainSignature(filter: string): string {
-  return filter.startsWith(EXACT) ? filter.slice(EXACT.length) : filter;
+  return filter.replace(/^=+ ?/, '');
 }
 
 /**
  * Returns a test for errors with this code and this signature; '' stands for any. The filter is a result of `exactSignature`, the
- * unmasked text of an error, or a pattern with `4xx`, `50*` or `ANY_STATUS` in place of a status.
+ * unmasked text of an error, or a pattern with `4xx`, `50*` or `*` in place of a status.
  */
 export function errorTest(code: string, filter: string): ErrorTest {
   if (filter.startsWith(EXACT) || isSignature(filter)) return exactTest(code, plainSignature(filter));

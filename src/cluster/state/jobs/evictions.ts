@@ -10,6 +10,7 @@ export const EVICTION_CAUSE = oneOf('cause of an eviction', CAUSES);
 /** The evictions with one cause since the cluster reached `SINCE.failedEvictedLast`, of failed jobs or of all others. */
 export interface Evictions {
   readonly cause: EvictionCause;
+  /** From `SINCE.attentionEvictedLast` on, acknowledged failures are among the others, so that they raise no alert. */
   readonly isFailed: boolean;
   jobs: number;
   /** Wall ms of the latest eviction; 0: none. */

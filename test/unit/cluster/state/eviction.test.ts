@@ -101,6 +101,7 @@ describe('only jobs that need attention are protected', () => {
     const more = run(f, 'check', 30, 'fail');
     expect(kept(f, results, unseen, more, seen, seen.slice(30))).toEqual([20, 5, 30, 45, 45]);
     expect(f.core.queue('default', 'check')!.totals.failedEvicted).toBe(30);
+    expect(counted(f)).toEqual(['limits.retained-jobs-max other 30']);
   });
 
   it('they leave half of each limit to the others', () => {
