@@ -22,7 +22,9 @@ const PROTOS = [
 const USED = [
   ...['BadRequest', 'ErrorInfo', 'RetryInfo', 'FitnessService', 'PayloadService', 'QueueService.ListKeys'],
   'ScheduleService.ApplySchedules',
-  ...['SetSharedLimit', 'DeleteSharedLimit', 'ListQueues'].map((name) => `QueueService.${name}`),
+  ...['SetSharedLimit', 'DeleteSharedLimit', 'ListQueues', 'DeclareQueueDefaults'].map(
+    (name) => `QueueService.${name}`,
+  ),
   'Attempts',
   ...['Create', 'Close', 'Cancel', 'WindDown', 'Get'].map((verb) => `GroupService.${verb}Group`),
   'GroupService.ListGroups',

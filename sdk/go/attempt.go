@@ -27,6 +27,9 @@ func (w *Worker) accept(m *pb.Assignment) (a *Assignment, warning string) {
 		warning = w.refuse(a, delay)
 	default:
 		a.live, a.handler = true, h.run
+		if m.Attempt > 1 && h.offer.GetAtMostOnce() && !m.GetHasOwnAttempts() {
+			a.handler = secondStart
+		}
 		a.ctx, a.cancel = context.WithCancelCause(w.values)
 		if m.Deadline != nil {
 			a.deadline = time.Now().Add(time.Until(m.Deadline.AsTime()) - w.session.skew)

@@ -342,10 +342,11 @@ func (c *Client) require(ctx context.Context, spec *pb.JobSpec) *Error {
 }
 
 const (
-	needsLevel5 = "this call needs feature level 5"
-	needsLevel6 = "this call needs feature level 6"
-	needsLevel7 = "this call needs feature level 7"
-	needsLevel8 = "this call needs feature level 8"
+	needsLevel5  = "this call needs feature level 5"
+	needsLevel6  = "this call needs feature level 6"
+	needsLevel7  = "this call needs feature level 7"
+	needsLevel8  = "this call needs feature level 8"
+	needsLevel10 = "this call needs feature level 10"
 )
 
 // call sends a unary call. need explains the error of a node whose release lacks the method.

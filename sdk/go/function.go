@@ -27,7 +27,8 @@ func Function[In, Out any](name string, defaults ...Option) *Definition[In, Out]
 // Name returns the name of the function.
 func (d *Definition[In, Out]) Name() string { return d.name }
 
-// With returns a definition that also derives an option from the input of each job.
+// With returns a definition that also derives an option from the input of each job. A worker also calls derive, for at most
+// two jobs, to find out whether submissions by name lack a priority or a unique key.
 //
 //	var Send = gearmesh.Function[Mail, Receipt]("mail/send").
 //		With(func(mail Mail) gearmesh.Option { return gearmesh.Key(mail.Tenant) })
@@ -140,10 +141,18 @@ func (d *Definition[In, Out]) Handle(worker *Worker, handler func(ctx context.Co
 		panic("gearmesh: the handler of " + d.name + " is nil")
 	}
 	d.warnOfDurations(worker.log)
+	fixed := d.fixed()
+	check := newOptionCheck(d, fixed)
+	if fixed.Retry.AtMostOnce {
+		options = append(slices.Clip(options), handleOnce)
+	}
 	worker.handle(d.name, options, func(ctx context.Context, a *Assignment) error {
 		job := &Job[In]{Assignment: a}
 		if err := decodeValid(worker.client.values, a.Payload, &job.Input); err != nil {
 			return &Failure{Code: "INVALID_INPUT", Permanent: true, Err: fmt.Errorf("%s: input: %w", d.name, err)}
+		}
+		if worker.client.recorder == nil {
+			check.examine(job)
 		}
 		out, err := handler(ctx, job)
 		if err != nil {

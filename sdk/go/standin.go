@@ -48,6 +48,8 @@ func (w *Worker) attemptAlone(ctx context.Context, assignment *pb.Assignment) (f
 	// Nothing empties the send queue before the end, and nothing can be uploaded.
 	w.sendQueue.dataBytesMax, w.session.inlineBytes = math.MaxInt, math.MaxUint64
 	assignment.JobId = cmp.Or(assignment.JobId, w.client.ids.next())
+	// The test chooses the number of the attempt.
+	assignment.HasOwnAttempts = new(true)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.accept(assignment)

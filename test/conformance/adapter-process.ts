@@ -118,6 +118,12 @@ export class Adapter {
     }
   }
 
+  /** Kills the adapter. Its exit then does not fail the scenario. */
+  kill(): void {
+    this.#process.removeAllListeners('close');
+    this.signal('SIGKILL');
+  }
+
   #received(line: string): void {
     let event: Event;
     try {

@@ -19,6 +19,7 @@ export type Request =
   | { do: 'run'; function: string; payload: string }
   | { do: 'signal'; id: string; name: string; text: string }
   | { do: 'call'; input: Greeting }
+  | { do: 'declare' }
   | { do: 'stuck' };
 
 /** An element of the input of the durable function. */

@@ -129,7 +129,7 @@ func main() {
 }
 
 func call(client *gearmesh.Client, c command) (field string, value any, err error) {
-	ctx, function := context.Background(), gearmesh.Function[[]byte, []byte](c.Function)
+	ctx, function := context.Background(), raw(c.Function)
 	if timeout, invalid := time.ParseDuration(os.Getenv("ADAPTER_TIMEOUT_MS") + "ms"); invalid == nil {
 		var cancel func()
 		ctx, cancel = context.WithTimeout(ctx, timeout)
@@ -139,6 +139,8 @@ func call(client *gearmesh.Client, c command) (field string, value any, err erro
 	case "run":
 		result, err := function.Run(ctx, client, c.Payload)
 		return "result", result, err
+	case "declare":
+		return "id", "", client.DeclareDefaults(ctx, greet, raw("once"), raw("defined"))
 	case "signal":
 		_, err := client.Signal(ctx, c.ID, c.Name, c.Text)
 		return "id", c.ID, err
@@ -163,13 +165,25 @@ func call(client *gearmesh.Client, c command) (field string, value any, err erro
 	return "id", ticket.ID, nil
 }
 
+func raw(name string) *gearmesh.Definition[[]byte, []byte] {
+	switch name {
+	case "once":
+		return gearmesh.Function[[]byte, []byte](name, gearmesh.AtMostOnce())
+	case "defined":
+		retry := gearmesh.Retry(gearmesh.RetryPolicy{Attempts: 3, InitialBackoff: 10 * time.Millisecond, MaxBackoff: 20 * time.Millisecond})
+		return gearmesh.Function[[]byte, []byte](name, retry, gearmesh.RunTimeout(10*time.Minute), gearmesh.Retention(time.Hour),
+			gearmesh.Priority(gearmesh.Low)).With(func([]byte) gearmesh.Option { return gearmesh.UniqueKey("u") })
+	}
+	return gearmesh.Function[[]byte, []byte](name)
+}
+
 func offer(worker *gearmesh.Worker, name string) {
 	if name == "durable" {
 		gearmesh.Function[[]planned, []any](name).Handle(worker, follow, gearmesh.HandleDurable())
 		return
 	}
 	if name != greet.Name() {
-		gearmesh.Function[[]byte, []byte](name).Handle(worker, obey)
+		raw(name).Handle(worker, obey)
 		return
 	}
 	greet.Handle(worker, func(_ context.Context, job *gearmesh.Job[person]) (greeting, error) {

@@ -40,6 +40,24 @@ class Greeting:
 
 
 greet = app.declare("greet", Visitor, Greeting)
+DEFINITIONS = {
+    "once": app.declare("once", bytes, bytes, at_most_once=True),
+    "defined": app.declare(
+        "defined",
+        bytes,
+        bytes,
+        attempts=3,
+        backoff=gearmesh.Backoff(initial=0.01, max=0.02),
+        run_timeout=600,
+        retention=3600,
+        priority="low",
+        unique=lambda _: "u",
+    ),
+}
+
+
+def raw(name, **options):
+    return DEFINITIONS.get(name) or app.declare(name, bytes, bytes, **options)
 
 
 def greeting(visitor):
@@ -217,7 +235,7 @@ def load(mode, functions):
             app.function(name)(durable_on_loop if mode == "asyncio" else durable)
         else:
             is_async = mode == "asyncio" and name != "unaware"
-            app.declare(name, bytes, bytes).handle(on_loop if is_async else in_thread)
+            raw(name).handle(on_loop if is_async else in_thread)
     return app
 
 
@@ -234,15 +252,22 @@ class Adapter:
 
     def submit(self, command):
         debounce = gearmesh.Debounce(command["debounce"], 1) if "debounce" in command else None
-        function = app.declare(command["function"], bytes, bytes, key=command.get("key"), unique=debounce)
+        function = raw(command["function"], key=command.get("key"), unique=debounce)
         function = function.using(at_most_once=command.get("at_most_once"), cost=command.get("cost"))
         job = self.call(function, "submit", base64.b64decode(command["payload"]))
         emit("done", ref=command["ref"], id=job.id)
 
     def run(self, command):
-        function = app.declare(command["function"], bytes, bytes)
+        function = raw(command["function"])
         result = self.call(function, "run", base64.b64decode(command["payload"]))
         emit("done", ref=command["ref"], result=text_of(result))
+
+    def declare(self, command):
+        if self.mode == "asyncio":
+            asyncio.run(app.adeclare_defaults(greet, *DEFINITIONS.values()))
+        else:
+            app.declare_defaults(greet, *DEFINITIONS.values())
+        emit("done", ref=command["ref"])
 
     def signal(self, command):
         app.job(command["id"]).signal(command["name"], command["text"])

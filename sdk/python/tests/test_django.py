@@ -108,6 +108,21 @@ def test_all_functions(tasks, app, start):
     assert app.declare("disconnect").run(timeout=WAIT) is None
 
 
+def test_declared_defaults(tasks, app, start):
+    by_name = app.declare("default/store.tasks.divide")
+    worker = work(start)
+    finished(tasks.add.enqueue(1, 1))
+    assert by_name.run({"args": [4, 2]}, timeout=WAIT) == 2
+    warning = r"(\S+): job .* of its definition: attempts\. .* manage\.py gearmesh_defaults"
+    assert re.findall(warning, worker.output()) == [by_name.name]
+    command = start("-m", "django", "gearmesh_defaults", cwd=PROJECT)
+    assert command.wait(WAIT) == 0 and "slow/store.tasks.flaky" in command.output()
+    job = by_name.submit({"args": [1, 0]})
+    with pytest.raises(gearmesh.JobFailed):
+        job.result(timeout=WAIT)
+    assert len(job.info().attempts) == 1
+
+
 def test_only_tasks_have_results(tasks, app):
     foreign = app.declare("default/os.system").submit({"args": ["true"]})
     for result_id in ("", "17", "0" * 26, foreign.id):

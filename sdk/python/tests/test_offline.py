@@ -273,6 +273,16 @@ def test_record(app):
     ]
 
 
+def test_a_recorder_accepts_defaults(app):
+    with record(app):
+        send = app.declare("send", Mail)
+        with pytest.raises(ValueError, match="no handlers"):
+            app.declare_defaults()
+        with pytest.raises(TypeError, match="expected a result of"):
+            app.declare_defaults("send")
+        app.declare_defaults(send)
+
+
 def test_a_call_that_is_reset_for_excessive_load_is_in_doubt():
     def frame(kind, payload=b"", stream=0):
         return len(payload).to_bytes(3, "big") + bytes([kind, 0]) + stream.to_bytes(4, "big") + payload

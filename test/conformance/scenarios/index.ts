@@ -1,6 +1,7 @@
 import type { Scenario } from '../scene.js';
 import { CLIENT } from './client.js';
 import { CONNECTING } from './connecting.js';
+import { DEFINITIONS } from './definitions.js';
 import { DELAYS } from './delays.js';
 import { FAULTS } from './faults.js';
 import { FITNESS } from './fitness.js';
@@ -15,6 +16,7 @@ import { STEPS } from './steps.js';
 /** The scenarios by the names of their rules. Those that wait longest begin first. */
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   ...FAULTS,
+  ...DEFINITIONS,
   ...DELAYS,
   ...MOVES,
   ...FITNESS,

@@ -15,6 +15,15 @@ import {
 import type { Command, Event, Planned, Request, Step, Wrap } from '../protocol.js';
 
 const greet = defineJob('greet', { input: v.object({ name: v.string(), numbers: v.array(v.number()) }) });
+const once = defineJob<string, void>('once', { retry: { atMostOnce: true } });
+const defined = defineJob<string, void>('defined', {
+  retry: { maxAttempts: 3, initialBackoffMs: 10, maxBackoffMs: 20 },
+  runTimeoutMs: 600_000,
+  resultRetentionMs: 3_600_000,
+  priority: 'low',
+  uniqueKey: () => 'u',
+});
+const withOptions = (fn: string): typeof once | undefined => [once, defined].find(({ name }) => name === fn);
 
 const print = (event: Event): void => void process.stdout.write(`${JSON.stringify(event)}\n`);
 const bytes = (text: string): Buffer => Buffer.from(text, 'base64');
@@ -100,7 +109,9 @@ async function take(step: Steps, planned: Planned): Promise<unknown> {
 }
 
 function offer(name: string): void {
-  if (name === 'durable')
+  const definition = withOptions(name);
+  if (definition) worker.handle(definition, async (job, ctx) => void (await handler(job, ctx)));
+  else if (name === 'durable')
     worker.durable(defineJob<Planned[], unknown[]>(name), async ({ input }, step) => {
       const values: unknown[] = [];
       for (const planned of input)
@@ -123,6 +134,10 @@ async function answer(request: Request): Promise<object> {
   if (request.do === 'call') return { output: await client.run(greet, request.input, { signal }).result };
   if (request.do === 'signal')
     return { id: (await client.signal(request.id, request.name, request.text)).jobId };
+  if (request.do === 'declare') return client.queues.declareDefaults([greet, once, defined]).then(() => ({}));
+  const definition = withOptions(request.function);
+  if (definition && request.do === 'run') return client.run(definition, 'input').result.then(() => ({}));
+  if (definition) return { id: (await client.submit(definition, 'input')).jobId };
   const payload = bytes(request.payload);
   if (request.do === 'run')
     return { result: base64(await (await client.run(request.function, payload).result).bytes()) };

@@ -1031,6 +1031,118 @@ func (x *ListQueuesResponse) GetNextPageToken() string {
 	return ""
 }
 
+type DeclareQueueDefaultsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Function      string                 `protobuf:"bytes,2,opt,name=function,proto3" json:"function,omitempty"`
+	Defaults      *QueueDefaults         `protobuf:"bytes,3,opt,name=defaults,proto3" json:"defaults,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeclareQueueDefaultsRequest) Reset() {
+	*x = DeclareQueueDefaultsRequest{}
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeclareQueueDefaultsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeclareQueueDefaultsRequest) ProtoMessage() {}
+
+func (x *DeclareQueueDefaultsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeclareQueueDefaultsRequest.ProtoReflect.Descriptor instead.
+func (*DeclareQueueDefaultsRequest) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *DeclareQueueDefaultsRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *DeclareQueueDefaultsRequest) GetFunction() string {
+	if x != nil {
+		return x.Function
+	}
+	return ""
+}
+
+func (x *DeclareQueueDefaultsRequest) GetDefaults() *QueueDefaults {
+	if x != nil {
+		return x.Defaults
+	}
+	return nil
+}
+
+type DeclareQueueDefaultsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revision      string                 `protobuf:"bytes,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	Overridden    []string               `protobuf:"bytes,2,rep,name=overridden,proto3" json:"overridden,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeclareQueueDefaultsResponse) Reset() {
+	*x = DeclareQueueDefaultsResponse{}
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeclareQueueDefaultsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeclareQueueDefaultsResponse) ProtoMessage() {}
+
+func (x *DeclareQueueDefaultsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeclareQueueDefaultsResponse.ProtoReflect.Descriptor instead.
+func (*DeclareQueueDefaultsResponse) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *DeclareQueueDefaultsResponse) GetRevision() string {
+	if x != nil {
+		return x.Revision
+	}
+	return ""
+}
+
+func (x *DeclareQueueDefaultsResponse) GetOverridden() []string {
+	if x != nil {
+		return x.Overridden
+	}
+	return nil
+}
+
 type SharedLimit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -1049,7 +1161,7 @@ type SharedLimit struct {
 
 func (x *SharedLimit) Reset() {
 	*x = SharedLimit{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[9]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1061,7 +1173,7 @@ func (x *SharedLimit) String() string {
 func (*SharedLimit) ProtoMessage() {}
 
 func (x *SharedLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[9]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1074,7 +1186,7 @@ func (x *SharedLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedLimit.ProtoReflect.Descriptor instead.
 func (*SharedLimit) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{9}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SharedLimit) GetName() string {
@@ -1164,7 +1276,7 @@ type SetSharedLimitRequest struct {
 
 func (x *SetSharedLimitRequest) Reset() {
 	*x = SetSharedLimitRequest{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[10]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1176,7 +1288,7 @@ func (x *SetSharedLimitRequest) String() string {
 func (*SetSharedLimitRequest) ProtoMessage() {}
 
 func (x *SetSharedLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[10]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1189,7 +1301,7 @@ func (x *SetSharedLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSharedLimitRequest.ProtoReflect.Descriptor instead.
 func (*SetSharedLimitRequest) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{10}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SetSharedLimitRequest) GetNamespace() string {
@@ -1264,7 +1376,7 @@ type SetSharedLimitResponse struct {
 
 func (x *SetSharedLimitResponse) Reset() {
 	*x = SetSharedLimitResponse{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[11]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1276,7 +1388,7 @@ func (x *SetSharedLimitResponse) String() string {
 func (*SetSharedLimitResponse) ProtoMessage() {}
 
 func (x *SetSharedLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[11]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1289,7 +1401,7 @@ func (x *SetSharedLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSharedLimitResponse.ProtoReflect.Descriptor instead.
 func (*SetSharedLimitResponse) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{11}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SetSharedLimitResponse) GetRevision() string {
@@ -1309,7 +1421,7 @@ type DeleteSharedLimitRequest struct {
 
 func (x *DeleteSharedLimitRequest) Reset() {
 	*x = DeleteSharedLimitRequest{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[12]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1321,7 +1433,7 @@ func (x *DeleteSharedLimitRequest) String() string {
 func (*DeleteSharedLimitRequest) ProtoMessage() {}
 
 func (x *DeleteSharedLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[12]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1334,7 +1446,7 @@ func (x *DeleteSharedLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSharedLimitRequest.ProtoReflect.Descriptor instead.
 func (*DeleteSharedLimitRequest) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{12}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DeleteSharedLimitRequest) GetNamespace() string {
@@ -1360,7 +1472,7 @@ type DeleteSharedLimitResponse struct {
 
 func (x *DeleteSharedLimitResponse) Reset() {
 	*x = DeleteSharedLimitResponse{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[13]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1372,7 +1484,7 @@ func (x *DeleteSharedLimitResponse) String() string {
 func (*DeleteSharedLimitResponse) ProtoMessage() {}
 
 func (x *DeleteSharedLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[13]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1385,7 +1497,7 @@ func (x *DeleteSharedLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSharedLimitResponse.ProtoReflect.Descriptor instead.
 func (*DeleteSharedLimitResponse) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{13}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DeleteSharedLimitResponse) GetRevision() string {
@@ -1411,7 +1523,7 @@ type ListKeysRequest struct {
 
 func (x *ListKeysRequest) Reset() {
 	*x = ListKeysRequest{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[14]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1423,7 +1535,7 @@ func (x *ListKeysRequest) String() string {
 func (*ListKeysRequest) ProtoMessage() {}
 
 func (x *ListKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[14]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1436,7 +1548,7 @@ func (x *ListKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeysRequest.ProtoReflect.Descriptor instead.
 func (*ListKeysRequest) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{14}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListKeysRequest) GetNamespace() string {
@@ -1505,7 +1617,7 @@ type ListKeysResponse struct {
 
 func (x *ListKeysResponse) Reset() {
 	*x = ListKeysResponse{}
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[15]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1517,7 +1629,7 @@ func (x *ListKeysResponse) String() string {
 func (*ListKeysResponse) ProtoMessage() {}
 
 func (x *ListKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_queue_proto_msgTypes[15]
+	mi := &file_gearmesh_sdk_queue_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1530,7 +1642,7 @@ func (x *ListKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeysResponse.ProtoReflect.Descriptor instead.
 func (*ListKeysResponse) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{15}
+	return file_gearmesh_sdk_queue_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListKeysResponse) GetKeys() []*Key {
@@ -1666,7 +1778,16 @@ const file_gearmesh_sdk_queue_proto_rawDesc = "" +
 	"page_token\x18\x06 \x01(\tR\tpageToken\"i\n" +
 	"\x12ListQueuesResponse\x12+\n" +
 	"\x06queues\x18\x01 \x03(\v2\x13.gearmesh.sdk.QueueR\x06queues\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xd1\x02\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x90\x01\n" +
+	"\x1bDeclareQueueDefaultsRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1a\n" +
+	"\bfunction\x18\x02 \x01(\tR\bfunction\x127\n" +
+	"\bdefaults\x18\x03 \x01(\v2\x1b.gearmesh.sdk.QueueDefaultsR\bdefaults\"Z\n" +
+	"\x1cDeclareQueueDefaultsResponse\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\tR\brevision\x12\x1e\n" +
+	"\n" +
+	"overridden\x18\x02 \x03(\tR\n" +
+	"overridden\"\xd1\x02\n" +
 	"\vSharedLimit\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vrunning_max\x18\x02 \x01(\rR\n" +
@@ -1721,12 +1842,13 @@ const file_gearmesh_sdk_queue_proto_rawDesc = "" +
 	"\x15KEY_ORDER_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11KEY_ORDER_WAITING\x10\x01\x12\x15\n" +
 	"\x11KEY_ORDER_RUNNING\x10\x02\x12\x14\n" +
-	"\x10KEY_ORDER_OLDEST\x10\x032\xed\x02\n" +
+	"\x10KEY_ORDER_OLDEST\x10\x032\xdc\x03\n" +
 	"\fQueueService\x12O\n" +
 	"\n" +
 	"ListQueues\x12\x1f.gearmesh.sdk.ListQueuesRequest\x1a .gearmesh.sdk.ListQueuesResponse\x12[\n" +
 	"\x0eSetSharedLimit\x12#.gearmesh.sdk.SetSharedLimitRequest\x1a$.gearmesh.sdk.SetSharedLimitResponse\x12d\n" +
-	"\x11DeleteSharedLimit\x12&.gearmesh.sdk.DeleteSharedLimitRequest\x1a'.gearmesh.sdk.DeleteSharedLimitResponse\x12I\n" +
+	"\x11DeleteSharedLimit\x12&.gearmesh.sdk.DeleteSharedLimitRequest\x1a'.gearmesh.sdk.DeleteSharedLimitResponse\x12m\n" +
+	"\x14DeclareQueueDefaults\x12).gearmesh.sdk.DeclareQueueDefaultsRequest\x1a*.gearmesh.sdk.DeclareQueueDefaultsResponse\x12I\n" +
 	"\bListKeys\x12\x1d.gearmesh.sdk.ListKeysRequest\x1a\x1e.gearmesh.sdk.ListKeysResponseB^B\n" +
 	"QueueProtoP\x01Z#gearmesh.invalid/sdk/go/internal/pb\xaa\x02\vGearmesh.V1\xca\x02\vGearmesh\\V1\xea\x02\fGearmesh::V1b\x06proto3"
 
@@ -1743,74 +1865,79 @@ func file_gearmesh_sdk_queue_proto_rawDescGZIP() []byte {
 }
 
 var file_gearmesh_sdk_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gearmesh_sdk_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_gearmesh_sdk_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_gearmesh_sdk_queue_proto_goTypes = []any{
-	(KeyOrder)(0),                     // 0: gearmesh.sdk.KeyOrder
-	(*Queue)(nil),                     // 1: gearmesh.sdk.Queue
-	(*ResultEviction)(nil),            // 2: gearmesh.sdk.ResultEviction
-	(*QueueDefaults)(nil),             // 3: gearmesh.sdk.QueueDefaults
-	(*Limit)(nil),                     // 4: gearmesh.sdk.Limit
-	(*QueueFlow)(nil),                 // 5: gearmesh.sdk.QueueFlow
-	(*Key)(nil),                       // 6: gearmesh.sdk.Key
-	(*QueueTotals)(nil),               // 7: gearmesh.sdk.QueueTotals
-	(*ListQueuesRequest)(nil),         // 8: gearmesh.sdk.ListQueuesRequest
-	(*ListQueuesResponse)(nil),        // 9: gearmesh.sdk.ListQueuesResponse
-	(*SharedLimit)(nil),               // 10: gearmesh.sdk.SharedLimit
-	(*SetSharedLimitRequest)(nil),     // 11: gearmesh.sdk.SetSharedLimitRequest
-	(*SetSharedLimitResponse)(nil),    // 12: gearmesh.sdk.SetSharedLimitResponse
-	(*DeleteSharedLimitRequest)(nil),  // 13: gearmesh.sdk.DeleteSharedLimitRequest
-	(*DeleteSharedLimitResponse)(nil), // 14: gearmesh.sdk.DeleteSharedLimitResponse
-	(*ListKeysRequest)(nil),           // 15: gearmesh.sdk.ListKeysRequest
-	(*ListKeysResponse)(nil),          // 16: gearmesh.sdk.ListKeysResponse
-	(*timestamppb.Timestamp)(nil),     // 17: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),       // 18: google.protobuf.Duration
-	(*Held)(nil),                      // 19: gearmesh.sdk.Held
-	(Consistency)(0),                  // 20: gearmesh.sdk.Consistency
+	(KeyOrder)(0),                        // 0: gearmesh.sdk.KeyOrder
+	(*Queue)(nil),                        // 1: gearmesh.sdk.Queue
+	(*ResultEviction)(nil),               // 2: gearmesh.sdk.ResultEviction
+	(*QueueDefaults)(nil),                // 3: gearmesh.sdk.QueueDefaults
+	(*Limit)(nil),                        // 4: gearmesh.sdk.Limit
+	(*QueueFlow)(nil),                    // 5: gearmesh.sdk.QueueFlow
+	(*Key)(nil),                          // 6: gearmesh.sdk.Key
+	(*QueueTotals)(nil),                  // 7: gearmesh.sdk.QueueTotals
+	(*ListQueuesRequest)(nil),            // 8: gearmesh.sdk.ListQueuesRequest
+	(*ListQueuesResponse)(nil),           // 9: gearmesh.sdk.ListQueuesResponse
+	(*DeclareQueueDefaultsRequest)(nil),  // 10: gearmesh.sdk.DeclareQueueDefaultsRequest
+	(*DeclareQueueDefaultsResponse)(nil), // 11: gearmesh.sdk.DeclareQueueDefaultsResponse
+	(*SharedLimit)(nil),                  // 12: gearmesh.sdk.SharedLimit
+	(*SetSharedLimitRequest)(nil),        // 13: gearmesh.sdk.SetSharedLimitRequest
+	(*SetSharedLimitResponse)(nil),       // 14: gearmesh.sdk.SetSharedLimitResponse
+	(*DeleteSharedLimitRequest)(nil),     // 15: gearmesh.sdk.DeleteSharedLimitRequest
+	(*DeleteSharedLimitResponse)(nil),    // 16: gearmesh.sdk.DeleteSharedLimitResponse
+	(*ListKeysRequest)(nil),              // 17: gearmesh.sdk.ListKeysRequest
+	(*ListKeysResponse)(nil),             // 18: gearmesh.sdk.ListKeysResponse
+	(*timestamppb.Timestamp)(nil),        // 19: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),          // 20: google.protobuf.Duration
+	(*Held)(nil),                         // 21: gearmesh.sdk.Held
+	(Consistency)(0),                     // 22: gearmesh.sdk.Consistency
 }
 var file_gearmesh_sdk_queue_proto_depIdxs = []int32{
-	17, // 0: gearmesh.sdk.Queue.oldest_waiting_since:type_name -> google.protobuf.Timestamp
+	19, // 0: gearmesh.sdk.Queue.oldest_waiting_since:type_name -> google.protobuf.Timestamp
 	7,  // 1: gearmesh.sdk.Queue.totals:type_name -> gearmesh.sdk.QueueTotals
 	5,  // 2: gearmesh.sdk.Queue.flow:type_name -> gearmesh.sdk.QueueFlow
 	3,  // 3: gearmesh.sdk.Queue.defaults:type_name -> gearmesh.sdk.QueueDefaults
-	10, // 4: gearmesh.sdk.Queue.shared_limit:type_name -> gearmesh.sdk.SharedLimit
+	12, // 4: gearmesh.sdk.Queue.shared_limit:type_name -> gearmesh.sdk.SharedLimit
 	3,  // 5: gearmesh.sdk.Queue.declared_defaults:type_name -> gearmesh.sdk.QueueDefaults
 	2,  // 6: gearmesh.sdk.Queue.result_eviction:type_name -> gearmesh.sdk.ResultEviction
-	18, // 7: gearmesh.sdk.ResultEviction.kept_for:type_name -> google.protobuf.Duration
-	18, // 8: gearmesh.sdk.QueueDefaults.initial_backoff:type_name -> google.protobuf.Duration
-	18, // 9: gearmesh.sdk.QueueDefaults.max_backoff:type_name -> google.protobuf.Duration
-	18, // 10: gearmesh.sdk.QueueDefaults.run_timeout:type_name -> google.protobuf.Duration
-	18, // 11: gearmesh.sdk.QueueDefaults.retention:type_name -> google.protobuf.Duration
-	18, // 12: gearmesh.sdk.QueueDefaults.failed_retention:type_name -> google.protobuf.Duration
-	18, // 13: gearmesh.sdk.QueueDefaults.retry_for:type_name -> google.protobuf.Duration
-	18, // 14: gearmesh.sdk.Limit.per:type_name -> google.protobuf.Duration
+	20, // 7: gearmesh.sdk.ResultEviction.kept_for:type_name -> google.protobuf.Duration
+	20, // 8: gearmesh.sdk.QueueDefaults.initial_backoff:type_name -> google.protobuf.Duration
+	20, // 9: gearmesh.sdk.QueueDefaults.max_backoff:type_name -> google.protobuf.Duration
+	20, // 10: gearmesh.sdk.QueueDefaults.run_timeout:type_name -> google.protobuf.Duration
+	20, // 11: gearmesh.sdk.QueueDefaults.retention:type_name -> google.protobuf.Duration
+	20, // 12: gearmesh.sdk.QueueDefaults.failed_retention:type_name -> google.protobuf.Duration
+	20, // 13: gearmesh.sdk.QueueDefaults.retry_for:type_name -> google.protobuf.Duration
+	20, // 14: gearmesh.sdk.Limit.per:type_name -> google.protobuf.Duration
 	4,  // 15: gearmesh.sdk.QueueFlow.all:type_name -> gearmesh.sdk.Limit
 	4,  // 16: gearmesh.sdk.QueueFlow.per_key:type_name -> gearmesh.sdk.Limit
-	17, // 17: gearmesh.sdk.Key.oldest_waiting_since:type_name -> google.protobuf.Timestamp
+	19, // 17: gearmesh.sdk.Key.oldest_waiting_since:type_name -> google.protobuf.Timestamp
 	4,  // 18: gearmesh.sdk.Key.limit:type_name -> gearmesh.sdk.Limit
-	17, // 19: gearmesh.sdk.Key.paused_until:type_name -> google.protobuf.Timestamp
-	19, // 20: gearmesh.sdk.Key.held:type_name -> gearmesh.sdk.Held
-	20, // 21: gearmesh.sdk.ListQueuesRequest.consistency:type_name -> gearmesh.sdk.Consistency
+	19, // 19: gearmesh.sdk.Key.paused_until:type_name -> google.protobuf.Timestamp
+	21, // 20: gearmesh.sdk.Key.held:type_name -> gearmesh.sdk.Held
+	22, // 21: gearmesh.sdk.ListQueuesRequest.consistency:type_name -> gearmesh.sdk.Consistency
 	1,  // 22: gearmesh.sdk.ListQueuesResponse.queues:type_name -> gearmesh.sdk.Queue
-	18, // 23: gearmesh.sdk.SharedLimit.per:type_name -> google.protobuf.Duration
-	17, // 24: gearmesh.sdk.SharedLimit.paused_until:type_name -> google.protobuf.Timestamp
-	18, // 25: gearmesh.sdk.SetSharedLimitRequest.per:type_name -> google.protobuf.Duration
-	18, // 26: gearmesh.sdk.SetSharedLimitRequest.pause:type_name -> google.protobuf.Duration
-	0,  // 27: gearmesh.sdk.ListKeysRequest.order:type_name -> gearmesh.sdk.KeyOrder
-	20, // 28: gearmesh.sdk.ListKeysRequest.consistency:type_name -> gearmesh.sdk.Consistency
-	6,  // 29: gearmesh.sdk.ListKeysResponse.keys:type_name -> gearmesh.sdk.Key
-	8,  // 30: gearmesh.sdk.QueueService.ListQueues:input_type -> gearmesh.sdk.ListQueuesRequest
-	11, // 31: gearmesh.sdk.QueueService.SetSharedLimit:input_type -> gearmesh.sdk.SetSharedLimitRequest
-	13, // 32: gearmesh.sdk.QueueService.DeleteSharedLimit:input_type -> gearmesh.sdk.DeleteSharedLimitRequest
-	15, // 33: gearmesh.sdk.QueueService.ListKeys:input_type -> gearmesh.sdk.ListKeysRequest
-	9,  // 34: gearmesh.sdk.QueueService.ListQueues:output_type -> gearmesh.sdk.ListQueuesResponse
-	12, // 35: gearmesh.sdk.QueueService.SetSharedLimit:output_type -> gearmesh.sdk.SetSharedLimitResponse
-	14, // 36: gearmesh.sdk.QueueService.DeleteSharedLimit:output_type -> gearmesh.sdk.DeleteSharedLimitResponse
-	16, // 37: gearmesh.sdk.QueueService.ListKeys:output_type -> gearmesh.sdk.ListKeysResponse
-	34, // [34:38] is the sub-list for method output_type
-	30, // [30:34] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	3,  // 23: gearmesh.sdk.DeclareQueueDefaultsRequest.defaults:type_name -> gearmesh.sdk.QueueDefaults
+	20, // 24: gearmesh.sdk.SharedLimit.per:type_name -> google.protobuf.Duration
+	19, // 25: gearmesh.sdk.SharedLimit.paused_until:type_name -> google.protobuf.Timestamp
+	20, // 26: gearmesh.sdk.SetSharedLimitRequest.per:type_name -> google.protobuf.Duration
+	20, // 27: gearmesh.sdk.SetSharedLimitRequest.pause:type_name -> google.protobuf.Duration
+	0,  // 28: gearmesh.sdk.ListKeysRequest.order:type_name -> gearmesh.sdk.KeyOrder
+	22, // 29: gearmesh.sdk.ListKeysRequest.consistency:type_name -> gearmesh.sdk.Consistency
+	6,  // 30: gearmesh.sdk.ListKeysResponse.keys:type_name -> gearmesh.sdk.Key
+	8,  // 31: gearmesh.sdk.QueueService.ListQueues:input_type -> gearmesh.sdk.ListQueuesRequest
+	13, // 32: gearmesh.sdk.QueueService.SetSharedLimit:input_type -> gearmesh.sdk.SetSharedLimitRequest
+	15, // 33: gearmesh.sdk.QueueService.DeleteSharedLimit:input_type -> gearmesh.sdk.DeleteSharedLimitRequest
+	10, // 34: gearmesh.sdk.QueueService.DeclareQueueDefaults:input_type -> gearmesh.sdk.DeclareQueueDefaultsRequest
+	17, // 35: gearmesh.sdk.QueueService.ListKeys:input_type -> gearmesh.sdk.ListKeysRequest
+	9,  // 36: gearmesh.sdk.QueueService.ListQueues:output_type -> gearmesh.sdk.ListQueuesResponse
+	14, // 37: gearmesh.sdk.QueueService.SetSharedLimit:output_type -> gearmesh.sdk.SetSharedLimitResponse
+	16, // 38: gearmesh.sdk.QueueService.DeleteSharedLimit:output_type -> gearmesh.sdk.DeleteSharedLimitResponse
+	11, // 39: gearmesh.sdk.QueueService.DeclareQueueDefaults:output_type -> gearmesh.sdk.DeclareQueueDefaultsResponse
+	18, // 40: gearmesh.sdk.QueueService.ListKeys:output_type -> gearmesh.sdk.ListKeysResponse
+	36, // [36:41] is the sub-list for method output_type
+	31, // [31:36] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_gearmesh_sdk_queue_proto_init() }
@@ -1823,14 +1950,14 @@ func file_gearmesh_sdk_queue_proto_init() {
 	file_gearmesh_sdk_queue_proto_msgTypes[2].OneofWrappers = []any{}
 	file_gearmesh_sdk_queue_proto_msgTypes[3].OneofWrappers = []any{}
 	file_gearmesh_sdk_queue_proto_msgTypes[4].OneofWrappers = []any{}
-	file_gearmesh_sdk_queue_proto_msgTypes[10].OneofWrappers = []any{}
+	file_gearmesh_sdk_queue_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gearmesh_sdk_queue_proto_rawDesc), len(file_gearmesh_sdk_queue_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -17,6 +17,7 @@ from gearmesh._handler import Arguments, Definition, Handlers
 from gearmesh._job import Job, deadline_of, result_of, send_message, send_signal, start_request
 from gearmesh._options import Options, Template, merged
 from gearmesh._outbox_row import Row, row_of
+from gearmesh._policy import Policy
 from gearmesh._schedules import Schedule, Timing
 from gearmesh._steps.steps import Steps
 from gearmesh._submit import Submission, wrapped
@@ -110,6 +111,7 @@ class Function(Generic[In, Out]):
     def handle(self, handler: H) -> H:
         """Decorator that gives a declared function its handler."""
         self._definition.set_handler(handler)
+        self._definition.policy = Policy(self.name, self._options)
         self._handlers.add(self._definition)
         return handler
 

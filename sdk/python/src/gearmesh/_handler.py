@@ -13,6 +13,7 @@ from gearmesh._codec import JSON, Codec
 from gearmesh._context import Context
 from gearmesh._errors import InvalidPayload, PermanentError
 from gearmesh._newer import leave_to_newer_worker
+from gearmesh._policy import Policy
 from gearmesh._signature import Signature
 from gearmesh._steps.parallel import AsyncReplay
 from gearmesh._steps.steps import Steps
@@ -37,6 +38,7 @@ class Definition:
     handler: Callable[..., Any] | None = None
     #: Set with the handler.
     signature: Signature
+    policy: Policy
 
     def __init__(self, name: str, input_type: Any = FROM_HANDLER, result_type: Any = FROM_HANDLER) -> None:
         self.name = name

@@ -213,14 +213,14 @@ class Template:
         if not isinstance(sparse := options.get("exclude_unset"), bool | None):
             raise TypeError(f"exclude_unset: expected True or False, not {sparse!r}")
         self._is_sparse = bool(sparse)
-        self._foreground = job_pb2.JobSpec(function=function, retry=retry, **fields)
+        self.foreground = job_pb2.JobSpec(function=function, retry=retry, **fields)
         self._background = job_pb2.JobSpec(function=function, retry=_for_a_day(retry), **fields)
 
     def spec(self, value: Any, payload: bytes, content_type: str, *, foreground: bool) -> job_pb2.JobSpec:
         if self._is_sparse and content_type == JSON:
             payload = without_unset(payload)
         spec = job_pb2.JobSpec(payload=payload, content_type=content_type)
-        spec.MergeFrom(self._foreground if foreground else self._background)
+        spec.MergeFrom(self.foreground if foreground else self._background)
         for option, field, compute in self._keys:
             setattr(spec, field, key_text(option, compute(value)))
         if self._cost is not None:

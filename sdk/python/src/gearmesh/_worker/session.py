@@ -5,9 +5,10 @@ import math
 import threading
 import time
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 from gearmesh._errors import GearmeshError, Interrupted, InvalidPayload
+from gearmesh._handler import Definition
 from gearmesh._payloads import INLINE_BYTES, download, upload
 from gearmesh._status import error_of_status, is_temporary
 from gearmesh._threads import Stop, spawn
@@ -45,6 +46,9 @@ _PATIENCE_SECONDS = 600.0
 _SNOOZE_SECONDS_MIN = 1.0
 _SNOOZE_SECONDS_MAX = 30.0
 _REFUSAL = "the handlers of {} earlier attempts still run on this worker, so it starts no further one"
+_SECOND_START = (
+    "the handler must not start twice, and an earlier attempt has begun: check its effects before a retry"
+)
 _LOST_MESSAGES: dict[int, str] = {
     worker_pb2.LEASE_LOST_REASON_TIMEOUT: "the run timeout has passed",
     worker_pb2.LEASE_LOST_REASON_CANCELLED: "the job was cancelled, and its grace period has passed",
@@ -74,6 +78,7 @@ class Session:
         self._latest: dict[str, Lease] = {}
         #: Number of the leases in `running` that have a `lost_at`, by job id.
         self._lost: Counter[str] = Counter()
+        self.definitions: Mapping[str, Definition] = {}
         self.welcome: Welcome | None = None
         self.is_stopping = False
         #: True from the end of the grace period until the next welcome.
@@ -294,8 +299,13 @@ class Session:
         earlier, self._latest[job.job_id] = self._latest.get(job.job_id), lease
         if earlier is not None:
             self._lose(earlier, "the job was assigned again")
-        if job.function not in self._functions:
+        if (definition := self.definitions.get(job.function)) is not None:
+            definition.policy.warn_of_unset_options(job)
+        if (offered := self._functions.get(job.function)) is None:
             self._end(lease, outcomes.released(job, has_started=False))
+        elif offered.at_most_once and job.attempt > 1 and not job.has_own_attempts:
+            log.error("job %s of %s failed: INTERRUPTED: %s", job.job_id, job.function, _SECOND_START)
+            self._end(lease, outcomes.failed(job, "INTERRUPTED", _SECOND_START, retryable=False))
         elif (snooze := self._snooze(lease)) is not None:
             self._end(lease, snooze)
         else:

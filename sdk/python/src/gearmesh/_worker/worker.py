@@ -217,6 +217,7 @@ class Worker:
             with self._offering:
                 session = self._session = Session(transport, self._hello(transport), self._slots)
             runner = Runner(self._app._handlers, session, transport, loop, self._slots)
+            session.definitions = self._definitions
             session.settles = self._app._handlers.on_settled is not None
             if self._processes:
                 heir = runner if session.settles else None
@@ -306,5 +307,7 @@ def _selected(definitions: dict[str, Definition], names: Iterable[str] | None) -
         # Unusable annotations fail now, and not in each job.
         _ = definitions[name].input, definitions[name].result
         steps: Any = True if definitions[name].signature.steps else None
-        selected.append(WorkerFunction(name=name, concurrency=definitions[name].concurrency, steps=steps))
+        once: Any = definitions[name].policy.at_most_once or None
+        concurrency = definitions[name].concurrency
+        selected.append(WorkerFunction(name=name, concurrency=concurrency, steps=steps, at_most_once=once))
     return selected

@@ -24,7 +24,7 @@ KEY_ORDER_RUNNING: KeyOrder
 KEY_ORDER_OLDEST: KeyOrder
 
 class Queue(_message.Message):
-    __slots__ = ("namespace", "function", "waiting_high", "waiting_normal", "waiting_low", "scheduled", "running", "succeeded", "failed", "cancelled", "expired", "oldest_waiting_since", "workers", "credits", "paused", "totals", "jobs_max_high", "jobs_max_normal", "jobs_max_low", "flow", "held", "keys", "defaults", "unacknowledged", "paused_by_restore", "demand", "in_backoff", "shared_limit", "stuck_slots", "stuck_workers")
+    __slots__ = ("namespace", "function", "waiting_high", "waiting_normal", "waiting_low", "scheduled", "running", "succeeded", "failed", "cancelled", "expired", "oldest_waiting_since", "workers", "credits", "paused", "totals", "jobs_max_high", "jobs_max_normal", "jobs_max_low", "flow", "held", "keys", "defaults", "unacknowledged", "paused_by_restore", "demand", "in_backoff", "shared_limit", "stuck_slots", "stuck_workers", "declared_defaults", "result_eviction")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     FUNCTION_FIELD_NUMBER: _ClassVar[int]
     WAITING_HIGH_FIELD_NUMBER: _ClassVar[int]
@@ -55,6 +55,8 @@ class Queue(_message.Message):
     SHARED_LIMIT_FIELD_NUMBER: _ClassVar[int]
     STUCK_SLOTS_FIELD_NUMBER: _ClassVar[int]
     STUCK_WORKERS_FIELD_NUMBER: _ClassVar[int]
+    DECLARED_DEFAULTS_FIELD_NUMBER: _ClassVar[int]
+    RESULT_EVICTION_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     function: str
     waiting_high: int
@@ -85,10 +87,20 @@ class Queue(_message.Message):
     shared_limit: SharedLimit
     stuck_slots: int
     stuck_workers: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, namespace: _Optional[str] = ..., function: _Optional[str] = ..., waiting_high: _Optional[int] = ..., waiting_normal: _Optional[int] = ..., waiting_low: _Optional[int] = ..., scheduled: _Optional[int] = ..., running: _Optional[int] = ..., succeeded: _Optional[int] = ..., failed: _Optional[int] = ..., cancelled: _Optional[int] = ..., expired: _Optional[int] = ..., oldest_waiting_since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., workers: _Optional[int] = ..., credits: _Optional[int] = ..., paused: bool = ..., totals: _Optional[_Union[QueueTotals, _Mapping]] = ..., jobs_max_high: _Optional[int] = ..., jobs_max_normal: _Optional[int] = ..., jobs_max_low: _Optional[int] = ..., flow: _Optional[_Union[QueueFlow, _Mapping]] = ..., held: _Optional[int] = ..., keys: _Optional[int] = ..., defaults: _Optional[_Union[QueueDefaults, _Mapping]] = ..., unacknowledged: _Optional[int] = ..., paused_by_restore: bool = ..., demand: _Optional[int] = ..., in_backoff: _Optional[int] = ..., shared_limit: _Optional[_Union[SharedLimit, _Mapping]] = ..., stuck_slots: _Optional[int] = ..., stuck_workers: _Optional[_Iterable[str]] = ...) -> None: ...
+    declared_defaults: QueueDefaults
+    result_eviction: ResultEviction
+    def __init__(self, namespace: _Optional[str] = ..., function: _Optional[str] = ..., waiting_high: _Optional[int] = ..., waiting_normal: _Optional[int] = ..., waiting_low: _Optional[int] = ..., scheduled: _Optional[int] = ..., running: _Optional[int] = ..., succeeded: _Optional[int] = ..., failed: _Optional[int] = ..., cancelled: _Optional[int] = ..., expired: _Optional[int] = ..., oldest_waiting_since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., workers: _Optional[int] = ..., credits: _Optional[int] = ..., paused: bool = ..., totals: _Optional[_Union[QueueTotals, _Mapping]] = ..., jobs_max_high: _Optional[int] = ..., jobs_max_normal: _Optional[int] = ..., jobs_max_low: _Optional[int] = ..., flow: _Optional[_Union[QueueFlow, _Mapping]] = ..., held: _Optional[int] = ..., keys: _Optional[int] = ..., defaults: _Optional[_Union[QueueDefaults, _Mapping]] = ..., unacknowledged: _Optional[int] = ..., paused_by_restore: bool = ..., demand: _Optional[int] = ..., in_backoff: _Optional[int] = ..., shared_limit: _Optional[_Union[SharedLimit, _Mapping]] = ..., stuck_slots: _Optional[int] = ..., stuck_workers: _Optional[_Iterable[str]] = ..., declared_defaults: _Optional[_Union[QueueDefaults, _Mapping]] = ..., result_eviction: _Optional[_Union[ResultEviction, _Mapping]] = ...) -> None: ...
+
+class ResultEviction(_message.Message):
+    __slots__ = ("kept_for", "cause")
+    KEPT_FOR_FIELD_NUMBER: _ClassVar[int]
+    CAUSE_FIELD_NUMBER: _ClassVar[int]
+    kept_for: _duration_pb2.Duration
+    cause: str
+    def __init__(self, kept_for: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., cause: _Optional[str] = ...) -> None: ...
 
 class QueueDefaults(_message.Message):
-    __slots__ = ("max_attempts", "initial_backoff", "max_backoff", "multiplier", "jitter", "run_timeout", "retention", "failed_retention")
+    __slots__ = ("max_attempts", "initial_backoff", "max_backoff", "multiplier", "jitter", "run_timeout", "retention", "failed_retention", "retry_for", "at_most_once")
     MAX_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     INITIAL_BACKOFF_FIELD_NUMBER: _ClassVar[int]
     MAX_BACKOFF_FIELD_NUMBER: _ClassVar[int]
@@ -97,6 +109,8 @@ class QueueDefaults(_message.Message):
     RUN_TIMEOUT_FIELD_NUMBER: _ClassVar[int]
     RETENTION_FIELD_NUMBER: _ClassVar[int]
     FAILED_RETENTION_FIELD_NUMBER: _ClassVar[int]
+    RETRY_FOR_FIELD_NUMBER: _ClassVar[int]
+    AT_MOST_ONCE_FIELD_NUMBER: _ClassVar[int]
     max_attempts: int
     initial_backoff: _duration_pb2.Duration
     max_backoff: _duration_pb2.Duration
@@ -105,7 +119,9 @@ class QueueDefaults(_message.Message):
     run_timeout: _duration_pb2.Duration
     retention: _duration_pb2.Duration
     failed_retention: _duration_pb2.Duration
-    def __init__(self, max_attempts: _Optional[int] = ..., initial_backoff: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_backoff: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., multiplier: _Optional[float] = ..., jitter: _Optional[float] = ..., run_timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., retention: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., failed_retention: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    retry_for: _duration_pb2.Duration
+    at_most_once: bool
+    def __init__(self, max_attempts: _Optional[int] = ..., initial_backoff: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., max_backoff: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., multiplier: _Optional[float] = ..., jitter: _Optional[float] = ..., run_timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., retention: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., failed_retention: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., retry_for: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., at_most_once: bool = ...) -> None: ...
 
 class Limit(_message.Message):
     __slots__ = ("running_max", "starts_max", "per")
@@ -324,6 +340,24 @@ class SetQueueDefaultsResponse(_message.Message):
     REVISION_FIELD_NUMBER: _ClassVar[int]
     revision: str
     def __init__(self, revision: _Optional[str] = ...) -> None: ...
+
+class DeclareQueueDefaultsRequest(_message.Message):
+    __slots__ = ("namespace", "function", "defaults")
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    FUNCTION_FIELD_NUMBER: _ClassVar[int]
+    DEFAULTS_FIELD_NUMBER: _ClassVar[int]
+    namespace: str
+    function: str
+    defaults: QueueDefaults
+    def __init__(self, namespace: _Optional[str] = ..., function: _Optional[str] = ..., defaults: _Optional[_Union[QueueDefaults, _Mapping]] = ...) -> None: ...
+
+class DeclareQueueDefaultsResponse(_message.Message):
+    __slots__ = ("revision", "overridden")
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    OVERRIDDEN_FIELD_NUMBER: _ClassVar[int]
+    revision: str
+    overridden: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, revision: _Optional[str] = ..., overridden: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class SetKeyLimitsRequest(_message.Message):
     __slots__ = ("namespace", "function", "key", "limit", "reset_limit", "weight", "pause")

@@ -88,16 +88,18 @@ class WorkerHello(_message.Message):
     def __init__(self, namespace: _Optional[str] = ..., worker_name: _Optional[str] = ..., functions: _Optional[_Iterable[_Union[WorkerFunction, _Mapping]]] = ..., sdk_name: _Optional[str] = ..., sdk_version: _Optional[str] = ..., resume: _Optional[_Union[ResumeSession, _Mapping]] = ..., heartbeat_interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., ephemeral: bool = ...) -> None: ...
 
 class WorkerFunction(_message.Message):
-    __slots__ = ("name", "concurrency", "run_timeout", "steps")
+    __slots__ = ("name", "concurrency", "run_timeout", "steps", "at_most_once")
     NAME_FIELD_NUMBER: _ClassVar[int]
     CONCURRENCY_FIELD_NUMBER: _ClassVar[int]
     RUN_TIMEOUT_FIELD_NUMBER: _ClassVar[int]
     STEPS_FIELD_NUMBER: _ClassVar[int]
+    AT_MOST_ONCE_FIELD_NUMBER: _ClassVar[int]
     name: str
     concurrency: int
     run_timeout: _duration_pb2.Duration
     steps: bool
-    def __init__(self, name: _Optional[str] = ..., concurrency: _Optional[int] = ..., run_timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., steps: bool = ...) -> None: ...
+    at_most_once: bool
+    def __init__(self, name: _Optional[str] = ..., concurrency: _Optional[int] = ..., run_timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., steps: bool = ..., at_most_once: bool = ...) -> None: ...
 
 class ResumeSession(_message.Message):
     __slots__ = ("session_id", "secret", "held_tokens")
@@ -228,7 +230,7 @@ class WorkerLimits(_message.Message):
     def __init__(self, payload_bytes_max: _Optional[int] = ..., credits_max: _Optional[int] = ..., functions_max: _Optional[int] = ..., frame_bytes_max: _Optional[int] = ..., blob_bytes_max: _Optional[int] = ..., journal_bytes_max: _Optional[int] = ...) -> None: ...
 
 class Assignment(_message.Message):
-    __slots__ = ("lease_token", "job_id", "namespace", "function", "payload", "content_type", "metadata", "attempt", "max_attempts", "deadline", "traceparent", "priority", "created_at", "unique_key", "payload_blob", "key", "nominal_at", "schedule_id", "checkpoint", "snoozes", "group_id", "journal", "lease")
+    __slots__ = ("lease_token", "job_id", "namespace", "function", "payload", "content_type", "metadata", "attempt", "max_attempts", "deadline", "traceparent", "priority", "created_at", "unique_key", "payload_blob", "key", "nominal_at", "schedule_id", "checkpoint", "snoozes", "group_id", "journal", "lease", "unset_options", "has_own_attempts")
     class MetadataEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -259,6 +261,8 @@ class Assignment(_message.Message):
     GROUP_ID_FIELD_NUMBER: _ClassVar[int]
     JOURNAL_FIELD_NUMBER: _ClassVar[int]
     LEASE_FIELD_NUMBER: _ClassVar[int]
+    UNSET_OPTIONS_FIELD_NUMBER: _ClassVar[int]
+    HAS_OWN_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     lease_token: int
     job_id: str
     namespace: str
@@ -282,7 +286,9 @@ class Assignment(_message.Message):
     group_id: str
     journal: _common_pb2.Journal
     lease: LeaseStatus
-    def __init__(self, lease_token: _Optional[int] = ..., job_id: _Optional[str] = ..., namespace: _Optional[str] = ..., function: _Optional[str] = ..., payload: _Optional[bytes] = ..., content_type: _Optional[str] = ..., metadata: _Optional[_Mapping[str, str]] = ..., attempt: _Optional[int] = ..., max_attempts: _Optional[int] = ..., deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., traceparent: _Optional[str] = ..., priority: _Optional[_Union[_common_pb2.Priority, str]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., unique_key: _Optional[str] = ..., payload_blob: _Optional[_Union[_common_pb2.Blob, _Mapping]] = ..., key: _Optional[str] = ..., nominal_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., schedule_id: _Optional[str] = ..., checkpoint: _Optional[_Union[_common_pb2.Checkpoint, _Mapping]] = ..., snoozes: _Optional[int] = ..., group_id: _Optional[str] = ..., journal: _Optional[_Union[_common_pb2.Journal, _Mapping]] = ..., lease: _Optional[_Union[LeaseStatus, _Mapping]] = ...) -> None: ...
+    unset_options: int
+    has_own_attempts: bool
+    def __init__(self, lease_token: _Optional[int] = ..., job_id: _Optional[str] = ..., namespace: _Optional[str] = ..., function: _Optional[str] = ..., payload: _Optional[bytes] = ..., content_type: _Optional[str] = ..., metadata: _Optional[_Mapping[str, str]] = ..., attempt: _Optional[int] = ..., max_attempts: _Optional[int] = ..., deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., traceparent: _Optional[str] = ..., priority: _Optional[_Union[_common_pb2.Priority, str]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., unique_key: _Optional[str] = ..., payload_blob: _Optional[_Union[_common_pb2.Blob, _Mapping]] = ..., key: _Optional[str] = ..., nominal_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., schedule_id: _Optional[str] = ..., checkpoint: _Optional[_Union[_common_pb2.Checkpoint, _Mapping]] = ..., snoozes: _Optional[int] = ..., group_id: _Optional[str] = ..., journal: _Optional[_Union[_common_pb2.Journal, _Mapping]] = ..., lease: _Optional[_Union[LeaseStatus, _Mapping]] = ..., unset_options: _Optional[int] = ..., has_own_attempts: bool = ...) -> None: ...
 
 class LeaseStatus(_message.Message):
     __slots__ = ("cancel_requested", "deadline", "remaining")
@@ -388,7 +394,7 @@ class Redirect(_message.Message):
     def __init__(self, endpoints: _Optional[_Iterable[str]] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class LeaseJobsRequest(_message.Message):
-    __slots__ = ("namespace", "worker_name", "functions", "max_jobs", "wait", "lease_duration", "request_id", "max_bytes", "steps")
+    __slots__ = ("namespace", "worker_name", "functions", "max_jobs", "wait", "lease_duration", "request_id", "max_bytes", "steps", "at_most_once")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     WORKER_NAME_FIELD_NUMBER: _ClassVar[int]
     FUNCTIONS_FIELD_NUMBER: _ClassVar[int]
@@ -398,6 +404,7 @@ class LeaseJobsRequest(_message.Message):
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     MAX_BYTES_FIELD_NUMBER: _ClassVar[int]
     STEPS_FIELD_NUMBER: _ClassVar[int]
+    AT_MOST_ONCE_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     worker_name: str
     functions: _containers.RepeatedScalarFieldContainer[str]
@@ -407,7 +414,8 @@ class LeaseJobsRequest(_message.Message):
     request_id: str
     max_bytes: int
     steps: bool
-    def __init__(self, namespace: _Optional[str] = ..., worker_name: _Optional[str] = ..., functions: _Optional[_Iterable[str]] = ..., max_jobs: _Optional[int] = ..., wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., request_id: _Optional[str] = ..., max_bytes: _Optional[int] = ..., steps: bool = ...) -> None: ...
+    at_most_once: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, namespace: _Optional[str] = ..., worker_name: _Optional[str] = ..., functions: _Optional[_Iterable[str]] = ..., max_jobs: _Optional[int] = ..., wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., request_id: _Optional[str] = ..., max_bytes: _Optional[int] = ..., steps: bool = ..., at_most_once: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class LeaseJobsResponse(_message.Message):
     __slots__ = ("assignments", "server_time", "revision")

@@ -3,6 +3,8 @@ package gearmesh;
 import com.google.protobuf.ByteString;
 import gearmesh.v1.Assignment;
 import gearmesh.v1.Blob;
+import gearmesh.v1.DeclareQueueDefaultsRequest;
+import gearmesh.v1.DeclareQueueDefaultsResponse;
 import gearmesh.v1.Disposition;
 import gearmesh.v1.GroupServiceGrpc;
 import gearmesh.v1.JobError;
@@ -41,7 +43,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Tests submissions and handlers without a cluster. It accepts and records every job, and runs none: workers of its client stay
- * idle, and other calls fail with UNIMPLEMENTED. Values are encoded and decoded as with a cluster.
+ * idle, declared defaults have no effect, and other calls fail with UNIMPLEMENTED. Values are encoded and decoded as with a cluster.
  */
 public final class FakeGearmesh implements AutoCloseable {
   /**
@@ -166,6 +168,11 @@ public final class FakeGearmesh implements AutoCloseable {
       ((ServerCallStreamObserver<LeaseJobsResponse>) call).setOnCancelHandler(() -> {});
       CompletableFuture.delayedExecutor(Times.millis(request.getWait()), TimeUnit.MILLISECONDS, Runnable::run)
           .execute(() -> answer(call, LeaseJobsResponse.getDefaultInstance()));
+    }
+
+    @Override
+    public void declareQueueDefaults(DeclareQueueDefaultsRequest request, StreamObserver<DeclareQueueDefaultsResponse> call) {
+      answer(call, DeclareQueueDefaultsResponse.getDefaultInstance());
     }
 
     @Override

@@ -1,13 +1,16 @@
 package gearmesh;
 
 import gearmesh.v1.CancelJobRequest;
+import gearmesh.v1.DeclareQueueDefaultsRequest;
 import gearmesh.v1.Disposition;
 import gearmesh.v1.GetJobRequest;
 import gearmesh.v1.Job;
 import gearmesh.v1.JobServiceGrpc;
+import gearmesh.v1.QueueServiceGrpc;
 import gearmesh.v1.SubmitResult;
 import io.grpc.Channel;
 import io.grpc.ChannelCredentials;
+import io.grpc.Status.Code;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -100,6 +103,27 @@ public final class Gearmesh implements AutoCloseable {
   public void cancel(String id) {
     var request = CancelJobRequest.newBuilder().setNamespace(namespace()).setJobId(id).build();
     call().run(channel -> JobServiceGrpc.newBlockingStub(channel).cancelJob(request));
+  }
+
+  /**
+   * Stores the retries, the run timeout and the retention of types as the defaults of their functions. They then also apply to jobs
+   * that are submitted by name, from any language. Call it at each deployment: it replaces the previous declaration. Defaults that an
+   * operator has set stay in force, and cause a warning. Needs the role operator and feature level 10.
+   */
+  public void declareDefaults(JobType<?, ?>... types) {
+    for (JobType<?, ?> type : types) {
+      var request = DeclareQueueDefaultsRequest.newBuilder().setNamespace(namespace()).setFunction(type.name())
+          .setDefaults(Policy.of(type).defaults).build();
+      try {
+        var overridden = call().run(channel -> QueueServiceGrpc.newBlockingStub(channel).declareQueueDefaults(request)).getOverriddenList();
+        if (overridden.isEmpty()) continue;
+        Nodes.LOG.warn("{}: defaults that were set by hand override {} of its type: remove them with \"gearmesh queues defaults {} --reset\"",
+            type.name(), String.join(", ", overridden), type.name());
+      } catch (GearmeshException e) {
+        if (e.code != Code.UNIMPLEMENTED) throw e;
+        throw new GearmeshException(Code.FAILED_PRECONDITION, "WRONG_STATE", "declareDefaults needs feature level 10: upgrade the cluster", e);
+      }
+    }
   }
 
   /** Begins a worker that runs at most this many handlers at a time. */

@@ -42,6 +42,7 @@ public class Worker implements AutoCloseable {
 
   private final Gearmesh client;
   private final Map<String, Route<?, ?>> routes;
+  private final Map<String, Policy> policies = new HashMap<>();
   private final long closeMs;
   private final int concurrency;
   private final Slots slots;
@@ -59,11 +60,13 @@ public class Worker implements AutoCloseable {
   Worker(Builder builder) {
     client = builder.client;
     routes = Map.copyOf(builder.routes);
+    routes.forEach((name, route) -> policies.put(name, Policy.ofHandled(route.type())));
+    var once = policies.entrySet().stream().filter(one -> one.getValue().defaults.getAtMostOnce()).map(Map.Entry::getKey).toList();
     closeMs = builder.closeMs;
     concurrency = builder.concurrency;
     executor = builder.executor != null ? builder.executor : threads;
     slots = new Slots(builder.concurrency, LeaseJobsRequest.newBuilder().setNamespace(client.namespace()).setWorkerName(builder.name)
-        .addAllFunctions(routes.keySet()).setLeaseDuration(Times.proto(Attempt.LEASE_MS)));
+        .addAllFunctions(routes.keySet()).addAllAtMostOnce(once).setLeaseDuration(Times.proto(Attempt.LEASE_MS)));
   }
 
   /** Returns the number of handlers that still run 10 s after their interruption. Each keeps its slot, so let a liveness probe fail. */
@@ -233,6 +236,7 @@ public class Worker implements AutoCloseable {
   private Ending handle(Attempt attempt) {
     Assignment job = attempt.job;
     try {
+      Objects.requireNonNull(policies.get(job.getFunction())).check(job);
       ByteString payload = !job.hasPayloadBlob() ? job.getPayload() : Blobs.download(new Call(client.nodes, Call.UNLIMITED),
           DownloadPayloadRequest.newBuilder().setNamespace(job.getNamespace()).setJobId(job.getJobId())
               .setLeaseToken(job.getLeaseToken()).setPart(PayloadPart.PAYLOAD_PART_PAYLOAD), job.getPayloadBlob());

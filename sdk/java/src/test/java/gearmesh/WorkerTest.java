@@ -110,6 +110,27 @@ class WorkerTest {
   }
 
   @Test
+  void namesItsAtMostOnceFunctionsInEachRequestAndStartsNoSecondAttempt() throws Exception {
+    node.add("again", job -> job.setAttempt(2));
+    var once = F.with(new JobOptions().atMostOnce());
+    client.worker(1).handle(once, this::swallowing).handle(JobType.of("g", String.class, String.class), this::swallowing).start();
+    FailJobRequest failure = node.await(FailJobRequest.class, 1);
+    assertEquals("INTERRUPTED", failure.getError().getCode());
+    assertFalse(failure.getRetryable());
+    assertEquals(0, begun.availablePermits());
+    assertEquals(List.of("f"), node.await(LeaseJobsRequest.class, 1).getAtMostOnceList());
+    assertEquals(List.of("f"), failure.getNext().getAtMostOnceList());
+  }
+
+  @Test
+  void defaultsNeedANewNodeOrAFake() {
+    assertEquals("WRONG_STATE", assertThrows(GearmeshException.class, () -> client.declareDefaults(F)).reason());
+    try (var fake = new FakeGearmesh()) {
+      fake.client().declareDefaults(F);
+    }
+  }
+
+  @Test
   void returnsTheJobOfThePollThatItCancelsAtItsEnd() throws Exception {
     node.add("unsent");
     node.hook = request -> {

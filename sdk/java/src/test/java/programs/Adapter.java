@@ -11,6 +11,7 @@ import gearmesh.JobFailure;
 import gearmesh.JobOptions;
 import gearmesh.JobType;
 import gearmesh.Worker;
+import gearmesh.v1.Priority;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -62,7 +63,17 @@ public final class Adapter {
   }
 
   private static JobType<byte[], byte[]> raw(JsonNode function) {
-    return JobType.of(function.asText(), byte[].class, byte[].class);
+    return raw(function.asText());
+  }
+
+  private static JobType<byte[], byte[]> raw(String name) {
+    var options = new JobOptions();
+    return JobType.of(name, byte[].class, byte[].class).with(switch (name) {
+      case "once" -> options.atMostOnce();
+      case "defined" -> options.attempts(3).backoff(Duration.ofMillis(10), Duration.ofMillis(20)).runTimeout(Duration.ofMinutes(10))
+          .priority(Priority.PRIORITY_LOW).uniqueKey("u").and(spec -> spec.getResultRetentionBuilder().setSeconds(3_600));
+      default -> options;
+    });
   }
 
   private static void answer(JsonNode command) {
@@ -72,6 +83,7 @@ public final class Adapter {
         case "submit" -> done.put("id", client().submit(raw(command.get("function")), command.get("payload").binaryValue(), options(command)).id());
         case "run" -> done.put("result", client().submit(raw(command.get("function")), command.get("payload").binaryValue()).result(TIMEOUT));
         case "call" -> done.putPOJO("output", client().submit(GREET, JSON.treeToValue(command.get("input"), Input.class)).result(TIMEOUT));
+        case "declare" -> client().declareDefaults(GREET, raw("once"), raw("defined"));
         case "work" -> work(command);
         case "stop" -> {
           worker.close();
