@@ -104,6 +104,27 @@ describe('gearman', () => {
     expect(await client.expect('WORK_COMPLETE')).toBe(`${handle}\0done`);
   });
 
+  it.each(['its client leaves', 'it is cancelled'])(
+    'gearman point 3: packets about an assigned job get no error after %s',
+    async (way) => {
+      const fn = newFunction();
+      const client = await at(1);
+      const worker = await workerAt(2, fn);
+      const handle = await client.submit('SUBMIT_JOB', fn, '', 'x');
+      await worker.work();
+      if (way === 'its client leaves') client.end();
+      else expect(await (await at(2)).text(`cancel job ${handle}`)).toBe('OK\r\n');
+      const large = Buffer.alloc(1 << 20);
+      worker
+        .send('WORK_DATA', handle, large)
+        .send('WORK_STATUS', handle, '1', '2')
+        .send('WORK_COMPLETE', handle, large);
+      expect(await worker.packetsSoFar()).toEqual([]);
+      const next = await (await at(1)).submit('SUBMIT_JOB', fn, '', 'y');
+      expect((await worker.work()).handle).toBe(next);
+    },
+  );
+
   it('gearman point 4: one connection can hold several jobs and be client and worker', async () => {
     const fn = newFunction();
     const both = await workerAt(1, fn);
@@ -713,7 +734,7 @@ describe('gearman', () => {
     expect(await admin.text(`cancel job ${running}`)).toBe('OK\r\n');
     expect(await client.expect('WORK_FAIL')).toBe(running);
     worker.send('WORK_COMPLETE', running, 'late');
-    expect(await worker.expect('ERROR')).toMatch(/^JOB_NOT_FOUND\0/);
+    expect(await worker.packetsSoFar()).toEqual([]);
     expect(await admin.text(`cancel job ${queued}`)).toBe('ERR UNKNOWN_JOB\r\n');
     expect(await admin.text('cancel job H:other:1')).toBe('ERR UNKNOWN_JOB\r\n');
   });

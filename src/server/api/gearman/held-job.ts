@@ -1,6 +1,7 @@
 import type { Assignment, SessionOutcome } from '../../../cluster/node/contract/interface.js';
 import type { BlobRef } from '../../../cluster/state/types.js';
 import { gearmanHandle } from '../../../shared/base/gearman-handle.js';
+import type { Deps } from './deps.js';
 import type { Outgoing } from './out-queue.js';
 import { PACKET_TYPE, response, responseHead } from './packets.js';
 import { REDUCER_KEY, uniqueIdOf } from './submissions.js';
@@ -65,6 +66,17 @@ export function heldJob(cluster: string, { token, job }: Assignment): HeldJob {
   };
 }
 
+/** Puts the progress into the replicated log, so that a status request at any node returns it. Never rejects. */
+export function reportProgress({ api, reports }: Deps, held: HeldJob, message: string): Promise<void> {
+  const reported = api.reportProgress(held.token, held.numerator, held.denominator, message, {});
+  const applied = reported.then(
+    (report) => report.applied,
+    () => {},
+  );
+  reports.add(applied);
+  return applied;
+}
+
 /** Builds the packet that assigns the job to its worker. */
 export function assignPacket(kind: GrabKind, held: HeldJob): Outgoing {
   const { handle, unique, reducer, payload, payloadBlob: blob } = held;
@@ -85,12 +97,14 @@ export function assignPacket(kind: GrabKind, held: HeldJob): Outgoing {
   return { head: responseHead(type, args, blob.size), blob };
 }
 
-const HANDLES_MAX = 64;
-
-/** The newest handles with a WORK_EXCEPTION, by which the WORK_FAIL that workers then send for the same job is ignored. */
+/** A set that keeps only the newest handles. */
 export class RecentHandles extends Set<string> {
+  constructor(private readonly sizeMax: number) {
+    super();
+  }
+
   override add(handle: string): this {
-    if (this.size >= HANDLES_MAX) this.delete(this.values().next().value!);
+    if (this.size >= this.sizeMax) this.delete(this.values().next().value!);
     return super.add(handle);
   }
 }

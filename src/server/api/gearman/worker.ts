@@ -14,6 +14,7 @@ import {
   heldJob,
   type PendingOutcome,
   RecentHandles,
+  reportProgress,
 } from './held-job.js';
 import { LazySession } from './lazy-session.js';
 import { NAMESPACE, UNNAMED_PREFIX, WARNING_BYTES_MAX } from './limits.js';
@@ -55,7 +56,10 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver, WakeableWo
   readonly #held = new Map<string, HeldJob>();
   /** Jobs whose large result has arrived completely but is not settled yet, each with the function that reports its end. */
   readonly #storing = new Map<HeldJob, () => void>();
-  readonly #failedByException = new RecentHandles();
+  /** Jobs with a WORK_EXCEPTION. The WORK_FAIL that workers then send for the same job is ignored. */
+  readonly #failedByException = new RecentHandles(64);
+  /** Jobs that the cluster has taken from the worker. Their packets are ignored, because an ERROR ends the loop of a PHP worker. */
+  readonly #revoked = new RecentHandles(4_096);
   readonly #grabs: GrabQueue;
   #isDraining = false;
   #isEnded = false;
@@ -164,12 +168,12 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver, WakeableWo
     this.#session.reattach(this);
   }
 
-  /** True if the worker holds the job. Otherwise sends JOB_NOT_FOUND to the worker. */
+  /** True if the worker holds the job. See `#find` for the error. */
   holds(handle: string): boolean {
     return this.#find(handle) !== null;
   }
 
-  /** Sends a data chunk. Returns false if the worker does not hold the job; it then gets a JOB_NOT_FOUND error. */
+  /** Sends a data chunk. Returns false if the worker does not hold the job. */
   data(handle: string, chunk: Buffer): boolean {
     const held = this.#find(handle);
     if (held !== null) this.#session.current!.data(held.token, held.nextChunk++, [chunk]);
@@ -181,7 +185,7 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver, WakeableWo
     if (held === null) return;
     const message = text.toString('utf8', 0, WARNING_BYTES_MAX).replaceAll('\ufffd', '?');
     keepWarning(held, message);
-    this.#progress(held, message);
+    this.#session.trackChange(reportProgress(this.#deps, held, message));
   }
 
   status(handle: string, numerator: number, denominator: number): void {
@@ -189,7 +193,7 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver, WakeableWo
     if (held === null) return;
     held.numerator = numerator;
     held.denominator = denominator;
-    this.#progress(held, '');
+    this.#session.trackChange(reportProgress(this.#deps, held, ''));
   }
 
   complete(handle: string, result: Buffer): void {
@@ -296,8 +300,13 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver, WakeableWo
   }
 
   leasesLost(lost: readonly { readonly token: number; readonly reason: LeaseLostReason }[]): void {
-    for (const { token } of lost) {
-      for (const held of this.#held.values()) if (held.token === token) this.#forget(held);
+    for (const { token, reason } of lost) {
+      const held = [...this.#held.values()].find((one) => one.token === token);
+      if (held === undefined) continue;
+      // As in gearmand, a worker that has exceeded its own CAN_DO_TIMEOUT gets JOB_NOT_FOUND.
+      const isOverdue = reason === 'timeout' && this.offered.get(held.function);
+      if (!isOverdue && held !== this.#reserved?.job) this.#revoked.add(held.handle);
+      this.#forget(held);
     }
     this.#closeIfIdle();
   }
@@ -406,7 +415,7 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver, WakeableWo
     const { token, jobId } = held;
     const applied = this.#session.current
       ?.settle([{ kind: 'release', token, jobId, reason }], 0)
-      .catch(nothing);
+      .catch(() => {});
     if (applied !== undefined) this.#deps.reservations.returning(held.function, applied);
   }
 
@@ -417,21 +426,13 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver, WakeableWo
     this.#reserved = null;
   }
 
-  /** Returns the job if the worker holds it. Otherwise sends JOB_NOT_FOUND and returns null. */
+  /** Returns the job if the worker holds it. Otherwise returns null, and sends JOB_NOT_FOUND unless the job was revoked. */
   #find(handle: string): HeldJob | null {
     const held = this.#held.get(handle);
     if (held !== undefined && held !== this.#reserved?.job) return held;
-    this.#port.error({ code: 'JOB_NOT_FOUND', text: 'this connection does not hold the job' });
+    if (!this.#revoked.has(handle))
+      this.#port.error({ code: 'JOB_NOT_FOUND', text: 'this connection does not hold the job' });
     return null;
-  }
-
-  #progress({ token, numerator, denominator }: HeldJob, message: string): void {
-    // Each report enters the replicated log, so that a status request at any node returns the latest progress.
-    const { api, reports } = this.#deps;
-    const reported = api.reportProgress(token, numerator, denominator, message, {});
-    const applied = reported.then((report) => report.applied, nothing);
-    reports.add(applied);
-    this.#session.trackChange(applied);
   }
 
   #fail(held: HeldJob, error: JobError): void {
@@ -477,7 +478,8 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver, WakeableWo
   }
 
   #settled(held: HeldJob, error: unknown): void {
-    if (error !== null) this.#port.error(wireError(error));
+    // JOB_NOT_FOUND means that the job was revoked while its outcome was on the way.
+    if (error !== null && wireError(error).code !== 'JOB_NOT_FOUND') this.#port.error(wireError(error));
     this.#storing.get(held)?.();
     // Detaching the session earlier would end the lease while the node may still be fetching the blob of the result.
     if (this.#storing.delete(held)) this.#detachIfDone();
@@ -496,5 +498,3 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver, WakeableWo
     this.#port.close('the node is stopping or cannot serve');
   }
 }
-
-function nothing(): void {}

@@ -644,6 +644,33 @@ describe('a worker', () => {
     expect(await raw.expect('ERROR')).toMatch(/^JOB_NOT_FOUND\0/);
   });
 
+  it.each(['cancelled', 'timeout', 'detached', 'deleted'] as const)(
+    'gets no error for a job that it lost after JOB_ASSIGN: %s',
+    async (reason) => {
+      const { raw, session, port } = await sleepingWorker(await startGateway());
+      port.assigned([reservation(11)]);
+      await raw.expect('NOOP');
+      await raw.send('GRAB_JOB').expect('JOB_ASSIGN');
+      port.leasesLost([{ token: 11, reason }]);
+      const calls = session.calls.length;
+      raw.send('WORK_STATUS', HANDLE, '1', '2');
+      for (const type of ['WORK_DATA', 'WORK_WARNING', 'WORK_COMPLETE', 'WORK_EXCEPTION'] as const)
+        raw.send(type, HANDLE, 'x');
+      expect(await raw.send('WORK_FAIL', HANDLE).packetsSoFar()).toEqual([]);
+      expect(session.calls).toHaveLength(calls);
+    },
+  );
+
+  it('gets no error for an outcome that arrives after the end of its lease', async () => {
+    const { raw, session, port } = await sleepingWorker(await startGateway());
+    session.settle = async (all) =>
+      all.map(({ token }) => ({ token, revision: 0, error: new GearmeshError('LEASE_LOST') }));
+    port.assigned([reservation(11)]);
+    await raw.expect('NOOP');
+    await raw.send('GRAB_JOB').expect('JOB_ASSIGN');
+    expect(await raw.send('WORK_COMPLETE', HANDLE, 'x').packetsSoFar()).toEqual([]);
+  });
+
   it('is disconnected when the node stops, at once or after the outcome of its job', async () => {
     const gateway = await startGateway();
     const idle = await sleepingWorker(gateway);
