@@ -361,6 +361,10 @@ func testSchedules(t *testing.T, p place) {
 		equal(t, apply(gearmesh.ScheduleSet{Schedules: []gearmesh.Schedule{nightly}, DryRun: dryRun}), "&{[] [nightly] [often] []} <nil>")
 	}
 	contains(t, apply(gearmesh.ScheduleSet{}), "INVALID_FIELD")
+	often.ReplaceOverlap = true
+	contains(t, apply(gearmesh.ScheduleSet{Schedules: []gearmesh.Schedule{often}}), "only one of")
+	often.SkipOverlap = false
+	equal(t, apply(gearmesh.ScheduleSet{Schedules: []gearmesh.Schedule{often}, DryRun: true}), "&{[often] [] [nightly] []} <nil>")
 	nightly.Job = send.Submission(mail{})
 	contains(t, apply(gearmesh.ScheduleSet{Schedules: []gearmesh.Schedule{nightly}}), `schedule "nightly": input: to`)
 }

@@ -27,6 +27,9 @@ type Schedule struct {
 	Start, End time.Time
 	// SkipOverlap omits a time while a job of the schedule has not ended.
 	SkipOverlap bool
+	// ReplaceOverlap cancels the unfinished job of the schedule at each time, and starts the new job after its end. It excludes
+	// SkipOverlap, and needs feature level 10.
+	ReplaceOverlap bool
 	// SkipGap omits local times that do not exist because the clocks go forward. By default they get one job after the gap.
 	SkipGap bool
 	// RepeatFold gives two jobs to a local time that occurs twice because the clocks go back.
@@ -90,6 +93,9 @@ func (s Schedule) declared(rules *valueRules) (*pb.DeclaredSchedule, error) {
 	if job.Unique != nil || job.GroupId != "" || job.After != nil {
 		return nil, errors.New("its jobs cannot have a group, conditions, or another unique rule than UniqueKey")
 	}
+	if s.SkipOverlap && s.ReplaceOverlap {
+		return nil, errors.New("set only one of SkipOverlap and ReplaceOverlap")
+	}
 	var c converter
 	timing := &pb.Timing{
 		Cron:          c.text("Cron", s.Cron),
@@ -102,6 +108,9 @@ func (s Schedule) declared(rules *valueRules) (*pb.DeclaredSchedule, error) {
 	}
 	if s.SkipOverlap {
 		timing.Overlap = pb.Overlap_OVERLAP_SKIP
+	}
+	if s.ReplaceOverlap {
+		timing.Overlap = pb.Overlap_OVERLAP_REPLACE
 	}
 	if s.SkipGap {
 		timing.Gap = pb.Gap_GAP_SKIP

@@ -250,6 +250,17 @@ describe('schedules', () => {
     });
   });
 
+  it('cancel their unfinished job with --overlap replace', async () => {
+    const id = await cli('schedules create replacing --cron @yearly --overlap replace');
+    await cli(`schedules update ${id} --catch-up 0`);
+    expect((await client.schedules.get(id)).timing).toMatchObject({ overlap: 'replace' });
+    const jobs = [await cli(`schedules trigger ${id}`), await cli(`schedules trigger ${id}`)];
+    expect(await Promise.all(jobs.map((job) => client.get(job)))).toMatchObject([
+      { state: 'cancelled' },
+      { state: 'queued' },
+    ]);
+  });
+
   it('keep the times of an interval when a policy changes', async () => {
     const id = await cli('schedules create interval --every 1d');
     const before = await client.schedules.preview(id);

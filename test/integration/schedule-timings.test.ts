@@ -60,7 +60,7 @@ it.each([
   [{ timeZone: 'Europe/Berln' }, 'timing.time_zone: "Europe/Berln" is not a known time zone'],
   [{ timeZone: 'BST' }, 'timing.time_zone: "BST" is not a known time zone'],
   [{ timeZone: '+01:00' }, 'timing.time_zone: must be an IANA name'],
-  [{ overlap: 3 as Overlap }, 'timing.overlap: is not a known policy'],
+  [{ overlap: 4 as Overlap }, 'timing.overlap: is not a known policy'],
   [{ catchUpMax: 1_001 }, 'timing.catch_up_max: must be from 0 to 1000'],
   [{ startAt: seconds(9), endAt: seconds(8) }, 'timing.end_at: is before start_at'],
   [{ endAt: seconds(8) }, 'timing: has no future time'],

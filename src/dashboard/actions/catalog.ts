@@ -53,7 +53,13 @@ export function jobActions(job: JobRow): Action[] {
   const wordings: Record<JobAction, Wording> = {
     retry: { label: 'Retry', title: `Retry ${name}` },
     acknowledge: { label: 'Acknowledge', title: `Acknowledge ${name}` },
-    'run-now': { label: 'Run now', title: `Run ${name} now` },
+    'run-now': {
+      label: 'Run now',
+      title: `Run ${name} now`,
+      ...(schedule.replaces && {
+        consequence: 'If a job of the schedule is unfinished, it will be cancelled.',
+      }),
+    },
     cancel: {
       label: 'Cancel job',
       title: `Cancel ${name}`,

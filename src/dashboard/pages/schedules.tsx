@@ -32,7 +32,10 @@ const COLUMNS: readonly Column<ScheduleRow>[] = [
     cell: (row) => (
       <>
         <code>{row.timing}</code>
-        <small class="below">{row.timeZone}</small>
+        <small class="below">
+          {row.timeZone}
+          {row.replaces && ', replaces its unfinished job'}
+        </small>
       </>
     ),
   },

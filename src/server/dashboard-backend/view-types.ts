@@ -427,6 +427,8 @@ export interface ScheduleRow extends FunctionName {
   /** A cron expression, or for example `@every 90s`. */
   readonly timing: string;
   readonly timeZone: string;
+  /** Present if a run cancels the unfinished job of the schedule. */
+  readonly replaces?: true;
   readonly paused: boolean;
   readonly nextAt: number;
   readonly lastAt: number;

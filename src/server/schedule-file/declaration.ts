@@ -202,7 +202,7 @@ function readSchedule(value: unknown, path: Path, report: Report, warn: Report):
     endAt: moment('end'),
     gap: section.choice('gap', 'run-after', 'skip'),
     fold: section.choice('fold', 'first', 'both'),
-    overlap: section.choice('overlap', 'allow', 'skip'),
+    overlap: section.choice('overlap', 'allow', 'skip', 'replace'),
     jitterMs: section.duration('jitter', 0),
     catchUpMax: section.number('catch-up', 'whole number', 0),
     catchUpWindowMs: section.duration('catch-up-window', 1),

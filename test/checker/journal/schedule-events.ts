@@ -26,7 +26,7 @@ export interface ScheduleSettings {
   readonly zone: string;
   readonly gap: 'run-after' | 'skip';
   readonly fold: 'first' | 'both';
-  readonly overlap: 'allow' | 'skip';
+  readonly overlap: 'allow' | 'skip' | 'replace';
   /** Delay of each job after its nominal time. */
   readonly delayMs: number;
   /** Last possible time; 0: none. */
@@ -46,7 +46,7 @@ export interface Firing {
   readonly nominalWall: number;
   /** False for the jobs of triggers and backfills. */
   readonly isRegular: boolean;
-  /** True from feature level 5 on: with the overlap policy `skip`, only the newest due time gets a job. */
+  /** True from feature level 5 on: with the overlap policy `skip` or `replace`, only the newest due time gets a job. */
   readonly prefersNewest?: boolean;
 }
 
@@ -54,7 +54,7 @@ export type ScheduleEvent =
   | ZoneRules
   | ScheduleSettings
   | Firing
-  | { readonly type: 'ended'; readonly schedule: string; readonly job: string }
+  | { readonly type: 'started' | 'cancelling' | 'ended'; readonly schedule: string; readonly job: string }
   /** A limit of the cluster rejected one job of the schedule. */
   | { readonly type: 'rejected'; readonly schedule: string };
 

@@ -4,12 +4,18 @@ import { isTimeOf, localTime, timesOf } from './schedule-times.js';
 
 /** A time that is later than this is missed, in milliseconds. */
 export const LATE_MS_MAX = 10_000;
+/** With more unfinished jobs, the policy `replace` skips a time. */
+const REPLACED_MAX = 100;
 
 /** The state of one schedule, derived from the journal. */
 class ScheduleModel {
   settings: ScheduleSettings;
   /** Jobs that have not ended. */
   readonly live = new Set<string>();
+  /** Jobs that were running when they were cancelled. */
+  readonly cancelling = new Set<string>();
+  /** For each job of the policy `replace`: the jobs that had not ended at its creation. */
+  readonly #replaced = new Map<string, readonly string[]>();
   /** Number of rejected jobs since the last call of `settle`. */
   rejected = 0;
   /** No job may have this nominal time or an earlier one. */
@@ -45,6 +51,7 @@ class ScheduleModel {
   /** Records a job. Returns the reason why it must not exist, or null. */
   fire(firing: Firing, zone: ZoneRules | undefined, wall: number): string | null {
     const reason = this.#whyWrong(firing, zone, wall);
+    if (this.settings.overlap === 'replace') this.#replaced.set(firing.job, [...this.live]);
     this.live.add(firing.job);
     this.#mayOverlap = true;
     if (firing.isRegular) {
@@ -55,6 +62,11 @@ class ScheduleModel {
     return reason;
   }
 
+  /** Returns a job that this job has replaced and that has not ended. */
+  unfinishedBefore(job: string): string | undefined {
+    return this.#replaced.get(job)?.find((one) => this.live.has(one));
+  }
+
   #whyWrong(
     { nominalWall, isRegular, prefersNewest }: Firing,
     zone: ZoneRules | undefined,
@@ -62,12 +74,14 @@ class ScheduleModel {
   ): string | null {
     const { settings, live } = this;
     if (settings.overlap === 'skip' && live.size > 0) return `${[...live].join(', ')} had not ended`;
+    const spared = settings.overlap === 'replace' ? [...live].filter((job) => !this.cancelling.has(job)) : [];
+    if (spared.length > 0) return `it had not cancelled ${spared.join(', ')}`;
     if (!isRegular) return null;
     if (settings.paused) return 'it was paused or deleted';
     if (!isTimeOf(settings, zone, nominalWall)) return 'this is none of its times';
     if (nominalWall + settings.delayMs > wall) return 'this time had not come';
     if (nominalWall <= this.#doneWall) return `its times up to ${this.#doneWall} were over`;
-    const mustBeNewest = prefersNewest === true && settings.overlap === 'skip';
+    const mustBeNewest = prefersNewest === true && settings.overlap !== 'allow';
     if (mustBeNewest && timesOf(settings, zone, nominalWall, wall - settings.delayMs).length > 0)
       return 'a newer time was due';
     // In a fold, local times may repeat. `isTimeOf` has checked that case.
@@ -86,7 +100,8 @@ class ScheduleModel {
     const now = wall - delayMs;
     const due = paused ? [] : timesOf(settings, zone, this.#settledWall, now);
     const fired = this.#fired;
-    const maySkip = overlap === 'skip' && this.#mayOverlap;
+    const maySkip =
+      overlap === 'skip' ? this.#mayOverlap : overlap === 'replace' && this.live.size > REPLACED_MAX;
     this.waiveUntil(now);
     this.#fired = [];
     this.rejected = 0;
@@ -98,7 +113,8 @@ class ScheduleModel {
     );
     const surplus = isOneEntry ? dropped.filter((time) => fired.includes(time)) : [];
     if (surplus.length > 0) return `caught up on too many missed times: ${surplus.join(', ')}`;
-    const lacking = due.filter((time) => !dropped.includes(time) && !fired.includes(time));
+    const needed = overlap === 'replace' ? due.slice(-1) : due;
+    const lacking = needed.filter((time) => !dropped.includes(time) && !fired.includes(time));
     return lacking.length > rejected && !maySkip ? `created no job for ${lacking.join(', ')}` : null;
   }
 }
@@ -137,9 +153,14 @@ export function checkSchedules(entries: readonly JournalEntry<ScheduleEvent>[]):
         else model.change(event, wall);
       } else if (event.type === 'ended') {
         model!.live.delete(event.job);
+      } else if (event.type === 'cancelling') {
+        model!.cancelling.add(event.job);
+      } else if (event.type === 'started') {
+        const old = model!.unfinishedBefore(event.job);
+        if (old !== undefined) report(`${event.job} started before the end of ${old}, which it replaces`);
       } else if (event.type === 'rejected') {
         model!.rejected += 1;
-      } else {
+      } else if (event.type === 'fired') {
         const reason = model!.fire(event, zones.get(model!.settings.zone), wall);
         if (reason !== null)
           report(

@@ -41,6 +41,13 @@ export const SCHEDULES: readonly Mutant[] = [
     edits: [{ text: 'Math.max(from, change + previous - offset)', replacement: 'from' }],
   },
   {
+    ...CRON,
+    name: 'replacing job starts at once',
+    rule: 'a job starts only after the end of the jobs that it replaces',
+    faults: [],
+    edits: [{ text: 'if (verdict.follows.length > 0) job.relations = ONLY_FOLLOWS;', replacement: '' }],
+  },
+  {
     ...SETS,
     name: 'change of a set drops a due time',
     rule: 'a changed schedule of a set keeps the times that are due',

@@ -33,6 +33,8 @@ export class RunJournal {
     this.scheduleScribe = loads.includes('cron') ? new ScheduleScribe() : undefined;
     this.setScribe = loads.includes('sets') ? new SetScribe() : undefined;
     this.relationScribe = loads.includes('relations') ? new RelationScribe(RELATED.namespace) : undefined;
+    if (this.relationScribe)
+      this.relationScribe.blockedElsewhere = () => this.scheduleScribe?.waitingJobs ?? 0;
     this.#shared = loads.includes('shared') ? new SharedScribe() : undefined;
     const scribes = [
       this.#flow,

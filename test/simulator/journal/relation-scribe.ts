@@ -38,6 +38,9 @@ export class RelationScribe implements Scribe<RelationEvent> {
   /** The last `shown` event of each group, and the last `totals` event at 0, as text. */
   readonly #shown = new Map<number, string>();
 
+  /** Returns the number of jobs outside the namespace that are rightly blocked. */
+  blockedElsewhere = (): number => 0;
+
   constructor(namespace: string) {
     this.#namespace = namespace;
   }
@@ -76,7 +79,7 @@ export class RelationScribe implements Scribe<RelationEvent> {
       for (const { seq, state, counts } of this.#groups.values())
         show(seq, { type: 'shown', group: seq, state, counts });
     const { blockedJobs, windows } = core.counts();
-    show(0, { type: 'totals', blockedJobs, windows });
+    show(0, { type: 'totals', blockedJobs: blockedJobs - this.blockedElsewhere(), windows });
   }
 
   /** The group of the submission is the youngest one whose count `coalesced` has risen. */

@@ -20,10 +20,14 @@ interface KnownSchedule {
 /** Records the settings and the jobs of schedules with a timing, and the versions of the time zones. */
 export class ScheduleScribe implements Scribe<ScheduleEvent> {
   readonly entries: JournalEntry<ScheduleEvent>[] = [];
+  /** Called for each job that a newer job of its schedule may have cancelled. */
+  onReplaced: (job: string) => void = () => {};
   readonly #schedules = new Map<string, KnownSchedule>();
   readonly #zoneVersions = new Map<string, string>();
   /** By the seq of the job. */
   readonly #firings = new Map<number, Firing>();
+  /** The unfinished jobs, each with the jobs that it has replaced and that had not ended at its creation. */
+  readonly #live = new Map<Firing, readonly Firing[]>();
   /** Feature level at the last call of `finish`. */
   #level = 0;
 
@@ -36,8 +40,10 @@ export class ScheduleScribe implements Scribe<ScheduleEvent> {
     return {
       job: (seq, kind) => {
         if (kind === 'accepted') this.#accepted(core, seq, events);
-        const firing = kind === 'ended' ? this.#firings.get(seq) : undefined;
-        if (firing !== undefined) events.push({ type: 'ended', schedule: firing.schedule, job: firing.job });
+        const firing = this.#firings.get(seq);
+        if (firing !== undefined && kind === 'ended') this.#live.delete(firing);
+        if (firing !== undefined && (kind === 'started' || kind === 'cancelling' || kind === 'ended'))
+          events.push({ type: kind, schedule: firing.schedule, job: firing.job });
       },
     };
   }
@@ -77,6 +83,11 @@ export class ScheduleScribe implements Scribe<ScheduleEvent> {
     if (!this.#schedules.has(schedule)) return;
     // A command earlier in this entry may have changed the schedule.
     this.finish(core, events);
+    const replaces = this.#schedules.get(schedule)!.settings?.overlap === 'replace';
+    if (replaces)
+      for (const event of events)
+        if ((event.type === 'cancelling' || event.type === 'ended') && event.schedule === schedule)
+          this.onReplaced(event.job);
     const isRegular = job.slice(TIME_LENGTH) === schedule.slice(TIME_LENGTH);
     const firing: Firing = {
       type: 'fired',
@@ -87,7 +98,13 @@ export class ScheduleScribe implements Scribe<ScheduleEvent> {
       prefersNewest: core.level >= SINCE.repetitionComparesOptions,
     };
     this.#firings.set(seq, firing);
+    this.#live.set(firing, replaces ? [...this.#live.keys()].filter((one) => one.schedule === schedule) : []);
     events.push(firing);
+  }
+
+  /** Number of jobs that wait for the end of a job that they have replaced. */
+  get waitingJobs(): number {
+    return [...this.#live.values()].filter((replaced) => replaced.some((one) => this.#live.has(one))).length;
   }
 
   /** Returns the ids of the schedules by the ids of their jobs. */

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { CallOptions, NodeApi } from '../../../src/cluster/node/index.js';
+import { SINCE } from '../../../src/cluster/state/levels.js';
 import type { ScheduleRequest } from '../../../src/cluster/state/schedules/types.js';
 import type { JobSpec, ScheduleView } from '../../../src/cluster/state/types.js';
 import { NO_CALENDAR } from '../../../src/shared/base/time/calendar.js';
@@ -47,6 +48,17 @@ export class CronClient {
   constructor(context: WorkloadContext, scribe: ScheduleScribe) {
     this.#context = context;
     this.#scribe = scribe;
+    scribe.onReplaced = (job) =>
+      context.record({
+        type: 'cancel',
+        by: 'scheduler',
+        node: '',
+        begin: context.world.now,
+        end: null,
+        fate: 'unknown',
+        error: '',
+        job,
+      });
     this.#random = context.random.fork();
     this.#specs = new SpecSource(context, this.#random, 'cron');
   }
@@ -83,7 +95,7 @@ export class CronClient {
 
   async #create(): Promise<void> {
     const job = this.#template();
-    const timing = drawTiming(this.#random, this.#context.wall);
+    const timing = this.#timing();
     const paused = this.#random.chance(100);
     this.#scribe.follow(job.id);
     const spec = { job, calendar: NO_CALENDAR, timing: { ...timing, endWall: 0 }, paused };
@@ -93,7 +105,7 @@ export class CronClient {
 
   async #update(schedule: OwnSchedule, request: ScheduleRequest): Promise<void> {
     const random = this.#random;
-    const timing = random.chance(800) ? drawTiming(random, this.#context.wall) : null;
+    const timing = random.chance(800) ? this.#timing() : null;
     const job = timing === null || random.chance(300) ? this.#template() : null;
     const update = { timing, job, expectedVersion: random.pick([0, schedule.version]) };
     // A timing is refused if its end has passed in the meantime.
@@ -153,6 +165,10 @@ export class CronClient {
       );
     }
     return view;
+  }
+
+  #timing(): Timing {
+    return drawTiming(this.#random, this.#context.wall, this.#context.hasLevel(SINCE.replacingSchedules));
   }
 
   #template(): JobSpec {

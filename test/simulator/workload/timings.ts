@@ -14,8 +14,8 @@ const SECONDS: Readonly<Record<string, (second: number) => boolean>> = {
 };
 const FIXED_HOURS = '0-23';
 
-/** Draws a timing that fires every few seconds. `wall`: the current time. */
-export function drawTiming(random: SeededRandom, wall: number): Timing {
+/** Draws a timing that fires every few seconds. `wall`: the current time. `mayReplace`: the cluster has that policy. */
+export function drawTiming(random: SeededRandom, wall: number, mayReplace: boolean): Timing {
   const share = random.below(1_000);
   const minutesAndHours = `${share < 500 ? '0-59' : '*'} ${share < 700 ? FIXED_HOURS : '*'}`;
   const text = random.chance(150)
@@ -27,7 +27,7 @@ export function drawTiming(random: SeededRandom, wall: number): Timing {
     timeZone: random.chance(100) ? 'UTC' : random.pick(ZONE_NAMES),
     gap: random.pick(['run-after', 'skip'] as const),
     fold: random.pick(['first', 'both'] as const),
-    overlap: random.chance(250) ? 'skip' : 'allow',
+    overlap: random.pick(['allow', 'allow', 'skip', mayReplace ? 'replace' : 'allow'] as const),
     jitterMs: random.pick([0, 0, 2_500]),
     endWall: random.chance(100) ? wall + 30_000 : 0,
     catchUpMax: random.pick([0, 1, 2, 1_000]),

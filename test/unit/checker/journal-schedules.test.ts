@@ -55,6 +55,11 @@ function zone(before: number, after: number, version = 'a'): ScheduleEvent {
   };
 }
 
+function of(type: 'started' | 'cancelling' | 'ended', second: number): ScheduleEvent {
+  return { type, schedule: 's', job: `j${second}` };
+}
+
+const REPLACE = set({ overlap: 'replace' });
 const GAP = zone(0, 10);
 const FOLD = zone(0, -4);
 
@@ -69,6 +74,13 @@ describe('the rule schedule in a journal', () => {
     ['a job for a time of the pause', { 0: [set({ paused: true })], 6: [set(), 5] }, 'were over'],
     ['an overlap', { 0: [set({ overlap: 'skip' })], 5: [5], 10: [10] }, 'j5 had not ended'],
     ['a skip without an overlap', { 0: [set({ overlap: 'skip' })], 5: [] }, 'no job'],
+    ['a job that is not replaced', { 0: [REPLACE], 5: [5], 10: [10] }, 'had not cancelled j5'],
+    [
+      'an early start',
+      { 0: [REPLACE], 5: [5], 10: [of('cancelling', 5), 10, of('started', 10)] },
+      'before the end of j5',
+    ],
+    ['a time that replaces nothing', { 0: [REPLACE], 5: [5], 10: [] }, 'no job for 10000;'],
     ['too much catch-up', { 0: [set()], 30: [10, 15] }, 'too many missed times: 10000;'],
     ['catch-up beyond its window', { 0: [set({ catchUpWindowMs: 12_000 })], 30: [15] }, 'too many'],
     ['no catch-up', { 0: [set()], 30: [] }, 'no job for 15000;'],
@@ -90,6 +102,10 @@ describe('the rule schedule in a journal', () => {
     [
       'a skipped overlap',
       { 0: [set({ overlap: 'skip' })], 5: [5], 10: [{ type: 'ended', schedule: 's', job: 'j5' }], 15: [15] },
+    ],
+    [
+      'a replacement',
+      { 0: [REPLACE], 5: [5], 15: [of('cancelling', 5), 15, of('ended', 5), of('started', 15)] },
     ],
     ['one job for a gap', { 0: [GAP, set()], 14: [5, 7] }],
     ['both times of a fold', { 0: [FOLD, set({ fold: 'both' })], 9: [5, 9] }],

@@ -67,6 +67,11 @@ export enum Overlap {
   ALLOW = 1,
   /** SKIP - The time gets no job. */
   SKIP = 2,
+  /**
+   * REPLACE - The unfinished jobs are cancelled, and the new job starts after their end. Nothing is cancelled if a limit rejects the new
+   * job. With more than 100 unfinished jobs, the time gets no job. Needs feature level 10.
+   */
+  REPLACE = 3,
 }
 
 /**
@@ -196,7 +201,7 @@ export interface Schedule {
   paused: boolean;
   /** Number of missed times that got no job. */
   missed: number;
-  /** Number of times that got no job because of OVERLAP_SKIP. */
+  /** Number of times that got no job because of the overlap policy. */
   overlapped: number;
   /** Id of the latest job that the schedule created. Empty if it created none at feature level 4 or higher. */
   lastJobId: string;
@@ -3397,7 +3402,7 @@ export const ScheduleServiceService = {
   },
   /**
    * Submits one job now, even if the schedule is paused. With OVERLAP_SKIP, the call fails with WRONG_STATE while a job of
-   * the schedule has not ended. Errors: those of PauseSchedule.
+   * the schedule has not ended. With OVERLAP_REPLACE, it replaces that job. Errors: those of PauseSchedule.
    */
   triggerSchedule: {
     path: "/gearmesh.v1.ScheduleService/TriggerSchedule" as const,
@@ -3412,9 +3417,9 @@ export const ScheduleServiceService = {
   },
   /**
    * Submits one job for each time of a past period, oldest first, even if the time already had a job or the schedule is
-   * paused. The jobs are created in the background. The backfill waits while a limit is reached. With OVERLAP_SKIP or a
-   * unique key, it also waits for the end of the previous job. A schedule can have 8 unfinished backfills, each with up to
-   * 100,000 times. Errors: those of PauseSchedule.
+   * paused. The jobs are created in the background. The backfill waits while a limit is reached. With OVERLAP_SKIP,
+   * OVERLAP_REPLACE or a unique key, it also waits for the end of the previous job. A schedule can have 8 unfinished
+   * backfills, each with up to 100,000 times. Errors: those of PauseSchedule.
    */
   backfillSchedule: {
     path: "/gearmesh.v1.ScheduleService/BackfillSchedule" as const,
@@ -3481,14 +3486,14 @@ export interface ScheduleServiceServer extends UntypedServiceImplementation {
   resumeSchedule: handleUnaryCall<ResumeScheduleRequest, ResumeScheduleResponse>;
   /**
    * Submits one job now, even if the schedule is paused. With OVERLAP_SKIP, the call fails with WRONG_STATE while a job of
-   * the schedule has not ended. Errors: those of PauseSchedule.
+   * the schedule has not ended. With OVERLAP_REPLACE, it replaces that job. Errors: those of PauseSchedule.
    */
   triggerSchedule: handleUnaryCall<TriggerScheduleRequest, TriggerScheduleResponse>;
   /**
    * Submits one job for each time of a past period, oldest first, even if the time already had a job or the schedule is
-   * paused. The jobs are created in the background. The backfill waits while a limit is reached. With OVERLAP_SKIP or a
-   * unique key, it also waits for the end of the previous job. A schedule can have 8 unfinished backfills, each with up to
-   * 100,000 times. Errors: those of PauseSchedule.
+   * paused. The jobs are created in the background. The backfill waits while a limit is reached. With OVERLAP_SKIP,
+   * OVERLAP_REPLACE or a unique key, it also waits for the end of the previous job. A schedule can have 8 unfinished
+   * backfills, each with up to 100,000 times. Errors: those of PauseSchedule.
    */
   backfillSchedule: handleUnaryCall<BackfillScheduleRequest, BackfillScheduleResponse>;
   /** Returns the next times of a timing or of a schedule, and changes nothing. Errors: INVALID_FIELD, NOT_FOUND, NO_LEADER. */
@@ -3647,7 +3652,7 @@ export interface ScheduleServiceClient extends Client {
   ): ClientUnaryCall;
   /**
    * Submits one job now, even if the schedule is paused. With OVERLAP_SKIP, the call fails with WRONG_STATE while a job of
-   * the schedule has not ended. Errors: those of PauseSchedule.
+   * the schedule has not ended. With OVERLAP_REPLACE, it replaces that job. Errors: those of PauseSchedule.
    */
   triggerSchedule(
     request: TriggerScheduleRequest,
@@ -3666,9 +3671,9 @@ export interface ScheduleServiceClient extends Client {
   ): ClientUnaryCall;
   /**
    * Submits one job for each time of a past period, oldest first, even if the time already had a job or the schedule is
-   * paused. The jobs are created in the background. The backfill waits while a limit is reached. With OVERLAP_SKIP or a
-   * unique key, it also waits for the end of the previous job. A schedule can have 8 unfinished backfills, each with up to
-   * 100,000 times. Errors: those of PauseSchedule.
+   * paused. The jobs are created in the background. The backfill waits while a limit is reached. With OVERLAP_SKIP,
+   * OVERLAP_REPLACE or a unique key, it also waits for the end of the previous job. A schedule can have 8 unfinished
+   * backfills, each with up to 100,000 times. Errors: those of PauseSchedule.
    */
   backfillSchedule(
     request: BackfillScheduleRequest,

@@ -127,6 +127,7 @@ const (
 	Overlap_OVERLAP_UNSPECIFIED Overlap = 0
 	Overlap_OVERLAP_ALLOW       Overlap = 1
 	Overlap_OVERLAP_SKIP        Overlap = 2
+	Overlap_OVERLAP_REPLACE     Overlap = 3
 )
 
 // Enum value maps for Overlap.
@@ -135,11 +136,13 @@ var (
 		0: "OVERLAP_UNSPECIFIED",
 		1: "OVERLAP_ALLOW",
 		2: "OVERLAP_SKIP",
+		3: "OVERLAP_REPLACE",
 	}
 	Overlap_value = map[string]int32{
 		"OVERLAP_UNSPECIFIED": 0,
 		"OVERLAP_ALLOW":       1,
 		"OVERLAP_SKIP":        2,
+		"OVERLAP_REPLACE":     3,
 	}
 )
 
@@ -582,11 +585,12 @@ const file_gearmesh_sdk_schedule_proto_rawDesc = "" +
 	"\x10FOLD_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
 	"FOLD_FIRST\x10\x01\x12\r\n" +
-	"\tFOLD_BOTH\x10\x02*G\n" +
+	"\tFOLD_BOTH\x10\x02*\\\n" +
 	"\aOverlap\x12\x17\n" +
 	"\x13OVERLAP_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rOVERLAP_ALLOW\x10\x01\x12\x10\n" +
-	"\fOVERLAP_SKIP\x10\x022n\n" +
+	"\fOVERLAP_SKIP\x10\x02\x12\x13\n" +
+	"\x0fOVERLAP_REPLACE\x10\x032n\n" +
 	"\x0fScheduleService\x12[\n" +
 	"\x0eApplySchedules\x12#.gearmesh.sdk.ApplySchedulesRequest\x1a$.gearmesh.sdk.ApplySchedulesResponseBaB\rScheduleProtoP\x01Z#gearmesh.invalid/sdk/go/internal/pb\xaa\x02\vGearmesh.V1\xca\x02\vGearmesh\\V1\xea\x02\fGearmesh::V1b\x06proto3"
 

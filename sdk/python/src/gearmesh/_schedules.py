@@ -16,7 +16,7 @@ class Timing(TypedDict, total=False):
     cron: str
     every: Seconds
     time_zone: str
-    overlap: Literal["allow", "skip"]
+    overlap: Literal["allow", "skip", "replace"]
     jitter: Seconds
     start_at: datetime
     end_at: datetime
@@ -30,7 +30,7 @@ _CONVERSIONS: dict[str, Any] = {
     "cron": text,
     "every": duration,
     "time_zone": text,
-    "overlap": lambda field, value: choice(field, value, {"allow": 1, "skip": 2}),
+    "overlap": lambda field, value: choice(field, value, {"allow": 1, "skip": 2, "replace": 3}),
     "jitter": duration,
     "start_at": timestamp,
     "end_at": timestamp,

@@ -9,7 +9,7 @@ import { AT_MOST_ONCE, type BlobRef } from '../../state/types.js';
 import { proposeWithBlobs } from '../blobs/references.js';
 import type { CallOptions, ChangeResult } from '../contract/interface.js';
 import type { NodeOptions } from '../contract/options.js';
-import type { Operation } from '../operations/operation.js';
+import type { Operation, Plan } from '../operations/operation.js';
 import { joined, proposeForAnswer } from '../proposals/propose.js';
 import { withActor } from './audit.js';
 import { needsLevel } from './needs-level.js';
@@ -24,6 +24,16 @@ interface OperationCallsParts {
   /** See the methods of `NodeCalls`. */
   readonly requireOpen: () => Running;
   readonly requireDiskSpace: () => Running;
+}
+
+/** Returns the feature level that a plan needs, and the name of the feature for the error. */
+function neededLevel({ command, level = command.level, jobs, timings, feature = 'this call' }: Plan<unknown>): [number, string] {
+  const needs: [number, string][] = [[level, feature]];
+  if (jobs?.some((job) => job?.retry?.maxAttempts === AT_MOST_ONCE))
+    needs.push([SINCE.atMostOnce, 'at-most-once']);
+  if (timings?.some(({ overlap }) => overlap === 'replace'))
+    needs.push([SINCE.replacingSchedules, 'the overlap policy replace']);
+  return needs.reduce((highest, need) => (need[0] >= highest[0] ? need : highest));
 }
 
 /** Carries out the operations of `NodeApi.change`. */
@@ -79,7 +89,7 @@ export class OperationCalls {
     const { action, repeatable, plan: planOf } = operation;
     const { options, requireOpen, requireDiskSpace } = this.#parts;
     const plan = planOf(request, { core: requireOpen().booted.core, random: options.random, claim });
-    const { command, target = {}, feature = 'this call', timings = [] } = plan;
+    const { command, target = {}, timings = [] } = plan;
     // Called again after each wait, because the node may have stopped or restarted its engine.
     const running = plan.needsDiskSpace === true ? requireDiskSpace : requireOpen;
     const subject = operation.subject(request);
@@ -88,12 +98,11 @@ export class OperationCalls {
       'namespace' in subject &&
       running().engine.memory.refusal(subject.namespace);
     if (refusal) throw refusal;
-    const isAtMostOnce = plan.jobs?.some((job) => job?.retry?.maxAttempts === AT_MOST_ONCE);
-    const level = Math.max(command.level, plan.level ?? 0, isAtMostOnce ? SINCE.atMostOnce : 0);
+    const [level, feature] = neededLevel(plan);
     if (running().booted.core.level < level) {
       // Another node may just have raised the level.
       await running().engine.reads.linearizable(call.signal);
-      needsLevel(running(), level, isAtMostOnce ? 'at-most-once' : feature);
+      needsLevel(running(), level, feature);
     }
     const { scheduleSummary, wall } = running().booted.core;
     const zones: Command[] = [];

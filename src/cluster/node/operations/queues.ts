@@ -114,7 +114,7 @@ export const QUEUE_OPERATIONS = {
       return {
         command: queueDefaults(request),
         target: defaultsTarget(defaults, clear),
-        level: isNewer ? SINCE.declaredDefaults : 0,
+        level: isNewer ? SINCE.declaredDefaults : SINCE.queueDefaults,
         feature: isNewer ? 'a default for at-most-once or retry-for' : 'a default of a function',
       };
     },

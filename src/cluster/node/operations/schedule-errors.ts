@@ -1,5 +1,5 @@
 import { GearmeshError } from '../../state/errors.js';
-import { BACKFILL_TIMES_MAX, BACKFILLS_MAX, PROBLEM } from '../../state/schedules/types.js';
+import { BACKFILL_TIMES_MAX, BACKFILLS_MAX, PROBLEM, REPLACED_MAX } from '../../state/schedules/types.js';
 import type { CommandResult } from '../../state/types.js';
 
 export function invalidField(field: string, description: string): GearmeshError {
@@ -39,6 +39,10 @@ function explained({ refusal, value }: CommandResult, id: string): GearmeshError
       return wrongState('does not have the expected version: read it again, then repeat the update');
     case PROBLEM.overlaps:
       return wrongState('skips overlaps, and one of its jobs has not ended: wait for that job, or cancel it');
+    case PROBLEM.tooManyToReplace:
+      return wrongState(
+        `has more than ${REPLACED_MAX} unfinished jobs to replace: wait for them, or cancel them`,
+      );
     case PROBLEM.tooManyBackfills:
       return wrongState(
         `has ${BACKFILLS_MAX} unfinished backfills: wait for them, or pause the schedule to end them`,

@@ -121,7 +121,9 @@ export function createJob(
   const job = addRecord(
     state,
     seq,
-    key === '' && scheduleId === '' && ties === null ? fn.id : takeOwner(state, fn, key, scheduleId, ties),
+    key === '' && scheduleId === '' && ties === null
+      ? fn.id
+      : takeOwner(state, seq, fn, key, scheduleId, ties),
   );
   job.setId(spec.a, spec.b, spec.c, spec.d);
   job.digest = spec.digest;

@@ -178,7 +178,7 @@ export function queueAgain(state: State, job: JobRecord, isByHand = true): void 
   addToTotal(state, fn, TOTAL.retried);
   enterState(state, job, QUEUED);
   stopLingering(state, job);
-  if (job.cohort !== null) state.cohorts.countLive(job.cohort, 1);
+  if (job.cohort !== null) state.cohorts.setLive(job.cohort, seq, true);
   if (job.key !== null) retryInKey(state, job, job.key);
   const isBlocked = job.ties !== null && (!isByHand || job.ties.isTemplate || job.cohort!.decision !== 'met');
   if (isBlocked) block(state, job);

@@ -47,7 +47,10 @@ export function act(state: State, request: ReadOf<typeof ACT>): void {
 }
 
 function trigger(state: State, schedule: Schedule, requestId: JobId): Result {
-  if (wouldOverlap(state, schedule)) return { refusal: 'WRONG_STATE', value: PROBLEM.overlaps };
+  if (wouldOverlap(state, schedule)) {
+    const skips = schedule.extras?.timing?.overlap === 'skip';
+    return { refusal: 'WRONG_STATE', value: skips ? PROBLEM.overlaps : PROBLEM.tooManyToReplace };
+  }
   const nominal = Math.floor(state.wall);
   const verdict = checkJob(state, schedule, requestedIdAt(requestId, nominal));
   const { refusal, limit, limitValue } = verdict;

@@ -16,6 +16,8 @@ import { TimerHeap } from '../tables/timer-heap.js';
 const BASE = 1;
 const HAS_TIES = 2;
 
+const NO_JOBS: ReadonlySet<number> = new Set();
+
 const COHORT = record(
   {
     hasTies: converted(
@@ -88,8 +90,8 @@ export class CohortTable {
   liveWeight = 0;
   readonly weightByNamespace = new Counts();
   readonly #byIdentity = new Map<string, Cohort>();
-  /** Number of live jobs by the id of their schedule. Derived. */
-  readonly #live = new Counts();
+  /** Seqs of the live jobs by the id of their schedule. Derived. */
+  readonly #live = new Map<string, Set<number>>();
 
   constructor(pages: Pages) {
     this.rows = new RowTable<Cohort>(pages, 'cohorts', COHORT);
@@ -109,14 +111,17 @@ export class CohortTable {
     return cohort;
   }
 
-  /** Number of the schedule's jobs that have not ended. */
-  liveOfSchedule(scheduleId: string): number {
-    return this.#live.of(scheduleId);
+  /** Seqs of the schedule's jobs that have not ended. Their order differs between replicas. */
+  liveOfSchedule(scheduleId: string): ReadonlySet<number> {
+    return this.#live.get(scheduleId) ?? NO_JOBS;
   }
 
-  /** Counts a job of the cohort that becomes live (1) or ends (-1). */
-  countLive({ scheduleId }: Cohort, change: 1 | -1): void {
-    if (scheduleId !== '') this.#live.add(scheduleId, change);
+  /** Records that a job of the cohort becomes live or ends. */
+  setLive({ scheduleId }: Cohort, seq: number, isLive: boolean): void {
+    if (scheduleId === '') return;
+    const seqs = this.#live.get(scheduleId) ?? new Set();
+    if (isLive) this.#live.set(scheduleId, seqs.add(seq));
+    else if (seqs.delete(seq) && seqs.size === 0) this.#live.delete(scheduleId);
   }
 
   remove(cohort: Cohort): void {

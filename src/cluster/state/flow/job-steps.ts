@@ -37,6 +37,7 @@ export function keysFull(state: State, namespace: string, more = 0): boolean {
 /** Counts a new job with a key, a schedule or ties, and returns the value of its `U_OWNER`. */
 export function takeOwner(
   state: State,
+  seq: number,
   fn: FunctionState,
   text: string,
   scheduleId: string,
@@ -50,7 +51,7 @@ export function takeOwner(
   }
   const cohort = state.cohorts.intern(fn.id, key?.id ?? 0, scheduleId, ties);
   cohort.references++;
-  state.cohorts.countLive(cohort, 1);
+  state.cohorts.setLive(cohort, seq, true);
   return FIRST_COHORT + cohort.id;
 }
 

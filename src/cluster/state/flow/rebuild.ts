@@ -57,7 +57,7 @@ export function countJob(state: State, job: JobRecord): void {
   const { key, cohort } = job;
   const { flow } = job.fn;
   if (cohort !== null) cohort.references++;
-  if (cohort !== null && job.state <= RUNNING) state.cohorts.countLive(cohort, 1);
+  if (cohort !== null && job.state <= RUNNING) state.cohorts.setLive(cohort, job.seq, true);
   if (job.ties !== null && job.state <= RUNNING) cohort!.live++;
   if (job.ties !== null && job.state !== SUCCEEDED) cohort!.unsucceeded++;
   if (key !== null) key.references++;

@@ -55,7 +55,7 @@ export function end(state: State, job: JobRecord, next: number): void {
           ? TOTAL.cancelled
           : TOTAL.expired,
   );
-  if (job.cohort !== null) state.cohorts.countLive(job.cohort, -1);
+  if (job.cohort !== null) state.cohorts.setLive(job.cohort, job.seq, false);
   if (job.key !== null) endInKey(state, job, job.key);
   if (job.fn.defaults !== null) takeDefaultRetention(job, job.fn.defaults);
   if (extras !== null && job.hasSteps) lingerForChildren(state, job);

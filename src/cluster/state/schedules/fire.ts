@@ -102,12 +102,13 @@ export function addMissed(state: State, schedule: Schedule, count: number): void
  * an older time would displace it. Counts the older times as the policy would.
  */
 function chooseTime(state: State, schedule: Schedule, times: Times, oldest: number): number {
-  const skips = times.timing.overlap === 'skip';
-  if (state.level < SINCE.newestDueTimeFires || (!skips && schedule.content.uniqueKey === '')) return oldest;
+  const isExclusive = times.timing.overlap !== 'allow';
+  if (state.level < SINCE.newestDueTimeFires || (!isExclusive && schedule.content.uniqueKey === ''))
+    return oldest;
   const now = Math.floor(state.wall) - jitterDelayMs(schedule);
   const older = countTimes(times, oldest, now);
   if (older === 0) return oldest;
-  if (skips) {
+  if (isExclusive) {
     addOverlapped(state, schedule, older);
   } else {
     schedule.coalesced += older;
@@ -153,7 +154,7 @@ function continueBackfill(state: State, schedule: Schedule, extras: ScheduleExtr
   }
   const verdict = checkJob(state, schedule, requestedIdAt(backfill.requestId, nominal));
   if (
-    wouldOverlap(state, schedule) ||
+    wouldOverlap(state, schedule, false) ||
     liveJobsOf(state, schedule) * payloadBytes(state, schedule) >= BACKFILL_BYTES_MAX ||
     verdict.refusal === 'LIMIT_REACHED' ||
     verdict.disposition === 'coalesced'

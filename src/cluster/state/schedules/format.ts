@@ -38,7 +38,7 @@ export const TIMING: Format<Timing | null> = optional(
       jitterMs: count,
       startWall: count,
       endWall: count,
-      overlap: oneOf('policy', ['allow', 'skip']),
+      overlap: oneOf('policy', ['allow', 'skip', 'replace']),
       catchUpMax: u32,
       catchUpWindowMs: count,
     },

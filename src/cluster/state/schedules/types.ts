@@ -6,6 +6,8 @@ import { SINCE } from '../levels.js';
 /** Maximum number of unfinished backfills of one schedule, and of times in one backfill. */
 export const BACKFILLS_MAX = 8;
 export const BACKFILL_TIMES_MAX = 100_000;
+/** Maximum number of jobs that one job replaces. It bounds the work of a firing, and the conditions of the job. */
+export const REPLACED_MAX = 100;
 
 /**
  * Returns a parsed timing as a new schedule stores it at this feature level. As in Debian's cron, an expression whose minute field
@@ -35,6 +37,7 @@ export const PROBLEM = {
   tooManyBackfills: 8,
   uniqueKeyTaken: 9,
   uncheckedFunction: 10,
+  tooManyToReplace: 11,
 } as const;
 
 /** The parts of `ScheduleSpec` that need `SINCE.scheduleTimings`. */

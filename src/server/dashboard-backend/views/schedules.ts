@@ -62,6 +62,7 @@ function scheduleRow({ core, board, audience }: ViewContext, schedule: ScheduleV
     function: schedule.function,
     timing: timingOf(schedule),
     timeZone: schedule.timing?.timeZone || 'UTC',
+    ...(schedule.timing?.overlap === 'replace' && { replaces: true }),
     paused,
     nextAt: schedule.nextWall,
     lastAt: lastRunAt(schedule),

@@ -17,7 +17,7 @@ export interface Timing {
   readonly jitterMs: number;
   readonly startWall: number;
   readonly endWall: number;
-  readonly overlap: 'allow' | 'skip';
+  readonly overlap: 'allow' | 'skip' | 'replace';
   readonly catchUpMax: number;
   readonly catchUpWindowMs: number;
 }

@@ -110,7 +110,11 @@ export function toTiming(timing: Timing): WireTiming {
     jitter: toDuration(timing.jitterMs),
     startAt: toTimestamp('timing.startAt', timing.startAt),
     endAt: toTimestamp('timing.endAt', timing.endAt),
-    overlap: choice('overlap', timing.overlap ?? 'allow', { allow: Overlap.ALLOW, skip: Overlap.SKIP }),
+    overlap: choice('overlap', timing.overlap ?? 'allow', {
+      allow: Overlap.ALLOW,
+      skip: Overlap.SKIP,
+      replace: Overlap.REPLACE,
+    }),
     catchUpMax: toCount('timing.catchUpMax', timing.catchUpMax),
     catchUpWindow: toDuration(timing.catchUpWindowMs),
   };
@@ -170,7 +174,8 @@ function fromTiming(timing: WireTiming): Timing {
     jitterMs: fromDuration(timing.jitter) ?? 0,
     startAt: fromTimestamp(timing.startAt),
     endAt: fromTimestamp(timing.endAt),
-    overlap: timing.overlap === Overlap.SKIP ? 'skip' : 'allow',
+    overlap:
+      timing.overlap === Overlap.SKIP ? 'skip' : timing.overlap === Overlap.REPLACE ? 'replace' : 'allow',
     catchUpMax: timing.catchUpMax,
     catchUpWindowMs: fromDuration(timing.catchUpWindow),
   };

@@ -28,8 +28,11 @@ export interface Timing {
   readonly startAt?: Date;
   /** Latest time, inclusive. */
   readonly endAt?: Date;
-  /** `skip`: a time gets no job while another job of the schedule has not ended. Default `allow`. */
-  readonly overlap?: 'allow' | 'skip';
+  /**
+   * Policy while another job of the schedule has not ended. `skip`: the time gets no job. `replace`: that job is cancelled, and the
+   * new one starts after its end (feature level 10). Default `allow`.
+   */
+  readonly overlap?: 'allow' | 'skip' | 'replace';
   /** Number of missed times that still get a job after an outage; the newest are chosen. 0 to 1,000. Default 1. */
   readonly catchUpMax?: number;
   /** Missed times that are older than this get no job, milliseconds. Default: no bound. */
@@ -187,7 +190,7 @@ export interface ScheduleInfo extends SubmittedFields {
   readonly skippedBy: string;
   /** Number of times that passed during an outage and got no job. */
   readonly missed: number;
-  /** Number of times that got no job because of `overlap: 'skip'`. */
+  /** Number of times that got no job because of `overlap`. */
   readonly overlapped: number;
   /** Id of the latest job; '' if there is none. */
   readonly lastJobId: string;

@@ -21,7 +21,7 @@ export interface CronOptions {
   /** Name of the set of schedules, and the start of the name of each entry. */
   readonly set: string;
   readonly timeZone: string;
-  readonly overlap: 'allow' | 'skip';
+  readonly overlap: 'allow' | 'skip' | 'replace';
   readonly isPaused: boolean;
   readonly nowWall: number;
 }

@@ -49,9 +49,9 @@ export function crontabCommand(context: CliContext): CliCommand {
     .addOption(
       new Option(
         '--overlap <POLICY>',
-        'Whether a time gets a job while the previous job of its line waits or runs.',
+        'Policy for a time at which the previous job of its line waits or runs.',
       )
-        .choices(['skip', 'allow'])
+        .choices(['skip', 'allow', 'replace'])
         .default('skip'),
     )
     .option(...CONFIG)

@@ -48,8 +48,8 @@ export function addPolicyFlags(command: CliCommand): CliCommand {
   return command
     .option(
       '--overlap <POLICY>',
-      'Policy for a time at which an earlier job of the schedule is unfinished: allow or skip. Default for a new schedule: allow.',
-      oneOf('allow', 'skip'),
+      'Policy for a time at which an earlier job of the schedule is unfinished: allow, skip, or replace, which cancels that job and starts the new one after its end. Default for a new schedule: allow.',
+      oneOf('allow', 'skip', 'replace'),
     )
     .option(
       '--jitter <DURATION>',

@@ -20,7 +20,7 @@ export interface CrontabFlags extends ClusterFlags, HostImportFlags {
   readonly zone?: string;
   readonly anyHost?: boolean;
   readonly paused?: boolean;
-  readonly overlap: 'allow' | 'skip';
+  readonly overlap: 'allow' | 'skip' | 'replace';
 }
 
 interface Source {

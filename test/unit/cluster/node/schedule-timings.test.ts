@@ -76,6 +76,27 @@ it('below level 4, the new calls name the level', async () => {
   await fixture.settled(Promise.all(calls.map((call) => expect(call).rejects.toThrow(message))));
 });
 
+it('below level 10, each call with the overlap policy replace names the level', async () => {
+  const fixture = new SimFixture(2);
+  for (const node of fixture.cluster.nodes) {
+    node.featureLevelMax = 9;
+    void node.start();
+  }
+  await fixture.until(() => fixture.cluster.allReady(), 30_000);
+  const api = fixture.leader.node!;
+  const timing = timingOf('@daily', { overlap: 'replace' });
+  const spec = { ...noon(fixture.leader), timing };
+  const request = { namespace: 'default', id: spec.job.id, requestId: api.newJobId() };
+  const schedules = [{ name: 'n', timing, paused: false, job: spec.job }];
+  const calls = [
+    api.change('createSchedule', { namespace: 'default', spec }, {}),
+    api.change('updateSchedule', { ...request, job: null, timing, expectedVersion: 0 }, {}),
+    api.change('applySchedules', { ...request, set: 's', schedules, dryRun: false }, {}),
+  ];
+  const message = 'the overlap policy replace needs feature level 10, the cluster uses level 9';
+  await fixture.settled(Promise.all(calls.map((call) => expect(call).rejects.toThrow(message))));
+});
+
 it('each change is audited once, and answered correctly within one batch', async () => {
   const fixture = await SimFixture.started(3);
   const { follower } = fixture;

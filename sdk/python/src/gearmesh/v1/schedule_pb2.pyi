@@ -30,6 +30,7 @@ class Overlap(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     OVERLAP_UNSPECIFIED: _ClassVar[Overlap]
     OVERLAP_ALLOW: _ClassVar[Overlap]
     OVERLAP_SKIP: _ClassVar[Overlap]
+    OVERLAP_REPLACE: _ClassVar[Overlap]
 GAP_UNSPECIFIED: Gap
 GAP_RUN_AFTER: Gap
 GAP_SKIP: Gap
@@ -39,6 +40,7 @@ FOLD_BOTH: Fold
 OVERLAP_UNSPECIFIED: Overlap
 OVERLAP_ALLOW: Overlap
 OVERLAP_SKIP: Overlap
+OVERLAP_REPLACE: Overlap
 
 class Timing(_message.Message):
     __slots__ = ("cron", "every", "time_zone", "gap", "fold", "jitter", "start_at", "end_at", "overlap", "catch_up_max", "catch_up_window")

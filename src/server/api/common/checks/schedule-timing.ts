@@ -22,7 +22,7 @@ const ZONE_NAME = /^[a-z][\w+/-]{0,63}$/i;
 
 const GAPS = { 'run-after': Gap.RUN_AFTER, skip: Gap.SKIP } as const;
 const FOLDS = { first: Fold.FIRST, both: Fold.BOTH } as const;
-const OVERLAPS = { allow: Overlap.ALLOW, skip: Overlap.SKIP } as const;
+const OVERLAPS = { allow: Overlap.ALLOW, skip: Overlap.SKIP, replace: Overlap.REPLACE } as const;
 
 /** Checks and converts the field `timing` of a request. Returns null if it is absent. */
 export function checkTiming(checker: Checker, wire: ProtoTiming | undefined): Timing | null {
