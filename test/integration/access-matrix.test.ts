@@ -347,6 +347,10 @@ const ROWS: Readonly<Record<string, Row>> = {
     ...OPERATE,
     request: async (t) => ({ ...(await queue(t)), flow: { ordered: true } }),
   },
+  'QueueService/DeclareQueueDefaults': {
+    ...OPERATE,
+    request: async (t) => ({ ...(await queue(t)), defaults: { runTimeout: '600s' } }),
+  },
   'QueueService/SetQueueDefaults': {
     ...OPERATE,
     request: async (t) => ({ ...(await queue(t)), defaults: { maxAttempts: 9 } }),

@@ -237,10 +237,10 @@ it('queues defaults computes the attempts from the backoff in force, and removes
   );
   await cli('queues defaults patient --backoff 1h --keep-failed 30d');
   expect(await cli('queues defaults patient --retry-for 2d')).toMatch(
-    /attempts +49 +function[\s\S]*about 2d\./,
+    /retry-for +2d +function[\s\S]*49 attempts.*about 2d\./,
   );
   expect((await client.get(jobId)).retry).toMatchObject({ maxAttempts: 49, maxBackoffMs: HOUR_MS });
-  expect(await cli('queues list')).toContain('defaults: attempts 49, backoff 1h, keep-failed 30d');
+  expect(await cli('queues list')).toContain('defaults: retry-for 2d, backoff 1h, keep-failed 30d');
   expect(JSON.parse(await cli('queues defaults patient --backoff none --retry-for 7s --json'))).toMatchObject(
     {
       defaults: { max_attempts: 4, initial_backoff_ms: null, failed_retention_ms: 720 * HOUR_MS },
@@ -253,7 +253,7 @@ it('queues defaults computes the attempts from the backoff in force, and removes
 
 it.each([
   [{ maxAttempts: 3 }, '3 attempts within about 3s'],
-  [{ maxBackoffMs: 10_000 }, '60 attempts within about 9m 25s'],
+  [{ maxBackoffMs: 10_000 }, '17284 attempts within about 2d'],
 ])('queues defaults warns of jobs with the own values %j', async (retry, expected) => {
   const fn = `own-${Object.keys(retry)}`;
   const { jobId } = await client.submit(defineJob<object>(fn, { retry }), {});
@@ -262,20 +262,18 @@ it.each([
   expect(err).toContain(`${jobId} has: ${expected}`);
 });
 
-it('--retry-for fits the backoff that the jobs have, stores only the attempts, and warns if others would differ', async () => {
-  const { jobId } = await client.submit(defineJob<object>('hook'), {});
+it('--retry-for fits the backoff of each job, also after a change of the backoff', async () => {
+  const jobs = [await client.submit(defineJob<object>('hook'), {}), await client.submit('hook', 'by name')];
+  const attempts = () =>
+    Promise.all(jobs.map(async ({ jobId }) => (await client.get(jobId)).retry.maxAttempts));
   const { out, err } = await attempt('queues defaults hook --retry-for 1h --json');
-  expect(JSON.parse(out)).toMatchObject({ definitions: { max_attempts: 13, retried_for_ms: 4_095_000 } });
-  expect(err).toMatch(
-    /^warning: .*Other jobs have 13 attempts, and are retried for about 23m.*--backoff-max/,
-  );
-  expect((await client.get(jobId)).retry).toMatchObject({ maxAttempts: 13, maxBackoffMs: HOUR_MS });
-  expect((await attempt('queues defaults hook --retry-for 1h --backoff-max 5m')).err).toBe('');
-  await cli('queues defaults hook --reset');
-  await client.submit('hook', 'without a definition');
-  const { defaults } = JSON.parse(await cli('queues defaults hook --retry-for 1h --json'));
-  expect(defaults.max_attempts).toBe(21);
-  expect(defaults.max_backoff_ms).toBeNull();
+  expect(JSON.parse(out)).toMatchObject({
+    defaults: { max_attempts: 21, max_backoff_ms: null },
+    definitions: { max_attempts: 13, retried_for_ms: 4_095_000 },
+  });
+  expect([err, await attempts()]).toEqual(['', [13, 21]]);
+  await cli('queues defaults hook --backoff-max 5m');
+  expect(await attempts()).toEqual([21, 21]);
 });
 
 it('submit and schedules set the backoff', async () => {
@@ -299,7 +297,7 @@ it.each([
   ['submit f x --backoff 0s', 'positive duration'],
   ['queues defaults f --backoff-jitter 20', 'from 0 to 1'],
   ['queues defaults f --retry-for 2d --attempts 3', 'cannot be used with'],
-  ['queues defaults f --retry-for 60d', 'spans only 34d'],
+  ['queues defaults f --retry-for 2d --at-most-once', 'cannot be used with'],
   ['queues defaults f --backoff 1h --backoff-max 1m', 'shorter than'],
 ])('"%s" is a usage error', async (line, message) => {
   expect(await attempt(line)).toMatchObject({ code: 2, err: expect.stringContaining(message) });

@@ -63,6 +63,18 @@ it('a worker warns of a priority and a unique key that only a submission can set
   expect(warnings()).toEqual([expect.stringContaining(': priority, unique key. Pass them')]);
 });
 
+it('a call that turns at-most-once off keeps its retries', async () => {
+  const charge = defineJob('refund', { retry: { atMostOnce: true, initialBackoffMs: 1 } });
+  await client.queues.declareDefaults([charge]);
+  await started(cluster, (worker) =>
+    worker.handle(charge, (_, { attempt }) => (attempt < 2 ? Promise.reject(new Error('503')) : attempt)),
+  );
+  const options = { retry: { atMostOnce: false } };
+  expect(await client.run(charge, undefined, options).result).toBe(2);
+  const { jobId } = await client.submit(charge, undefined, options);
+  expect((await client.get(jobId)).retry.maxAttempts).toBe(36);
+});
+
 it('a deployment keeps what an operator has set, and the operator can return to the definition', async () => {
   const sync = defineJob('sync', { retry: { maxAttempts: 3 }, runTimeoutMs: 5_000 });
   await client.queues.declareDefaults([sync]);
@@ -114,6 +126,9 @@ it('below feature level 10, the newer defaults are rejected, --retry-for stores 
     });
   await cli(older, 'queues', 'defaults', 'charge', '--retry-for', '30ms', '--backoff', '10ms');
   expect((await old.queues.get('charge')).defaults).toEqual({ maxAttempts: 3, initialBackoffMs: 10 });
+  expect((await cli(older, 'queues', 'defaults', 'f', '--retry-for', '60d')).stderr).toContain(
+    'spans only 34d',
+  );
   let starts = 0;
   await started(older, (worker) =>
     worker.handle(charge, () => Promise.reject(new Error(`start ${++starts}`))),

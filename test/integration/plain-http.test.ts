@@ -471,6 +471,8 @@ it('the defaults of a function apply where a submission has set no value', async
     jitter: null,
     run_timeout_ms: null,
     retention_ms: 0,
+    at_most_once: false,
+    retry_for_ms: null,
     failed_retention_ms: 7_200_000,
   });
   expect((await client.get(id)).retry).toMatchObject({

@@ -413,7 +413,9 @@ def test_groups_and_inputs(app):
 def test_sets_of_schedules(app):
     fired = []
     report = app.function("report")(lambda name, ctx: fired.append((name, ctx.nominal_at)))
-    nightly = report.schedule("sales", cron="0 3 * * *", time_zone="Europe/Berlin", paused=True, overlap="replace")
+    nightly = report.schedule(
+        "sales", cron="0 3 * * *", time_zone="Europe/Berlin", paused=True, overlap="replace"
+    )
     assert app.apply_schedules("shop", {"nightly": nightly}).created == ["nightly"]
     changes = app.apply_schedules("shop", {"nightly": nightly, "tick": report.schedule("tick", every=1)})
     assert (changes.created, changes.unchanged) == (["tick"], ["nightly"])

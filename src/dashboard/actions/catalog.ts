@@ -53,13 +53,7 @@ export function jobActions(job: JobRow): Action[] {
   const wordings: Record<JobAction, Wording> = {
     retry: { label: 'Retry', title: `Retry ${name}` },
     acknowledge: { label: 'Acknowledge', title: `Acknowledge ${name}` },
-    'run-now': {
-      label: 'Run now',
-      title: `Run ${name} now`,
-      ...(schedule.replaces && {
-        consequence: 'If a job of the schedule is unfinished, it will be cancelled.',
-      }),
-    },
+    'run-now': { label: 'Run now', title: `Run ${name} now` },
     cancel: {
       label: 'Cancel job',
       title: `Cancel ${name}`,
@@ -276,7 +270,13 @@ export function scheduleActions(schedule: ScheduleRow): Action[] {
   const { id, namespace, timing } = schedule;
   const name = `the schedule of ${labelOf(schedule)}`;
   const wordings: Record<ScheduleAction, Wording> = {
-    'trigger-schedule': { label: 'Run now', title: `Run ${name} now` },
+    'trigger-schedule': {
+      label: 'Run now',
+      title: `Run ${name} now`,
+      ...(schedule.replaces && {
+        consequence: 'If a job of the schedule is unfinished, it will be cancelled.',
+      }),
+    },
     'resume-schedule': { label: 'Resume', title: `Resume ${name}` },
     'pause-schedule': {
       label: 'Pause',

@@ -12,7 +12,7 @@ const BUGS = [
   [
     'at-most-once jobs are reserved ahead',
     'gets a job that must never',
-    'if (isAtMostOnce(job)) return;',
+    'if (isAtMostOnce(job) || session.cls.isAtMostOnce(fn)) return;',
     '',
   ],
   ['jobs ahead are never returned', 'returns the jobs behind', 'this.returnAhead(true);', '{}'],

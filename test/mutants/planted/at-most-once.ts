@@ -20,8 +20,8 @@ export const AT_MOST_ONCE: readonly Mutant[] = [
     [
       'attempts by hand override at-most-once',
       'declared defaults - yield',
-      "(name === 'maxAttempts' && declared.atMostOnce)",
-      'false',
+      "!(name === 'maxAttempts' && declared.atMostOnce)",
+      'true',
     ],
     [
       'a lost job never pauses',

@@ -80,6 +80,7 @@ export class CronClient {
     const request = { namespace: NAMESPACE, id: schedule.id, requestId: this.#specs.id() };
     const action = this.#random.below(9);
     if (action === 0) return this.#delete(schedule);
+    if (schedule.timing.overlap === 'replace') await this.#triggerRepeatedly(request);
     if (action <= 2) await this.#trigger(request);
     else if (action <= 4) await this.#backfill(schedule, request);
     else if (action <= (schedule.paused ? 5 : 7)) await this.#update(schedule, request);
@@ -124,6 +125,14 @@ export class CronClient {
       ['WRONG_STATE', 'LIMIT_REACHED'],
     );
     this.requests.push({ type: 'trigger', schedule: request.id, job: result?.jobId ?? null });
+  }
+
+  /** Jobs are short, so a regular time rarely finds one running. */
+  async #triggerRepeatedly(request: ScheduleRequest): Promise<void> {
+    for (let left = 4; left > 0; left--) {
+      await this.#trigger({ ...request, requestId: this.#specs.id() });
+      await this.#context.world.sleep(this.#random.between(0, this.#context.workMs));
+    }
   }
 
   async #backfill(schedule: OwnSchedule, request: ScheduleRequest): Promise<void> {

@@ -305,6 +305,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
     purpose: "Gearman's packets and text commands, answered through `NodeApi`",
     imports: [
       'base',
+      'state/defaults',
       'state/errors',
       'state/levels',
       'state/types',

@@ -5,7 +5,7 @@ import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from datetime import datetime
-from typing import Any, Literal, TypedDict
+from typing import Any, Literal, TypedDict, cast
 
 from gearmesh._codec import JSON
 from gearmesh._group import Group
@@ -152,6 +152,11 @@ _FIELDS: dict[str, tuple[str, Callable[[str, Any], Any]]] = {
 }
 
 
+#: Marks options that turn `at_most_once` off. Their jobs must choose their attempts, because the worker or
+#: the function would otherwise turn it on again.
+_REPEATS = "_repeats"
+
+
 def merged(defaults: Options, given: Options) -> Options:
     """Later options win. Metadata are combined, and `run_at` and `delay` replace each other."""
     for name in given:
@@ -169,6 +174,14 @@ def merged(defaults: Options, given: Options) -> Options:
     options.update(given)
     if (metadata := given.get("metadata")) is not None:
         options["metadata"] = {**(defaults.get("metadata") or {}), **strings("metadata", metadata)}
+    return options
+
+
+def merged_for_jobs(definition: Options, given: Options) -> Options:
+    """As `merged`, for options that only some jobs of a function have."""
+    options = merged(definition, given)
+    if definition.get("at_most_once") and not options.get("at_most_once"):
+        cast(dict[str, object], options)[_REPEATS] = True
     return options
 
 
@@ -215,6 +228,9 @@ class Template:
         self._is_sparse = bool(sparse)
         self.foreground = job_pb2.JobSpec(function=function, retry=retry, **fields)
         self._background = job_pb2.JobSpec(function=function, retry=_for_a_day(retry), **fields)
+        if _REPEATS in options and retry.max_attempts == 0:
+            self.foreground.retry.max_attempts = 5
+            self._background.retry.fallbacks &= ~1
 
     def spec(self, value: Any, payload: bytes, content_type: str, *, foreground: bool) -> job_pb2.JobSpec:
         if self._is_sparse and content_type == JSON:

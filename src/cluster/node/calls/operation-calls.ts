@@ -27,7 +27,13 @@ interface OperationCallsParts {
 }
 
 /** Returns the feature level that a plan needs, and the name of the feature for the error. */
-function neededLevel({ command, level = command.level, jobs, timings, feature = 'this call' }: Plan<unknown>): [number, string] {
+function neededLevel({
+  command,
+  level = command.level,
+  jobs,
+  timings,
+  feature = 'this call',
+}: Plan<unknown>): [number, string] {
   const needs: [number, string][] = [[level, feature]];
   if (jobs?.some((job) => job?.retry?.maxAttempts === AT_MOST_ONCE))
     needs.push([SINCE.atMostOnce, 'at-most-once']);

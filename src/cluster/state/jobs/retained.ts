@@ -1,10 +1,19 @@
 import type { FunctionState, FunctionTable } from '../functions.js';
 import { TimerHeap } from '../tables/timer-heap.js';
 import { FAILED, SUCCEEDED } from './fields.js';
-import type { JobRecord } from './record.js';
 import type { JobList } from './table.js';
 
 const END_STATES = 4;
+
+/** The part of `JobRecord` that the amounts read. */
+interface EndedJob {
+  readonly fn: FunctionState;
+  readonly seq: number;
+  readonly state: number;
+  readonly finishedWall: number;
+  readonly isUnacknowledged: boolean;
+  readonly extras: { readonly hasStoppedKey: boolean } | null;
+}
 
 /** The ended jobs of a function from which the oldest is evicted: those of one end state, or the failed ones without a need of attention. */
 export type Group = JobList | SettledJobs;
@@ -25,7 +34,7 @@ export class RetainedJobs {
   readonly files = new Ranking(listOf);
 
   /** Updates the amounts for one ended job. `jobs` is 1 if the job is added, -1 if it is removed. `bytes` includes `blobBytes`. */
-  change(job: JobRecord, jobs: 1 | -1, bytes: number, blobBytes: number): void {
+  change(job: EndedJob, jobs: 1 | -1, bytes: number, blobBytes: number): void {
     const { fn, state } = job;
     const key = fn.id * END_STATES + state - SUCCEEDED;
     this.#add(state === FAILED ? 'failed' : 'others', key, jobs, bytes);
@@ -44,7 +53,7 @@ export class RetainedJobs {
     if (bytes !== 0) this.byBytes[part].add(key, jobs * bytes);
   }
 
-  #changeSettled({ id }: FunctionState, job: JobRecord, jobs: 1 | -1): void {
+  #changeSettled({ id }: FunctionState, job: EndedJob, jobs: 1 | -1): void {
     const settled = this.#settled.get(id) ?? new SettledJobs();
     if (jobs === 1) settled.add(job);
     else settled.remove(job);
@@ -67,11 +76,11 @@ export class SettledJobs {
     return this.#heap.due;
   }
 
-  add({ seq, finishedWall }: JobRecord): void {
+  add({ seq, finishedWall }: EndedJob): void {
     this.#handles.set(seq, this.#heap.add(finishedWall, seq));
   }
 
-  remove({ seq }: JobRecord): void {
+  remove({ seq }: EndedJob): void {
     this.#heap.remove(this.#handles.get(seq)!);
     this.#handles.delete(seq);
   }

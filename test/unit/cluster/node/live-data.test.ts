@@ -27,6 +27,7 @@ class Side {
       },
     });
     const core = {
+      evictions: [],
       get wall() {
         return clock.wallMs();
       },

@@ -52,20 +52,13 @@ it.each([
   'N Server Error: see https://example.org/7',
   'upstream sent N Bad Gateway',
   'N Not Found',
-])('the statuses of %j have separate signatures, which patterns select', (text) => {
+])('the statuses of %j have separate signatures, and * selects all', (text) => {
   const errors = ['404', '503'].map((status) => ({ code: 'Error', message: text.replace('N', status) }));
   const signature = errorSignature(errors[0]!);
   expect(errors.map(errorTest('', signature))).toEqual([true, false]);
   expect(errors.map(broadErrorTest('', signature))).toEqual([true, true]);
-  const selected = (pattern: string) => errors.map(errorTest('', `Error: ${text.replace('N', pattern)}`));
-  expect([selected('4xx'), selected('5xx')]).toEqual([
-    [true, false],
-    [false, true],
-  ]);
-  const hasLabel = /(status|HTTP|error code|response code).* N\b|status(code":|=)N/i.test(
-    text.replace(/https:\S+/, ''),
-  );
-  expect(selected('*')).toEqual([hasLabel, hasLabel]);
+  const any = text === 'status:N' ? '*' : text.replace('N', '*');
+  expect(errors.map(errorTest('', `Error: ${any}`))).toEqual([true, true]);
 });
 
 it.each([
@@ -144,10 +137,12 @@ it('every error is selected by its signature and by its own text, and by no othe
   for (let i = 0; i < 3_000; i++) {
     const [error, other] = [draw(), draw()];
     const signature = errorSignature(error);
-    expect(errorTest('', signature)(error), error.message).toBe(true);
+    const selects = errorTest('', signature);
+    expect(selects(error), error.message).toBe(true);
     expect(errorTest('', `Error: ${error.message}`)(error)).toBe(true);
     expect(broadErrorTest('', signature)(error)).toBe(true);
     const exact = errorTest('', exactSignature(signature));
     expect([exact(error), exact(other)]).toEqual([true, errorSignature(other) === signature]);
+    if (!/\d/.test(errorSignature(other))) expect(selects(other)).toBe(errorSignature(other) === signature);
   }
 });

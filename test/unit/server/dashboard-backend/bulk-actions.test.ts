@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { BulkRequest } from '../../../../src/cluster/node/contract/bulk.js';
 import type { NodeApi } from '../../../../src/cluster/node/contract/interface.js';
-import { errorTest } from '../../../../src/cluster/state/jobs/error-signature.js';
+import { errorTest, exactSignature } from '../../../../src/cluster/state/jobs/error-signature.js';
 import { changeMany } from '../../../../src/server/dashboard-backend/bulk-actions.js';
 import type { Clock } from '../../../../src/shared/base/time/clock.js';
 
@@ -12,7 +12,7 @@ it('an action on a group with a * leaves the group of a status', async () => {
     selected = ['returned 7', 'returned 503'].filter((message) => selects({ code: 'Error', message }));
     return { after: 0, changed: selected.length, skipped: 0, isDone: true };
   };
-  const group = { namespace: 'default', function: 'f', signature: 'Error: returned *' };
+  const group = { namespace: 'default', function: 'f', signature: exactSignature('Error: returned *') };
   const position = { since: 0, lastJob: 9, index: 9, after: 0, changed: 0, skipped: 0 };
   await changeMany(
     { changeJobs } as unknown as NodeApi,

@@ -56,6 +56,7 @@ const NOT_RETRIED = [
   'AppendLog',
   'SaveCheckpoint',
   'SetQueueDefaults',
+  'DeclareQueueDefaults',
   'SendData',
   'PauseQueue',
   'ResumeQueue',
