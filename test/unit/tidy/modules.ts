@@ -293,7 +293,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   'src/server/api/common': {
     purpose:
       'what gRPC and HTTP share: checks of requests, conversions to protobuf, errors, and the calls that both offer',
-    imports: API,
+    imports: [...API, 'state/defaults'],
     packages: ['node:*', '@grpc/grpc-js', '@bufbuild/protobuf'],
   },
   'src/server/api/grpc': {
@@ -305,7 +305,6 @@ export const MODULES: Readonly<Record<string, Module>> = {
     purpose: "Gearman's packets and text commands, answered through `NodeApi`",
     imports: [
       'base',
-      'state/defaults',
       'state/errors',
       'state/levels',
       'state/types',

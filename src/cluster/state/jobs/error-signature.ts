@@ -69,6 +69,8 @@ function partsOf(filter: string): [code: string, message: string] {
 /** True if the message has no status, and a `*` where one can stand. As a filter, it selects any status there. */
 function hasAnyStatus(message: string): boolean {
   const hasStatus = (text: string): boolean => masked(text, STATUS_OR_TERM) !== masked(text, TERM);
+  // A term such as "status:404" is masked as a whole.
+  if (message.trim() === '*') return true;
   return message.includes('*') && !hasStatus(message) && hasStatus(message.replaceAll('*', '503'));
 }
 
