@@ -28,14 +28,16 @@ function isOnce([byHand, declared]: Defaults): boolean {
 /** True if the job was at most once all its life. */
 export function isAtMostOnce(history: JobHistory): boolean {
   if (history.creators.some((one) => one.atMostOnce)) return true;
-  if (history.hasUnknownSpec || history.creators.some(hasOwnAttempts)) return false;
+  if (history.hasUnknownSpec) return false;
   return defaultsOf(history).every(isOnce);
 }
 
 export function mayBeAtMostOnce(history: JobHistory): boolean {
   if (history.hasUnknownSpec || isAtMostOnce(history)) return true;
-  if (history.creators.every(hasOwnAttempts)) return false;
-  return history.defaults.some(({ source }) => source === 'worker') || defaultsOf(history).some(isOnce);
+  if (defaultsOf(history).some(isOnce)) return true;
+  return (
+    !history.creators.every(hasOwnAttempts) && history.defaults.some(({ source }) => source === 'worker')
+  );
 }
 
 /** The defaults that the function may have had while the job was live. */
@@ -63,11 +65,15 @@ function attemptLimitsOf(history: JobHistory, guarantees: Guarantees): number[] 
     return defaults[1] ? [DEFINITION_ATTEMPTS, guarantees.maxAttempts] : [fallback || guarantees.maxAttempts];
   };
   const ofWorkers = history.defaults.some(({ source }) => source === 'worker') ? [1] : [];
-  return history.creators.flatMap((creator) =>
-    hasOwnAttempts(creator)
-      ? [creator.maxAttempts]
-      : [...ofWorkers, ...defaultsOf(history).flatMap((one) => limitsWith(one, creator.maxAttempts))],
-  );
+  return history.creators.flatMap((creator) => {
+    const isOwn = hasOwnAttempts(creator);
+    const limits = defaultsOf(history).flatMap((one) =>
+      isOwn && !isOnce(one) && one[1]?.maxAttempts !== creator.maxAttempts
+        ? [creator.maxAttempts]
+        : limitsWith(one, creator.maxAttempts),
+    );
+    return isOwn ? limits : [...ofWorkers, ...limits];
+  });
 }
 
 /** Smallest number of attempts after which the job may have failed; 0 if its submission is not known. */

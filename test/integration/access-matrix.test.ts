@@ -417,6 +417,7 @@ const ROWS: Readonly<Record<string, Row>> = {
   'ClusterService/ChangeSettings': { ...ADMIN, request: () => ({ settings: { maxAttempts: 7 } }) },
   'ClusterService/TransferLeadership': { ...ADMIN, request: () => ({ node: 'n1' }) },
   'ClusterService/RaiseFeatureLevel': ADMIN,
+  'ClusterService/RequestErasure': ADMIN,
   'ClusterService/ReplaceNode': { ...ADMIN, request: () => ({ node: 'n9' }), served: 'NOT_FOUND' },
   'ClusterService/AddNodes': { ...ADMIN, request: () => ({ nodes: ['n1'] }) },
   'ClusterService/RemoveNodes': { ...ADMIN, request: () => ({ nodes: ['n9'] }), served: 'NOT_FOUND' },

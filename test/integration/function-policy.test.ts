@@ -63,9 +63,8 @@ it('a worker warns of a priority and a unique key that only a submission can set
   expect(warnings()).toEqual([expect.stringContaining(': priority, unique key. Pass them')]);
 });
 
-it('a call that turns at-most-once off keeps its retries', async () => {
+it('a call that turns at-most-once off keeps its retries, unless the function is declared', async () => {
   const charge = defineJob('refund', { retry: { atMostOnce: true, initialBackoffMs: 1 } });
-  await client.queues.declareDefaults([charge]);
   await started(cluster, (worker) =>
     worker.handle(charge, (_, { attempt }) => (attempt < 2 ? Promise.reject(new Error('503')) : attempt)),
   );
@@ -73,6 +72,8 @@ it('a call that turns at-most-once off keeps its retries', async () => {
   expect(await client.run(charge, undefined, options).result).toBe(2);
   const { jobId } = await client.submit(charge, undefined, options);
   expect((await client.get(jobId)).retry.maxAttempts).toBe(36);
+  await client.queues.declareDefaults([charge]);
+  await expect(client.run(charge, undefined, options).result).rejects.toThrow('503');
 });
 
 it('a deployment keeps what an operator has set, and the operator can return to the definition', async () => {

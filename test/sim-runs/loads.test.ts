@@ -9,7 +9,7 @@ it('limits, rates, order, turns, schedules, repairs and groups hold after a rais
     chaosMs: 36_000,
     operations: 300,
     faults: ['crash', 'snapshot', 'upgrade'],
-    loads: LOADS,
+    loads: LOADS.filter((load) => load !== 'erasure'),
   });
   expect(violations).toEqual([]);
   const wanted = [

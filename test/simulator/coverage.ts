@@ -63,6 +63,7 @@ export const STATES = [
   'snoozes',
   'jobUpdates',
   'defaultsChanges',
+  'erasuresChecked',
   'failuresAcknowledged',
   'jobsWithStacks',
   'jobsWithLogs',

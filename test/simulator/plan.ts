@@ -133,6 +133,8 @@ export const LOADS = [
   'steps',
   /** Jobs wait in their nodes for room. It is in the loads of every third seed. */
   'room',
+  /** Erasures, and jobs with markers. It is in the loads of every fifth seed, whose other users upload no blobs. */
+  'erasure',
 ] as const;
 export type Load = (typeof LOADS)[number];
 
@@ -181,6 +183,7 @@ export function planOf(seed: number): SimPlan {
   if (loads.length > 0 && random.chance(700)) loads.push('ahead');
   if (loads.length > 0) loads.push(seed % 2 === 0 ? 'shared' : 'steps');
   if (loads.length > 0 && seed % 3 === 0) loads.push('room');
+  if (loads.length > 0 && seed % 5 === 1) loads.push('erasure');
   if (random.chance(share)) faults.push(SICK);
   if (random.chance(share)) faults.push(LATE_FRAMES);
   faults.push(...LIVENESS_FAULTS);

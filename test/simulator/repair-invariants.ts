@@ -1,5 +1,5 @@
 import type { Core } from '../../src/cluster/state/interface.js';
-import { errorSignature } from '../../src/cluster/state/jobs/error-signature.js';
+import { errorSignature, exactSignature } from '../../src/cluster/state/jobs/error-signature.js';
 import { attachmentsOf } from '../../src/cluster/state/jobs/extras.js';
 import type { JobPage } from '../../src/cluster/state/jobs/page.js';
 import { readJobPage } from '../../src/cluster/state/jobs/read-page.js';
@@ -36,7 +36,7 @@ export function failureViolations(core: Core): string[] {
     for (const job of core.listJobs({ namespace, function: '', states: ['failed'], uniqueKey: '', ...ALL })
       .jobs) {
       const of = `jobs of ${namespace}/${job.function}`;
-      const group = `${of} with "${errorSignature(job.error!)}"`;
+      const group = `${of} with "${exactSignature(errorSignature(job.error!))}"`;
       recounted.add(`failed ${group}`);
       if (job.unacknowledged !== true) continue;
       recounted.add(`unacknowledged ${group}`);

@@ -434,6 +434,21 @@ groups:
             The move to TLS and access control is incomplete. Number of nodes that only count unauthorised calls: {{ $value }}.
           runbook_url: docs/operating/troubleshooting.md#access-control-is-not-enforced
 
+      # A node that has never erased reports the time 0. Its first erasure has the time of "for".
+      - alert: GearmeshErasureOverdue
+        expr: |
+          time() - max by (job, instance) (gearmesh_erased_timestamp_seconds)
+            > max by (job, instance) (gearmesh_erasure_deadline_seconds)
+        for: 20m
+        labels:
+          severity: warning
+          namespace: '{{ reReplaceAll "^gearmesh/?" "" $labels.job }}'
+        annotations:
+          summary: Node {{ $labels.instance }} in {{ $labels.job }} has missed the deadline for erasures.
+          description: >-
+            Its disk may have jobs that were deleted longer ago than jobs.erasure-deadline-ms allows.
+          runbook_url: docs/operating/troubleshooting.md#an-erasure-is-overdue
+
       # A daily backup has two hours to complete. A cluster that never had a backup reports the time 0.
       - alert: GearmeshBackupOld
         expr: time() - (max by (job) (gearmesh_last_backup_timestamp_seconds) > 0) > 26 * 3600

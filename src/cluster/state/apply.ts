@@ -5,6 +5,7 @@ import * as backups from './commands/backups.js';
 import * as changeJobs from './commands/change-jobs.js';
 import * as cluster from './commands/cluster.js';
 import type { CommandKind } from './commands/declare.js';
+import * as erasure from './commands/erasure.js';
 import * as flow from './commands/flow.js';
 import * as groups from './commands/groups.js';
 import * as jobs from './commands/jobs.js';
@@ -51,6 +52,7 @@ const ASSIGNMENTS_PER_STEP = 5;
 const FILES = [
   access,
   backups,
+  erasure,
   changeJobs,
   cluster,
   flow,

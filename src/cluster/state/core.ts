@@ -44,6 +44,7 @@ import { beginSnapshot } from './snapshot/cursor.js';
 import { beginRestore } from './snapshot/restore.js';
 import { State } from './state.js';
 import type { BodyStore, SpillOptions } from './stores.js';
+import { SWEEP } from './sweeps/sweep.js';
 import { nextDue } from './timers.js';
 import {
   type AssignedJob,
@@ -170,6 +171,14 @@ class StateMachine implements Core {
 
   get evictions(): Core['evictions'] {
     return this.#state.evictions;
+  }
+
+  get erasure(): Core['erasure'] {
+    return this.#state.erasure;
+  }
+
+  get isPurging(): boolean {
+    return this.#state.sweeps.some(({ kind }) => kind === SWEEP.purge || kind === SWEEP.drop);
   }
 
   get lastBackupWall(): number {

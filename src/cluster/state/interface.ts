@@ -12,6 +12,7 @@ import type {
   AssignedJob,
   BlobRef,
   Effects,
+  ErasureRequest,
   FailureGroup,
   GroupPage,
   GroupQuery,
@@ -410,6 +411,10 @@ export interface Core {
   readonly lastBackupWall: number;
   /** As `lastBackupWall`, but only for copies of the log. */
   readonly lastFollowWall: number;
+  /** The latest request for an erasure. */
+  readonly erasure: ErasureRequest;
+  /** True while jobs exist that a purge, or the removal of their function, will delete. */
+  readonly isPurging: boolean;
 
   beginSnapshot(): SnapshotCursor;
   /** Drops the current state and starts to restore a snapshot. */

@@ -163,6 +163,8 @@ const BEHAVIOURS = {
   noTightRetries: 10,
   /** Eviction protects only failed jobs that need attention, and their files. Functions store their latest evicted result. */
   attentionEvictedLast: 10,
+  /** The command `requestErasure`, and its index and time in `meta`. */
+  erasure: 10,
   /** The overlap policy `replace`. */
   replacingSchedules: 10,
 };

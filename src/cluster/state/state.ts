@@ -37,7 +37,7 @@ import type { JobId } from './tables/hash.js';
 import { HashIndex } from './tables/hash-index.js';
 import { TimerHeap } from './tables/timer-heap.js';
 import { TokenTable } from './tables/token-table.js';
-import type { Effects, LostData, Settings } from './types.js';
+import type { Effects, ErasureRequest, LostData, Settings } from './types.js';
 import { WindowTable } from './unique/windows.js';
 import { Pollers } from './workers/pollers.js';
 import { RunnerTable } from './workers/runners.js';
@@ -97,6 +97,8 @@ export class State {
   lastFollowWall = 0;
   /** Wall ms of the first entry after the latest restore from a backup. Infinity until that entry; 0: never restored. */
   restoredWall = 0;
+  /** The latest request. */
+  erasure: ErasureRequest = { index: 0, wall: 0 };
   members: Buffer = Buffer.alloc(0);
   /** Log index of the last membership change. */
   configuration = 0;
@@ -235,8 +237,8 @@ export function readLevel(reader: ByteReader): number {
 
 /**
  * The page `meta` has: format, level, name of the cluster, log index, `COUNTERS`, `SETTING_VALUES`, `UNFINISHED`, from
- * `SINCE.relations` on `GROUP_COUNTERS`, from `SINCE.backupTimes` on `BACKUP_TIMES`, from `SINCE.followTime` on `lastFollowWall`, and
- * from `SINCE.failedEvictedLast` on `EVICTIONS` and `limitsChangedUs`.
+ * `SINCE.relations` on `GROUP_COUNTERS`, from `SINCE.backupTimes` on `BACKUP_TIMES`, from `SINCE.followTime` on `lastFollowWall`,
+ * from `SINCE.failedEvictedLast` on `EVICTIONS` and `limitsChangedUs`, and from `SINCE.erasure` on `ERASURE`.
  */
 const COUNTERS = record({
   partition: f64,
@@ -268,6 +270,7 @@ const GROUP_COUNTERS = record({
   jobsReplaced: f64,
 });
 const BACKUP_TIMES = record({ lastBackupWall: f64, restoredWall: f64 });
+const ERASURE = record({ index: f64, wall: f64 });
 
 /** Page with counters, clocks, settings, members and sweeps. */
 class MetaPage extends PlainPage {
@@ -295,6 +298,7 @@ class MetaPage extends PlainPage {
     if (state.level >= SINCE.followTime) writer.f64(state.lastFollowWall);
     if (state.level >= SINCE.failedEvictedLast) EVICTIONS.write(writer, state.evictions);
     if (state.level >= SINCE.returnedStartsFree) writer.f64(state.limitsChangedUs);
+    if (state.level >= SINCE.erasure) ERASURE.write(writer, state.erasure);
   }
 
   restore(reader: ByteReader): void {
@@ -314,5 +318,6 @@ class MetaPage extends PlainPage {
     if (state.level >= SINCE.followTime) state.lastFollowWall = reader.f64();
     if (state.level >= SINCE.failedEvictedLast) state.evictions = EVICTIONS.read(reader);
     if (state.level >= SINCE.returnedStartsFree) state.limitsChangedUs = reader.f64();
+    if (state.level >= SINCE.erasure) state.erasure = ERASURE.read(reader);
   }
 }

@@ -333,6 +333,12 @@ export interface QueueView {
   readonly resultEviction?: { readonly keptMs: number; readonly cause: EvictionCause } | undefined;
 }
 
+/** Log index and wall ms of a request for an erasure; both 0: none. */
+export interface ErasureRequest {
+  readonly index: number;
+  readonly wall: number;
+}
+
 export interface QueueTotals {
   readonly submitted: number;
   readonly coalesced: number;

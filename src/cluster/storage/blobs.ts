@@ -64,6 +64,8 @@ export interface BlobStore {
   /** Blobs whose files were too short when the store was opened. Their first chunks may be intact. */
   readonly shortened: ReadonlySet<string>;
   ids(): Iterable<string>;
+  /** As `ids`, with the blobs whose removal has failed. All earlier removals are then durable. */
+  idsOnDisk(): Promise<string[]>;
   has(id: string): boolean;
   /** True if a blob with this id is being written. */
   writes(id: string): boolean;
@@ -267,6 +269,13 @@ class BlobFiles implements BlobStore {
 
   ids(): Iterable<string> {
     return this.#sizes.keys();
+  }
+
+  async idsOnDisk(): Promise<string[]> {
+    await Promise.all(this.#removals.values());
+    const names = await this.#disk.list(this.#directory);
+    await this.#disk.syncDirectory(this.#directory);
+    return names.flatMap((name) => parseBlobName(name)?.id ?? []);
   }
 
   has(id: string): boolean {

@@ -64,6 +64,8 @@ export interface DataDirectory {
   setAside(notes?: Readonly<Record<string, unknown>>): Promise<string>;
   /** As `setAside`, but names the folder `removed-…`, and deletes the log and the snapshots in it. */
   discard(): Promise<void>;
+  /** Returns the names of the folders that `setAside` has created. */
+  setAsideFolders(): Promise<string[]>;
   close(): Promise<void>;
 }
 
@@ -150,6 +152,10 @@ class OpenDirectory implements DataDirectory {
         throw damagedFile(this.#notePath(name), NOTE_DAMAGE_EFFECT);
       throw diskError(`reading the note ${name}`, error);
     }
+  }
+
+  async setAsideFolders(): Promise<string[]> {
+    return (await this.#disk.list(this.path)).filter((name) => name.startsWith(SET_ASIDE_PREFIX));
   }
 
   async writeNote(name: string, value: unknown): Promise<void> {

@@ -51,8 +51,12 @@ export interface SparsePack {
   unused: number;
 }
 
-/** Returns those of `packs` of which `pages` use less than half, the emptiest first. */
-export function sparsePacks(pages: Iterable<PageRef>, packs: ReadonlyMap<number, number>): SparsePack[] {
+/** Returns those of `packs` of which `pages` use less than half, and those up to `expiredUpTo` with any unused bytes. The emptiest is first. */
+export function sparsePacks(
+  pages: Iterable<PageRef>,
+  packs: ReadonlyMap<number, number>,
+  expiredUpTo = 0,
+): SparsePack[] {
   const all = new Map<number, SparsePack>();
   for (const page of pages) {
     const { pack, length } = page;
@@ -64,7 +68,9 @@ export function sparsePacks(pages: Iterable<PageRef>, packs: ReadonlyMap<number,
     one.used += length;
     one.unused -= length;
   }
-  return [...all.values()].filter(({ used, unused }) => used < unused).sort((a, b) => a.used - b.used);
+  return [...all.values()]
+    .filter(({ pack, used, unused }) => unused > (pack > expiredUpTo ? used : 0))
+    .sort((a, b) => a.used - b.used);
 }
 
 export function encodeManifest(manifest: Manifest): Buffer {

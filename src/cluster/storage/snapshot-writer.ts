@@ -21,7 +21,10 @@ const BODY_PREFIX: typeof OWN_PAGE_PREFIX = 'blob/';
 /** Limit on the bytes that one snapshot copies out of mostly unused packs. The last copied page may exceed it. */
 const COPY_BYTES_MAX = 32 * 1024 * 1024;
 
-export type Finished = Pick<SnapshotInfo, 'written' | 'sparseBytes'>;
+export type Finished = Pick<SnapshotInfo, 'written' | 'sparseBytes'> & {
+  /** True if the snapshot still uses an expired pack with unused bytes. */
+  readonly usesExpired?: boolean;
+};
 
 /** Functions and data that a writer gets from its store. */
 export interface WriterHost {
@@ -33,6 +36,8 @@ export interface WriterHost {
   readonly damaged: ReadonlySet<string>;
   /** See `fileLimit`. */
   readonly fileBytes: number;
+  /** Highest number of a pack that `SnapshotStore.expire` has marked; 0: none. */
+  readonly expiredUpTo: number;
   mayShare(): boolean;
   newPackNumber(): number;
   readPage(page: PageRef): Promise<Buffer>;
@@ -137,9 +142,11 @@ export class PackWriter implements SnapshotWriter {
       if (this.#newPacks.size > 0) await disk.syncDirectory(directory);
       this.#checkNotAborted();
       const manifest = this.#manifest();
+      const { expiredUpTo } = this.#host;
+      const usesExpired = expiredUpTo > 0 && this.#sparsePacks().some(({ pack }) => pack <= expiredUpTo);
       await replaceFile(disk, directory, manifestName(this.#number), [encodeManifest(manifest)]);
       this.#state = 'ended';
-      await this.#host.finished(manifest, { written: this.#written, sparseBytes });
+      await this.#host.finished(manifest, { written: this.#written, sparseBytes, usesExpired });
     } catch (error) {
       await this.abort();
       throw diskError('writing a snapshot', error);
@@ -232,23 +239,22 @@ export class PackWriter implements SnapshotWriter {
   }
 
   /**
-   * Copies the used pages out of packs that are less than half used, so that the packs can be deleted. The copies take at most half
+   * Copies the used pages out of packs that are less than half used or expired, so that the packs can be deleted. The copies take at most half
    * of the free space. Returns the unused bytes of the packs that are left to the next snapshot.
    */
   async #copyFromSparsePacks(): Promise<number> {
-    const { base, disk, directory } = this.#host;
-    const all = base === null ? [] : sparsePacks(this.#pages.values(), base.packs);
-    const sparse = all.filter(({ pack }) => !this.#shared.has(pack));
+    const { disk, directory, expiredUpTo } = this.#host;
+    const sparse = this.#sparsePacks();
     if (sparse.length === 0) return 0;
     const buffered = this.#filling.reduce((sum, pack) => sum + (pack?.buffered ?? 0), 0);
     let room = ((await disk.freeBytes(directory)) - buffered) / 2;
     // Further snapshots would copy nothing either.
     if (sparse[0]!.used > room) return 0;
     let [copied, sparseBytes] = [0, 0];
-    for (const { pages, used, unused } of sparse) {
+    for (const { pack, pages, used, unused } of sparse) {
       room -= used;
       pages.sort((a, b) => b.offset - a.offset);
-      while (room >= 0 && copied < COPY_BYTES_MAX && pages.length > 0) {
+      while (room >= 0 && (copied < COPY_BYTES_MAX || pack <= expiredUpTo) && pages.length > 0) {
         const page = pages.pop()!;
         copied += page.length;
         this.#pages.set(page.key, await this.#put(page.key, page.version, await this.#host.readPage(page)));
@@ -256,6 +262,12 @@ export class PackWriter implements SnapshotWriter {
       if (pages.length > 0) sparseBytes += unused;
     }
     return sparseBytes;
+  }
+
+  #sparsePacks(): ReturnType<typeof sparsePacks> {
+    const { base, expiredUpTo } = this.#host;
+    const all = base === null ? [] : sparsePacks(this.#pages.values(), base.packs, expiredUpTo);
+    return all.filter(({ pack }) => !this.#shared.has(pack));
   }
 
   #manifest(): Manifest {

@@ -60,6 +60,8 @@ class PackedSnapshots implements SnapshotStore {
   readonly #fileBytes: number;
   #finished: Finished;
   #lastNumber: number;
+  /** See `WriterHost`. */
+  #expiredUpTo = 0;
   #writer: SnapshotWriter | null = null;
   /** Open packs, by number. They are read by `pages`, and by a writer that copies pages out of them. */
   readonly #files = new Map<number, Promise<OpenPack>>();
@@ -88,9 +90,9 @@ class PackedSnapshots implements SnapshotStore {
 
   get newest(): SnapshotInfo | null {
     if (this.#newest === null) return null;
-    const { mark, bytes, pages } = this.#newest;
+    const { number, mark, bytes, pages } = this.#newest;
     const { written, sparseBytes } = this.#finished;
-    return { mark, bytes, written, sparseBytes, pages: pages.size };
+    return { number, mark, bytes, written, sparseBytes, pages: pages.size };
   }
 
   get damage(): Damage | null {
@@ -109,10 +111,14 @@ class PackedSnapshots implements SnapshotStore {
       base: this.#newest,
       damaged: this.#damagedKeys,
       fileBytes: this.#fileBytes,
+      expiredUpTo: this.#expiredUpTo,
       mayShare: () => !this.#hasSeenDamage,
       newPackNumber: () => ++this.#lastNumber,
       readPage: (page: PageRef) => this.#readPage(page),
-      finished: (manifest: Manifest, finished: Finished) => this.#adopt(manifest, finished),
+      finished: (manifest: Manifest, finished: Finished) => {
+        if (host.expiredUpTo === this.#expiredUpTo && !finished.usesExpired) this.#expiredUpTo = 0;
+        return this.#adopt(manifest, finished);
+      },
       ended: () => {
         if (this.#writer === writer) this.#writer = null;
       },
@@ -120,6 +126,28 @@ class PackedSnapshots implements SnapshotStore {
     const writer = new PackWriter(host, this.#lastNumber, mark);
     this.#writer = writer;
     return writer;
+  }
+
+  expire(): void {
+    // A running snapshot can give further numbers to its packs, but has no deleted data to write into them.
+    this.#expiredUpTo = ++this.#lastNumber;
+  }
+
+  get hasExpired(): boolean {
+    return this.#expiredUpTo > 0;
+  }
+
+  async hasOldFiles(): Promise<boolean> {
+    // A removal may have failed, or have been left to a writer that was then aborted.
+    if (this.#readers === 0 && this.#writer === null && this.#removing === null) {
+      this.#removing = this.#removeOld();
+      await this.#removing;
+      this.#removing = null;
+    }
+    const newest = this.#newest;
+    const packs = (await this.#disk.list(this.#directory)).map((name) => numberOf('pack', name) ?? Infinity);
+    await this.#disk.syncDirectory(this.#directory);
+    return packs.some((pack) => pack < (newest?.number ?? 0) && !newest!.packs.has(pack));
   }
 
   async *pages(

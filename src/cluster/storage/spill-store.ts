@@ -8,6 +8,7 @@ import { crc32 } from './crc32.js';
 import { type Disk, FILE_BYTES, fileLimit } from './disk.js';
 import { diskError, StorageError } from './errors.js';
 import { type Chunk, SpillChunks } from './spill-chunks.js';
+import { ExpiredFiles } from './spill-expiry.js';
 import { FILE_FACTOR, type SpillFile, SpillReader } from './spill-file.js';
 import type { OpenSpill, PackedPage, SharedPage } from './types.js';
 
@@ -80,6 +81,7 @@ class SpillFiles implements OpenSpill {
   readonly #reader = new SpillReader();
   /** Numbers of the files to be emptied. */
   readonly #scattered = new Set<number>();
+  readonly #expired = new ExpiredFiles();
   #hasRoom = false;
   #lastNumber = 0;
 
@@ -183,11 +185,28 @@ class SpillFiles implements OpenSpill {
   }
 
   get isWasteful(): boolean {
-    return this.#scattered.size > 0 && this.#canWrite;
+    return (this.#scattered.size > 0 || this.#expired.isEmptying) && this.#canWrite;
   }
 
   isScattered(handle: number): boolean {
-    return this.isWasteful && this.#scattered.has(Math.floor(handle / FILE_FACTOR));
+    const number = Math.floor(handle / FILE_FACTOR);
+    return this.isWasteful && (this.#scattered.has(number) || this.#expired.isSelected(number));
+  }
+
+  expire(): void {
+    this.#expired.mark([...this.#files.values()], this.#deletable);
+    for (const file of [...this.#current.values()]) this.#endWrites(file);
+  }
+
+  async emptyExpired(roomBytes: number): Promise<'gone' | 'moving' | 'no-room'> {
+    if (this.#expired.hasUsed) {
+      const isMoving = this.#expired.select(roomBytes) && this.#retry === null;
+      return isMoving ? 'moving' : 'no-room';
+    }
+    await this.whenDeleted();
+    if (this.#deletable.length > 0 && this.#retry !== null) return 'no-room';
+    if (this.#isCreated) await this.#expired.confirmDeleted(this.#disk, this.#directory);
+    return 'gone';
   }
 
   review(roomBytes?: number, includesShared = true): void {
@@ -362,6 +381,7 @@ class SpillFiles implements OpenSpill {
   #discardIfUnused(file: SpillFile): void {
     if (file.live > 0 || file.holds > 0 || file === this.#current.get(file.kind)) return;
     this.#files.delete(file.number);
+    this.#expired.discarded(file);
     this.#adopted.delete(file.source);
     this.#deletable.push(file);
     this.#length -= file.length;
@@ -453,6 +473,8 @@ export async function openSpill(
       for (const name of await disk.list(directory)) {
         if (name.startsWith(PREFIX)) await disk.remove(`${directory}/${name}`);
       }
+      // Otherwise the files could return after an erasure.
+      await disk.syncDirectory(directory);
     }
   } catch (error) {
     throw diskError(`clearing ${directory}`, error);

@@ -81,6 +81,15 @@ export interface Wal extends LogSource {
   newest(bytes: number, to: number): number;
   /** Deletes the files that the log keeps in advance, as far as `space` requires, and keeps no more until the next call. */
   setSpace(space: LogSpace): Promise<void>;
+  /**
+   * Continues the log in a segment without old bytes, and deletes the files for recycling. Older segments are then deleted when they
+   * are released. Returns false if the disk has no room for that segment.
+   */
+  cut(): Promise<boolean>;
+  /** The last entry in the segments from before the latest `cut`; null: these are all released. */
+  readonly lastBeforeCut: number | null;
+  /** Resolves when the files of the released segments are durably deleted or renamed. */
+  whenRetired(): Promise<void>;
   /** Bytes written to the segments in use, without prepared segments and those kept for recycling. */
   readonly bytes: number;
   /** Number of segments in use. */
@@ -145,6 +154,8 @@ export interface SnapshotWriter {
 }
 
 export interface SnapshotInfo {
+  /** Differs for each snapshot of this store. */
+  readonly number: number;
   readonly mark: SnapshotMark;
   readonly bytes: number;
   /** Bytes written for this snapshot. The other bytes are in spill files, or in files of earlier snapshots. */
@@ -160,6 +171,12 @@ export interface SnapshotStore {
   /** Damage to a manifest or page of the newest snapshot. Null again after another snapshot was finished. */
   readonly damage: Damage | null;
   begin(mark: SnapshotMark): Promise<SnapshotWriter>;
+  /** Makes later snapshots copy their pages out of each present pack with unused bytes, unless they share it with the spill store. */
+  expire(): void;
+  /** True from `expire` until a snapshot uses no such pack. */
+  readonly hasExpired: boolean;
+  /** Resolves with true if the directory has a pack that the newest snapshot does not need. Otherwise that absence is durable. */
+  hasOldFiles(): Promise<boolean>;
   /**
    * Returns the pages of the newest snapshot after checking their checksums. The page with the key `first` comes first. Throws at
    * a damaged page, unless `damaged` is given. That function is then called with the key of the page, and reading continues.
@@ -190,6 +207,13 @@ export interface OpenSpill extends SpillStore {
    * Without `includesShared`, it leaves out the files that a snapshot would keep.
    */
   review(roomBytes?: number, includesShared?: boolean): void;
+  /** Marks each present file that may have bytes which are no longer in use, and ends the writes to all files. */
+  expire(): void;
+  /**
+   * Selects expired files to be emptied, as far as their data fits into `roomBytes`, unless some are being emptied. `gone`: all are
+   * durably deleted.
+   */
+  emptyExpired(roomBytes: number): Promise<'gone' | 'moving' | 'no-room'>;
   /** Resolves when few bytes wait for the disk, or when waiting is useless because no background write is running. */
   whenAccepting(): Promise<void>;
   /** Resolves when the unused files are deleted. */

@@ -59,6 +59,8 @@ export class SegmentPool {
   #prepared: Promise<Segment | StorageError> | null = null;
   #retiring: Promise<void> = Promise.resolve();
   #space: LogSpace = 'enough';
+  /** Segments with a lower number are never recycled. */
+  recyclesFrom = 0;
   #closed = false;
 
   constructor(
@@ -111,10 +113,48 @@ export class SegmentPool {
   /** See `Wal.setSpace`. */
   keepSpares(space: LogSpace): Promise<void> {
     this.#space = space;
+    return this.#inTurn(() => this.#removeSpares(SPARES_MAX[this.#space]));
+  }
+
+  /** Durably deletes all files for recycling. */
+  dropSpares(): Promise<void> {
     return this.#inTurn(async () => {
-      while (this.#spares.length > SPARES_MAX[this.#space] && !this.#closed)
-        await this.#disk.remove(`${this.#directory}/${this.#spares.pop()}`);
+      await this.#removeSpares(0);
+      await this.#disk.syncDirectory(this.#directory);
     });
+  }
+
+  whenRetired(): Promise<void> {
+    return this.#retiring;
+  }
+
+  /**
+   * Overwrites what a recycled file has left in the prepared segment, which needs no free space. `take` waits for that. Resolves with
+   * the segment; null if none could be prepared. Must not overlap with `take`.
+   */
+  async wipePrepared(): Promise<Segment | null> {
+    this.prepareAhead({ gently: true });
+    const before = this.#prepared;
+    if (before === null) return null;
+    const wiped = before.then(async (segment) => {
+      if (segment instanceof StorageError) return null;
+      await this.#fill(segment.file, BLOCK, await segment.file.size(), true);
+      return segment;
+    });
+    // A segment that could not be overwritten is still usable.
+    const after = wiped.then(
+      () => before,
+      () => before,
+    );
+    this.#prepared = after;
+    const segment = await wiped;
+    if (segment === null && this.#prepared === after) this.#prepared = null;
+    return segment;
+  }
+
+  /** True if `take` would return this segment. */
+  async isNext(segment: Segment): Promise<boolean> {
+    return (await this.#prepared) === segment;
   }
 
   /** Deletes the prepared segment. The next one gets its number. Must not overlap with `take`. */
@@ -152,6 +192,11 @@ export class SegmentPool {
     return done;
   }
 
+  async #removeSpares(kept: number): Promise<void> {
+    while (this.#spares.length > kept && !this.#closed)
+      await this.#disk.remove(`${this.#directory}/${this.#spares.pop()}`);
+  }
+
   async #prepare(gently: boolean): Promise<Segment> {
     const number = this.#nextNumber;
     const spare = this.#spares.shift();
@@ -164,7 +209,7 @@ export class SegmentPool {
       const newFile = await this.#disk.open(from, { create: spare === undefined });
       const header = { number, capacity, nonce: newNonce(this.#random.bytes(8)), owner: this.owner() };
       try {
-        if (spare === undefined) await this.#fill(newFile, capacity, gently);
+        if (spare === undefined) await this.#fill(newFile, 0, capacity, gently);
         await newFile.write([encodeSegmentHeader(header)], 0);
         await newFile.sync();
       } finally {
@@ -182,9 +227,9 @@ export class SegmentPool {
     }
   }
 
-  async #fill(file: DiskFile, bytes: number, gently: boolean): Promise<void> {
+  async #fill(file: DiskFile, from: number, bytes: number, gently: boolean): Promise<void> {
     const zeroes = Buffer.alloc(Math.min(FILL_BYTES, bytes));
-    for (let at = 0; at < bytes; at += zeroes.length) {
+    for (let at = from; at < bytes; at += zeroes.length) {
       if (this.#closed) throw new StorageError('CLOSED', 'the log is closed');
       await file.write([zeroes.subarray(0, Math.min(zeroes.length, bytes - at))], at);
       if (gently) await file.sync();
@@ -196,7 +241,7 @@ export class SegmentPool {
     const kept: string[] = [];
     for (const { file, capacity, end, number } of segments) {
       await file.close();
-      const fits = capacity === this.#segmentBytes && end <= capacity;
+      const fits = capacity === this.#segmentBytes && end <= capacity && number >= this.recyclesFrom;
       if (fits && this.#spares.length + kept.length < SPARES_MAX[this.#space]) {
         // `used-` keeps these names apart from those of the new files that `#prepare` creates.
         const name = `${SPARE}used-${number}`;

@@ -71,6 +71,8 @@ class SegmentedWal implements Wal {
   #sealed = false;
   /** True after a failed write or sync. Nothing more is written. */
   #hasFailedWrite = false;
+  /** Number of the first segment after the latest `cut`. */
+  #cutAt = 0;
   /** Buffer for the header and table of the write batch being written. */
   #head = Buffer.allocUnsafeSlow(BLOCK);
 
@@ -156,7 +158,7 @@ class SegmentedWal implements Wal {
       // The mark must be durable before the entries up to it are deleted.
       await this.#flush();
       const first = Math.min(keepFrom, this.#mark.index + 1);
-      while (this.#segments.length > 1 && this.#segments[0]!.maxIndex < first) {
+      while (this.#segments.length > 1 && this.#lastIn(this.#segments[0]!) < first) {
         released.push(this.#segments.shift()!);
       }
       if (released.length > 0) this.#index.releaseBefore(this.#segments[0]!);
@@ -193,6 +195,49 @@ class SegmentedWal implements Wal {
       await this.#exclusive(() => (this.#mustRoll ? Promise.resolve() : this.#pool.dropPrepared()));
   }
 
+  async cut(): Promise<boolean> {
+    const pool = this.#pool;
+    const writeBatch = (): Promise<void> => {
+      this.#hasUnwrittenState = true;
+      return this.#flush();
+    };
+    pool.recyclesFrom = Number.POSITIVE_INFINITY;
+    try {
+      await pool.dropSpares();
+      let wiping!: Promise<Segment | null>;
+      await this.#exclusive(async () => {
+        // A torn segment must get its write batch before anything else is written to it.
+        await (this.#mustRoll ? writeBatch() : this.#flush());
+        wiping = pool.wipePrepared();
+        wiping.catch(() => {});
+      });
+      const next = await wiping;
+      if (next === null) return false;
+      await this.#exclusive(async () => {
+        if (this.#active().number >= next.number || !(await pool.isNext(next))) return;
+        this.#mustRoll = true;
+        await writeBatch();
+      });
+      if (this.#active().number < next.number) return false;
+      this.#cutAt = next.number;
+      return true;
+    } catch (error) {
+      if (lacksSpace(error)) return false;
+      throw diskError('erasing the log', error);
+    } finally {
+      pool.recyclesFrom = this.#cutAt;
+    }
+  }
+
+  get lastBeforeCut(): number | null {
+    const old = this.#segments.filter(({ number }) => number < this.#cutAt);
+    return old.length === 0 ? null : Math.max(...old.map((segment) => this.#lastIn(segment)));
+  }
+
+  whenRetired(): Promise<void> {
+    return this.#pool.whenRetired();
+  }
+
   async close(): Promise<void> {
     if (this.#failed?.code === 'CLOSED') return;
     const running = this.#lastOperation;
@@ -208,6 +253,11 @@ class SegmentedWal implements Wal {
     } catch (error) {
       throw diskError('closing the log', error);
     }
+  }
+
+  /** Entries beyond the end of the log were replaced. */
+  #lastIn({ maxIndex }: Segment): number {
+    return Math.min(maxIndex, this.#lastIndex);
   }
 
   #checkUsable(): void {

@@ -199,8 +199,8 @@ function Defaults({ of: fn }: { of: FunctionDetail }): VNode {
       </p>
       {fn.resultEviction && (
         <p class="card-body warn">
-          Results last only {roughly(Math.max(1_000, fn.resultEviction.keptMs))}, less than their retention,
-          because of {fn.resultEviction.cause}.
+          Results last only {roughly(Math.max(1_000, fn.resultEviction.keptMs))} so far: older ones were
+          evicted because of {fn.resultEviction.cause}.
         </p>
       )}
       <Facts

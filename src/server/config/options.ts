@@ -473,6 +473,7 @@ export const OPTION_OF_SETTING = {
   cohortsMax: 'limits.cohorts-max',
   windowsMax: 'limits.windows-max',
   journalStepsMax: 'limits.journal-steps-max',
+  erasureDeadlineMs: 'jobs.erasure-deadline-ms',
   journalBytesMax: 'limits.journal-bytes-max',
   schedulesMax: 'limits.schedules-max',
   blobBytesMax: 'limits.blob-bytes-max',

@@ -1,9 +1,14 @@
-/** The limits of groups, conditions, windows and durable steps. */
+/** The limits of groups, conditions, windows and durable steps, and the deadline for erasures. */
 import { SETTING_BOUNDS } from '../../cluster/state/settings/setting-bounds.js';
 import { DEFAULT_SETTINGS } from '../../cluster/state/types.js';
-import { bytes, count } from './option.js';
+import { bytes, count, ms } from './option.js';
 
 export const RELATION_OPTIONS = {
+  'jobs.erasure-deadline-ms': ms(DEFAULT_SETTINGS.erasureDeadlineMs, {
+    section: 'Jobs',
+    ...SETTING_BOUNDS.erasureDeadlineMs,
+    help: 'Time within which the bytes of a deleted job are removed from the disks of all nodes. The nodes erase as for "gearmesh cluster erase", twice in this time. Choose at least an hour. 0: no deadline. Needs feature level 10.',
+  }),
   'limits.groups-max': count(DEFAULT_SETTINGS.groupsMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.groupsMax,

@@ -1,4 +1,5 @@
 import { BACKOFF_METRICS } from './backoff-metrics.js';
+import { ERASURE_METRICS } from './erasure-metrics.js';
 import { FLOW_METRICS } from './flow-metrics.js';
 import { GROUP_METRICS } from './group-metrics.js';
 import { LOAD_METRICS } from './load-metrics.js';
@@ -462,6 +463,7 @@ const listeners: readonly ScrapedMetric[] = [
 export const SCRAPED_METRICS: readonly ScrapedMetric[] = [
   ...about,
   ...LOAD_METRICS,
+  ...ERASURE_METRICS,
   ...jobs,
   ...FLOW_METRICS,
   ...GROUP_METRICS,

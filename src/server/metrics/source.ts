@@ -130,6 +130,7 @@ export interface StateReading {
   readonly lastBackupWall: number;
   /** As `lastBackupWall`, but only for copies of the log. */
   readonly lastFollowWall: number;
+  readonly erasure: { readonly erasedWall: number; readonly deadlineMs: number };
 }
 
 export interface PeerReading {

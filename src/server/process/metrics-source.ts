@@ -94,6 +94,7 @@ function state(node: GearmeshNode, clock: Clock, cpu: CpuReading): StateReading 
     blobs: engine.blobs.statistics,
     featureLevel: { cluster: booted.core.level, node: engine.duties.levels.supports },
     lastBackupWall: booted.core.lastBackupWall,
+    erasure: { erasedWall: engine.status.erasedWall, deadlineMs: booted.core.settings.erasureDeadlineMs },
     lastFollowWall: booted.core.lastFollowWall,
     hash: {
       index: engine.hashes.newest.index,

@@ -107,6 +107,8 @@ export const LOG_EVENTS = {
     'the state of this node differs from the majority: its data is set aside and rebuilt from the other nodes',
   'state.readmission_pending': 'the request to add this node back to the cluster failed; retrying',
 
+  'erasure.done': 'the bytes of deleted jobs are erased',
+  'erasure.failed': 'an erasure has failed, and begins again',
   'snapshot.taken': 'snapshot taken',
   'snapshot.disk_full': 'the disk is full: a snapshot could not be stored',
   'snapshot.no_descriptors': 'no file descriptor is free: a snapshot could not be stored',

@@ -434,6 +434,8 @@ export function clusterJson(cluster: ClusterInfo): object {
       disk_pending_ms: node.diskPendingMs,
       disk_low: node.diskLow,
       stuck_slots: node.stuckSlots,
+      erased_before: iso(node.erasure?.erasedBefore),
+      erasure_obstacle: node.erasure?.obstacle || null,
     })),
   };
 }

@@ -385,6 +385,13 @@ export interface NodeInfo {
   readonly diskLow?: boolean;
   /** Slots of the workers at this node whose handlers still run after the end of their attempts. */
   readonly stuckSlots?: number;
+  /** The latest request of `cluster.requestErasure` that the node has carried out, what delays the next one, and the folders that it leaves. */
+  readonly erasure?: {
+    readonly index: number;
+    readonly erasedBefore: Date | undefined;
+    readonly obstacle: string;
+    readonly setAside: readonly string[];
+  };
 }
 
 export type NodeCondition =

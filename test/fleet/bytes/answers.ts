@@ -393,7 +393,7 @@ export const SMALL_ANSWERS: readonly string[] = [
     PreviewSchedule,
     CreateToken, RotateToken, RevokeToken, Grant, Ungrant, SetEnforced, WhoAmI, NoteBackup,
     GetCluster, TransferLeadership, ReplaceNode, AddNodes, RemoveNodes, PromoteNode, RaiseFeatureLevel, RecoverNode, GetSettings,
-    ChangeSettings, Diagnose, WatchFitness,
+    ChangeSettings, RequestErasure, Diagnose, WatchFitness,
     grpc.health.v1.Health, grpc.reflection.v1.ServerReflection, grpc.reflection.v1alpha.ServerReflection, grpc.channelz.v1.Channelz,
     OPTION_REQ, GET_STATUS, GET_STATUS_UNIQUE, CAN_DO, CAN_DO_TIMEOUT, CANT_DO, RESET_ABILITIES, PRE_SLEEP, WORK_DATA, WORK_WARNING,
     WORK_STATUS, WORK_COMPLETE, WORK_FAIL, WORK_EXCEPTION, SET_CLIENT_ID, ALL_YOURS,

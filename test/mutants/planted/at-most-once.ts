@@ -10,7 +10,12 @@ export const AT_MOST_ONCE: readonly Mutant[] = [
     edits: [{ text: 'isAtMostOnce(job) && !keepsPlace && !isUnstarted', replacement: 'false' }],
   },
   ...shownBy('test/unit/cluster/state/function-policy.test.ts', [
-    ['a worker cannot declare at-most-once', 'a worker - never', 'extras?.hasOnceWorker === true ||', ''],
+    [
+      'a worker cannot declare at-most-once',
+      'a worker - never',
+      'extras?.hasOnceWorker === true &&',
+      'false &&',
+    ],
     [
       'jobs of such a worker are reserved ahead',
       'a worker - gets no job ahead',

@@ -6,6 +6,7 @@ import { BACKUPS } from './backups.js';
 import { CONSENSUS } from './consensus.js';
 import { CORE } from './core.js';
 import { DELAYED } from './delays.js';
+import { ERASURE } from './erasure.js';
 import { FLOW } from './flow.js';
 import { FLOW_EVENTS } from './flow-events.js';
 import { FLOW_BY_TESTS } from './flow-tests.js';
@@ -42,6 +43,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...STOP_TURNS,
   ...AHEAD,
   ...AT_MOST_ONCE,
+  ...ERASURE,
   ...SICK,
   ...DELAYED,
   ...LIVENESS,

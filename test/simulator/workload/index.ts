@@ -16,6 +16,7 @@ import { SimClient } from './client.js';
 import { QUICK_FUNCTIONS, WorkloadContext } from './context.js';
 import { CronClient } from './cron-client.js';
 import { DeskUser } from './desk-user.js';
+import { ErasingUser } from './erasing-user.js';
 import { checkReports, describeUnfinished, recordFinalStates } from './final-states.js';
 import { FlowOperator } from './flow-operator.js';
 import { Operator } from './operator.js';
@@ -60,6 +61,7 @@ export class Workload {
   readonly #workers: (SessionWorker | Poller)[];
   readonly #bursts: BurstClient | undefined;
   #desk: DeskUser | undefined;
+  #erasing: ErasingUser | undefined;
   readonly #operator: Operator;
   readonly #scheduler: ScheduleClient;
   readonly #flowOperator: FlowOperator | null;
@@ -142,6 +144,10 @@ export class Workload {
     return (this.#repairOperator?.acknowledged ?? 0) + (this.#bulkOperator?.acknowledged ?? 0);
   }
 
+  get erasuresChecked(): number {
+    return this.#erasing?.checked ?? 0;
+  }
+
   /** Number of jobs whose submission was acknowledged. */
   get acknowledged(): number {
     return this.#context.ledger.accepted.length;
@@ -204,6 +210,10 @@ export class Workload {
       for (const user of [new StepUser(context), new ChatUser(context), this.#desk])
         context.runInBackground('operator', user.run());
     }
+    if (context.loads.includes('erasure')) {
+      this.#erasing = new ErasingUser(context);
+      context.runInBackground('operator', this.#erasing.run());
+    }
     for (const user of Object.values(this.#related ?? {})) context.runInBackground('operator', user.run());
   }
 
@@ -224,7 +234,11 @@ export class Workload {
     if (this.#cron?.isDone === false) return 'some schedules with timings are not deleted yet';
     if (this.#sets?.isDone === false) return 'the set of schedules is not empty yet';
     if (this.#related?.client.isDone === false) return 'a scenario with groups or unique keys has not ended';
-    return describeUnfinished(this.#context.cluster, this.#context, this.#scheduler);
+    return (
+      describeUnfinished(this.#context.cluster, this.#context, this.#scheduler) ??
+      this.#erasing?.unfinished() ??
+      null
+    );
   }
 
   /** Checks messages, stacks and logs, and counts the jobs that have a stack or a log. Call it once the cluster is at rest. */

@@ -26,6 +26,8 @@ export function drawKey(random: SeededRandom, now: number): string {
 
 /** Time for which each outcome of this lease pauses the key; 0: no pause. It follows from the token, so the journal knows it too. */
 export function workerPauseMs(key: string, token: number): number {
+  // A pause would keep the key of an erased job.
+  if (key.startsWith('<<')) return 0;
   if (key === '' || key === PAUSED_KEY || token % PAUSE_EVERY !== 0) return 0;
   return PAUSES_MS[token % PAUSES_MS.length]!;
 }

@@ -13,6 +13,8 @@ export async function upload(
   random: SeededRandom,
   target: SimNode,
 ): Promise<BlobRef | null> {
+  // A blob without a job would delay each erasure beyond the end of the run.
+  if (context.loads.includes('erasure')) return null;
   const bytes = Buffer.alloc(1_000 + random.below(BYTES_MAX), random.bytes(16));
   const isSizeKnown = random.chance(500);
   // Number of pieces after which the upload is aborted; -1: it is not aborted.

@@ -525,6 +525,22 @@ const CASES: readonly Case[] = [
     ended: 26,
   },
   {
+    what: 'a node stops erasing; a node without a deadline causes no alert',
+    alert: 'GearmeshErasureOverdue',
+    clusters: [],
+    more: [
+      { series: 'gearmesh_erased_timestamp_seconds{job="gearmesh",instance="n1"}', values: '0x95 5700' },
+      { series: 'gearmesh_erasure_deadline_seconds{job="gearmesh",instance="n1"}', values: '3600x96' },
+      { series: 'gearmesh_erased_timestamp_seconds{job="gearmesh",instance="n2"}', values: '0+60x96' },
+      { series: 'gearmesh_erasure_deadline_seconds{job="gearmesh",instance="n2"}', values: '3600x96' },
+      { series: 'gearmesh_erased_timestamp_seconds{job="gearmesh/other",instance="n1"}', values: '0x96' },
+    ],
+    seconds: 60,
+    at: 90,
+    fired: [{ labels: { job: 'gearmesh', instance: 'n1' } }],
+    ended: 96,
+  },
+  {
     what: 'the daily backup fails once; a cluster that never had a backup causes no alert',
     alert: 'GearmeshBackupOld',
     clusters: [],

@@ -64,6 +64,9 @@ describe('the alert rules', () => {
         'gearmesh_node_sick',
         'gearmesh_last_log_backup_timestamp_seconds',
         'gearmesh_disk_pending_seconds',
+        // Absent in releases up to 0.7.0, and the second without a deadline.
+        'gearmesh_erased_timestamp_seconds',
+        'gearmesh_erasure_deadline_seconds',
         // Absent without TLS.
         'gearmesh_tls_certificate_expiry_timestamp_seconds',
         // Absent without API tokens that expire.

@@ -183,6 +183,32 @@ export interface Node {
    * An overload does not change `condition`.
    */
   overload: string;
+  /** Absent if it is unknown, and in releases up to 0.7.0. */
+  erasure: NodeErasure | undefined;
+}
+
+/** The erasures of a node, as it has last reported them. */
+export interface NodeErasure {
+  /** Index of the latest request that the node has carried out. 0: none. */
+  index: number;
+  /** Time of that request. The files of the node have no job that was deleted earlier. */
+  erasedBefore:
+    | Timestamp
+    | undefined;
+  /** Why a running erasure cannot proceed. A text for people; otherwise empty. */
+  obstacle: string;
+  /** Folders in the data directory with data that was set aside. No erasure changes them. */
+  setAside: string[];
+}
+
+/** Request message for RequestErasure. */
+export interface RequestErasureRequest {
+}
+
+/** Response message for RequestErasure. */
+export interface RequestErasureResponse {
+  /** Log index of the request. */
+  index: number;
 }
 
 /** Request message for TransferLeadership. */
@@ -473,7 +499,14 @@ export interface Settings {
     | number
     | undefined;
   /** Size in bytes of a job's journal from which no step begins. 1 KiB to 1 GiB. Default 32 MiB. Requires feature level 7. */
-  journalBytesMax?: number | undefined;
+  journalBytesMax?:
+    | number
+    | undefined;
+  /**
+   * Time within which the bytes of a deleted job are removed from all nodes. Up to 365 days. Default 0: none. Requires feature
+   * level 10.
+   */
+  erasureDeadline: Duration | undefined;
 }
 
 /** Request message for GetSettings. */
@@ -878,6 +911,7 @@ function createBaseNode(): Node {
     diskLow: false,
     stuckSlots: undefined,
     overload: "",
+    erasure: undefined,
   };
 }
 
@@ -951,6 +985,9 @@ export const Node: MessageFns<Node> = {
     }
     if (message.overload !== "") {
       writer.uint32(186).string(message.overload);
+    }
+    if (message.erasure !== undefined) {
+      NodeErasure.encode(message.erasure, writer.uint32(194).fork()).join();
     }
     return writer;
   },
@@ -1152,6 +1189,14 @@ export const Node: MessageFns<Node> = {
             message.overload = reader.string(true);
             continue;
           }
+          case 24: {
+            if (tag !== 194) {
+              break;
+            }
+
+            message.erasure = NodeErasure.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1196,6 +1241,200 @@ export const Node: MessageFns<Node> = {
     message.diskLow = object.diskLow ?? false;
     message.stuckSlots = object.stuckSlots ?? undefined;
     message.overload = object.overload ?? "";
+    message.erasure = (object.erasure !== undefined && object.erasure !== null)
+      ? NodeErasure.fromPartial(object.erasure)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseNodeErasure(): NodeErasure {
+  return { index: 0, erasedBefore: undefined, obstacle: "", setAside: [] };
+}
+
+export const NodeErasure: MessageFns<NodeErasure> = {
+  encode(message: NodeErasure, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.index !== 0) {
+      writer.uint32(8).uint64(message.index);
+    }
+    if (message.erasedBefore !== undefined) {
+      Timestamp.encode(message.erasedBefore, writer.uint32(18).fork()).join();
+    }
+    if (message.obstacle !== "") {
+      writer.uint32(26).string(message.obstacle);
+    }
+    for (const v of message.setAside) {
+      writer.uint32(34).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NodeErasure {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNodeErasure();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.index = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.erasedBefore = Timestamp.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.obstacle = reader.string(true);
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.setAside.push(reader.string(true));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<NodeErasure>): NodeErasure {
+    return NodeErasure.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<NodeErasure>): NodeErasure {
+    const message = createBaseNodeErasure();
+    message.index = object.index ?? 0;
+    message.erasedBefore = (object.erasedBefore !== undefined && object.erasedBefore !== null)
+      ? Timestamp.fromPartial(object.erasedBefore)
+      : undefined;
+    message.obstacle = object.obstacle ?? "";
+    message.setAside = object.setAside?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseRequestErasureRequest(): RequestErasureRequest {
+  return {};
+}
+
+export const RequestErasureRequest: MessageFns<RequestErasureRequest> = {
+  encode(_: RequestErasureRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RequestErasureRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRequestErasureRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<RequestErasureRequest>): RequestErasureRequest {
+    return RequestErasureRequest.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<RequestErasureRequest>): RequestErasureRequest {
+    const message = createBaseRequestErasureRequest();
+    return message;
+  },
+};
+
+function createBaseRequestErasureResponse(): RequestErasureResponse {
+  return { index: 0 };
+}
+
+export const RequestErasureResponse: MessageFns<RequestErasureResponse> = {
+  encode(message: RequestErasureResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.index !== 0) {
+      writer.uint32(8).uint64(message.index);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RequestErasureResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRequestErasureResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.index = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<RequestErasureResponse>): RequestErasureResponse {
+    return RequestErasureResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RequestErasureResponse>): RequestErasureResponse {
+    const message = createBaseRequestErasureResponse();
+    message.index = object.index ?? 0;
     return message;
   },
 };
@@ -2059,6 +2298,7 @@ function createBaseSettings(): Settings {
     windowsMax: undefined,
     journalStepsMax: undefined,
     journalBytesMax: undefined,
+    erasureDeadline: undefined,
   };
 }
 
@@ -2165,6 +2405,9 @@ export const Settings: MessageFns<Settings> = {
     }
     if (message.journalBytesMax !== undefined) {
       writer.uint32(280).uint64(message.journalBytesMax);
+    }
+    if (message.erasureDeadline !== undefined) {
+      Duration.encode(message.erasureDeadline, writer.uint32(290).fork()).join();
     }
     return writer;
   },
@@ -2454,6 +2697,14 @@ export const Settings: MessageFns<Settings> = {
             message.journalBytesMax = longToNumber(reader.uint64());
             continue;
           }
+          case 36: {
+            if (tag !== 290) {
+              break;
+            }
+
+            message.erasureDeadline = Duration.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2523,6 +2774,9 @@ export const Settings: MessageFns<Settings> = {
     message.windowsMax = object.windowsMax ?? undefined;
     message.journalStepsMax = object.journalStepsMax ?? undefined;
     message.journalBytesMax = object.journalBytesMax ?? undefined;
+    message.erasureDeadline = (object.erasureDeadline !== undefined && object.erasureDeadline !== null)
+      ? Duration.fromPartial(object.erasureDeadline)
+      : undefined;
     return message;
   },
 };
@@ -2899,6 +3153,21 @@ export const ClusterServiceService = {
       toBuffer(ChangeSettingsResponse, value),
     responseDeserialize: (value: Buffer): ChangeSettingsResponse => fromBuffer(ChangeSettingsResponse, value),
   },
+  /**
+   * Makes each node remove the bytes of the jobs that were deleted before this call from its files. Returns at once: a node is done
+   * when `Node.erasure.index` has reached the index of the response. Requires feature level 10. Errors: WRONG_STATE, NO_LEADER.
+   */
+  requestErasure: {
+    path: "/gearmesh.v1.ClusterService/RequestErasure" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: RequestErasureRequest): Buffer =>
+      toBuffer(RequestErasureRequest, value),
+    requestDeserialize: (value: Buffer): RequestErasureRequest => fromBuffer(RequestErasureRequest, value),
+    responseSerialize: (value: RequestErasureResponse): Buffer =>
+      toBuffer(RequestErasureResponse, value),
+    responseDeserialize: (value: Buffer): RequestErasureResponse => fromBuffer(RequestErasureResponse, value),
+  },
 } as const;
 
 export interface ClusterServiceServer extends UntypedServiceImplementation {
@@ -2949,6 +3218,11 @@ export interface ClusterServiceServer extends UntypedServiceImplementation {
    * WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   changeSettings: handleUnaryCall<ChangeSettingsRequest, ChangeSettingsResponse>;
+  /**
+   * Makes each node remove the bytes of the jobs that were deleted before this call from its files. Returns at once: a node is done
+   * when `Node.erasure.index` has reached the index of the response. Requires feature level 10. Errors: WRONG_STATE, NO_LEADER.
+   */
+  requestErasure: handleUnaryCall<RequestErasureRequest, RequestErasureResponse>;
 }
 
 export interface ClusterServiceClient extends Client {
@@ -3102,6 +3376,25 @@ export interface ClusterServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ChangeSettingsResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Makes each node remove the bytes of the jobs that were deleted before this call from its files. Returns at once: a node is done
+   * when `Node.erasure.index` has reached the index of the response. Requires feature level 10. Errors: WRONG_STATE, NO_LEADER.
+   */
+  requestErasure(
+    request: RequestErasureRequest,
+    callback: (error: ServiceError | null, response: RequestErasureResponse) => void,
+  ): ClientUnaryCall;
+  requestErasure(
+    request: RequestErasureRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: RequestErasureResponse) => void,
+  ): ClientUnaryCall;
+  requestErasure(
+    request: RequestErasureRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: RequestErasureResponse) => void,
   ): ClientUnaryCall;
 }
 

@@ -198,7 +198,10 @@ export interface QueueDefaults {
   retryFor:
     | Duration
     | undefined;
-  /** True: as ATTEMPTS_AT_MOST_ONCE. If it is declared, SetQueueDefaults cannot override it. Requires feature level 10. */
+  /**
+   * True: as ATTEMPTS_AT_MOST_ONCE. No submission can override it, and if it is declared, neither can SetQueueDefaults. Requires
+   * feature level 10.
+   */
   atMostOnce?: boolean | undefined;
 }
 

@@ -7,6 +7,15 @@ import type { Member } from '../known/members.js';
 import type { NodeStatus } from '../known/status.js';
 import { CAUGHT_UP_ENTRIES } from '../members/learners.js';
 
+function erasureOf({
+  erasedIndex,
+  erasedWall,
+  erasureObstacle,
+  setAside,
+}: NodeStatus): ClusterMember['erasure'] {
+  return { index: erasedIndex, wall: erasedWall, obstacle: erasureObstacle, setAside };
+}
+
 /** The cluster as this node knows it. The status of this node is current, that of another node is its last status message. */
 export function clusterView(
   options: NodeOptions,
@@ -54,6 +63,7 @@ export function clusterView(
         diskPendingMs: engine.sickness.status.diskPendingMs,
         diskLow: engine.status.diskLow,
         stuckSlots: engine.stuck.status.stuckSlots,
+        erasure: erasureOf(engine.status),
         supports: engine.duties.levels.supports,
       };
     }
@@ -87,6 +97,7 @@ export function clusterView(
       diskPendingMs: current?.diskPendingMs ?? 0,
       diskLow: current?.diskLow ?? false,
       stuckSlots: current?.stuckSlots ?? 0,
+      erasure: known && erasureOf(known),
       supports: current?.supports ?? 0,
     };
   };

@@ -78,6 +78,16 @@ export interface ClusterMember {
   readonly diskLow: boolean;
   /** Stuck slots of the workers that are connected to the member. */
   readonly stuckSlots: number;
+  /** Its latest complete erasure; absent if unknown. */
+  readonly erasure?:
+    | {
+        readonly index: number;
+        readonly wall: number;
+        /** Why its running erasure cannot proceed; otherwise ''. */
+        readonly obstacle: string;
+        readonly setAside: readonly string[];
+      }
+    | undefined;
   /** Highest feature level that the member supports; 0: unknown. */
   readonly supports: number;
 }

@@ -29,6 +29,7 @@ import {
 } from '../known/members.js';
 import { LogHistory, readHistory } from '../replication/log-history.js';
 import { DamagedDiskError, restoreNewest, SLICE_MS } from '../replication/restore-snapshot.js';
+import { type Erased, readErased } from '../snapshots/erasure.js';
 
 /** Log index and term of the first state of a cluster. */
 const FIRST_STATE = { index: 1, term: 1 };
@@ -57,6 +58,8 @@ export interface Booted {
   readonly blobStore: BlobStore;
   readonly spill: OpenSpill;
   readonly history: LogHistory;
+  readonly directory: DataDirectory;
+  readonly erased: Erased;
   readonly raftId: number;
   /** Voters and learners. Like members and term, they are those of the last applied entry. */
   readonly membership: Membership;
@@ -200,6 +203,8 @@ export async function boot(options: NodeOptions, directory: DataDirectory): Prom
     spill,
     raftId,
     history: new LogHistory(await readHistory(directory), { directory, clock: options.clock, core }),
+    directory,
+    erased: await readErased(directory),
     membership: mark.membership,
     members,
     configuration: Math.max(core.configuration, formation?.configuration ?? 0),

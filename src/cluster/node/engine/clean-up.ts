@@ -1,5 +1,6 @@
 import type { Clock } from '../../../shared/base/time/clock.js';
 import type { Command } from '../../state/commands/declare.js';
+import { requestErasure } from '../../state/commands/erasure.js';
 import { makeRoom } from '../../state/commands/make-room.js';
 import { dropUnused } from '../../state/commands/queues.js';
 import type { Core } from '../../state/interface.js';
@@ -19,16 +20,20 @@ const CHECK_INTERVAL_MS = 1_000;
 const PEAK_MS = 30_000;
 
 export interface CleanUpParts {
-  readonly core: Pick<Core, 'level' | 'settings' | 'counts' | 'unusedFunctions'>;
+  readonly core: Pick<Core, 'level' | 'settings' | 'counts' | 'unusedFunctions' | 'erasure' | 'wall'>;
   readonly clock: Clock;
   readonly memory: Pick<MemoryRoom, 'ownShare'>;
   readonly propose: (command: Command) => void;
 }
 
-/** Removes functions that are no longer used, so that they do not exhaust `functionsMax`, and frees memory when that runs short. */
+/**
+ * Removes functions that are no longer used, so that they do not exhaust `functionsMax`, frees memory when that runs short, and requests
+ * the erasures for `erasureDeadlineMs`.
+ */
 export class CleanUp {
   readonly #parts: CleanUpParts;
   #checkedMs = Number.NEGATIVE_INFINITY;
+  #requestedMs = Number.NEGATIVE_INFINITY;
   #crowdedMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: CleanUpParts) {
@@ -43,6 +48,7 @@ export class CleanUp {
     if (isCrowded) this.#crowdedMs = now;
     if (core.level < SINCE.dropUnused || now - this.#checkedMs < CHECK_INTERVAL_MS) return;
     this.#checkedMs = now;
+    this.#checkErasure(now);
     if (now - this.#crowdedMs < PEAK_MS && core.level >= SINCE.makeRoom)
       propose(makeRoom({ spared: SPARED }));
     const kept = Math.min(core.settings.functionsMax * FULL_SHARE, isCrowded ? DROP_MAX : Infinity);
@@ -50,5 +56,16 @@ export class CleanUp {
     if (excess <= 0) return;
     const count = core.unusedFunctions(Math.min(excess, DROP_MAX));
     if (count > 0) propose(dropUnused({ most: count }));
+  }
+
+  /** Requests an erasure after half of the deadline, which leaves the other half to the nodes. */
+  #checkErasure(now: number): void {
+    const { core, clock, propose } = this.#parts;
+    const halfMs = core.settings.erasureDeadlineMs / 2;
+    // The time of an idle state stands still, and a wrong clock must not cause request after request.
+    const ageMs = Math.max(core.wall, clock.wallMs()) - core.erasure.wall;
+    if (halfMs === 0 || ageMs < halfMs || now - this.#requestedMs < halfMs / 4) return;
+    this.#requestedMs = now;
+    propose(requestErasure({}));
   }
 }

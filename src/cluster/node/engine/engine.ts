@@ -22,6 +22,7 @@ import { PeerChecks } from '../replication/peer-checks.js';
 import { Replica } from '../replication/replica.js';
 import { StateHashes } from '../replication/state-hashes.js';
 import { Sickness } from '../sickness/sickness.js';
+import { Erasure } from '../snapshots/erasure.js';
 import { Snapshots } from '../snapshots/snapshots.js';
 import { Applier } from './applier.js';
 import { NO_MEMBERS } from './boot.js';
@@ -53,6 +54,7 @@ export class Engine {
   readonly #clients: LocalClients;
   readonly #contact: LeaderContact;
   readonly #checks: PeerChecks;
+  readonly #erasure: Erasure;
   readonly proposals: LocalClients['proposals'];
   readonly sessions: LocalClients['sessions'];
   readonly jobWatchers: LocalClients['jobWatchers'];
@@ -185,8 +187,10 @@ export class Engine {
       scheduleTurn,
     });
     const { levels } = this.duties;
+    this.#erasure = new Erasure({ ...parts, clock, cluster, board, engine: this });
     this.#statusLoop = new StatusLoop({
       ...parts,
+      erasure: this.#erasure,
       cluster,
       board,
       checks,
@@ -296,7 +300,7 @@ export class Engine {
     this.blobs.stop();
     this.archive.stop();
     // The replica stops at once, because the closed queue of proposals can take no further answer.
-    await Promise.all([this.snapshots.stop(), this.#replica.stop()]);
+    await Promise.all([this.snapshots.stop(), this.#replica.stop(), this.#erasure.stop()]);
   }
 
   /** Proposes NodeDown for this incarnation. Must be the last proposal of this node. */

@@ -22,6 +22,7 @@ import type { PeerRequests } from '../replication/peer-requests.js';
 import type { Disagreement, StateHashes } from '../replication/state-hashes.js';
 import type { Sessions } from '../serving/sessions.js';
 import type { Sickness } from '../sickness/sickness.js';
+import type { Erasure } from '../snapshots/erasure.js';
 import { SnapshotTurns } from '../snapshots/snapshot-turns.js';
 import type { EvictionLog } from './eviction-log.js';
 
@@ -44,6 +45,7 @@ export interface StatusLoopParts {
   readonly sessions: Sessions;
   readonly sickness: Sickness;
   readonly stuck: StuckSlots;
+  readonly erasure: Erasure;
   readonly evictionLog: EvictionLog;
   readonly memory: MemoryRoom;
   readonly raftId: number;
@@ -100,6 +102,7 @@ export class StatusLoop {
     this.#parts.commitBroadcast.chooseFollowers(status);
     this.#clockWatch.check(status.role === 'leader');
     this.#parts.evictionLog.check();
+    this.#parts.erasure.check();
     if (status.role === 'leader' && !status.membership.voters.includes(raftId)) {
       // A leader that removed itself from the voters must step down explicitly: the Raft library lets it continue, as in etcd.
       if (!status.membership.outgoing.includes(raftId)) consensus.stepDown();
@@ -143,6 +146,7 @@ export class StatusLoop {
       raiseInMs: status.role === 'leader' ? this.#parts.levels.inMs : null,
       ...this.#parts.sickness.status,
       ...this.#parts.stuck.status,
+      ...this.#parts.erasure.status,
     };
   }
 

@@ -29,8 +29,19 @@ export interface StuckStatus {
   readonly stuckSessions: readonly (readonly [number, number])[];
 }
 
+/** The erasures of a node: see `Erasure`. Releases up to 0.7.0 do not send this. */
+export interface ErasureStatus {
+  /** Log index and wall ms of the latest request that the node has carried out; 0: none. */
+  readonly erasedIndex: number;
+  readonly erasedWall: number;
+  /** Why the running erasure cannot proceed; otherwise ''. */
+  readonly erasureObstacle: string;
+  /** Folders that were set aside, as of the start of the node or its latest erasure. */
+  readonly setAside: readonly string[];
+}
+
 /** Status that every node sends to every other node a few times per second. */
-export interface NodeStatus extends HealthStatus, StuckStatus {
+export interface NodeStatus extends HealthStatus, StuckStatus, ErasureStatus {
   readonly role: Role;
   readonly term: number;
   readonly leader: string;
@@ -97,6 +108,10 @@ export function readStatus(body: unknown): NodeStatus | null {
     diskPendingMs: integerOf(s.diskPendingMs),
     stuckSlots: integerOf(s.stuckSlots),
     stuckSessions: Array.isArray(s.stuckSessions) ? s.stuckSessions.filter(isPair) : [],
+    erasedIndex: integerOf(s.erasedIndex),
+    erasedWall: integerOf(s.erasedWall),
+    erasureObstacle: typeof s.erasureObstacle === 'string' ? s.erasureObstacle : '',
+    setAside: Array.isArray(s.setAside) ? s.setAside.map(String) : [],
     supports: Number.isSafeInteger(s.supports) ? (s.supports as number) : FIRST_LEVEL,
     raiseInMs: typeof s.raiseInMs === 'number' ? s.raiseInMs : null,
   };

@@ -1,9 +1,16 @@
 import { changeSettings } from '../../state/commands/cluster.js';
+import { requestErasure } from '../../state/commands/erasure.js';
 import { levelOfSetting } from '../../state/settings/settings.js';
 import type { Settings } from '../../state/types.js';
 import { onCluster } from './operation.js';
 
 export const SETTING_OPERATIONS = {
+  requestErasure: onCluster({
+    permission: 'administer',
+    action: 'cluster.erase',
+    repeatable: 'same effect',
+    plan: (request: object) => ({ command: requestErasure(request), feature: 'an erasure' }),
+  }),
   changeSettings: onCluster({
     permission: 'administer',
     action: 'settings.change',

@@ -79,6 +79,8 @@ export class Snapshots {
   #deadShare = 0;
   #logSpace: LogSpace = 'enough';
   #stopped = false;
+  /** Number of the received snapshots that have replaced the state. */
+  installs = 0;
   /** Monotonic ms at which the last snapshot was completed or installed, or the node started. */
   #takenMs: number;
 
@@ -113,6 +115,11 @@ export class Snapshots {
 
   get taking(): Promise<void> | null {
     return this.#taking;
+  }
+
+  /** True if the last snapshot failed because the disk was full. */
+  get lacksRoom(): boolean {
+    return this.#full.failure !== null;
   }
 
   /** Called after entries were applied: takes a snapshot if the log has grown enough, or if dead bytes are worth one. */
@@ -220,6 +227,7 @@ export class Snapshots {
 
   /** A received snapshot has replaced the state. */
   installed(): void {
+    this.installs++;
     this.#dead.replaced(this.#dead.measure());
     this.#takenMs = this.#parts.clock.monotonicMs();
   }
@@ -276,7 +284,9 @@ export class Snapshots {
     this.#deadShare = 0;
     if (this.#stopped) return;
     // Compact consensus first, because it reads old entries from the files that `release` deletes.
-    const first = this.#parts.keepLogFrom(keepFrom);
+    const first = this.#parts.keepLogFrom(
+      Math.max(keepFrom, Math.min(wal.lastBeforeCut ?? 0, mark.index) + 1),
+    );
     consensus.compact(mark, first);
     await wal.release({ index: mark.index, term: mark.term }, first);
     this.#takenMs = clock.monotonicMs();

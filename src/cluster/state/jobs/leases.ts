@@ -123,7 +123,9 @@ function startAttempt(state: State, session: Session, job: JobRecord): void {
 /** Run timeout of an attempt in this session, milliseconds; 0: none. */
 export function runTimeoutOf({ cls }: Session, job: JobRecord): number {
   const ofWorker = cls.runTimeouts?.[cls.indexOf(job.fn)] ?? 0;
-  return ofWorker || job.runTimeoutMs || (job.fn.defaults?.runTimeoutMs ?? 0);
+  const { defaults, declaredDefaults } = job.fn;
+  const own = job.runTimeoutMs === declaredDefaults?.runTimeoutMs ? 0 : job.runTimeoutMs;
+  return ofWorker || own || (defaults?.runTimeoutMs ?? 0);
 }
 
 /** Ends the lease of a running or reserved job and returns its session. The job keeps its state and is in no list. */

@@ -35,13 +35,11 @@ export function retryToStore(state: State, retry: RetryPolicy | null): RetryPoli
   return retry === null || state.level >= SINCE.queueDefaults ? retry : withFallbacks(retry, 0);
 }
 
-/** True if the job must never start twice. The attempts of its submission take precedence over its function and its worker. */
+/** True if the job must never start twice. The attempts of its submission take precedence over its worker, but not over its function. */
 export function isAtMostOnce({ extras, fn }: JobRecord): boolean {
   const own = extras?.retry ?? null;
-  if (own?.maxAttempts === AT_MOST_ONCE) return true;
-  return (
-    (extras?.hasOnceWorker === true || fn.defaults?.atMostOnce === true) && !isChosen(own, 'maxAttempts')
-  );
+  if (own?.maxAttempts === AT_MOST_ONCE || fn.defaults?.atMostOnce === true) return true;
+  return extras?.hasOnceWorker === true && !isChosen(own, 'maxAttempts');
 }
 
 export function ownRetry(job: JobRecord): RetryPolicy | null {
@@ -52,8 +50,13 @@ export function ownRetry(job: JobRecord): RetryPolicy | null {
 /** The policy of the submission, with the fallback that applies to the job. */
 function withJobFallback({ level, settings }: State, job: JobRecord): RetryPolicy | null {
   const own = ownRetry(job);
-  if (job.fn.defaults?.isDeclared)
-    return withFallback(own, fallbackOfDefinitions(settings, (job.flags & FLAG_FOREGROUND) !== 0));
+  const { declaredDefaults } = job.fn;
+  if (declaredDefaults !== null)
+    return withFallback(
+      own,
+      fallbackOfDefinitions(settings, (job.flags & FLAG_FOREGROUND) !== 0),
+      declaredDefaults,
+    );
   if (own?.maxBackoffMs !== 0 || level < SINCE.noTightRetries) return own;
   // The Gearman port sets only the attempts.
   const { initialBackoffMs, maxBackoffMs, multiplierPermille, jitterPermille } = settings;

@@ -49,6 +49,7 @@ export const SETTING_BOUNDS: { readonly [K in keyof Settings]: Bounds } = {
   // An assignment with its journal must fit into one message.
   journalStepsMax: { min: 1, max: 4_000 },
   journalBytesMax: { min: KiB, max: GiB },
+  erasureDeadlineMs: { min: 0, max: 365 * DAY },
   attemptsKept: { min: 0, max: 100 },
   retainedBytesMax: { min: 0, max: 1_024 * GiB },
 };

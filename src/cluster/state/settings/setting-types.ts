@@ -42,6 +42,8 @@ export interface Settings {
   /** Number of steps, and size in bytes with all values, from which a journal is full. */
   readonly journalStepsMax: number;
   readonly journalBytesMax: number;
+  /** Time within which the bytes of a deleted job must be gone from all nodes; 0: none. */
+  readonly erasureDeadlineMs: number;
 }
 
 export const DEFAULT_SETTINGS: Settings = {
@@ -80,6 +82,7 @@ export const DEFAULT_SETTINGS: Settings = {
   journalStepsMax: 1_000,
   journalBytesMax: 32 * 1024 * 1024,
   cohortsMax: 100_000,
+  erasureDeadlineMs: 0,
 };
 
 /** The limits that have a reserve for namespaces that use little. */

@@ -39,6 +39,7 @@ const INTRODUCED: Readonly<Record<number, readonly Key[]>> = {
   4: ['keysMax'],
   5: ['groupsMax', 'keptJobsMax', 'cohortsMax', 'windowsMax'],
   7: ['journalStepsMax', 'journalBytesMax'],
+  10: ['erasureDeadlineMs'],
 };
 
 /** For each feature level: all settings that exist there, in the order of their numbers. */

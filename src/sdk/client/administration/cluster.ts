@@ -9,6 +9,7 @@ import { CALL_OPTIONS, READ_OPTIONS, warnOfUnknown } from '../../../shared/model
 import type { CallOptions, ClusterInfo, ReadOptions, RecoveryInfo } from '../../../shared/model/types.js';
 import { type Calls, callOnce, serverStream, unary } from '../connection/calls.js';
 import { Delivery } from '../connection/delivery.js';
+import { unaryOfLevel10 } from '../connection/feature-level.js';
 import { toRead } from '../connection/reads.js';
 import { type CallStatus, errorOfCall, isRetryable, outcomeOfSteps } from '../connection/status.js';
 import { timerMs } from '../connection/timers.js';
@@ -98,6 +99,15 @@ export class Cluster {
   ): Promise<{ readonly featureLevel: number; readonly revision: string }> {
     warnOfUnknown('cluster.raiseFeatureLevel', options, CALL_OPTIONS);
     return unary(this.#calls, ClusterServiceService.raiseFeatureLevel, {}, options, 'repeatable');
+  }
+
+  /**
+   * Makes each node remove the bytes of the jobs that were deleted before this call from its files. Resolves at once: a node of `get`
+   * is done when its `erasure.index` has reached the returned one. Needs feature level 10.
+   */
+  requestErasure(options: CallOptions = {}): Promise<{ readonly index: number }> {
+    warnOfUnknown('cluster.requestErasure', options, CALL_OPTIONS);
+    return unaryOfLevel10(this.#calls, ClusterServiceService.requestErasure, {}, options, 'repeatable');
   }
 
   /**

@@ -71,11 +71,18 @@ export function isChosen(own: SubmittedRetry | null, name: keyof RetryValues): b
   return name !== 'maxAttempts' || own.maxAttempts !== 0;
 }
 
-/** Replaces the values that the submitter did not choose. */
-export function withFallback(own: SubmittedRetry | null, fallback: RetryValues): SubmittedRetry {
+/**
+ * Replaces the values that the submitter did not choose. A value that equals the declared one comes from the definition, and counts as
+ * not chosen, so that an operator's default applies to the jobs of all submitters.
+ */
+export function withFallback(
+  own: SubmittedRetry | null,
+  fallback: RetryValues,
+  declared: SomeRetryValues = {},
+): SubmittedRetry {
   let fallbacks = 0;
   const values = mapped((name) => {
-    if (isChosen(own, name)) return own![name];
+    if (isChosen(own, name) && own![name] !== declared[name]) return own![name];
     fallbacks |= FALLBACK[name];
     return fallback[name];
   });
@@ -227,7 +234,8 @@ export function retriesText(
 }
 
 /** Names the jobs for which `retriesText` does not hold. */
-export function exceptionsText({ maxAttempts, isDeclared }: RetryDefaults): string {
+export function exceptionsText({ maxAttempts, isDeclared, atMostOnce }: RetryDefaults): string {
+  if (atMostOnce) return 'No submission can change that.';
   const gearman =
     maxAttempts === undefined && !isDeclared
       ? ', and jobs from the Gearman port have the attempts of that port'

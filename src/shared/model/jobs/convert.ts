@@ -398,7 +398,7 @@ const CONDITIONS: { readonly [condition in WireCondition]?: NodeCondition } = {
 };
 
 /** Release 0.1.0 does not send the condition. It is then derived from the other fields. */
-function conditionOf(node: Omit<WireNode, 'diskPending'>): NodeCondition {
+function conditionOf(node: Omit<WireNode, 'diskPending' | 'erasure'>): NodeCondition {
   const sent = CONDITIONS[node.condition];
   if (sent !== undefined) return sent;
   if (!node.reachable) return 'unreachable';
@@ -414,13 +414,14 @@ export function fromCluster({ featureLevelRaiseIn, ...cluster }: WireCluster): C
     nextFeatureLevel: Math.max(1, cluster.nextFeatureLevel),
     lastBackupAt: fromTimestamp(cluster.lastBackupAt),
     featureLevelRaiseInMs: fromDuration(featureLevelRaiseIn),
-    nodes: cluster.nodes.map(({ diskPending, ...node }) => ({
+    nodes: cluster.nodes.map(({ diskPending, erasure, ...node }) => ({
       ...node,
       role: ROLES[node.role] ?? 'unknown',
       reachableSince: fromTimestamp(node.reachableSince),
       condition: conditionOf(node),
       diskPendingMs: fromDuration(diskPending) ?? 0,
       stuckSlots: node.stuckSlots ?? 0,
+      ...(erasure && { erasure: { ...erasure, erasedBefore: fromTimestamp(erasure.erasedBefore) } }),
     })),
   };
 }

@@ -15,6 +15,7 @@ import type { CliContext } from '../context.js';
 import { print, printJson, table } from '../context.js';
 import { timeText } from '../output/terminal.js';
 import { memberCommands } from './cluster-members.js';
+import { eraseCommand } from './erase.js';
 import { settingsCommand } from './settings.js';
 import { canRestartCommand, upgradeCommand } from './upgrade.js';
 
@@ -29,6 +30,7 @@ export function clusterCommand(context: CliContext): CliCommand {
   cluster.addCommand(recoverCommand(context).onEmpty('warn'));
   cluster.addCommand(canRestartCommand(context).onEmpty('warn'));
   cluster.addCommand(upgradeCommand(context).onEmpty('warn'));
+  cluster.addCommand(eraseCommand(context).onEmpty('warn'));
   cluster.addCommand(settingsCommand(context));
   return cluster;
 }

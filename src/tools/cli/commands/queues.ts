@@ -132,7 +132,7 @@ function queueText(context: CliContext, flags: ClusterFlags, queue: QueueInfo): 
 function evictionText({ resultEviction }: QueueInfo): string {
   if (resultEviction === undefined) return '';
   const { keptForMs, cause } = resultEviction;
-  return `last only ${roughDuration(Math.max(1_000, keptForMs))}, less than their retention, because of ${cause}`;
+  return `last only ${roughDuration(Math.max(1_000, keptForMs))} so far: older ones were evicted because of ${cause}`;
 }
 
 function pauseCommand(context: CliContext): CliCommand {

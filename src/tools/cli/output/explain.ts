@@ -186,7 +186,7 @@ function ownReasons(job: JobInfo, { time, command }: Formats): Reason[] {
       const again =
         state === 'succeeded'
           ? ''
-          : `${childrenFirst(job, command)}; to queue it again: ${command({ name: 'jobs retry', args: [job.id] })}`;
+          : `${childrenFirst(job, command)}${job.retry.atMostOnce && job.attempt > 0 ? '; it must not start twice, so check its effects first' : ''}; to queue it again: ${command({ name: 'jobs retry', args: [job.id] })}`;
       return [{ code: 'ENDED', text: `the job ${VERBS[state]} at ${time(job.finishedAt)}${why}${again}` }];
     }
   }

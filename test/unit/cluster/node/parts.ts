@@ -81,6 +81,10 @@ export function status(fields: Partial<NodeStatus> = {}): NodeStatus {
     partners: [],
     diskPendingMs: 0,
     stuckSlots: 0,
+    erasedIndex: 0,
+    erasedWall: 0,
+    erasureObstacle: '',
+    setAside: [],
     stuckSessions: [],
     ...fields,
   };

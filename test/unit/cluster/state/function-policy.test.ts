@@ -67,7 +67,7 @@ describe('declared defaults', () => {
     expect(f.core.job(background!)!.unsetOptions! & 7).toBe(UNSET.initialBackoffMs);
   });
 
-  it('yield to values that are set by hand, except for at-most-once, and both yield to a submission', () => {
+  it('yield to values that are set by hand, and both to a submission, except for at-most-once', () => {
     const f = cluster();
     const [plain, chosen] = [f.submit(), f.submit({ retry: { ...BACKOFF, maxAttempts: 2 } })];
     const attempts = (one = f) => [plain, chosen].map((seq) => one.core.job(seq)!.maxAttempts);
@@ -83,9 +83,23 @@ describe('declared defaults', () => {
     expect(attempts()).toEqual([3, 2]);
     set(f, { maxAttempts: 8 });
     declare(f, { maxAttempts: 1, atMostOnce: true });
-    expect([plain, chosen].map((seq) => f.replica().core.job(seq)!.atMostOnce)).toEqual([true, undefined]);
+    expect([plain, chosen].map((seq) => f.replica().core.job(seq)!.atMostOnce)).toEqual([true, true]);
     declare(f, null);
     expect([attempts(), f.core.queue('default', 'f')!.defaults!.runTimeoutMs]).toEqual([[8, 2], undefined]);
+  });
+
+  it('let an operator change the jobs that carry the declared values', () => {
+    const f = cluster();
+    declare(f, { maxAttempts: 3, runTimeoutMs: 500 });
+    set(f, { maxAttempts: 9, runTimeoutMs: 900 });
+    f.open(10);
+    const jobs = [3, 4].map(
+      (n) => f.core.job(f.submit({ retry: { ...BACKOFF, maxAttempts: n }, runTimeoutMs: 200 + n * 100 }))!,
+    );
+    expect(jobs.map(({ maxAttempts, seq }) => [maxAttempts, f.core.assignedJob(seq)!.runTimeoutMs])).toEqual([
+      [9, 900],
+      [4, 600],
+    ]);
   });
 
   it('make the failures of Gearman workers retryable', () => {

@@ -105,6 +105,7 @@ export function stateOf(): StateReading {
     hash: { index: 64, agrees: true, disagreements: 2 },
     lastBackupWall: 0,
     lastFollowWall: 0,
+    erasure: { erasedWall: 0, deadlineMs: 86_400_000 },
     voters: { count: 3, lossesTolerated: 1 },
     featureLevel: { cluster: 1, node: 2 },
   };

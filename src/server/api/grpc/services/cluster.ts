@@ -39,6 +39,9 @@ export const clusterHandlers: Handlers<typeof ClusterServiceService> = {
   recoverNode,
   getSettings,
   changeSettings,
+  requestErasure: async ({ api }, _, { signal }) => ({
+    index: (await api.change('requestErasure', {}, { signal })).value,
+  }),
 };
 
 const NAMES_MAX = 16;
@@ -63,6 +66,7 @@ const CONDITIONS: { readonly [condition in ClusterMember['condition']]: NodeCond
 
 function toNode(member: ClusterMember, cluster: ClusterView): Node {
   const node = cluster.nodes.find(({ name }) => name === member.name);
+  const { erasure } = member;
   return {
     name: member.name,
     diskId: member.diskId,
@@ -87,6 +91,12 @@ function toNode(member: ClusterMember, cluster: ClusterView): Node {
     diskPending: toDuration(member.diskPendingMs),
     diskLow: member.diskLow,
     stuckSlots: member.stuckSlots || undefined,
+    erasure: erasure && {
+      index: erasure.index,
+      erasedBefore: toTimestampIfSet(erasure.wall),
+      obstacle: erasure.obstacle,
+      setAside: [...erasure.setAside],
+    },
   };
 }
 

@@ -41,6 +41,7 @@ const DURATIONS: { readonly [K in DurationKey]: DurationSetting } = {
   dedupeWindow: duration('dedupeWindowMs', 'dedupe_window'),
   dedupeWindowMin: duration('dedupeWindowMinMs', 'dedupe_window_min'),
   initialBackoff: duration('initialBackoffMs', 'initial_backoff'),
+  erasureDeadline: duration('erasureDeadlineMs', 'erasure_deadline'),
   maxBackoff: duration('maxBackoffMs', 'max_backoff'),
 };
 

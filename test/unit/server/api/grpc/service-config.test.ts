@@ -80,6 +80,7 @@ const NOT_RETRIED = [
   'RecoverNode',
   'ChangeSettings',
   'RaiseFeatureLevel',
+  'RequestErasure',
   'CreateSchedule',
   'ApplySchedules',
   'DeleteSchedule',

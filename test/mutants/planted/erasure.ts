@@ -1,0 +1,45 @@
+import type { Mutant } from '../mutant.js';
+import { shownBy } from './shown-by.js';
+
+const FILES = 'erasure - replaces each kind of file';
+
+/** Bugs by which a node reports an erasure although one kind of file still has a deleted job. */
+export const ERASURE: readonly Mutant[] = [
+  {
+    name: 'an erasure keeps the newest log',
+    rule: 'no file has a deleted job after an erasure',
+    foundBy: 'seen',
+    edits: [{ text: '      this.#cutAt = next.number;\n', replacement: '' }],
+  },
+  ...shownBy('test/unit/cluster/node/erasure.test.ts', [
+    ['an erasure keeps the files for recycling', FILES, 'await pool.dropSpares();', ''],
+    ['an erasure recycles old segments', FILES, ' && number >= this.recyclesFrom', ''],
+    [
+      'an erasure keeps a recycled segment',
+      FILES,
+      'await this.#fill(segment.file, BLOCK, await segment.file.size(), true);',
+      '',
+    ],
+    ['an erasure keeps mostly used packs', FILES, 'pack > expiredUpTo ? used : 0', 'used'],
+    ['an erasure keeps spill files with bodies', FILES, ' || file.live < file.length)', ')'],
+    [
+      'an erasure keeps files that snapshots share',
+      FILES,
+      'file.live < file.length)',
+      '(file.live < file.length && file.pack === 0))',
+    ],
+    [
+      'an erasure keeps images of pages',
+      FILES,
+      "file.kind === 'image' || file.live < file.length",
+      "file.kind !== 'image' && file.live < file.length",
+    ],
+    [
+      'an erasure ignores payload files',
+      'erasure - waits for a payload file',
+      'blobs.length === 0 ? null : BLOBS_KEPT',
+      'null',
+    ],
+    ['an erasure ignores a purge', 'erasure - waits for the jobs', 'if (core.isPurging) return PURGE;', ''],
+  ]),
+];
