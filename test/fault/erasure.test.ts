@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
 import type { Client } from '../../src/sdk/client/index.js';
 import { Worker } from '../../src/sdk/worker/index.js';
+import { marker, markersIn } from '../checker/markers.js';
 import { SeededRandom } from '../simulator/random.js';
 import { gearmesh } from '../support/cli.js';
-import { marker, markersIn } from '../support/markers.js';
 import { RealCluster, type RealNode, until } from '../support/real-cluster.js';
 
 /** Small files and little memory, so that a few jobs recycle segments, fill spill files and share them with snapshots. */

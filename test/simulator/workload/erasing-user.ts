@@ -3,7 +3,7 @@ import type { Assignment, NodeApi } from '../../../src/cluster/node/index.js';
 import { SINCE } from '../../../src/cluster/state/levels.js';
 import type { BlobRef, Outcome } from '../../../src/cluster/state/types.js';
 import { NO_BYTES } from '../../../src/shared/base/bytes.js';
-import { marker, markersIn } from '../../support/markers.js';
+import { marker, markersIn } from '../../checker/markers.js';
 import type { SimNode } from '../cluster.js';
 import type { SeededRandom } from '../random.js';
 import { ignoreReply, type WorkloadContext } from './context.js';

@@ -1,9 +1,9 @@
 /** Goal: a node reports an erasure only when no file has the bytes of a deleted job, and no step of it can lose another job. */
 import { describe, expect, it } from 'vitest';
 import { UNREFERENCED_MS } from '../../../../src/cluster/node/blobs/keeper.js';
+import { marker, markersIn } from '../../../checker/markers.js';
 import type { SimClusterOptions, SimNode } from '../../../simulator/cluster.js';
 import { SeededRandom } from '../../../simulator/random.js';
-import { marker, markersIn } from '../../../support/markers.js';
 import { SimFixture } from './sim-fixture.js';
 
 const KIB = 1024;
