@@ -14,7 +14,7 @@ scrape_configs:
     # Keeps the label "namespace" of the metrics, which is the namespace of jobs, even if the target has the same label.
     honor_labels: true
     scheme: https
-    # The client certificate needs the role viewer for all namespaces. For an API token, set authorization.credentials_file
+    # The client certificate needs the role monitor for all namespaces. For an API token, set authorization.credentials_file
     # instead of cert_file and key_file. The paths are relative to this file.
     tls_config:
       ca_file: secrets/ca.crt

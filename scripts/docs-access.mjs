@@ -26,6 +26,7 @@ const SCOPES = {
 const REQUIREMENTS = {
   open: 'nothing',
   upload: 'a grant for any function',
+  readStates: `${SCOPES.function}; a monitor gets [no content](../operating/security.md#the-role-monitor)`,
   readPayload: `${SCOPES.function}; a worker cannot download results`,
 };
 

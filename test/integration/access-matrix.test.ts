@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { GrpcCaller, METHODS } from '../support/grpc-caller.js';
 import { SecureCluster } from '../support/secure-cluster.js';
 
-const LIMITED_ROLES = ['viewer', 'submitter', 'worker', 'operator'] as const;
+const LIMITED_ROLES = ['viewer', 'submitter', 'worker', 'operator', 'monitor'] as const;
 type Role = (typeof LIMITED_ROLES)[number];
 
 /** Namespace and prefix of the functions. Limited callers have a grant only for the first place. */
@@ -160,6 +160,7 @@ const newGrant = (target: Target): JsonObject => ({
 });
 
 const READERS = ['viewer', 'submitter', 'operator'] as const;
+const OBSERVERS = [...READERS, 'monitor'] as const;
 const SUBMIT: Row = { roles: ['submitter'], outside: 'PERMISSION_DENIED' };
 const READ: Row = { roles: READERS, outside: 'NOT_FOUND' };
 const LIST: Row = { roles: READERS, outside: 'NOT_LISTED' };
@@ -168,7 +169,7 @@ const OPERATE: Row = { roles: ['operator'], outside: 'NOT_FOUND' };
 const TAKE: Row = { roles: ['worker'], outside: 'PERMISSION_DENIED' };
 const LEASE: Row = { roles: ['worker'], outside: 'LEASE_LOST' };
 const GROUP = { outside: 'NOT_FOUND', otherNamespace: 'PERMISSION_DENIED' } as const;
-const STATUS: Row = { roles: ['viewer', 'operator'], isClusterWide: true };
+const STATUS: Row = { roles: ['viewer', 'operator', 'monitor'], isClusterWide: true };
 const ADMIN: Row = { roles: [] };
 const REFLECTION: Row = { roles: 'authenticated', request: () => ({ listServices: '*' }) };
 
@@ -185,9 +186,14 @@ const ROWS: Readonly<Record<string, Row>> = {
   'JobService/SubmitStream': { ...SUBMIT, request: batch },
   'JobService/RunJob': { ...SUBMIT, request: submission },
   'JobService/WatchJob': { ...READ, request: job },
-  'JobService/GetJob': { ...READ, request: job },
+  'JobService/GetJob': { ...READ, roles: OBSERVERS, request: job },
+  'JobService/GetJob in full': {
+    ...READ,
+    request: async (t) => ({ ...(await job(t)), view: 'JOB_VIEW_FULL' }),
+  },
   'JobService/ListJobs': {
     ...LIST,
+    roles: OBSERVERS,
     request: (t) =>
       job(t).then(() => ({ namespace: t.namespace, order: 'JOB_ORDER_NEWEST_FIRST', pageSize: 5 })),
   },
@@ -328,13 +334,17 @@ const ROWS: Readonly<Record<string, Row>> = {
   'PayloadService/UploadPayload': { roles: ['submitter', 'worker'], request: () => ({ data: 'AAAA' }) },
   'PayloadService/DownloadPayload': {
     ...READ,
-    roles: LIMITED_ROLES,
+    roles: [...READERS, 'worker'],
     request: async (t) => ({ ...(await job(t)), part: 'PAYLOAD_PART_PAYLOAD' }),
   },
   'PayloadService/DownloadPayload of a result': { ...READ, request: result },
-  'PayloadService/ReadStepValues': { ...READ, roles: LIMITED_ROLES, request: job },
-  'QueueService/ListQueues': { ...LIST, request: (t) => queue(t).then(() => ({ allNamespaces: true })) },
-  'QueueService/GetQueue': { ...READ, request: queue },
+  'PayloadService/ReadStepValues': { ...READ, roles: [...READERS, 'worker'], request: job },
+  'QueueService/ListQueues': {
+    ...LIST,
+    roles: OBSERVERS,
+    request: (t) => queue(t).then(() => ({ allNamespaces: true })),
+  },
+  'QueueService/GetQueue': { ...READ, roles: OBSERVERS, request: queue },
   'QueueService/PauseQueue': { ...OPERATE, request: queue },
   'QueueService/ResumeQueue': { ...OPERATE, request: queue },
   'QueueService/ResumeRestored': ADMIN,
@@ -374,6 +384,7 @@ const ROWS: Readonly<Record<string, Row>> = {
   'QueueService/DropQueue': { ...OPERATE, request: queue },
   'QueueService/WatchQueues': {
     ...LIST,
+    roles: OBSERVERS,
     request: (t) => queue(t).then(() => ({ allNamespaces: true, functions: [t.function] })),
   },
   'ScheduleService/CreateSchedule': { ...SUBMIT, request: yearly },

@@ -82,7 +82,7 @@ describe('the services of deploy/compose.yaml', () => {
       expect(await Promise.race([ready, ended]), `output of ${name}`).toBeUndefined();
     });
     await Promise.all(nodes);
-    expect(await grant()).toContain('cert:prometheus now has the role viewer');
+    expect(await grant()).toContain('cert:prometheus now has the role monitor');
   });
 
   afterAll(async () => {
@@ -98,7 +98,7 @@ describe('the services of deploy/compose.yaml', () => {
   });
 
   it('can repeat the grant at the next start', async () => {
-    expect(await grant()).toContain('cert:prometheus already has the role viewer');
+    expect(await grant()).toContain('cert:prometheus already has the role monitor');
   });
 
   it('answer the health check, but serve no metrics without TLS or a credential', async () => {

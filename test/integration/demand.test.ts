@@ -25,7 +25,7 @@ let token: string;
 beforeAll(async () => {
   secure = await SecureCluster.start({ nodes: 2 });
   client = secure.cluster.client();
-  token = await secure.token('keda', [{ role: 'viewer', namespace: 'default', function: 'checksum*' }]);
+  token = await secure.token('keda', [{ role: 'monitor', namespace: 'default', function: 'checksum*' }]);
 });
 
 afterAll(() => secure?.remove());

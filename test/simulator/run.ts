@@ -158,7 +158,7 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
     setScribe: journal?.setScribe,
     relationScribe: journal?.relationScribe,
   });
-  const access = accessFaults.length > 0 ? await workload.enableAccess() : null;
+  const access = accessFaults.length > 0 ? await workload.enableAccess(plan.level ?? Infinity) : null;
   workload.start();
   beforeFaults?.(cluster);
   const faults = new FaultScheduler(faultContext, plan, workload.firstClient);

@@ -165,6 +165,8 @@ const BEHAVIOURS = {
   attentionEvictedLast: 10,
   /** The overlap policy `replace`. */
   replacingSchedules: 10,
+  /** Grants of the role `monitor`. */
+  monitorRole: 10,
 };
 
 /** The first level with each behaviour. `INTRODUCED` in settings.ts has the levels of the settings. */

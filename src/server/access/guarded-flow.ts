@@ -4,7 +4,6 @@ import type { Guard } from './guard.js';
 import { readable } from './guarded-jobs.js';
 import { notFound } from './refusals.js';
 
-/** Keys need the same permissions as their queue. */
 export function guardedFlow(guard: Guard): FlowApi {
   const { flow } = guard.node;
   const readKeys = <T>(
@@ -13,8 +12,8 @@ export function guardedFlow(guard: Guard): FlowApi {
     read: ReadOptions,
     fetch: () => Promise<T>,
   ): Promise<T> =>
-    guard.read('readQueues', read, fetch, (found) => {
-      readable(guard, 'readQueues', { namespace, function: fn }, notFound('function', fn));
+    guard.read('readKeys', read, fetch, (found) => {
+      readable(guard, 'readKeys', { namespace, function: fn }, notFound('function', fn));
       return found;
     });
   return {
@@ -33,7 +32,7 @@ export function guardedFlow(guard: Guard): FlowApi {
     topKeys: async (query, read) => {
       const { namespace, function: fn } = query;
       // A caller without the grant is refused by a cheap read, before all keys are scanned.
-      if (!guard.judge.effective.allows('readQueues', namespace, fn)) {
+      if (!guard.judge.effective.allows('readKeys', namespace, fn)) {
         await readKeys(namespace, fn, read, () => guard.node.getQueue(namespace, fn, read));
       }
       return readKeys(namespace, fn, read, () => flow.topKeys(query, read));

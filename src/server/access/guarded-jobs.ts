@@ -2,6 +2,7 @@ import type { Scope } from '../../cluster/node/contract/access.js';
 import { BULK_PERMISSIONS, type BulkRequest, type BulkStep } from '../../cluster/node/contract/bulk.js';
 import type {
   CallOptions,
+  JobListOptions,
   JobReadOptions,
   JobReference,
   PlacedJob,
@@ -16,6 +17,7 @@ import type { JobPage, JobQuery, SchedulePage, ScheduleQuery } from '../../clust
 import type { JobSpec, JobView } from '../../cluster/state/types.js';
 import type { Guard } from './guard.js';
 import { checkNamespace, withReach } from './guarded-groups.js';
+import { selectsByContent, stateOf } from './job-states.js';
 import { errorOf, firstRefusal, jobNotFound, type Refusal, sendPermitted } from './refusals.js';
 
 /** A job, a schedule or a queue. */
@@ -42,10 +44,14 @@ export function readable<T extends OfFunction>(
 }
 
 /** Returns the jobs or schedules that the caller may read. */
-export function onlyReadable<T extends OfFunction>({ judge }: Guard, objects: readonly (T | null)[]): T[] {
+export function onlyReadable<T extends OfFunction>(
+  { judge }: Guard,
+  objects: readonly (T | null)[],
+  permission: Permission = 'readJobs',
+): T[] {
   const rights = judge.effective;
   return objects.filter(
-    (one): one is T => one !== null && rights.allows('readJobs', one.namespace, one.function),
+    (one): one is T => one !== null && rights.allows(permission, one.namespace, one.function),
   );
 }
 
@@ -90,17 +96,25 @@ export function getJob(
   id: string,
   read: JobReadOptions,
 ): Promise<PlacedJob> {
-  const permission = read.payloadOnly === true ? 'readPayload' : 'readJobs';
+  const permission = read.payloadOnly ? 'readPayload' : read.acceptsStates ? 'readStates' : 'readJobs';
   return guard.read(
     permission,
     read,
     () => guard.node.getJob(namespace, id, read),
     (job) =>
-      offerBlobs(
+      shownJob(
         guard,
+        permission,
         withReadablePlace(guard, readable(guard, permission, job, jobNotFound(guard.judge.parts.source, id))),
       ),
   );
+}
+
+/** Returns what the caller receives of a job for which it has `permission`. */
+function shownJob(guard: Guard, permission: Permission, job: JobView): JobView {
+  const isHidden =
+    permission === 'readStates' && !guard.judge.effective.allows('readJobs', job.namespace, job.function);
+  return isHidden ? stateOf(job) : offerBlobs(guard, job);
 }
 
 function withReadablePlace({ judge }: Guard, job: PlacedJob): PlacedJob {
@@ -137,21 +151,26 @@ export function findJob(
  * False for a list of a foreign function or namespace. It gets no further page, because the number of empty pages would reveal
  * the number of its items. The namespace null and the function '' mean all.
  */
-function canMatch({ judge }: Guard, namespace: string | null, fn: string): boolean {
+function canMatch({ judge }: Guard, permission: Permission, namespace: string | null, fn: string): boolean {
   return judge.effective
-    .grantsWith('readJobs')
+    .grantsWith(permission)
     .some(
       (grant) =>
         (namespace === null || matches(grant.namespace, namespace)) && (fn === '' || matches(grant.fn, fn)),
     );
 }
 
-export function listJobs(guard: Guard, query: JobQuery, read: ReadOptions): Promise<JobPage> {
+export function listJobs(guard: Guard, query: JobQuery, read: JobListOptions): Promise<JobPage> {
+  const byContent = selectsByContent(query);
+  const permission = read.acceptsStates && !byContent ? 'readStates' : 'readJobs';
+  // The end of a page would reveal that a job of another function has the content.
+  const among = (fn: string): boolean => guard.judge.effective.allows('readJobs', query.namespace, fn);
+  const limited = byContent ? { ...query, among } : query;
   const show = ({ jobs, next }: JobPage): JobPage => ({
-    jobs: onlyReadable(guard, jobs).map((job) => offerBlobs(guard, job)),
-    next: canMatch(guard, query.namespace, query.function) ? next : 0,
+    jobs: onlyReadable(guard, jobs, permission).map((job) => shownJob(guard, permission, job)),
+    next: canMatch(guard, permission, query.namespace, query.function) ? next : 0,
   });
-  return guard.read('readJobs', read, () => guard.node.listJobs(query, read), show);
+  return guard.read(permission, read, () => guard.node.listJobs(limited, read), show);
 }
 
 /** Without a function in its filter, a bulk change selects the jobs of those functions for which the caller has the permission. */
@@ -173,7 +192,7 @@ export function changeJobs(guard: Guard, request: BulkRequest, call: CallOptions
 export function listSchedules(guard: Guard, query: ScheduleQuery, read: ReadOptions): Promise<SchedulePage> {
   const show = ({ schedules, next }: SchedulePage): SchedulePage => ({
     schedules: onlyReadable(guard, schedules),
-    next: canMatch(guard, query.namespace, '') ? next : 0,
+    next: canMatch(guard, 'readJobs', query.namespace, '') ? next : 0,
   });
   return guard.read('readJobs', read, () => guard.node.listSchedules(query, read), show);
 }

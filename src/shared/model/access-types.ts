@@ -1,7 +1,7 @@
 import type { CallOptions, Change, ReadOptions } from './types.js';
 
 /** A fixed set of permissions. docs/reference/permissions.md lists the calls of each role. */
-export type Role = 'viewer' | 'submitter' | 'worker' | 'operator' | 'admin';
+export type Role = 'viewer' | 'submitter' | 'worker' | 'operator' | 'admin' | 'monitor';
 
 /** A role of a principal for a set of functions. A pattern is a full name, or a prefix followed by `*`. */
 export interface Grant {

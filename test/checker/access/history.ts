@@ -22,8 +22,8 @@ export type AccessChange = AccessRequest &
     readonly revision: number;
   };
 
-/** What a caller does with the jobs of a function. */
-export type Activity = 'read' | 'submit' | 'cancel' | 'work';
+/** What a caller does with the jobs of a function. `observe`: it reads them without their content. */
+export type Activity = 'read' | 'observe' | 'submit' | 'cancel' | 'work';
 
 /** A key at one process of a node. */
 export interface Place {

@@ -4,6 +4,7 @@ import type { AccessChange, AccessHistory, Activity } from './history.js';
 /** The roles that permit each activity. They are not taken from the product, so that an error in its table is found. */
 const ROLES: Readonly<Record<Activity | 'manage', readonly Role[]>> = {
   read: ['viewer', 'submitter', 'operator', 'admin'],
+  observe: ['viewer', 'submitter', 'operator', 'admin', 'monitor'],
   submit: ['submitter', 'admin'],
   cancel: ['submitter', 'operator', 'admin'],
   work: ['worker', 'admin'],

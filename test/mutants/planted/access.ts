@@ -43,6 +43,18 @@ export const ACCESS: readonly Mutant[] = [
     name: 'job list not filtered',
     rule: 'a caller sees only the jobs of its own functions',
     faults: ['rotate'],
-    edits: [{ text: 'jobs: onlyReadable(guard, jobs)', replacement: 'jobs: jobs' }],
+    edits: [{ text: 'jobs: onlyReadable(guard, jobs, permission)', replacement: 'jobs: jobs' }],
+  },
+  {
+    name: 'monitor receives payloads',
+    rule: 'the role monitor reads the states of jobs, but not their content',
+    faults: ['rotate'],
+    foundBy: 'foreign-function',
+    edits: [
+      {
+        text: 'isHidden ? stateOf(job)',
+        replacement: 'isHidden ? { ...stateOf(job), payload: job.payload }',
+      },
+    ],
   },
 ];

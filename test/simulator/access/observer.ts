@@ -1,3 +1,4 @@
+import type { JobListOptions } from '../../../src/cluster/node/contract/interface.js';
 import type {
   Assignment,
   JobWatcher,
@@ -8,6 +9,7 @@ import type {
 } from '../../../src/cluster/node/index.js';
 import type { RequestOf } from '../../../src/cluster/node/operations/table.js';
 import { GearmeshError } from '../../../src/cluster/state/errors.js';
+import type { JobView } from '../../../src/cluster/state/types.js';
 import type {
   AccessChange,
   Activity,
@@ -98,12 +100,13 @@ export class Observer {
         // A replica that has the job but not yet the grant would report the job as missing.
         const minRevision = read.minRevision === 0 ? 0 : Math.max(read.minRevision, this.#key.revision);
         const job = await api.getJob(namespace, id, { ...read, minRevision });
-        this.#succeeded('read', job.function, isLocal ? this.#createdAfter(id) : begin);
+        this.#succeeded(activityOf(job, read), job.function, isLocal ? this.#createdAfter(id) : begin);
         return job;
       },
       listJobs: async (query, read) => {
         const page = await api.listJobs(query, read);
-        for (const fn of new Set(page.jobs.map((job) => job.function))) this.#succeeded('read', fn, begin);
+        for (const job of new Map(page.jobs.map((one) => [one.function, one])).values())
+          this.#succeeded(activityOf(job, read), job.function, begin);
         return page;
       },
       leaseJobs: async (request, call) => {
@@ -214,6 +217,19 @@ export class Observer {
     stream.end = Math.min(stream.end, this.#parts.world.now);
     this.noteError(error);
   }
+}
+
+/** A read counts as `observe` only if the job shows no content. */
+function activityOf(job: JobView, { acceptsStates }: JobListOptions): Activity {
+  const content = [
+    job.payload.length,
+    job.payloadBlob,
+    job.result.length,
+    job.resultBlob,
+    job.uniqueKey,
+    job.key,
+  ];
+  return acceptsStates && !content.some(Boolean) ? 'observe' : 'read';
 }
 
 /** Returns a view of `target` in which `members` replace its own members. */

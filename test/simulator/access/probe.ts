@@ -47,7 +47,7 @@ export class Probe {
     if (id === undefined) return;
     const consistency = this.#random.chance(750) ? 'linearizable' : 'eventual';
     this.#call(key, target, (node, call) =>
-      node.getJob(NAMESPACE, id, { consistency, minRevision: 0, ...call }),
+      node.getJob(NAMESPACE, id, { consistency, minRevision: 0, acceptsStates: true, ...call }),
     );
   }
 
@@ -90,7 +90,12 @@ export class Probe {
       this.openIdleSession(key, target, fn);
     } else if (action === 'list') {
       this.#call(key, target, (node, call) =>
-        node.listJobs(FIRST_JOBS, { consistency: 'linearizable', minRevision: 0, ...call }),
+        node.listJobs(FIRST_JOBS, {
+          consistency: 'linearizable',
+          minRevision: 0,
+          acceptsStates: true,
+          ...call,
+        }),
       );
     } else {
       this.read(key, target);

@@ -1,4 +1,5 @@
 import type { Role } from '../../../src/cluster/state/access/types.js';
+import { SINCE } from '../../../src/cluster/state/levels.js';
 import type { SettingsRequest } from '../../checker/journal/journal.js';
 import type { JobRequest } from '../../checker/journal/schedule-events.js';
 import type { Recorder } from '../../checker/recorder.js';
@@ -161,7 +162,7 @@ export class Workload {
    * Turns access control on and gives each user a token for its functions. Call it before `start`. A second role keeps the jobs
    * visible after the fault `ungrant`: a node reports invisible jobs as missing, which the checker would take for a loss.
    */
-  async enableAccess(): Promise<AccessControl> {
+  async enableAccess(level: number): Promise<AccessControl> {
     const users = new Map<string, readonly Right[]>([['operator', [ADMIN_RIGHT]]]);
     const add = (user: string, roles: readonly Role[], functions: readonly string[]): void => {
       users.set(
@@ -177,6 +178,8 @@ export class Workload {
         [...FUNCTIONS, PURGED_FUNCTION, ...this.#context.quickFunctions],
       );
     for (const [i, worker] of this.#workers.entries()) add(`w${i}`, ['worker', 'viewer'], worker.functions);
+    // Only the probe uses this token.
+    if (level >= SINCE.monitorRole) add('monitor', ['monitor'], FUNCTIONS);
     const access = new AccessControl(this.#context, users);
     await access.start();
     return access;

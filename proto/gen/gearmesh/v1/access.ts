@@ -48,6 +48,11 @@ export enum Role {
   OPERATOR = 4,
   /** ADMIN - Has all permissions in the whole cluster. */
   ADMIN = 5,
+  /**
+   * MONITOR - Reads queues, workers and the states of jobs, but no content and no error texts. With both patterns `*`, also reads the
+   * status, the settings and the metrics of the cluster. Needs feature level 10.
+   */
+  MONITOR = 6,
 }
 
 /** How a node treats calls that no grant permits. */

@@ -24,7 +24,12 @@ export interface ReadOptions extends CallOptions {
   readonly minRevision: number;
 }
 
-export interface JobReadOptions extends ReadOptions {
+export interface JobListOptions extends ReadOptions {
+  /** True if the answer is complete without the content of jobs. A caller with only `readStates` then gets jobs without it. */
+  readonly acceptsStates?: boolean;
+}
+
+export interface JobReadOptions extends JobListOptions {
   /** True if only the payload is passed on to the caller. The role `worker` permits such a read. */
   readonly payloadOnly?: boolean;
   /** True: the jobs ahead of a waiting job are counted, which takes longer than the rest of the read. */

@@ -35,7 +35,7 @@ import type { OperationName, RequestOf, ResultOf } from '../operations/table.js'
 import type { AccessApi } from './access.js';
 import type { BackupApi } from './backup.js';
 import type { BulkRequest, BulkStep } from './bulk.js';
-import type { CallOptions, JobReadOptions, ReadOptions } from './call-options.js';
+import type { CallOptions, JobListOptions, JobReadOptions, ReadOptions } from './call-options.js';
 import type {
   ClusterView,
   DiskSpace,
@@ -107,7 +107,7 @@ export interface NodeApi {
   getJob(namespace: string, id: string, read: JobReadOptions): Promise<PlacedJob>;
   /** Returns the job with this seq, or the first unfinished job with this unique key, of any function, without its bodies. Null if none exists. */
   findJob(namespace: string, by: JobReference, read: ReadOptions): Promise<JobView | null>;
-  listJobs(query: JobQuery, read: ReadOptions): Promise<JobPage>;
+  listJobs(query: JobQuery, read: JobListOptions): Promise<JobPage>;
   /** Returns the groups of failed jobs, with the most unacknowledged jobs first. `fn` '': of all functions. */
   listFailures(namespace: string, fn: string, read: ReadOptions): Promise<readonly FailureGroup[]>;
   /** Takes one step of a bulk change. A repetition of a step changes no job twice, but does not count the jobs of the first try. */
@@ -221,6 +221,8 @@ export interface BlobWriter {
 export interface PlacedJob extends JobView {
   /** Set for a waiting job that was read with `withPlace`. */
   readonly place?: PlaceInLine;
+  /** Sizes of the payload and the result. Set if the caller may read only the state of the job. */
+  readonly hiddenBytes?: { readonly payload: number; readonly result: number };
 }
 
 /** Identifies a job by something other than its id. `among` selects the functions to search; default: all. */

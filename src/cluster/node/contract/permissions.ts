@@ -13,12 +13,17 @@ interface PermissionRule {
   readonly action: string;
 }
 
-/** All permissions. Each call of a node needs one of them. */
+/** All permissions. Each call of a node needs one of them. Those of the role `monitor` must reveal no content and no error text. */
 export const PERMISSIONS = {
   connect: {
-    roles: ['viewer', 'submitter', 'worker', 'operator'],
+    roles: ['viewer', 'submitter', 'worker', 'operator', 'monitor'],
     scope: 'caller',
     action: 'call this node',
+  },
+  readStates: {
+    roles: ['viewer', 'submitter', 'operator', 'monitor'],
+    scope: 'function',
+    action: 'read the states of jobs',
   },
   readJobs: {
     roles: ['viewer', 'submitter', 'operator'],
@@ -30,8 +35,13 @@ export const PERMISSIONS = {
     scope: 'function',
     action: 'read payloads',
   },
-  readQueues: { roles: ['viewer', 'submitter', 'operator'], scope: 'function', action: 'read queues' },
-  readWorkers: { roles: ['viewer', 'operator'], scope: 'function', action: 'list workers' },
+  readKeys: { roles: ['viewer', 'submitter', 'operator'], scope: 'function', action: 'read keys' },
+  readQueues: {
+    roles: ['viewer', 'submitter', 'operator', 'monitor'],
+    scope: 'function',
+    action: 'read queues',
+  },
+  readWorkers: { roles: ['viewer', 'operator', 'monitor'], scope: 'function', action: 'list workers' },
   submit: { roles: ['submitter'], scope: 'function', action: 'submit jobs and create schedules' },
   cancel: { roles: ['submitter', 'operator'], scope: 'function', action: 'cancel jobs and delete schedules' },
   updateJobs: {
@@ -48,7 +58,7 @@ export const PERMISSIONS = {
   work: { roles: ['worker'], scope: 'function', action: 'run jobs' },
   operate: { roles: ['operator'], scope: 'function', action: 'retry jobs, delete jobs and change queues' },
   readCluster: {
-    roles: ['viewer', 'operator'],
+    roles: ['viewer', 'operator', 'monitor'],
     scope: 'cluster',
     action: 'read the status, settings and metrics of the cluster',
   },

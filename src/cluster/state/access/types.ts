@@ -1,7 +1,7 @@
 /** Types and limits of access control. Tokens, grants and the audit log are part of the replicated state. */
 
 /** The position of a role is its number in the log and in snapshots. */
-export const ROLES = ['viewer', 'submitter', 'worker', 'operator', 'admin'] as const;
+export const ROLES = ['viewer', 'submitter', 'worker', 'operator', 'admin', 'monitor'] as const;
 export type Role = (typeof ROLES)[number];
 
 /** Principal of the tokens in `admin-token-file`. It has every permission and takes no grants. */

@@ -1,5 +1,11 @@
 import { AUDITED_CALL, REQUESTED } from '../access/audited-call.js';
-import { ACCESS_CHANGE, type AccessChange, type AdminChange, changeProblems } from '../access/changes.js';
+import {
+  ACCESS_CHANGE,
+  type AccessChange,
+  type AdminChange,
+  changeProblems,
+  levelOfChange,
+} from '../access/changes.js';
 import { TOKEN_PREFIX } from '../access/names.js';
 import type { KeyDigest } from '../access/token-text.js';
 import { hourOf } from '../access/tokens.js';
@@ -55,7 +61,8 @@ function applyChange(state: State, change: AdminChange): Result {
   const { auditedCall } = state;
   if (auditedCall === null || !isAdministrator(state, auditedCall.actor))
     return { refusal: 'PERMISSION_DENIED' };
-  if (changeProblems(change).length > 0) return { refusal: 'INVALID_FIELD' };
+  if (changeProblems(change).length > 0 || state.level < levelOfChange(change))
+    return { refusal: 'INVALID_FIELD' };
   if ('key' in change && state.access.key(change.key.id) !== null) return { refusal: 'ID_REUSED' };
   switch (change.kind) {
     case 'token.create':

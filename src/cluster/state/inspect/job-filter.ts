@@ -38,7 +38,7 @@ export interface JobFilter {
   /** Highest seq, and highest log index of the last change. Here 0 selects no job. */
   readonly seqMax?: number;
   readonly revisionMax?: number | undefined;
-  /** Selects the functions that the caller may change. */
+  /** Selects the functions that the caller may read or change. */
   readonly among?: (fn: string) => boolean;
 }
 

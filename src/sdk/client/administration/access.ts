@@ -40,6 +40,7 @@ const ROLES: readonly (readonly [Role, WireRole])[] = [
   ['worker', WireRole.WORKER],
   ['operator', WireRole.OPERATOR],
   ['admin', WireRole.ADMIN],
+  ['monitor', WireRole.MONITOR],
 ];
 
 const MODES: Readonly<Partial<Record<AccessMode, CallerInfo['mode']>>> = {

@@ -44,8 +44,8 @@ const OWN_ROWS: readonly Row[] = [
     submitStream: 'submit',
     runJob: 'submit',
     watchJob: 'readJobs',
-    getJob: 'readJobs',
-    listJobs: 'readJobs',
+    getJob: 'readStates',
+    listJobs: 'readStates',
     listFailures: 'readJobs',
     // Every role that may retry or delete jobs may also cancel them.
     changeJobs: 'cancel',
@@ -72,7 +72,7 @@ const OWN_ROWS: readonly Row[] = [
   ...rows(QueueServiceService, {
     listQueues: 'readQueues',
     getQueue: 'readQueues',
-    listKeys: 'readQueues',
+    listKeys: 'readKeys',
     watchQueues: 'readQueues',
   }),
   ...rows(ScheduleServiceService, {

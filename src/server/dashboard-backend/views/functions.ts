@@ -102,15 +102,17 @@ function errorText(error?: ErrorText | null): string {
 }
 
 export function findingsOf(
-  { core, board: { now, errors } }: ViewContext,
+  { core, board: { now, errors }, audience }: ViewContext,
   some: readonly FunctionFigures[],
 ): Finding[] {
   const names = new Set(some.filter((fn) => fn.hasFailedJobs).map((fn) => fn.function));
-  const groups = names.size === 0 ? [] : core.failureGroups((_, fn) => names.has(fn));
+  const isReadable = audience.filter('readJobs');
+  const groups =
+    names.size === 0 ? [] : core.failureGroups((namespace, fn) => names.has(fn) && isReadable(namespace, fn));
   const facts = some.map((fn) => ({
     ...fn,
     topError:
-      fn.failingSince === 0
+      fn.failingSince === 0 || !isReadable(fn.namespace, fn.function)
         ? ''
         : errorText(
             errors.of(fn, now - 60_000)[0] ?? core.inspector.outageOf(fn.namespace, fn.function)?.error,
@@ -136,7 +138,8 @@ export function* functionDetail(context: ViewContext, name: FunctionName): Steps
   const read = board.functions.find(name);
   if (read !== undefined) board.functions.keepHistory(read, true);
   const fn = (read ?? new FunctionFigures(queue)).withCounters(queue, board.now, core.inspector);
-  const keys = fn.queue.flow === undefined ? { rows: [], total: 0 } : yield* topKeys(context, name);
+  const showsKeys = fn.queue.flow !== undefined && audience.may('readKeys', name);
+  const keys = showsKeys ? yield* topKeys(context, name) : { rows: [], total: 0 };
   const { succeeded, failed, cancelled, expired } = fn.queue;
   return {
     ...functionRow(context, fn),
@@ -145,7 +148,7 @@ export function* functionDetail(context: ViewContext, name: FunctionName): Steps
     backoffs: backoffsOf(context, [fn]).map((one) => ({ ...one, function: fn.function })),
     ended: { succeeded, failed, cancelled, expired },
     chart: chart(fn.hour, FUNCTION_SERIES, SCALES['1h'], board.now),
-    errors: board.errors.of(fn, board.now - 3_600_000),
+    errors: audience.may('readJobs', name) ? board.errors.of(fn, board.now - 3_600_000) : [],
     keys,
     resultEviction: queue.resultEviction,
     defaults: {

@@ -34,7 +34,9 @@ export interface Pacer {
 /** Null for the calls that bypass the intake, such as those of operators. */
 export function kindOf(permission: string): CallKind | null {
   if (permission === 'work') return 'finishing';
-  return permission === 'submit' || permission === 'readJobs' ? 'starting' : null;
+  return permission === 'submit' || permission === 'readJobs' || permission === 'readStates'
+    ? 'starting'
+    : null;
 }
 
 /** The intake of an edge that runs without a server. */

@@ -25,6 +25,6 @@ export async function mayReadCluster(client: Client, signal?: AbortSignal): Prom
   if (mode === 'count' && grants.length === 0) return true;
   return grants.some(
     ({ role, namespace, function: fn }) =>
-      ['viewer', 'operator', 'admin'].includes(role) && namespace === '*' && fn === '*',
+      ['viewer', 'operator', 'admin', 'monitor'].includes(role) && namespace === '*' && fn === '*',
   );
 }

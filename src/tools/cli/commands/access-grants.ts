@@ -19,6 +19,7 @@ import { type CliContext, print, printJson } from '../context.js';
 const GRANT_NOTES = `The roles permit the following for the functions that the patterns match:
 
     viewer      read jobs, queues and schedules; with -n '*' and all functions, also the status of the cluster
+    monitor     as viewer, but only queues and the states of jobs: no content and no error texts
     submitter   submit, read and cancel jobs; create and delete schedules
     worker      run jobs
     operator    as viewer; also cancel, retry and delete jobs, delete schedules and change queues

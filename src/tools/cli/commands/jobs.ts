@@ -157,9 +157,17 @@ function getCommand(context: CliContext): CliCommand {
             await new ContentPrinter(context).end(client.download(id, part, { signal: context.signal }));
             return;
           }
-          const job = await client.get(id, { view: 'full', signal: context.signal });
+          const { signal } = context;
+          let isFull = true;
+          const job = await client.get(id, { view: 'full', signal }).catch(async (error: GearmeshError) => {
+            if (error.reason !== 'PERMISSION_DENIED' || flags.step !== undefined) throw error;
+            const state = await client.get(id, { signal }).catch(() => Promise.reject(error));
+            isFull = false;
+            printNotice(context, `only the state is shown: ${error.message}`);
+            return state;
+          });
           if (flags.step !== undefined) print(context, stepValue(job, flags.step));
-          else if (flags.json) printJson(context, jobJson(job, true));
+          else if (flags.json) printJson(context, jobJson(job, isFull));
           else print(context, jobText(job, formatsOf(context, flags)));
         }),
     );

@@ -69,6 +69,13 @@ describe('tokens and grants', () => {
     expect(fixture.core.access.changes).toBe(1);
   });
 
+  it('refuse the role monitor below level 10, as older nodes do', () => {
+    fixture.do((b) => b.level(9));
+    expect(grant(grantOf('cert:a', 'monitor'))).toBe('INVALID_FIELD');
+    fixture.do((b) => b.level(10));
+    expect(grant(grantOf('cert:a', 'monitor'))).toBe(1);
+  });
+
   it('keep one replaced key for the overlap, but not beyond its own expiry', () => {
     create('a', 1, 1_000);
     fixture.advance(400);

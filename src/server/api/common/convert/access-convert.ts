@@ -20,6 +20,7 @@ export const PROTO_ROLES: { readonly [role in Role]: ProtoRole } = {
   worker: ProtoRole.WORKER,
   operator: ProtoRole.OPERATOR,
   admin: ProtoRole.ADMIN,
+  monitor: ProtoRole.MONITOR,
 };
 
 const MODES: { readonly [mode in AccessMode]: ProtoMode } = {

@@ -162,7 +162,7 @@ type Internal =
 type Reshaped = 'seq' | 'token' | 'maxAttempts' | 'retentionMs';
 
 export function toJob(
-  job: Exhaustive<PlacedJob, keyof Job, Internal | Reshaped>,
+  job: Exhaustive<PlacedJob, keyof Job, Internal | Reshaped | 'hiddenBytes'>,
   view: ViewKind,
   cluster: string,
 ): Complete<Job> {
@@ -175,7 +175,7 @@ export function toJob(
     state: STATES[job.state],
     priority: PRIORITIES[job.priority],
     payload: full ? job.payload : NO_BYTES,
-    payloadSize: job.payloadBlob?.size ?? job.payload.length,
+    payloadSize: job.hiddenBytes?.payload ?? job.payloadBlob?.size ?? job.payload.length,
     contentType: job.contentType,
     metadata: toMetadata(job.metadata),
     traceparent: job.traceparent,
@@ -208,7 +208,7 @@ export function toJob(
     cancelRequested: job.cancelRequested,
     cancelReason: job.cancelReason,
     result: full ? job.result : NO_BYTES,
-    resultSize: job.resultBlob?.size ?? job.result.length,
+    resultSize: job.hiddenBytes?.result ?? job.resultBlob?.size ?? job.result.length,
     resultContentType: job.resultContentType,
     error: toJobError(job.error, full),
     errorSignature: job.error === null ? '' : exactSignature(errorSignature(job.error)),

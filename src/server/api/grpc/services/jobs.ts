@@ -67,7 +67,7 @@ async function getJob(deps: Deps, request: GetJobRequest, call: Call): Promise<J
   const read = readOptions(checker, request, call);
   checker.throwIfInvalid();
   return toJob(
-    await deps.api.getJob(namespace, id, { ...read, withPlace: true }),
+    await deps.api.getJob(namespace, id, { ...read, withPlace: true, acceptsStates: view !== ViewKind.FULL }),
     view,
     deps.api.clusterName,
   );
@@ -94,7 +94,10 @@ async function listJobs(deps: Deps, request: ListJobsRequest, call: Call): Promi
   checker.throwIfInvalid();
 
   const budget = deps.limits.listBudget;
-  const page = await deps.api.listJobs({ ...filter, pageSize, after, budget, newestFirst }, read);
+  const page = await deps.api.listJobs(
+    { ...filter, pageSize, after, budget, newestFirst },
+    { ...read, acceptsStates: view !== ViewKind.FULL },
+  );
   const [jobs, next] = fillPage(page.jobs, page.next, deps.limits.pageBytes, Job, (job) =>
     toJob(job, view, deps.api.clusterName),
   );

@@ -156,7 +156,9 @@ function checkStart(deps: Deps, permission: MethodPermission): void {
 /** The permissions of the calls that propose nothing. */
 const READS: ReadonlySet<MethodPermission> = new Set<MethodPermission>([
   'connect',
+  'readStates',
   'readJobs',
+  'readKeys',
   'readPayload',
   'readQueues',
   'readCluster',

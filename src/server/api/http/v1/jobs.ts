@@ -34,7 +34,9 @@ export function toJobJson({ api }: Call, job: PlacedJob, view: JobView): object 
 
 export async function getJob(call: Call): Promise<Reply> {
   const view = readView(call);
-  return json(200, toJobJson(call, await readJob(call, { withPlace: true }, view === JobView.FULL), view));
+  const isFull = view === JobView.FULL;
+  const job = await readJob(call, { withPlace: true, acceptsStates: !isFull }, isFull);
+  return json(200, toJobJson(call, job, view));
 }
 
 export async function getPayload(call: Call): Promise<Reply | null> {

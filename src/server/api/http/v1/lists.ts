@@ -1,3 +1,4 @@
+import { JobView } from '../../../../../proto/gen/gearmesh/v1/common.js';
 import type { ReadOptions } from '../../../../cluster/node/contract/interface.js';
 import { nextTurn } from '../../../../shared/base/time/clock.js';
 import { fromFailures } from '../../../../shared/model/jobs/convert.js';
@@ -21,6 +22,7 @@ export async function listJobs(call: Call): Promise<Reply> {
   const newestFirst = options.readChoice('order', { oldest: false, newest: true }) ?? false;
   const limit = options.readNumber('limit', 1, JOBS_PAGE_MAX) ?? JOBS_PAGE_DEFAULT;
   const view = readView(call);
+  const acceptsStates = view !== JobView.FULL;
   const query = ['jobs', filter, newestFirst];
   let after = checkPageToken(options, query, selection.pageToken);
   const hasTime = admitSteps(call);
@@ -31,7 +33,7 @@ export async function listJobs(call: Call): Promise<Reply> {
   // The first read brings this node up to date.
   for (let read: ReadOptions = LATEST; ; read = { ...LATEST, consistency: 'eventual' }) {
     const part = { ...filter, pageSize: limit - jobs.length, after, budget, newestFirst };
-    const page = await exchange.step((step) => api.listJobs(part, { ...read, ...step }));
+    const page = await exchange.step((step) => api.listJobs(part, { ...read, ...step, acceptsStates }));
     for (const job of page.jobs) {
       if (bytes > pageBytes) return reply(after);
       const converted = toJobJson(call, job, view);

@@ -65,7 +65,7 @@ const NEXT = ['next', ...LEASE_OPTIONS];
 export const ROUTES: readonly Route[] = [
   post('/v1/run/FUNCTION', 'submit', run, ['wait', ...JOB_OPTIONS]),
   post('/v1/submit/FUNCTION', 'submit', submit, JOB_OPTIONS),
-  get('/v1/jobs/ID', 'readJobs', getJob, ['wait', 'view']),
+  get('/v1/jobs/ID', 'readStates', getJob, ['wait', 'view']),
   get('/v1/jobs/ID/result', 'readJobs', getResult, ['wait']),
   get('/v1/jobs/ID/payload', 'readPayload', getPayload, []),
   post('/v1/jobs/ID/cancel', 'cancel', cancel, ['grace']),
@@ -79,7 +79,7 @@ export const ROUTES: readonly Route[] = [
   postEmpty('/v1/jobs/ID/delete', 'operate', changeJob('delete'), []),
   postEmpty('/v1/jobs/ID/update', 'updateJobs', update, UPDATE_OPTIONS),
   post('/v1/jobs/ID/payload', 'submit', setPayload, UPDATE_OPTIONS),
-  get('/v1/jobs', 'readJobs', listJobs, [...FILTER_OPTIONS, 'order', 'limit', 'view', 'page', 'wait']),
+  get('/v1/jobs', 'readStates', listJobs, [...FILTER_OPTIONS, 'order', 'limit', 'view', 'page', 'wait']),
   get('/v1/failures', 'readJobs', listFailures, ['function']),
   post('/v1/bulk/submit/FUNCTION', 'submit', submitMany, []),
   postEmpty('/v1/bulk/retry', 'operate', bulk(JobAction.RETRY), BULK_OPTIONS),
