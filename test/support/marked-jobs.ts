@@ -1,7 +1,7 @@
 import type { JsonObject } from '@bufbuild/protobuf';
 import type { GrpcCaller } from './grpc-caller.js';
 
-export const TRACE_ID = '5ec2e75ec2e75ec2e75ec2e75ec2e75e';
+const TRACE_ID = '5ec2e75ec2e75ec2e75ec2e75ec2e75e';
 
 /** Returns the names of the markers in a text, also of those in base64. */
 export function markersIn(text: string): string[] {
