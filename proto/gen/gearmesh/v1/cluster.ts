@@ -3155,7 +3155,7 @@ export const ClusterServiceService = {
   },
   /**
    * Makes each node remove the bytes of the jobs that were deleted before this call from its files. Returns at once: a node is done
-   * when `Node.erasure.index` has reached the index of the response. Requires feature level 10. Errors: WRONG_STATE, NO_LEADER.
+   * when the index in `Node.erasure` has reached that of the response. Requires feature level 10. Errors: WRONG_STATE, NO_LEADER.
    */
   requestErasure: {
     path: "/gearmesh.v1.ClusterService/RequestErasure" as const,
@@ -3220,7 +3220,7 @@ export interface ClusterServiceServer extends UntypedServiceImplementation {
   changeSettings: handleUnaryCall<ChangeSettingsRequest, ChangeSettingsResponse>;
   /**
    * Makes each node remove the bytes of the jobs that were deleted before this call from its files. Returns at once: a node is done
-   * when `Node.erasure.index` has reached the index of the response. Requires feature level 10. Errors: WRONG_STATE, NO_LEADER.
+   * when the index in `Node.erasure` has reached that of the response. Requires feature level 10. Errors: WRONG_STATE, NO_LEADER.
    */
   requestErasure: handleUnaryCall<RequestErasureRequest, RequestErasureResponse>;
 }
@@ -3379,7 +3379,7 @@ export interface ClusterServiceClient extends Client {
   ): ClientUnaryCall;
   /**
    * Makes each node remove the bytes of the jobs that were deleted before this call from its files. Returns at once: a node is done
-   * when `Node.erasure.index` has reached the index of the response. Requires feature level 10. Errors: WRONG_STATE, NO_LEADER.
+   * when the index in `Node.erasure` has reached that of the response. Requires feature level 10. Errors: WRONG_STATE, NO_LEADER.
    */
   requestErasure(
     request: RequestErasureRequest,

@@ -103,7 +103,7 @@ export class Cluster {
 
   /**
    * Makes each node remove the bytes of the jobs that were deleted before this call from its files. Resolves at once: a node of `get`
-   * is done when its `erasure.index` has reached the returned one. Needs feature level 10.
+   * is done when the `index` of its `erasure` has reached the returned one. Needs feature level 10.
    */
   requestErasure(options: CallOptions = {}): Promise<{ readonly index: number }> {
     warnOfUnknown('cluster.requestErasure', options, CALL_OPTIONS);
