@@ -31,7 +31,7 @@ export function eraseCommand(context: CliContext): CliCommand {
   })
     .note(NOTES)
     .example(
-      'gearmesh jobs delete --key acme && gearmesh cluster erase',
+      'gearmesh jobs delete --key acme --yes && gearmesh cluster erase',
       'Erase the ended jobs of a customer',
     )
     .action((flags: ClusterFlags) =>
