@@ -24,6 +24,7 @@ const GUIDES = [
   'failures',
   'limits',
   'many-jobs',
+  'files',
   'schedules',
   'schedules-as-code',
   'unique',
@@ -112,6 +113,7 @@ describe.each(GUIDES)('docs/using/%s.md', (guide) => {
     const steps = codeBlocks(pageOf(guide), 'console')
       .join('\n')
       .replaceAll('127.0.0.1:7732', cluster.node('n1').http)
+      .replaceAll('127.0.0.1:7730', cluster.endpoints[0]!)
       .split(/^\$ /m)
       .slice(1)
       .map((step) => step.split('\n'));

@@ -169,6 +169,11 @@ const TAKE: Row = { roles: ['worker'], outside: 'PERMISSION_DENIED' };
 const LEASE: Row = { roles: ['worker'], outside: 'LEASE_LOST' };
 const GROUP = { outside: 'NOT_FOUND', otherNamespace: 'PERMISSION_DENIED' } as const;
 const STATUS: Row = { roles: ['viewer', 'operator'], isClusterWide: true };
+const ALL_QUEUES: Row = {
+  roles: ['operator'],
+  isClusterWide: true,
+  request: () => ({ namespace: 'no-queues' }),
+};
 const ADMIN: Row = { roles: [] };
 const REFLECTION: Row = { roles: 'authenticated', request: () => ({ listServices: '*' }) };
 
@@ -237,6 +242,16 @@ const ROWS: Readonly<Record<string, Row>> = {
       namespace,
       filter: { function: fn },
       action: 'JOB_ACTION_ACKNOWLEDGE',
+    }),
+  },
+  // No single role has the permissions for both functions.
+  'JobService/ChangeJobs to move': {
+    ...ADMIN,
+    request: ({ namespace, function: fn }) => ({
+      namespace,
+      filter: { function: fn },
+      action: 'JOB_ACTION_MOVE',
+      toFunction: `${fn}2`,
     }),
   },
   'JobService/ChangeJobs': {
@@ -337,6 +352,8 @@ const ROWS: Readonly<Record<string, Row>> = {
   'QueueService/GetQueue': { ...READ, request: queue },
   'QueueService/PauseQueue': { ...OPERATE, request: queue },
   'QueueService/ResumeQueue': { ...OPERATE, request: queue },
+  'QueueService/PauseAllQueues': ALL_QUEUES,
+  'QueueService/ResumeAllQueues': ALL_QUEUES,
   'QueueService/ResumeRestored': ADMIN,
   'QueueService/PurgeQueue': {
     ...OPERATE,

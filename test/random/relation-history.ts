@@ -8,6 +8,7 @@ import {
   groupWindDown,
 } from '../../src/cluster/state/commands/groups.js';
 import { makeRoom } from '../../src/cluster/state/commands/make-room.js';
+import { moveJobs } from '../../src/cluster/state/commands/move-jobs.js';
 import { queueDefaults } from '../../src/cluster/state/commands/queues.js';
 import { updateJob } from '../../src/cluster/state/commands/update-job.js';
 import {
@@ -236,7 +237,10 @@ export class RelationHistory extends History {
       if (kind < 5) b.retry(namespace, id);
       else if (kind === 5) b.cancel(namespace, id, 'because', this.#pick([0, 100]));
       else if (kind === 6) b.delete(namespace, id);
-      else if (kind === 7) {
+      else if (kind === 7 && fixture.core.appliedIndex % 2 === 0) {
+        const seqs = jobs.map(({ seq }) => seq);
+        moveJobs({ namespace, fn: this.#pick(FUNCTIONS), to: this.#pick(FUNCTIONS), seqs }).encode(b);
+      } else if (kind === 7) {
         const change = this.#pick([
           { delayMs: below(50) },
           { priority: 0 as const },

@@ -11,6 +11,7 @@ import * as jobs from './commands/jobs.js';
 import * as leases from './commands/leases.js';
 import * as room from './commands/make-room.js';
 import * as messages from './commands/messages.js';
+import * as moveJobs from './commands/move-jobs.js';
 import { outcomes } from './commands/outcomes.js';
 import * as queues from './commands/queues.js';
 import * as reports from './commands/reports.js';
@@ -60,6 +61,7 @@ const FILES = [
   jobs,
   leases,
   messages,
+  moveJobs,
   room,
   queues,
   reports,

@@ -40,6 +40,8 @@ export class FunctionState {
   paused = false;
   /** True if `paused` was set by a restore from a backup, not by an operator. */
   pausedByRestore = false;
+  /** True if the command `pauseAll` has paused the queue. Replicated. */
+  pausedWithAll = false;
   /** True while waiting jobs are being purged: no job is assigned. Derived from the sweeps. */
   purging = false;
   /** True after the function was dropped. It is hidden from clients, and exists only until its ended jobs are removed. */
@@ -107,7 +109,7 @@ export class FunctionState {
 
   /** True if the stored record has a second byte of flags. */
   get hasMoreFlags(): boolean {
-    return this.declaredDefaults !== null || this.evictedResult !== null;
+    return this.declaredDefaults !== null || this.evictedResult !== null || this.pausedWithAll;
   }
 
   setDefaults(byHand: QueueDefaults | null, declared: QueueDefaults | null): void {
@@ -230,6 +232,7 @@ const FUNCTION = record(
     flags({
       declaredDefaults: unless(null, QUEUE_DEFAULTS),
       evictedResult: unless(null, record({ finishedWall: f64, cause: EVICTION_CAUSE })),
+      pausedWithAll: bit,
     }),
   ),
   { jobsMax: JOBS_MAX, totals: repeated(f64, TOTALS) },

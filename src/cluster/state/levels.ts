@@ -165,6 +165,12 @@ const BEHAVIOURS = {
   attentionEvictedLast: 10,
   /** The overlap policy `replace`. */
   replacingSchedules: 10,
+  /** The command `moveJobs`. */
+  movedJobs: 10,
+  /** The command `pauseAll`, and the flag `pausedWithAll` of functions. */
+  pauseAll: 10,
+  /** The windows of imports have a mark, and `windowsMax` limits them apart from the others. */
+  importWindows: 10,
 };
 
 /** The first level with each behaviour. `INTRODUCED` in settings.ts has the levels of the settings. */

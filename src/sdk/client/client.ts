@@ -456,6 +456,18 @@ export class Client {
     return changeMany(this.#calls, this.namespace, JobAction.ACKNOWLEDGE, filter, options);
   }
 
+  /**
+   * Gives the waiting jobs that the filter selects to the function `to` (feature level 10). They keep their ids. Jobs with steps or
+   * with ties to other jobs are skipped.
+   */
+  moveMany(
+    filter: JobFilter & { readonly function: string },
+    to: string,
+    options: BulkOptions = {},
+  ): Promise<BulkResult> {
+    return changeMany(this.#calls, this.namespace, JobAction.MOVE, filter, options, to);
+  }
+
   /** Waits for pending submissions, stops following jobs, and closes the connections. Jobs in the cluster continue. */
   async close(): Promise<void> {
     if (this.#closed) return;

@@ -160,7 +160,9 @@ export function changeJobs(guard: Guard, request: BulkRequest, call: CallOptions
   const permission = BULK_PERMISSIONS[request.action];
   const { namespace, function: fn } = request.filter;
   const check = (): Refusal | null =>
-    fn === '' ? checkNamespace(guard, permission, namespace) : judge.check(permission, { namespace, fn });
+    (fn === '' ? checkNamespace(guard, permission, namespace) : judge.check(permission, { namespace, fn })) ??
+    // A move gives work to the new function, as a submission does.
+    (request.to === undefined ? null : judge.check('submit', { namespace, fn: request.to }));
   const among = (name: string): boolean => judge.effective.allows(permission, namespace, name);
   return guard.audited(check, call, (audited) =>
     node.changeJobs(

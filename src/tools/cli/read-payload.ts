@@ -89,7 +89,7 @@ export function waitForInput({ stdin, signal }: Pick<CliContext, 'stdin' | 'sign
  * Returns a function that opens the file; the SDK calls it again for each retry. For a pipe or a device, returns a stream, because
  * a retry would get only the rest of its data. Throws CliError if the file is unreadable.
  */
-function readFile(path: string): Readable | (() => Readable) {
+export function readFile(path: string, source = '--file'): Readable | (() => Readable) {
   try {
     accessSync(path, constants.R_OK);
     const about = statSync(path);
@@ -97,7 +97,7 @@ function readFile(path: string): Readable | (() => Readable) {
     const open = (): Readable => createReadStream(path);
     return about.isFile() ? open : open();
   } catch (error) {
-    throw new CliError('USAGE', `--file: cannot read "${path}": ${fileProblem(error)}`);
+    throw new CliError('USAGE', `${source}: cannot read "${path}": ${fileProblem(error)}`);
   }
 }
 

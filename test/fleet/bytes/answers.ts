@@ -388,7 +388,7 @@ export const SMALL_ANSWERS: readonly string[] = [
     ExtendLeases, ReleaseJob, SaveCheckpoint, AppendLog, ReportProgress, SendData, UploadPayload,
     CreateGroup, CloseGroup, CancelGroup, WindDownGroup, DeleteGroup,
     PauseQueue, ResumeQueue, ResumeRestored, PurgeQueue, SetQueueLimits, SetQueueFlow, SetKeyLimits, SetSharedLimit, DeleteSharedLimit,
-    SetQueueDefaults, DeclareQueueDefaults, DropQueue,
+    PauseAllQueues, ResumeAllQueues, SetQueueDefaults, DeclareQueueDefaults, DropQueue,
     CreateSchedule, ApplySchedules, DeleteSchedule, UpdateSchedule, PauseSchedule, ResumeSchedule, TriggerSchedule, BackfillSchedule,
     PreviewSchedule,
     CreateToken, RotateToken, RevokeToken, Grant, Ungrant, SetEnforced, WhoAmI, NoteBackup,

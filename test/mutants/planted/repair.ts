@@ -1,9 +1,36 @@
 import type { Mutant } from '../mutant.js';
+import { shownBy } from './shown-by.js';
 
 const REPAIR = { plan: { loads: ['repair'] } } as const;
 
 /** Bugs in checkpoints, snoozes, updates, attachments and failure groups. */
 export const REPAIRS: readonly Mutant[] = [
+  ...shownBy('test/unit/cluster/state/move-jobs.test.ts', [
+    [
+      'move takes a reserved job',
+      'move - a job with a lease',
+      'job.state > QUEUED || job.token !== 0 || extras?.journal',
+      'job.state > QUEUED || extras?.journal',
+    ],
+    [
+      'move doubles a unique key',
+      'move - a job with ties',
+      "return uniqueHolder(state, to, job.extras?.uniqueKey ?? '') === 0;",
+      'return true;',
+    ],
+    [
+      'imports use up all windows',
+      'import windows - ',
+      '? ofImports : size - ofImports',
+      '? ofImports : size',
+    ],
+    [
+      'resume of all queues ends each pause',
+      'pause of all queues - ',
+      '!fn.paused : fn.pausedWithAll',
+      '!fn.paused : fn.paused',
+    ],
+  ]),
   {
     ...REPAIR,
     name: 'checkpoint from a stale lease',

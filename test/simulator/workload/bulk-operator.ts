@@ -90,7 +90,7 @@ export class BulkOperator {
 
   /** A step does not name its jobs. `asOf` excludes all that are submitted later. An acknowledgement changes nothing that a history shows. */
   #record({ action, filter, dryRun }: BulkRequest, { node, begin, end, fate }: Reply<BulkStep>): void {
-    if (dryRun || action === 'acknowledge' || fate === 'not-applied') return;
+    if (dryRun || action === 'acknowledge' || action === 'move' || fate === 'not-applied') return;
     const context = this.#context;
     for (const { spec } of context.ledger.submitted.values()) {
       if (spec.function !== filter.function || (filter.key !== '' && spec.key !== filter.key)) continue;

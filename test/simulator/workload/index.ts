@@ -18,6 +18,7 @@ import { CronClient } from './cron-client.js';
 import { DeskUser } from './desk-user.js';
 import { checkReports, describeUnfinished, recordFinalStates } from './final-states.js';
 import { FlowOperator } from './flow-operator.js';
+import { MoveUser } from './move-user.js';
 import { Operator } from './operator.js';
 import { Poller } from './poller.js';
 import { drawProfile } from './profile.js';
@@ -201,7 +202,7 @@ export class Workload {
     if (this.#bursts !== undefined) context.runInBackground('operator', this.#bursts.run());
     if (context.loads.includes('steps')) {
       this.#desk = new DeskUser(context);
-      for (const user of [new StepUser(context), new ChatUser(context), this.#desk])
+      for (const user of [new StepUser(context), new ChatUser(context), this.#desk, new MoveUser(context)])
         context.runInBackground('operator', user.run());
     }
     for (const user of Object.values(this.#related ?? {})) context.runInBackground('operator', user.run());

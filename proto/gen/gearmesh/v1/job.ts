@@ -126,6 +126,13 @@ export enum JobAction {
   DELETE = 3,
   /** ACKNOWLEDGE - As AcknowledgeJob. Selects failed jobs that are `unacknowledged`. */
   ACKNOWLEDGE = 4,
+  /**
+   * MOVE - Gives scheduled and queued jobs to `to_function`, the oldest first. They keep their ids, options and attempts. The filter must
+   * name a function. A job is skipped if it is reserved, has steps, signals, a group, conditions, successors, a schedule or a
+   * window, if its unique key is in use at `to_function`, or if the shared limit there never admits its cost. Also needs the
+   * permission of SubmitJob for `to_function`. Requires feature level 10.
+   */
+  MOVE = 5,
 }
 
 /** Job to submit. */
@@ -756,6 +763,8 @@ export interface ChangeJobsRequest {
    * with an unknown outcome can be repeated: it changes no job twice, but `changed` may then be too low. Empty: the first call.
    */
   pageToken: string;
+  /** Only for JOB_ACTION_MOVE, and then required: the new function of the jobs. */
+  toFunction?: string | undefined;
 }
 
 /** Response message for ChangeJobs. */
@@ -4259,6 +4268,7 @@ function createBaseChangeJobsRequest(): ChangeJobsRequest {
     dryRun: false,
     asOf: "",
     pageToken: "",
+    toFunction: undefined,
   };
 }
 
@@ -4287,6 +4297,9 @@ export const ChangeJobsRequest: MessageFns<ChangeJobsRequest> = {
     }
     if (message.pageToken !== "") {
       writer.uint32(66).string(message.pageToken);
+    }
+    if (message.toFunction !== undefined) {
+      writer.uint32(74).string(message.toFunction);
     }
     return writer;
   },
@@ -4368,6 +4381,14 @@ export const ChangeJobsRequest: MessageFns<ChangeJobsRequest> = {
             message.pageToken = reader.string(true);
             continue;
           }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.toFunction = reader.string(true);
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4397,6 +4418,7 @@ export const ChangeJobsRequest: MessageFns<ChangeJobsRequest> = {
     message.dryRun = object.dryRun ?? false;
     message.asOf = object.asOf ?? "";
     message.pageToken = object.pageToken ?? "";
+    message.toFunction = object.toFunction ?? undefined;
     return message;
   },
 };
@@ -5168,7 +5190,7 @@ export const JobServiceService = {
     responseDeserialize: (value: Buffer): ListFailuresResponse => fromBuffer(ListFailuresResponse, value),
   },
   /**
-   * Cancels, retries, deletes or acknowledges the jobs that a filter selects. Each call changes up to 250 jobs. Repeat it with
+   * Cancels, retries, deletes, acknowledges or moves the jobs that a filter selects. Each call changes up to 250 jobs. Repeat it with
    * `next_page_token`, at any node, until that token is empty. A job is changed only if it still matches at that moment. A
    * cancellation starts none of the jobs that it selects. The other actions need the permission of RetryJob. Requires
    * feature level 5. Errors: INVALID_FIELD, WRONG_STATE, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
@@ -5268,7 +5290,7 @@ export interface JobServiceServer extends UntypedServiceImplementation {
   /** Returns the failed jobs of a namespace in groups by function and error signature. Errors: INVALID_FIELD, NO_LEADER. */
   listFailures: handleUnaryCall<ListFailuresRequest, ListFailuresResponse>;
   /**
-   * Cancels, retries, deletes or acknowledges the jobs that a filter selects. Each call changes up to 250 jobs. Repeat it with
+   * Cancels, retries, deletes, acknowledges or moves the jobs that a filter selects. Each call changes up to 250 jobs. Repeat it with
    * `next_page_token`, at any node, until that token is empty. A job is changed only if it still matches at that moment. A
    * cancellation starts none of the jobs that it selects. The other actions need the permission of RetryJob. Requires
    * feature level 5. Errors: INVALID_FIELD, WRONG_STATE, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
@@ -5547,7 +5569,7 @@ export interface JobServiceClient extends Client {
     callback: (error: ServiceError | null, response: ListFailuresResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Cancels, retries, deletes or acknowledges the jobs that a filter selects. Each call changes up to 250 jobs. Repeat it with
+   * Cancels, retries, deletes, acknowledges or moves the jobs that a filter selects. Each call changes up to 250 jobs. Repeat it with
    * `next_page_token`, at any node, until that token is empty. A job is changed only if it still matches at that moment. A
    * cancellation starts none of the jobs that it selects. The other actions need the permission of RetryJob. Requires
    * feature level 5. Errors: INVALID_FIELD, WRONG_STATE, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.

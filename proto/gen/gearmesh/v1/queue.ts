@@ -355,6 +355,34 @@ export interface ResumeQueueResponse {
   revision: string;
 }
 
+/** Request message for PauseAllQueues. */
+export interface PauseAllQueuesRequest {
+  /** Namespace of the queues. Default `default`. */
+  namespace: string;
+}
+
+/** Response message for PauseAllQueues. */
+export interface PauseAllQueuesResponse {
+  /** Log position of the change. Opaque. */
+  revision: string;
+  /** Number of queues that this call has paused. */
+  queues: number;
+}
+
+/** Request message for ResumeAllQueues. */
+export interface ResumeAllQueuesRequest {
+  /** Namespace of the queues. Default `default`. */
+  namespace: string;
+}
+
+/** Response message for ResumeAllQueues. */
+export interface ResumeAllQueuesResponse {
+  /** Log position of the change. Opaque. */
+  revision: string;
+  /** Number of queues that this call has resumed. */
+  queues: number;
+}
+
 /** Request message for ResumeRestored. */
 export interface ResumeRestoredRequest {
 }
@@ -2425,6 +2453,250 @@ export const ResumeQueueResponse: MessageFns<ResumeQueueResponse> = {
   fromPartial(object: DeepPartial<ResumeQueueResponse>): ResumeQueueResponse {
     const message = createBaseResumeQueueResponse();
     message.revision = object.revision ?? "";
+    return message;
+  },
+};
+
+function createBasePauseAllQueuesRequest(): PauseAllQueuesRequest {
+  return { namespace: "" };
+}
+
+export const PauseAllQueuesRequest: MessageFns<PauseAllQueuesRequest> = {
+  encode(message: PauseAllQueuesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PauseAllQueuesRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePauseAllQueuesRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<PauseAllQueuesRequest>): PauseAllQueuesRequest {
+    return PauseAllQueuesRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PauseAllQueuesRequest>): PauseAllQueuesRequest {
+    const message = createBasePauseAllQueuesRequest();
+    message.namespace = object.namespace ?? "";
+    return message;
+  },
+};
+
+function createBasePauseAllQueuesResponse(): PauseAllQueuesResponse {
+  return { revision: "", queues: 0 };
+}
+
+export const PauseAllQueuesResponse: MessageFns<PauseAllQueuesResponse> = {
+  encode(message: PauseAllQueuesResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.revision !== "") {
+      writer.uint32(10).string(message.revision);
+    }
+    if (message.queues !== 0) {
+      writer.uint32(16).uint64(message.queues);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PauseAllQueuesResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePauseAllQueuesResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.revision = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.queues = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<PauseAllQueuesResponse>): PauseAllQueuesResponse {
+    return PauseAllQueuesResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PauseAllQueuesResponse>): PauseAllQueuesResponse {
+    const message = createBasePauseAllQueuesResponse();
+    message.revision = object.revision ?? "";
+    message.queues = object.queues ?? 0;
+    return message;
+  },
+};
+
+function createBaseResumeAllQueuesRequest(): ResumeAllQueuesRequest {
+  return { namespace: "" };
+}
+
+export const ResumeAllQueuesRequest: MessageFns<ResumeAllQueuesRequest> = {
+  encode(message: ResumeAllQueuesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ResumeAllQueuesRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseResumeAllQueuesRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ResumeAllQueuesRequest>): ResumeAllQueuesRequest {
+    return ResumeAllQueuesRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ResumeAllQueuesRequest>): ResumeAllQueuesRequest {
+    const message = createBaseResumeAllQueuesRequest();
+    message.namespace = object.namespace ?? "";
+    return message;
+  },
+};
+
+function createBaseResumeAllQueuesResponse(): ResumeAllQueuesResponse {
+  return { revision: "", queues: 0 };
+}
+
+export const ResumeAllQueuesResponse: MessageFns<ResumeAllQueuesResponse> = {
+  encode(message: ResumeAllQueuesResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.revision !== "") {
+      writer.uint32(10).string(message.revision);
+    }
+    if (message.queues !== 0) {
+      writer.uint32(16).uint64(message.queues);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ResumeAllQueuesResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseResumeAllQueuesResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.revision = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.queues = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ResumeAllQueuesResponse>): ResumeAllQueuesResponse {
+    return ResumeAllQueuesResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ResumeAllQueuesResponse>): ResumeAllQueuesResponse {
+    const message = createBaseResumeAllQueuesResponse();
+    message.revision = object.revision ?? "";
+    message.queues = object.queues ?? 0;
     return message;
   },
 };
@@ -4656,6 +4928,36 @@ export const QueueServiceService = {
     responseDeserialize: (value: Buffer): ResumeQueueResponse => fromBuffer(ResumeQueueResponse, value),
   },
   /**
+   * Pauses the queues of a namespace that are not paused. A queue that is created later is not paused. Needs the permission for
+   * all functions of the namespace. Requires feature level 10. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  pauseAllQueues: {
+    path: "/gearmesh.v1.QueueService/PauseAllQueues" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: PauseAllQueuesRequest): Buffer =>
+      toBuffer(PauseAllQueuesRequest, value),
+    requestDeserialize: (value: Buffer): PauseAllQueuesRequest => fromBuffer(PauseAllQueuesRequest, value),
+    responseSerialize: (value: PauseAllQueuesResponse): Buffer =>
+      toBuffer(PauseAllQueuesResponse, value),
+    responseDeserialize: (value: Buffer): PauseAllQueuesResponse => fromBuffer(PauseAllQueuesResponse, value),
+  },
+  /**
+   * Resumes the queues that PauseAllQueues has paused. A queue that PauseQueue has paused, before or after that call, stays
+   * paused. Errors: as for PauseAllQueues.
+   */
+  resumeAllQueues: {
+    path: "/gearmesh.v1.QueueService/ResumeAllQueues" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ResumeAllQueuesRequest): Buffer =>
+      toBuffer(ResumeAllQueuesRequest, value),
+    requestDeserialize: (value: Buffer): ResumeAllQueuesRequest => fromBuffer(ResumeAllQueuesRequest, value),
+    responseSerialize: (value: ResumeAllQueuesResponse): Buffer =>
+      toBuffer(ResumeAllQueuesResponse, value),
+    responseDeserialize: (value: Buffer): ResumeAllQueuesResponse => fromBuffer(ResumeAllQueuesResponse, value),
+  },
+  /**
    * Resumes the queues that a restore from a backup has paused, in all namespaces. A queue that PauseQueue has paused, before
    * or after the restore, stays paused. Requires feature level 5. Errors: WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
@@ -4841,6 +5143,16 @@ export interface QueueServiceServer extends UntypedServiceImplementation {
   /** Resumes a paused queue. Errors: as for PauseQueue. */
   resumeQueue: handleUnaryCall<ResumeQueueRequest, ResumeQueueResponse>;
   /**
+   * Pauses the queues of a namespace that are not paused. A queue that is created later is not paused. Needs the permission for
+   * all functions of the namespace. Requires feature level 10. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  pauseAllQueues: handleUnaryCall<PauseAllQueuesRequest, PauseAllQueuesResponse>;
+  /**
+   * Resumes the queues that PauseAllQueues has paused. A queue that PauseQueue has paused, before or after that call, stays
+   * paused. Errors: as for PauseAllQueues.
+   */
+  resumeAllQueues: handleUnaryCall<ResumeAllQueuesRequest, ResumeAllQueuesResponse>;
+  /**
    * Resumes the queues that a restore from a backup has paused, in all namespaces. A queue that PauseQueue has paused, before
    * or after the restore, stays paused. Requires feature level 5. Errors: WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
@@ -4967,6 +5279,44 @@ export interface QueueServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ResumeQueueResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Pauses the queues of a namespace that are not paused. A queue that is created later is not paused. Needs the permission for
+   * all functions of the namespace. Requires feature level 10. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  pauseAllQueues(
+    request: PauseAllQueuesRequest,
+    callback: (error: ServiceError | null, response: PauseAllQueuesResponse) => void,
+  ): ClientUnaryCall;
+  pauseAllQueues(
+    request: PauseAllQueuesRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: PauseAllQueuesResponse) => void,
+  ): ClientUnaryCall;
+  pauseAllQueues(
+    request: PauseAllQueuesRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: PauseAllQueuesResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Resumes the queues that PauseAllQueues has paused. A queue that PauseQueue has paused, before or after that call, stays
+   * paused. Errors: as for PauseAllQueues.
+   */
+  resumeAllQueues(
+    request: ResumeAllQueuesRequest,
+    callback: (error: ServiceError | null, response: ResumeAllQueuesResponse) => void,
+  ): ClientUnaryCall;
+  resumeAllQueues(
+    request: ResumeAllQueuesRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ResumeAllQueuesResponse) => void,
+  ): ClientUnaryCall;
+  resumeAllQueues(
+    request: ResumeAllQueuesRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ResumeAllQueuesResponse) => void,
   ): ClientUnaryCall;
   /**
    * Resumes the queues that a restore from a backup has paused, in all namespaces. A queue that PauseQueue has paused, before

@@ -1,5 +1,6 @@
 import type { Clock } from '../../../shared/base/time/clock.js';
 import { changeJobs } from '../../state/commands/change-jobs.js';
+import { moveJobs } from '../../state/commands/move-jobs.js';
 import type { JobFilter } from '../../state/inspect/job-filter.js';
 import { plainSignature } from '../../state/jobs/error-signature.js';
 import { SINCE } from '../../state/levels.js';
@@ -39,22 +40,25 @@ export async function bulkStep(
  */
 async function takeStep(running: () => Running, request: BulkRequest, call: CallOptions): Promise<BulkStep> {
   const { position } = request;
-  // The selection of a cancellation depends on the latest states. The other actions select only jobs unchanged since `asOf`.
+  // The selection of a cancellation or move depends on the latest states. The other actions select only jobs unchanged since `asOf`.
   if (
     position === null ||
     request.action === 'cancel' ||
+    request.action === 'move' ||
     running().booted.core.appliedIndex < position.asOf.index
   )
     await running().engine.reads.linearizable(call.signal);
   needsLevel(running(), SINCE.jobRepairs, 'a bulk change');
   const { booted, engine } = running();
   const { core } = booted;
-  const { action, dryRun, reason, graceMs } = request;
+  const { action, dryRun, reason, graceMs, to = '' } = request;
+  const isMove = action === 'move';
+  if (isMove) needsLevel(running(), SINCE.movedJobs, 'a move of jobs');
   const before = position ?? start(request.asOf ?? { lastJob: core.lastJob, index: core.appliedIndex });
   const onlyBackoff = action === 'retry' && request.filter.states.includes('scheduled');
   if (onlyBackoff) needsLevel(running(), SINCE.retryInBackoff, 'a retry of jobs in backoff');
   const isCancel = action === 'cancel';
-  const revisionMax = isCancel ? Number.MAX_SAFE_INTEGER : before.asOf.index;
+  const revisionMax = isCancel || isMove ? Number.MAX_SAFE_INTEGER : before.asOf.index;
   const filter = {
     ...request.filter,
     seqMax: before.asOf.lastJob,
@@ -71,7 +75,14 @@ async function takeStep(running: () => Running, request: BulkRequest, call: Call
     newestFirst: isCancel,
   });
   const scanned = { ...before, after: found.next, isDone: found.next === 0 };
-  if (dryRun) return { ...scanned, changed: before.changed + found.seqs.length };
+  if (dryRun) {
+    const { length } = isMove ? core.matchingJobs({ ...filter, onlyMovable: true }, found.seqs) : found.seqs;
+    return {
+      ...scanned,
+      changed: before.changed + length,
+      skipped: before.skipped + found.seqs.length - length,
+    };
+  }
 
   const sparesHolders =
     isCancel && !scanned.isDone && before.deferred.length + found.seqs.length <= DEFERRED_MAX;
@@ -85,10 +96,17 @@ async function takeStep(running: () => Running, request: BulkRequest, call: Call
   // For the other actions, `revisionMax` already excludes a job with a new error.
   const errorSignature = isCancel ? plainSignature(filter.errorSignature ?? '') : '';
   const conditions = { states, revisionMax, errorCode, errorSignature };
-  const command = changeJobs({ action, seqs, ...conditions, reason, graceMs, sparesHolders });
+  const command = isMove
+    ? moveJobs({ namespace: filter.namespace, fn: filter.function, to, seqs })
+    : changeJobs({ action, seqs, ...conditions, reason, graceMs, sparesHolders });
   const isFirst = before.changed + before.skipped + before.deferred.length === 0;
   const audited = isFirst
-    ? withActor(core, call, { action: `jobs.${action}`, target: auditTarget(filter) }, command)
+    ? withActor(
+        core,
+        call,
+        { action: `jobs.${action}`, target: { ...auditTarget(filter), to: request.to } },
+        command,
+      )
     : command;
   return proposeForAnswer(engine.proposals, audited, {
     signal: call.signal,

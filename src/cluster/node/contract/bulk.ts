@@ -3,11 +3,12 @@ import type { JobFilter } from '../../state/inspect/job-filter.js';
 import type { BulkAction } from '../../state/types.js';
 import type { Permission } from './permissions.js';
 
-export const BULK_PERMISSIONS: Record<BulkAction, Permission> = {
+export const BULK_PERMISSIONS: Record<BulkRequest['action'], Permission> = {
   cancel: 'cancel',
   retry: 'operate',
   delete: 'operate',
   acknowledge: 'operate',
+  move: 'operate',
 };
 
 /** With this many deferred jobs, a step cancels them although other jobs may remain. It bounds the size of a position. */
@@ -33,7 +34,9 @@ export interface BulkPosition {
 }
 
 export interface BulkRequest {
-  readonly action: BulkAction;
+  readonly action: BulkAction | 'move';
+  /** For a move: the new function. The filter must name the old one. */
+  readonly to?: string;
   /** Its states must be among those of `BULK_STATES`, and not empty. */
   readonly filter: JobFilter;
   /** As for the cancellation of one job. */

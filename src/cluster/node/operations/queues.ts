@@ -4,6 +4,7 @@ import { keyFlow, queueFlow } from '../../state/commands/flow.js';
 import {
   declareDefaults,
   pause,
+  pauseAll,
   purge,
   queueCreate,
   queueDefaults,
@@ -44,7 +45,24 @@ function defaultsTarget(defaults: QueueDefaults, clear: readonly string[]): Audi
   );
 }
 
+/** Only a grant for all functions matches the name `*`. */
+function onAllQueues(action: string, paused: boolean): Operation<{ readonly namespace: string }, unknown> {
+  return {
+    permission: 'operate',
+    action,
+    repeatable: 'same effect',
+    subject: ({ namespace }) => ({ kind: 'function', namespace, fn: '*' }),
+    plan: ({ namespace }) => ({
+      command: pauseAll({ namespace, paused }),
+      target: { namespace },
+      feature: 'a pause of all queues',
+    }),
+  };
+}
+
 export const QUEUE_OPERATIONS = {
+  pauseAllQueues: onAllQueues('queue.pause-all', true),
+  resumeAllQueues: onAllQueues('queue.resume-all', false),
   createQueue: onQueue(
     {
       permission: 'operate',

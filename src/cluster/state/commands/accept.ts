@@ -4,7 +4,7 @@ import { hasContent } from '../encoding/bodies.js';
 import { SPEC_FLAG } from '../encoding/codec.js';
 import { takeOwner } from '../flow/job-steps.js';
 import { type FunctionState, TOTAL } from '../functions.js';
-import { tiesOf } from '../groups/admission.js';
+import { isOfImport, tiesOf } from '../groups/admission.js';
 import { SUPERSEDED } from '../groups/conditions.js';
 import { FROM_ACCEPTANCE, type Ties } from '../groups/format.js';
 import { addMember } from '../groups/members.js';
@@ -171,7 +171,11 @@ export function createJob(
     const { windowMs } = ties;
     const fixedUs = state.elapsedUs + (spec.relations?.unique?.windowMs ?? 0) * 1000;
     if (windowMs !== 0)
-      state.windows.open(job, windowMs === FROM_ACCEPTANCE ? fixedUs : Number.POSITIVE_INFINITY);
+      state.windows.open(
+        job,
+        windowMs === FROM_ACCEPTANCE ? fixedUs : Number.POSITIVE_INFINITY,
+        isOfImport(state, spec),
+      );
   }
   const due = ties !== null && ties.delayMs > 0 ? 0 : dueWallOf(state, spec);
   const late = isLate(state, spec);

@@ -38,7 +38,7 @@ export const queueCreate = declare({
 
 /**
  * Pauses or resumes a queue. A paused queue accepts jobs but assigns none. A function can be paused before its first job. This
- * pause replaces that of a restore, so `resumeRestored` does not end it.
+ * pause replaces that of a restore or of `pauseAll`, so their commands do not end it.
  */
 export const pause = declare({
   number: 18,
@@ -49,11 +49,32 @@ export const pause = declare({
     const fn = findOrCreate(state, namespace, name);
     if (fn === null) return;
     answer(state, { value: fn.counts[QUEUED]! });
-    if (fn.paused === paused && !fn.pausedByRestore) return;
+    if (fn.paused === paused && !fn.pausedByRestore && !fn.pausedWithAll) return;
     state.pages.touch(fn.page);
     fn.paused = paused;
     fn.pausedByRestore = false;
+    fn.pausedWithAll = false;
     reopen(state, fn);
+  },
+});
+
+/** Pauses the queues of a namespace that are not paused, or resumes those that it has paused. Answer: `value` is their number. */
+export const pauseAll = declare({
+  number: 110,
+  level: SINCE.pauseAll,
+  fields: record({ namespace: text, paused: bool }),
+  answers: 1,
+  apply(state, { namespace, paused }) {
+    const changed = state.functions
+      .all()
+      .filter((fn) => fn.namespace === namespace && (paused ? !fn.paused : fn.pausedWithAll));
+    answer(state, { value: changed.length });
+    for (const fn of changed) {
+      state.pages.touch(fn.page);
+      fn.paused = paused;
+      fn.pausedWithAll = paused;
+      reopen(state, fn);
+    }
   },
 });
 

@@ -1,3 +1,4 @@
+import { IMPORT_KEY_PREFIX } from '../../../shared/base/text/import-key.js';
 import type { SubmittedSpec } from '../commands/spec.js';
 import { ulidOf } from '../encoding/ulid-words.js';
 import type { FunctionState } from '../functions.js';
@@ -113,7 +114,12 @@ export function relationsLimit(
   if (state.lostData !== null) return null;
   if (exceeds(state, 'keptJobsMax', namespace, groups.keptJobs) && groups.find(namespace, groupId)?.keep)
     return 'keptJobsMax';
-  if (unique?.windowMs && exceeds(state, 'windowsMax', namespace, state.windows.size)) return 'windowsMax';
+  const { size, ofImports } = state.windows;
+  if (
+    unique?.windowMs &&
+    exceeds(state, 'windowsMax', namespace, isOfImport(state, spec) ? ofImports : size - ofImports)
+  )
+    return 'windowsMax';
   const ties = exceeds(state, 'cohortsMax', namespace, cohorts.liveWeight)
     ? tiesOf(state, namespace, spec, follows)
     : null;
@@ -121,6 +127,11 @@ export function relationsLimit(
   const keyId = spec.key === '' ? 0 : fn && state.keys.find(fn.id, spec.key)?.id;
   const shared = fn === null || typeof keyId !== 'number' ? undefined : cohorts.find(fn.id, keyId, '', ties);
   return (shared?.live ?? 0) > 0 ? null : 'cohortsMax';
+}
+
+/** True if the window of this submission counts among those of imports. A large import then leaves room for idempotency keys. */
+export function isOfImport(state: State, { uniqueKey }: Pick<SubmittedSpec, 'uniqueKey'>): boolean {
+  return state.level >= SINCE.importWindows && uniqueKey.startsWith(IMPORT_KEY_PREFIX);
 }
 
 /** Null if the job needs none. `follows`: the jobs with the same unique key for which the new one waits. */

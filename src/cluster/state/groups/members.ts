@@ -83,7 +83,7 @@ export function countConditions(
   }
 }
 
-function countJob(state: State, job: JobRecord, kind: 'live' | 'unsucceeded', change: 1 | -1): void {
+export function countJob(state: State, job: JobRecord, kind: 'live' | 'unsucceeded', change: 1 | -1): void {
   const cohort = job.cohort!;
   cohort[kind] += change;
   if (cohort[kind] !== (change === 1 ? 1 : 0)) return;

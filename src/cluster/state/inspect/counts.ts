@@ -20,7 +20,7 @@ export function countsOf(state: State): ReturnType<Core['counts']> {
     keptJobs: state.groups.keptJobs,
     cohorts: state.cohorts.liveWeight,
     blockedJobs: state.cohorts.blockedJobs,
-    windows: state.windows.size,
+    windows: Math.max(state.windows.ofImports, state.windows.size - state.windows.ofImports),
     jobsSkipped: state.jobsSkipped,
     jobsNotNeeded: state.jobsNotNeeded,
     jobsSuperseded: state.jobsSuperseded,

@@ -1,3 +1,4 @@
+import { contains } from '../../../shared/base/text/contains.js';
 import type { Exhaustive } from '../../../shared/common/fields.js';
 import type { FunctionState } from '../functions.js';
 import type { Group } from '../groups/table.js';
@@ -31,12 +32,6 @@ const STEP = 200;
 const PAYLOAD_BYTES_PER_UNIT = 500;
 const ESCAPED_BYTES_PER_UNIT = 50;
 const CURSORS_PER_UNIT = 100;
-
-/** An escape sequence of JSON. The halves of a surrogate pair join when both are replaced. */
-const ESCAPE = /\\(?:u([\da-fA-F]{4})|(["\\/bfnrt]))/g;
-const CONTROLS: Readonly<Record<string, string>> = { b: '\b', f: '\f', n: '\n', r: '\r', t: '\t' };
-/** JSON inside a string of JSON is escaped twice. */
-const ESCAPE_DEPTH = 2;
 
 const ENDED_STATES = [SUCCEEDED, FAILED, CANCELLED, EXPIRED];
 /** Sets of states have one bit for each state. */
@@ -330,16 +325,6 @@ export class Scan implements JobScan {
     this.#work = 0;
     return true;
   }
-}
-
-/** True if a text contains `part` as it is, or with the escapes of JSON. `part` must be in lower case. */
-function contains(text: string, part: string, depth = ESCAPE_DEPTH): boolean {
-  if (text.toLowerCase().includes(part)) return true;
-  if (depth === 0 || !text.includes('\\')) return false;
-  const plain = text.replace(ESCAPE, (_, hex: string | undefined, sign: string) =>
-    hex === undefined ? (CONTROLS[sign] ?? sign) : String.fromCharCode(Number.parseInt(hex, 16)),
-  );
-  return contains(plain, part, depth - 1);
 }
 
 function errorHas(error: JobError | null, text: string): boolean {

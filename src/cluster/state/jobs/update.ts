@@ -65,7 +65,12 @@ export function changeContent(
     removeCheckpoint(job);
   }
   job.priority = priority;
-  const { uniqueKey, payloadBlob } = extras;
-  const all = { body, uniqueKey, payloadBlob, priority, key: job.key?.text ?? '' };
+  refreshDigest(state, job, body);
+}
+
+/** Computes the digest of a job that has extras again. */
+export function refreshDigest(state: State, job: JobRecord, body = payloadBody(state, job)): void {
+  const { uniqueKey, payloadBlob } = job.extras!;
+  const all = { body, uniqueKey, payloadBlob, priority: job.priority, key: job.key?.text ?? '' };
   job.digest = digestWithTrace(job.fn, all, readSubmission(body).traceparent);
 }

@@ -12,11 +12,12 @@ import { TimerHeap } from '../tables/timer-heap.js';
 const ROWS = 256;
 /**
  * Words of a row: 4 of the SHA-256 of namespace, function and unique key, 4 of the job's id, and 2 of its seq with its state in the
- * top 3 bits. The last 2 are the f64 at which the window ends: elapsed µs, Infinity until a job ends, or 0 in a free row.
+ * top 3 bits and `IMPORT_BIT` below them. The last 2 are the f64 at which the window ends: elapsed µs, Infinity until a job ends, or 0 in a free row.
  */
 const WORDS = 12;
 const [ID, SEQ, END] = [4, 8, 10];
 const STATE_SHIFT = 29;
+const IMPORT_BIT = 2 ** 28;
 /** Ended windows are removed at multiples of this time, so that a page is searched at most once a second. */
 const SWEEP_US = 1_000_000;
 
@@ -50,18 +51,23 @@ class WindowPage extends PlainPage {
 
   seq(row: number): number {
     const at = row * WORDS + SEQ;
-    return this.words[at]! + (this.words[at + 1]! % 2 ** STATE_SHIFT) * 2 ** 32;
+    return this.words[at]! + (this.words[at + 1]! % IMPORT_BIT) * 2 ** 32;
   }
 
   state(row: number): number {
     return this.words[row * WORDS + SEQ + 1]! >>> STATE_SHIFT;
   }
 
-  setJob(row: number, job: WindowOwner): void {
+  isOfImport(row: number): boolean {
+    return (this.words[row * WORDS + SEQ + 1]! & IMPORT_BIT) !== 0;
+  }
+
+  setJob(row: number, job: WindowOwner, isOfImport: boolean): void {
     const at = row * WORDS;
     for (let word = 0; word < 4; word++) this.words[at + ID + word] = job.idWord(word);
     this.words[at + SEQ] = job.seq >>> 0;
-    this.words[at + SEQ + 1] = Math.floor(job.seq / 2 ** 32) | (job.state << STATE_SHIFT);
+    this.words[at + SEQ + 1] =
+      Math.floor(job.seq / 2 ** 32) | (job.state << STATE_SHIFT) | (isOfImport ? IMPORT_BIT : 0);
   }
 
   rowBytes(row: number): Uint8Array {
@@ -90,6 +96,8 @@ export interface WindowJob {
  */
 export class WindowTable {
   size = 0;
+  /** The part of `size` that imports have opened. */
+  ofImports = 0;
   /** The key of a timer is the number of a page. */
   readonly timers = new TimerHeap();
   readonly #pages: Pages;
@@ -117,10 +125,11 @@ export class WindowTable {
   }
 
   /** Opens the window of a new job. An ended window with the same key is replaced. */
-  open(job: WindowOwner, endUs: number): void {
+  open(job: WindowOwner, endUs: number, isOfImport: boolean): void {
     const [page, row] = this.#place(this.#slotOf(job.fn, job.extras!.uniqueKey) || this.#add());
     this.#pages.touch(page);
-    page.setJob(row, job);
+    this.ofImports += Number(isOfImport) - Number(page.endUs(row) !== 0 && page.isOfImport(row));
+    page.setJob(row, job, isOfImport);
     page.setEndUs(row, endUs);
     this.#review(page);
   }
@@ -131,7 +140,11 @@ export class WindowTable {
     const [page, row] = this.#place(slot);
     if (page.seq(row) !== job.seq) return;
     const { windowMs } = job.ties!;
-    this.open(job, windowMs === FROM_ACCEPTANCE ? page.endUs(row) : nowUs + windowMs * 1000);
+    this.open(
+      job,
+      windowMs === FROM_ACCEPTANCE ? page.endUs(row) : nowUs + windowMs * 1000,
+      page.isOfImport(row),
+    );
   }
 
   /** Removes the ended windows of the page whose timer is first. */
@@ -157,6 +170,7 @@ export class WindowTable {
       if (page.endUs(row) !== 0) throw new MalformedBytesError(`page ${page.key} has the row ${row} twice`);
       page.rowBytes(row).set(reader.raw(WORDS * 4));
       this.#index(page, row);
+      if (page.isOfImport(row)) this.ofImports++;
     }
     if (page.count < ROWS) this.#withRoom.add(number, number);
     this.#review(page);
@@ -221,6 +235,7 @@ export class WindowTable {
       page.setEndUs(row, 0);
       if (page.count-- === ROWS) this.#withRoom.add(number, number);
       this.size--;
+      if (page.isOfImport(row)) this.ofImports--;
     }
     this.#review(page);
     if (page.count > 0) return;

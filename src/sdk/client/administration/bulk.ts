@@ -53,13 +53,14 @@ export async function changeMany(
   action: JobAction,
   filter: JobFilter,
   options: BulkOptions & CancelOptions,
+  toFunction?: string,
 ): Promise<BulkResult> {
   const request = converted(() => toRequest(namespace, action, filter, options));
   let isExact = true;
   let hasChanged = false;
   const step = async (pageToken: string): Promise<ChangeJobsResponse> => {
     const send = (safety: 'read' | 'once' | 'repeatable'): Promise<ChangeJobsResponse> =>
-      unary(calls, JobServiceService.changeJobs, { ...request, pageToken }, options, safety);
+      unary(calls, JobServiceService.changeJobs, { ...request, toFunction, pageToken }, options, safety);
     try {
       return await send(request.dryRun ? 'read' : 'once');
     } catch (error) {

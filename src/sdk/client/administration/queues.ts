@@ -114,6 +114,32 @@ export class Queues {
     return unary(this.#calls, QueueServiceService.resumeQueue, request, options, 'repeatable');
   }
 
+  /** Pauses the queues of the namespace that exist and are not paused (feature level 10). Resolves as `resumeRestored` does. */
+  pauseAll(
+    options: CallOptions = {},
+  ): Promise<Change & { readonly queues: number; readonly isExact: boolean }> {
+    warnOfUnknown('queues.pauseAll', options, CALL_OPTIONS);
+    return countingUnary(
+      this.#calls,
+      QueueServiceService.pauseAllQueues,
+      { namespace: this.#namespace },
+      options,
+    );
+  }
+
+  /** Resumes the queues that `pauseAll` has paused. A queue that `pause` has paused stays paused. */
+  resumeAll(
+    options: CallOptions = {},
+  ): Promise<Change & { readonly queues: number; readonly isExact: boolean }> {
+    warnOfUnknown('queues.resumeAll', options, CALL_OPTIONS);
+    return countingUnary(
+      this.#calls,
+      QueueServiceService.resumeAllQueues,
+      { namespace: this.#namespace },
+      options,
+    );
+  }
+
   /**
    * Resumes the queues that a restore from a backup has paused, in all namespaces, and resolves with their number. A queue that
    * `pause` has paused stays paused. Needs the role `admin`. `isExact` is as for `purge`.

@@ -37,7 +37,7 @@ interface Action {
 }
 
 /** Printed after the numbers of changed and of skipped jobs. */
-const TEXTS: Record<BulkAction, { readonly done: string; readonly whySkipped: string }> = {
+const TEXTS: Record<BulkAction | 'move', { readonly done: string; readonly whySkipped: string }> = {
   cancel: { done: 'cancelled or asked to stop', whySkipped: 'state changed in the meantime' },
   retry: {
     done: 'queued again',
@@ -46,6 +46,11 @@ const TEXTS: Record<BulkAction, { readonly done: string; readonly whySkipped: st
   },
   delete: { done: 'deleted', whySkipped: 'parent unfinished, or retried or deleted in the meantime' },
   acknowledge: { done: 'acknowledged', whySkipped: 'acknowledged, retried or deleted in the meantime' },
+  move: {
+    done: 'moved',
+    whySkipped:
+      'taken by a worker, unique key in use, cost above the shared limit, or with steps, a group, conditions, successors, a schedule or a window',
+  },
 };
 
 export function cancelCommand(context: CliContext): CliCommand {
@@ -136,6 +141,48 @@ export function acknowledgeCommand(context: CliContext): CliCommand {
     );
 }
 
+export function moveCommand(context: CliContext): CliCommand {
+  const move = command(
+    'move',
+    'Give the scheduled and queued jobs of a function to another one. The jobs keep their ids.',
+  ).requiredOption('--to <NAME>', 'New function of the jobs. Required, like --function.');
+  return addClusterFlags(addFilterFlags(move, ['scheduled', 'queued']))
+    .option('--dry-run', 'Print the number of selected jobs, and change nothing.')
+    .example('gearmesh jobs move --function mail.sned --to mail.send', 'Correct the function of waiting jobs')
+    .action((flags: ChangeFlags & { readonly to: string }) => {
+      const { function: fn, to, dryRun } = flags;
+      if (fn === undefined)
+        throw new CliError('USAGE', '--function is required', 'name the function that has the jobs now');
+      const filter = { ...filterOf(flags), function: fn };
+      return withClient(context, flags, async (client) => {
+        const totals = await withProgress(context, 'move', dryRun, (onProgress) =>
+          client.moveMany(filter, to, { dryRun, onProgress, signal: context.signal }),
+        );
+        printTotals(context, flags, { name: 'move' }, totals);
+      });
+    });
+}
+
+/** Shows the progress of a bulk change on a terminal, and reports the changed jobs before an error. */
+async function withProgress(
+  context: CliContext,
+  name: keyof typeof TEXTS,
+  dryRun: boolean | undefined,
+  run: (onProgress: (totals: BulkResult) => void) => Promise<BulkResult>,
+): Promise<BulkResult> {
+  let changed = 0;
+  try {
+    return await run((totals) => {
+      changed = totals.changed;
+      showStatus(context, `${counted(changed, 'job')} ${dryRun ? 'selected' : TEXTS[name].done} so far`);
+    }).finally(() => showStatus(context, ''));
+  } catch (error) {
+    if (changed > 0 && !dryRun)
+      printNotice(context, `${counted(changed, 'job')} ${TEXTS[name].done} before this error:`);
+    throw error;
+  }
+}
+
 function changeCommand(name: BulkAction, summary: string): CliCommand {
   const each = command(name, summary).argument(
     '[id]',
@@ -206,18 +253,11 @@ async function changeMany(
     );
     asOf = found.asOf;
   }
-  let changed = 0;
-  const onProgress = (totals: BulkResult): void => {
-    changed = totals.changed;
-    showStatus(context, `${counted(changed, 'job')} ${dryRun ? 'selected' : TEXTS[name].done} so far`);
-  };
   try {
-    return await action
-      .many(client, filter, { dryRun, asOf, onProgress, signal })
-      .finally(() => showStatus(context, ''));
+    return await withProgress(context, name, dryRun, (onProgress) =>
+      action.many(client, filter, { dryRun, asOf, onProgress, signal }),
+    );
   } catch (error) {
-    if (changed > 0 && !dryRun)
-      printNotice(context, `${counted(changed, 'job')} ${TEXTS[name].done} before this error:`);
     if (!isReleased || (error as GearmeshError).reason !== 'WRONG_STATE') throw error;
   }
   const order = name === 'cancel' ? 'newest-first' : 'oldest-first';
@@ -226,7 +266,12 @@ async function changeMany(
   );
 }
 
-function printTotals(context: CliContext, flags: ChangeFlags, { name }: Action, totals: Totals): void {
+function printTotals(
+  context: CliContext,
+  flags: ChangeFlags,
+  { name }: { readonly name: keyof typeof TEXTS },
+  totals: Totals,
+): void {
   const { changed, skipped, isExact, revision } = totals;
   const { dryRun = false } = flags;
   if (flags.json) {

@@ -11,12 +11,20 @@ import { firstOf } from '../first-of.js';
 import { addFilterFlags, type FilterFlags, filterOf } from '../flags/filter-flags.js';
 import { oneOf, wholeNumber } from '../flags/values.js';
 import { followJob, waitLimitOf } from '../follow-job.js';
+import { withText } from '../job-files/search.js';
 import { formatsOf } from '../output/formats.js';
 import { errorLine, jobText } from '../output/job-text.js';
 import { ContentPrinter, stateCell, timeText } from '../output/terminal.js';
-import { acknowledgeCommand, cancelCommand, deleteCommand, retryCommand } from './job-changes.js';
+import {
+  acknowledgeCommand,
+  cancelCommand,
+  deleteCommand,
+  moveCommand,
+  retryCommand,
+} from './job-changes.js';
 import { explainCommand } from './job-explain.js';
 import { failuresCommand } from './job-failures.js';
+import { exportCommand, importCommand } from './job-files.js';
 import { sendCommand, sendOrStartCommand, signalCommand } from './job-signal.js';
 import { updateCommand } from './job-update.js';
 
@@ -37,11 +45,15 @@ export function jobsCommand(context: CliContext): CliCommand {
   jobs.addCommand(retryCommand(context));
   jobs.addCommand(acknowledgeCommand(context));
   jobs.addCommand(deleteCommand(context));
+  jobs.addCommand(moveCommand(context));
+  jobs.addCommand(exportCommand(context));
+  jobs.addCommand(importCommand(context));
   return jobs;
 }
 
 interface ListFlags extends ClusterFlags, FilterFlags {
   readonly order?: 'newest' | 'oldest';
+  readonly text?: string;
   readonly limit: number;
   readonly eventual?: boolean;
 }
@@ -51,6 +63,11 @@ function listCommand(context: CliContext): CliCommand {
     command('list', 'List jobs, the newest first. With --json, the oldest first.'),
     JOB_STATES,
   )
+    .onEmpty('reject', 'text')
+    .option(
+      '--text <TEXT>',
+      'Select jobs with this text in their payload, result, keys, metadata or errors, in any case. The command reads all jobs that the other flags select.',
+    )
     .option(
       '--order <ORDER>',
       'Which jobs are listed first: newest or oldest. Default: newest, or oldest with --json.',
@@ -77,11 +94,12 @@ function listCommand(context: CliContext): CliCommand {
         const query = {
           ...filterOf(flags),
           order: order === 'newest' ? ('newest-first' as const) : ('oldest-first' as const),
-          pageSize: Math.min(flags.limit + 1, 1_000),
+          pageSize: flags.text === undefined ? Math.min(flags.limit + 1, 1_000) : 1_000,
           consistency: flags.eventual ? ('eventual' as const) : ('linearizable' as const),
           signal: context.signal,
         };
-        const jobs = await firstOf(client.list(query), flags.limit + 1);
+        const found = flags.text === undefined ? client.list(query) : withText(client, query, flags.text);
+        const jobs = await firstOf(found, flags.limit + 1);
         const more = jobs.splice(flags.limit).length > 0;
         if (flags.json) printJson(context, { jobs: jobs.map((job) => jobJson(job, false)), more });
         else {

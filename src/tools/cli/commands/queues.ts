@@ -1,6 +1,7 @@
 import { JOB_STATES } from '../../../cluster/state/types.js';
 import type { Client, GearmeshError, JobState, QueueInfo } from '../../../sdk/client/index.js';
 import { queueJson } from '../../../shared/model/json-shapes.js';
+import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, nextCommand, withClient } from '../cluster/cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
@@ -135,16 +136,33 @@ function evictionText({ resultEviction }: QueueInfo): string {
   return `last only ${roughDuration(Math.max(1_000, keptForMs))}, less than their retention, because of ${cause}`;
 }
 
+interface PauseFlags extends ClusterFlags {
+  readonly all?: boolean;
+  readonly restored?: boolean;
+}
+
 function pauseCommand(context: CliContext): CliCommand {
-  const pause = command('pause', 'Pause a queue: no more jobs of the function start. Running jobs continue.');
-  return addClusterFlags(pause.argument('<function>', 'Function of the queue.'))
+  const pause = command('pause', 'Pause a queue: no more jobs of the function start. Running jobs continue.')
+    .argument('[function]', 'Function of the queue. Required without --all.')
+    .option('--all', 'Pause all queues of the namespace. Queues that are created later are not paused.');
+  return addClusterFlags(pause)
     .example('gearmesh queues pause reverse', 'Pause the queue of "reverse"')
-    .action((fn: string, flags: ClusterFlags) => setPaused(context, flags, fn, 'pause'));
+    .action((fn: string | undefined, flags: PauseFlags) => {
+      if ((fn === undefined) === (flags.all === undefined))
+        pause.error('error: name a function, or pass --all without one');
+      return fn === undefined
+        ? setSeveral(context, flags, 'pauseAll')
+        : setPaused(context, flags, fn, 'pause');
+    });
 }
 
 function resumeCommand(context: CliContext): CliCommand {
   const resume = command('resume', 'Resume a paused queue.')
-    .argument('[function]', 'Function of the queue. Required without --restored.')
+    .argument('[function]', 'Function of the queue. Required without --all and --restored.')
+    .option(
+      '--all',
+      'Resume the queues that "gearmesh queues pause --all" has paused. Other paused queues stay paused.',
+    )
     .option(
       '--restored',
       'Resume the queues that "gearmesh backup restore" has paused, in all namespaces. Queues that "gearmesh queues pause" has paused stay paused.',
@@ -152,17 +170,27 @@ function resumeCommand(context: CliContext): CliCommand {
   return addClusterFlags(resume)
     .example('gearmesh queues resume reverse', 'Resume the queue of "reverse"')
     .example('gearmesh queues resume --restored', 'Let jobs start again after a restore')
-    .action((fn: string | undefined, flags: ClusterFlags & { readonly restored?: boolean }) => {
-      if ((fn === undefined) === (flags.restored === undefined)) {
-        resume.error('error: name a function, or pass --restored without one');
-      }
+    .action((fn: string | undefined, flags: PauseFlags) => {
+      if ([fn, flags.all, flags.restored].filter((given) => given !== undefined).length !== 1)
+        resume.error('error: name a function, or pass --restored or --all without one');
       if (fn !== undefined) return setPaused(context, flags, fn, 'resume');
-      return withClient(context, flags, async (client) => {
-        const { queues, revision, isExact } = await client.queues.resumeRestored({ signal: context.signal });
-        if (flags.json) printJson(context, { queues, revision, exact: isExact });
-        else print(context, `${isExact ? '' : 'at least '}${counted(queues, 'queue')} resumed`);
-      });
+      return setSeveral(context, flags, flags.all ? 'resumeAll' : 'resumeRestored');
     });
+}
+
+function setSeveral(
+  context: CliContext,
+  flags: ClusterFlags,
+  name: 'pauseAll' | 'resumeAll' | 'resumeRestored',
+): Promise<void> {
+  if (name !== 'resumeRestored' && flags.namespace === '')
+    throw new CliError('USAGE', '--namespace is empty', 'name the namespace, or omit the flag');
+  return withClient(context, flags, async (client) => {
+    const { queues, revision, isExact } = await client.queues[name]({ signal: context.signal });
+    const done = name === 'pauseAll' ? 'paused; queues that are created later are not paused' : 'resumed';
+    if (flags.json) printJson(context, { queues, revision, exact: isExact });
+    else print(context, `${isExact ? '' : 'at least '}${counted(queues, 'queue')} ${done}`);
+  });
 }
 
 function setPaused(

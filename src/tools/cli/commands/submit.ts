@@ -12,9 +12,13 @@ import { dateTime } from '../flags/local-time.js';
 import { addRuleFlags } from '../flags/rule-flags.js';
 import { duration } from '../flags/values.js';
 import { followJob, waitLimitOf, warnWithoutWorker } from '../follow-job.js';
+import { type ImportFlags, importJobs } from '../job-files/import.js';
+import { payloadLine } from '../job-files/parse.js';
 import { payloadTooLarge, readPayload, waitForInput } from '../read-payload.js';
+import { addImportFlags } from './job-files.js';
 
-interface SubmitFlags extends ClusterFlags, JobFlags, RuleOptions {
+interface SubmitFlags extends ClusterFlags, JobFlags, RuleOptions, ImportFlags {
+  readonly lines?: boolean;
   readonly wait?: boolean;
   readonly background?: boolean;
   readonly delay?: number;
@@ -51,8 +55,12 @@ export function submitCommand(context: CliContext): CliCommand {
     .option('--delay <DURATION>', 'Start the job after this delay, e.g. 30s.', duration)
     .option('--at <DATE-TIME>', 'Start the job at this time or later, e.g. 2030-01-31T12:00:00Z.', dateTime)
     .option('--start-before <DATE-TIME>', 'Let the job expire if it has not started by this time.', dateTime)
-    .option('--id <ULID>', 'Id for the job, a ULID. Default: a new id.');
-  return addClusterFlags(addRuleFlags(addJobFlags(submit)))
+    .option('--id <ULID>', 'Id for the job, a ULID. Default: a new id.')
+    .option(
+      '--lines',
+      'Submit one job for each line of --file or standard input, as "gearmesh jobs import" does. Each line is a payload, and must be JSON unless --content-type names another type.',
+    );
+  return addClusterFlags(addRuleFlags(addJobFlags(addImportFlags(submit, 'With --lines: '))))
     .note(NOTES)
     .example(
       "gearmesh submit reverse 'Hello World!' --wait",
@@ -80,8 +88,31 @@ export function submitCommand(context: CliContext): CliCommand {
       if (flags.delay && flags.at) self.error('error: --delay and --at cannot be combined');
       const problem = ruleProblem(flags, (flag) => `--${flag}`);
       if (problem !== null) self.error(`error: ${problem.join(' ')}`);
+      if (flags.lines) return submitLines(context, name, payload, flags);
+      if ((flags.again ?? flags.remember ?? flags.dryRun) !== undefined)
+        self.error('error: --again, --remember and --dry-run require --lines');
       return submitJob(context, name, payload, flags);
     });
+}
+
+function submitLines(
+  context: CliContext,
+  name: string,
+  argument: string | undefined,
+  flags: SubmitFlags,
+): Promise<void> {
+  if ((argument ?? '-') !== '-' || (argument !== undefined && flags.file !== undefined))
+    throw new CliError('USAGE', '--lines reads either --file or standard input, and takes no payload');
+  if (
+    flags.wait ||
+    flags.id !== undefined ||
+    Object.values(rulesOf(flags)).some((rule) => rule !== undefined)
+  )
+    throw new CliError(
+      'USAGE',
+      '--lines cannot be combined with --wait, --id, --group, --after, or the flags for unique keys',
+    );
+  return importJobs(context, flags, flags.file ?? '-', payloadLine(name, jobOptions(flags)));
 }
 
 async function submitJob(

@@ -4,20 +4,27 @@ import {
   JobAction,
   JobFilter as WireFilter,
 } from '../../../../../proto/gen/gearmesh/v1/job.js';
-import { type AsOf, type BulkPosition, DEFERRED_MAX } from '../../../../cluster/node/contract/bulk.js';
+import {
+  type AsOf,
+  type BulkPosition,
+  type BulkRequest,
+  DEFERRED_MAX,
+} from '../../../../cluster/node/contract/bulk.js';
 import type { CallOptions, NodeApi } from '../../../../cluster/node/contract/interface.js';
-import { BULK_STATES, type BulkAction, bulkStatesOf } from '../../../../cluster/state/types.js';
+import { BULK_STATES, bulkStatesOf, type JobState } from '../../../../cluster/state/types.js';
 import { checkFilter, isEmpty } from '../checks/job-filter.js';
 import { type Checker, invalid } from '../checks/validate.js';
 import { parsePageToken, toPageToken, toRevision } from '../convert/revision.js';
 import { DURATION_MS_MAX, TEXT_BYTES_MAX } from '../limits.js';
 
-const ACTIONS: Readonly<Record<number, BulkAction | undefined>> = {
+const ACTIONS: Readonly<Record<number, BulkRequest['action'] | undefined>> = {
   [JobAction.CANCEL]: 'cancel',
   [JobAction.RETRY]: 'retry',
   [JobAction.DELETE]: 'delete',
   [JobAction.ACKNOWLEDGE]: 'acknowledge',
+  [JobAction.MOVE]: 'move',
 };
+const WAITING = ['scheduled', 'queued'] as const;
 
 /** Checks and takes one step of a bulk change, for gRPC and plain HTTP. */
 export async function changeJobs(
@@ -27,15 +34,21 @@ export async function changeJobs(
   call: CallOptions,
 ): Promise<ChangeJobsResponse> {
   const action = ACTIONS[request.action];
-  if (action === undefined) throw invalid('action', 'must be cancel, retry, delete or acknowledge');
+  if (action === undefined) throw invalid('action', 'must be cancel, retry, delete, acknowledge or move');
   const namespace = checker.namespace('namespace', request.namespace);
   if (isEmpty(request.filter))
     checker.add('filter', 'must have a condition; to select all jobs, list their states');
   const given = checkFilter(checker, namespace, 'filter', request.filter ?? WireFilter.create());
-  const states = bulkStatesOf(action);
+  const isMove = action === 'move';
+  const states: readonly JobState[] = isMove ? WAITING : bulkStatesOf(action);
   if (given.states.some((state) => !states.includes(state)))
     checker.add('filter.states', `must be among ${states.join(', ')} to ${action} jobs`);
-  const filter = given.states.length === 0 ? { ...given, states: BULK_STATES[action] } : given;
+  const filter =
+    given.states.length === 0 ? { ...given, states: isMove ? WAITING : BULK_STATES[action] } : given;
+  const to = isMove ? checker.name('to_function', request.toFunction ?? '') : undefined;
+  if (isMove && given.function === '') checker.add('filter.function', 'is required for a move');
+  else if (to === given.function) checker.add('to_function', 'must differ from filter.function');
+  if (!isMove && request.toFunction !== undefined) checker.add('to_function', 'applies only to a move');
   const reason = checker.text('reason', request.reason, TEXT_BYTES_MAX);
   const graceMs = checker.duration('grace', request.grace, 0, DURATION_MS_MAX, api.settings().cancelGraceMs);
   if (action !== 'cancel' && reason !== '') checker.add('reason', 'applies only to a cancellation');
@@ -44,13 +57,13 @@ export async function changeJobs(
   const asOf = parseAsOf(request.asOf);
   if (asOf === null && request.asOf !== '') checker.add('as_of', 'is not an as_of returned by a server');
   const { dryRun } = request;
-  const query = ['change', action, dryRun, filter];
+  const query = ['change', action, dryRun, filter, ...(isMove ? [to] : [])];
   const position = parsePosition(parsePageToken(query, request.pageToken) ?? '');
   if (position === null && request.pageToken !== '')
     checker.add('page_token', 'is not a next_page_token of this change');
   checker.throwIfInvalid();
 
-  const step = await api.changeJobs({ action, filter, reason, graceMs, dryRun, asOf, position }, call);
+  const step = await api.changeJobs({ action, to, filter, reason, graceMs, dryRun, asOf, position }, call);
   return {
     changed: step.changed,
     skipped: step.skipped,

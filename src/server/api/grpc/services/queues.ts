@@ -5,6 +5,8 @@ import type {
   GetQueueRequest,
   ListQueuesRequest,
   ListQueuesResponse,
+  PauseAllQueuesRequest,
+  PauseAllQueuesResponse,
   PauseQueueRequest,
   PauseQueueResponse,
   PurgeQueueRequest,
@@ -36,6 +38,8 @@ export const queueHandlers: Handlers<typeof QueueServiceService> = {
   getQueue,
   pauseQueue: (deps, request, call) => setPaused(deps, request, true, call),
   resumeQueue: (deps, request, call) => setPaused(deps, request, false, call),
+  pauseAllQueues: changeAll('pauseAllQueues'),
+  resumeAllQueues: changeAll('resumeAllQueues'),
   async resumeRestored({ api }, _request, { signal }) {
     const { revision, value } = await api.change('resumeRestored', {}, { signal });
     return { revision: toRevision(revision), queues: value };
@@ -58,6 +62,20 @@ export const queueHandlers: Handlers<typeof QueueServiceService> = {
   dropQueue,
   watchQueues,
 };
+
+function changeAll(name: 'pauseAllQueues' | 'resumeAllQueues') {
+  return async (
+    { api }: Deps,
+    request: PauseAllQueuesRequest,
+    { signal }: Call,
+  ): Promise<PauseAllQueuesResponse> => {
+    const checker = new Checker();
+    const namespace = checker.namespace('namespace', request.namespace);
+    checker.throwIfInvalid();
+    const { revision, value } = await api.change(name, { namespace }, { signal });
+    return { revision: toRevision(revision), queues: value };
+  };
+}
 
 async function listQueues(deps: Deps, request: ListQueuesRequest, call: Call): Promise<ListQueuesResponse> {
   const checker = new Checker();

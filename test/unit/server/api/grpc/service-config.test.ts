@@ -60,6 +60,8 @@ const NOT_RETRIED = [
   'SendData',
   'PauseQueue',
   'ResumeQueue',
+  'PauseAllQueues',
+  'ResumeAllQueues',
   'ResumeRestored',
   'PurgeQueue',
   'SetQueueLimits',

@@ -1,0 +1,62 @@
+import { isUtf8 } from 'node:buffer';
+import { buffer } from 'node:stream/consumers';
+import type { Client, GearmeshError, JobInfo } from '../../../sdk/client/index.js';
+import { jobJson } from '../../../shared/model/json-shapes.js';
+import { compact } from './json-text.js';
+
+/** Characters and numbers that jq prints in another form than `JSON.stringify`. */
+const RESPELLED = /\x7f|\d{16}|\de|0\.0000/;
+
+/** Yields the jobs with their large payloads and results. Omits a job that is deleted before these are read. */
+export async function* wholeJobs(
+  client: Client,
+  query: NonNullable<Parameters<Client['list']>[0]>,
+): AsyncGenerator<JobInfo> {
+  const { signal } = query;
+  for await (const job of client.list({ ...query, view: 'full' })) {
+    if (job.payloadBlob === undefined && job.resultBlob === undefined) {
+      yield job;
+      continue;
+    }
+    const read = async (part: 'payload' | 'result'): Promise<Uint8Array> =>
+      job[`${part}Blob`] === undefined ? job[part] : buffer(client.download(job.id, part, { signal }));
+    try {
+      yield { ...job, payload: await read('payload'), result: await read('result') };
+    } catch (error) {
+      const isMissing = (one: unknown): boolean => (one as GearmeshError).reason === 'NOT_FOUND';
+      if (!isMissing(error) || !(await client.get(job.id, { signal }).then(() => false, isMissing)))
+        throw error;
+    }
+  }
+}
+
+/** Returns the line of a job, without a line end: the JSON of `jobs get`, with the payload and result in full. */
+export function jobLine(job: JobInfo): string {
+  const none = new Uint8Array();
+  const json = jobJson(
+    { ...job, payload: none, payloadBlob: undefined, result: none, resultBlob: undefined },
+    true,
+  );
+  const others = JSON.stringify({ ...json, payload: undefined, result: undefined });
+  return `${others.slice(0, -1)},${contentMembers('payload', job.payload)},${contentMembers('result', job.result)}}`;
+}
+
+/** A JSON object or array appears as such. `payload_exact` has its text, unless every tool would print it in the same way. */
+export function contentMembers(name: 'payload' | 'result', content: Uint8Array): string {
+  const bytes = Buffer.from(content.buffer, content.byteOffset, content.length);
+  if (!isUtf8(bytes)) return `"${name}_base64":"${bytes.toString('base64')}"`;
+  const text = bytes.toString();
+  const usual = usualForm(text);
+  if (usual === undefined) return `"${name}":${JSON.stringify(text)}`;
+  if (usual === text && !RESPELLED.test(text)) return `"${name}":${text}`;
+  return `"${name}":${compact(text)},"${name}_exact":${JSON.stringify(text)}`;
+}
+
+/** Undefined unless the text is a JSON object or array. */
+function usualForm(text: string): string | undefined {
+  try {
+    return /^\s*[[{]/.test(text) ? JSON.stringify(JSON.parse(text)) : undefined;
+  } catch {
+    return undefined;
+  }
+}
