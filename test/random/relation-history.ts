@@ -237,7 +237,7 @@ export class RelationHistory extends History {
       if (kind < 5) b.retry(namespace, id);
       else if (kind === 5) b.cancel(namespace, id, 'because', this.#pick([0, 100]));
       else if (kind === 6) b.delete(namespace, id);
-      else if (kind === 7 && fixture.core.appliedIndex % 2 === 0) {
+      else if (kind >= 7 && fixture.core.level >= SINCE.movedJobs && below(2) === 0) {
         const seqs = jobs.map(({ seq }) => seq);
         moveJobs({ namespace, fn: this.#pick(FUNCTIONS), to: this.#pick(FUNCTIONS), seqs }).encode(b);
       } else if (kind === 7) {

@@ -32,6 +32,18 @@ export const REPAIRS: readonly Mutant[] = [
     ],
   ]),
   {
+    plan: { loads: ['steps'] },
+    name: 'move leaves the job in its old queue',
+    rule: 'a moved job is in exactly one queue',
+    faults: [],
+    edits: [
+      {
+        text: "unqueue(state, job); if (job.ties !== null) countJob(state, job, 'live', -1);",
+        replacement: "if (job.ties !== null) countJob(state, job, 'live', -1);",
+      },
+    ],
+  },
+  {
     ...REPAIR,
     name: 'checkpoint from a stale lease',
     rule: 'a lease that has ended stores no checkpoint',

@@ -11,6 +11,7 @@ import type {
 import { describeSettings } from '../../checker/journal/settings.js';
 import { QUICK_FUNCTIONS } from '../workload/context.js';
 import { MANAGED_KEYS, PAUSED_KEY, workerPauseMs } from '../workload/keys.js';
+import { MOVING } from '../workload/move-user.js';
 import { LIMITED_FUNCTIONS, NAMESPACE } from '../workload/specs.js';
 import type { Scribe } from './journal.js';
 
@@ -32,6 +33,8 @@ export class FlowScribe implements Scribe<FlowEvent> {
   readonly entries: JournalEntry<FlowEvent>[] = [];
   /** By seq. */
   readonly #jobs = new Map<number, KnownJob>();
+  /** Seqs of the live jobs that a move can take, ascending. */
+  readonly #movable = new Set<number>();
   /** By token. */
   readonly #leases = new Map<number, KnownJob>();
   /** Last recorded settings of each function and key, as text. */
@@ -52,6 +55,7 @@ export class FlowScribe implements Scribe<FlowEvent> {
       },
       assigned: (_session, _epoch, seq, token) => {
         this.#readUpdate(core);
+        this.#readMoves(core);
         const job = this.#jobs.get(seq)!;
         // A job that becomes due can be assigned without the event `queued`.
         if (job.isScheduled) this.#queue(job);
@@ -86,6 +90,7 @@ export class FlowScribe implements Scribe<FlowEvent> {
       },
       command: (_position, { seq }) => {
         this.#readUpdate(core);
+        this.#readMoves(core);
         this.#answered = seq;
         this.#readSettings(core);
       },
@@ -111,9 +116,22 @@ export class FlowScribe implements Scribe<FlowEvent> {
     else this.#queue(job);
   }
 
+  /** Records the jobs that have another function. A move has no effect that shows this. */
+  #readMoves(core: Core): void {
+    for (const seq of this.#movable) {
+      const job = this.#jobs.get(seq)!;
+      const fn = core.assignedJob(seq)?.function ?? job.fields.function;
+      if (fn === job.fields.function) continue;
+      if (!job.isScheduled) this.#step('withdrawn', job);
+      job.fields = { ...job.fields, function: fn };
+      if (!job.isScheduled) this.#queue(job);
+    }
+  }
+
   #changed(core: Core, seq: number, kind: JobEventKind): void {
     if (kind === 'accepted') {
-      const { id, function: fn, key = '', priority } = core.assignedJob(seq)!;
+      const { id, namespace, function: fn, key = '', priority } = core.assignedJob(seq)!;
+      if (namespace === MOVING) this.#movable.add(seq);
       this.#jobs.set(seq, { fields: { job: id, function: fn, key, priority }, isScheduled: false, token: 0 });
     }
     const job = this.#jobs.get(seq)!;
@@ -139,6 +157,7 @@ export class FlowScribe implements Scribe<FlowEvent> {
         return;
       case 'ended':
       case 'deleted':
+        this.#movable.delete(seq);
         job.mayReturn = false;
         this.#release(job.token);
         this.#step(kind === 'ended' && core.stateOf(seq) === 'failed' ? 'failed' : 'ended', job);

@@ -80,7 +80,7 @@ export class MoveUser {
     return {
       ...this.#specs.template(),
       function: fn,
-      key: random.pick(['', 'a', 'b']),
+      key: random.pick(['', 'move-1', 'move-2']),
       delayMs: random.pick([0, 0, 500]),
       retry: ENDLESS_RETRY,
       runTimeoutMs: 0,
