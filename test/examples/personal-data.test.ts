@@ -1,4 +1,4 @@
-/** Goal: the recipe of docs/operating/personal-data.md works as printed, and in both directions between TypeScript and Python. */
+/** Goal: docs/operating/personal-data.md works as printed, and its recipe in both directions between TypeScript and Python. */
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,6 +14,36 @@ import { codeBlocks, section } from '../support/shell-examples.js';
 
 const TYPESCRIPT = 'node dist/examples/encrypted-fields.js';
 const PYTHON = 'cd examples/python && exec python -B';
+
+function consoleOf(heading: string): { commands: string[]; output: string } {
+  const page = readFileSync(join(ROOT, 'docs/operating/personal-data.md'), 'utf8');
+  const lines = codeBlocks(section(page, heading), 'console')[0]!.trim().split('\n');
+  return {
+    commands: lines.filter((line) => line.startsWith('$ ')).map((line) => line.slice(2)),
+    output: lines.filter((line) => !line.startsWith('$ ')).join('\n'),
+  };
+}
+
+it('the commands of the guide erase a customer, and warn of an unfinished job', async () => {
+  const cluster = await RealCluster.start({ nodes: 1 });
+  const client = cluster.client();
+  onTestFinished(() => client.close().then(() => cluster.remove()));
+  await cluster.ready();
+  const run = (line: string) =>
+    new ShellLine(`gearmesh() { node dist/cmd/gearmesh.js "$@"; }\n${line}`, {
+      cwd: ROOT,
+      environment: { GEARMESH_ENDPOINT: cluster.endpoints[0]! },
+    }).ended;
+  const { jobId } = await client.submit('mail', 'ada@example.com', { key: 'c42' });
+  await client.submit('mail', 'bob@example.com', { key: 'c41' });
+  const search = `grep -rahoE '(ada|bob)@example.com' '${cluster.node('n1').directory}' | sort -u`;
+  expect((await run(search)).stdout).toBe('ada@example.com\nbob@example.com\n');
+  expect((await run('gearmesh jobs delete --key c42 --yes')).stderr).toContain(`the queued job ${jobId}`);
+
+  const { commands, output } = consoleOf('Erase a customer');
+  expect(await run(commands.join('\n'))).toMatchObject({ code: 0, stdout: `${output}\n`, stderr: '' });
+  expect((await run(search)).stdout).toBe('bob@example.com\n');
+});
 
 describe.runIf(HAS_PYTHONS || REQUIRED)('encrypted fields', () => {
   let cluster: RealCluster;
@@ -77,9 +107,7 @@ describe.runIf(HAS_PYTHONS || REQUIRED)('encrypted fields', () => {
   });
 
   it('work as the guide shows', async () => {
-    const page = readFileSync(join(ROOT, 'docs/operating/personal-data.md'), 'utf8');
-    const lines = codeBlocks(section(page, 'Encrypt fields'), 'console')[0]!.trim().split('\n');
-    const commands = lines.filter((line) => line.startsWith('$ ')).map((line) => line.slice(2));
+    const { commands, output } = consoleOf('Encrypt fields');
     const { code, stdout, stderr } = await start(
       ['set -e', "trap 'kill $!; wait' EXIT", ...commands].join('\n'),
       {
@@ -87,6 +115,6 @@ describe.runIf(HAS_PYTHONS || REQUIRED)('encrypted fields', () => {
       },
     ).ended;
     expect(code, stderr).toBe(0);
-    expect(stdout).toContain(lines.filter((line) => !line.startsWith('$ ')).join('\n'));
+    expect(stdout).toContain(output);
   });
 });

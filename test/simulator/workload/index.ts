@@ -20,6 +20,7 @@ import { DeskUser } from './desk-user.js';
 import { ErasingUser } from './erasing-user.js';
 import { checkReports, describeUnfinished, recordFinalStates } from './final-states.js';
 import { FlowOperator } from './flow-operator.js';
+import { MoveUser } from './move-user.js';
 import { Operator } from './operator.js';
 import { Poller } from './poller.js';
 import { drawProfile } from './profile.js';
@@ -210,7 +211,7 @@ export class Workload {
     if (this.#bursts !== undefined) context.runInBackground('operator', this.#bursts.run());
     if (context.loads.includes('steps')) {
       this.#desk = new DeskUser(context);
-      for (const user of [new StepUser(context), new ChatUser(context), this.#desk])
+      for (const user of [new StepUser(context), new ChatUser(context), this.#desk, new MoveUser(context)])
         context.runInBackground('operator', user.run());
     }
     if (context.loads.includes('erasure')) {
