@@ -58,12 +58,7 @@ export const BACKUPS: readonly Mutant[] = [
       'Math.max(this.#notes.first, this.#firstOnDisk())',
       'this.#firstOnDisk()',
     ],
-    [
-      'log released under a backup',
-      'backup holds - the log',
-      'this.#parts.keepLogFrom(keepFrom)',
-      'keepFrom',
-    ],
+    ['log released under a backup', 'backup holds - the log', 'this.#parts.keepLogFrom(needed)', 'needed'],
     ['blob deleted under a backup', 'backup holds - the blobs', 'this.#parts.backupKeeps(id)', 'false'],
     [
       'backup fills the disk',

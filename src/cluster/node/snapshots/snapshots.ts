@@ -283,10 +283,9 @@ export class Snapshots {
     this.#dead.replaced(sizes);
     this.#deadShare = 0;
     if (this.#stopped) return;
+    const needed = Math.max(keepFrom, Math.min(wal.lastBeforeCut ?? 0, mark.index) + 1);
     // Compact consensus first, because it reads old entries from the files that `release` deletes.
-    const first = this.#parts.keepLogFrom(
-      Math.max(keepFrom, Math.min(wal.lastBeforeCut ?? 0, mark.index) + 1),
-    );
+    const first = this.#parts.keepLogFrom(needed);
     consensus.compact(mark, first);
     await wal.release({ index: mark.index, term: mark.term }, first);
     this.#takenMs = clock.monotonicMs();
