@@ -27,7 +27,7 @@ func (w *Worker) accept(m *pb.Assignment) (a *Assignment, warning string) {
 		warning = w.refuse(a, delay)
 	default:
 		a.live, a.handler = true, h.run
-		if m.Attempt > 1 && h.offer.GetAtMostOnce() && !m.GetHasOwnAttempts() {
+		if h.offer.GetAtMostOnce() && m.MayRepeat != nil && !*m.MayRepeat {
 			a.handler = secondStart
 		}
 		a.ctx, a.cancel = context.WithCancelCause(w.values)

@@ -49,7 +49,6 @@ func (w *Worker) attemptAlone(ctx context.Context, assignment *pb.Assignment) (f
 	w.sendQueue.dataBytesMax, w.session.inlineBytes = math.MaxInt, math.MaxUint64
 	assignment.JobId = cmp.Or(assignment.JobId, w.client.ids.next())
 	// The test chooses the number of the attempt.
-	assignment.HasOwnAttempts = new(true)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.accept(assignment)

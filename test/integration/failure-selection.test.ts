@@ -93,9 +93,11 @@ it.each([
     const isInGroup = (own: string): boolean => (signature === OTHERS ? !left.has(own) : own === signature);
     expect(listed.jobs.filter((job) => !isInGroup(job.error_signature))).toEqual([]);
     const flags = ['--function', fn, '--signature', signature, '--dry-run'];
-    expect(await cli('jobs', 'delete', ...flags), signature).toMatchObject({ jobs });
+    expect(await cli('jobs', 'retry', ...flags), signature).toMatchObject({ jobs });
     expect((await client.acknowledgeMany(filter)).changed, signature).toBe(jobs);
-    const { changed } = await (random.chance(500) ? client.deleteMany(filter) : client.retryMany(filter));
+    if (signature === OTHERS) await expect(client.deleteMany(filter)).rejects.toThrow('at each node');
+    const deletes = signature !== OTHERS && random.chance(500);
+    const { changed } = await (deletes ? client.deleteMany(filter) : client.retryMany(filter));
     left.delete(signature);
     expect([changed, sizes(await read())], signature).toEqual([jobs, left]);
   }

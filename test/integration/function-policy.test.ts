@@ -72,6 +72,9 @@ it('a call that turns at-most-once off keeps its retries, unless the function is
   expect(await client.run(charge, undefined, options).result).toBe(2);
   const { jobId } = await client.submit(charge, undefined, options);
   expect((await client.get(jobId)).retry.maxAttempts).toBe(36);
+  await client.queues.setDefaults('refund', { maxAttempts: 2 });
+  const later = await client.submit(charge, undefined, { ...options, delayMs: 60_000 });
+  expect((await client.get(later.jobId)).retry.maxAttempts).toBe(2);
   await client.queues.declareDefaults([charge]);
   await expect(client.run(charge, undefined, options).result).rejects.toThrow('503');
 });
@@ -109,7 +112,8 @@ it('attempts, a duration and at-most-once are one default at every edge', async 
   await cli(cluster, 'queues', 'defaults', 'one', '--reset', '--at-most-once');
   expect(await shown()).toMatchObject({ at_most_once: true });
   expect((await http.call('POST defaults/one?attempts=3&retry-for=1d')).status).toBe(400);
-  await client.queues.setDefaults('one', { atMostOnce: false });
+  await expect(client.queues.setDefaults('one', { atMostOnce: false })).rejects.toThrow('or null');
+  await client.queues.setDefaults('one', { atMostOnce: null });
   expect((await client.queues.get('one')).defaults).toEqual({});
 });
 

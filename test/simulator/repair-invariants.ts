@@ -26,9 +26,8 @@ export function failureViolations(core: Core): string[] {
   const counted = new Tally();
   const recounted = new Tally();
   for (const { namespace, function: fn, signature, jobs, unacknowledged } of core.failureGroups(() => true)) {
-    const plain = signature.replace(/^=/, '');
-    counted.add(`failed jobs of ${namespace}/${fn} with "${plain}"`, jobs);
-    counted.add(`unacknowledged jobs of ${namespace}/${fn} with "${plain}"`, unacknowledged);
+    counted.add(`failed jobs of ${namespace}/${fn} with "${signature}"`, jobs);
+    counted.add(`unacknowledged jobs of ${namespace}/${fn} with "${signature}"`, unacknowledged);
   }
   const queues = core.queues(null);
   for (const queue of queues)

@@ -318,7 +318,7 @@ def test_a_close_between_two_tries_keeps_the_doubt():
     assert raised.value.in_doubt
 
 
-def test_jobs_that_turn_at_most_once_off_choose_their_attempts(app):
+def test_jobs_that_turn_at_most_once_off_are_repeatable(app):
     template = app.declare("charge", at_most_once=True).using(at_most_once=False).using(key="a")._template
     retries = [template.spec(None, b"", "", foreground=one).retry for one in (True, False)]
-    assert [(retry.max_attempts, retry.fallbacks & 1) for retry in retries] == [(5, 0), (36, 0)]
+    assert [(retry.max_attempts, retry.repeatable) for retry in retries] == [(0, True), (36, True)]

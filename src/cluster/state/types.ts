@@ -193,8 +193,8 @@ export interface AssignedJob {
   readonly maxAttempts: number;
   /** Bits of `UNSET` for the options that neither the submission nor the function sets. */
   readonly unsetOptions?: number | undefined;
-  /** True if the submission has chosen the number of attempts. */
-  readonly hasOwnAttempts?: boolean | undefined;
+  /** False if a worker that is at most once must not start a later attempt. */
+  readonly mayRepeat?: boolean | undefined;
   /** Run timeout of the running attempt: the worker's if it has set one, else the job's. 0: none. */
   readonly runTimeoutMs: number;
   readonly attempt: number;

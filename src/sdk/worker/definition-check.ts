@@ -7,11 +7,8 @@ import { NonRetryableError } from './errors.js';
 import type { Handler } from './types.js';
 
 /** Returns a handler that fails the job if this would be its second start, else undefined. The cluster usually prevents that itself. */
-export function secondStart(
-  { retry }: JobDefinition,
-  { attempt, hasOwnAttempts }: Assignment,
-): Handler | undefined {
-  if (!retry?.atMostOnce || attempt === 1 || hasOwnAttempts) return undefined;
+export function secondStart({ retry }: JobDefinition, { mayRepeat }: Assignment): Handler | undefined {
+  if (!retry?.atMostOnce || mayRepeat !== false) return undefined;
   return () => {
     const message =
       'the handler must not start twice, and an earlier attempt has begun: check its effects before a retry';

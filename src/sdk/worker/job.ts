@@ -61,7 +61,7 @@ export class Job {
     assignment: Exhaustive<
       Assignment,
       keyof Job | keyof JobContext,
-      'jobId' | 'payloadBlob' | 'journal' | 'lease' | 'unsetOptions' | 'hasOwnAttempts'
+      'jobId' | 'payloadBlob' | 'journal' | 'lease' | 'unsetOptions' | 'mayRepeat'
     >,
     host: PayloadHost,
   ) {

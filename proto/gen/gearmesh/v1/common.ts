@@ -248,7 +248,14 @@ export interface RetryPolicy {
    * `max_backoff`, 8 for `multiplier` and 16 for `jitter`. Below feature level 5, functions have no defaults, and the job keeps
    * the marked values. Absent in responses.
    */
-  fallbacks?: number | undefined;
+  fallbacks?:
+    | number
+    | undefined;
+  /**
+   * In a submission: true if the job may start twice, although its worker offers the function with `at_most_once`. Ignored below
+   * feature level 10. Absent in responses.
+   */
+  repeatable?: boolean | undefined;
 }
 
 /**
@@ -680,6 +687,7 @@ function createBaseRetryPolicy(): RetryPolicy {
     multiplier: 0,
     jitter: undefined,
     fallbacks: undefined,
+    repeatable: undefined,
   };
 }
 
@@ -702,6 +710,9 @@ export const RetryPolicy: MessageFns<RetryPolicy> = {
     }
     if (message.fallbacks !== undefined) {
       writer.uint32(48).uint32(message.fallbacks);
+    }
+    if (message.repeatable !== undefined) {
+      writer.uint32(56).bool(message.repeatable);
     }
     return writer;
   },
@@ -767,6 +778,14 @@ export const RetryPolicy: MessageFns<RetryPolicy> = {
             message.fallbacks = reader.uint32();
             continue;
           }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.repeatable = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -794,6 +813,7 @@ export const RetryPolicy: MessageFns<RetryPolicy> = {
     message.multiplier = object.multiplier ?? 0;
     message.jitter = object.jitter ?? undefined;
     message.fallbacks = object.fallbacks ?? undefined;
+    message.repeatable = object.repeatable ?? undefined;
     return message;
   },
 };

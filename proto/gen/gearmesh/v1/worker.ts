@@ -187,7 +187,7 @@ export interface WorkerFunction {
     | undefined;
   /**
    * True if a job must not start twice. A job that this worker gets then becomes ATTEMPTS_AT_MOST_ONCE, unless its submission has
-   * chosen its attempts. Ignored below feature level 10, so also reject a later attempt without `Assignment.has_own_attempts`.
+   * chosen its attempts or is `repeatable`. Ignored below feature level 10, so also reject a job whose `Assignment.may_repeat` is false.
    */
   atMostOnce?: boolean | undefined;
 }
@@ -446,8 +446,11 @@ export interface Assignment {
   unsetOptions?:
     | number
     | undefined;
-  /** True if the submission has chosen the number of attempts. Nodes up to release 0.7.0 do not send it. */
-  hasOwnAttempts?: boolean | undefined;
+  /**
+   * False if a function that is offered with `at_most_once` must not start this job. Absent in a first attempt, and from nodes up to
+   * release 0.7.0.
+   */
+  mayRepeat?: boolean | undefined;
 }
 
 export interface Assignment_MetadataEntry {
@@ -2494,7 +2497,7 @@ function createBaseAssignment(): Assignment {
     journal: undefined,
     lease: undefined,
     unsetOptions: undefined,
-    hasOwnAttempts: undefined,
+    mayRepeat: undefined,
   };
 }
 
@@ -2572,8 +2575,8 @@ export const Assignment: MessageFns<Assignment> = {
     if (message.unsetOptions !== undefined) {
       writer.uint32(208).uint32(message.unsetOptions);
     }
-    if (message.hasOwnAttempts !== undefined) {
-      writer.uint32(216).bool(message.hasOwnAttempts);
+    if (message.mayRepeat !== undefined) {
+      writer.uint32(216).bool(message.mayRepeat);
     }
     return writer;
   },
@@ -2791,7 +2794,7 @@ export const Assignment: MessageFns<Assignment> = {
               break;
             }
 
-            message.hasOwnAttempts = reader.bool();
+            message.mayRepeat = reader.bool();
             continue;
           }
         }
@@ -2857,7 +2860,7 @@ export const Assignment: MessageFns<Assignment> = {
       ? LeaseStatus.fromPartial(object.lease)
       : undefined;
     message.unsetOptions = object.unsetOptions ?? undefined;
-    message.hasOwnAttempts = object.hasOwnAttempts ?? undefined;
+    message.mayRepeat = object.mayRepeat ?? undefined;
     return message;
   },
 };

@@ -152,8 +152,7 @@ _FIELDS: dict[str, tuple[str, Callable[[str, Any], Any]]] = {
 }
 
 
-#: Marks options that turn `at_most_once` off. Their jobs must choose their attempts, because the worker or
-#: the function would otherwise turn it on again.
+#: Marks options that turn `at_most_once` off, which the worker would otherwise turn on again.
 _REPEATS = "_repeats"
 
 
@@ -228,9 +227,8 @@ class Template:
         self._is_sparse = bool(sparse)
         self.foreground = job_pb2.JobSpec(function=function, retry=retry, **fields)
         self._background = job_pb2.JobSpec(function=function, retry=_for_a_day(retry), **fields)
-        if _REPEATS in options and retry.max_attempts == 0:
-            self.foreground.retry.max_attempts = 5
-            self._background.retry.fallbacks &= ~1
+        if _REPEATS in options:
+            self.foreground.retry.repeatable = self._background.retry.repeatable = True
 
     def spec(self, value: Any, payload: bytes, content_type: str, *, foreground: bool) -> job_pb2.JobSpec:
         if self._is_sparse and content_type == JSON:

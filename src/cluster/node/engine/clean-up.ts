@@ -1,7 +1,7 @@
 import type { Clock } from '../../../shared/base/time/clock.js';
 import type { Command } from '../../state/commands/declare.js';
 import { requestErasure } from '../../state/commands/erasure.js';
-import { makeRoom } from '../../state/commands/make-room.js';
+import { evictFiles, makeRoom } from '../../state/commands/make-room.js';
 import { dropUnused } from '../../state/commands/queues.js';
 import type { Core } from '../../state/interface.js';
 import { SINCE } from '../../state/levels.js';
@@ -18,17 +18,21 @@ const DROP_MAX = 1_000;
 const CHECK_INTERVAL_MS = 1_000;
 /** Time for which room is made after memory was crowded. Snapshots cause short peaks, and the next one must not reject calls. */
 const PEAK_MS = 30_000;
+/** Size of the spare files that one check evicts. */
+const EVICTED_BYTES = 64 << 20;
 
 export interface CleanUpParts {
   readonly core: Pick<Core, 'level' | 'settings' | 'counts' | 'unusedFunctions' | 'erasure' | 'wall'>;
   readonly clock: Clock;
   readonly memory: Pick<MemoryRoom, 'ownShare'>;
+  /** True if the disk of a node has little room. */
+  readonly isDiskShort: () => boolean;
   readonly propose: (command: Command) => void;
 }
 
 /**
- * Removes functions that are no longer used, so that they do not exhaust `functionsMax`, frees memory when that runs short, and requests
- * the erasures for `erasureDeadlineMs`.
+ * Removes functions that are no longer used, so that they do not exhaust `functionsMax`, frees memory and disks when they run short, and
+ * requests the erasures for `erasureDeadlineMs`.
  */
 export class CleanUp {
   readonly #parts: CleanUpParts;
@@ -42,13 +46,14 @@ export class CleanUp {
 
   /** Called a few times per second at the leader. */
   check(): void {
-    const { core, clock, memory, propose } = this.#parts;
+    const { core, clock, memory, isDiskShort, propose } = this.#parts;
     const now = clock.monotonicMs();
     const isCrowded = memory.ownShare >= MEMORY_CROWDED_SHARE;
     if (isCrowded) this.#crowdedMs = now;
     if (core.level < SINCE.dropUnused || now - this.#checkedMs < CHECK_INTERVAL_MS) return;
     this.#checkedMs = now;
     this.#checkErasure(now);
+    if (isDiskShort() && core.counts().spareBlobBytes > 0) propose(evictFiles({ bytes: EVICTED_BYTES }));
     if (now - this.#crowdedMs < PEAK_MS && core.level >= SINCE.makeRoom)
       propose(makeRoom({ spared: SPARED }));
     const kept = Math.min(core.settings.functionsMax * FULL_SHARE, isCrowded ? DROP_MAX : Infinity);

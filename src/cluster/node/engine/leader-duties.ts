@@ -68,6 +68,8 @@ export class LeaderDuties {
       core,
       clock,
       memory,
+      isDiskShort: () =>
+        cluster.isDiskTight || cluster.peerNames.some((name) => board.current(name)?.status.diskLow),
       propose: decide,
     });
     this.#zones = new ZoneRefresh({

@@ -101,7 +101,7 @@ function takeOptions(
   state.pages.touch(job.page);
   const extras = job.ensureExtras();
   job.flags = endless ? job.flags | FLAG_ENDLESS : job.flags & ~FLAG_ENDLESS;
-  extras.retry = endless ? null : spec.retry;
+  extras.retry = endless ? null : retryToStore(state, spec.retry);
   job.runTimeoutMs = spec.runTimeoutMs;
   if (!isLate(state, spec)) extras.startDeadlineWall = spec.startDeadlineWall;
   setTimer(state, job);

@@ -1,8 +1,8 @@
 import { u32 } from '../encoding/format.js';
 import { record } from '../encoding/record-format.js';
 import { deleteGroup, toEvict } from '../groups/lifecycle.js';
-import { evict } from '../jobs/ended.js';
-import { endedCount, FETCH_MS } from '../jobs/eviction-order.js';
+import { evict, evictFrom } from '../jobs/ended.js';
+import { endedCount, FETCH_MS, spareBlobBytes } from '../jobs/eviction-order.js';
 import { FAILED } from '../jobs/fields.js';
 import { recordOf } from '../jobs/record.js';
 import type { JobList } from '../jobs/table.js';
@@ -46,5 +46,21 @@ export const makeRoom = declare({
       if (job.state === FAILED || job.finishedWall + FETCH_MS > state.wall) break;
       evict(state, job, 'memory');
     }
+  },
+});
+
+/** Most jobs that one `evictFiles` deletes. */
+const FILES_MAX = 1_000;
+
+/** Evicts jobs with `bytes` of spare files, because a disk is running short. */
+export const evictFiles = declare({
+  number: 112,
+  level: SINCE.attentionEvictedLast,
+  fields: record({ bytes: u32 }),
+  answers: 0,
+  apply(state, { bytes }) {
+    const rest = Math.max(0, spareBlobBytes(state) - bytes);
+    for (let left = FILES_MAX; left > 0 && spareBlobBytes(state) > rest; left--)
+      evictFrom(state, state.retained.files.largest(state.functions)!, 'limits.retained-bytes-max');
   },
 });

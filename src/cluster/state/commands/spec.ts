@@ -1,5 +1,6 @@
 import type { ByteReader } from '../../../shared/base/bytes.js';
 import { MalformedBytesError } from '../../../shared/base/bytes.js';
+import { REPEATABLE } from '../../../shared/base/time/retries.js';
 import type { Exhaustive } from '../../../shared/common/fields.js';
 import { BLOB_CLAIM, type BlobClaim } from '../blobs/blob-refs.js';
 import { writeSpec } from '../encoding/batch-spec.js';
@@ -65,7 +66,10 @@ export class SubmittedSpec implements JobId {
     this.retry =
       (flags & SPEC_FLAG.retry) === 0
         ? null
-        : withFallbacks(SUBMITTED_RETRY.read(reader), (flags >>> FALLBACKS_SHIFT) & ALL_FALLBACKS);
+        : withFallbacks(
+            SUBMITTED_RETRY.read(reader),
+            (flags >>> FALLBACKS_SHIFT) & (ALL_FALLBACKS | REPEATABLE),
+          );
     if ((flags & SPEC_FLAG.endless) !== 0) this.retry = ENDLESS_RETRY;
     this.runAtWall = (flags & SPEC_FLAG.runAt) === 0 ? 0 : readCount(reader);
     this.delayMs = (flags & SPEC_FLAG.delay) === 0 ? 0 : readCount(reader);

@@ -48,7 +48,7 @@ export const SPEC_FLAG = {
   /** Needs `SINCE.relations`. */
   relations: 32768,
 } as const;
-/** The five bits from this one on hold `RetryPolicy.fallbacks`. They are ignored below `SINCE.queueDefaults`. */
+/** The six bits from this one on hold `RetryPolicy.fallbacks`. `retryToStore` drops those that the feature level lacks. */
 export const FALLBACKS_SHIFT = 16;
 
 /**

@@ -1,5 +1,4 @@
 import { NO_BYTES } from '../../../shared/base/bytes.js';
-import { isChosen } from '../../../shared/base/time/retries.js';
 import type { Complete, Exhaustive } from '../../../shared/common/fields.js';
 import type { Submission } from '../encoding/bodies.js';
 import { readResult, readSubmission } from '../encoding/bodies.js';
@@ -13,7 +12,13 @@ import { attemptsIn } from '../jobs/history.js';
 import { runTimeoutOf } from '../jobs/leases.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import { checkpointOf } from '../jobs/reports.js';
-import { isAtMostOnce, maxAttemptsOf, ownRetry, retryOf, unsetOptionsOf } from '../jobs/retry-policy.js';
+import {
+  isAtMostOnce,
+  maxAttemptsOf,
+  mayRepeat,
+  retryOf,
+  unsetOptionsOf,
+} from '../jobs/retry-policy.js';
 import { waiterCount } from '../jobs/waiters.js';
 import type { Session } from '../matching/class.js';
 import { ALIAS, Dedupe } from '../repeats/dedupe.js';
@@ -61,7 +66,7 @@ export function jobView(state: State, seq: number, withBodies = true): Complete<
     uniqueKey: assigned.uniqueKey,
     maxAttempts: assigned.maxAttempts,
     unsetOptions: assigned.unsetOptions,
-    hasOwnAttempts: assigned.hasOwnAttempts,
+    mayRepeat: assigned.mayRepeat,
     runTimeoutMs: job.runTimeoutMs,
     attempt: assigned.attempt,
     token: assigned.token,
@@ -134,7 +139,7 @@ export function assignedJob(state: State, seq: number, withPayload = true): Comp
     uniqueKey: extras?.uniqueKey ?? '',
     maxAttempts: maxAttemptsOf(state, job),
     unsetOptions: unsetOptionsOf(job),
-    hasOwnAttempts: isChosen(ownRetry(job), 'maxAttempts'),
+    mayRepeat: mayRepeat(state, job),
     runTimeoutMs: assignedTimeoutMs(state, job),
     attempt: job.attempt,
     token: job.token,

@@ -2,6 +2,7 @@ import {
   attemptsInForce,
   fallbackOfDefinitions,
   isChosen,
+  REPEATABLE,
   retryInForce,
   UNSET,
   withFallback,
@@ -32,14 +33,26 @@ export function isEndless(retry: RetryPolicy | null): boolean {
 
 /** The policy of a submission, as the feature level stores it. */
 export function retryToStore(state: State, retry: RetryPolicy | null): RetryPolicy | null {
-  return retry === null || state.level >= SINCE.queueDefaults ? retry : withFallbacks(retry, 0);
+  if (retry === null || state.level >= SINCE.declaredDefaults) return retry;
+  return withFallbacks(retry, state.level < SINCE.queueDefaults ? 0 : (retry.fallbacks ?? 0) & ALL_FALLBACKS);
 }
 
 /** True if the job must never start twice. The attempts of its submission take precedence over its worker, but not over its function. */
 export function isAtMostOnce({ extras, fn }: JobRecord): boolean {
   const own = extras?.retry ?? null;
   if (own?.maxAttempts === AT_MOST_ONCE || fn.defaults?.atMostOnce === true) return true;
-  return extras?.hasOnceWorker === true && !isChosen(own, 'maxAttempts');
+  return extras?.hasOnceWorker === true && !outranksWorker(own);
+}
+
+function outranksWorker(own: RetryPolicy | null): boolean {
+  return isChosen(own, 'maxAttempts') || ((own?.fallbacks ?? 0) & REPEATABLE) !== 0;
+}
+
+/** False if a worker that is at most once must not start a later attempt. Below its level, any policy may have lost `REPEATABLE`. */
+export function mayRepeat({ level }: State, job: JobRecord): boolean {
+  return (
+    outranksWorker(ownRetry(job)) || (level < SINCE.declaredDefaults && (job.extras?.retry ?? null) !== null)
+  );
 }
 
 export function ownRetry(job: JobRecord): RetryPolicy | null {
@@ -84,7 +97,7 @@ export function retryOf(state: State, job: JobRecord): RetryPolicy {
 /** The bits of `UNSET` for the options that neither the submission nor the function sets. */
 export function unsetOptionsOf(job: JobRecord): number {
   const own = ownRetry(job);
-  let unset = own === null ? ALL_FALLBACKS : (own.fallbacks ?? 0);
+  let unset = own === null ? ALL_FALLBACKS : (own.fallbacks ?? 0) & ALL_FALLBACKS;
   if (!isChosen(own, 'maxAttempts')) unset |= UNSET.maxAttempts;
   if (isAtMostOnce(job)) unset &= ~UNSET.maxAttempts;
   if (job.runTimeoutMs === 0) unset |= UNSET.runTimeoutMs;

@@ -69,9 +69,12 @@ export function toDefaults(changes: DefaultsChanges): Pick<SetQueueDefaultsReque
   const retryFor = toDuration(given('retryForMs'));
   // Older nodes reject the 0, and so do not ignore the newer fields.
   const maxAttempts = atMostOnce || retryFor ? 0 : toCount('maxAttempts', given('maxAttempts'));
+  if (atMostOnce === false && maxAttempts === undefined)
+    throw new TypeError(
+      'defaults.atMostOnce: false needs maxAttempts or retryForMs; or null removes all three',
+    );
   const isRemoved = (name: keyof QueueDefaults): boolean =>
-    (changes[name] === null || changes[name] === false) &&
-    (DEFAULT_FIELDS[name] !== 'max_attempts' || maxAttempts === undefined);
+    changes[name] === null && (DEFAULT_FIELDS[name] !== 'max_attempts' || maxAttempts === undefined);
   return {
     defaults: {
       maxAttempts,

@@ -188,7 +188,7 @@ type LeftOut =
   | 'retry'
   | 'atMostOnce'
   | 'unsetOptions'
-  | 'hasOwnAttempts'
+  | 'mayRepeat'
   | 'runTimeoutMs'
   | 'retentionMs'
   | 'lastToken'

@@ -39,6 +39,8 @@ export const FALLBACK = {
   jitterPermille: 16,
 } as const;
 export const ALL_FALLBACKS = 31;
+/** A further bit of `fallbacks`: the submission has turned off the at-most-once of its worker. */
+export const REPEATABLE = 32;
 
 /** Bits of `Assignment.unset_options`. */
 export const UNSET = { ...FALLBACK, runTimeoutMs: 32, retentionMs: 64 } as const;

@@ -164,6 +164,7 @@ function toRetry(retry: ReturnType<typeof retryOf>): WireRetry | undefined {
     multiplier: retry.multiplier ?? 0,
     jitter: retry.jitter,
     fallbacks: retry.fallbacks || undefined,
+    repeatable: retry.atMostOnce === false || undefined,
   };
 }
 

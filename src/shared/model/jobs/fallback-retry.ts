@@ -13,11 +13,9 @@ export function fallbackRetry(policy: RetryPolicy): object {
   return { [FALLBACK_RETRY]: policy };
 }
 
-export const LONG_ATTEMPTS = 36;
-
 /** Options of a job that is retried for about 24 hours. The fingerprints of workflows depend on the values. */
 export const LONG_RETRY = fallbackRetry({
-  maxAttempts: LONG_ATTEMPTS,
+  maxAttempts: 36,
   initialBackoffMs: 1_000,
   maxBackoffMs: 3_600_000,
   multiplier: 2,

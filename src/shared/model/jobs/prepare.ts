@@ -7,7 +7,7 @@ import { JSON_TYPE, type PayloadInput } from '../payload.js';
 import type { JobOptions } from '../types.js';
 import { converted, invalidValue, toCost, toSpec } from './convert.js';
 import { isDefinition, type JobDefaults, type JobDefinition, UNIQUENESS } from './definition.js';
-import { LONG_ATTEMPTS, LONG_RETRY } from './fallback-retry.js';
+import { LONG_RETRY } from './fallback-retry.js';
 import { andThen, type Eventual, MismatchError, readJson, writeJson } from './schema.js';
 
 export interface Prepared<Options> {
@@ -17,9 +17,6 @@ export interface Prepared<Options> {
   /** With `contentType`, and with `LONG_RETRY` unless the use is `run`. JSON does not preserve `LONG_RETRY`. */
   readonly options: Options & JobOptions;
 }
-
-/** The default of the cluster. */
-const RUN_ATTEMPTS = 5;
 
 /** Call for which a job is prepared. */
 type Use = 'submit' | 'run' | 'schedule' | 'workflow' | 'step';
@@ -107,7 +104,7 @@ function withDefaults<Options extends JobOptions>(
 ): Options {
   const merged: Complete<Defaults, Computed> = {
     metadata: mergeFields(definition.metadata, options.metadata),
-    retry: retryWith(definition, options, use),
+    retry: mergeFields(definition.retry, options.retry),
     priority: options.priority ?? definition.priority,
     runTimeoutMs: options.runTimeoutMs ?? definition.runTimeoutMs,
     resultRetentionMs: options.resultRetentionMs ?? definition.resultRetentionMs,
@@ -118,13 +115,6 @@ function withDefaults<Options extends JobOptions>(
     contentType: options.contentType ?? (hasInput ? JSON_TYPE : undefined),
     ...merged,
   };
-}
-
-/** A call that turns `atMostOnce` off must choose its attempts, because the worker or the function would otherwise turn it on again. */
-function retryWith(definition: JobDefinition, options: JobOptions, use: Use): JobOptions['retry'] {
-  const retry = mergeFields(definition.retry, options.retry);
-  if (!definition.retry?.atMostOnce || retry?.atMostOnce || retry?.maxAttempts) return retry;
-  return { ...retry, maxAttempts: use === 'run' ? RUN_ATTEMPTS : LONG_ATTEMPTS };
 }
 
 function mergeFields<T extends object>(defaults: T | undefined, given: T | undefined): T | undefined {

@@ -83,7 +83,7 @@ function groupText(group: FailureGroup, { time, command }: Formats): string {
     list: exampleJobId === '' || signature === '' ? command({ name: 'jobs list', flags: selection }) : '',
     retry: change('retry'),
     acknowledge: unacknowledged === 0 ? '' : change('acknowledge'),
-    delete: change('delete'),
+    delete: signature === OTHER_ERRORS ? '' : change('delete'),
   });
   return `${printable(`${group.function}: ${signature || OTHER_ERRORS}`)}\n${indented(fields)}`;
 }

@@ -32,7 +32,7 @@ import { addRetryFlags, type RetryFlags, retryOfFlags } from '../flags/retry-fla
 import { durationWithUnit, ifAnyGiven, orNone, positiveDuration } from '../flags/values.js';
 import { changeQueue } from '../new-queue.js';
 import { ATTEMPTS_MAX, roughDuration } from '../output/retry-text.js';
-import { newestJobs, ownRetriesText } from './queue-sample.js';
+import { kindOf, newestJobs, ownRetriesText } from './queue-sample.js';
 
 type Value = number | 'none';
 type Name = Exclude<keyof QueueDefaults, 'retryForMs' | 'atMostOnce'>;
@@ -172,7 +172,10 @@ function changed(before: QueueDefaults, changes: DefaultsChanges): QueueDefaults
   );
 }
 
-/** Below feature level 10, the number of attempts that the backoff of the cluster needs takes the place of `retryForMs`. */
+/** Longest `retryForMs` that a node accepts. */
+const RETRY_FOR_MS_MAX = 365 * 86_400_000;
+
+/** Below feature level 10, or above the longest duration, the attempts that the newest jobs would need take the place of `retryForMs`. */
 async function setDefaults(
   client: Client,
   fn: string,
@@ -182,7 +185,8 @@ async function setDefaults(
 ): Promise<Change> {
   const { retryForMs, ...others } = changes;
   try {
-    return await client.queues.setDefaults(fn, changes, { signal });
+    if ((retryForMs ?? 0) <= RETRY_FOR_MS_MAX)
+      return await client.queues.setDefaults(fn, changes, { signal });
   } catch (error) {
     if (!retryForMs || (error as GearmeshError).reason !== 'WRONG_STATE') throw error;
   }
@@ -191,7 +195,8 @@ async function setDefaults(
     return null;
   });
   const defaults = changed(before?.defaults ?? {}, others);
-  const maxAttempts = attemptsFor(retryForMs, retriesOf(defaults, cluster).others);
+  const kind = kindOf(await newestJobs(client, fn, signal), retriesOf(before?.defaults ?? {}, cluster));
+  const maxAttempts = attemptsFor(retryForMs!, retriesOf(defaults, cluster)[kind]);
   return client.queues.setDefaults(fn, { ...others, maxAttempts }, { signal });
 }
 

@@ -30,6 +30,12 @@ function follows({ retry }: JobInfo, values: SomeRetryValues): boolean {
   return names.every((name) => values[name] === undefined || values[name] === own[name]);
 }
 
+/** `definitions` if some of the jobs have the retries of a definition, and none has those of other jobs. */
+export function kindOf(jobs: readonly JobInfo[], retries: FunctionRetries): keyof FunctionRetries {
+  const has = (kind: keyof FunctionRetries): boolean => jobs.some((job) => follows(job, retries[kind]));
+  return has('definitions') && !has('others') ? 'definitions' : 'others';
+}
+
 /** Names the jobs whose retries are not those that the command shows; '' if there is none. */
 export function ownRetriesText(jobs: readonly JobInfo[], { definitions, others }: FunctionRetries): string {
   const own = jobs.filter((job) => !follows(job, definitions) && !follows(job, others));

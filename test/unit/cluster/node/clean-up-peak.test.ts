@@ -9,6 +9,7 @@ test('after a short peak of its memory, a leader makes room for 30 s', () => {
     core: { level: 7, settings: { functionsMax: 100 }, counts: () => ({ functions: 1 }) } as never,
     clock: { monotonicMs: () => nowMs } as never,
     memory,
+    isDiskShort: () => false,
     propose: () => proposedAt.push(nowMs),
   });
   for (; nowMs < 60_000; nowMs += 200) {

@@ -1,3 +1,4 @@
+import { CleanUp } from '../../../../src/cluster/node/engine/clean-up.js';
 import { describe, expect, it } from 'vitest';
 import { queueFlow } from '../../../../src/cluster/state/commands/flow.js';
 import { acknowledgeJob } from '../../../../src/cluster/state/commands/jobs.js';
@@ -159,6 +160,31 @@ it('a job that needs attention keeps its file until a new file needs the room', 
   expect(waiting(20, 9)).toBe(4);
   f.ticks();
   expect([kept(f, failed)[0], f.core.counts().blobBytes]).toEqual([3, 10_000_000]);
+});
+
+it('a short disk takes the spare files of failed jobs, a part at a time', () => {
+  const MIB = 2 ** 20;
+  const f = cluster({ retainedBytesMax: 100 * MIB, blobBytesMax: 50 * MIB }, LEVEL);
+  const session = f.open(1_000, ['resize']);
+  const failed = Array.from({ length: 8 }, (_, i) => {
+    const seq = f.submit({ function: 'resize', payloadBlob: { ...blob(i), size: 40 * MIB } });
+    f.outcome(session, fail(seq, f.token(seq)));
+    return seq;
+  });
+  let [nowMs, isShort] = [0, false];
+  const cleanUp = new CleanUp({
+    core: f.core,
+    clock: { monotonicMs: () => nowMs, wallMs: () => 0 } as never,
+    memory: { ownShare: 0 },
+    isDiskShort: () => isShort,
+    propose: ({ encode }) => void f.do(encode),
+  });
+  const left = [false, true, false, true, true, true].map((short) => {
+    [nowMs, isShort] = [nowMs + 1_000, short];
+    cleanUp.check();
+    return kept(f, failed)[0];
+  });
+  expect(left).toEqual([8, 6, 6, 4, 2, 2]);
 });
 
 it('a queue shows how long its results last, as long as that is less than their retention', () => {

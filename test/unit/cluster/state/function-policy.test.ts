@@ -131,7 +131,7 @@ describe('a worker', () => {
     const own = f.submit({ retry: { ...BACKOFF, maxAttempts: 2 } });
     f = f.replica();
     const seq = f.submit(SUBMITTERS[kind!]);
-    expect(f.core.job(seq)).toMatchObject({ maxAttempts: 1, atMostOnce: true, hasOwnAttempts: false });
+    expect(f.core.job(seq)).toMatchObject({ maxAttempts: 1, atMostOnce: true, mayRepeat: false });
     f = f.replica();
     for (const one of [own, seq]) if (f.state(one) === 'running') ENDINGS[end!]!(f, session, one);
     expect([f.state(seq), f.state(own) === 'failed']).toEqual(['failed', false]);

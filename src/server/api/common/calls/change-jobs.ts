@@ -12,6 +12,7 @@ import {
 } from '../../../../cluster/node/contract/bulk.js';
 import type { CallOptions, NodeApi } from '../../../../cluster/node/contract/interface.js';
 import { BULK_STATES, bulkStatesOf, type JobState } from '../../../../cluster/state/types.js';
+import { OTHER_ERRORS } from '../../../../shared/base/text/other-errors.js';
 import { checkFilter, isEmpty } from '../checks/job-filter.js';
 import { type Checker, invalid } from '../checks/validate.js';
 import { parsePageToken, toPageToken, toRevision } from '../convert/revision.js';
@@ -45,6 +46,11 @@ export async function changeJobs(
     checker.add('filter.states', `must be among ${states.join(', ')} to ${action} jobs`);
   const filter =
     given.states.length === 0 ? { ...given, states: isMove ? WAITING : BULK_STATES[action] } : given;
+  if (action === 'delete' && given.errorSignature === OTHER_ERRORS)
+    checker.add(
+      'filter.error_signature',
+      'can select other jobs at each node; delete these by their ids or their own signatures',
+    );
   const to = isMove ? checker.name('to_function', request.toFunction ?? '') : undefined;
   if (isMove && given.function === '') checker.add('filter.function', 'is required for a move');
   else if (to === given.function) checker.add('to_function', 'must differ from filter.function');

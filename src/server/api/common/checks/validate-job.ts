@@ -16,6 +16,7 @@ import {
   type RetryPolicy,
   type Settings,
 } from '../../../../cluster/state/types.js';
+import { REPEATABLE } from '../../../../shared/base/time/retries.js';
 import type { Complete, Exhaustive } from '../../../../shared/common/fields.js';
 import {
   ATTEMPTS_MAX,
@@ -144,6 +145,7 @@ function retryPolicy(checker: Checker, settings: Settings, retry: ProtoRetry): R
         : checker.permille('retry.jitter', retry.jitter, 0, 1),
     fallbacks:
       checker.count('retry.fallbacks', retry.fallbacks ?? 0, 0, ALL_FALLBACKS) |
+      (retry.repeatable ? REPEATABLE : 0) |
       (unset(retry.initialBackoff) ? FALLBACK.initialBackoffMs : 0) |
       (unset(retry.maxBackoff) ? FALLBACK.maxBackoffMs : 0) |
       (retry.multiplier === 0 ? FALLBACK.multiplierPermille : 0) |

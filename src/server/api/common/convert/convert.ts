@@ -158,7 +158,7 @@ type Internal =
   | 'session'
   | 'waiters'
   | 'unsetOptions'
-  | 'hasOwnAttempts';
+  | 'mayRepeat';
 type Reshaped = 'seq' | 'token' | 'maxAttempts' | 'retentionMs';
 
 export function toJob(
@@ -306,7 +306,7 @@ export function toAssignment(
     groupId: job.groupId ?? '',
     lease,
     unsetOptions: job.unsetOptions || undefined,
-    hasOwnAttempts: job.hasOwnAttempts || undefined,
+    mayRepeat: job.attempt > 1 ? job.mayRepeat : undefined,
   };
 }
 

@@ -123,7 +123,7 @@ type LeftOut =
   | 'uniqueKey'
   | 'createdWall'
   | 'unsetOptions'
-  | 'hasOwnAttempts';
+  | 'mayRepeat';
 
 export function assignmentHeaders({ job, token, attempt, deadlineWall }: Assignment): Headers {
   const meta = job.metadata.map((pair) => pair.map(encodeURIComponent).join('=')).join('&');

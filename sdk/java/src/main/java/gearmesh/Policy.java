@@ -79,7 +79,7 @@ final class Policy {
       if (lacksUniqueKey) names.add("unique key");
       LOG.warn(LACKS, job.getFunction(), job.getJobId(), String.join(", ", names), "Pass them in each submission by name");
     }
-    if (defaults.getAtMostOnce() && job.getAttempt() > 1 && !job.getHasOwnAttempts()) {
+    if (defaults.getAtMostOnce() && job.hasMayRepeat() && !job.getMayRepeat()) {
       throw JobFailure.permanent("INTERRUPTED", "the handler must not start twice, and an earlier attempt has begun: check its effects before a retry");
     }
   }
