@@ -39,6 +39,9 @@ beforeAll(async () => {
   }
   const page = await LivePage.open(node().http, { ...secure.tls, token: tokens.viewer });
   const admin = new GrpcCaller(node().grpc, { ...secure.tls, token: secure.adminToken });
+  // The dashboard counts only the failures after its first reading.
+  await admin.call('QueueService/PauseQueue', { function: 'paused' });
+  await page.view({ view: 'functions' }, ({ total }) => total === 1);
   marked = await storeMarkedJobs(admin).finally(() => admin.close());
   await page.view({ view: 'status' }, ({ problems }) =>
     ['failing', 'failed'].every((kind) => problems.some((one) => one.kind === kind)),
