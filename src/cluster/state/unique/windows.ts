@@ -36,6 +36,8 @@ class WindowPage extends PlainPage {
   readonly #numbers = new Float64Array(this.words.buffer);
   count = 0;
   timer = 0;
+  /** The earliest end of a window, as of the latest review. */
+  firstUs = Number.POSITIVE_INFINITY;
 
   constructor(readonly number: number) {
     super(`windows/${number}`);
@@ -128,10 +130,11 @@ export class WindowTable {
   open(job: WindowOwner, endUs: number, isOfImport: boolean): void {
     const [page, row] = this.#place(this.#slotOf(job.fn, job.extras!.uniqueKey) || this.#add());
     this.#pages.touch(page);
-    this.ofImports += Number(isOfImport) - Number(page.endUs(row) !== 0 && page.isOfImport(row));
+    const isNew = page.endUs(row) === 0;
+    this.ofImports += Number(isOfImport) - Number(!isNew && page.isOfImport(row));
     page.setJob(row, job, isOfImport);
     page.setEndUs(row, endUs);
-    this.#review(page);
+    if (!isNew || page.timer === 0 || endUs < page.firstUs) this.#review(page);
   }
 
   jobEnded(job: WindowOwner, nowUs: number): void {
@@ -246,6 +249,7 @@ export class WindowTable {
   #review(page: WindowPage): void {
     let firstUs = Number.POSITIVE_INFINITY;
     for (let row = 0; row < ROWS; row++) firstUs = Math.min(firstUs, page.endUs(row) || firstUs);
+    page.firstUs = firstUs;
     if (page.timer !== 0) this.timers.remove(page.timer);
     page.timer =
       page.count === 0 ? 0 : this.timers.add(Math.ceil(firstUs / SWEEP_US) * SWEEP_US, page.number);

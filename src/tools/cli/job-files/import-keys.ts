@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { IMPORT_KEY_PREFIX } from '../../../shared/base/text/import-key.js';
 import type { LineJob } from './parse.js';
 
@@ -20,10 +20,8 @@ export class ImportKeys {
   }
 
   next(job: LineJob): string {
-    const digest = createHash('sha256')
-      .update(`${JSON.stringify([this.#label, job.function])}${job.identity}`)
-      .update(job.payload)
-      .digest();
+    const head = Buffer.from(`${JSON.stringify([this.#label, job.function])}${job.identity}`);
+    const digest = hash('sha256', Buffer.concat([head, job.payload]), 'buffer');
     if (this.#size * WORDS * 4 >= this.#slots.length * 3) this.#grow();
     const at = this.#slotOf(digest.readUInt32LE(0), digest.readUInt32LE(4));
     const number = ++this.#slots[at + 2]!;

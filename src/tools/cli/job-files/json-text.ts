@@ -36,11 +36,14 @@ export function compact(json: string): string {
   return [...tokensOf(json)].join('');
 }
 
-/** Returns the text of a member of an object. Of several members with this name, the last counts, as for `JSON.parse`. */
+/** Returns the text of a member that the object has. Of several members with this name, the last counts, as for `JSON.parse`. */
 export function memberText(json: string, name: string): string | undefined {
   let found: string | undefined;
-  let [depth, start, previous] = [0, -1, 0];
-  for (let at = skipSpace(json, 0); at < json.length; ) {
+  // If the name occurs only once, the search can begin there.
+  const first = json.indexOf(`"${name}"`);
+  const isSingle = first === json.lastIndexOf(`"${name}"`) && !json.includes('\\u00');
+  let [depth, start, previous] = [Number(isSingle), -1, 0];
+  for (let at = isSingle ? first : skipSpace(json, 0); at < json.length; ) {
     const sign = json[at];
     const end = tokenEnd(json, at);
     if (depth === 1 && start >= 0 && (sign === ',' || sign === '}')) {

@@ -53,6 +53,7 @@ class JobAction(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     JOB_ACTION_RETRY: _ClassVar[JobAction]
     JOB_ACTION_DELETE: _ClassVar[JobAction]
     JOB_ACTION_ACKNOWLEDGE: _ClassVar[JobAction]
+    JOB_ACTION_MOVE: _ClassVar[JobAction]
 UNIQUE_SCOPE_UNSPECIFIED: UniqueScope
 UNIQUE_SCOPE_LIVE: UniqueScope
 UNIQUE_SCOPE_WAITING: UniqueScope
@@ -79,6 +80,7 @@ JOB_ACTION_CANCEL: JobAction
 JOB_ACTION_RETRY: JobAction
 JOB_ACTION_DELETE: JobAction
 JOB_ACTION_ACKNOWLEDGE: JobAction
+JOB_ACTION_MOVE: JobAction
 
 class JobSpec(_message.Message):
     __slots__ = ("id", "function", "payload", "content_type", "metadata", "priority", "run_at", "delay", "unique_key", "retry", "run_timeout", "start_deadline", "result_retention", "traceparent", "payload_blob", "key", "after", "group_id", "unique")
@@ -511,7 +513,7 @@ class FailureGroup(_message.Message):
     def __init__(self, function: _Optional[str] = ..., error_signature: _Optional[str] = ..., jobs: _Optional[int] = ..., unacknowledged: _Optional[int] = ..., first_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., last_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., error: _Optional[_Union[_common_pb2.JobError, _Mapping]] = ..., example_job_id: _Optional[str] = ...) -> None: ...
 
 class ChangeJobsRequest(_message.Message):
-    __slots__ = ("namespace", "filter", "action", "reason", "grace", "dry_run", "as_of", "page_token")
+    __slots__ = ("namespace", "filter", "action", "reason", "grace", "dry_run", "as_of", "page_token", "to_function")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     FILTER_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
@@ -520,6 +522,7 @@ class ChangeJobsRequest(_message.Message):
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     AS_OF_FIELD_NUMBER: _ClassVar[int]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    TO_FUNCTION_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     filter: JobFilter
     action: JobAction
@@ -528,7 +531,8 @@ class ChangeJobsRequest(_message.Message):
     dry_run: bool
     as_of: str
     page_token: str
-    def __init__(self, namespace: _Optional[str] = ..., filter: _Optional[_Union[JobFilter, _Mapping]] = ..., action: _Optional[_Union[JobAction, str]] = ..., reason: _Optional[str] = ..., grace: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., dry_run: bool = ..., as_of: _Optional[str] = ..., page_token: _Optional[str] = ...) -> None: ...
+    to_function: str
+    def __init__(self, namespace: _Optional[str] = ..., filter: _Optional[_Union[JobFilter, _Mapping]] = ..., action: _Optional[_Union[JobAction, str]] = ..., reason: _Optional[str] = ..., grace: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., dry_run: bool = ..., as_of: _Optional[str] = ..., page_token: _Optional[str] = ..., to_function: _Optional[str] = ...) -> None: ...
 
 class ChangeJobsResponse(_message.Message):
     __slots__ = ("changed", "skipped", "next_page_token", "as_of", "revision")

@@ -257,6 +257,34 @@ class ResumeQueueResponse(_message.Message):
     revision: str
     def __init__(self, revision: _Optional[str] = ...) -> None: ...
 
+class PauseAllQueuesRequest(_message.Message):
+    __slots__ = ("namespace",)
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    namespace: str
+    def __init__(self, namespace: _Optional[str] = ...) -> None: ...
+
+class PauseAllQueuesResponse(_message.Message):
+    __slots__ = ("revision", "queues")
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    QUEUES_FIELD_NUMBER: _ClassVar[int]
+    revision: str
+    queues: int
+    def __init__(self, revision: _Optional[str] = ..., queues: _Optional[int] = ...) -> None: ...
+
+class ResumeAllQueuesRequest(_message.Message):
+    __slots__ = ("namespace",)
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    namespace: str
+    def __init__(self, namespace: _Optional[str] = ...) -> None: ...
+
+class ResumeAllQueuesResponse(_message.Message):
+    __slots__ = ("revision", "queues")
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    QUEUES_FIELD_NUMBER: _ClassVar[int]
+    revision: str
+    queues: int
+    def __init__(self, revision: _Optional[str] = ..., queues: _Optional[int] = ...) -> None: ...
+
 class ResumeRestoredRequest(_message.Message):
     __slots__ = ()
     def __init__(self) -> None: ...
