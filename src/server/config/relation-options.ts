@@ -22,7 +22,7 @@ export const RELATION_OPTIONS = {
   'limits.windows-max': count(DEFAULT_SETTINGS.windowsMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.windowsMax,
-    help: 'Maximum number of open windows of unique keys, which throttles and idempotency keys use. Each window needs about 65 bytes of memory on every node.',
+    help: 'Maximum number of open windows of unique keys, which throttles and idempotency keys use. Imports can open as many again. Each window needs about 65 bytes of memory on every node.',
   }),
   'limits.journal-steps-max': count(DEFAULT_SETTINGS.journalStepsMax, {
     section: 'Limits',

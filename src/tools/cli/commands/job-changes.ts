@@ -145,14 +145,14 @@ export function moveCommand(context: CliContext): CliCommand {
   const move = command(
     'move',
     'Give the scheduled and queued jobs of a function to another one. The jobs keep their ids.',
-  ).requiredOption('--to <NAME>', 'New function of the jobs. Required, like --function.');
+  ).option('--to <NAME>', 'New function of the jobs. Required, like --function.');
   return addClusterFlags(addFilterFlags(move, ['scheduled', 'queued']))
     .option('--dry-run', 'Print the number of selected jobs, and change nothing.')
     .example('gearmesh jobs move --function mail.sned --to mail.send', 'Correct the function of waiting jobs')
-    .action((flags: ChangeFlags & { readonly to: string }) => {
+    .action((flags: ChangeFlags & { readonly to?: string }) => {
       const { function: fn, to, dryRun } = flags;
-      if (fn === undefined)
-        throw new CliError('USAGE', '--function is required', 'name the function that has the jobs now');
+      if (fn === undefined || to === undefined)
+        throw new CliError('USAGE', '--function and --to are required', 'name the old and the new function');
       const filter = { ...filterOf(flags), function: fn };
       return withClient(context, flags, async (client) => {
         const totals = await withProgress(context, 'move', dryRun, (onProgress) =>
