@@ -251,6 +251,11 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   'gearmesh jobs acknowledge --state failed': { before: failedJob, stdout: /^[1-9] jobs? acknowledged$/ },
   [`gearmesh jobs delete ${SHOWN_ID}`]: { before: endedJob },
   'gearmesh jobs delete --state failed --until 7d --yes': { stdout: /^0 jobs deleted$/ },
+  'gearmesh jobs move --function mail.sned --to mail.send': { stdout: /^0 jobs moved$/ },
+  'gearmesh jobs export --state failed': { stdout: /^(\{.*\}\n?)*$/ },
+  'gearmesh jobs export --state failed | gearmesh jobs import - --function reverse --dry-run': {
+    stdout: /^\d+ jobs? would be submitted/,
+  },
   'gearmesh submit index "version 2" --unique doc-7 --debounce 30s --debounce-max 5m': { stdout: ULID },
   'gearmesh submit notify "album ready" --after group:album-7': { before: album, stdout: ULID },
   'gearmesh groups list': { before: album, stdout: /^album-7 +open /m },

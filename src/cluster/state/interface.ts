@@ -352,6 +352,8 @@ export interface Core {
     readonly keptJobs: number;
     readonly cohorts: number;
     readonly windows: number;
+    /** The part of `windows` that imports have opened. `windowsMax` limits it and the rest separately. */
+    readonly importWindows: number;
     /** Scheduled jobs that wait for their conditions. */
     readonly blockedJobs: number;
     /** Totals since the cluster was formed: see `State`. */

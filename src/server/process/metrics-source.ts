@@ -136,7 +136,7 @@ function limits(config: ServerConfig, node: GearmeshNode, transport: NetworkTran
       counts && Object.values(counts.groups).reduce((sum, groups) => sum + groups, -counts.groupsOfParents),
     keptJobsMax: counts?.keptJobs,
     cohortsMax: counts?.cohorts,
-    windowsMax: counts?.windows,
+    windowsMax: counts ? Math.max(counts.windows - counts.importWindows, counts.importWindows) : undefined,
     schedulesMax: counts?.schedules,
     blobsTotalBytesMax: counts?.blobBytes,
   };

@@ -78,7 +78,8 @@ export class RelationScribe implements Scribe<RelationEvent> {
     if (events.length > 0)
       for (const { seq, state, counts } of this.#groups.values())
         show(seq, { type: 'shown', group: seq, state, counts });
-    const { blockedJobs, windows } = core.counts();
+    const { blockedJobs, windows: all, importWindows } = core.counts();
+    const windows = all - importWindows;
     show(0, { type: 'totals', blockedJobs: blockedJobs - this.blockedElsewhere(), windows });
   }
 

@@ -7,6 +7,7 @@ import { NO_BYTES } from '../../../src/shared/base/bytes.js';
 import { IMPORT_KEY_PREFIX } from '../../../src/shared/base/text/import-key.js';
 import type { SeededRandom } from '../random.js';
 import { ignoreReply, type WorkloadContext } from './context.js';
+import { workerPauseMs } from './keys.js';
 import { SpecSource } from './specs.js';
 
 export const MOVING = 'moving';
@@ -100,6 +101,7 @@ export class MoveUser {
     }
     const outcome = {
       kind: 'complete',
+      pauseKeyMs: workerPauseMs(job.key ?? '', token),
       seq: 0,
       token,
       dataCount: 0,

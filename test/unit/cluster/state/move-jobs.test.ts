@@ -92,7 +92,7 @@ it('rule: import windows - they leave the room of the other windows', () => {
     expect(one.core.lastJob).toBe(4);
     one.advance(3_000);
     one.submit(windowed(`${IMPORT_KEY_PREFIX}3`));
-    expect([one.core.lastJob, one.core.counts().windows]).toEqual([5, 1]);
+    expect([one.core.lastJob, one.core.counts().importWindows]).toEqual([5, 1]);
   }
 });
 

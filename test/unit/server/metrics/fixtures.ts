@@ -65,6 +65,7 @@ export function stateOf(): StateReading {
       keptJobs: 27,
       cohorts: 28,
       windows: 29,
+      importWindows: 0,
       jobsSkipped: 30,
       jobsNotNeeded: 31,
       jobsSuperseded: 32,
