@@ -74,6 +74,7 @@ const failures: Subject = async (fn) => {
   await endedJob('fail')(fn);
   return {
     function: fn,
+    signature: 'various other errors',
     unacknowledged: true,
     since: 0,
     ...POSITION,

@@ -12,7 +12,7 @@ export const MONITOR_TEXTS = {
     JoiningNode.name JoiningNode.peer_address
     ListJobsResponse.next_page_token ListQueuesResponse.next_page_token
     Node.disk_id Node.grpc_address Node.http_address Node.name Node.overload Node.peer_address Node.sickness Node.state_hash
-    Node.version NodeReport.node
+    Node.version NodeErasure.obstacle NodeErasure.set_aside NodeReport.node
     Queue.function Queue.namespace Queue.stuck_workers QueueName.function QueueName.namespace
     ResultEviction.cause SharedLimit.name
     WhoAmIResponse.credential WhoAmIResponse.groups WhoAmIResponse.principal

@@ -7,6 +7,8 @@ export class ExpiredFiles {
   readonly #used = new Map<number, SpillFile>();
   readonly #selected = new Set<number>();
   #paths: string[] = [];
+  /** Paths of the files whose deletion has failed at any time. */
+  readonly undeleted = new Set<string>();
 
   get hasUsed(): boolean {
     return this.#used.size > 0;
@@ -45,7 +47,10 @@ export class ExpiredFiles {
 
   /** Rejects if a file cannot be deleted. The store itself only logs that. */
   async confirmDeleted(disk: Disk, directory: string): Promise<void> {
-    for (const path of this.#paths) if (await disk.exists(path)) await disk.remove(path);
+    for (const path of [...this.#paths, ...this.undeleted]) {
+      if (await disk.exists(path)) await disk.remove(path);
+      this.undeleted.delete(path);
+    }
     await disk.syncDirectory(directory);
   }
 }

@@ -457,6 +457,7 @@ class SpillFiles implements OpenSpill {
       await file.close();
       await this.#disk.remove(path);
     } catch (error) {
+      this.#expired.undeleted.add(path);
       this.#options.log.warn('spill.removal_failed', { path }, (error as Error).message);
     }
   }
