@@ -656,6 +656,7 @@ type RetryPolicy struct {
 	Multiplier     float64                `protobuf:"fixed64,4,opt,name=multiplier,proto3" json:"multiplier,omitempty"`
 	Jitter         *float64               `protobuf:"fixed64,5,opt,name=jitter,proto3,oneof" json:"jitter,omitempty"`
 	Fallbacks      *uint32                `protobuf:"varint,6,opt,name=fallbacks,proto3,oneof" json:"fallbacks,omitempty"`
+	Repeatable     *bool                  `protobuf:"varint,7,opt,name=repeatable,proto3,oneof" json:"repeatable,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -730,6 +731,13 @@ func (x *RetryPolicy) GetFallbacks() uint32 {
 		return *x.Fallbacks
 	}
 	return 0
+}
+
+func (x *RetryPolicy) GetRepeatable() bool {
+	if x != nil && x.Repeatable != nil {
+		return *x.Repeatable
+	}
+	return false
 }
 
 type JobError struct {
@@ -1996,7 +2004,7 @@ const file_gearmesh_sdk_common_proto_rawDesc = "" +
 	"\x04Blob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x16\n" +
-	"\x06sha256\x18\x03 \x01(\fR\x06sha256\"\xa9\x02\n" +
+	"\x06sha256\x18\x03 \x01(\fR\x06sha256\"\xdd\x02\n" +
 	"\vRetryPolicy\x12!\n" +
 	"\fmax_attempts\x18\x01 \x01(\rR\vmaxAttempts\x12B\n" +
 	"\x0finitial_backoff\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x0einitialBackoff\x12:\n" +
@@ -2006,10 +2014,14 @@ const file_gearmesh_sdk_common_proto_rawDesc = "" +
 	"multiplier\x18\x04 \x01(\x01R\n" +
 	"multiplier\x12\x1b\n" +
 	"\x06jitter\x18\x05 \x01(\x01H\x00R\x06jitter\x88\x01\x01\x12!\n" +
-	"\tfallbacks\x18\x06 \x01(\rH\x01R\tfallbacks\x88\x01\x01B\t\n" +
+	"\tfallbacks\x18\x06 \x01(\rH\x01R\tfallbacks\x88\x01\x01\x12#\n" +
+	"\n" +
+	"repeatable\x18\a \x01(\bH\x02R\n" +
+	"repeatable\x88\x01\x01B\t\n" +
 	"\a_jitterB\f\n" +
 	"\n" +
-	"_fallbacks\"h\n" +
+	"_fallbacksB\r\n" +
+	"\v_repeatable\"h\n" +
 	"\bJobError\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x18\n" +

@@ -1124,34 +1124,34 @@ func (x *WorkerLimits) GetJournalBytesMax() uint64 {
 }
 
 type Assignment struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	LeaseToken     uint64                 `protobuf:"varint,1,opt,name=lease_token,json=leaseToken,proto3" json:"lease_token,omitempty"`
-	JobId          string                 `protobuf:"bytes,2,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
-	Namespace      string                 `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Function       string                 `protobuf:"bytes,4,opt,name=function,proto3" json:"function,omitempty"`
-	Payload        []byte                 `protobuf:"bytes,5,opt,name=payload,proto3" json:"payload,omitempty"`
-	ContentType    string                 `protobuf:"bytes,6,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"`
-	Metadata       map[string]string      `protobuf:"bytes,7,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Attempt        uint32                 `protobuf:"varint,8,opt,name=attempt,proto3" json:"attempt,omitempty"`
-	MaxAttempts    uint32                 `protobuf:"varint,9,opt,name=max_attempts,json=maxAttempts,proto3" json:"max_attempts,omitempty"`
-	Deadline       *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=deadline,proto3" json:"deadline,omitempty"`
-	Traceparent    string                 `protobuf:"bytes,11,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
-	Priority       Priority               `protobuf:"varint,12,opt,name=priority,proto3,enum=gearmesh.sdk.Priority" json:"priority,omitempty"`
-	CreatedAt      *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UniqueKey      string                 `protobuf:"bytes,14,opt,name=unique_key,json=uniqueKey,proto3" json:"unique_key,omitempty"`
-	PayloadBlob    *Blob                  `protobuf:"bytes,15,opt,name=payload_blob,json=payloadBlob,proto3" json:"payload_blob,omitempty"`
-	Key            string                 `protobuf:"bytes,16,opt,name=key,proto3" json:"key,omitempty"`
-	NominalAt      *timestamppb.Timestamp `protobuf:"bytes,19,opt,name=nominal_at,json=nominalAt,proto3" json:"nominal_at,omitempty"`
-	ScheduleId     string                 `protobuf:"bytes,21,opt,name=schedule_id,json=scheduleId,proto3" json:"schedule_id,omitempty"`
-	Checkpoint     *Checkpoint            `protobuf:"bytes,22,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
-	Snoozes        uint32                 `protobuf:"varint,23,opt,name=snoozes,proto3" json:"snoozes,omitempty"`
-	GroupId        string                 `protobuf:"bytes,18,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
-	Journal        *Journal               `protobuf:"bytes,24,opt,name=journal,proto3,oneof" json:"journal,omitempty"`
-	Lease          *LeaseStatus           `protobuf:"bytes,25,opt,name=lease,proto3,oneof" json:"lease,omitempty"`
-	UnsetOptions   *uint32                `protobuf:"varint,26,opt,name=unset_options,json=unsetOptions,proto3,oneof" json:"unset_options,omitempty"`
-	HasOwnAttempts *bool                  `protobuf:"varint,27,opt,name=has_own_attempts,json=hasOwnAttempts,proto3,oneof" json:"has_own_attempts,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	LeaseToken    uint64                 `protobuf:"varint,1,opt,name=lease_token,json=leaseToken,proto3" json:"lease_token,omitempty"`
+	JobId         string                 `protobuf:"bytes,2,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
+	Namespace     string                 `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Function      string                 `protobuf:"bytes,4,opt,name=function,proto3" json:"function,omitempty"`
+	Payload       []byte                 `protobuf:"bytes,5,opt,name=payload,proto3" json:"payload,omitempty"`
+	ContentType   string                 `protobuf:"bytes,6,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"`
+	Metadata      map[string]string      `protobuf:"bytes,7,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Attempt       uint32                 `protobuf:"varint,8,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	MaxAttempts   uint32                 `protobuf:"varint,9,opt,name=max_attempts,json=maxAttempts,proto3" json:"max_attempts,omitempty"`
+	Deadline      *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=deadline,proto3" json:"deadline,omitempty"`
+	Traceparent   string                 `protobuf:"bytes,11,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	Priority      Priority               `protobuf:"varint,12,opt,name=priority,proto3,enum=gearmesh.sdk.Priority" json:"priority,omitempty"`
+	CreatedAt     *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	UniqueKey     string                 `protobuf:"bytes,14,opt,name=unique_key,json=uniqueKey,proto3" json:"unique_key,omitempty"`
+	PayloadBlob   *Blob                  `protobuf:"bytes,15,opt,name=payload_blob,json=payloadBlob,proto3" json:"payload_blob,omitempty"`
+	Key           string                 `protobuf:"bytes,16,opt,name=key,proto3" json:"key,omitempty"`
+	NominalAt     *timestamppb.Timestamp `protobuf:"bytes,19,opt,name=nominal_at,json=nominalAt,proto3" json:"nominal_at,omitempty"`
+	ScheduleId    string                 `protobuf:"bytes,21,opt,name=schedule_id,json=scheduleId,proto3" json:"schedule_id,omitempty"`
+	Checkpoint    *Checkpoint            `protobuf:"bytes,22,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
+	Snoozes       uint32                 `protobuf:"varint,23,opt,name=snoozes,proto3" json:"snoozes,omitempty"`
+	GroupId       string                 `protobuf:"bytes,18,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
+	Journal       *Journal               `protobuf:"bytes,24,opt,name=journal,proto3,oneof" json:"journal,omitempty"`
+	Lease         *LeaseStatus           `protobuf:"bytes,25,opt,name=lease,proto3,oneof" json:"lease,omitempty"`
+	UnsetOptions  *uint32                `protobuf:"varint,26,opt,name=unset_options,json=unsetOptions,proto3,oneof" json:"unset_options,omitempty"`
+	MayRepeat     *bool                  `protobuf:"varint,27,opt,name=may_repeat,json=mayRepeat,proto3,oneof" json:"may_repeat,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Assignment) Reset() {
@@ -1352,9 +1352,9 @@ func (x *Assignment) GetUnsetOptions() uint32 {
 	return 0
 }
 
-func (x *Assignment) GetHasOwnAttempts() bool {
-	if x != nil && x.HasOwnAttempts != nil {
-		return *x.HasOwnAttempts
+func (x *Assignment) GetMayRepeat() bool {
+	if x != nil && x.MayRepeat != nil {
+		return *x.MayRepeat
 	}
 	return false
 }
@@ -2643,7 +2643,7 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"\x0fframe_bytes_max\x18\x04 \x01(\x04R\rframeBytesMax\x12$\n" +
 	"\x0eblob_bytes_max\x18\x05 \x01(\x04R\fblobBytesMax\x12/\n" +
 	"\x11journal_bytes_max\x18\x06 \x01(\x04H\x00R\x0fjournalBytesMax\x88\x01\x01B\x14\n" +
-	"\x12_journal_bytes_max\"\xf7\b\n" +
+	"\x12_journal_bytes_max\"\xe6\b\n" +
 	"\n" +
 	"Assignment\x12\x1f\n" +
 	"\vlease_token\x18\x01 \x01(\x04R\n" +
@@ -2677,16 +2677,17 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"\bgroup_id\x18\x12 \x01(\tR\agroupId\x124\n" +
 	"\ajournal\x18\x18 \x01(\v2\x15.gearmesh.sdk.JournalH\x00R\ajournal\x88\x01\x01\x124\n" +
 	"\x05lease\x18\x19 \x01(\v2\x19.gearmesh.sdk.LeaseStatusH\x01R\x05lease\x88\x01\x01\x12(\n" +
-	"\runset_options\x18\x1a \x01(\rH\x02R\funsetOptions\x88\x01\x01\x12-\n" +
-	"\x10has_own_attempts\x18\x1b \x01(\bH\x03R\x0ehasOwnAttempts\x88\x01\x01\x1a;\n" +
+	"\runset_options\x18\x1a \x01(\rH\x02R\funsetOptions\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"may_repeat\x18\x1b \x01(\bH\x03R\tmayRepeat\x88\x01\x01\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\n" +
 	"\n" +
 	"\b_journalB\b\n" +
 	"\x06_leaseB\x10\n" +
-	"\x0e_unset_optionsB\x13\n" +
-	"\x11_has_own_attempts\"\xa9\x01\n" +
+	"\x0e_unset_optionsB\r\n" +
+	"\v_may_repeat\"\xa9\x01\n" +
 	"\vLeaseStatus\x12)\n" +
 	"\x10cancel_requested\x18\x01 \x01(\bR\x0fcancelRequested\x126\n" +
 	"\bdeadline\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bdeadline\x127\n" +

@@ -12,13 +12,7 @@ import { attemptsIn } from '../jobs/history.js';
 import { runTimeoutOf } from '../jobs/leases.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import { checkpointOf } from '../jobs/reports.js';
-import {
-  isAtMostOnce,
-  maxAttemptsOf,
-  mayRepeat,
-  retryOf,
-  unsetOptionsOf,
-} from '../jobs/retry-policy.js';
+import { isAtMostOnce, maxAttemptsOf, mayRepeat, retryOf, unsetOptionsOf } from '../jobs/retry-policy.js';
 import { waiterCount } from '../jobs/waiters.js';
 import type { Session } from '../matching/class.js';
 import { ALIAS, Dedupe } from '../repeats/dedupe.js';

@@ -1,5 +1,5 @@
-import { CleanUp } from '../../../../src/cluster/node/engine/clean-up.js';
 import { describe, expect, it } from 'vitest';
+import { CleanUp } from '../../../../src/cluster/node/engine/clean-up.js';
 import { queueFlow } from '../../../../src/cluster/state/commands/flow.js';
 import { acknowledgeJob } from '../../../../src/cluster/state/commands/jobs.js';
 import type { Settings } from '../../../../src/cluster/state/index.js';

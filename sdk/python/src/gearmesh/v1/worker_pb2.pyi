@@ -230,7 +230,7 @@ class WorkerLimits(_message.Message):
     def __init__(self, payload_bytes_max: _Optional[int] = ..., credits_max: _Optional[int] = ..., functions_max: _Optional[int] = ..., frame_bytes_max: _Optional[int] = ..., blob_bytes_max: _Optional[int] = ..., journal_bytes_max: _Optional[int] = ...) -> None: ...
 
 class Assignment(_message.Message):
-    __slots__ = ("lease_token", "job_id", "namespace", "function", "payload", "content_type", "metadata", "attempt", "max_attempts", "deadline", "traceparent", "priority", "created_at", "unique_key", "payload_blob", "key", "nominal_at", "schedule_id", "checkpoint", "snoozes", "group_id", "journal", "lease", "unset_options", "has_own_attempts")
+    __slots__ = ("lease_token", "job_id", "namespace", "function", "payload", "content_type", "metadata", "attempt", "max_attempts", "deadline", "traceparent", "priority", "created_at", "unique_key", "payload_blob", "key", "nominal_at", "schedule_id", "checkpoint", "snoozes", "group_id", "journal", "lease", "unset_options", "may_repeat")
     class MetadataEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -262,7 +262,7 @@ class Assignment(_message.Message):
     JOURNAL_FIELD_NUMBER: _ClassVar[int]
     LEASE_FIELD_NUMBER: _ClassVar[int]
     UNSET_OPTIONS_FIELD_NUMBER: _ClassVar[int]
-    HAS_OWN_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
+    MAY_REPEAT_FIELD_NUMBER: _ClassVar[int]
     lease_token: int
     job_id: str
     namespace: str
@@ -287,8 +287,8 @@ class Assignment(_message.Message):
     journal: _common_pb2.Journal
     lease: LeaseStatus
     unset_options: int
-    has_own_attempts: bool
-    def __init__(self, lease_token: _Optional[int] = ..., job_id: _Optional[str] = ..., namespace: _Optional[str] = ..., function: _Optional[str] = ..., payload: _Optional[bytes] = ..., content_type: _Optional[str] = ..., metadata: _Optional[_Mapping[str, str]] = ..., attempt: _Optional[int] = ..., max_attempts: _Optional[int] = ..., deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., traceparent: _Optional[str] = ..., priority: _Optional[_Union[_common_pb2.Priority, str]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., unique_key: _Optional[str] = ..., payload_blob: _Optional[_Union[_common_pb2.Blob, _Mapping]] = ..., key: _Optional[str] = ..., nominal_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., schedule_id: _Optional[str] = ..., checkpoint: _Optional[_Union[_common_pb2.Checkpoint, _Mapping]] = ..., snoozes: _Optional[int] = ..., group_id: _Optional[str] = ..., journal: _Optional[_Union[_common_pb2.Journal, _Mapping]] = ..., lease: _Optional[_Union[LeaseStatus, _Mapping]] = ..., unset_options: _Optional[int] = ..., has_own_attempts: bool = ...) -> None: ...
+    may_repeat: bool
+    def __init__(self, lease_token: _Optional[int] = ..., job_id: _Optional[str] = ..., namespace: _Optional[str] = ..., function: _Optional[str] = ..., payload: _Optional[bytes] = ..., content_type: _Optional[str] = ..., metadata: _Optional[_Mapping[str, str]] = ..., attempt: _Optional[int] = ..., max_attempts: _Optional[int] = ..., deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., traceparent: _Optional[str] = ..., priority: _Optional[_Union[_common_pb2.Priority, str]] = ..., created_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., unique_key: _Optional[str] = ..., payload_blob: _Optional[_Union[_common_pb2.Blob, _Mapping]] = ..., key: _Optional[str] = ..., nominal_at: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., schedule_id: _Optional[str] = ..., checkpoint: _Optional[_Union[_common_pb2.Checkpoint, _Mapping]] = ..., snoozes: _Optional[int] = ..., group_id: _Optional[str] = ..., journal: _Optional[_Union[_common_pb2.Journal, _Mapping]] = ..., lease: _Optional[_Union[LeaseStatus, _Mapping]] = ..., unset_options: _Optional[int] = ..., may_repeat: bool = ...) -> None: ...
 
 class LeaseStatus(_message.Message):
     __slots__ = ("cancel_requested", "deadline", "remaining")
