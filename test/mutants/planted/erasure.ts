@@ -8,6 +8,7 @@ export const ERASURE: readonly Mutant[] = [
   {
     name: 'an erasure keeps the newest log',
     rule: 'no file has a deleted job after an erasure',
+    plan: { loads: ['erasure'] },
     foundBy: 'seen',
     edits: [{ text: '      this.#cutAt = next.number;\n', replacement: '' }],
   },

@@ -67,7 +67,7 @@ async function expectOthersIntact(f: SimFixture, ids: readonly string[]): Promis
 }
 
 describe('erasure', () => {
-  it('replaces each kind of file, one node after the other, and is remembered after a restart', async () => {
+  it('rule: erasure - replaces each kind of file, one node after the other, and is remembered after a restart', async () => {
     const { f, ids } = await withDeletedJobs(600, { nodes: 3 });
     const { nodes } = f.cluster;
     expect(foldersWithDeleted(f.follower)).toEqual(['snapshots', 'spill', 'wal']);
@@ -136,7 +136,7 @@ describe('erasure', () => {
     await expectOthersIntact(f, ids);
   });
 
-  it('waits for a payload file without a job, and lets the next node begin meanwhile', async () => {
+  it('rule: erasure - waits for a payload file without a job, and lets the next node begin meanwhile', async () => {
     const { f } = await withDeletedJobs(1, { nodes: 3 });
     const writer = await f.settled(f.leader.node!.createBlob(-1, {}));
     await f.settled(writer.write(payloadOf(0)));
@@ -150,7 +150,7 @@ describe('erasure', () => {
     expect(f.cluster.nodes.flatMap(foldersWithDeleted)).toEqual([]);
   });
 
-  it('waits for the jobs of a running purge', async () => {
+  it('rule: erasure - waits for the jobs of a running purge', async () => {
     const f = await SimFixture.started(1, { nodes: 1, ...SMALL, settings: { sweepSteps: 100 } });
     const random = new SeededRandom(1);
     for (let job = 0; job < 1_500; job++)
