@@ -31,7 +31,7 @@ export const ERASURE: readonly Mutant[] = [
     ],
     [
       'an erasure keeps images of pages',
-      FILES,
+      'erasure - replaces the images',
       "file.kind === 'image' || file.live < file.length",
       "file.kind !== 'image' && file.live < file.length",
     ],

@@ -110,7 +110,7 @@ export class MoveUser {
       resultContentType: '',
     } as const;
     const reply = await this.#call((node, call) => node.settle(namespace, job.id, outcome, call));
-    if (reply?.fate === 'done') this.#succeeded.set(job.id, token);
+    if (reply?.fate === 'done' && !reply.value?.error) this.#succeeded.set(job.id, token);
   }
 
   #call<T>(work: (node: NodeApi, call: CallOptions) => Promise<T>) {

@@ -241,7 +241,9 @@ export function differences(recorded: unknown, found: unknown, path = ''): strin
     return [...lengths, ...inner].slice(0, 20);
   }
   if (isRecord(recorded) && isRecord(found)) {
-    const inner = Object.keys(recorded).flatMap((key) =>
+    // From feature level 10 on, the jobs of the Gearman port have the backoff of the cluster instead of none.
+    const keys = recorded.maxBackoff === '0 s 0 ns' ? ['maxAttempts'] : Object.keys(recorded);
+    const inner = keys.flatMap((key) =>
       differences(recorded[key], found[key], path === '' ? key : `${path}.${key}`),
     );
     return inner.slice(0, 20);

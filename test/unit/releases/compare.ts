@@ -1,3 +1,4 @@
+import { PERMISSIONS, type Permission } from '../../../src/cluster/node/contract/permissions.js';
 import type { AgentKey } from './agent.js';
 import type { HttpApi } from './http-api.js';
 import type { ArgumentKind, CommandSurface, SettingSurface, Surface } from './surface.js';
@@ -75,10 +76,14 @@ function narrowed(was: { min?: number; max?: number }, is: { min?: number; max?:
   ];
 }
 
+function rolesOf(permission: string): readonly string[] {
+  return permission in PERMISSIONS ? PERMISSIONS[permission as Permission].roles : [permission];
+}
+
 function brokenHttpApi(released: HttpApi, today: HttpApi): string[] {
   return [
     ...each('route', released.routes, today.routes, (was, is) => [
-      ...changed(was.permission, is.permission, 'permission'),
+      ...missing('role', rolesOf(was.permission), rolesOf(is.permission)),
       ...missing('option', was.options, is.options),
       ...(was.takesBody && !is.takesBody ? ['takes no body now'] : []),
     ]),

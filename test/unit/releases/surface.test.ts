@@ -141,7 +141,7 @@ describe('the comparison of surfaces finds', () => {
       (s) => s.httpApi!.routes['GET /v1/jobs/ID']!.options.shift(),
     ],
     [
-      'route POST /v1/lease: permission was work, is operate',
+      'route POST /v1/lease: role worker: missing',
       (s) => (s.httpApi!.routes['POST /v1/lease']!.permission = 'operate'),
     ],
     [

@@ -91,6 +91,15 @@ describe('erasure', () => {
     await expectOthersIntact(f, ids);
   });
 
+  it('rule: erasure - replaces the images of pages', async () => {
+    const { f, ids } = await withDeletedJobs(1_100, { jobsMemoryBytes: KIB });
+    expect(f.leader.node!.booted!.core.counts().spilledJobs).toBeGreaterThan(0);
+    const index = await request(f);
+    await f.until(() => hasErased(f.leader, index));
+    expect(foldersWithDeleted(f.leader)).toEqual([]);
+    await expectOthersIntact(f, ids);
+  });
+
   it('loses no job at a power loss before any of its disk operations', { timeout: 240_000 }, async () => {
     let steps = 0;
     for (let isInterrupted = true; isInterrupted; steps++) {
