@@ -38,7 +38,11 @@ it('the commands of the guide erase a customer, and warn of an unfinished job', 
   await client.submit('mail', 'bob@example.com', { key: 'c41' });
   const search = `grep -rahoE '(ada|bob)@example.com' '${cluster.node('n1').directory}' | sort -u`;
   expect((await run(search)).stdout).toBe('ada@example.com\nbob@example.com\n');
-  expect((await run('gearmesh jobs delete --key c42 --yes')).stderr).toContain(`the queued job ${jobId}`);
+  const early = await run('gearmesh jobs delete --key c42 --yes --json');
+  expect([JSON.parse(early.stdout).jobs_remain, early.stderr]).toEqual([
+    true,
+    expect.stringContaining(`queued job ${jobId}`),
+  ]);
 
   const { commands, output } = consoleOf('Erase a customer');
   expect(await run(commands.join('\n'))).toMatchObject({ code: 0, stdout: `${output}\n`, stderr: '' });

@@ -155,6 +155,7 @@ async function report(parts: DiagnosisParts): Promise<NodeReport> {
         waitsBecause: node.phase === 'forming' ? recent.formation : null,
         conflicts: peers.filter((peer) => peer.hasLogConflict).map(({ peer }) => peer),
         missingBlobs: state?.blobs.missing ?? 0,
+        erasureObstacle: engine?.status.erasureObstacle,
       }),
     ),
     limited('restore', async () => {

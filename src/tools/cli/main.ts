@@ -99,7 +99,8 @@ export async function main(entry: string): Promise<void> {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     // The reader of a pipe has closed it, as in `gearmesh jobs list | head`.
     if (error.code === 'EPIPE') process.exit(EXIT_CODES.OK.code);
-    throw error;
+    process.stderr.write(`gearmesh: the output is incomplete: ${error.message}\n`);
+    process.exit(EXIT_CODES.DEFECT.code);
   });
   const context: CliContext = {
     stdin: process.stdin,

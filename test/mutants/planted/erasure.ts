@@ -38,8 +38,8 @@ export const ERASURE: readonly Mutant[] = [
     [
       'an erasure ignores payload files',
       'erasure - waits for a payload file',
-      'blobs.length === 0 ? null : BLOBS_KEPT',
-      'null',
+      'waiting[0]?.blobs.length === 0',
+      'waiting.length > 0',
     ],
     ['an erasure ignores a purge', 'erasure - waits for the jobs', 'if (core.isPurging) return PURGE;', ''],
   ]),

@@ -233,7 +233,7 @@ async function jobs(samples: Samples, client: Client, worker: Worker): Promise<v
   await samples.run('jobs retry', [waiting]);
   await samples.run('jobs cancel', [waiting]);
   await samples.run('jobs delete', [waiting]);
-  await samples.run('jobs move', ['--function', 'absent', '--to', 'other', '--dry-run']);
+  await samples.run('jobs move', ['--function', 'absent', '--to', 'other']);
   await samples.run('jobs import', ['/dev/null']);
   await samples.run('cluster erase', ['--timeout', '1s']);
 }

@@ -116,10 +116,34 @@ export class Erasure {
     });
   }
 
+  /** A payload file can stay for many minutes, so the other files of later requests are replaced meanwhile. */
   async #erase(): Promise<void> {
-    const { core, wal, store, spill, blobStore, directory, engine, clock, options } = this.#parts;
+    const { core, blobStore, directory, engine, clock, options } = this.#parts;
     const beganMs = clock.monotonicMs();
     this.#installs = engine.snapshots.installs;
+    const waiting = [await this.#replaceFiles()];
+    await this.#until(async () => {
+      const stored = new Set(await blobStore.idsOnDisk());
+      for (const one of waiting) one.blobs = this.#withoutJob(one.blobs).filter((id) => stored.has(id));
+      while (waiting[0]?.blobs.length === 0) {
+        const { request } = waiting.shift()!;
+        const setAside = await directory.setAsideFolders();
+        await directory.writeNote(NOTE, request);
+        this.#erased = { ...request, setAside };
+        options.log.info('erasure.done', {
+          index: request.index,
+          ms: Math.round(clock.monotonicMs() - beganMs),
+        });
+      }
+      if (waiting.length === 0) return null;
+      if (core.erasure.index > waiting.at(-1)!.request.index) waiting.push(await this.#replaceFiles());
+      return BLOBS_KEPT;
+    });
+  }
+
+  /** Carries out the latest request, except for the payload files that it returns. */
+  async #replaceFiles(): Promise<{ request: ErasureRequest; blobs: string[] }> {
+    const { core, wal, store, spill, blobStore, engine } = this.#parts;
     let request = core.erasure;
     await this.#until(() => {
       if (core.isPurging) return PURGE;
@@ -129,26 +153,19 @@ export class Erasure {
       spill.expire();
       return null;
     });
-    // A blob that a job has now, or gets later, is no deleted data.
-    const withoutJob = (ids: readonly string[]): string[] => {
-      this.#checkState();
-      return ids.filter((id) => core.blob(id) === null);
-    };
-    let blobs = withoutJob(await blobStore.idsOnDisk());
+    const blobs = this.#withoutJob(await blobStore.idsOnDisk());
     await this.#until(async () => ((await wal.cut()) ? null : NO_ROOM));
     await this.#until(() => this.#emptySpill());
     // Until now, a snapshot could have made a pack of an expired spill file.
     store.expire();
     await this.#until(() => this.#replaceSnapshot());
-    await this.#until(async () => {
-      const stored = new Set(await blobStore.idsOnDisk());
-      blobs = withoutJob(blobs).filter((id) => stored.has(id));
-      return blobs.length === 0 ? null : BLOBS_KEPT;
-    });
-    const setAside = await directory.setAsideFolders();
-    await directory.writeNote(NOTE, request);
-    this.#erased = { ...request, setAside };
-    options.log.info('erasure.done', { index: request.index, ms: Math.round(clock.monotonicMs() - beganMs) });
+    return { request, blobs };
+  }
+
+  /** A blob that a job has now, or gets later, is no deleted data. */
+  #withoutJob(ids: readonly string[]): string[] {
+    this.#checkState();
+    return ids.filter((id) => this.#parts.core.blob(id) === null);
   }
 
   /** Bytes that may be copied now. The reserve is spared, unless that would leave no room for a single file. */

@@ -74,10 +74,12 @@ export interface DataFacts {
   /** Members that have committed another log than this node. */
   readonly conflicts: readonly string[];
   readonly missingBlobs: number;
+  /** Why an erasure cannot continue; '' or absent: none is waiting. */
+  readonly erasureObstacle?: string | undefined;
 }
 
 export function checkData(node: string, facts: DataFacts): Finding[] {
-  const { waitsBecause, setAside, conflicts, missingBlobs } = facts;
+  const { waitsBecause, setAside, conflicts, missingBlobs, erasureObstacle } = facts;
   const { ok, warning, error } = findingsOf('data', node);
   const problems: Finding[] = [];
   if (conflicts.length > 0) {
@@ -109,6 +111,10 @@ export function checkData(node: string, facts: DataFacts): Finding[] {
         'if the number does not fall: docs/operating/troubleshooting.md#payloads-or-results-outside-the-log-are-missing',
       ),
     );
+  }
+  if (erasureObstacle) {
+    const action = 'if this lasts: docs/operating/troubleshooting.md#an-erasure-is-overdue';
+    problems.push(warning(`deleted jobs are not erased yet, because ${erasureObstacle}`, action));
   }
   return orElse(problems, ok('no fault found'));
 }

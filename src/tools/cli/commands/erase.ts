@@ -30,10 +30,7 @@ export function eraseCommand(context: CliContext): CliCommand {
     timeout: 'Longest time to wait for the nodes. Default: 20min.',
   })
     .note(NOTES)
-    .example(
-      'gearmesh jobs delete --key acme --yes && gearmesh cluster erase',
-      'Erase the ended jobs of a customer',
-    )
+    .example('gearmesh cluster erase', 'Erase the jobs that were deleted so far')
     .action((flags: ClusterFlags) =>
       withClient(context, flags, async (client) => {
         const { signal } = context;

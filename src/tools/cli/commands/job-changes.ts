@@ -214,8 +214,15 @@ async function change(
   const { signal } = context;
   await withClient(context, flags, async (client) => {
     if (id === undefined) {
-      printTotals(context, flags, action, await changeMany(context, client, flags, action, filter));
-      if (action.name === 'delete' && !flags.dryRun) await warnOfRemainder(context, client, filter);
+      const totals = await changeMany(context, client, flags, action, filter);
+      const deletes = action.name === 'delete' && !flags.dryRun;
+      printTotals(
+        context,
+        flags,
+        action,
+        totals,
+        deletes ? await jobsRemain(context, client, filter) : undefined,
+      );
     } else if (flags.dryRun) {
       const { state, unacknowledged } = await client.get(id, { signal });
       const { name } = action;
@@ -229,15 +236,21 @@ async function change(
   });
 }
 
-/** A deletion by key or metadata is meant for all jobs of a customer, but it takes only those that have ended. */
-async function warnOfRemainder(context: CliContext, client: Client, filter: JobFilter): Promise<void> {
-  if (filter.states !== undefined || (filter.key === undefined && filter.metadata === undefined)) return;
+/** A deletion by key or metadata is meant for all jobs of a customer, but it takes only those that have ended. Warns of others. */
+async function jobsRemain(
+  context: CliContext,
+  client: Client,
+  filter: JobFilter,
+): Promise<boolean | undefined> {
+  if (filter.states !== undefined || (filter.key === undefined && filter.metadata === undefined))
+    return undefined;
   const { value: job } = await client.list({ ...filter, pageSize: 1, signal: context.signal }).next();
   if (job)
     printNotice(
       context,
       `warning: jobs that match remain, such as the ${job.state} job ${job.id}: cancel them, and repeat this command when they have ended`,
     );
+  return Boolean(job);
 }
 
 async function changeMany(
@@ -283,6 +296,7 @@ function printTotals(
   flags: ChangeFlags,
   { name }: { readonly name: keyof typeof TEXTS },
   totals: Totals,
+  remains?: boolean,
 ): void {
   const { changed, skipped, isExact, revision } = totals;
   const { dryRun = false } = flags;
@@ -293,6 +307,7 @@ function printTotals(
       revision: revision || null,
       exact: isExact,
       dry_run: dryRun,
+      jobs_remain: remains,
     });
     return;
   }

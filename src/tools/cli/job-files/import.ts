@@ -117,6 +117,8 @@ class Import {
       const job = this.parse(text);
       if (typeof job === 'string') {
         this.#counts[job === 'state' ? 'other_state' : 'not_whole']++;
+        if (job === 'ties')
+          this.#show(number, 'left out: the job has steps, a checkpoint, a group or conditions');
         return undefined;
       }
       this.#checkOptions(job);
@@ -157,7 +159,14 @@ class Import {
       const { number, job } = entries[i]!;
       if (!(result instanceof Error)) {
         if (result.disposition !== 'coalesced') counts.created++;
-        else counts[job.uniqueKey!.startsWith(IMPORT_KEY_PREFIX) ? 'known' : 'unique_key_in_use']++;
+        else if (job.uniqueKey!.startsWith(IMPORT_KEY_PREFIX)) counts.known++;
+        else {
+          counts.unique_key_in_use++;
+          this.#show(
+            number,
+            `unique_key: the job ${result.jobId} has it, or was imported with it; remove the field to import this line`,
+          );
+        }
       } else if (result.reason === 'INVALID_FIELD' || result.reason === 'PAYLOAD_TOO_LARGE') {
         counts.bad++;
         this.#show(number, withFieldName(result.message.replace(/jobs?(\[\d+\])?\./g, '')));
@@ -182,7 +191,7 @@ class Import {
     showStatus(this.context, '');
     printNotice(
       this.context,
-      this.#shown > SHOWN_LINES_MAX ? 'further bad lines are only counted' : `line ${number}: ${problem}`,
+      this.#shown > SHOWN_LINES_MAX ? 'further such lines are only counted' : `line ${number}: ${problem}`,
     );
   }
 

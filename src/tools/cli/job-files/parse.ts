@@ -12,6 +12,8 @@ export class BadLine extends Error {}
 export interface LineJob {
   readonly function: string;
   readonly payload: Buffer;
+  /** True if the payload is known to be valid JSON. */
+  readonly isJson: boolean;
   readonly options: JobOptions;
   /** With the function and the payload, it tells the job from others. It has nothing that changes while a job waits. */
   readonly identity: string;
@@ -47,7 +49,7 @@ export function payloadLine(fn: string, given: JobOptions): LineParser {
     if (isJson) jsonOf(text, '; for lines of text, pass --content-type text/plain');
     else if (text.includes('\r'))
       throw new BadLine('has a carriage return within it; lines must end with LF or CRLF');
-    return { function: fn, payload: Buffer.from(text), options, identity };
+    return { function: fn, payload: Buffer.from(text), isJson, options, identity };
   };
 }
 
@@ -76,6 +78,7 @@ export function exportedLine(fn: string | undefined, states: readonly JobState[]
     return {
       function: name,
       payload,
+      isJson: type === JSON_TYPE,
       options,
       identity: identityOf(id || (options.runAt?.toISOString() ?? ''), options),
     };

@@ -93,7 +93,7 @@ describe('erasure', () => {
 
   it('rule: erasure - replaces the images of pages', async () => {
     const { f, ids } = await withDeletedJobs(1_100, { jobsMemoryBytes: KIB });
-    expect(f.leader.node!.booted!.core.counts().spilledJobs).toBeGreaterThan(0);
+    expect(f.leader.node!.booted!.core.counts().spillLoads).toBeGreaterThan(0);
     const index = await request(f);
     await f.until(() => hasErased(f.leader, index));
     expect(foldersWithDeleted(f.leader)).toEqual([]);
@@ -155,7 +155,17 @@ describe('erasure', () => {
       f.cluster.nodes.every((node) => statusOf(node)!.erasureObstacle.includes('payload files')),
     );
     expect(f.cluster.nodes.map(foldersWithDeleted)).toEqual([['blobs'], ['blobs'], ['blobs']]);
-    await f.until(() => f.cluster.nodes.every((node) => hasErased(node, index)), 2 * UNREFERENCED_MS);
+    // That file does not hold back the other files of a later erasure.
+    const id = await f.submit(f.leader, { payload: payloadOf(7) });
+    await f.settled(
+      f.leader.node!.change('cancelJob', { namespace: 'default', id, reason: '', graceMs: 0 }, {}),
+    );
+    await f.settled(f.leader.node!.change('deleteJob', { namespace: 'default', id }, {}));
+    const later = await request(f);
+    await f.pass(20_000);
+    expect(f.cluster.nodes.map(foldersWithDeleted)).toEqual([['blobs'], ['blobs'], ['blobs']]);
+    expect(f.cluster.nodes.some((node) => hasErased(node, index))).toBe(false);
+    await f.until(() => f.cluster.nodes.every((node) => hasErased(node, later)), 2 * UNREFERENCED_MS);
     expect(f.cluster.nodes.flatMap(foldersWithDeleted)).toEqual([]);
   });
 

@@ -4,7 +4,12 @@ import { expect, it } from 'vitest';
 import { contentMembers } from '../../../../src/tools/cli/job-files/export.js';
 import { ImportKeys } from '../../../../src/tools/cli/job-files/import-keys.js';
 import { linesOf } from '../../../../src/tools/cli/job-files/lines.js';
-import { BadLine, exportedLine, type LineJob } from '../../../../src/tools/cli/job-files/parse.js';
+import {
+  BadLine,
+  exportedLine,
+  type LineJob,
+  payloadLine,
+} from '../../../../src/tools/cli/job-files/parse.js';
 import { seeds } from '../../../support/tier.js';
 import { seeded } from '../../cluster/storage/support.js';
 import { gearmesh } from './context.js';
@@ -116,6 +121,16 @@ it('names the line and the field of each bad line, and counts the others', async
   const lines = [...fields.map(([name, value]) => ({ [name]: value })), ...others];
   const stdin = lines.map((line) => JSON.stringify({ function: 'f', ...line })).join('\n\n');
   const { code, out, err } = await gearmesh(['jobs', 'import', '-', '--dry-run', '--json'], { stdin });
-  expect(err.match(/^line \d+: \w+/gm)).toEqual(fields.map(([name], i) => `line ${2 * i + 1}: ${name}`));
+  expect(err.match(/^line \d+: left out/gm)).toHaveLength(2);
+  expect(err.match(/^line \d+: (?!left)\w+/gm)).toEqual(
+    fields.map(([name], i) => `line ${2 * i + 1}: ${name}`),
+  );
   expect([code, JSON.parse(out)]).toMatchObject([2, { created: 1, bad: 10, other_state: 1, not_whole: 2 }]);
+});
+
+it('recognizes a reformatted payload, but tells large numbers apart', () => {
+  const keyOf = (text: string): string => new ImportKeys('').next(payloadLine('f', {})(text) as LineJob);
+  expect(keyOf('{"a": 1.0, "b": "M\\u00fcller"}')).toBe(keyOf('{"a":1,"b":"Müller"}'));
+  expect(keyOf('{"id": 12345678901234567890}')).toBe(keyOf('{"id":12345678901234567890}'));
+  expect(keyOf('{"id": 12345678901234567890}')).not.toBe(keyOf('{"id": 12345678901234567891}'));
 });

@@ -139,6 +139,18 @@ const evicted = (
 
 test.each<[string, Finding[], Finding[], RegExp]>([
   [
+    'a waiting erasure',
+    blobs(0),
+    checkData('n', {
+      waitsBecause: null,
+      setAside: [],
+      conflicts: [],
+      missingBlobs: 0,
+      erasureObstacle: 'no room',
+    }),
+    /^WARNING.*not erased yet, because no room/,
+  ],
+  [
     'evicted failed jobs',
     evicted(true, DAY + 1),
     evicted(true, DAY),
