@@ -66,6 +66,7 @@ function attemptLimitsOf(history: JobHistory, guarantees: Guarantees): number[] 
   };
   const ofWorkers = history.defaults.some(({ source }) => source === 'worker') ? [1] : [];
   return history.creators.flatMap((creator) => {
+    if (creator.atMostOnce) return [1];
     const isOwn = hasOwnAttempts(creator);
     const limits = defaultsOf(history).flatMap((one) =>
       isOwn && !isOnce(one) && one[1]?.maxAttempts !== creator.maxAttempts
