@@ -136,6 +136,7 @@ describe('the WebSocket of the dashboard', () => {
     });
     expect((await ann.view({ view: 'function', namespace, function: 'sync' })).defaults).toEqual({
       own: {},
+      declared: {},
       cluster: {},
       actions: [],
     });

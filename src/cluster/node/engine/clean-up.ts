@@ -67,9 +67,10 @@ export class CleanUp {
   #checkErasure(now: number): void {
     const { core, clock, propose } = this.#parts;
     const halfMs = core.settings.erasureDeadlineMs / 2;
+    if (halfMs === 0) return;
     // The time of an idle state stands still, and a wrong clock must not cause request after request.
     const ageMs = Math.max(core.wall, clock.wallMs()) - core.erasure.wall;
-    if (halfMs === 0 || ageMs < halfMs || now - this.#requestedMs < halfMs / 4) return;
+    if (ageMs < halfMs || now - this.#requestedMs < halfMs / 4) return;
     this.#requestedMs = now;
     propose(requestErasure({}));
   }

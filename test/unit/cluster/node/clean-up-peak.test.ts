@@ -6,7 +6,11 @@ test('after a short peak of its memory, a leader makes room for 30 s', () => {
   const proposedAt: number[] = [];
   let nowMs = 0;
   const cleanUp = new CleanUp({
-    core: { level: 7, settings: { functionsMax: 100 }, counts: () => ({ functions: 1 }) } as never,
+    core: {
+      level: 7,
+      settings: { functionsMax: 100, erasureDeadlineMs: 0 },
+      counts: () => ({ functions: 1 }),
+    } as never,
     clock: { monotonicMs: () => nowMs } as never,
     memory,
     isDiskShort: () => false,

@@ -220,7 +220,8 @@ describe('nodes that are stopped', () => {
     const began = cluster.world.now;
     await result(cluster, stopServer(cluster, node));
     expect(asked).toHaveLength(count);
-    expect(asked.at(-1)!.ms - began).toBeGreaterThan(spreadMs - 1);
+    // A worker is redirected at the start of its share of the time, which is at most 20 ms.
+    expect(asked.at(-1)!.ms - began).toBeGreaterThan(spreadMs - 21);
     expect(asked.at(-1)!.ms - began).toBeLessThan(spreadMs + 100);
     expect(bound[0]!.ms - began).toBeLessThan(100);
     const spread = asked.slice(0, -50);

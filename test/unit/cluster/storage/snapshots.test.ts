@@ -80,6 +80,7 @@ describe('the snapshot store', () => {
     const store = await open(disk);
     await snapshot(store, 5, state);
     expect(store.newest).toEqual({
+      number: 1,
       mark: mark(5),
       bytes: 1_100_010,
       written: 1_100_010,

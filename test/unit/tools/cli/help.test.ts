@@ -105,6 +105,7 @@ test('the list of commands is complete', () => {
     'cluster recover',
     'cluster can-restart',
     'cluster upgrade',
+    'cluster erase',
     'cluster settings',
     'cluster settings get',
     'cluster settings set',

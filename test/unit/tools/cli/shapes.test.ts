@@ -87,6 +87,8 @@ test('the JSON of "cluster status" does not change', () => {
         sickness: null,
         overload: 'it gets only 0.2 CPU cores from its machine',
         disk_pending_ms: 50,
+        erased_before: null,
+        erasure_obstacle: null,
         stuck_slots: 51,
         disk_low: true,
       },

@@ -111,7 +111,7 @@ class WorkerTest {
 
   @Test
   void namesItsAtMostOnceFunctionsInEachRequestAndStartsNoSecondAttempt() throws Exception {
-    node.add("again", job -> job.setAttempt(2));
+    node.add("again", job -> job.setAttempt(2).setMayRepeat(false));
     var once = F.with(new JobOptions().atMostOnce());
     client.worker(1).handle(once, this::swallowing).handle(JobType.of("g", String.class, String.class), this::swallowing).start();
     FailJobRequest failure = node.await(FailJobRequest.class, 1);
