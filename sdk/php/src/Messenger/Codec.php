@@ -55,7 +55,7 @@ final class Codec
             // Symfony appends the body to this message, and the stack of the original error has its start as an argument.
             $message = (string) preg_replace('/(?<=PHP serialization): .*/s', '.', $error->getMessage());
             throw $error instanceof \JsonException
-                ? new \JsonException($message, $error->getCode())
+                ? new \JsonException($message, (int) $error->getCode())
                 : new MessageDecodingFailedException($message);
         }
     }
