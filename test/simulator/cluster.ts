@@ -473,6 +473,13 @@ export class SimCluster {
     return null;
   }
 
+  /** Unlike `leader`, never a node that was frozen and has not yet noticed its successor. */
+  get newestLeader(): SimNode | null {
+    const termOf = ({ node }: SimNode): number => node!.engine!.status.term;
+    const leaders = this.nodes.filter(({ node }) => node?.engine?.acceptsBatches === true);
+    return leaders.sort((a, b) => termOf(b) - termOf(a))[0] ?? null;
+  }
+
   allReady(): boolean {
     return this.expected.every((node) => node.node?.phase === 'ready');
   }

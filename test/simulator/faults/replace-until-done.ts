@@ -6,9 +6,8 @@ const RETRY_MS = 300;
 export async function replaceUntilDone(cluster: SimCluster, node: SimNode): Promise<void> {
   const { world } = cluster;
   for (;;) {
-    // A frozen leader does not notice its successor, and would never answer.
-    const leader = cluster.nodes.find((one) => !one.paused && one.node?.engine?.acceptsBatches);
-    if (leader !== undefined && leader !== node && node.up) {
+    const leader = cluster.newestLeader;
+    if (leader !== null && leader !== node && node.up) {
       const done = await leader
         .attached((api) => api.changeMembers({ kind: 'replace', names: [node.name] }, {}, () => {}))
         .then(

@@ -75,7 +75,7 @@ export class Stage {
     const { world } = this.cluster;
     let goal = { index: Infinity, untilMs: 0 };
     return this.until(limitMs, () => {
-      const { leader } = this.cluster;
+      const leader = this.cluster.newestLeader;
       if (leader === null) return 'no node leads';
       if (world.now > goal.untilMs) goal = { index: appliedBy(leader), untilMs: world.now + 500 };
       const late = nodes.find((one) => conditionOf(one) !== 'ready' || appliedBy(one) < goal.index);

@@ -90,6 +90,7 @@ describe('the snapshot store', () => {
     disk.crash({ random: seeded(1) });
     const again = await open(disk);
     expect(again.newest).toEqual({
+      number: 1,
       mark: mark(5),
       bytes: 1_100_010,
       written: 1_100_010,
