@@ -12,25 +12,25 @@ export const AT_MOST_ONCE: readonly Mutant[] = [
   ...shownBy('test/unit/cluster/state/function-policy.test.ts', [
     [
       'a worker cannot declare at-most-once',
-      'a worker - never',
+      'a worker never',
       'extras?.hasOnceWorker === true &&',
       'false &&',
     ],
     [
       'jobs of such a worker are reserved ahead',
-      'a worker - gets no job ahead',
+      'a worker gets no job ahead',
       ' || session.cls.isAtMostOnce(fn)',
       '',
     ],
     [
       'attempts by hand override at-most-once',
-      'declared defaults - yield',
+      'declared defaults yield',
       "!(name === 'maxAttempts' && declared.atMostOnce)",
       'true',
     ],
     [
       'a lost job never pauses',
-      'no tight loop - a job that keeps losing',
+      'a job that keeps losing its workers pauses',
       'attempt > QUICK_ATTEMPTS',
       'false',
     ],
