@@ -79,6 +79,13 @@ it('a call that turns at-most-once off keeps its retries, unless the function is
   await expect(client.run(charge, undefined, options).result).rejects.toThrow('503');
 });
 
+it('a definition may spell out that it is not at most once', async () => {
+  await client.queues.declareDefaults([
+    defineJob('plain', { retry: { atMostOnce: false }, runTimeoutMs: 5_000 }),
+  ]);
+  expect((await client.queues.get('plain')).declaredDefaults).toEqual({ runTimeoutMs: 5_000 });
+});
+
 it('a deployment keeps what an operator has set, and the operator can return to the definition', async () => {
   const sync = defineJob('sync', { retry: { maxAttempts: 3 }, runTimeoutMs: 5_000 });
   await client.queues.declareDefaults([sync]);

@@ -100,7 +100,7 @@ export function toDeclared({
 }: JobDefinition): SetQueueDefaultsRequest['defaults'] {
   return toDefaults({
     maxAttempts: retry.maxAttempts || undefined,
-    atMostOnce: retry.atMostOnce,
+    atMostOnce: retry.atMostOnce || undefined,
     initialBackoffMs: retry.initialBackoffMs || undefined,
     maxBackoffMs: retry.maxBackoffMs || undefined,
     multiplier: retry.multiplier || undefined,
