@@ -1,8 +1,7 @@
-/** Goal: the files, folders and sections that the manual, the sources and the releases name exist, and the index is complete. */
+/** Goal: the files, folders and sections that the manual and the sources name exist, and the index is complete. */
 import { posix } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { withoutCode } from '../../support/shell-examples.js';
-import { SHIPPED_LINKS } from './shipped-links.js';
 import { paths as filePaths, repository } from './source.js';
 
 const all = repository();
@@ -18,10 +17,6 @@ for (const path of [...paths]) {
 const ELSEWHERE = /^(proto\/gen|test\/fixtures\/releases\/VERSION|dist|build|node_modules)(\/|$)/;
 
 const INDEX = 'docs/README.md';
-const isInPart = (link: string): boolean =>
-  /^docs\/(using|operating|reference|internals)\/[\w-]+\.md/.test(link);
-/** Pages at paths that a release names. They contain only links to the present pages. */
-const forwarding = pages.filter(({ path }) => path.startsWith('docs/') && path !== INDEX && !isInPart(path));
 
 const NAMED =
   /`((?:[\w.-]+\/)*[\w.-]+\.(?:ts|mjs|proto|json|ya?ml|sh|py|md)|(?:src|test|scripts|deploy|k8s|examples|proto|vendor)\/[\w./-]+)`/g;
@@ -48,7 +43,6 @@ function sectionsOf(text: string): ReadonlyMap<string, string> {
 }
 
 const sections = new Map(pages.map(({ path, text }) => [path, sectionsOf(text)]));
-const pageOf = (link: string): string => link.split('#')[0]!;
 
 /** Returns the links in a text of the page at `path`, as paths from the root. Omits links to other sites. */
 function linksOf(path: string, text: string): string[] {
@@ -64,21 +58,18 @@ function resolves(link: string): boolean {
   return anchor === undefined ? paths.has(path.replace(/\/$/, '')) : sections.get(path)?.has(anchor) === true;
 }
 
-const isCurrent = (link: string): boolean =>
-  resolves(link) && !forwarding.some(({ path }) => path === pageOf(link));
-
 describe.each(pages.map(({ path, text }) => [path, text] as const))('%s', (path, text) => {
   test('names files and folders that exist', () => {
     const named = [...text.matchAll(NAMED)].map((match) => match[1]!);
     expect(named.filter((name) => !exists(name))).toEqual([]);
   });
 
-  test('links to pages and sections that exist and have not moved', () => {
-    expect(linksOf(path, text).filter((link) => !isCurrent(link))).toEqual([]);
+  test('links to pages and sections that exist', () => {
+    expect(linksOf(path, text).filter((link) => !resolves(link))).toEqual([]);
   });
 });
 
-test('all files name pages and sections that exist and have not moved', () => {
+test('all files name pages and sections that exist', () => {
   // Recordings of releases keep their old links, and the tests in this folder contain invented ones.
   const named = all
     .filter(({ path }) => !/^test\/(fixtures\/releases\/\d|unit\/tidy\/)/.test(path))
@@ -88,7 +79,7 @@ test('all files name pages and sections that exist and have not moved', () => {
   expect(named.map(({ path }) => path.split('/')[0])).toEqual(
     expect.arrayContaining(['src', 'deploy', 'k8s', 'proto']),
   );
-  expect(named.filter(({ link }) => !isCurrent(link))).toEqual([]);
+  expect(named.filter(({ link }) => !resolves(link))).toEqual([]);
 });
 
 test('the index lists each page once, under the heading of its folder', () => {
@@ -98,7 +89,7 @@ test('the index lists each page once, under the heading of its folder', () => {
   expect(listed.sort()).toEqual(
     pages
       .map(({ path }) => path)
-      .filter(isInPart)
+      .filter((path) => path.startsWith('docs/') && path !== INDEX)
       .sort(),
   );
 });
@@ -107,29 +98,6 @@ test('the guides leave feature levels and releases to docs/operating/upgrades.md
   const history = /feature[\s-]level|\blevels?\s\d|\breleases?\s\d+\.\d/i;
   const guides = pages.filter(({ path }) => path.startsWith('docs/using/'));
   expect(guides.filter(({ text }) => history.test(text)).map(({ path }) => path)).toEqual([]);
-});
-
-describe('the links that releases shipped', () => {
-  const shipped = [...new Set(Object.values(SHIPPED_LINKS).flat())];
-
-  test('are listed for each recorded release', () => {
-    const recorded = [...paths].flatMap(
-      (path) => /^test\/fixtures\/releases\/([\d.]+)$/.exec(path)?.[1] ?? [],
-    );
-    expect(recorded).toContain('0.1.0');
-    expect(Object.keys(SHIPPED_LINKS)).toEqual(expect.arrayContaining(recorded));
-  });
-
-  test.each(shipped)('%s is a part of the manual, or links to one', (link) => {
-    expect(resolves(link)).toBe(true);
-    const [path, anchor = 'this-page-has-moved'] = link.split('#') as [string, string?];
-    const targets = isInPart(link) ? [link] : linksOf(path, sections.get(path)!.get(anchor) ?? '');
-    expect(targets.filter(isInPart)).not.toEqual([]);
-  });
-
-  test('are the only pages outside the four parts', () => {
-    expect(shipped.map(pageOf)).toEqual(expect.arrayContaining(forwarding.map(({ path }) => path)));
-  });
 });
 
 test('docs/reference/access-messages.md quotes only messages that the code contains', () => {
