@@ -7,7 +7,7 @@ import { Violation } from './examine.js';
 import { tortureByFlips } from './flips.js';
 
 // `src/cluster/storage` has no option to disable its checksums, so the test replaces the function that computes all of them.
-vi.mock('../../src/cluster/storage/crc32.js', () => ({ crc32: () => 7 }));
+vi.mock('../../src/shared/base/crc32.js', () => ({ crc32: () => 7 }));
 
 it('the torture tests detect storage without checksum checks', async () => {
   const found = new Set<string>();

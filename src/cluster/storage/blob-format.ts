@@ -6,7 +6,7 @@
  *     header  16 bytes magic, 16 bytes id, f64 size, 32 bytes SHA-256, u32 chunk size, u32 CRC-32 of the preceding bytes
  *     chunk   u32 CRC-32, content
  */
-import { crc32 } from './crc32.js';
+import { crc32 } from '../../shared/base/crc32.js';
 
 export const BLOB_CHUNK_BYTES = 128 * 1024;
 export const HEADER_BYTES = 128;

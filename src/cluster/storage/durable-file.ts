@@ -2,7 +2,7 @@
  * Small files that are replaced as a whole. A file is written under a temporary name, synced and renamed. Then its directory is
  * synced.
  */
-import { crc32 } from './crc32.js';
+import { crc32 } from '../../shared/base/crc32.js';
 import type { Disk } from './disk.js';
 import { StorageError } from './errors.js';
 

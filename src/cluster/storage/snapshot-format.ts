@@ -6,8 +6,8 @@
  */
 
 import { ByteReader, ByteWriter } from '../../shared/base/bytes.js';
+import { crc32 } from '../../shared/base/crc32.js';
 import type { Membership, SnapshotMark } from '../consensus/types.js';
-import { crc32 } from './crc32.js';
 import { newerFormat } from './errors.js';
 
 const FORMAT = 1;

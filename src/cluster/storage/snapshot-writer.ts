@@ -1,7 +1,7 @@
+import { crc32 } from '../../shared/base/crc32.js';
 import { invariant } from '../../shared/base/invariant.js';
 import type { SnapshotMark } from '../consensus/types.js';
 import type { OWN_PAGE_PREFIX } from '../state/stores.js';
-import { crc32 } from './crc32.js';
 import { type Disk, fileLimit } from './disk.js';
 import { replaceFile, TEMPORARY } from './durable-file.js';
 import { diskError, StorageError } from './errors.js';

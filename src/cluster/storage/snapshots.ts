@@ -1,7 +1,7 @@
+import { crc32 } from '../../shared/base/crc32.js';
 import { invariant } from '../../shared/base/invariant.js';
 import type { Log } from '../../shared/base/log.js';
 import type { SnapshotMark } from '../consensus/types.js';
-import { crc32 } from './crc32.js';
 import { type Disk, type DiskFile, FILE_BYTES } from './disk.js';
 import { readFile, TEMPORARY } from './durable-file.js';
 import { diskError, StorageError } from './errors.js';

@@ -1,10 +1,10 @@
 import { NO_BYTES } from '../../shared/base/bytes.js';
+import { crc32 } from '../../shared/base/crc32.js';
 import { invariant } from '../../shared/base/invariant.js';
 import type { Log } from '../../shared/base/log.js';
 import type { Clock, Timer } from '../../shared/base/time/clock.js';
 import { lengthOf } from '../../shared/common/parts.js';
 import type { SpillKind, SpillRecord } from '../state/stores.js';
-import { crc32 } from './crc32.js';
 import { type Disk, FILE_BYTES, fileLimit } from './disk.js';
 import { diskError, StorageError } from './errors.js';
 import { type Chunk, SpillChunks } from './spill-chunks.js';

@@ -22,8 +22,8 @@
  * the nonce is also written to byte 512. This *link* shows that the log does not end here. Earlier releases ignore both.
  */
 
+import { crc32 } from '../../shared/base/crc32.js';
 import type { EntryKind, HardState, LogEntry } from '../consensus/types.js';
-import { crc32 } from './crc32.js';
 import { newerFormat } from './errors.js';
 
 /** Size of a page in the page cache, and of a sector on most disks, in bytes. */

@@ -56,9 +56,9 @@ export const MODULES: Readonly<Record<string, Module>> = {
     packages: ['node:crypto', 'node:net', '@bufbuild/protobuf'],
   },
   'src/shared/base': {
-    purpose: 'bytes, calendars, log events, the intake of calls; the interfaces `Clock` and `Log`',
+    purpose: 'bytes, checksums, calendars, log events, the intake of calls; the interfaces `Clock` and `Log`',
     imports: [],
-    packages: ['node:crypto', 'node:events', 'node:net', '@bufbuild/protobuf'],
+    packages: ['node:crypto', 'node:events', 'node:module', 'node:net', 'node:zlib', '@bufbuild/protobuf'],
   },
   'src/shared/tls': {
     purpose: 'TLS for all ports: certificates, their reload, the budget of handshakes',

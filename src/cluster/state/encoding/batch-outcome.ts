@@ -1,5 +1,5 @@
-import { crc32 } from 'node:zlib';
 import type { ByteWriter } from '../../../shared/base/bytes.js';
+import { crc32 } from '../../../shared/base/crc32.js';
 import { BLOB_CLAIM, BLOB_DIGEST_BYTES, BLOB_ID_BYTES, CLAIM_BYTES } from '../blobs/blob-refs.js';
 import { LIMIT_USE } from '../flow/format.js';
 import type { BlobCount, BlobRef, Outcome } from '../types.js';

@@ -1,5 +1,5 @@
-import { crc32 } from 'node:zlib';
 import type { ByteWriter } from '../../../shared/base/bytes.js';
+import { crc32 } from '../../../shared/base/crc32.js';
 import { invariant } from '../../../shared/base/invariant.js';
 import type { Exhaustive } from '../../../shared/common/fields.js';
 import { isUlid, ULID_BYTES, ulidToBytes } from '../../../shared/common/ulid.js';

@@ -1,5 +1,5 @@
-import { crc32 } from 'node:zlib';
 import { ByteWriter } from '../../../shared/base/bytes.js';
+import { crc32 } from '../../../shared/base/crc32.js';
 import type { Exhaustive } from '../../../shared/common/fields.js';
 import { BLOB_CONTENT } from '../blobs/blob-refs.js';
 import type { InDigest, NoOption, SubmittedSpec } from '../commands/spec.js';

@@ -1,5 +1,5 @@
-import { crc32 } from 'node:zlib';
 import { ByteWriter, MalformedBytesError } from '../../../shared/base/bytes.js';
+import { crc32 } from '../../../shared/base/crc32.js';
 import { BLOB_CONTENT } from '../blobs/blob-refs.js';
 import { keyDigest } from '../encoding/batch-spec.js';
 import { OUTCOME } from '../encoding/codec.js';

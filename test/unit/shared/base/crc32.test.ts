@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { crc32 as builtIn } from 'node:zlib';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { crc32, nativeCrc32 } from '../../../../src/cluster/storage/crc32.js';
+import { crc32, nativeCrc32 } from '../../../../src/shared/base/crc32.js';
 
 test.skipIf(process.platform !== 'linux')(
   'the package has the results of zlib for any part and initial value',

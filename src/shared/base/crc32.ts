@@ -1,6 +1,6 @@
 /**
- * A node checksums each payload for its log, and again when it moves it to a file. With the CRC-32 of Node.js, that takes a fifth of
- * its time.
+ * A node checksums each payload for its digest and its log, and again when it moves it to a file. With the CRC-32 of Node.js, that
+ * takes a fifth of its time.
  */
 import { createRequire } from 'node:module';
 import { crc32 as builtIn } from 'node:zlib';
