@@ -111,7 +111,7 @@ async function cancelledJob(target: Target): Promise<JsonObject> {
   return name;
 }
 
-async function lease(target: Target): Promise<{ leaseToken: string }> {
+async function lease(target: Target): Promise<JsonObject & { leaseToken: string }> {
   const name = await job(target);
   const { assignments } = await admin.call<{ assignments: [{ leaseToken: string }] }>(
     'WorkerService/LeaseJobs',
@@ -324,6 +324,16 @@ const ROWS: Readonly<Record<string, Row>> = {
   },
   'WorkerService/ReleaseJob': { ...LEASE, request: lease },
   'WorkerService/SnoozeJob': { ...LEASE, request: lease },
+  'WorkerService/ReportOutcomes': {
+    ...LEASE,
+    request: async (t) => {
+      const { jobId, leaseToken } = await lease(t);
+      return {
+        namespace: t.namespace,
+        outcomes: [{ jobId: jobId!, leaseToken, kind: 'OUTCOME_KIND_COMPLETE' }],
+      };
+    },
+  },
   'WorkerService/SaveCheckpoint': {
     ...LEASE,
     request: async (t) => ({ leaseToken: (await lease(t)).leaseToken, checkpoint: { value: 'AAAA' } }),

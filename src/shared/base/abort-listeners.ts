@@ -1,7 +1,11 @@
+import { setMaxListeners } from 'node:events';
+
 const shared = new WeakMap<AbortSignal, Set<() => void>>();
 
-/** Lets all later calls of `onAbort` share one listener of this signal. That pays off for a stream with many messages. */
+/** Prepares a signal for many steps at a time: later calls of `onAbort` share one listener, and others cause no warning. */
 export function shareListener(signal: AbortSignal): void {
+  if (shared.has(signal)) return;
+  setMaxListeners(0, signal);
   const listeners = new Set<() => void>();
   shared.set(signal, listeners);
   signal.addEventListener('abort', () => {

@@ -143,7 +143,7 @@ export const ANSWER_CELLS: readonly Cell[] = [
   },
   {
     name: 'next',
-    answersOf: ['CompleteJob', 'FailJob', 'SnoozeJob'],
+    answersOf: ['CompleteJob', 'FailJob', 'SnoozeJob', 'ReportOutcomes'],
     async prepare(stage) {
       const maxJobs = Math.min(16, stage.rounds);
       const leases = await stage.running(stage.clients, 'first');

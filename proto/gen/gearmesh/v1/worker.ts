@@ -537,7 +537,10 @@ export interface OutcomeResult {
   error:
     | Status
     | undefined;
-  /** For an accepted FAIL: true if the job has ended, false if another attempt follows. Never set by releases up to 0.6.0. */
+  /**
+   * For an accepted FAIL: true if the job has ended, false if another attempt follows. Only set in a Work stream, and never by
+   * releases up to 0.6.0.
+   */
   jobEnded?: boolean | undefined;
 }
 
@@ -800,6 +803,24 @@ export interface SnoozeJobRequest {
 export interface SnoozeJobResponse {
   /** Log position at which the outcome was accepted. Opaque. */
   revision: string;
+  /** The jobs that `next` has leased. Absent if there are none. */
+  next?: LeaseJobsResponse | undefined;
+}
+
+/** Request message for ReportOutcomes. */
+export interface ReportOutcomesRequest {
+  /** Namespace of the jobs. Default `default`. */
+  namespace: string;
+  /** The outcomes, 1 to 1,000. */
+  outcomes: JobOutcome[];
+  /** As in CompleteJobRequest. It also leases jobs if outcomes are rejected. */
+  next?: LeaseJobsRequest | undefined;
+}
+
+/** Response message for ReportOutcomes. */
+export interface ReportOutcomesResponse {
+  /** One result for each outcome, in the order of the request. */
+  results: OutcomeResult[];
   /** The jobs that `next` has leased. Absent if there are none. */
   next?: LeaseJobsResponse | undefined;
 }
@@ -5171,6 +5192,156 @@ export const SnoozeJobResponse: MessageFns<SnoozeJobResponse> = {
   },
 };
 
+function createBaseReportOutcomesRequest(): ReportOutcomesRequest {
+  return { namespace: "", outcomes: [], next: undefined };
+}
+
+export const ReportOutcomesRequest: MessageFns<ReportOutcomesRequest> = {
+  encode(message: ReportOutcomesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    for (const v of message.outcomes) {
+      JobOutcome.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.next !== undefined) {
+      LeaseJobsRequest.encode(message.next, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReportOutcomesRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReportOutcomesRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.outcomes.push(JobOutcome.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.next = LeaseJobsRequest.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ReportOutcomesRequest>): ReportOutcomesRequest {
+    return ReportOutcomesRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReportOutcomesRequest>): ReportOutcomesRequest {
+    const message = createBaseReportOutcomesRequest();
+    message.namespace = object.namespace ?? "";
+    message.outcomes = object.outcomes?.map((e) => JobOutcome.fromPartial(e)) || [];
+    message.next = (object.next !== undefined && object.next !== null)
+      ? LeaseJobsRequest.fromPartial(object.next)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseReportOutcomesResponse(): ReportOutcomesResponse {
+  return { results: [], next: undefined };
+}
+
+export const ReportOutcomesResponse: MessageFns<ReportOutcomesResponse> = {
+  encode(message: ReportOutcomesResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.results) {
+      OutcomeResult.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.next !== undefined) {
+      LeaseJobsResponse.encode(message.next, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReportOutcomesResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReportOutcomesResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.results.push(OutcomeResult.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.next = LeaseJobsResponse.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ReportOutcomesResponse>): ReportOutcomesResponse {
+    return ReportOutcomesResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReportOutcomesResponse>): ReportOutcomesResponse {
+    const message = createBaseReportOutcomesResponse();
+    message.results = object.results?.map((e) => OutcomeResult.fromPartial(e)) || [];
+    message.next = (object.next !== undefined && object.next !== null)
+      ? LeaseJobsResponse.fromPartial(object.next)
+      : undefined;
+    return message;
+  },
+};
+
 function createBaseSaveCheckpointRequest(): SaveCheckpointRequest {
   return { leaseToken: 0, checkpoint: undefined, number: 0 };
 }
@@ -6461,6 +6632,22 @@ export const WorkerServiceService = {
     responseDeserialize: (value: Buffer): SnoozeJobResponse => fromBuffer(SnoozeJobResponse, value),
   },
   /**
+   * Applies many outcomes of any kind, and leases further jobs, with one write to the log. Each outcome has its own result, which
+   * can be an error as for CompleteJob. If the whole call fails, some outcomes may have been applied: it can be repeated safely.
+   * Errors of the whole call: INVALID_FIELD, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN. Nodes before 0.8.0 lack this call.
+   */
+  reportOutcomes: {
+    path: "/gearmesh.v1.WorkerService/ReportOutcomes" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ReportOutcomesRequest): Buffer =>
+      toBuffer(ReportOutcomesRequest, value),
+    requestDeserialize: (value: Buffer): ReportOutcomesRequest => fromBuffer(ReportOutcomesRequest, value),
+    responseSerialize: (value: ReportOutcomesResponse): Buffer =>
+      toBuffer(ReportOutcomesResponse, value),
+    responseDeserialize: (value: Buffer): ReportOutcomesResponse => fromBuffer(ReportOutcomesResponse, value),
+  },
+  /**
    * Stores a checkpoint, which each later assignment of the job contains. Returns after it is on disk on a majority of the
    * nodes. RetryJob keeps the checkpoint. It is deleted when the job succeeds or its payload changes. Requires feature level 5.
    * Errors: INVALID_FIELD, LEASE_LOST, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
@@ -6570,6 +6757,12 @@ export interface WorkerServiceServer extends UntypedServiceImplementation {
    * safely. Requires feature level 5. Errors: as for CompleteJob, and WRONG_STATE.
    */
   snoozeJob: handleUnaryCall<SnoozeJobRequest, SnoozeJobResponse>;
+  /**
+   * Applies many outcomes of any kind, and leases further jobs, with one write to the log. Each outcome has its own result, which
+   * can be an error as for CompleteJob. If the whole call fails, some outcomes may have been applied: it can be repeated safely.
+   * Errors of the whole call: INVALID_FIELD, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN. Nodes before 0.8.0 lack this call.
+   */
+  reportOutcomes: handleUnaryCall<ReportOutcomesRequest, ReportOutcomesResponse>;
   /**
    * Stores a checkpoint, which each later assignment of the job contains. Returns after it is on disk on a majority of the
    * nodes. RetryJob keeps the checkpoint. It is deleted when the job succeeds or its payload changes. Requires feature level 5.
@@ -6713,6 +6906,26 @@ export interface WorkerServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: SnoozeJobResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Applies many outcomes of any kind, and leases further jobs, with one write to the log. Each outcome has its own result, which
+   * can be an error as for CompleteJob. If the whole call fails, some outcomes may have been applied: it can be repeated safely.
+   * Errors of the whole call: INVALID_FIELD, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN. Nodes before 0.8.0 lack this call.
+   */
+  reportOutcomes(
+    request: ReportOutcomesRequest,
+    callback: (error: ServiceError | null, response: ReportOutcomesResponse) => void,
+  ): ClientUnaryCall;
+  reportOutcomes(
+    request: ReportOutcomesRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ReportOutcomesResponse) => void,
+  ): ClientUnaryCall;
+  reportOutcomes(
+    request: ReportOutcomesRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ReportOutcomesResponse) => void,
   ): ClientUnaryCall;
   /**
    * Stores a checkpoint, which each later assignment of the job contains. Returns after it is on disk on a majority of the

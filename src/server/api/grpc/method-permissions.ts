@@ -59,6 +59,7 @@ const OWN_ROWS: readonly Row[] = [
     failJob: 'work',
     releaseJob: 'work',
     snoozeJob: 'work',
+    reportOutcomes: 'work',
     listInputs: 'work',
     recordSteps: 'work',
     reportProgress: 'work',

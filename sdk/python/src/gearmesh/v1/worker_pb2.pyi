@@ -567,6 +567,24 @@ class SnoozeJobResponse(_message.Message):
     next: LeaseJobsResponse
     def __init__(self, revision: _Optional[str] = ..., next: _Optional[_Union[LeaseJobsResponse, _Mapping]] = ...) -> None: ...
 
+class ReportOutcomesRequest(_message.Message):
+    __slots__ = ("namespace", "outcomes", "next")
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    OUTCOMES_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
+    namespace: str
+    outcomes: _containers.RepeatedCompositeFieldContainer[JobOutcome]
+    next: LeaseJobsRequest
+    def __init__(self, namespace: _Optional[str] = ..., outcomes: _Optional[_Iterable[_Union[JobOutcome, _Mapping]]] = ..., next: _Optional[_Union[LeaseJobsRequest, _Mapping]] = ...) -> None: ...
+
+class ReportOutcomesResponse(_message.Message):
+    __slots__ = ("results", "next")
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
+    results: _containers.RepeatedCompositeFieldContainer[OutcomeResult]
+    next: LeaseJobsResponse
+    def __init__(self, results: _Optional[_Iterable[_Union[OutcomeResult, _Mapping]]] = ..., next: _Optional[_Union[LeaseJobsResponse, _Mapping]] = ...) -> None: ...
+
 class SaveCheckpointRequest(_message.Message):
     __slots__ = ("lease_token", "checkpoint", "number")
     LEASE_TOKEN_FIELD_NUMBER: _ClassVar[int]

@@ -5,9 +5,13 @@ import type {
   JobReadOptions,
   LeaseRequest,
   NodeApi,
+  OutcomeResult,
+  SessionOutcome,
 } from '../../../../cluster/node/contract/interface.js';
+import { inDoubt } from '../../../../cluster/node/operations/in-doubt.js';
 import { GearmeshError } from '../../../../cluster/state/errors.js';
 import { type JobView, type Outcome, UNSTARTED_REASON } from '../../../../cluster/state/types.js';
+import { shareListener } from '../../../../shared/base/abort-listeners.js';
 
 /** Reads the job from this node. If it is not found or `check` returns an error, reads it again with linearizable consistency. */
 export async function findJob(
@@ -43,9 +47,23 @@ export async function releaseAll(
 }
 
 /**
- * Applies an outcome, and leases the jobs for `next` that are waiting. Throws if the outcome is rejected. A rejection of `next`
- * returns no jobs, because the outcome is applied: the worker gets that error from its following request for jobs.
+ * Leases the jobs for `next` that are waiting. A rejection returns no jobs, because the outcomes beside it are applied: the worker
+ * gets that error from its following request for jobs.
  */
+async function leaseNext(
+  api: NodeApi,
+  next: LeaseRequest | null,
+  call: CallOptions,
+): Promise<readonly Assignment[]> {
+  return next === null ? [] : api.leaseJobs({ ...next, waitMs: 0, isNext: true }, call).catch(() => []);
+}
+
+/** For a call that fails. With a request id, the worker can still get the jobs, or already has them from another node. */
+function releaseNext(api: NodeApi, next: LeaseRequest | null, jobs: Promise<readonly Assignment[]>): void {
+  if (next?.requestId === '') void jobs.then((leased) => releaseAll(api, leased));
+}
+
+/** Applies an outcome, and leases the jobs for `next`. Throws if the outcome is rejected. */
 export async function settleAndLease(
   api: NodeApi,
   job: { readonly namespace: string; readonly id: string },
@@ -53,22 +71,53 @@ export async function settleAndLease(
   next: LeaseRequest | null,
   call: CallOptions,
 ): Promise<{ revision: number; jobs: readonly Assignment[] }> {
-  const lease = async (): Promise<readonly Assignment[]> =>
-    next === null ? [] : api.leaseJobs({ ...next, waitMs: 0, isNext: true }, call).catch(() => []);
   const isLikely =
     next !== null &&
     api.leaseStatus(outcome.token) !== null &&
     (outcome.kind !== 'complete' || outcome.resultBlob === null);
   const settled = api.settle(job.namespace, job.id, outcome, call);
   // Proposals of one turn share an entry. If the outcome may well be rejected, the request waits for its answer instead.
-  const early = isLikely ? lease() : null;
+  const early = isLikely ? leaseNext(api, next, call) : null;
   try {
     const { revision, error } = await settled;
     if (error !== null) throw error;
-    return { revision, jobs: await (early ?? lease()) };
+    return { revision, jobs: await (early ?? leaseNext(api, next, call)) };
   } catch (error) {
-    // With a request id, the worker can still get the jobs, or already has them from another node.
-    if (next?.requestId === '') void early?.then((jobs) => releaseAll(api, jobs));
+    if (early !== null) releaseNext(api, next, early);
     throw error;
   }
+}
+
+/**
+ * Applies many outcomes, and leases the jobs for `next`, in one entry. Each answer is a revision, or the error for which that outcome
+ * was rejected; an error in `outcomes` is its own answer. Throws if the node itself fails, so that clients repeat the call.
+ */
+export async function settleAll(
+  api: NodeApi,
+  namespace: string,
+  outcomes: readonly (SessionOutcome | GearmeshError)[],
+  next: LeaseRequest | null,
+  call: CallOptions,
+): Promise<{ answers: readonly (number | GearmeshError)[]; jobs: readonly Assignment[] }> {
+  if (call.signal !== undefined) shareListener(call.signal);
+  const failures: unknown[] = [];
+  const answerOf = ({ revision, error }: OutcomeResult): number | GearmeshError => error ?? revision;
+  const failed = (error: unknown): number | GearmeshError => {
+    if (error instanceof GearmeshError && error.code === 'WRONG_STATE') return error;
+    failures.push(error);
+    return 0;
+  };
+  const settled = outcomes.map((one) =>
+    one instanceof GearmeshError
+      ? one
+      : api.settle(namespace, one.jobId, { ...one, seq: 0 } as Outcome, call).then(answerOf, failed),
+  );
+  const jobs = leaseNext(api, next, call);
+  const answers = await Promise.all(settled);
+  if (failures.length === 0) return { answers, jobs: await jobs };
+  releaseNext(api, next, jobs);
+  const mayBeApplied =
+    answers.some((answer) => typeof answer === 'number' && answer > 0) ||
+    failures.some((error) => error instanceof GearmeshError && error.outcome === 'UNKNOWN');
+  throw mayBeApplied ? inDoubt(failures[0]) : failures[0];
 }

@@ -14,6 +14,8 @@ import {
   OutcomeKind,
   type ReleaseJobRequest,
   type ReleaseJobResponse,
+  type ReportOutcomesRequest,
+  type ReportOutcomesResponse,
   type ReportProgressRequest,
   type ReportProgressResponse,
   type SaveCheckpointRequest,
@@ -30,7 +32,7 @@ import { GearmeshError } from '../../../../cluster/state/errors.js';
 import type { Outcome } from '../../../../cluster/state/types.js';
 import type { Complete } from '../../../../shared/common/fields.js';
 import { listInputs } from '../../common/calls/inputs.js';
-import { releaseAll, settleAndLease } from '../../common/calls/job-steps.js';
+import { releaseAll, settleAll, settleAndLease } from '../../common/calls/job-steps.js';
 import { recordSteps } from '../../common/calls/journal.js';
 import { Checker } from '../../common/checks/validate.js';
 import {
@@ -71,6 +73,7 @@ export const workerHandlers: Handlers<typeof WorkerServiceService> = {
   failJob,
   releaseJob,
   snoozeJob,
+  reportOutcomes,
   saveCheckpoint,
   recordSteps,
   appendLog,
@@ -260,6 +263,39 @@ function snoozeJob(deps: Deps, request: SnoozeJobRequest, call: Call): Promise<S
     { kind: OutcomeKind.SNOOZE, retryAfter: delay, pauseKey, cost, pauseLimit, suspension },
     call,
   );
+}
+
+async function reportOutcomes(
+  deps: Deps,
+  request: ReportOutcomesRequest,
+  call: Call,
+): Promise<ReportOutcomesResponse> {
+  const { api } = deps;
+  const { outcomes } = request;
+  const checker = new Checker();
+  const namespace = checker.namespace('namespace', request.namespace);
+  if (outcomes.length === 0) checker.add('outcomes', 'is required');
+  if (outcomes.length > LEASES_MAX) checker.add('outcomes', `has more than ${LEASES_MAX} elements`);
+  const next = request.next === undefined ? null : checkLease(deps, checker, 'next.', request.next);
+  checker.throwIfInvalid();
+  const settings = api.settings();
+  const checked = outcomes.map((outcome, i) => {
+    checker.within('outcomes', i);
+    return checkOutcome(checker, outcome, settings);
+  });
+  const { answers, jobs } = await settleAll(api, namespace, checked, next, {
+    signal: call.signal,
+    room: call,
+  });
+  return {
+    results: answers.map((answer, i) => {
+      const { leaseToken } = outcomes[i]!;
+      return answer instanceof GearmeshError
+        ? { leaseToken, revision: '', error: toItemStatus(deps, answer) }
+        : { leaseToken, revision: toRevision(answer), error: undefined };
+    }),
+    next: next !== null && jobs.length > 0 ? await toLeased(deps, next, jobs, call) : undefined,
+  };
 }
 
 async function saveCheckpoint(

@@ -1,4 +1,3 @@
-import { setMaxListeners } from 'node:events';
 import { Readable } from 'node:stream';
 import { type Metadata, type ServerReadableStream, type sendUnaryData, status } from '@grpc/grpc-js';
 import type { AnswerRoom } from '../../../../cluster/node/contract/call-options.js';
@@ -332,8 +331,7 @@ export class Duplex<Q, A> extends ResponseStream<A> {
     super(deps, method, encode, call);
     this.#call = call;
     limitReadAhead(call);
-    // Each unanswered message can add a listener to the signal. 0 disables the warning about many listeners.
-    setMaxListeners(0, this.signal);
+    // Each unanswered message can add a listener to the signal.
     shareListener(this.signal);
   }
 

@@ -28,6 +28,7 @@ export const DIRECT_PATHS: readonly string[] = [
   WorkerServiceService.leaseJobs,
   WorkerServiceService.completeJob,
   WorkerServiceService.failJob,
+  WorkerServiceService.reportOutcomes,
 ].map(({ path }) => path);
 
 /** The headers and trailers that grpc-js sends. */

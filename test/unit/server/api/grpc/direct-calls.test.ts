@@ -36,6 +36,11 @@ const REQUESTS: Record<string, (fn: string, payload: Buffer) => Uint8Array> = {
     }),
   FailJob: (fn, details) =>
     encoded(worker.FailJobRequest, { jobId: JOB_ID, leaseToken: fn ? 7 : 0, error: { code: 'E', details } }),
+  ReportOutcomes: (fn, result) =>
+    encoded(worker.ReportOutcomesRequest, {
+      outcomes: [{ jobId: JOB_ID, leaseToken: 7, kind: worker.OutcomeKind.COMPLETE, result }],
+      next: { workerName: 'w', functions: [fn] },
+    }),
 };
 
 function encoded<T, P>(
