@@ -14,6 +14,8 @@
 
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
+    <!-- The default mapper needs the names of parameters in the classes of the tests. -->
+    <maven.compiler.parameters>true</maven.compiler.parameters>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <grpc.version>1.85.1</grpc.version>
     <jackson.version>2.21.4</jackson.version>

@@ -28,6 +28,7 @@ const BUILD_MS = 1_200_000;
 /** Jars that an application does not get with the library. */
 const OPTIONAL = /tools[\\/]jackson|opentelemetry|springframework|junit/;
 const SPRING = [
+  { version: '3.2.12', mapper: 'com.fasterxml.jackson.databind.ObjectMapper', option: 'jackson2' },
   { version: '3.5.16', mapper: 'com.fasterxml.jackson.databind.ObjectMapper', option: 'jackson2' },
   { version: '4.2.0', mapper: 'tools.jackson.databind.ObjectMapper', option: 'jackson3' },
 ];
@@ -41,16 +42,35 @@ function write(path: string, text: string): string {
   return join(folder, path);
 }
 
-const pom = (version: string): string => `<project>
+const applicationJars = async (): Promise<string[]> =>
+  (await javaClassPath()).split(delimiter).filter((jar) => !OPTIONAL.test(jar));
+
+const dependency = (name: string, version = ''): string =>
+  `<dependency><groupId>${name.replace(':', '</groupId><artifactId>')}</artifactId>${version && `<version>${version}</version>`}</dependency>`;
+
+const pom = (version: string, dependencies: string): string => `<project>
   <modelVersion>4.0.0</modelVersion>
   <parent><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-parent</artifactId><version>${version}</version></parent>
   <groupId>shop</groupId><artifactId>shop</artifactId><version>1</version>
-  <dependencies>
-    <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-web</artifactId></dependency>
-    ${codeBlocks(PAGE, 'xml').join('\n')}
-  </dependencies>
+  <dependencies>${dependencies}</dependencies>
   <build><plugins><plugin><groupId>org.springframework.boot</groupId><artifactId>spring-boot-maven-plugin</artifactId></plugin></plugins></build>
 </project>`;
+
+const WEB = dependency('org.springframework.boot:spring-boot-starter-web') + codeBlocks(PAGE, 'xml').join('');
+const KOTLIN =
+  dependency('com.fasterxml.jackson.module:jackson-module-kotlin') +
+  dependency('org.jetbrains.kotlin:kotlin-compiler-embeddable', `\${kotlin.version}`);
+/** What Classes.kt prints with and without the module for Kotlin. Release 0.7.0 has written the same names. */
+const KOTLIN_VALUES = [
+  "{'table':'users','dryRun':true,'xpos':1} AllDefaults(table=users, isDryRun=true, xPos=1)",
+  "{'isDryRun':true,'xPos':1} AllDefaults(table=, isDryRun=true, xPos=1)",
+  "{'to':'ada','urgent':true} NoDefaults(to=ada, isUrgent=true)",
+  "{'to':'ada','isUrgent':true} NoDefaults(to=ada, isUrgent=true)",
+  '{} rejected',
+  "{'to':'ada'} Single(to=ada)",
+  "'ada' Single(to=ada)",
+  "{'dryRun':true} Mutable(isDryRun=true)",
+];
 
 /** A mail to "/FILE" creates FILE.begun, and waits until FILE exists. */
 const SLOW_MAILER = `if (mail.to().startsWith("/")) new java.io.File(mail.to() + ".begun").createNewFile();
@@ -84,13 +104,71 @@ describe.skipIf(isMissing)(`the Java library${isMissing ? ' (skipped: Maven is n
   it('runs the examples of its page', async () => {
     expect(new Set(PAGE.match(/^```\w+/gm))).toEqual(new Set(['```java', '```sh', '```xml']));
     const source = MAIN.replace(/^ {4}\}$/m, (end) => `${STEPS.join('\n')}\n${end}`);
-    const jars = (await javaClassPath()).split(delimiter).filter((jar) => !OPTIONAL.test(jar));
+    const jars = await applicationJars();
     const env = { ...process.env, GEARMESH_ENDPOINT: cluster.endpoints.join(), GEARMESH_NAMESPACE: 'page' };
     const args = [...QUICK_JVM, '-cp', jars.join(delimiter), write('Main.java', source)];
     const { stdout } = await promisify(execFile)('java', args, { env });
     const expected = [...source.matchAll(/System\.out\.println\(.*\); \/\/ (.*)/g)].map((match) => match[1]);
     expect(expected.length).toBeGreaterThan(STEPS.length);
     expect(stdout.trimEnd().split('\n')).toEqual(expected);
+  });
+
+  it('runs in a fat jar whose service files are not merged', async () => {
+    const jars = await applicationJars();
+    const packed = ['core', 'util', 'netty-shaded'].map(
+      (name) => jars.find((jar) => jar.includes(`grpc-${name}-`))!,
+    );
+    const cwd = dirname(write('fat/Main.java', MAIN));
+    for (const jar of packed) await promisify(execFile)('jar', ['xf', jar], { cwd });
+    for (const service of ['NameResolver', 'LoadBalancer'])
+      expect(readFileSync(join(cwd, `META-INF/services/io.grpc.${service}Provider`), 'utf8')).not.toContain(
+        '.internal.',
+      );
+    const path = [cwd, ...jars.filter((jar) => !packed.includes(jar))].join(delimiter);
+    const environment = { GEARMESH_ENDPOINT: cluster.endpoints.join(), GEARMESH_NAMESPACE: 'fat' };
+    expect(await jdk('java', ['-cp', path, join(cwd, 'Main.java')], environment)).toBe(
+      'sent to ada@example.com\n',
+    );
+  });
+
+  it('keeps the values of classes in Kotlin, and the names in their JSON', {
+    tags: 'long/java',
+    timeout: BUILD_MS,
+  }, async () => {
+    const cwd = dirname(write('kotlin/pom.xml', pom(SPRING.at(-1)!.version, KOTLIN)));
+    await maven(cwd, [
+      'dependency:build-classpath',
+      '-Dmdep.outputFile=jars',
+      '-DincludeGroupIds=org.jetbrains,com.fasterxml.jackson.module',
+    ]);
+    const jars = [...(await applicationJars()), ...readFileSync(join(cwd, 'jars'), 'utf8').split(delimiter)];
+    const classes = join(cwd, 'classes');
+    const flags = ['-no-stdlib', '-no-reflect', '-java-parameters', '-jvm-target', '17', '-d', classes];
+    const path = ['-cp', jars.join(delimiter)];
+    await jdk('java', [
+      ...path,
+      'org.jetbrains.kotlin.cli.jvm.K2JVMCompiler',
+      ...path,
+      ...flags,
+      join(import.meta.dirname, 'Classes.kt'),
+    ]);
+    const run = async (all: string[], ...args: string[]): Promise<string[]> =>
+      (await jdk('java', ['-cp', [classes, ...all].join(delimiter), 'ClassesKt', ...args]))
+        .trimEnd()
+        .split('\n');
+    expect(await run(jars.filter((jar) => !jar.includes('jackson-module-kotlin')))).toEqual([
+      ...KOTLIN_VALUES,
+      "{'to':'ada','tries':1} needs the module",
+      "{'to':'ada'} needs the module",
+    ]);
+    expect(await run(jars, 'kotlin')).toEqual([
+      ...KOTLIN_VALUES,
+      "{'to':'ada','tries':1} SomeDefaults(to=ada, tries=1)",
+      "{'to':'ada'} SomeDefaults(to=ada, tries=3)",
+      "{'mail_to':'ada','urgent':true} Renamed(to=ada, isUrgent=true)",
+      "{'to':'ada'} Renamed(to=ada, isUrgent=null)",
+      "{'id':'7','isbn':'a','isOf':'b'} Special(id=Id(text=7), isbn=a, isOf=b)",
+    ]);
   });
 
   describe.each(releasesWithSdk('java'))('after release %s', (version) => {
@@ -121,8 +199,8 @@ describe.skipIf(isMissing)(`the Java library${isMissing ? ' (skipped: Maven is n
       timeout: BUILD_MS,
     }, async (context) => {
       if (spring === SPRING[0]) await maven(ROOT, codeBlocks(PAGE, 'sh')[0]!.split(' ').slice(2));
-      const cwd = dirname(write(`${spring.option}/pom.xml`, pom(spring.version)));
-      const sources = `${spring.option}/src/main/java/shop`;
+      const cwd = dirname(write(`${spring.version}/pom.xml`, pom(spring.version, WEB)));
+      const sources = `${spring.version}/src/main/java/shop`;
       write(`${sources}/Shop.java`, SERVICE.replace('throws Exception {', `$& ${SLOW_MAILER}`));
       write(`${sources}/Mapped.java`, withMapper(spring));
       await maven(cwd, ['package', '-Dmaven.test.skip']);

@@ -19,9 +19,19 @@ record Content(ByteString bytes, String type) {
       return value instanceof byte[] raw && raw.length > 0 ? new Content(ByteString.copyFrom(raw), "application/octet-stream") : NONE;
     }
     try {
-      return new Content(ByteString.copyFrom(json.write(value)), "application/json");
+      return new Content(ByteString.copyFrom(write(json, type, value)), "application/json");
     } catch (IOException | RuntimeException e) {
       throw new IllegalArgumentException(what + " cannot be encoded: " + e.getMessage(), e);
+    }
+  }
+
+  private static byte[] write(Json json, Type type, @Nullable Object value) throws IOException {
+    try {
+      return json.write(value, type);
+    } catch (IOException | RuntimeException e) {
+      // After an unchecked cast, the elements can have other classes than the declared ones.
+      if (!(e instanceof ClassCastException || e.getCause() instanceof ClassCastException)) throw e;
+      return json.write(value, Object.class);
     }
   }
 
@@ -34,11 +44,21 @@ record Content(ByteString bytes, String type) {
       return bytes.toStringUtf8();
     }
     try {
-      return bytes.isEmpty() ? null : json.read(bytes.newInput(), wanted);
+      return bytes.isEmpty() ? null : json.read(bytes, wanted);
     } catch (IOException | RuntimeException e) {
       String problem = what + " is no " + wanted.getTypeName() + ": ";
       String syntax = syntaxError();
       throw syntax != null ? new IllegalArgumentException(problem + syntax) : new IllegalArgumentException(problem + e.getMessage(), e);
+    }
+  }
+
+  /** Returns true if the content is certainly one value of JSON in UTF-8, without a byte order mark. */
+  boolean isJson() {
+    String text = bytes.isValidUtf8() ? bytes.toStringUtf8() : "";
+    try (JsonParser parser = new JsonFactory().createParser(text)) {
+      return parser.nextToken() != null && parser.skipChildren().nextToken() == null;
+    } catch (IOException e) {
+      return false;
     }
   }
 

@@ -12,52 +12,132 @@ import com.fasterxml.jackson.databind.DeserializationConfig;
 import com.fasterxml.jackson.databind.DeserializationContext;
 import com.fasterxml.jackson.databind.DeserializationFeature;
 import com.fasterxml.jackson.databind.JsonDeserializer;
+import com.fasterxml.jackson.databind.Module;
 import com.fasterxml.jackson.databind.ObjectMapper;
+import com.fasterxml.jackson.databind.ObjectWriter;
 import com.fasterxml.jackson.databind.SerializationFeature;
+import com.fasterxml.jackson.databind.SerializerProvider;
 import com.fasterxml.jackson.databind.cfg.CoercionAction;
 import com.fasterxml.jackson.databind.cfg.CoercionInputShape;
 import com.fasterxml.jackson.databind.deser.BeanDeserializerModifier;
 import com.fasterxml.jackson.databind.deser.std.DelegatingDeserializer;
+import com.fasterxml.jackson.databind.exc.InvalidDefinitionException;
+import com.fasterxml.jackson.databind.exc.MismatchedInputException;
 import com.fasterxml.jackson.databind.json.JsonMapper;
 import com.fasterxml.jackson.databind.module.SimpleModule;
 import com.fasterxml.jackson.datatype.jdk8.Jdk8Module;
 import com.fasterxml.jackson.datatype.jsr310.JavaTimeModule;
+import com.fasterxml.jackson.datatype.jsr310.ser.ZonedDateTimeSerializer;
+import com.google.protobuf.ByteString;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
-import java.io.InputStream;
 import java.lang.reflect.Type;
 import java.math.BigDecimal;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.OffsetDateTime;
 import java.time.ZonedDateTime;
+import java.util.List;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 
-/** JSON with Jackson 2. */
-record Jackson2(ObjectMapper mapper) implements Json {
-  /** Returns the default, whose encodings the other SDKs read without a loss. */
+/**
+ * JSON with Jackson 2.
+ *
+ * @param fallback reads what {@code mapper} rejects, such as a string for a class whose constructor takes one. Null with the mapper of an
+ *     application
+ */
+record Jackson2(ObjectMapper mapper, @Nullable ObjectMapper fallback) implements Json {
+  Jackson2(ObjectMapper mapper) {
+    this(mapper, null);
+  }
+
+  /** Returns the default, whose encodings the other SDKs read without a loss. It runs with Jackson 2.15, which Spring Boot 3.2 imposes. */
   static Json portable() {
-    var factory = JsonFactory.builder().addDecorator((from, generator) -> new FiniteNumbers(generator))
-        .streamReadConstraints(StreamReadConstraints.builder().maxStringLength(Integer.MAX_VALUE).build()).build();
-    return new Jackson2(JsonMapper.builder(factory)
-        .addModules(new JavaTimeModule(), new Jdk8Module(), new SimpleModule().setDeserializerModifier(new TimesAsText()))
+    return new Jackson2(portable(true), portable(false));
+  }
+
+  private static ObjectMapper portable(boolean usesConstructors) {
+    var factory = JsonFactory.builder().streamReadConstraints(StreamReadConstraints.builder().maxStringLength(Integer.MAX_VALUE).build()).build();
+    var times = new SimpleModule().setDeserializerModifier(new TimesAsText()).addSerializer(ZonedDateTime.class, new WarningOfLostZone());
+    var mapper = JsonMapper.builder(factory).addModules(new JavaTimeModule(), new Jdk8Module(), times)
+        .addModules(usesConstructors ? kotlinModule() : List.of())
         .disable(SerializationFeature.WRITE_DATES_AS_TIMESTAMPS, SerializationFeature.WRITE_DURATIONS_AS_TIMESTAMPS)
         .disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES, DeserializationFeature.ACCEPT_FLOAT_AS_INT,
             DeserializationFeature.ADJUST_DATES_TO_CONTEXT_TIME_ZONE)
-        .enable(DeserializationFeature.FAIL_ON_TRAILING_TOKENS, DeserializationFeature.FAIL_ON_NUMBERS_FOR_ENUMS)
+        .enable(DeserializationFeature.FAIL_ON_NUMBERS_FOR_ENUMS)
         .withCoercionConfigDefaults(rules -> rules.setCoercion(CoercionInputShape.EmptyString, CoercionAction.Fail))
         .withConfigOverride(BigDecimal.class, type -> type.setFormat(JsonFormat.Value.forShape(JsonFormat.Shape.STRING)))
-        .build());
+        .build();
+    return mapper.setAnnotationIntrospector(new Names(mapper.getDeserializationConfig().getAnnotationIntrospector(), usesConstructors));
+  }
+
+  /** Returns the module for Kotlin if the application has it. Other modules on the class path could change the encodings. */
+  private static List<Module> kotlinModule() {
+    try {
+      Class<?> builder = Class.forName("com.fasterxml.jackson.module.kotlin.KotlinModule$Builder");
+      return List.of((Module) builder.getMethod("build").invoke(builder.getConstructor().newInstance()));
+    } catch (ClassNotFoundException e) {
+      return List.of();
+    } catch (ReflectiveOperationException | LinkageError e) {
+      Nodes.LOG.warn("jackson-module-kotlin is on the class path, but cannot be loaded", e);
+      return List.of();
+    }
   }
 
   @Override
-  public byte[] write(@Nullable Object value) throws IOException {
-    return mapper.writeValueAsBytes(value);
+  public byte[] write(@Nullable Object value, Type type) throws IOException {
+    ObjectWriter writer = mapper.writer();
+    if (value != null && Json.needsDeclaredType(value, type)) {
+      writer = writer.forType(mapper.getTypeFactory().constructSpecializedType(mapper.constructType(type), value.getClass()));
+    }
+    if (fallback == null) return writer.writeValueAsBytes(value);
+    var bytes = new ByteArrayOutputStream();
+    try (JsonGenerator generator = new FiniteNumbers(writer.createGenerator(bytes))) {
+      writer.writeValue(generator, value);
+    }
+    return bytes.toByteArray();
   }
 
   @Override
-  public @Nullable Object read(InputStream json, Type type) throws IOException {
-    return mapper.readValue(json, mapper.constructType(type));
+  public @Nullable Object read(ByteString json, Type type) throws IOException {
+    if (fallback == null) return mapper.readValue(json.newInput(), mapper.constructType(type));
+    try {
+      return readOne(mapper, json, type);
+    } catch (MismatchedInputException | InvalidDefinitionException e) {
+      try {
+        return readOne(fallback, json, type);
+      } catch (IOException again) {
+        if (!String.valueOf(e.getMessage()).contains("Creator")) throw e;
+        throw new IOException("use a record, or one constructor whose parameters are named as the fields, compiled with -parameters. Kotlin "
+            + "needs com.fasterxml.jackson.module:jackson-module-kotlin. " + e.getMessage(), e);
+      }
+    }
+  }
+
+  /** FAIL_ON_TRAILING_TOKENS would also apply to a deserializer that reads a part with the mapper, as that of a value class does. */
+  private static @Nullable Object readOne(ObjectMapper mapper, ByteString json, Type type) throws IOException {
+    try (JsonParser parser = mapper.createParser(json.newInput())) {
+      Object value = mapper.readValue(parser, mapper.constructType(type));
+      if (parser.nextToken() != null) throw new IOException("text follows the value");
+      return value;
+    }
+  }
+
+  /** RFC 3339 has only an offset, and other languages reject a zone behind it. A field with its own format gets another serializer. */
+  @SuppressWarnings("serial")
+  private static final class WarningOfLostZone extends ZonedDateTimeSerializer {
+    private final AtomicBoolean hasWarned = new AtomicBoolean();
+
+    @Override
+    public void serialize(ZonedDateTime time, JsonGenerator generator, SerializerProvider provider) throws IOException {
+      if (!time.getZone().getRules().isFixedOffset() && !hasWarned.getAndSet(true)) {
+        Nodes.LOG.warn("a ZonedDateTime is sent with its offset instead of the zone {}. If only Java reads it, keep the zone with "
+            + "@JsonFormat(with = JsonFormat.Feature.WRITE_DATES_WITH_ZONE_ID) on its field", time.getZone());
+      }
+      super.serialize(time, generator, provider);
+    }
   }
 
   /** Rejects NaN and the infinities, which Jackson would write as strings. */

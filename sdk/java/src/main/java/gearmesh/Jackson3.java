@@ -1,6 +1,6 @@
 package gearmesh;
 
-import java.io.InputStream;
+import com.google.protobuf.ByteString;
 import java.lang.reflect.Type;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.ObjectMapper;
@@ -8,12 +8,13 @@ import tools.jackson.databind.ObjectMapper;
 /** JSON with the application's mapper of Jackson 3, which is an optional dependency. */
 record Jackson3(ObjectMapper mapper) implements Json {
   @Override
-  public byte[] write(@Nullable Object value) {
-    return mapper.writeValueAsBytes(value);
+  public byte[] write(@Nullable Object value, Type type) {
+    if (value == null || !Json.needsDeclaredType(value, type)) return mapper.writeValueAsBytes(value);
+    return mapper.writer().forType(mapper.getTypeFactory().constructSpecializedType(mapper.constructType(type), value.getClass())).writeValueAsBytes(value);
   }
 
   @Override
-  public @Nullable Object read(InputStream json, Type type) {
-    return mapper.readValue(json, mapper.constructType(type));
+  public @Nullable Object read(ByteString json, Type type) {
+    return mapper.readValue(json.newInput(), mapper.constructType(type));
   }
 }

@@ -32,6 +32,16 @@ public final class JobType<I extends @Nullable Object, R extends @Nullable Objec
     return new JobType<>(name, input.getType(), result.getType(), new JobOptions());
   }
 
+  /** Defines a function with a generic input. */
+  public static <I, R> JobType<I, R> of(String name, TypeReference<I> input, Class<R> result) {
+    return new JobType<>(name, input.getType(), result, new JobOptions());
+  }
+
+  /** Defines a function with a generic result. */
+  public static <I, R> JobType<I, R> of(String name, Class<I> input, TypeReference<R> result) {
+    return new JobType<>(name, input, result.getType(), new JobOptions());
+  }
+
   /** Returns the name of the function. */
   public String name() {
     return name;

@@ -73,6 +73,7 @@ final class Settings {
   }
 
   private ManagedChannel open(String endpoint, ChannelCredentials with) {
+    Providers.complete();
     return Grpc.newChannelBuilder("dns:///" + endpoint.replace("[", "%5B").replace("]", "%5D"), with)
         .proxyDetector(proxyFor(endpoint)).defaultServiceConfig(SHUFFLED).disableServiceConfigLookUp().disableRetry()
         .keepAliveTime(10, TimeUnit.SECONDS).keepAliveTimeout(5, TimeUnit.SECONDS).userAgent("gearmesh-java").build();

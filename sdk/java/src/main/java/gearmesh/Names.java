@@ -1,0 +1,128 @@
+package gearmesh;
+
+import com.fasterxml.jackson.annotation.JacksonAnnotation;
+import com.fasterxml.jackson.annotation.JsonCreator;
+import com.fasterxml.jackson.annotation.JsonProperty;
+import com.fasterxml.jackson.annotation.JsonValue;
+import com.fasterxml.jackson.databind.AnnotationIntrospector;
+import com.fasterxml.jackson.databind.PropertyName;
+import com.fasterxml.jackson.databind.annotation.JsonSerialize;
+import com.fasterxml.jackson.databind.cfg.MapperConfig;
+import com.fasterxml.jackson.databind.introspect.Annotated;
+import com.fasterxml.jackson.databind.introspect.AnnotatedField;
+import com.fasterxml.jackson.databind.introspect.AnnotatedMember;
+import com.fasterxml.jackson.databind.introspect.AnnotatedMethod;
+import com.fasterxml.jackson.databind.introspect.AnnotatedParameter;
+import com.fasterxml.jackson.databind.introspect.AnnotationIntrospectorPair;
+import com.fasterxml.jackson.databind.introspect.NopAnnotationIntrospector;
+import java.lang.reflect.AnnotatedElement;
+import java.lang.reflect.Constructor;
+import java.lang.reflect.Field;
+import java.lang.reflect.Method;
+import java.lang.reflect.Modifier;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Locale;
+import java.util.Objects;
+import java.util.function.Function;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Links the properties of the default mapper to fields and to the parameters of constructors. Jackson writes {@code isDryRun()} as
+ * "dryRun" and {@code getXPos()} as "xpos", and would read neither into {@code isDryRun} or {@code xPos}. These members therefore get the
+ * name of their getter, and their own name as an alias. The written names stay, because stored jobs and other programs have them.
+ */
+@SuppressWarnings("serial")
+final class Names extends AnnotationIntrospectorPair {
+  private static final Pattern CAPITALS = Pattern.compile("^\\p{Lu}+");
+
+  private final boolean usesOnlyConstructor;
+
+  Names(AnnotationIntrospector usual, boolean usesOnlyConstructor) {
+    super(usual, NopAnnotationIntrospector.instance);
+    this.usesOnlyConstructor = usesOnlyConstructor;
+  }
+
+  @Override
+  public @Nullable String findImplicitPropertyName(AnnotatedMember member) {
+    // The module for Kotlin would keep the prefix.
+    if (member instanceof AnnotatedMethod method && isFlag(method.getAnnotated())) return null;
+    String own = ownName(member);
+    String written = own == null ? null : writtenName(member, own);
+    return written != null ? written : own;
+  }
+
+  @Override
+  public @Nullable List<PropertyName> findPropertyAliases(Annotated annotated) {
+    List<PropertyName> usual = super.findPropertyAliases(annotated);
+    if (!(annotated instanceof AnnotatedMember member)) return usual;
+    String own = ownName(member);
+    if (own == null) return usual;
+    String written = writtenName(member, own);
+    // Without the module for Kotlin, a writer ignores the annotation of a parameter.
+    boolean isRenamed = member instanceof AnnotatedParameter && member.hasAnnotation(JsonProperty.class) && !member.getDeclaringClass().isRecord();
+    if (written == null && !isRenamed) return usual;
+    var all = new ArrayList<PropertyName>(Objects.requireNonNullElse(usual, List.of()));
+    all.add(PropertyName.construct(own));
+    if (written != null) all.add(PropertyName.construct(written));
+    return all;
+  }
+
+  @Override
+  public JsonCreator.@Nullable Mode findCreatorAnnotation(MapperConfig<?> config, Annotated annotated) {
+    return isOnlyConstructor(annotated.getAnnotated()) ? JsonCreator.Mode.PROPERTIES : super.findCreatorAnnotation(config, annotated);
+  }
+
+  private @Nullable String ownName(AnnotatedMember member) {
+    if (member instanceof AnnotatedParameter parameter && parameter.getMember() instanceof Constructor<?> constructor && isOnlyConstructor(constructor)) {
+      return constructor.getParameters()[parameter.getIndex()].getName();
+    }
+    String usual = super.findImplicitPropertyName(member);
+    return usual == null && member instanceof AnnotatedField ? member.getName() : usual;
+  }
+
+  /** Returns the name under which Jackson writes the getter of a field or parameter, or null if that is its own name. */
+  private static @Nullable String writtenName(AnnotatedMember member, String own) {
+    // A link would apply the annotations or the visibility of a field to its getter, and so change the JSON.
+    boolean isPlainField = member instanceof AnnotatedField field && !field.isPublic() && !field.isTransient() && isPlain(field.getAnnotated());
+    if (!(isPlainField || member instanceof AnnotatedParameter) || member.getDeclaringClass().isRecord() || own.isEmpty()) return null;
+    String capitalised = Character.toUpperCase(own.charAt(0)) + own.substring(1);
+    return Arrays.stream(member.getDeclaringClass().getMethods()).filter(method -> method.getParameterCount() == 0).map(method -> {
+      String name = method.getName();
+      if (isFlag(method) && (name.equals(own) || name.equals("is" + capitalised))) return lowerCapitals(name.substring(2));
+      return name.equals("get" + capitalised) || name.equals("get" + own) ? lowerCapitals(name.substring(3)) : own;
+    }).filter(name -> !name.equals(own)).findFirst().orElse(null);
+  }
+
+  private static boolean isPlain(AnnotatedElement element) {
+    return Arrays.stream(element.getAnnotations()).noneMatch(one -> one.annotationType().isAnnotationPresent(JacksonAnnotation.class));
+  }
+
+  private static String lowerCapitals(String name) {
+    return CAPITALS.matcher(name).replaceFirst(match -> match.group().toLowerCase(Locale.ROOT));
+  }
+
+  private static boolean isFlag(Method method) {
+    return method.getName().matches("is\\p{Lu}[^-]*") && method.getParameterCount() == 0 && !method.getDeclaringClass().isRecord()
+        && (method.getReturnType() == boolean.class || method.getReturnType() == Boolean.class);
+  }
+
+  /** Returns true for the only constructor of an application's class that has no form of its own, if each parameter names a field. */
+  private boolean isOnlyConstructor(@Nullable AnnotatedElement element) {
+    if (!usesOnlyConstructor || !(element instanceof Constructor<?> constructor) || constructor.getParameterCount() == 0) return false;
+    Class<?> type = constructor.getDeclaringClass();
+    if (type.isRecord() || type.isEnum() || Modifier.isAbstract(type.getModifiers()) || type.getDeclaredConstructors().length > 1) return false;
+    List<String> fields = inherited(type, Class::getDeclaredFields).map(Field::getName).toList();
+    return Arrays.stream(constructor.getParameters()).allMatch(one -> one.isNamePresent() && !one.isImplicit() && isPlain(one) && fields.contains(one.getName()))
+        && inherited(type, one -> new Class<?>[] {one}).noneMatch(one -> one.isAnnotationPresent(JsonSerialize.class))
+        && Stream.of(Stream.of(constructor), inherited(type, Class::getDeclaredMethods), inherited(type, Class::getDeclaredFields)).flatMap(all -> all)
+            .noneMatch(one -> one.isAnnotationPresent(JsonCreator.class) || one.isAnnotationPresent(JsonValue.class));
+  }
+
+  private static <T> Stream<T> inherited(Class<?> type, Function<Class<?>, T[]> members) {
+    return Stream.<Class<?>>iterate(type, Objects::nonNull, Class::getSuperclass).flatMap(one -> Arrays.stream(members.apply(one)));
+  }
+}

@@ -1,0 +1,35 @@
+// Prints, for each class, its JSON and what the default mapper reads from that JSON and from the other forms.
+import com.fasterxml.jackson.annotation.JsonProperty
+import gearmesh.FakeGearmesh
+import gearmesh.JobType
+
+data class AllDefaults(val table: String = "", val isDryRun: Boolean = false, val xPos: Int = 0)
+data class NoDefaults(val to: String, val isUrgent: Boolean)
+data class Single(val to: String)
+data class Mutable(var isDryRun: Boolean = false)
+data class SomeDefaults(val to: String, val tries: Int = 3)
+data class Renamed(@JsonProperty("mail_to") val to: String?, val isUrgent: Boolean?)
+@JvmInline value class Id(val text: String)
+data class Special(val id: Id, val isbn: String, val isOf: String)
+
+fun show(value: Any, vararg others: String) = FakeGearmesh().use { fake ->
+  val type = JobType.of("own", value.javaClass, Void::class.java)
+  fake.client().submit(type, value)
+  val written = fake.specs(type)[0].payload.toStringUtf8().replace('"', '\'')
+  for ((index, json) in listOf(written, *others).withIndex()) {
+    fake.client().submit(JobType.of("$index", ByteArray::class.java, Void::class.java), json.replace('\'', '"').toByteArray())
+    val read = runCatching { fake.inputs(JobType.of("$index", value.javaClass, Void::class.java))[0] }
+    println("$json ${read.getOrElse { if ("jackson-module-kotlin" in "$it") "needs the module" else "rejected" }}")
+  }
+}
+
+fun main(modules: Array<String>) {
+  show(AllDefaults("users", true, 1), "{'isDryRun':true,'xPos':1}")
+  show(NoDefaults("ada", true), "{'to':'ada','isUrgent':true}", "{}")
+  show(Single("ada"), "'ada'")
+  show(Mutable(true))
+  show(SomeDefaults("ada", 1), "{'to':'ada'}")
+  if (modules.isEmpty()) return
+  show(Renamed("ada", true), "{'to':'ada'}")
+  show(Special(Id("7"), "a", "b"))
+}
