@@ -13,12 +13,14 @@ import type { Authenticator, Caller, Gate } from '../../../access/types.js';
 import type { Deps } from '../../common/deps.js';
 import { type CallStatus, reportCallError } from '../../common/errors.js';
 import type { MethodPermissions } from '../method-permissions.js';
-import { claimStatusOf, LINK_KEY, Link } from './link.js';
-import { type CallListener, limitRequest } from './open-requests.js';
+import { claimStatusOf, countAbandoned, LINK_KEY, Link } from './link.js';
+import { limitRequest } from './open-requests.js';
 import { RequestMeter } from './request-meter.js';
 
 /** Key of the caller among the opaque values of a call's metadata. These values are local: no header can set them. */
 const CALLER_KEY = 'caller';
+
+type CallListener = Parameters<ServerInterceptingCallInterface['start']>[0];
 
 interface Credential {
   readonly authenticator: Authenticator;
@@ -87,24 +89,22 @@ export class Admission {
     const permission = this.#permissions.get(path);
     const origin = this.#arriving;
     const start = call.start.bind(call);
-    call.start = (listener) => {
+    call.start = (given) => {
       try {
         if (permission === undefined) throw new Error(`${path} has no permission`);
         if (origin === null)
           throw new Error('unsupported version of @grpc/grpc-js: the connection of a call is unknown');
         const link = new Link(this.#deps.transit, permission, origin.socket, origin.stream);
         Reflect.set(call, LINK_KEY, link);
+        origin.stream.once('close', () =>
+          countAbandoned(this.#deps, link, path.slice(1), Number(call.getDeadline())),
+        );
+        const listener = requestStream ? given : whileOpen(given, origin.stream);
         if (permission === 'open') {
           this.#admitOpen(origin);
           this.#onAdmitted(origin.stream, path);
-          start(
-            limitRequest(
-              call,
-              origin.stream,
-              linked(listener, null, link),
-              this.#deps.limits.openMessageBytesMax,
-            ),
-          );
+          limitRequest(call, origin.stream, this.#deps.limits.openMessageBytesMax);
+          start(linked(listener, null, link));
           return;
         }
         const begin = (caller: Caller): void => {
@@ -215,6 +215,19 @@ function withCaller(metadata: Metadata, caller: Caller | null, link: Link): Meta
   if (caller !== null) metadata.setOpaque(CALLER_KEY, caller);
   metadata.setOpaque(LINK_KEY, link);
   return metadata;
+}
+
+/**
+ * Node.js also reports the end of a request whose call has ended. grpc-js would then start a handler that it never cancels, or count a
+ * request that has not arrived as UNIMPLEMENTED.
+ */
+function whileOpen(listener: CallListener, stream: ServerHttp2Stream): CallListener {
+  return {
+    ...listener,
+    onReceiveHalfClose() {
+      if (!stream.headersSent && !stream.closed && !stream.destroyed) listener.onReceiveHalfClose();
+    },
+  };
 }
 
 function linked(

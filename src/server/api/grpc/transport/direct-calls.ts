@@ -18,6 +18,7 @@ import type { Deps } from '../../common/deps.js';
 import type { Admission, EarlyAdmission } from './admission.js';
 import { type CallCounts, callCounter, http2ServerOf } from './library.js';
 import { describeLibraryStatus } from './library-status.js';
+import { countAbandoned, linkOf } from './link.js';
 import { TIMEOUT_HEADER, timeoutMsOf } from './long-deadlines.js';
 import { PREFIX_BYTES } from './request-meter.js';
 import type { UnaryCall, UnaryMethod } from './stream.js';
@@ -218,7 +219,15 @@ class DirectCall implements UnaryCall {
   }
 
   #closed(): void {
-    if (this.#received !== null) this.#counts = this.#parts.count(this.#admitted.session);
+    if (this.#received !== null) {
+      this.#counts = this.#parts.count(this.#admitted.session);
+      countAbandoned(
+        this.#parts.deps,
+        linkOf(this.metadata),
+        this.#headers[':path']!.slice(1),
+        this.#deadline,
+      );
+    }
     this.#end(false, false);
     this.#onCancelled();
   }

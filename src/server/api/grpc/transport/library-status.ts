@@ -39,10 +39,9 @@ export function addErrorDetails(deps: Deps, permissions: MethodPermissions): Ser
       const { openMessageBytesMax, messageBytesMax } = deps.limits;
       const bytesMax = permissions.get(method.path) === 'open' ? openMessageBytesMax : messageBytesMax;
       const described = describeLibraryStatus(deps, method, original, bytesMax);
-      // Handlers count their calls. For a call with a single request, the handler starts only once the request has been read, so
-      // a call that fails earlier must be counted here.
-      if (!method.requestStream && claimStatusOf(call))
-        deps.metrics?.rpc(method.path.slice(1), status[described.code]);
+      // Handlers count their calls. They start only after the admission, and after a single request has been read, so a call that
+      // fails earlier must be counted here.
+      if (claimStatusOf(call)) deps.metrics?.rpc(method.path.slice(1), status[described.code]);
       sendStatus(described);
     };
     // Replacing `sendStatus` on the original call is faster than wrapping the call.

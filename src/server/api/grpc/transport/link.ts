@@ -6,6 +6,7 @@ import { Inflow } from '../../../../shared/base/transit/inflow.js';
 import { Outflow } from '../../../../shared/base/transit/outflow.js';
 import { readerAt, senderAt } from '../../../../shared/base/transit/socket-ends.js';
 import type { Transit } from '../../../../shared/base/transit/transit.js';
+import type { Deps } from '../../common/deps.js';
 
 /** Key among the opaque values of a call's metadata. These values are local: no header can set them. */
 export const LINK_KEY = 'link';
@@ -79,6 +80,20 @@ export class Link {
 /** As `Link.claimStatus`, for a call of grpc-js. It has no link only if its admission has failed at once. */
 export function claimStatusOf(call: ServerInterceptingCallInterface): boolean {
   return (Reflect.get(call, LINK_KEY) as Link | undefined)?.claimStatus() ?? true;
+}
+
+/** Counts a call that has ended without a status before its handler started, unless it is counted. `deadline`: as `getDeadline`. */
+export function countAbandoned(
+  { clock, limits, metrics }: Deps,
+  link: Link,
+  method: string,
+  deadline: number,
+): void {
+  if (!link.claimStatus()) return;
+  metrics?.rpc(
+    method,
+    deadline - clock.wallMs() <= limits.deadlineMarginMs ? 'DEADLINE_EXCEEDED' : 'CANCELLED',
+  );
 }
 
 export function linkOf(metadata: Metadata): Link {

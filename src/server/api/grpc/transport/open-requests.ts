@@ -2,18 +2,15 @@ import type { ServerHttp2Stream } from 'node:http2';
 import { type ServerInterceptingCallInterface, status } from '@grpc/grpc-js';
 import { PREFIX_BYTES } from './request-meter.js';
 
-export type CallListener = Parameters<ServerInterceptingCallInterface['start']>[0];
-
 /**
  * Limits the request of a method that needs no credential and has a single request message. grpc-js has only one limit for all
- * methods. Returns the listener with which to start the call.
+ * methods. Must precede the start of the call.
  */
 export function limitRequest(
   call: ServerInterceptingCallInterface,
   stream: ServerHttp2Stream,
-  listener: CallListener,
   bytesMax: number,
-): CallListener {
+): void {
   // Limits the size after decompression. There is no public API for it.
   Reflect.set(call, 'maxReceiveMessageSize', bytesMax);
   const prefix = Buffer.alloc(PREFIX_BYTES);
@@ -31,11 +28,4 @@ export function limitRequest(
       call.sendStatus({ code: status.UNIMPLEMENTED, details: 'this method takes only one request message' });
     }
   });
-  return {
-    ...listener,
-    onReceiveHalfClose() {
-      // grpc-js would start the handler even if the call has ended, and would never cancel it.
-      if (!stream.headersSent && !stream.closed) listener.onReceiveHalfClose();
-    },
-  };
 }

@@ -2,7 +2,7 @@ import { kindOf } from '../../../../shared/base/intake/intake.js';
 import { type Sender, senderOn } from '../../../../shared/base/intake/lane.js';
 import type { Deps } from '../../common/deps.js';
 import type { ServedMethod } from './call.js';
-import { type Link, linkOf } from './link.js';
+import { countAbandoned, type Link, linkOf } from './link.js';
 import type { AnyCall } from './stream.js';
 import type { StreamLimits } from './stream-limits.js';
 
@@ -52,8 +52,7 @@ export function inTurns(
       if (!leave()) return;
       count(-1);
       endWait?.(true);
-      const isLate = leftMs() <= deps.limits.deadlineMarginMs;
-      if (link.claimStatus()) deps.metrics?.rpc(method, isLate ? 'DEADLINE_EXCEEDED' : 'CANCELLED');
+      countAbandoned(deps, link, method, Number(call.getDeadline()));
     });
   };
 }

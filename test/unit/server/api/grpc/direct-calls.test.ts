@@ -7,7 +7,7 @@ import { connect, constants } from 'node:http2';
 import zlib, { deflateSync, gzipSync } from 'node:zlib';
 import { getChannelzHandlers, Metadata } from '@grpc/grpc-js';
 import fc from 'fast-check';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import * as job from '../../../../../proto/gen/gearmesh/v1/job.js';
 import * as worker from '../../../../../proto/gen/gearmesh/v1/worker.js';
 import type { CallOptions } from '../../../../../src/cluster/node/contract/interface.js';
@@ -92,7 +92,17 @@ const CALL = fc.record({
     undefined,
   ),
   encoding: mostly(undefined, 'identity', 'gzip', 'snappy'),
-  timeout: fc.constantFrom(undefined, `${TIMEOUT_MS}m`, '2S', '2000900u', '2 S', '500H', '99999999H', 'soon'),
+  timeout: fc.constantFrom(
+    undefined,
+    `${TIMEOUT_MS}m`,
+    '2S',
+    '2000900u',
+    '1m',
+    '2 S',
+    '500H',
+    '99999999H',
+    'soon',
+  ),
   caller: mostly('granted', 'anonymous', 'unknown', 'viewer', 'revoked meanwhile', 'not known here yet'),
   node: mostly(
     'answers',
@@ -104,7 +114,7 @@ const CALL = fc.record({
     'is slow',
   ),
   /** What happens between the two parts of the request. */
-  meanwhile: mostly('nothing', 'half the time passes', 'the deadline passes', 'cancel', 'GOAWAY'),
+  meanwhile: mostly('nothing', 'half the time passes', 'the deadline passes', 'cancel', 'reset', 'GOAWAY'),
   /** What happens if the whole request has no answer. */
   finally: fc.constantFrom('the deadline passes', 'cancel', 'disconnect', 'GOAWAY'),
 });
@@ -223,14 +233,18 @@ async function observe(call: Call, directPaths: readonly string[]) {
         before = now;
       }
     };
-    const stream = session.request({
-      ':method': 'POST',
-      ':path': call.path,
-      'content-type': call.type,
-      'grpc-timeout': call.timeout,
-      'grpc-encoding': ['gzip', 'deflate'].includes(call.body) ? call.body : call.encoding,
-      authorization: tokenFor(fixture, call.caller, slow),
-    });
+    const reset = new AbortController();
+    const stream = session.request(
+      {
+        ':method': 'POST',
+        ':path': call.path,
+        'content-type': call.type,
+        'grpc-timeout': call.timeout,
+        'grpc-encoding': ['gzip', 'deflate'].includes(call.body) ? call.body : call.encoding,
+        authorization: tokenFor(fixture, call.caller, slow),
+      },
+      { signal: reset.signal },
+    );
     const keep = ({ date, ...headers }: Counts): number =>
       client.push(Object.entries(headers).sort(), typeof date);
     stream.on('response', keep).on('trailers', keep);
@@ -245,6 +259,8 @@ async function observe(call: Call, directPaths: readonly string[]) {
         await settled();
       }
       if (event === 'cancel') stream.close(constants.NGHTTP2_CANCEL);
+      // Unlike `close`, this does not end the request first.
+      if (event === 'reset') reset.abort();
       if (event === 'GOAWAY') fixture.server.divert(true);
       await settled();
     };
@@ -298,6 +314,33 @@ test.each(DIRECT_PATHS)('the usual call of %s succeeds without grpc-js', async (
   expect(library.mock.calls.map(([headers]) => headers[':path'])).toEqual(['/grpc.health.v1.Health/Check']);
 });
 
+describe.each([
+  ['directly', DIRECT_PATHS],
+  ['by grpc-js', []],
+])('a call that is served %s and reset before its request arrives', (_, directPaths) => {
+  test.each([
+    ['has sent nothing', { cut: 0 }],
+    ['has sent half a prefix', { cut: 4 }],
+    ['has sent half a message', { cut: 30 }],
+    ['has begun a large message', { cut: 30, payloadBytes: 40_000 }],
+    ['waits for its admission', { caller: 'not known here yet' }],
+  ] as const)('counts once as CANCELLED if it %s', async (_, how) => {
+    const { counted } = await observe(
+      { ...USUAL, path: DIRECT_PATHS[0]!, meanwhile: 'reset', ...how },
+      directPaths,
+    );
+    expect(counted.filter((one) => !one.startsWith('Check '))).toEqual(['SubmitJob CANCELLED']);
+  });
+
+  test('counts as DEADLINE_EXCEEDED shortly before its deadline', async () => {
+    const { counted } = await observe(
+      { ...USUAL, path: DIRECT_PATHS[0]!, meanwhile: 'reset', timeout: '1m' },
+      directPaths,
+    );
+    expect(counted.filter((one) => !one.startsWith('Check '))).toEqual(['SubmitJob DEADLINE_EXCEEDED']);
+  });
+});
+
 test(
   'rule: direct calls - each call has the same effects with and without grpc-js',
   async () => {
@@ -305,7 +348,9 @@ test(
       const direct = await observe(call, DIRECT_PATHS);
       expect(direct).toEqual(await observe(call, []));
       const name = call.path.split('/')[2]!;
-      expect(direct.counted.filter((one) => one.startsWith(`${name} `)).length).toBeLessThan(2);
+      // grpc-js rejects another type before it knows the method.
+      const count = call.type?.startsWith('application/grpc') ? 1 : 0;
+      expect(direct.counted.filter((one) => one.startsWith(`${name} `))).toHaveLength(count);
     });
     const examples = Object.keys(BODIES).map((body): [Call] => [{ ...USUAL, path: DIRECT_PATHS[0]!, body }]);
     const late = { ...USUAL, path: DIRECT_PATHS[0]!, timeout: '2S', finally: 'the deadline passes' } as const;
