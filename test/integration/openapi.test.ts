@@ -6,9 +6,10 @@ import { promisify } from 'node:util';
 import SwaggerParser from '@apidevtools/swagger-parser';
 import { buildSync } from 'esbuild';
 import { generateSource } from 'oazapfts';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { OPERATIONS } from '../../src/server/api/http/v1/openapi/operations.js';
 import { ROUTES } from '../../src/server/api/http/v1/routes.js';
+import { SCHEDULE_KEYS } from '../../src/server/schedule-file/declaration.js';
 import { httpRequest } from '../support/http-request.js';
 import { checkAgainstOpenApi } from '../support/openapi.js';
 import { PlainHttp } from '../support/plain-http.js';
@@ -52,6 +53,53 @@ it('each operation has a route and a name of its own', () => {
     ROUTES.map(({ method, path }) => `${method} ${path}`).sort(),
   );
   expect(new Set(Object.values(OPERATIONS).map(({ id }) => id)).size).toBe(ROUTES.length);
+});
+
+describe('the shape on which generators depend', () => {
+  const text = readFileSync(SHIPPED, 'utf8');
+  const run = JSON.parse(text).paths['/v1/run/{function_name}'].post;
+
+  it('allows further fields in each object with known fields', () => {
+    const closed: string[] = [];
+    JSON.parse(text, (_, value) => {
+      if (value?.properties && value.additionalProperties !== true)
+        closed.push(Object.keys(value.properties).join());
+      return value;
+    });
+    // The server rejects unknown keys of a schedule.
+    expect(closed).toEqual([SCHEDULE_KEYS.join()]);
+  });
+
+  it('declares `meta` as a free object', () => {
+    const { schema } = run.parameters.find(({ name }: { name: string }) => name === 'meta');
+    expect(schema).not.toHaveProperty('additionalProperties');
+  });
+
+  it('makes runJob ask for an error instead of a 202', async () => {
+    const http = new PlainHttp(origin);
+    const accept = Object.keys(run.responses[200].content).find((type) => /json|\*/.test(type))!;
+    const { status, headers, json } = await http.call('POST run/idle?wait=0', '', { accept });
+    const id = headers['gearmesh-job'];
+    expect({ status, ...json }).toMatchObject({
+      status: 409,
+      reason: 'OUTCOME_UNKNOWN',
+      outcome: 'UNKNOWN',
+      id,
+    });
+    expect(headers.location).toBe(`../jobs/${id}`);
+    const again = () => http.call(`POST run/idle?wait=0&id=${id}`, '', { accept });
+    expect((await again()).json.id).toBe(id);
+    await http.call((await http.lease('idle')).to('done'), 'late');
+    expect(await again()).toMatchObject({ status: 200, body: 'late' });
+    await http.call(`POST jobs/${id}/delete`);
+  });
+
+  it.each(['*/*', 'application/json', 'application/octet-stream,*/*,application/json'])(
+    'keeps the 202 for a client of an earlier document, which accepts %s',
+    async (accept) => {
+      expect((await new PlainHttp(origin).call('POST run/earlier?wait=0', '', { accept })).status).toBe(202);
+    },
+  );
 });
 
 it('the check of the tests finds each kind of difference', async () => {

@@ -197,6 +197,36 @@ describe('options', () => {
     await expect(client.queues.get('bad')).rejects.toMatchObject({ reason: 'NOT_FOUND' });
   });
 
+  it('can number the values of a list, in their order', async () => {
+    await http.submit('numbered.a', 'a');
+    await http.submit('numbered.b?meta.list[0]=kept', 'b');
+    const wrong = await http.call('POST lease?function[1]=numbered.b&function[0]=numbered.a');
+    expect(wrong.json.message).toContain('function[1]: must be function[0]');
+    const call = 'POST lease?function%5B0%5D=numbered.b&function%5B1%5D=numbered.a&ordered=true';
+    expect(await http.call(call)).toMatchObject({
+      body: 'b',
+      headers: { 'gearmesh-meta': 'list%5B0%5D=kept' },
+    });
+    expect((await http.call(call)).body).toBe('a');
+  });
+
+  it('can replace the header Content-Type', async () => {
+    const post = (call: string, type: string) =>
+      http.call(`${call}content-type=text/${type}`, 'x', { 'content-type': 'application/octet-stream' });
+    const { id } = (await post('POST submit/typed?', 'first')).json;
+    const stored = async () => (await http.call(`GET jobs/${id}?view=full`)).json;
+    expect(await stored()).toMatchObject({ content_type: 'text/first' });
+    await post(`POST jobs/${id}/payload?`, 'second');
+    const { to } = await http.lease('typed');
+    await post(`${to('checkpoint')}&`, 'saved');
+    expect(await stored()).toMatchObject({
+      content_type: 'text/second',
+      checkpoint: { content_type: 'text/saved' },
+    });
+    await post(`${to('done')}&`, 'result');
+    expect(await stored()).toMatchObject({ result_content_type: 'text/result' });
+  });
+
   it('are refused in the body, like a wrong method or path', async () => {
     expect((await http.call('POST lease?function=f', 'wait=1s')).json.message).toContain(
       'belong in the query',

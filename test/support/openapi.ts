@@ -95,7 +95,7 @@ export function checkAgainstOpenApi(method: string, target: string, answer: Http
   const response =
     responses[answer.status] ?? (answer.status >= 400 ? components.responses.Error : undefined);
   const problems = response ? responseProblems(response, answer) : ['the status is not described'];
-  const options = new URLSearchParams(query.join('?'));
+  const options = new URLSearchParams(query.join('?').replace(/%5B\d+%5D=/g, '='));
   // The document offers no form that causes a warning.
   const isPlainSuccess = answer.status < 300 && answer.headers.warning === undefined;
   for (const one of isPlainSuccess ? parameters : [])

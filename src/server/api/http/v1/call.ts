@@ -26,6 +26,11 @@ export interface Call {
 /** Resolves with the reply, or with null after streaming the response itself. */
 export type Handler = (call: Call) => Promise<Reply | null>;
 
+/** The media type of the body. The option serves generated clients, which cannot set the header, or then encode the body again. */
+export function contentTypeOf({ options, exchange }: Call): string | undefined {
+  return options.read('content-type') ?? exchange.request.headers['content-type'];
+}
+
 /** Returns the option `wait` in milliseconds. Throws if an option that was read so far is invalid, or if too many calls wait. */
 export function admitWait({ options, waitingCalls, exchange }: Call, defaultMs: number): number {
   const waitMs = options.readMs('wait', 0, LEASE_WAIT_MS_MAX, defaultMs);

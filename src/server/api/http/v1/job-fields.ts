@@ -19,7 +19,7 @@ import { checkJobSpec } from '../../common/checks/validate-job.js';
 import type { NotAssigned } from '../../common/convert/convert.js';
 import { toDurationIfSet } from '../../common/convert/time.js';
 import { DURATION_MS_MAX, METADATA_BYTES_MAX, MULTIPLIER_MAX } from '../../common/limits.js';
-import type { Call } from './call.js';
+import { type Call, contentTypeOf } from './call.js';
 import { RULE_OPTIONS, withRulesOf } from './job-rules.js';
 import type { Options } from './options.js';
 import { type Headers, headerText } from './responses.js';
@@ -87,7 +87,7 @@ export function wantedJob(call: Call): Complete<ProtoSpec> {
     after: [],
     groupId: '',
     unique: undefined,
-    contentType: headers['content-type'] ?? '',
+    contentType: contentTypeOf(call) ?? '',
     metadata:
       cost === undefined ? options.readMetadata() : { ...options.readMetadata(), [COST_KEY]: `${cost}` },
     priority: options.readChoice('priority', PRIORITIES) ?? Priority.NORMAL,

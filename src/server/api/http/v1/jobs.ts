@@ -8,7 +8,7 @@ import { updateJob } from '../../common/calls/update-job.js';
 import { invalid } from '../../common/checks/validate.js';
 import { toJob } from '../../common/convert/convert.js';
 import { DURATION_MS_MAX } from '../../common/limits.js';
-import { admitWait, type Call, type Handler, LATEST } from './call.js';
+import { admitWait, type Call, contentTypeOf, type Handler, LATEST } from './call.js';
 import { readInline, readMessage, sendContent } from './content.js';
 import { waitForEnd } from './job-end.js';
 import { PRIORITIES } from './job-fields.js';
@@ -101,6 +101,6 @@ export async function setPayload(call: Call): Promise<Reply> {
   return applyUpdate(call, {
     ...request,
     payload,
-    contentType: call.exchange.request.headers['content-type'],
+    contentType: contentTypeOf(call),
   });
 }

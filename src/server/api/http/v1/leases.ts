@@ -33,7 +33,7 @@ import {
   NAME_BYTES_MAX,
   TEXT_BYTES_MAX,
 } from '../../common/limits.js';
-import { admitWait, type Call } from './call.js';
+import { admitWait, type Call, contentTypeOf } from './call.js';
 import { readInline, readMessage, readReport, sendContent, withContent } from './content.js';
 import { assignmentHeaders } from './job-fields.js';
 import { type Headers, noContent, type Reply } from './responses.js';
@@ -150,7 +150,7 @@ function settle(call: Call, outcome: Outcome, next: LeaseRequest | null): Promis
 }
 
 export function done(call: Call): Promise<Reply | null> {
-  const resultContentType = call.exchange.request.headers['content-type'];
+  const resultContentType = contentTypeOf(call);
   const next = readNext(call);
   const outcome = toOutcome(call, {
     kind: OutcomeKind.COMPLETE,
@@ -294,7 +294,7 @@ export async function saveCheckpoint(call: Call): Promise<Reply> {
   const { exchange, api, options } = call;
   const number = options.readNumber('number', 1) ?? 0;
   const leaseToken = readToken(call);
-  const contentType = exchange.request.headers['content-type'] ?? '';
+  const contentType = contentTypeOf(call) ?? '';
   const value = await readInline(call, CHECKPOINT_BYTES_MAX, 'a checkpoint');
   const checkpoint = checkCheckpoint(options, { leaseToken, number, checkpoint: { value, contentType } });
   options.throwIfInvalid();

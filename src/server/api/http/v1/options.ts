@@ -100,7 +100,7 @@ export class Options extends Checker {
     for (const pair of query.replaceAll('+', ' ').split('&')) {
       if (pair === '') continue;
       const [encodedName = '', ...rest] = pair.split('=');
-      const name = percentDecode('query', encodedName);
+      const name = this.#withoutIndex(percentDecode('query', encodedName));
       const isMeta = name.startsWith(META);
       if (!known.includes(isMeta ? `${META}NAME` : name)) {
         throw invalid(name, `is not an option of this call; its options are ${known.join(', ')}`);
@@ -206,6 +206,15 @@ export class Options extends Checker {
       const agoMs = /[a-z]$/.test(text) ? parseMs(text) : undefined;
       return agoMs === undefined ? this.#time(name, text) : toTimestamp(Math.max(0, nowMs - agoMs));
     });
+  }
+
+  /** Libraries of Ruby and PHP number the values of a list: `function[0]=a&function[1]=b`. Throws unless they are in order. */
+  #withoutIndex(written: string): string {
+    const [, name = '', index] = /^([a-z-]+)\[(\d+)\]$/.exec(written) ?? [];
+    if (!this.#known.includes(name)) return written;
+    const { length } = this.readAll(name);
+    if (index !== `${length}`) throw invalid(written, `must be ${name}[${length}]: the indexes count from 0`);
+    return name;
   }
 
   #time(name: string, text: string): Timestamp | undefined {

@@ -60,11 +60,12 @@ const get = routeOf('GET', false);
 const post = routeOf('POST', true);
 const postEmpty = routeOf('POST', false);
 
+const TYPE = 'content-type';
 const NEXT = ['next', ...LEASE_OPTIONS];
 
 export const ROUTES: readonly Route[] = [
-  post('/v1/run/FUNCTION', 'submit', run, ['wait', ...JOB_OPTIONS]),
-  post('/v1/submit/FUNCTION', 'submit', submit, JOB_OPTIONS),
+  post('/v1/run/FUNCTION', 'submit', run, ['wait', ...JOB_OPTIONS, TYPE]),
+  post('/v1/submit/FUNCTION', 'submit', submit, [...JOB_OPTIONS, TYPE]),
   get('/v1/jobs/ID', 'readStates', getJob, ['wait', 'view']),
   get('/v1/jobs/ID/result', 'readJobs', getResult, ['wait']),
   get('/v1/jobs/ID/payload', 'readPayload', getPayload, []),
@@ -78,7 +79,7 @@ export const ROUTES: readonly Route[] = [
   postEmpty('/v1/jobs/ID/acknowledge', 'operate', changeJob('acknowledge'), []),
   postEmpty('/v1/jobs/ID/delete', 'operate', changeJob('delete'), []),
   postEmpty('/v1/jobs/ID/update', 'updateJobs', update, UPDATE_OPTIONS),
-  post('/v1/jobs/ID/payload', 'submit', setPayload, UPDATE_OPTIONS),
+  post('/v1/jobs/ID/payload', 'submit', setPayload, [...UPDATE_OPTIONS, TYPE]),
   get('/v1/jobs', 'readStates', listJobs, [...FILTER_OPTIONS, 'order', 'limit', 'view', 'page', 'wait']),
   get('/v1/failures', 'readJobs', listFailures, ['function']),
   post('/v1/bulk/submit/FUNCTION', 'submit', submitMany, []),
@@ -99,7 +100,7 @@ export const ROUTES: readonly Route[] = [
   postEmpty('/v1/defaults/FUNCTION', 'operate', setDefaults, DEFAULTS_OPTIONS),
   post('/v1/schedules/apply', 'submit', applySet, APPLY_OPTIONS),
   postEmpty('/v1/lease', 'work', lease, ['function', 'wait', ...LEASE_OPTIONS]),
-  post('/v1/jobs/ID/done', 'work', done, ['lease', 'cost', ...NEXT]),
+  post('/v1/jobs/ID/done', 'work', done, ['lease', 'cost', ...NEXT, TYPE]),
   post('/v1/jobs/ID/fail', 'work', fail, [
     'lease',
     'code',
@@ -126,7 +127,7 @@ export const ROUTES: readonly Route[] = [
   postEmpty('/v1/jobs/ID/extend', 'work', extend, ['lease', 'for']),
   post('/v1/jobs/ID/progress', 'work', progress, ['lease', 'done', 'of']),
   post('/v1/jobs/ID/log', 'work', log, ['lease']),
-  post('/v1/jobs/ID/checkpoint', 'work', saveCheckpoint, ['lease', 'number']),
+  post('/v1/jobs/ID/checkpoint', 'work', saveCheckpoint, ['lease', 'number', TYPE]),
   get('/v1/jobs/ID/checkpoint', 'work', getCheckpoint, ['lease']),
   post('/v1/jobs/ID/steps', 'work', addStep, [
     'lease',

@@ -11,7 +11,7 @@ import { sendContent, withContent } from './content.js';
 import { waitForEnd } from './job-end.js';
 import { readSpec } from './job-fields.js';
 import { throwWithOptionNames } from './options.js';
-import { type Headers, json, type Reply } from './responses.js';
+import { errorReply, type Headers, json, type Reply } from './responses.js';
 
 const RUN_WAIT_MS_DEFAULT = 30_000;
 
@@ -76,5 +76,20 @@ export async function run(call: Call): Promise<Reply | null> {
     // The job exists. An answer that invites a retry, or states that nothing was applied, would lead to a second job.
     if (!error.retryable) throw inDoubt(error);
   }
-  return json(202, { id }, locationHeaders(call, id));
+  return unfinished(call, id);
+}
+
+/** Many generated clients return the body of each 2xx as the result. Clients and proxies repeat no 409 by themselves. */
+function unfinished(call: Call, id: string): Reply {
+  const { request } = call.exchange;
+  const location = locationHeaders(call, id);
+  if (!/;\s*unfinished=error\s*(?:[,;]|$)/i.test(request.headers.accept ?? ''))
+    return json(202, { id }, location);
+  const message = `job ${id} has not ended yet, and continues: wait for its result instead of submitting it again`;
+  const reply = errorReply(
+    request,
+    new GearmeshError('OUTCOME_UNKNOWN', { message, outcome: 'UNKNOWN' }),
+    id,
+  );
+  return { ...reply, headers: { ...reply.headers, ...location } };
 }

@@ -4,7 +4,7 @@ import { DEFAULT_FIELDS } from '../defaults.js';
 import { JOB_STATES } from '../filter.js';
 import { PRIORITIES } from '../job-fields.js';
 import { STEP_KINDS } from '../steps.js';
-import { choice, decimal, flag, list, map, type Schema, text, time, whole } from './schema.js';
+import { choice, decimal, flag, list, type Schema, text, time, whole } from './schema.js';
 
 interface Parameter {
   readonly schema: Schema;
@@ -47,6 +47,7 @@ const OPTIONS: Readonly<Record<string, Parameter>> = {
   'clean-up': of(flag, 'The cancellation, or the step, includes a clean-up.'),
   clear: commas(Object.keys(DEFAULT_FIELDS), 'Defaults to remove.'),
   code: of(text, 'Error code.'),
+  'content-type': of(text, 'Media type of the body, such as `application/json`. It replaces the header.'),
   cost: of(whole, 'Cost for a shared limit: estimated in a submission, true in an outcome.'),
   debounce: of(duration, 'With `unique`: the job starts this long after the last submission.'),
   'debounce-max': of(duration, 'Latest start after the first debounced submission.'),
@@ -74,7 +75,8 @@ const OPTIONS: Readonly<Record<string, Parameter>> = {
   message: of(text, 'Message of the error.'),
   'message-bytes': of(whole, 'Length of the message, with which the body begins. The rest is the stack.'),
   'meta.NAME': of(
-    { ...map(text), propertyNames: { pattern: '^meta\\.' } },
+    // With a type in `additionalProperties`, the client of openapi-generator for Java sends the whole map as one option.
+    { type: 'object', propertyNames: { pattern: '^meta\\.' }, patternProperties: { '^meta\\.': text } },
     'Metadata. Each key is an option of its own, and must begin with `meta.`.',
   ),
   name: required(text, 'Name of the signal, message or step.'),
@@ -158,6 +160,10 @@ export const IDEMPOTENCY: Headers = {
 export const JOB: Headers = { 'Gearmesh-Job': required(text, 'Id of the job.') };
 export const LOCATION: Headers = {
   Location: required(text, 'URL of the job or group, relative to the request.'),
+};
+export const UNFINISHED: Headers = {
+  'Gearmesh-Job': of(text, 'Id of the job, which has not ended yet and continues.'),
+  Location: of(text, 'URL of that job, relative to the request.'),
 };
 export const RETRY: Headers = { 'Retry-After': of(whole, 'Seconds after which to repeat the call.') };
 

@@ -21,9 +21,10 @@ export function orNull(schema: Schema): Schema {
     : { anyOf: [schema, { type: 'null' }] };
 }
 
-/** Further fields are allowed, because later releases may add some. */
+/** Further fields are allowed, because later releases may add some. Generators assume the opposite unless the schema states it. */
 export function object(required: Fields, optional: Fields = {}): Schema {
-  return { type: 'object', properties: { ...required, ...optional }, required: Object.keys(required) };
+  const properties = { ...required, ...optional };
+  return { type: 'object', properties, required: Object.keys(required), additionalProperties: true };
 }
 
 /** Returns fields of one type. Spaces separate the `names`. */

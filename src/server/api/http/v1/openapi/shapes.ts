@@ -199,6 +199,7 @@ export const SHAPES = {
       ),
     },
     patternProperties: { '^meta\\.': text },
+    additionalProperties: true,
   }),
   ScheduleSet: object({
     set: text,
