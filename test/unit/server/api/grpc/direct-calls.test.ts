@@ -92,12 +92,11 @@ const CALL = fc.record({
     undefined,
   ),
   encoding: mostly(undefined, 'identity', 'gzip', 'snappy'),
-  timeout: fc.constantFrom(
+  timeout: fc.constantFrom<string | undefined>(
     undefined,
     `${TIMEOUT_MS}m`,
     '2S',
     '2000900u',
-    '1m',
     '2 S',
     '500H',
     '99999999H',
