@@ -19,7 +19,7 @@ import java.util.function.Predicate;
 final class Call {
   /** One try. It must be safe to repeat. */
   interface Send<T> {
-    T to(Channel channel) throws Exception;
+    T to(Try channel) throws Exception;
   }
 
   static final long UNLIMITED = Long.MAX_VALUE / 4;
@@ -130,7 +130,7 @@ final class Call {
   }
 
   /** Gives calls the token, gives unary calls a default deadline, and notices whether a request may have left the process. */
-  private static final class Try extends Channel {
+  static final class Try extends Channel {
     final ManagedChannel channel;
     final long deadlineMs;
     String token = "";

@@ -18,6 +18,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -33,6 +34,7 @@ public final class Gearmesh implements AutoCloseable {
   final Set<Worker> workers = ConcurrentHashMap.newKeySet();
   private final long timeoutMs;
   private final Submitter submitter;
+  private final Background background;
 
   Gearmesh(Nodes nodes, Builder builder) {
     this.nodes = nodes;
@@ -40,6 +42,7 @@ public final class Gearmesh implements AutoCloseable {
     this.tracing = builder.tracing;
     this.timeoutMs = builder.timeoutMs;
     this.submitter = new Submitter(nodes, timeoutMs);
+    this.background = new Background(submitter, timeoutMs);
   }
 
   /** Returns a client with the settings of the variables GEARMESH_*. It connects at its first call. */
@@ -54,14 +57,27 @@ public final class Gearmesh implements AutoCloseable {
 
   /** Submits a job, and returns when it is on disk. */
   public <I extends @Nullable Object, R extends @Nullable Object> Ticket<R> submit(JobType<I, R> type, I input) {
-    Submitter.Item item = send(List.of(type.job(input))).get(0);
-    if (item.error != null) throw item.error;
-    return ticketOf(type, item);
+    return ticketOf(type, send(List.of(type.job(input))).get(0));
   }
 
   /** Submits a job with options, which override those of its type. */
   public <I extends @Nullable Object, R extends @Nullable Object> Ticket<R> submit(JobType<I, R> type, I input, JobOptions options) {
     return submit(type.with(options), input);
+  }
+
+  /**
+   * Submits a job without waiting. The future completes when the job is on disk, or with the exception of {@link #submit}. Such jobs are
+   * sent in their order, by a thread of the client. Cancelling the future withdraws only a job that has not been sent.
+   *
+   * @throws IllegalArgumentException if the input cannot be encoded
+   */
+  public <I extends @Nullable Object, R extends @Nullable Object> CompletableFuture<Ticket<R>> submitAsync(JobType<I, R> type, I input) {
+    var item = new Submitter.Item(json, type.job(input));
+    Runnable endSpan = tracing.submit(namespace(), List.of(item));
+    return background.submit(item, () -> {
+      endSpan.run();
+      return ticketOf(type, item);
+    });
   }
 
   /**
@@ -141,12 +157,13 @@ public final class Gearmesh implements AutoCloseable {
     return nodes.namespace;
   }
 
-  /** Closes the workers of this client, which lets their jobs finish, and then its connections. */
+  /** Closes the workers of this client, which lets their jobs finish. Then waits for {@link #submitAsync}, and closes the connections. */
   @Override
   public void close() {
     List<Worker> all = List.copyOf(workers);
     all.forEach(Worker::stopLeasing);
     all.forEach(Worker::close);
+    background.flush();
     nodes.close();
   }
 
@@ -156,11 +173,17 @@ public final class Gearmesh implements AutoCloseable {
 
   private List<Submitter.Item> send(List<? extends Submission<?>> jobs) {
     List<Submitter.Item> items = jobs.stream().map(job -> new Submitter.Item(json, job)).toList();
-    tracing.submit(namespace(), items, () -> submitter.submit(items));
+    Runnable endSpans = tracing.submit(namespace(), items);
+    try {
+      submitter.submit(items);
+    } finally {
+      endSpans.run();
+    }
     return items;
   }
 
   private <R extends @Nullable Object> Ticket<R> ticketOf(JobType<?, R> type, Submitter.Item item) {
+    if (item.error != null) throw item.error;
     SubmitResult result = Objects.requireNonNull(item.result);
     return new Ticket<>(this, type, result.getJobId(), result.getDisposition());
   }

@@ -30,6 +30,11 @@ public final class JobContext {
     return attempt.job.getJobId();
   }
 
+  /** Returns the name of the function. */
+  public String function() {
+    return attempt.job.getFunction();
+  }
+
   /** Returns the number of this attempt, from 1. */
   public int attempt() {
     return attempt.job.getAttempt();

@@ -9,7 +9,6 @@ import gearmesh.v1.Progress;
 import gearmesh.v1.ReportProgressRequest;
 import gearmesh.v1.WorkerServiceGrpc;
 import io.grpc.Channel;
-import io.grpc.stub.StreamObserver;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -41,21 +40,8 @@ final class Leases {
     var request = ExtendLeasesRequest.newBuilder().setLeaseDuration(Times.proto(Attempt.LEASE_MS));
     for (Attempt attempt : attempts) request.addLeaseTokens(attempt.job.getLeaseToken());
     long askedAt = Times.now();
-    var answer = new CompletableFuture<ExtendLeasesResponse>();
-    WorkerServiceGrpc.newStub(channel).withDeadlineAfter(Attempt.LEASE_MS, MILLISECONDS).extendLeases(request.build(), new StreamObserver<>() {
-      @Override
-      public void onNext(ExtendLeasesResponse response) {
-        answer.complete(response);
-      }
-
-      @Override
-      public void onError(Throwable error) {
-        answer.completeExceptionally(error);
-      }
-
-      @Override
-      public void onCompleted() {}
-    });
+    var answer = new Answer<ExtendLeasesResponse>();
+    WorkerServiceGrpc.newStub(channel).withDeadlineAfter(Attempt.LEASE_MS, MILLISECONDS).extendLeases(request.build(), answer);
     return answer.thenAccept(response -> apply(response, attempts, askedAt));
   }
 

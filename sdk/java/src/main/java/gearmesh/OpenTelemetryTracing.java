@@ -26,7 +26,7 @@ final class OpenTelemetryTracing implements Tracing {
   }
 
   @Override
-  public void submit(String namespace, List<Submitter.Item> items, Runnable send) {
+  public Runnable submit(String namespace, List<Submitter.Item> items) {
     List<Span> spans = items.stream().map(item -> {
       SpanContext given = parse(item.spec.getTraceparent());
       Span span = span("send", namespace, item.spec.getFunction(), item.spec.getKey()).addLink(given)
@@ -37,16 +37,14 @@ final class OpenTelemetryTracing implements Tracing {
       }
       return span;
     }).toList();
-    try {
-      send.run();
-    } finally {
+    return () -> {
       for (int i = 0; i < items.size(); i++) {
         Submitter.Item item = items.get(i);
         if (item.result != null) spans.get(i).setAttribute(JOB_ID, item.result.getJobId());
         if (item.error != null) spans.get(i).setAttribute("error.type", item.error.reason()).setStatus(StatusCode.ERROR);
         spans.get(i).end();
       }
-    }
+    };
   }
 
   @Override

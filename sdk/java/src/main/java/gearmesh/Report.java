@@ -3,19 +3,16 @@ package gearmesh;
 import static gearmesh.Nodes.LOG;
 
 import gearmesh.v1.AppendLogRequest;
-import gearmesh.v1.Assignment;
 import gearmesh.v1.Blob;
 import gearmesh.v1.CompleteJobRequest;
 import gearmesh.v1.FailJobRequest;
-import gearmesh.v1.LeaseJobsRequest;
-import gearmesh.v1.LeaseJobsResponse;
+import gearmesh.v1.JobOutcome;
+import gearmesh.v1.OutcomeKind;
 import gearmesh.v1.ReleaseJobRequest;
 import gearmesh.v1.SnoozeJobRequest;
 import gearmesh.v1.WorkerServiceGrpc;
 import io.grpc.Channel;
-import java.util.List;
 import java.util.Set;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** The delivery of one outcome. It outlasts outages, back pressure and refused credentials, while the worker keeps the lease. */
@@ -23,48 +20,53 @@ final class Report {
   /** Reasons after which the same outcome would be rejected again. */
   private static final Set<String> FINAL = Set.of("LEASE_LOST", "NOT_FOUND", "INVALID_FIELD", "PAYLOAD_TOO_LARGE", "WRONG_STATE", "ID_REUSED");
 
+  final Attempt attempt;
   private final Nodes nodes;
-  private final Attempt attempt;
-  private final Consumer<List<Assignment>> onNext;
   private Ending ending;
-  /** The worker's request for more jobs, until the first try has ended. */
-  private @Nullable LeaseJobsRequest next;
   private boolean needsUpload;
   private @Nullable Blob blob;
   private boolean hasWarned;
 
-  Report(Nodes nodes, Attempt attempt, Ending ending, @Nullable LeaseJobsRequest next, Consumer<List<Assignment>> onNext) {
+  Report(Nodes nodes, Attempt attempt, Ending ending) {
     this.nodes = nodes;
     this.attempt = attempt;
     this.ending = ending;
-    this.next = next;
-    this.onNext = onNext;
     needsUpload = ending instanceof Ending.Complete complete && complete.result().bytes().size() > Blobs.INLINE_BYTES;
   }
 
-  /** Returns true if the outcome is one quick call that can lease further jobs. */
-  static boolean canCarryNext(Attempt attempt, Ending ending) {
-    if (attempt.isGone || attempt.progress.get() != null || ending instanceof Ending.Release) return false;
-    return !(ending instanceof Ending.Complete complete) || complete.result().bytes().size() <= Blobs.INLINE_BYTES;
+  /** Returns true if {@link #toOutcome} has all that must be sent. */
+  boolean isOneMessage() {
+    return !needsUpload && attempt.progress.get() == null && !(ending instanceof Ending.Snooze snooze && snooze.reason() != null);
+  }
+
+  JobOutcome toOutcome() {
+    var outcome = JobOutcome.newBuilder().setJobId(attempt.job.getJobId()).setLeaseToken(attempt.job.getLeaseToken());
+    if (ending instanceof Ending.Complete complete) {
+      outcome.setKind(OutcomeKind.OUTCOME_KIND_COMPLETE).setResult(complete.result().bytes()).setResultContentType(complete.result().type());
+    } else if (ending instanceof Ending.Fail fail) {
+      outcome.setKind(OutcomeKind.OUTCOME_KIND_FAIL).setError(fail.error()).setRetryable(fail.retryable());
+      if (fail.delayMs() != null) outcome.setRetryAfter(Times.proto(fail.delayMs()));
+    } else if (ending instanceof Ending.Snooze snooze) {
+      outcome.setKind(OutcomeKind.OUTCOME_KIND_SNOOZE).setRetryAfter(Times.proto(snooze.delayMs()));
+    } else {
+      outcome.setKind(OutcomeKind.OUTCOME_KIND_RELEASE).setReason(((Ending.Release) ending).reason());
+    }
+    return outcome.build();
   }
 
   /** Returns when the cluster has accepted an outcome, the lease has ended, or the thread is interrupted. */
   void deliver() {
-    try {
-      Leases.sendProgress(nodes, attempt);
-      if (ending instanceof Ending.Snooze snooze && snooze.reason() != null) log(snooze.reason());
-      for (int corrections = 0; ; corrections++) {
-        try {
-          returnNext(new Call(nodes, Call.UNLIMITED).repeating(this::repeats).run(this::send).getAssignmentsList());
-          return;
-        } catch (GearmeshException e) {
-          if (corrections < 4 && correct(e)) continue;
-          if (attempt.stopReason() == null) LOG.warn("the outcome of job {} is not confirmed: {}", attempt.job.getJobId(), e.getMessage());
-          return;
-        }
+    Leases.sendProgress(nodes, attempt);
+    if (ending instanceof Ending.Snooze snooze && snooze.reason() != null) log(snooze.reason());
+    for (int corrections = 0; ; corrections++) {
+      try {
+        new Call(nodes, Call.UNLIMITED).repeating(this::repeats).run(this::send);
+        return;
+      } catch (GearmeshException e) {
+        if (corrections < 4 && correct(e)) continue;
+        if (attempt.stopReason() == null) LOG.warn("the outcome of job {} is not confirmed: {}", attempt.job.getJobId(), e.getMessage());
+        return;
       }
-    } finally {
-      returnNext(List.of());
     }
   }
 
@@ -82,15 +84,7 @@ final class Report {
     return error.info != null && FINAL.contains(error.reason());
   }
 
-  private void returnNext(List<Assignment> jobs) {
-    if (next == null) return;
-    next = null;
-    onNext.accept(jobs);
-  }
-
   private boolean repeats(GearmeshException error) {
-    // The failed try may have leased jobs, which the worker must fetch before their leases end.
-    returnNext(List.of());
     if (attempt.isGone || isFinal(error)) return false;
     if (!hasWarned && !Call.isTemporary(error)) {
       hasWarned = true;
@@ -119,7 +113,7 @@ final class Report {
     return true;
   }
 
-  private LeaseJobsResponse send(Channel channel) throws Exception {
+  private Object send(Channel channel) throws Exception {
     var stub = WorkerServiceGrpc.newBlockingStub(channel);
     String id = attempt.job.getJobId();
     long token = attempt.job.getLeaseToken();
@@ -129,21 +123,20 @@ final class Report {
       if (needsUpload && blob == null) blob = Blobs.upload(channel, complete.result().bytes());
       if (blob != null) request.setResultBlob(blob);
       else request.setResult(complete.result().bytes());
-      return stub.completeJob((next == null ? request : request.setNext(next)).build()).getNext();
+      return stub.completeJob(request.build());
     }
     if (ending instanceof Ending.Fail fail) {
       var request = FailJobRequest.newBuilder().setNamespace(nodes.namespace).setJobId(id).setLeaseToken(token)
           .setError(fail.error()).setRetryable(fail.retryable());
       if (fail.delayMs() != null) request.setRetryAfter(Times.proto(fail.delayMs()));
-      return stub.failJob((next == null ? request : request.setNext(next)).build()).getNext();
+      return stub.failJob(request.build());
     }
     if (ending instanceof Ending.Snooze snooze) {
       var request = SnoozeJobRequest.newBuilder().setNamespace(nodes.namespace).setJobId(id).setLeaseToken(token)
           .setDelay(Times.proto(snooze.delayMs()));
-      return stub.snoozeJob((next == null ? request : request.setNext(next)).build()).getNext();
+      return stub.snoozeJob(request.build());
     }
-    stub.releaseJob(ReleaseJobRequest.newBuilder().setNamespace(nodes.namespace).setJobId(id).setLeaseToken(token)
+    return stub.releaseJob(ReleaseJobRequest.newBuilder().setNamespace(nodes.namespace).setJobId(id).setLeaseToken(token)
         .setReason(((Ending.Release) ending).reason()).build());
-    return LeaseJobsResponse.getDefaultInstance();
   }
 }

@@ -23,6 +23,8 @@ final class Slots {
   /** Attempts whose outcome has no answer yet. At most twice the concurrency, which stops the leasing under back pressure. */
   private final Set<Attempt> held = new HashSet<>();
   private boolean isLent;
+  /** True while calls with outcomes carry the request, so that the poller makes none. */
+  private boolean isCarried;
   private boolean isClosing;
   private long pausedUntil;
 
@@ -35,7 +37,7 @@ final class Slots {
   synchronized @Nullable LeaseJobsRequest awaitRequest() throws InterruptedException {
     while (!isClosing) {
       long pauseMs = pausedUntil - Times.now();
-      LeaseJobsRequest lent = lend();
+      LeaseJobsRequest lent = isCarried ? null : lend();
       if (lent != null) return lent;
       // 0 waits without a limit.
       wait(Math.max(0, pauseMs));
@@ -43,15 +45,18 @@ final class Slots {
     return null;
   }
 
-  /** Frees the slot of an attempt. Returns the request, if the outcome should carry it. */
-  synchronized @Nullable LeaseJobsRequest free(Attempt attempt, boolean canCarry) {
-    busy.remove(attempt);
-    LeaseJobsRequest lent = canCarry ? lend() : null;
-    if (!isLent) notifyAll();
-    return lent;
+  synchronized void carry(boolean on) {
+    isCarried = on;
+    changed();
   }
 
-  private @Nullable LeaseJobsRequest lend() {
+  synchronized void free(Attempt attempt) {
+    busy.remove(attempt);
+    changed();
+  }
+
+  /** Returns the request, or null if it is lent or no slot is free. {@link #fill} must follow. */
+  synchronized @Nullable LeaseJobsRequest lend() {
     // While the id stays, no slot is filled. A repetition may return as many jobs as any earlier try has asked for.
     int free = Math.max(request.getMaxJobs(), Math.min(concurrency - busy.size(), 2 * concurrency - held.size()));
     if (isLent || isClosing || free <= 0 || Times.now() < pausedUntil) return null;
@@ -66,13 +71,18 @@ final class Slots {
     held.addAll(attempts);
     if (!jobs.isEmpty()) request.clearMaxJobs().setRequestId(UUID.randomUUID().toString());
     isLent = false;
-    notifyAll();
+    changed();
     return attempts;
   }
 
   synchronized void settled(Attempt attempt) {
     held.remove(attempt);
-    if (!isLent || isClosing) notifyAll();
+    changed();
+  }
+
+  /** Wakes only those who can act, because this runs twice for each job. */
+  private void changed() {
+    if (isClosing || (!isLent && !isCarried)) notifyAll();
   }
 
   synchronized void pause(long ms) {

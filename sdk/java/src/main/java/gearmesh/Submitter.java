@@ -2,7 +2,6 @@ package gearmesh;
 
 import com.google.protobuf.ByteString;
 import gearmesh.v1.GroupServiceGrpc;
-import gearmesh.v1.JobServiceGrpc;
 import gearmesh.v1.JobSpec;
 import gearmesh.v1.ListGroupsRequest;
 import gearmesh.v1.ListKeysRequest;
@@ -58,6 +57,7 @@ final class Submitter {
   private final Ids ids = new Ids();
   /** Features that a node has shown to know. */
   private final Set<String> features = ConcurrentHashMap.newKeySet();
+  private @Nullable SharedCalls shared;
 
   Submitter(Nodes nodes, long timeoutMs) {
     this.nodes = nodes;
@@ -116,7 +116,7 @@ final class Submitter {
       call.run(channel -> {
         var request = SubmitJobsRequest.newBuilder().setNamespace(nodes.namespace);
         for (Item item : unanswered) request.addJobs(item.spec);
-        var response = JobServiceGrpc.newBlockingStub(channel).submitJobs(request.build());
+        var response = sharedCalls(channel).submit(channel, request.build());
         if (response.getResultsCount() != unanswered.size()) throw new IllegalStateException("the response lacks results");
         if (response.hasServerTime()) ids.observe(response.getServerTime());
         List<Item> sent = List.copyOf(unanswered);
@@ -145,6 +145,12 @@ final class Submitter {
       for (Item item : unanswered) item.isUnknown |= e.isUnknown();
       throw e;
     }
+  }
+
+  /** Calls that hang on a replaced connection must not hold up the new one, and no job may travel with the token of another thread. */
+  private synchronized SharedCalls sharedCalls(Call.Try attempt) {
+    if (shared == null || !shared.serves(attempt)) shared = new SharedCalls(nodes.namespace, attempt);
+    return shared;
   }
 
   /** Removes the cause of a rejection if that is possible: a wrong clock, a lowered limit for payloads, or an expired upload. */

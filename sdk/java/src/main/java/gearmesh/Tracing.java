@@ -6,8 +6,9 @@ import java.util.function.Supplier;
 
 /** Surrounds submissions and attempts with spans. These defaults record nothing. */
 interface Tracing {
-  default void submit(String namespace, List<Submitter.Item> items, Runnable send) {
-    send.run();
+  /** Begins the spans of submissions. Returns what ends them, on any thread. */
+  default Runnable submit(String namespace, List<Submitter.Item> items) {
+    return () -> {};
   }
 
   default Ending process(Assignment job, Supplier<Ending> attempt) {

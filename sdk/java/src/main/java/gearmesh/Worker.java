@@ -12,6 +12,7 @@ import gearmesh.v1.PayloadPart;
 import gearmesh.v1.WorkerServiceGrpc;
 import io.grpc.Context;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
@@ -27,6 +28,7 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.MDC;
 
 /** Leases jobs and runs their handlers. It waits for the cluster for as long as necessary, and keeps the JVM alive until it is closed. */
 public class Worker implements AutoCloseable {
@@ -46,6 +48,8 @@ public class Worker implements AutoCloseable {
   private final long closeMs;
   private final int concurrency;
   private final Slots slots;
+  private final Outcomes outcomes;
+  private final List<Interceptor> interceptors;
   private final ExecutorService threads = Executors.newCachedThreadPool(daemons("gearmesh-worker-"));
   /** One thread for each periodic task, because two of them wait for the cluster. */
   private final ScheduledExecutorService timers = Executors.newScheduledThreadPool(3, daemons("gearmesh-leases-"));
@@ -67,6 +71,8 @@ public class Worker implements AutoCloseable {
     executor = builder.executor != null ? builder.executor : threads;
     slots = new Slots(builder.concurrency, LeaseJobsRequest.newBuilder().setNamespace(client.namespace()).setWorkerName(builder.name)
         .addAllFunctions(routes.keySet()).addAllAtMostOnce(once).setLeaseDuration(Times.proto(Attempt.LEASE_MS)));
+    outcomes = new Outcomes(client.nodes, slots, threads, this::receiveNext);
+    interceptors = List.copyOf(builder.interceptors);
   }
 
   /** Returns the number of handlers that still run 10 s after their interruption. Each keeps its slot, so let a liveness probe fail. */
@@ -85,7 +91,7 @@ public class Worker implements AutoCloseable {
     boolean isInterrupted = await(closingSince + closeMs);
     slots.busy().forEach(attempt -> attempt.stop(Stop.CLOSING));
     isInterrupted |= await(Times.now() + LAST_STEP_MS);
-    for (Attempt attempt : slots.busy()) report(attempt, attempt.stopped(), null);
+    for (Attempt attempt : slots.busy()) report(attempt, attempt.stopped());
     isInterrupted |= await(Times.now() + LAST_STEP_MS);
     if (!slots.held().isEmpty()) LOG.warn("{} jobs have no confirmed outcome; they run again after their leases", slots.held().size());
     poller.interrupt();
@@ -164,6 +170,17 @@ public class Worker implements AutoCloseable {
     }
   }
 
+  /** The executor of an application may run a handler on the calling thread, which must go on to send the outcomes of others. */
+  private void receiveNext(List<Assignment> jobs) {
+    try {
+      if (executor == threads || jobs.isEmpty()) receive(jobs);
+      else threads.execute(() -> receive(jobs));
+    } catch (RejectedExecutionException | OutOfMemoryError e) {
+      // The poller gets the same jobs with the same request.
+      slots.fill(List.of());
+    }
+  }
+
   private void receive(List<Assignment> jobs) {
     for (Attempt attempt : slots.fill(jobs)) {
       String id = attempt.job.getJobId();
@@ -216,20 +233,23 @@ public class Worker implements AutoCloseable {
 
   private boolean withdraw(Attempt attempt, Ending ending) {
     if (!attempt.withdraw()) return false;
-    report(attempt, ending, slots.free(attempt, false));
+    report(attempt, ending);
     return true;
   }
 
   private void run(Attempt attempt) {
     if (!attempt.begin()) return;
     Ending ending = Ending.fail("ERROR", "the error of the handler cannot be described", true);
+    // The thread runs further jobs, whose log lines must not get the fields of this one.
+    Map<String, String> fields = MDC.getCopyOfContextMap();
     try {
       ending = client.tracing.process(attempt.job, () -> attempt.end(handle(attempt)));
     } catch (Throwable e) {
       LOG.error("job {} has failed outside its handler", attempt.job.getJobId(), e);
     } finally {
-      ending = attempt.end(ending);
-      report(attempt, ending, slots.free(attempt, Report.canCarryNext(attempt, ending)));
+      if (fields == null) MDC.clear();
+      else MDC.setContextMap(fields);
+      report(attempt, attempt.end(ending));
     }
   }
 
@@ -242,7 +262,8 @@ public class Worker implements AutoCloseable {
               .setLeaseToken(job.getLeaseToken()).setPart(PayloadPart.PAYLOAD_PART_PAYLOAD), job.getPayloadBlob());
       if (!attempt.callHandler()) return Ending.NOT_STARTED;
       Route<?, ?> route = Objects.requireNonNull(routes.get(job.getFunction()));
-      return route.run(client.json, new Content(payload, job.getContentType()), new JobContext(attempt));
+      var context = new JobContext(attempt);
+      return Interception.run(interceptors, context, () -> route.run(client.json, new Content(payload, job.getContentType()), context));
     } catch (Throwable e) {
       Ending ending = Ending.of(e);
       if (attempt.stopReason() == null && ending instanceof Ending.Fail fail) {
@@ -255,25 +276,11 @@ public class Worker implements AutoCloseable {
     }
   }
 
-  /** Sends the outcome on a thread of the worker, which no handler interrupts and no full executor holds up. */
-  private void report(Attempt attempt, Ending ending, @Nullable LeaseJobsRequest next) {
-    if (!attempt.claimOutcome()) return;
-    try {
-      threads.execute(() -> {
-        try {
-          new Report(client.nodes, attempt, ending, next, this::receive).deliver();
-        } finally {
-          slots.settled(attempt);
-        }
-      });
-    } catch (RejectedExecutionException | OutOfMemoryError e) {
-      LOG.warn("the outcome of job {} was not sent: {}", attempt.job.getJobId(), e.toString());
-      if (next != null) slots.fill(List.of());
-      slots.settled(attempt);
-    }
+  private void report(Attempt attempt, Ending ending) {
+    if (attempt.claimOutcome()) outcomes.add(attempt, ending);
   }
 
-  private static ThreadFactory daemons(String prefix) {
+  static ThreadFactory daemons(String prefix) {
     var count = new AtomicInteger();
     return task -> {
       var thread = new Thread(task, prefix + count.incrementAndGet());
@@ -287,6 +294,7 @@ public class Worker implements AutoCloseable {
     private final Gearmesh client;
     private final int concurrency;
     private final Map<String, Route<?, ?>> routes = new HashMap<>();
+    private final List<Interceptor> interceptors = new ArrayList<>();
     private @Nullable Executor executor;
     private String name = Ending.cut(System.getenv().getOrDefault("HOSTNAME", "java"), 200) + ":" + ProcessHandle.current().pid();
     private long closeMs = 20_000;
@@ -311,6 +319,12 @@ public class Worker implements AutoCloseable {
         handler.handle(input, job);
         return null;
       });
+    }
+
+    /** Surrounds the attempts of all functions. The first interceptor is the outermost. */
+    public Builder intercept(Interceptor interceptor) {
+      interceptors.add(Objects.requireNonNull(interceptor, "interceptor"));
+      return this;
     }
 
     /** Runs the handlers on this executor, for example with virtual threads. The worker does not shut it down. Default: own threads. */

@@ -23,11 +23,16 @@ import java.util.List;
 import java.util.Map;
 import java.util.Queue;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Supplier;
 
-/** A node with one queue. As in a cluster, a repeated request id returns the same leases. */
+/**
+ * A node with one queue. As in a cluster, a repeated request id returns the same leases. Each outcome of ReportOutcomes also appears as
+ * the request of its single call, and a refusal of that request becomes its result.
+ */
 final class ScriptedNode implements AutoCloseable, JobServiceGrpc.AsyncService, WorkerServiceGrpc.AsyncService, ServerInterceptor {
   final List<Message> requests = new CopyOnWriteArrayList<>();
   final List<String> tokens = new CopyOnWriteArrayList<>();
@@ -35,6 +40,8 @@ final class ScriptedNode implements AutoCloseable, JobServiceGrpc.AsyncService, 
   volatile Consumer<Message> hook = request -> {};
   volatile Function<JobSpec, SubmitResult> submission = spec -> SubmitResult.newBuilder().setJobId(spec.getId()).build();
   volatile Function<Long, LeaseExtension> extension = token -> LeaseExtension.getDefaultInstance();
+  /** True: the node lacks ReportOutcomes. */
+  volatile boolean isOld;
   private final String name = InProcessServerBuilder.generateName();
   private final Server server;
   private final List<Gearmesh> clients = new ArrayList<>();
@@ -50,6 +57,11 @@ final class ScriptedNode implements AutoCloseable, JobServiceGrpc.AsyncService, 
   static com.google.rpc.Status status(Code code, String reason) {
     var info = ErrorInfo.newBuilder().setDomain("gearmesh").setReason(reason).putMetadata("outcome", "NOT_APPLIED").build();
     return com.google.rpc.Status.newBuilder().setCode(code.value()).setMessage("scripted").addDetails(Any.pack(info)).build();
+  }
+
+  /** Waits in a hook, or in a test. */
+  static void until(BooleanSupplier condition) {
+    while (!condition.getAsBoolean()) LockSupport.parkNanos(1_000_000);
   }
 
   static RuntimeException refusal(Code code, String reason) {
@@ -130,7 +142,45 @@ final class ScriptedNode implements AutoCloseable, JobServiceGrpc.AsyncService, 
 
   @Override
   public void completeJob(CompleteJobRequest request, StreamObserver<CompleteJobResponse> call) {
-    answer(request, call, CompleteJobResponse.newBuilder().setNext(lease(request.getNext(), false)).build());
+    answer(request, call, CompleteJobResponse.getDefaultInstance());
+  }
+
+  @Override
+  public void reportOutcomes(ReportOutcomesRequest request, StreamObserver<ReportOutcomesResponse> call) {
+    var response = ReportOutcomesResponse.newBuilder();
+    requests.add(request);
+    try {
+      if (isOld) throw Code.UNIMPLEMENTED.toStatus().asRuntimeException();
+      response.setNext(lease(request.getNext(), false));
+      hook.accept(request);
+      for (JobOutcome outcome : request.getOutcomesList()) apply(single(outcome), response.addResultsBuilder());
+    } catch (RuntimeException e) {
+      call.onError(e);
+      return;
+    }
+    call.onNext(response.build());
+    call.onCompleted();
+  }
+
+  private void apply(Message outcome, OutcomeResult.Builder result) {
+    requests.add(outcome);
+    try {
+      hook.accept(outcome);
+    } catch (RuntimeException e) {
+      var status = StatusProto.fromThrowable(e);
+      if (status == null || status.getDetailsCount() == 0) throw e;
+      result.setError(status);
+    }
+  }
+
+  private static Message single(JobOutcome one) {
+    return switch (one.getKind()) {
+      case OUTCOME_KIND_COMPLETE -> CompleteJobRequest.newBuilder().setJobId(one.getJobId()).setResult(one.getResult()).build();
+      case OUTCOME_KIND_FAIL -> FailJobRequest.newBuilder().setJobId(one.getJobId()).setError(one.getError()).setRetryable(one.getRetryable())
+          .setRetryAfter(one.getRetryAfter()).build();
+      case OUTCOME_KIND_SNOOZE -> SnoozeJobRequest.newBuilder().setJobId(one.getJobId()).setDelay(one.getRetryAfter()).build();
+      default -> ReleaseJobRequest.newBuilder().setJobId(one.getJobId()).setReason(one.getReason()).build();
+    };
   }
 
   @Override

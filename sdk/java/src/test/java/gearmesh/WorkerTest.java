@@ -72,7 +72,7 @@ class WorkerTest {
     assertEquals(4, most.get());
     assertEquals(4, node.await(LeaseJobsRequest.class, 1).getMaxJobs());
     assertEquals(200, node.all(CompleteJobRequest.class).stream().map(CompleteJobRequest::getJobId).distinct().count());
-    assertTrue(node.all(CompleteJobRequest.class).stream().anyMatch(CompleteJobRequest::hasNext));
+    assertTrue(node.all(ReportOutcomesRequest.class).stream().anyMatch(ReportOutcomesRequest::hasNext));
   }
 
   @Test
@@ -105,7 +105,7 @@ class WorkerTest {
     node.add("b");
     client.worker(1).handle(F, (text, job) -> text).start();
     node.await(CompleteJobRequest.class, 3);
-    assertTrue(node.await(CompleteJobRequest.class, 1).hasNext());
+    assertTrue(node.await(ReportOutcomesRequest.class, 1).hasNext());
     assertEquals(List.of("a", "a", "b"), node.all(CompleteJobRequest.class).stream().map(CompleteJobRequest::getJobId).sorted().toList());
   }
 
@@ -119,7 +119,7 @@ class WorkerTest {
     assertFalse(failure.getRetryable());
     assertEquals(0, begun.availablePermits());
     assertEquals(List.of("f"), node.await(LeaseJobsRequest.class, 1).getAtMostOnceList());
-    assertEquals(List.of("f"), failure.getNext().getAtMostOnceList());
+    assertEquals(List.of("f"), node.await(ReportOutcomesRequest.class, 1).getNext().getAtMostOnceList());
   }
 
   @Test
@@ -279,6 +279,12 @@ class WorkerTest {
     assertEquals("NOT_STARTED", node.await(ReleaseJobRequest.class, 1).getReason());
     tasks.take().run();
     assertEquals(0, begun.availablePermits());
+  }
+
+  @Test
+  void reportsWhatAHandlerThrowsToAnOlderNode() throws Exception {
+    node.isOld = true;
+    reportsWhatAHandlerThrows();
   }
 
   @Test
