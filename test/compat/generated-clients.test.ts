@@ -119,7 +119,7 @@ describe.skipIf(['mvn', 'python3', 'ruby'].some(lacksProgram))('a client of open
         `unfinished 409 ${unfinished?.id}`,
         `leased ${unfinished?.id} succeeded application/json`,
         'meta 1 & 7|a=b, c',
-        'submitted queued',
+        'reported true next',
       ]);
       expect(await jobs(`key=${language}`)).toMatchObject([{ content_type: 'application/json' }]);
     },

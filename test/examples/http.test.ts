@@ -1,4 +1,4 @@
-/** Goal: each command of docs/using/http.md prints what the page shows, and the page covers the whole API. */
+/** Goal: each command of docs/using/http.md and examples/shell/http.sh prints what they show, and they cover the whole API. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
@@ -10,6 +10,10 @@ import { ShellLine } from '../support/shell.js';
 import { codeBlocks } from '../support/shell-examples.js';
 
 const PAGE = readFileSync(join(ROOT, 'docs/using/http.md'), 'utf8');
+/** The commands of the script and their outputs, in the form of the page. */
+const SCRIPT = readFileSync(join(ROOT, 'examples/shell/http.sh'), 'utf8')
+  .replace(/^(#[ !].*)?\n/gm, '')
+  .replaceAll('#> ', '# ');
 
 /** Returns the pattern for comment lines that show an output. An ellipsis stands for any text. */
 function patternOf(comments: readonly string[]): RegExp {
@@ -17,7 +21,7 @@ function patternOf(comments: readonly string[]): RegExp {
   return new RegExp(`^${text.replace(/[^\w\s…]/g, '\\$&').replaceAll('…', '.+')}\n?$`);
 }
 
-it('each line of docs/using/http.md runs with curl, and the lines use every call', async () => {
+it('each line of the page and the script runs with curl, and the lines use every call', async () => {
   const cluster = await RealCluster.start({ nodes: 1 });
   onTestFinished(() => cluster.remove());
   const node = cluster.node('n1');
@@ -25,8 +29,9 @@ it('each line of docs/using/http.md runs with curl, and the lines use every call
   onTestFinished(async () => {
     await worker.stop();
   });
-  const steps = codeBlocks(PAGE.replaceAll('127.0.0.1:7732', node.http), 'sh')
+  const steps = [...codeBlocks(PAGE, 'sh'), SCRIPT.trimEnd()]
     .join('\n')
+    .replaceAll('127.0.0.1:7732', node.http)
     .split(/\n(?!#)/)
     .map((step) => step.split('\n'));
   const script = ['set -euo pipefail', ...steps.map(([command]) => `${command}\nprintf '\\0'`)].join('\n');

@@ -981,6 +981,7 @@ describe('access', () => {
     ],
     worker: [
       ...OUTCOMES,
+      'outcomes',
       'GET payload',
       'lease',
       'extend',
@@ -1009,7 +1010,7 @@ describe('access', () => {
       const input = action === 'input' ? await http.submit(fn) : '';
       if (input !== '') await http.call((await http.lease(fn)).to('done'));
       await http.submit(isOfGroup ? `${fn}?group=${fn}` : input ? `${fn}?after=${input}` : `${fn}?unique=u`);
-      const { id, to } = await http.lease(`${fn}&steps=true`);
+      const { id, to, headers } = await http.lease(`${fn}&steps=true`);
       if (action === 'groups/GROUP/delete') await client.groups.close(fn);
       if (action === 'result' || action === 'groups/GROUP/delete') await http.call(to('done'));
       if (action === 'failures' || REPAIRS.includes(name)) await http.call(`${to('fail')}&retry=false`);
@@ -1033,7 +1034,11 @@ describe('access', () => {
             .slice('/v1/'.length)
             .replace('ID', id)
             .replace(/FUNCTION|GROUP/, fn)}?${query}`;
-      const { status, body } = await caller.call(call, { payload: 'new', 'bulk/submit': '[{}]' }[name]);
+      const outcomes = JSON.stringify([{ id, lease: headers['gearmesh-lease'], kind: 'done' }]);
+      const { status, body } = await caller.call(
+        call,
+        { payload: 'new', 'bulk/submit': '[{}]', outcomes }[name],
+      );
       return status < 300 && !/^\{"(jobs|groups)":\[\]/.test(body) ? [name] : [];
     });
     return (await Promise.all(names)).flat().sort();

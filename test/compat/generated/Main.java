@@ -12,6 +12,8 @@ import org.openapitools.client.ApiException;
 import org.openapitools.client.ApiResponse;
 import org.openapitools.client.api.DefaultApi;
 import org.openapitools.client.model.Job;
+import org.openapitools.client.model.NewOutcome;
+import org.openapitools.client.model.ReportedOutcomes;
 import org.openapitools.client.model.Submitted;
 
 /** The calls of generated-clients.test.ts with the client for Java. */
@@ -44,8 +46,16 @@ public class Main {
     Job job = call("getJob", Map.of("jobId", id));
     System.out.println("leased " + id + " " + job.getState() + " " + job.getResultContentType());
     System.out.println("meta " + job.getMetadata().get("order") + "|" + job.getMetadata().get("shop"));
-    Submitted submitted = call("submitJob", Map.of("functionName", "java"));
-    System.out.println("submitted " + submitted.getState());
+
+    Map<String, Object> next = Map.of("functionName", "java", "body", fileOf("next".getBytes()));
+    Submitted first = call("submitJob", next);
+    call("submitJob", next);
+    leased = call("leaseJobWithHttpInfo", Map.of("function", List.of("java")));
+    lease = Long.parseLong(leased.getHeaders().get("gearmesh-lease").get(0));
+    NewOutcome done = new NewOutcome().id(first.getId()).lease(lease).kind(NewOutcome.KindEnum.DONE).result("ok");
+    ReportedOutcomes reported = call("reportOutcomes", Map.of("next", List.of("java"), "newOutcome", List.of(done)));
+    System.out.println(
+        "reported " + reported.getOutcomes().get(0).getAccepted() + " " + reported.getJobs().get(0).getPayload());
   }
 
   /** Calls a method with named arguments, because it has a positional one for each option. */

@@ -2,7 +2,7 @@
 
 import sys
 
-from openapi_client import ApiClient, ApiException, Configuration, DefaultApi
+from openapi_client import ApiClient, ApiException, Configuration, DefaultApi, NewOutcome
 
 api = DefaultApi(ApiClient(Configuration(host=f"http://{sys.argv[1]}")))
 
@@ -21,4 +21,9 @@ api.complete_job(job_id, int(headers["Gearmesh-Lease"]), body=b"[1]", content_ty
 job = api.get_job(job_id)
 print("leased", job_id, job.state.value, job.result_content_type)
 print("meta", f"{job.metadata['order']}|{job.metadata['shop']}")
-print("submitted", api.submit_job("python", body=b"").state.value)
+
+ids = [api.submit_job("python", body=b"next").id for _ in range(2)]
+headers = api.lease_job_with_http_info(["python"]).headers
+done = NewOutcome(id=ids[0], lease=int(headers["Gearmesh-Lease"]), kind="done", result="ok")
+reported = api.report_outcomes(next=["python"], new_outcome=[done])
+print("reported", str(reported.outcomes[0].accepted).lower(), reported.jobs[0].payload)

@@ -21,4 +21,9 @@ api.complete_job(id, headers['Gearmesh-Lease'].to_i, body: '[1]', content_type: 
 job = api.get_job(id)
 puts "leased #{id} #{job.state} #{job.result_content_type}"
 puts "meta #{job.metadata.transform_keys(&:to_s).values_at('order', 'shop').join('|')}"
-puts "submitted #{api.submit_job('ruby').state}"
+
+ids = Array.new(2) { api.submit_job('ruby', body: 'next').id }
+_, _, headers = api.lease_job_with_http_info(['ruby'])
+done = OpenapiClient::NewOutcome.new(id: ids[0], lease: headers['Gearmesh-Lease'].to_i, kind: 'done', result: 'ok')
+reported = api.report_outcomes(_next: ['ruby'], new_outcome: [done])
+puts "reported #{reported.outcomes[0].accepted} #{reported.jobs[0].payload}"

@@ -164,6 +164,7 @@ export const ANSWER_CELLS: readonly Cell[] = [
       'POST /v1/jobs/ID/done',
       'POST /v1/jobs/ID/fail',
       'POST /v1/jobs/ID/snooze',
+      'POST /v1/outcomes',
     ],
     prepare(stage) {
       // Only so many calls may wait.

@@ -204,6 +204,11 @@ async function lifeOfGroup(api: Responses): Promise<void> {
   for (const action of ['close', 'cancel']) await api.call(`POST /v1/groups/GROUP/${action}`, 'g');
   await api.call('POST /v1/jobs/ID/done', id, lease);
   await api.call('POST /v1/groups/GROUP/delete', 'g');
+  for (const payload of ['first', 'second']) await api.call('POST /v1/submit/FUNCTION', fn, '', payload);
+  const [last, token] = await api.lease(fn);
+  const done = { id: last, lease: token.replace('lease=', ''), kind: 'done' };
+  for (const outcomes of [[done], [done, {}]])
+    await api.call('POST /v1/outcomes', '', `next=${fn}`, JSON.stringify(outcomes));
 }
 
 /** Observes a job of a schedule, a job that a limit holds back, a delayed job, and metadata that is too large for a header. */

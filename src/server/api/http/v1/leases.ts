@@ -6,6 +6,7 @@ import type {
   LeaseRequest,
   LeaseStatus,
   ReadOptions,
+  SessionOutcome,
 } from '../../../../cluster/node/contract/interface.js';
 import { inDoubt } from '../../../../cluster/node/operations/in-doubt.js';
 import { GearmeshError } from '../../../../cluster/state/errors.js';
@@ -14,7 +15,6 @@ import {
   COST_MAX,
   type JobView,
   LOG_BYTES_MAX,
-  type Outcome,
   STACK_BYTES_MAX,
 } from '../../../../cluster/state/types.js';
 import { headline } from '../../../../shared/base/text/report-text.js';
@@ -55,7 +55,7 @@ export function readToken({ options }: Call): number {
 export const LEASE_OPTIONS = ['for', 'once', 'worker', 'steps', 'ordered'];
 
 /** `field` is the option that names the functions. `last` has the defaults. */
-function readLeaseRequest(call: Call, field: string, last?: LeaseStatus['poll']): LeaseRequest {
+export function readLeaseRequest(call: Call, field: string, last?: LeaseStatus['poll']): LeaseRequest {
   const { options, api, namespace, exchange } = call;
   const steps = options.readFlag('steps');
   const wanted = options
@@ -78,10 +78,15 @@ function readLeaseRequest(call: Call, field: string, last?: LeaseStatus['poll'])
   };
 }
 
+export function asksForNext({ options }: Call): boolean {
+  return options.has('next') || LEASE_OPTIONS.some((name) => options.has(name));
+}
+
 /** The request for a job that accompanies an outcome. */
 function readNext(call: Call): LeaseRequest | null {
-  const isAsked = call.options.has('next') || LEASE_OPTIONS.some((name) => call.options.has(name));
-  return isAsked ? readLeaseRequest(call, 'next', call.api.leaseStatus(readToken(call))?.poll) : null;
+  return asksForNext(call)
+    ? readLeaseRequest(call, 'next', call.api.leaseStatus(readToken(call))?.poll)
+    : null;
 }
 
 export function lease(call: Call): Promise<Reply | null> {
@@ -95,39 +100,48 @@ export function lease(call: Call): Promise<Reply | null> {
   return sendJob(call, request, (step) => call.api.leaseJobs(request, step));
 }
 
-/** Sends the job that `take` leases for the request, or no content. */
-async function sendJob(
-  call: Call,
+type Take = (step: CallOptions) => Promise<readonly Assignment[]>;
+
+/** Releases jobs that are not sent. With `once`, the worker can still get their leases by repeating its call. */
+export function giveBack(
+  { api }: Call,
   request: LeaseRequest | null,
-  take: (step: CallOptions) => Promise<readonly Assignment[]>,
-): Promise<Reply | null> {
-  const { exchange, api } = call;
-  // With `once`, the worker can still get the lease by repeating its call.
-  const giveBack = (jobs: readonly Assignment[], reason?: string): void => {
-    if (request?.requestId === '') void releaseAll(api, jobs, reason);
-  };
-  const [assignment] = await exchange.step(async (step) => {
+  jobs: readonly Assignment[],
+  reason?: string,
+): void {
+  if (request?.requestId === '') void releaseAll(api, jobs, reason);
+}
+
+/** Returns the jobs that `take` leases for the request. Throws if the client has left. */
+export function takeJobs(call: Call, request: LeaseRequest | null, take: Take): ReturnType<Take> {
+  const { exchange } = call;
+  return exchange.step(async (step) => {
     const jobs = await take(step);
     if (request === null || (!exchange.signal.aborted && exchange.request.socket.writable)) return jobs;
-    giveBack(jobs);
+    giveBack(call, request, jobs);
     throw new GearmeshError('OUTCOME_UNKNOWN', { outcome: 'UNKNOWN' });
   }, request?.waitMs);
+}
+
+/** Sends the job that `take` leases for the request, or no content. */
+async function sendJob(call: Call, request: LeaseRequest | null, take: Take): Promise<Reply | null> {
+  const [assignment] = await takeJobs(call, request, take);
   if (assignment === undefined) return noContent();
   const { payload, payloadBlob, contentType } = assignment.job;
   try {
     return await sendContent(call, { bytes: payload, blob: payloadBlob }, contentType, {
       ...assignmentHeaders(assignment),
       ...leaseHeaders(call, assignment.token),
-      'Gearmesh-Feature-Level': String(api.featureLevel()),
+      'Gearmesh-Feature-Level': String(call.api.featureLevel()),
     });
   } catch (error) {
-    giveBack([assignment], 'the answer was sent in part');
+    giveBack(call, request, [assignment], 'the answer was sent in part');
     throw inDoubt(error);
   }
 }
 
 /** Checks the fields by the rules of the gRPC edge. Throws if one is invalid. */
-function toOutcome({ options, api, target }: Call, fields: Partial<JobOutcome>): Outcome {
+export function toOutcome({ options, api, target }: Call, fields: Partial<JobOutcome>): SessionOutcome {
   const use = {
     cost: options.readNumber('cost', 0, COST_MAX),
     pauseLimit: options.readDuration('pause-limit'),
@@ -138,13 +152,16 @@ function toOutcome({ options, api, target }: Call, fields: Partial<JobOutcome>):
     api.settings(),
   );
   if (checked instanceof GearmeshError) throw checked;
-  return { ...checked, seq: 0 };
+  return checked;
 }
 
-function settle(call: Call, outcome: Outcome, next: LeaseRequest | null): Promise<Reply | null> {
+function settle(call: Call, outcome: SessionOutcome, next: LeaseRequest | null): Promise<Reply | null> {
   const job = { namespace: call.namespace, id: call.target };
   return sendJob(call, next, async (step) => {
-    const { jobs } = await settleAndLease(call.api, job, outcome, next, { ...step, checksJobId: true });
+    const { jobs } = await settleAndLease(call.api, job, { ...outcome, seq: 0 }, next, {
+      ...step,
+      checksJobId: true,
+    });
     return jobs;
   });
 }
@@ -163,11 +180,15 @@ export function done(call: Call): Promise<Reply | null> {
   });
 }
 
+export function readCode({ options }: Call): string {
+  // The name of an anonymous class of PHP contains a null character.
+  return options.read('code')?.replace(/[^ -~\xa0-\uffff]/g, ' ') ?? 'ERROR';
+}
+
 /** A short body is the message, unless an option declares it a stack. Of a stack, one line becomes the message. */
 async function readError(call: Call): Promise<JobError> {
   const { options } = call;
-  // The name of an anonymous class of PHP contains a null character.
-  const code = options.read('code')?.replace(/[^ -~\xa0-\uffff]/g, ' ') ?? 'ERROR';
+  const code = readCode(call);
   const inQuery = options.read('message');
   const messageBytes = options.readNumber('message-bytes', 0);
   if (inQuery !== undefined && messageBytes !== undefined)
@@ -181,18 +202,19 @@ async function readError(call: Call): Promise<JobError> {
   );
 }
 
-export async function fail(call: Call): Promise<Reply | null> {
-  const { options } = call;
-  const next = readNext(call);
-  const outcome = toOutcome(call, {
+export function failureFields({ options }: Call): Partial<JobOutcome> {
+  return {
     kind: OutcomeKind.FAIL,
     retryable: options.readFlag('retry') ?? true,
     retryAfter: options.readDuration('after'),
     pauseKey: options.readDuration('pause-key'),
-    leaseToken: readToken(call),
-    error: await readError(call),
-  });
-  return settle(call, outcome, next);
+  };
+}
+
+export async function fail(call: Call): Promise<Reply | null> {
+  const next = readNext(call);
+  const fields = { ...failureFields(call), leaseToken: readToken(call), error: await readError(call) };
+  return settle(call, toOutcome(call, fields), next);
 }
 
 export async function release(call: Call): Promise<Reply | null> {
@@ -205,16 +227,18 @@ export async function release(call: Call): Promise<Reply | null> {
   return settle(call, outcome, null);
 }
 
+export function snoozeFields({ options }: Call): Partial<JobOutcome> {
+  return {
+    kind: OutcomeKind.SNOOZE,
+    suspension: options.has('step') ? { steps: [...options.readAll('step')] } : undefined,
+    retryAfter: options.readDuration('after'),
+    pauseKey: options.readDuration('pause-key'),
+  };
+}
+
 export function snooze(call: Call): Promise<Reply | null> {
   const next = readNext(call);
-  const outcome = toOutcome(call, {
-    kind: OutcomeKind.SNOOZE,
-    suspension: call.options.has('step') ? { steps: [...call.options.readAll('step')] } : undefined,
-    retryAfter: call.options.readDuration('after'),
-    pauseKey: call.options.readDuration('pause-key'),
-    leaseToken: readToken(call),
-  });
-  return settle(call, outcome, next);
+  return settle(call, toOutcome(call, { ...snoozeFields(call), leaseToken: readToken(call) }), next);
 }
 
 /** Returns the job in the path. Throws LEASE_LOST unless it has this lease. */

@@ -67,19 +67,19 @@ export function changed({ revision }: ChangeResult): Reply {
   return json(200, { revision: toRevision(revision) });
 }
 
+export function errorBody(thrown: unknown): object {
+  const { code, message, outcome, violations } = publicError(thrown);
+  return { reason: code, message, outcome, fields: violations.slice(0, FIELDS_MAX) };
+}
+
 /** `id`: the job or group that the call has or may have created. */
 export function errorReply(request: IncomingMessage, thrown: unknown, id?: string): Reply {
-  const { code, message, outcome, violations, retryAfterMs } = publicError(thrown);
+  const { code, outcome, retryAfterMs } = publicError(thrown);
   const headers: Record<string, string> = {};
   if (code === 'UNAUTHENTICATED') headers['WWW-Authenticate'] = challenge(request);
   if (typeof retryAfterMs === 'number')
     headers['Retry-After'] = String(Math.max(1, Math.ceil(retryAfterMs / 1_000)));
-  const fields = violations.slice(0, FIELDS_MAX);
-  return json(
-    STATUS[code],
-    { reason: code, message, outcome, fields, id: outcome === 'UNKNOWN' ? id : undefined },
-    headers,
-  );
+  return json(STATUS[code], { ...errorBody(thrown), id: outcome === 'UNKNOWN' ? id : undefined }, headers);
 }
 
 /** Refuses a request that is not passed to the API, and closes its connection. */

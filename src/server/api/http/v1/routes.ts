@@ -32,6 +32,7 @@ import {
   snooze,
 } from './leases.js';
 import { listFailures, listJobs } from './lists.js';
+import { reportOutcomes } from './outcomes.js';
 import { getDemand, getQueue } from './queues.js';
 import { APPLY_OPTIONS, applySet } from './schedules.js';
 import { addStep, getSteps, restartJob, START_OPTIONS, sendOrStartJob, signal } from './steps.js';
@@ -124,6 +125,7 @@ export const ROUTES: readonly Route[] = [
     'cost',
     ...NEXT,
   ]),
+  post('/v1/outcomes', 'work', reportOutcomes, [...NEXT, 'limit']),
   postEmpty('/v1/jobs/ID/extend', 'work', extend, ['lease', 'for']),
   post('/v1/jobs/ID/progress', 'work', progress, ['lease', 'done', 'of']),
   post('/v1/jobs/ID/log', 'work', log, ['lease']),

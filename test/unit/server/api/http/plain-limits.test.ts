@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import type { BulkRequest, BulkStep } from '../../../../../src/cluster/node/contract/bulk.js';
 import { GearmeshError } from '../../../../../src/cluster/state/errors.js';
 import type { Caller } from '../../../../../src/server/access/types.js';
@@ -16,7 +16,7 @@ import { DEFAULT_TRANSIT_PLAN } from '../../../../../src/shared/base/transit/pla
 import { Transit } from '../../../../../src/shared/base/transit/transit.js';
 import { BlockedIntake } from '../../../../support/blocked-intake.js';
 import { answerOf, PlainHttp } from '../../../../support/plain-http.js';
-import { assignment, FakeNode } from '../grpc/fake-node.js';
+import { assignment, FakeNode, JOB_ID } from '../grpc/fake-node.js';
 
 async function start(
   { receiving = 1 << 24, ...limits }: Partial<PlainLimits> & { receiving?: number },
@@ -198,4 +198,28 @@ it('rule: caller has left - a request that waits for a turn does no work after i
   await expect.poll(() => intake.lane.size).toBe(1);
   api.close();
   expect([await last, node.submitted.length, [...intake.clients]]).toEqual([503, 1, ['127.0.0.1 p']]);
+});
+
+it('many outcomes finish work like a single one, and do not wait behind submissions', async () => {
+  const intake = new BlockedIntake();
+  const admits = vi.spyOn(intake, 'admits');
+  const { http } = await start({}, 0, intake);
+  http.open('POST submit/f').end();
+  await expect.poll(() => intake.lane.size).toBe(1);
+  expect((await http.call(`POST jobs/${JOB_ID}/done?lease=7`)).status).toBe(204);
+  expect(
+    (await http.call('POST outcomes', JSON.stringify([{ id: JOB_ID, lease: 7, kind: 'done' }]))).status,
+  ).toBe(200);
+  expect(admits.mock.calls.flat()).toEqual(['starting', 'finishing', 'finishing']);
+});
+
+it('many outcomes get one error if the node fails, which is in doubt once one of them is applied', async () => {
+  const { node, http } = await start({});
+  const settle = vi.spyOn(node, 'settle');
+  const report = () =>
+    http.call('POST outcomes', JSON.stringify([7, 8].map((lease) => ({ id: JOB_ID, lease, kind: 'done' }))));
+  settle.mockRejectedValue(new GearmeshError('NO_LEADER'));
+  expect(await report()).toMatchObject({ status: 503, json: { outcome: 'NOT_APPLIED' } });
+  settle.mockResolvedValueOnce({ token: 7, revision: 1, error: null });
+  expect(await report()).toMatchObject({ status: 409, json: { outcome: 'UNKNOWN' } });
 });

@@ -186,6 +186,18 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     plain('The reason.'),
   ),
   'POST /v1/jobs/ID/snooze': call('snoozeJob', 'Return a job with a delay', SETTLED),
+  'POST /v1/outcomes': call(
+    'reportOutcomes',
+    'Report many outcomes, and lease further jobs',
+    {
+      200: json('ReportedOutcomes', 'All outcomes are stored.'),
+      422: json(
+        'ReportedOutcomes',
+        'Some outcomes are rejected, the others are stored, and `jobs` is empty.',
+      ),
+    },
+    json('NewOutcomes', 'Up to 1,000 outcomes.'),
+  ),
   'POST /v1/jobs/ID/extend': call('extendLease', 'Extend a lease', REPORTED),
   'POST /v1/jobs/ID/progress': call('reportProgress', 'Report progress', REPORTED, plain('A message.')),
   'POST /v1/jobs/ID/log': call('appendLog', 'Append to the log of the attempt', REPORTED, plain('Lines.')),

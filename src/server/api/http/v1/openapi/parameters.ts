@@ -139,6 +139,10 @@ const EXCEPTIONS: Readonly<Record<string, Readonly<Record<string, Parameter>>>> 
   leaseJob: FUNCTIONS,
   failJob: AFTER,
   snoozeJob: { ...AFTER, step: of(list(text), 'Names of the steps for which the job waits.') },
+  reportOutcomes: {
+    next: of(list(text), 'Functions of which the response leases jobs.'),
+    limit: of(whole, 'Largest number of jobs to lease; the number of outcomes if absent.'),
+  },
   signalUnique: UNIQUE,
   sendToUnique: UNIQUE,
   sendOrStart: UNIQUE,

@@ -4,6 +4,7 @@ import { GROUP_STATES } from '../../../../../cluster/state/types.js';
 import { SCHEDULE_KEYS } from '../../../../schedule-file/declaration.js';
 import { JOB_STATES } from '../filter.js';
 import { JOB_OPTIONS, PRIORITIES } from '../job-fields.js';
+import { OUTCOME_KEYS } from '../outcomes.js';
 import { optionOf } from './parameters.js';
 import {
   all,
@@ -201,6 +202,39 @@ export const SHAPES = {
     patternProperties: { '^meta\\.': text },
     additionalProperties: true,
   }),
+  NewOutcome: object(
+    { id: text, lease: whole, kind: choice(...Object.keys(OUTCOME_KEYS)) },
+    {
+      ...content('result'),
+      ...all(text, 'content_type code message stack reason'),
+      ...Object.fromEntries(
+        ['retry', 'after', 'pause-key', 'pause-limit', 'cost', 'step'].map((name) => [
+          name,
+          optionOf('snoozeJob', name).schema,
+        ]),
+      ),
+    },
+  ),
+  NewOutcomes: list(ref('NewOutcome')),
+  OutcomeAnswer: object({ accepted: flag, error: orNull(ref('Error')) }),
+  LeasedJob: object(
+    {
+      ...all(text, 'id function key group_id schedule_id traceparent content_type'),
+      ...all(whole, 'lease_token attempt max_attempts snoozes payload_size'),
+      ...all(orNull(whole), 'remaining_ms run_timeout_ms'),
+      ...all(orNull(time), 'lease_ends_at nominal_at'),
+      ...all(flag, 'cancel_requested has_checkpoint'),
+      metadata: map(text),
+    },
+    {
+      ...content('payload'),
+      payload: {
+        ...text,
+        description: 'Without this field and `payload_base64`, read the payload with getPayload.',
+      },
+    },
+  ),
+  ReportedOutcomes: object({ outcomes: list(ref('OutcomeAnswer')), jobs: list(ref('LeasedJob')) }),
   ScheduleSet: object({
     set: text,
     schedules: list({
