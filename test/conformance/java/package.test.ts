@@ -1,7 +1,7 @@
 /**
- * Goal: the Java library passes its lint and its own tests, and docs/using/java.md works as printed in projects outside the checkout.
+ * Goal: the Java library passes its lint and its own tests, and its pages in docs/using work as printed in projects outside the checkout.
  * It keeps the API of each release, and runs its program. These tests share one file, because they share the build of Maven.
- * The long tier installs the jar, and runs the service of that page with each major version of Spring Boot.
+ * The long tier installs the jar, and runs the service of spring.md with the oldest Spring Boot and with the newest of each major version.
  */
 
 import { execFile } from 'node:child_process';
@@ -9,24 +9,29 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { buildJava, hasMaven, javaClassPath, maven, QUICK_JVM } from '../../support/java.js';
 import { freePorts } from '../../support/ports.js';
+import { NO_POSTGRES, Postgres } from '../../support/postgres.js';
 import { type RealCluster, until, WAIT_MS } from '../../support/real-cluster.js';
 import { ADMIN } from '../../support/releases/contents.js';
 import { compareApi, jdk, releasedJar } from '../../support/releases/java.js';
 import { prepareAdministered, RELEASES } from '../../support/releases/recorded.js';
 import { releasesWithSdk } from '../../support/releases/sdk-sources.js';
 import { REQUIRED } from '../../support/required.js';
-import { ROOT } from '../../support/root.js';
+import { ENTRY, ROOT } from '../../support/root.js';
 import { ShellLine } from '../../support/shell.js';
 import { codeBlocks } from '../../support/shell-examples.js';
+import { gearmesh } from '../../unit/tools/cli/context.js';
 
-const PAGE = readFileSync(join(ROOT, 'docs/using/java.md'), 'utf8');
-const [SERVICE = '', MAIN = '', ...STEPS] = codeBlocks(PAGE, 'java');
+const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
+const PAGE = read('docs/using/java.md') + read('docs/using/java-workers.md');
+const SPRING_PAGE = read('docs/using/spring.md');
+const [MAIN = '', ...STEPS] = codeBlocks(PAGE, 'java');
+const [SERVICE = '', ORDERS = '', ...UNTESTED] = codeBlocks(SPRING_PAGE, 'java');
 const BUILD_MS = 1_200_000;
 /** Jars that an application does not get with the library. */
-const OPTIONAL = /tools[\\/]jackson|opentelemetry|springframework|junit/;
+const OPTIONAL = /tools[\\/]jackson|opentelemetry|springframework|junit|postgresql/;
 const SPRING = [
   { version: '3.2.12', mapper: 'com.fasterxml.jackson.databind.ObjectMapper', option: 'jackson2' },
   { version: '3.5.16', mapper: 'com.fasterxml.jackson.databind.ObjectMapper', option: 'jackson2' },
@@ -56,7 +61,14 @@ const pom = (version: string, dependencies: string): string => `<project>
   <build><plugins><plugin><groupId>org.springframework.boot</groupId><artifactId>spring-boot-maven-plugin</artifactId></plugin></plugins></build>
 </project>`;
 
-const WEB = dependency('org.springframework.boot:spring-boot-starter-web') + codeBlocks(PAGE, 'xml').join('');
+const WEB =
+  [
+    'org.springframework.boot:spring-boot-starter-web',
+    'org.springframework.boot:spring-boot-starter-jdbc',
+    'org.postgresql:postgresql',
+  ]
+    .map((name) => dependency(name))
+    .join('') + codeBlocks(PAGE, 'xml').join('');
 const KOTLIN =
   dependency('com.fasterxml.jackson.module:jackson-module-kotlin') +
   dependency('org.jetbrains.kotlin:kotlin-compiler-embeddable', `\${kotlin.version}`);
@@ -76,10 +88,15 @@ const KOTLIN_VALUES = [
 const SLOW_MAILER = `if (mail.to().startsWith("/")) new java.io.File(mail.to() + ".begun").createNewFile();
   while (mail.to().startsWith("/") && !new java.io.File(mail.to()).exists()) Thread.sleep(50);`;
 
-/** A route that submits and works with the mapper of Spring. */
+/** A route that submits and works with the mapper of Spring, and one that waits for a result after the file of its mail exists. */
 const withMapper = ({ mapper, option }: (typeof SPRING)[number]): string => `package shop;
   @org.springframework.web.bind.annotation.RestController
-  record Mapped(${mapper} mapper) {
+  record Mapped(${mapper} mapper, gearmesh.Gearmesh shared) {
+    @org.springframework.web.bind.annotation.PostMapping("/waiting")
+    String await(@org.springframework.web.bind.annotation.RequestBody Shop.Mail mail) throws Exception {
+      ${SLOW_MAILER}
+      return shared.submit(Shop.SEND, new Shop.Mail("last")).result(java.time.Duration.ofSeconds(25));
+    }
     @org.springframework.web.bind.annotation.PostMapping("/mapped") String post() {
       var echo = gearmesh.JobType.of("echo", Shop.Mail.class, Shop.Mail.class);
       try (var client = gearmesh.Gearmesh.builder().${option}(mapper).build()) {
@@ -99,10 +116,32 @@ describe.skipIf(isMissing)(`the Java library${isMissing ? ' (skipped: Maven is n
   });
   afterAll(() => cluster.remove());
 
+  /** Starts PostgreSQL with an outbox, and its relay. All end with the test. */
+  async function startOutbox(table: string) {
+    const postgres = await Postgres.start();
+    onTestFinished(() => postgres.remove());
+    const db = await postgres.connect();
+    await db.query((await gearmesh(['outbox', 'schema', '--table', table])).out);
+    const environment = { GEARMESH_ENDPOINT: cluster.endpoints.join(), GEARMESH_OUTBOX_URL: postgres.url };
+    const relay = new ShellLine(`exec node ${ENTRY} outbox relay --table ${table}`, {
+      cwd: ROOT,
+      environment,
+    });
+    onTestFinished(async () => void (await relay.stop()));
+    const { host, username, password } = new URL(postgres.url);
+    const rows = async (): Promise<unknown[]> => (await db.query(`SELECT error FROM ${table}`)).rows;
+    return {
+      db,
+      url: `jdbc:postgresql://${host}/postgres?user=${username}&password=${password}`,
+      relayed: () => expect.poll(rows, { timeout: WAIT_MS }).toEqual([]),
+    };
+  }
+
   it('passes its lint and its own tests', { timeout: BUILD_MS }, () => buildJava('-Plint', 'test'));
 
   it('runs the examples of its page', async () => {
-    expect(new Set(PAGE.match(/^```\w+/gm))).toEqual(new Set(['```java', '```sh', '```xml']));
+    expect(UNTESTED).toEqual([]);
+    expect(new Set((PAGE + SPRING_PAGE).match(/^```\w+/gm))).toEqual(new Set(['```java', '```sh', '```xml']));
     const source = MAIN.replace(/^ {4}\}$/m, (end) => `${STEPS.join('\n')}\n${end}`);
     const jars = await applicationJars();
     const env = { ...process.env, GEARMESH_ENDPOINT: cluster.endpoints.join(), GEARMESH_NAMESPACE: 'page' };
@@ -111,6 +150,56 @@ describe.skipIf(isMissing)(`the Java library${isMissing ? ' (skipped: Maven is n
     const expected = [...source.matchAll(/System\.out\.println\(.*\); \/\/ (.*)/g)].map((match) => match[1]);
     expect(expected.length).toBeGreaterThan(STEPS.length);
     expect(stdout.trimEnd().split('\n')).toEqual(expected);
+  });
+
+  it.skipIf(NO_POSTGRES)(
+    'makes the same jobs and rejections through the outbox as through a node',
+    async () => {
+      const { url, relayed } = await startOutbox('jobs');
+      const client = cluster.client();
+      onTestFinished(() => client.close());
+      await client.groups.create({ id: 'all' });
+      const args = ['-cp', await javaClassPath(), 'programs.Outbox', url];
+      const lines = (await jdk('java', args, { GEARMESH_ENDPOINT: cluster.endpoints.join() }))
+        .trimEnd()
+        .split('\n');
+      expect(lines).toEqual([
+        'auto-commit connection',
+        'no table DATABASE',
+        'large PAYLOAD_TOO_LARGE',
+        'NUL INVALID_FIELD',
+        ...Array(29).fill('INVALID_FIELD INVALID_FIELD'),
+      ]);
+      await relayed();
+      const jobsOf = async (fn: string): Promise<object[]> => {
+        const jobs = [];
+        for await (const { id, gearmanHandle, revision, createdAt, ...job } of client.list({
+          function: fn,
+          view: 'full',
+        }))
+          jobs.push({ ...job, function: '', dueAt: job.key === 'acme' && job.dueAt });
+        return jobs.sort((a, b) => Buffer.compare(a.payload!, b.payload!));
+      };
+      const direct = await jobsOf('direct');
+      expect(direct).toHaveLength(11);
+      expect(await jobsOf('committed')).toEqual(direct);
+      expect(await jobsOf('undone')).toEqual([]);
+    },
+  );
+
+  it('applies sets of schedules', async () => {
+    const args = ['-cp', await javaClassPath(), 'programs.Schedules'];
+    const output = await jdk('java', args, { GEARMESH_ENDPOINT: cluster.endpoints.join() });
+    expect(output.trimEnd().split('\n')).toEqual([
+      '[[a, b], [], [], []]',
+      '[[], [], [], [a, b]]',
+      '[[], [a], [b], []]',
+      '[[], [a], [b], []]',
+      'INVALID_FIELD',
+      'INVALID_FIELD',
+      'input 7, attempts 3',
+      '[[], [], [a], []]',
+    ]);
   });
 
   it('runs in a fat jar whose service files are not merged', async () => {
@@ -202,11 +291,14 @@ describe.skipIf(isMissing)(`the Java library${isMissing ? ' (skipped: Maven is n
       const cwd = dirname(write(`${spring.version}/pom.xml`, pom(spring.version, WEB)));
       const sources = `${spring.version}/src/main/java/shop`;
       write(`${sources}/Shop.java`, SERVICE.replace('throws Exception {', `$& ${SLOW_MAILER}`));
+      write(`${sources}/Orders.java`, ORDERS);
       write(`${sources}/Mapped.java`, withMapper(spring));
       await maven(cwd, ['package', '-Dmaven.test.skip']);
 
       const [port] = await freePorts(1);
-      const flags = `--server.address=127.0.0.1 --server.port=${port}`;
+      const { db, url, relayed } = await startOutbox('gearmesh_outbox');
+      await db.query('CREATE TABLE orders (customer text PRIMARY KEY)');
+      const flags = `--server.address=127.0.0.1 --server.port=${port} --server.shutdown=graceful '--spring.datasource.url=${url}' --spring.main.lazy-initialization=${spring === SPRING[1]}`;
       const service = new ShellLine(`exec java ${QUICK_JVM.join(' ')} -jar target/shop-1.jar ${flags}`, {
         cwd,
         environment: { GEARMESH_ENDPOINT: cluster.endpoints.join() },
@@ -224,10 +316,25 @@ describe.skipIf(isMissing)(`the Java library${isMissing ? ' (skipped: Maven is n
       expect(await (await result).json()).toBe('sent to ada@example.com');
       expect(await post('/mapped', '')).toBe('Zoe');
 
+      const customer = `${spring.version}@example.com`;
+      expect(await post('/orders', customer)).toBe('');
+      expect(await post('/orders', customer), 'the second order is rolled back').toContain('"status":500');
+      await relayed();
+      const mails = [];
+      for await (const job of client.list({ function: 'mail/send', view: 'full' }))
+        if (Buffer.from(job.payload ?? []).includes(customer))
+          mails.push(await (await client.watch(job.id).result).json());
+      expect(mails).toEqual([`sent to ${customer}`]);
+
       const file = join(cwd, 'slow');
       const slow = await post('/mail', file);
       await until(WAIT_MS, () => existsSync(`${file}.begun`));
+      const draining = post('/waiting', `${file}-request`);
+      await until(WAIT_MS, () => existsSync(`${file}-request.begun`));
       const stopped = service.stop('SIGTERM');
+      await service.printed(/Commencing graceful shutdown/);
+      writeFileSync(`${file}-request`, '');
+      expect(await draining).toBe('sent to last');
       await service.printed(/waiting for 1 running job/);
       const late = await client.submit('mail/send', { to: 'late@example.com' });
       writeFileSync(file, '');

@@ -1,6 +1,8 @@
 package gearmesh;
 
 import com.google.protobuf.ByteString;
+import gearmesh.v1.ApplySchedulesRequest;
+import gearmesh.v1.ApplySchedulesResponse;
 import gearmesh.v1.Assignment;
 import gearmesh.v1.Blob;
 import gearmesh.v1.DeclareQueueDefaultsRequest;
@@ -19,6 +21,7 @@ import gearmesh.v1.ListKeysResponse;
 import gearmesh.v1.PayloadServiceGrpc;
 import gearmesh.v1.Progress;
 import gearmesh.v1.QueueServiceGrpc;
+import gearmesh.v1.ScheduleServiceGrpc;
 import gearmesh.v1.SubmitJobsRequest;
 import gearmesh.v1.SubmitJobsResponse;
 import gearmesh.v1.UploadPayloadRequest;
@@ -43,7 +46,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Tests submissions and handlers without a cluster. It accepts and records every job, and runs none: workers of its client stay
- * idle, declared defaults have no effect, and other calls fail with UNIMPLEMENTED. Values are encoded and decoded as with a cluster.
+ * idle, declared defaults and schedules have no effect, and other calls fail with UNIMPLEMENTED. Values are encoded and decoded as with a cluster.
  */
 public final class FakeGearmesh implements AutoCloseable {
   /**
@@ -75,7 +78,7 @@ public final class FakeGearmesh implements AutoCloseable {
     try {
       server = InProcessServerBuilder.forName(name).directExecutor()
           .addServices(List.of(JobServiceGrpc.bindService(calls), WorkerServiceGrpc.bindService(calls), PayloadServiceGrpc.bindService(calls),
-              QueueServiceGrpc.bindService(calls), GroupServiceGrpc.bindService(calls))).build().start();
+              QueueServiceGrpc.bindService(calls), GroupServiceGrpc.bindService(calls), ScheduleServiceGrpc.bindService(calls))).build().start();
     } catch (IOException e) {
       throw new UncheckedIOException(e);
     }
@@ -129,7 +132,7 @@ public final class FakeGearmesh implements AutoCloseable {
   }
 
   private final class Calls implements JobServiceGrpc.AsyncService, WorkerServiceGrpc.AsyncService, PayloadServiceGrpc.AsyncService,
-      QueueServiceGrpc.AsyncService, GroupServiceGrpc.AsyncService {
+      QueueServiceGrpc.AsyncService, GroupServiceGrpc.AsyncService, ScheduleServiceGrpc.AsyncService {
     @Override
     public void submitJobs(SubmitJobsRequest request, StreamObserver<SubmitJobsResponse> call) {
       var response = SubmitJobsResponse.newBuilder();
@@ -173,6 +176,11 @@ public final class FakeGearmesh implements AutoCloseable {
     @Override
     public void declareQueueDefaults(DeclareQueueDefaultsRequest request, StreamObserver<DeclareQueueDefaultsResponse> call) {
       answer(call, DeclareQueueDefaultsResponse.getDefaultInstance());
+    }
+
+    @Override
+    public void applySchedules(ApplySchedulesRequest request, StreamObserver<ApplySchedulesResponse> call) {
+      answer(call, ApplySchedulesResponse.getDefaultInstance());
     }
 
     @Override

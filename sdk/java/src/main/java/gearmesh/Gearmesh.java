@@ -11,6 +11,7 @@ import gearmesh.v1.SubmitResult;
 import io.grpc.Channel;
 import io.grpc.ChannelCredentials;
 import io.grpc.Status.Code;
+import java.sql.Connection;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -32,6 +33,9 @@ public final class Gearmesh implements AutoCloseable {
   final Json json;
   final Tracing tracing;
   final Set<Worker> workers = ConcurrentHashMap.newKeySet();
+  /** Number of threads that wait for a result, by function. */
+  final Map<String, Integer> awaited = new ConcurrentHashMap<>();
+  private final String outboxTable;
   private final long timeoutMs;
   private final Submitter submitter;
   private final Background background;
@@ -40,6 +44,7 @@ public final class Gearmesh implements AutoCloseable {
     this.nodes = nodes;
     this.json = builder.json != null ? builder.json : Jackson2.portable();
     this.tracing = builder.tracing;
+    this.outboxTable = builder.outboxTable;
     this.timeoutMs = builder.timeoutMs;
     this.submitter = new Submitter(nodes, timeoutMs);
     this.background = new Background(submitter, timeoutMs);
@@ -104,6 +109,31 @@ public final class Gearmesh implements AutoCloseable {
     return tickets;
   }
 
+  /**
+   * Inserts a job into the outbox in PostgreSQL, without a call to the cluster. If the transaction commits, the relay submits the job in
+   * its own namespace, and chooses the id.
+   *
+   * @throws IllegalArgumentException if the connection has auto-commit
+   * @throws GearmeshException with the reason DATABASE if the insertion fails. After any other reason, the transaction remains usable
+   */
+  public void submitInTransaction(Connection connection, Submission<?> job) {
+    var item = new Submitter.Item(json, job);
+    Runnable endSpan = tracing.submit(namespace(), List.of(item));
+    try {
+      new OutboxRow(item.spec.build()).insert(connection, outboxTable);
+    } catch (GearmeshException e) {
+      item.error = e;
+      throw e;
+    } finally {
+      endSpan.run();
+    }
+  }
+
+  /** Begins the set of schedules with this name. Each instance of an application can apply it at its start. */
+  public ScheduleSet schedules(String set) {
+    return new ScheduleSet(this, set);
+  }
+
   /** Returns the ticket of a job that was submitted earlier, also by another process. */
   public <R extends @Nullable Object> Ticket<R> ticket(JobType<?, R> type, String id) {
     return new Ticket<>(this, type, id, Disposition.DISPOSITION_UNSPECIFIED);
@@ -160,11 +190,15 @@ public final class Gearmesh implements AutoCloseable {
   /** Closes the workers of this client, which lets their jobs finish. Then waits for {@link #submitAsync}, and closes the connections. */
   @Override
   public void close() {
-    List<Worker> all = List.copyOf(workers);
+    List<Worker> all = workers();
     all.forEach(Worker::stopLeasing);
     all.forEach(Worker::close);
     background.flush();
     nodes.close();
+  }
+
+  List<Worker> workers() {
+    return List.copyOf(workers);
   }
 
   Call call() {
@@ -197,6 +231,7 @@ public final class Gearmesh implements AutoCloseable {
     private @Nullable Supplier<String> token;
     private @Nullable Json json;
     private Tracing tracing = new Tracing() {};
+    private String outboxTable = OutboxRow.TABLE;
     private long timeoutMs = 30_000;
 
     private Builder() {}
@@ -228,6 +263,12 @@ public final class Gearmesh implements AutoCloseable {
     /** Limits the time for which a call tries the nodes. It does not limit the wait for a result, or a worker. Default: 30 s. */
     public Builder timeout(Duration limit) {
       timeoutMs = Times.limit("timeout", limit);
+      return this;
+    }
+
+    /** Sets the table for {@link Gearmesh#submitInTransaction}, as NAME or SCHEMA.NAME. Default: gearmesh_outbox. */
+    public Builder outboxTable(String name) {
+      outboxTable = OutboxRow.checkTable(name);
       return this;
     }
 

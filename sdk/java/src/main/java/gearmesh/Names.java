@@ -90,11 +90,16 @@ final class Names extends AnnotationIntrospectorPair {
     boolean isPlainField = member instanceof AnnotatedField field && !field.isPublic() && !field.isTransient() && isPlain(field.getAnnotated());
     if (!(isPlainField || member instanceof AnnotatedParameter) || member.getDeclaringClass().isRecord() || own.isEmpty()) return null;
     String capitalised = Character.toUpperCase(own.charAt(0)) + own.substring(1);
-    return Arrays.stream(member.getDeclaringClass().getMethods()).filter(method -> method.getParameterCount() == 0).map(method -> {
-      String name = method.getName();
-      if (isFlag(method) && (name.equals(own) || name.equals("is" + capitalised))) return lowerCapitals(name.substring(2));
-      return name.equals("get" + capitalised) || name.equals("get" + own) ? lowerCapitals(name.substring(3)) : own;
-    }).filter(name -> !name.equals(own)).findFirst().orElse(null);
+    for (Method getter : member.getDeclaringClass().getMethods()) {
+      if (getter.getParameterCount() > 0 || getter.getReturnType() != member.getRawType()) continue;
+      String rest = getter.getName().replaceFirst(isFlag(getter) ? "^is" : "^get", "");
+      boolean isOwn = !rest.equals(getter.getName()) && (rest.equals(capitalised) || rest.equals(own) || getter.getName().equals(own));
+      String written = lowerCapitals(rest);
+      if (isOwn && !written.equals(own) && inherited(member.getDeclaringClass(), Class::getDeclaredFields).map(Field::getName).noneMatch(written::equals)) {
+        return written;
+      }
+    }
+    return null;
   }
 
   private static boolean isPlain(AnnotatedElement element) {

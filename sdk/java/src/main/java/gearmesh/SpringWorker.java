@@ -42,6 +42,7 @@ final class SpringWorker extends Worker implements ApplicationContextAware {
   public void setApplicationContext(ApplicationContext context) {
     isBean = true;
     if (context instanceof ConfigurableApplicationContext own) {
+      SpringShutdown.addTo(own);
       own.addApplicationListener(event -> {
         if (event instanceof ContextRefreshedEvent refreshed && refreshed.getApplicationContext().equals(own)) begin();
       });

@@ -53,6 +53,7 @@ public final class Ticket<R extends @Nullable Object> {
    */
   public @Nullable R result(Duration timeout) {
     long endsAt = Times.now() + Times.limit("timeout", timeout);
+    client.awaited.merge(type.name(), 1, Integer::sum);
     try {
       JobEvent last;
       do {
@@ -67,6 +68,8 @@ public final class Ticket<R extends @Nullable Object> {
       return type.decodeResult(client.json, new Content(bytes, last.getResultContentType()));
     } catch (GearmeshException e) {
       throw e.with(true, id);
+    } finally {
+      client.awaited.computeIfPresent(type.name(), (name, count) -> count == 1 ? null : count - 1);
     }
   }
 

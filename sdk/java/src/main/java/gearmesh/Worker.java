@@ -14,6 +14,7 @@ import io.grpc.Context;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -39,6 +40,8 @@ public class Worker implements AutoCloseable {
   private static final long OVERDUE_MS = 10_000;
   /** Time after the latest interruption of a job's handlers from which it gets the last slot, because its next attempt may succeed. */
   private static final long HANGING_MS = 600_000;
+  /** Pause of the leasing that a draining worker renews in each round of its supervision. */
+  private static final long REST_MS = 250;
   /** Time for each of the last two steps of {@link #close}: the end of interrupted handlers, and the answers to their outcomes. */
   private static final long LAST_STEP_MS = 3_000;
 
@@ -60,6 +63,7 @@ public class Worker implements AutoCloseable {
   private final Set<Attempt> overdue = ConcurrentHashMap.newKeySet();
   private final Set<Attempt> stuck = ConcurrentHashMap.newKeySet();
   private volatile long closingSince = -1;
+  private volatile boolean isDraining;
 
   Worker(Builder builder) {
     client = builder.client;
@@ -100,6 +104,20 @@ public class Worker implements AutoCloseable {
     slots.held().forEach(slots::settled);
     client.workers.remove(this);
     if (isInterrupted) Thread.currentThread().interrupt();
+  }
+
+  /** Begins further jobs only while a thread of this client waits for a result of one of the worker's functions. */
+  void drain() {
+    isDraining = true;
+    if (isResting()) slots.pause(REST_MS);
+  }
+
+  private boolean isResting() {
+    return isDraining && Collections.disjoint(client.awaited.keySet(), routes.keySet());
+  }
+
+  boolean isClosing() {
+    return slots.isClosing();
   }
 
   synchronized void stopLeasing() {
@@ -186,7 +204,7 @@ public class Worker implements AutoCloseable {
       String id = attempt.job.getJobId();
       boolean hangs = !overdue.isEmpty() && overdue.stream().anyMatch(other -> other.job.getJobId().equals(id));
       Ending refusal = hangs ? refusal(attempt, slots.busy(), concurrency, Times.now()) : null;
-      if (slots.isClosing()) {
+      if (slots.isClosing() || isResting()) {
         withdraw(attempt, Ending.NOT_STARTED);
       } else if (refusal != null) {
         LOG.warn("job {} does not start, because its earlier handlers ignore their interruption", id);
@@ -216,6 +234,7 @@ public class Worker implements AutoCloseable {
 
   /** Stops the handlers whose leases have ended, and returns the jobs that the executor does not begin. It never waits. */
   private void supervise() {
+    if (isResting()) slots.pause(REST_MS);
     long now = Times.now();
     for (Attempt attempt : slots.busy()) {
       attempt.stopIfExpired(now);

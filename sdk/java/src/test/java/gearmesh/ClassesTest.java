@@ -98,6 +98,16 @@ class ClassesTest {
     public int getCents() { return cents; }
   }
 
+  /** Neither getter returns the field that has its name. */
+  static final class Unrelated {
+    private int isActive = 1;
+    private boolean isOpen;
+    private boolean open;
+
+    public boolean isActive() { return isActive == 1; }
+    public boolean isOpen() { return open; }
+  }
+
   record Flag(boolean isDryRun, int xPos) {}
 
   record Meeting(ZonedDateTime plain, @JsonFormat(with = JsonFormat.Feature.WRITE_DATES_WITH_ZONE_ID) ZonedDateTime zoned) {}
@@ -149,6 +159,7 @@ class ClassesTest {
   void readsAFlagWithoutASetter() {
     assertEquals("{dryRun=true, limit=10}", reread(WithDefaults.class, "{'dryRun':true}"));
     assertEquals("{dryRun=true, limit=10}", reread(WithDefaults.class, "{'isDryRun':true}"));
+    assertEquals("{active=true, open=true}", reread(Unrelated.class, "{'active':true,'open':true}"));
   }
 
   @Test

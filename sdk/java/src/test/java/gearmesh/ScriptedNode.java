@@ -130,6 +130,16 @@ final class ScriptedNode implements AutoCloseable, JobServiceGrpc.AsyncService, 
     answer(request, call, SubmitJobsResponse.newBuilder().addAllResults(request.getJobsList().stream().map(submission).toList()).build());
   }
 
+  /** Reports the success of a job once it has been completed. */
+  @Override
+  public void watchJob(WatchJobRequest request, StreamObserver<JobEvent> call) {
+    boolean hasEnded = all(CompleteJobRequest.class).stream().anyMatch(one -> one.getJobId().equals(request.getJobId()));
+    if (!hasEnded) LockSupport.parkNanos(10_000_000);
+    call.onNext(hasEnded ? JobEvent.newBuilder().setKind(JobEventKind.JOB_EVENT_KIND_ENDED).setState(JobState.JOB_STATE_SUCCEEDED).build()
+        : JobEvent.getDefaultInstance());
+    call.onCompleted();
+  }
+
   @Override
   public void leaseJobs(LeaseJobsRequest request, StreamObserver<LeaseJobsResponse> call) {
     answer(request, call, lease(request, true));
