@@ -332,9 +332,7 @@ describe.skipIf(lacks())('the file (tested only as root)', () => {
       return value;
     });
     expect(keys).toEqual(expect.arrayContaining(['endpoints', 'run', 'memory', 'age']));
-    const manual = ['agent', 'programs']
-      .map((page) => readFileSync(join(ROOT, `docs/using/${page}.md`), 'utf8'))
-      .join();
+    const manual = readFileSync(join(ROOT, 'docs/reference/agent-file.md'), 'utf8');
     expect(keys.filter((key) => !manual.includes(`\`${key}\``))).toEqual([]);
   });
 });

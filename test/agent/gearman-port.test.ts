@@ -14,7 +14,9 @@ import { SecureCluster } from '../support/secure-cluster.js';
 import { codeBlocks } from '../support/shell-examples.js';
 import { eventually, Host, lacks } from './host.js';
 
-const EXAMPLE = parse(codeBlocks(readFileSync(join(ROOT, 'docs/using/programs.md'), 'utf8'), 'yaml').at(-1)!);
+const EXAMPLE = parse(
+  codeBlocks(readFileSync(join(ROOT, 'docs/using/local-gearman-port.md'), 'utf8'), 'yaml')[0]!,
+);
 
 describe.skipIf(lacks('php'))('the local Gearman port (tested only as root, with PHP)', () => {
   let secure: SecureCluster;

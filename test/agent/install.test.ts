@@ -14,6 +14,7 @@ import { eventually, Host, isAlive, lacks, sh, statusFields } from './host.js';
 const run = promisify(execFile);
 const source = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
 const MANUAL = source('docs/using/agent.md');
+const COMMANDS = source('docs/using/commands.md');
 const [INSTALL, ENABLE] = codeBlocks(MANUAL, 'sh')[0]!.trim().split('\n') as [string, string];
 /** Receives notifications as systemd does, and prints them. */
 const NOTIFIED = `import socket, sys
@@ -195,14 +196,14 @@ describe.skipIf(lacks('php', 'ruby', 'python3', 'convert', 'tini', 'systemd-anal
           ).toBe(true);
         }
         if (ending === 'php') {
-          expect(MANUAL).toContain(code);
+          expect(COMMANDS).toContain(code);
           await sleep(1_200);
         }
         expect(await host.function(`reverse-${ending}`)).toMatchObject({ processes: 1, restarts: 0 });
       });
 
       it('creates thumbnails with progress', async () => {
-        expect(source('examples/agent/agent.yaml')).toContain(codeBlocks(MANUAL, 'yaml')[1]);
+        expect(source('examples/agent/agent.yaml')).toContain(codeBlocks(COMMANDS, 'yaml')[0]);
         const sizeOf = (png: Uint8Array): string =>
           execFileSync('/usr/bin/convert', ['-', '-format', '%m %wx%h', 'info:'], {
             input: png,
@@ -223,7 +224,7 @@ describe.skipIf(lacks('php', 'ruby', 'python3', 'convert', 'tini', 'systemd-anal
         });
 
         host.write('photo.jpg', photo);
-        await run('sh', ['-c', codeBlocks(MANUAL, 'sh')[1]!], { cwd: host.folder, env: environment });
+        await run('sh', ['-c', codeBlocks(COMMANDS, 'sh')[0]!], { cwd: host.folder, env: environment });
         expect(sizeOf(readFileSync(join(host.folder, 'small.png')))).toBe('PNG 200x150');
       });
     });

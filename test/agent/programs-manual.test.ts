@@ -1,4 +1,4 @@
-/** Goal: the examples of docs/using/programs.md work as printed. gearman-port.test.ts runs the last one. */
+/** Goal: the examples of docs/using/programs.md work as printed. */
 import { mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';

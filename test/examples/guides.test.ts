@@ -17,12 +17,17 @@ import { codeBlocks, outputPattern, section } from '../support/shell-examples.js
 
 const GUIDES = [
   'jobs',
+  'results',
   'workers',
+  'changes',
   'middleware',
   'testing',
   'from-bullmq',
   'failures',
+  'failed-jobs',
+  'long-jobs',
   'limits',
+  'tenants',
   'many-jobs',
   'files',
   'schedules',
@@ -31,6 +36,7 @@ const GUIDES = [
   'groups',
   'workflows',
   'steps',
+  'signals',
   ...(NO_POSTGRES ? [] : ['outbox']),
 ];
 let cluster: RealCluster;
@@ -79,6 +85,25 @@ async function startOutbox(): Promise<() => Promise<void>> {
   };
 }
 
+async function runCommands(page: string): Promise<void> {
+  const steps = codeBlocks(page, 'console')
+    .join('\n')
+    .replaceAll('127.0.0.1:7732', cluster.node('n1').http)
+    .replaceAll('127.0.0.1:7730', cluster.endpoints[0]!)
+    .split(/^\$ /m)
+    .slice(1)
+    .map((step) => step.split('\n'));
+  const script = [
+    'set -e',
+    `gearmesh() { '${process.execPath}' '${ENTRY}' "$@"; }`,
+    PSQL,
+    ...steps.map(([line]) => `${line === RELAY ? '' : line}\nprintf '\\0'`),
+  ];
+  const outputs = (await outputOf(script.join('\n'))).split('\0');
+  for (const [i, [line, ...shown]] of steps.entries())
+    expect(outputs[i]!.trim(), line).toMatch(outputPattern(shown));
+}
+
 beforeAll(async () => {
   cluster = await RealCluster.start({ nodes: 1 });
   mkdirSync(join(ROOT, 'build'), { recursive: true });
@@ -93,10 +118,9 @@ afterAll(async () => {
 describe.each(GUIDES)('docs/using/%s.md', (guide) => {
   if (guide === 'outbox') beforeAll(startOutbox);
 
-  it('has only code blocks that this test runs', () => {
-    expect(new Set(['```console', ...pageOf(guide).match(/^```\w+/gm)!])).toEqual(
-      new Set(['```console', '```ts']),
-    );
+  // sdk/python/tests/test_manual.py and test/conformance/go/package.test.ts run the tabs of their languages.
+  it('has only code blocks that a test runs', () => {
+    expect(pageOf(guide).match(/^```(?!(console|ts|python|go)$)\w+/gm)).toBeNull();
   });
 
   it('shows the output of its program', async () => {
@@ -109,25 +133,11 @@ describe.each(GUIDES)('docs/using/%s.md', (guide) => {
     expect((await outputOf(`'${process.execPath}' '${file}'`)).trim().split('\n')).toEqual(shown);
   });
 
-  it('shows the output of each command', async () => {
-    const steps = codeBlocks(pageOf(guide), 'console')
-      .join('\n')
-      .replaceAll('127.0.0.1:7732', cluster.node('n1').http)
-      .replaceAll('127.0.0.1:7730', cluster.endpoints[0]!)
-      .split(/^\$ /m)
-      .slice(1)
-      .map((step) => step.split('\n'));
-    const script = [
-      'set -e',
-      `gearmesh() { '${process.execPath}' '${ENTRY}' "$@"; }`,
-      PSQL,
-      ...steps.map(([line]) => `${line === RELAY ? '' : line}\nprintf '\\0'`),
-    ];
-    const outputs = (await outputOf(script.join('\n'))).split('\0');
-    for (const [i, [line, ...shown]] of steps.entries())
-      expect(outputs[i]!.trim(), line).toMatch(outputPattern(shown));
-  });
+  it('shows the output of each command', () => runCommands(pageOf(guide)));
 });
+
+it('docs/reference/step-rules.md shows the output of each command', () =>
+  runCommands(readFileSync(join(ROOT, 'docs/reference/step-rules.md'), 'utf8')));
 
 it('no other page has an example in TypeScript', () => {
   // test/integration/install follows the tutorial, and test/compat/guides the recipe for NestJS. The reference of the SDK has only declarations.
@@ -150,13 +160,14 @@ it('the programs of the guides compile', async () => {
   await outputOf(`node_modules/.bin/tsc --noEmit -p '${folder}'`);
 });
 
-it('each cron expression of the guide has the stated time', async () => {
+it('each cron expression of the reference has the stated time', async () => {
   const client = cluster.client();
   onTestFinished(() => client.close());
   const rows = [
-    ...section(pageOf('schedules'), 'Write and check an expression').matchAll(
-      /^\| `(.+?)` \|.*\| (\S+) (\S+) \|$/gm,
-    ),
+    ...section(
+      readFileSync(join(ROOT, 'docs/reference/cron.md'), 'utf8'),
+      'Write and check an expression',
+    ).matchAll(/^\| `(.+?)` \|.*\| (\S+) (\S+) \|$/gm),
   ];
   expect(rows.length).toBeGreaterThan(10);
   for (const [, cron, day, time] of rows) {

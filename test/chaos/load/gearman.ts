@@ -22,7 +22,7 @@ const IDLE_MS = 6_000;
 const RETRY_MS = 300;
 const CLI_MS = 8_000;
 
-/** Error codes that guarantee that no job was created. docs/using/gearman.md lists them. */
+/** Error codes that guarantee that no job was created. docs/reference/gearman-protocol.md lists them. */
 const NOT_APPLIED = new Set(['NO_LEADER', 'SERVER_SHUTTING_DOWN', 'QUEUE_ERROR']);
 /** For each priority, the packet type that submits a background job. */
 const SUBMIT_PACKETS = {

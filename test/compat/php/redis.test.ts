@@ -1,6 +1,6 @@
 /**
  * Goal: generated jobs have the same runs, events, callbacks and failures on Gearmesh as on Redis, in Laravel and in Messenger.
- * docs/using/php.md lists the differences.
+ * docs/using/php-workers.md lists the differences.
  *
  * @module-tag long
  */

@@ -1,9 +1,18 @@
 /**
- * Goal: the tests of the Go SDK pass with the race detector, its messages match the protos, and docs/using/go.md works as printed in an
- * empty project outside the checkout.
+ * Goal: the tests of the Go SDK pass with the race detector, its messages match the protos, and docs/using/go.md and the examples
+ * of the guides work as printed in an empty project outside the checkout.
  */
 import { execFile } from 'node:child_process';
-import { chmodSync, cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -18,12 +27,18 @@ import { codeBlocks } from '../../support/shell-examples.js';
 
 const SDK = join(ROOT, 'sdk/go');
 const PAGE = readFileSync(join(ROOT, 'docs/using/go.md'), 'utf8');
+/** The blocks of Go in each guide. */
+const GUIDES = readdirSync(join(ROOT, 'docs/using'))
+  .filter((name) => name !== 'go.md')
+  .map((name) => codeBlocks(readFileSync(join(ROOT, 'docs/using', name), 'utf8'), 'go'));
+const isDeclaration = (block: string): boolean => /^(func|type|var) /.test(block);
 const IMPORTS = [
   'context',
   'database/sql',
   'errors',
   'fmt',
   'log',
+  'strings',
   'testing',
   'time',
   'gearmesh.invalid/sdk/go/gearmeshtest',
@@ -61,9 +76,10 @@ describe.skipIf(!REQUIRED && !hasGo()).concurrent('the Go SDK', () => {
     expect(output).not.toContain('--- SKIP');
   });
 
-  it('runs the examples of its page', async ({ onTestFinished }) => {
+  it('runs the examples of the manual', async ({ onTestFinished }) => {
     expect(new Set(PAGE.match(/^```\w+/gm))).toEqual(new Set(['```console', '```go']));
-    const [main = '', ...blocks] = codeBlocks(PAGE, 'go');
+    const [main = '', ...further] = codeBlocks(PAGE, 'go');
+    expect(further).toEqual([]);
     const project = join(folder, 'shop');
     mkdirSync(project);
     cpSync(SDK, join(folder, 'gearmesh/sdk/go'), { recursive: true });
@@ -79,22 +95,26 @@ describe.skipIf(!REQUIRED && !hasGo()).concurrent('the Go SDK', () => {
       expect((await go(project, command.split(' '), environment)).trim()).toBe(lines.join('\n'));
     }
 
-    // One test binary runs the further examples and the tests of the page.
-    const tests = blocks.filter((block) => /^(func|var) /.test(block));
-    const steps = blocks.filter((block) => !tests.includes(block)).map((block) => `{\n${block}\n}`);
+    // One test binary runs the examples and the tests of all guides. The statements of a guide share one scope.
+    const tests = GUIDES.flat().filter(isDeclaration);
+    const steps = GUIDES.map((blocks) => blocks.filter((block) => !isDeclaration(block)).join('\n'))
+      .filter((code) => code !== '')
+      .map((code) => `{\n${code}\n}`);
     const more = `func more(ctx context.Context, client *gearmesh.Client, worker *gearmesh.Worker) {\n${steps.join('\n')}\n}`;
     writeFileSync(join(project, 'main.go'), main.replace('\t}()', '\t\tmore(ctx, client, worker)\n$&'));
-    writeFileSync(join(project, 'more.go'), fileOf(more));
     writeFileSync(
       join(project, 'main_test.go'),
-      fileOf([...tests, 'func TestProgram(*testing.T) { main() }'].join('\n')),
+      fileOf([more, ...tests, 'func TestProgram(*testing.T) { main() }'].join('\n')),
     );
     await go(project, ['mod', 'vendor']);
     rmSync(join(folder, 'gearmesh'), { recursive: true });
     const lines = (await go(project, ['test', '-v', '-vet=off', '-count=1'], environment)).split('\n');
     const expected = printedBy(main + more);
     expect(expected.length).toBeGreaterThanOrEqual(steps.length);
-    expect(lines.filter((line) => expected.includes(line))).toEqual(expected);
+    expect(
+      lines.filter((line) => expected.includes(line)),
+      lines.join('\n'),
+    ).toEqual(expected);
     expect(lines.filter((line) => line.startsWith('--- PASS'))).toHaveLength(5);
   });
 });

@@ -9,7 +9,8 @@ import { ROOT } from './source.js';
 
 /** Returns the rows of all tables, without their heads. */
 function rowsOf(guide: string): { first: string; text: string }[] {
-  const page = readFileSync(join(ROOT, `docs/using/${guide}.md`), 'utf8');
+  const names = guide === 'from-bullmq' ? [guide, 'bullmq-equivalents'] : [guide];
+  const page = names.map((name) => readFileSync(join(ROOT, `docs/using/${name}.md`), 'utf8')).join('\n');
   return [...page.matchAll(/^\| (.+?) \|.*$(?!\n\|-)/gm)].map(([text, first]) => ({ first: first!, text }));
 }
 

@@ -1,4 +1,4 @@
-/** Goal: the files, folders and sections that the manual and the sources name exist, and the index is complete. */
+/** Goal: the files, folders and sections that the manual and the sources name exist, the index is complete, and guides are short. */
 import { posix } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { withoutCode } from '../../support/shell-examples.js';
@@ -17,6 +17,9 @@ for (const path of [...paths]) {
 const ELSEWHERE = /^(proto\/gen|test\/fixtures\/releases\/VERSION|dist|build|node_modules)(\/|$)/;
 
 const INDEX = 'docs/README.md';
+
+/** Pages that still exceed the limit of words. */
+const TOO_LONG = ['docs/using/grpc.md'];
 
 const NAMED =
   /`((?:[\w.-]+\/)*[\w.-]+\.(?:ts|mjs|proto|json|ya?ml|sh|py|md)|(?:src|test|scripts|deploy|k8s|examples|proto|vendor)\/[\w./-]+)`/g;
@@ -83,9 +86,12 @@ test('all files name pages and sections that exist', () => {
 });
 
 test('the index lists each page once, under the heading of its folder', () => {
-  const listed = [...sections.get(INDEX)!].flatMap(([part, text]) =>
-    linksOf(INDEX, text).filter((link) => link.startsWith(`docs/${part}/`)),
-  );
+  const listed = texts
+    .get(INDEX)!
+    .split(/^## /m)
+    .flatMap((text) =>
+      linksOf(INDEX, text).filter((link) => link.startsWith(`docs/${text.split('\n')[0]!.toLowerCase()}/`)),
+    );
   expect(listed.sort()).toEqual(
     pages
       .map(({ path }) => path)
@@ -98,6 +104,20 @@ test('the guides leave feature levels and releases to docs/operating/upgrades.md
   const history = /feature[\s-]level|\blevels?\s\d|\breleases?\s\d+\.\d/i;
   const guides = pages.filter(({ path }) => path.startsWith('docs/using/'));
   expect(guides.filter(({ text }) => history.test(text)).map(({ path }) => path)).toEqual([]);
+});
+
+describe.each(pages.filter(({ path }) => path.startsWith('docs/using/')))('$path', ({ path, text }) => {
+  test.skipIf(TOO_LONG.includes(path))('is short enough', () => {
+    expect(text.match(/\S+/g)!.length).toBeLessThanOrEqual(path.endsWith('/guarantees.md') ? 1_500 : 1_200);
+  });
+
+  test.skipIf(TOO_LONG.includes(path))('has adjacent code blocks only as tabs for languages', () => {
+    const pairs = [...text.matchAll(/^```(\w+)\n(?:(?!```).*\n)*```\n\n(?=```(\w+))/gm)];
+    const others = pairs
+      .map(([, first, second]) => `${first} ${second}`)
+      .filter((pair) => !/^(ts python|ts go|python go|(\w+) \2)$/.test(pair));
+    expect(others).toEqual([]);
+  });
 });
 
 test('docs/reference/access-messages.md quotes only messages that the code contains', () => {

@@ -129,13 +129,19 @@ const exitRule = scalar(
 );
 
 const LIMITS = section({
-  memory: [size, 'Memory of all processes of a command.'],
-  processes: [whole(1, 4_000_000), 'Number of processes and threads.'],
-  cpu: [percent, 'CPU time, as a share of one core.'],
+  memory: [
+    size,
+    'Memory of all processes of a command, without swap. Without a cgroup: data memory of each process.',
+  ],
+  processes: [
+    whole(1, 4_000_000),
+    'Number of processes and threads. Without a cgroup: those of the user on the whole host, and no effect for root.',
+  ],
+  cpu: [percent, 'CPU time, as a share of one core, e.g. 50%. No effect without a cgroup.'],
   'open-files': [whole(16, 2 ** 30), 'Open files of each process.'],
   'file-size': [size, 'Size of each file that the command writes.'],
   nice: [whole(-20, 19), 'Niceness, added to that of the agent.'],
-  io: [matching('idle or low', /^(idle|low)$/), 'Priority of disk access.'],
+  io: [matching('idle or low', /^(idle|low)$/), 'Priority of disk access: idle or low.'],
 });
 
 const SCALING = {
@@ -147,8 +153,11 @@ const SCALING = {
 
 const KEEP = section({
   jobs: [whole(1, 1_000_000_000), 'Number of jobs after which a copy is replaced.'],
-  age: [duration(1_000), 'Age after which a copy is replaced.'],
-  'ready-after': [duration(1), 'Time after which a new copy counts as ready. Default 1s.'],
+  age: [duration(1_000), 'Age after which a copy is replaced, after its current job.'],
+  'ready-after': [
+    duration(1),
+    'Time after which a new copy gets jobs, unless it writes "ready" to descriptor 3 before. Default 1s.',
+  ],
   ...SCALING,
 });
 
@@ -158,18 +167,27 @@ const STOPPING = {
 } as const;
 
 const COMMAND = {
-  run: [listOf(text, '[/usr/bin/php, /srv/job.php]'), 'Absolute path of the program, and its arguments.'],
+  run: [
+    listOf(text, '[/usr/bin/php, /srv/job.php]'),
+    'Absolute path of the program, and its arguments. No shell interprets them.',
+  ],
   as: [account, 'User of the command. Required in a file that root owns.'],
   groups: [listOf(account, '[adm]', 0), "Groups in addition to the user's own."],
   directory: [path, "Working directory. Default: the user's home, or / if the user cannot enter it."],
-  environment: [mapOf(matching('the name of a variable', VARIABLE_NAME), text), 'Environment variables.'],
-  'environment-file': [path, 'File with lines NAME=VALUE.'],
+  environment: [
+    mapOf(matching('the name of a variable', VARIABLE_NAME), text),
+    'Environment variables. They override those of environment-file.',
+  ],
+  'environment-file': [
+    path,
+    'File with lines NAME=VALUE, read at each start and reload. A comment begins with #, or as a whole line with a semicolon. A value in quotes may span lines. Within double quotes, a backslash escapes as in a shell. Variables are not expanded.',
+  ],
   umask: [
     matching('three octal digits, e.g. 027', /^0?[0-7]{3}$/, TEXT_OR_NUMBER),
     'Mask for the modes of new files. Default 022.',
   ],
   limits: [LIMITS, 'Limits for resources.'],
-  'new-privileges': [flag, 'Allows programs such as sudo to gain privileges. Default false.'],
+  'new-privileges': [flag, 'Allows programs such as sudo and sendmail to gain privileges. Default false.'],
 } as const;
 
 const FUNCTION = section(
@@ -181,11 +199,20 @@ const FUNCTION = section(
     ],
     'at-once': [
       count,
-      'Number of jobs that run at the same time; with keep also a range such as 2..8. Default 1.',
+      'Number of jobs that run at the same time, up to 1,000; with keep also a range such as 2..8. Default 1.',
     ],
-    timeout: [duration(1), 'Longest duration of an attempt on this host.'],
-    exits: [mapOf(exitCode, exitRule), 'Effects of exit codes.'],
-    emulate: [matching('cron', /^cron$/), 'Treats standard streams and background processes as cron does.'],
+    timeout: [
+      duration(1),
+      'Longest duration of an attempt on this host. A shorter run timeout of the job still applies.',
+    ],
+    exits: [
+      mapOf(exitCode, exitRule),
+      'Effect of each exit code: succeed, fail, release, retry, or retry with a duration.',
+    ],
+    emulate: [
+      matching('cron', /^cron$/),
+      'The value cron treats standard streams and background processes as cron does.',
+    ],
     'content-type': [name, 'Media type of results. Default application/octet-stream.'],
     keep: [shortOrLong(flag, KEEP), 'The program stays and reads one job after another from standard input.'],
     ...STOPPING,
@@ -194,43 +221,67 @@ const FUNCTION = section(
 );
 
 const RECYCLE = section({
-  memory: [size, 'Resident memory of all processes of a copy above which it is replaced.'],
+  memory: [
+    size,
+    'Resident memory of all processes of a copy above which it is replaced. It is measured every 5 s, and shared pages count for each process.',
+  ],
   age: [duration(1_000), 'Age after which a copy is replaced.'],
 });
 
 const PROGRAM = section(
   {
     ...COMMAND,
-    copies: [count, 'Number of copies, or a range such as 2..8. Default 1.'],
-    'first-copy': [whole(0, 1_000_000), 'Number of the first copy. Default 0.'],
+    copies: [
+      count,
+      'Number of copies up to 1,000, or a range such as 2..8. A range needs restart: always, and backlog or the local Gearman port. Default 1.',
+    ],
+    'first-copy': [
+      whole(0, 1_000_000),
+      'Number of the first copy. Default 0. In run, environment, log and error-log, {copy} is the number of the copy, and {copy:2} pads it to two digits. Doubled braces give the text itself.',
+    ],
     backlog: [
       listOf(name, '[resize, mail]'),
       'Functions whose waiting jobs scale a range. Default: those that the copies offer at the Gearman port.',
     ],
     ...SCALING,
     autostart: [flag, 'Starts the program with the agent. Default true.'],
-    restart: [oneOf('always', 'on-failure', 'never'), 'When an ended copy starts again. Default always.'],
+    restart: [
+      oneOf('always', 'on-failure', 'never'),
+      'When an ended copy starts again: always, on-failure or never. Default always.',
+    ],
     'start-retries': [
       whole(0, 1_000_000_000),
       'Further starts of a copy that ends before it is ready, whatever restart says. Default 0.',
     ],
-    emulate: [oneOf('cron', 'supervisord'), 'Gives the program the standard streams that it has there.'],
+    emulate: [
+      oneOf('cron', 'supervisord'),
+      'Gives the program the standard streams that it has in cron or supervisord.',
+    ],
     'normal-exits': [listOf(whole(0, 255), '[0, 2]', 0), 'Exit codes that are no failure. Default [0].'],
     'ready-after': [
       duration(0),
       'Age at which a copy counts as ready. Default: 1s, or the first request of a Gearman worker.',
     ],
     overlap: [flag, 'A new copy starts before the old one stops. Default true.'],
-    'reload-on': [path, 'Link or file whose change reloads the program.'],
-    recycle: [RECYCLE, 'Reasons to replace a copy.'],
-    'stop-signal': [stopSignal, 'Signal that asks a copy to end. Default TERM.'],
+    'reload-on': [
+      path,
+      'Link or file whose change reloads the program. The user of the agent process must be able to enter its folder.',
+    ],
+    recycle: [RECYCLE, 'Reasons to replace a copy as in a reload, one copy at a time.'],
+    'stop-signal': [stopSignal, `Signal that asks a copy to end: ${STOP_SIGNALS.join(', ')}. Default TERM.`],
     'stop-group': [flag, 'Sends the stop signal to all processes of a copy. Default false.'],
     'stop-after': [
       duration(0),
-      'Time for the job of a Gearman worker when the program is stopped. Default 30s.',
+      'Time for the job of a Gearman worker when the program or the agent is stopped. Default: that of the file, or 30s.',
     ],
-    'kill-after': [duration(0), 'Time between the stop signal and SIGKILL. Default 45s.'],
-    log: [logPath, 'File to which the output is appended. Default: the log of the agent.'],
+    'kill-after': [
+      duration(0),
+      'Time between the stop signal and SIGKILL. Default: that of the file, or 45s.',
+    ],
+    log: [
+      logPath,
+      'File to which the output is appended. It is opened as the user of the program, at each start. Default: the log of the agent.',
+    ],
     'error-log': [logPath, 'File to which the error output is appended. Default: log.'],
   },
   ['run'],
@@ -238,16 +289,22 @@ const PROGRAM = section(
 
 const GEARMAN = section(
   {
-    listen: [loopbackAddress, 'Address of the local port.'],
+    listen: [
+      loopbackAddress,
+      'IPv4 loopback address and port. The short form of gearman has only this value.',
+    ],
     nodes: [
       listOf(scalar('HOST:PORT', addressIn), '[n1:4730, n2:4730]'),
       'Gearman ports of the nodes. Default: port 4730 of the hosts in endpoints.',
     ],
     users: [
       shortOrLong(matching('all, or a list such as [www-data]', /^all$/), listOf(account, '[www-data]', 0)),
-      'Users that may connect, besides root and the users of programs.',
+      'Users that may connect, besides root and the users of programs; or all.',
     ],
-    tls: [flag, 'Connects to the nodes with TLS. Default: true if tls-ca or tls-cert is set.'],
+    tls: [
+      flag,
+      'Connects to the nodes with TLS. Default: true if tls-ca or tls-cert is set. Set false for nodes with --gearman-plain.',
+    ],
   },
   ['listen'],
 );
@@ -267,16 +324,28 @@ export const AGENT_FILE = section(
     ],
     namespace: [name, 'Namespace of the functions. Default "default".'],
     name: [name, 'Name of this worker in the history of jobs. Default: the host name.'],
-    user: [account, 'User of the agent process. Default nobody.'],
-    'token-file': [secretPath, 'File whose first token authenticates the agent.'],
-    'tls-ca': [matching('an absolute path, or "system"', /^\/|^system$/), 'CAs of the nodes (PEM).'],
+    user: [
+      account,
+      'User of the agent process, preferably one that no other program runs as. Default nobody.',
+    ],
+    'token-file': [
+      secretPath,
+      'File whose first token authenticates the agent, which needs the role worker.',
+    ],
+    'tls-ca': [
+      matching('an absolute path, or "system"', /^\/|^system$/),
+      'CAs of the nodes (PEM), or system.',
+    ],
     'tls-cert': [path, 'Client certificate (PEM).'],
     'tls-key': [secretPath, 'Private key of tls-cert (PEM, not encrypted).'],
     'listen-metrics': [listenAddress, 'Address for metrics in the format of Prometheus.'],
     'require-limits': [flag, 'Rejects limits that need a cgroup if there is none. Default false.'],
     ...STOPPING,
     functions: [mapOf(name, FUNCTION), 'Functions of this host, by name.'],
-    programs: [mapOf(name, PROGRAM), 'Programs that the agent keeps running, by name.'],
+    programs: [
+      mapOf(name, PROGRAM),
+      'Programs that the agent keeps running, by name. A function cannot have the same name.',
+    ],
     gearman: [
       shortOrLong(loopbackAddress, GEARMAN),
       'Local port that forwards to the Gearman ports of the nodes.',

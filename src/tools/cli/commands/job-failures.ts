@@ -19,7 +19,7 @@ interface FailuresFlags extends ClusterFlags {
 }
 
 const NOTES = `A group has the failed jobs of one function with the same error, except for numbers, ids and addresses. Different
-HTTP statuses form separate groups. The groups with the most unacknowledged jobs come first (docs/using/failures.md).
+HTTP statuses form separate groups. The groups with the most unacknowledged jobs come first (docs/using/failed-jobs.md).
 The jobs of the first and the last failure may since have been retried, deleted or evicted.
 
 With --json: {"groups":[{"function","error_signature","jobs","unacknowledged","first_at","last_at","error":{"code","message"},

@@ -60,7 +60,7 @@ submitted it, e.g. 2030-01-31T06:00:00.000Z. Each is empty if the job has no suc
 are set as by "gearmesh agent", whose commands can also store a checkpoint and snooze.
 
 To read the results of the jobs for which its job has waited, the command writes the line "inputs" to descriptor 3, and reads one
-line of JSON from it: echo inputs >&3; head -n 1 <&3. docs/using/agent.md describes the fields, and how to read large results.
+line of JSON from it: echo inputs >&3; head -n 1 <&3. docs/reference/agent-details.md describes the fields and large results.
 
 A worker that is rejected at its start ends with exit code 6. A worker that loses its permission later prints the reason and keeps
 trying: it continues when its credential file is replaced or its role is granted again.

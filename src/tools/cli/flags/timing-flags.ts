@@ -25,7 +25,7 @@ export function addTimeFlags(command: CliCommand): CliCommand {
   return command
     .option(
       '--cron <EXPRESSION>',
-      "Cron expression in quotes, e.g. '30 2 * * MON-FRI' (docs/using/schedules.md).",
+      "Cron expression in quotes, e.g. '30 2 * * MON-FRI' (docs/reference/cron.md).",
     )
     .addOption(every.argParser(durationWithUnit).conflicts('cron'))
     .option('--zone <NAME>', 'IANA time zone, e.g. Europe/Berlin. Default for a new schedule: UTC.')

@@ -1,4 +1,4 @@
-/** Goal: each cell of the tables in docs/using/combinations.md. */
+/** Goal: each cell of the tables in docs/reference/combinations.md. */
 import { describe, expect, it } from 'vitest';
 import type { CommandResult, JobSpec, Settings } from '../../../../src/cluster/state/index.js';
 import { SINCE } from '../../../../src/cluster/state/levels.js';
