@@ -97,6 +97,17 @@ it('a bad outcome affects no other, and not the next leases', async () => {
   expect(answer.next!.assignments).toHaveLength(1);
 });
 
+it('leases after an outcome that must wait, because payloads are valid for only one turn', async () => {
+  const [job] = await held('later', 2, 1);
+  const outcomes = [job!, { ...job, leaseToken: 2 ** 40 }];
+  const { results, next } = await report(cluster.nodes[0]!, {
+    outcomes,
+    next: pollOf('later', 1, 'later-next'),
+  });
+  expect(next!.assignments).toHaveLength(1);
+  expect(next!.revision).not.toBe(results[0]!.revision);
+});
+
 it('takes 1,000 outcomes without a warning, and rejects an invalid request as a whole', async () => {
   const outcomes = await held('many', 1_000);
   const [node] = cluster.nodes;
@@ -104,7 +115,11 @@ it('takes 1,000 outcomes without a warning, and rejects an invalid request as a 
   await expect(report(node!, { outcomes: [...outcomes, outcomes[0]!] })).rejects.toThrow(/more than 1000/);
   await expect(report(node!, { outcomes, next: pollOf('', 1, '') })).rejects.toThrow(/next\./);
   expect(await states(outcomes.slice(0, 1))).toEqual(['running']);
-  const unknown = outcomes.map((_, i) => ({ jobId: 'none', leaseToken: 2 ** 40 + i, kind: Kind.COMPLETE }));
+  const unknown = outcomes.map((_, i) => ({
+    jobId: outcomes[0]!.jobId,
+    leaseToken: 2 ** 40 + i,
+    kind: Kind.COMPLETE,
+  }));
   expect(reasons(await report(node!, { outcomes: unknown }))).not.toContain('ok');
   expect(new Set(reasons(await report(node!, { outcomes })))).toEqual(new Set(['ok']));
   expect(node!.log()).not.toContain('MaxListeners');

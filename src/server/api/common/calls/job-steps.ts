@@ -63,6 +63,16 @@ function releaseNext(api: NodeApi, next: LeaseRequest | null, jobs: Promise<read
   if (next?.requestId === '') void jobs.then((leased) => releaseAll(api, leased));
 }
 
+/**
+ * True if the outcome is proposed in this turn, and likely accepted. A request for jobs then shares its entry. Otherwise that request
+ * must wait for the answer, because the payloads of leased jobs are valid only for one turn.
+ */
+function isPrompt(api: NodeApi, outcome: Outcome | SessionOutcome): boolean {
+  return (
+    api.leaseStatus(outcome.token) !== null && (outcome.kind !== 'complete' || outcome.resultBlob === null)
+  );
+}
+
 /** Applies an outcome, and leases the jobs for `next`. Throws if the outcome is rejected. */
 export async function settleAndLease(
   api: NodeApi,
@@ -71,12 +81,8 @@ export async function settleAndLease(
   next: LeaseRequest | null,
   call: CallOptions,
 ): Promise<{ revision: number; jobs: readonly Assignment[] }> {
-  const isLikely =
-    next !== null &&
-    api.leaseStatus(outcome.token) !== null &&
-    (outcome.kind !== 'complete' || outcome.resultBlob === null);
+  const isLikely = next !== null && isPrompt(api, outcome);
   const settled = api.settle(job.namespace, job.id, outcome, call);
-  // Proposals of one turn share an entry. If the outcome may well be rejected, the request waits for its answer instead.
   const early = isLikely ? leaseNext(api, next, call) : null;
   try {
     const { revision, error } = await settled;
@@ -112,10 +118,12 @@ export async function settleAll(
       ? one
       : api.settle(namespace, one.jobId, { ...one, seq: 0 } as Outcome, call).then(answerOf, failed),
   );
-  const jobs = leaseNext(api, next, call);
+  const isLikely =
+    next !== null && outcomes.every((one) => one instanceof GearmeshError || isPrompt(api, one));
+  const early = isLikely ? leaseNext(api, next, call) : null;
   const answers = await Promise.all(settled);
-  if (failures.length === 0) return { answers, jobs: await jobs };
-  releaseNext(api, next, jobs);
+  if (failures.length === 0) return { answers, jobs: await (early ?? leaseNext(api, next, call)) };
+  if (early !== null) releaseNext(api, next, early);
   const mayBeApplied =
     answers.some((answer) => typeof answer === 'number' && answer > 0) ||
     failures.some((error) => error instanceof GearmeshError && error.outcome === 'UNKNOWN');
