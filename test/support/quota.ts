@@ -48,6 +48,10 @@ export class CpuQuota {
     return ['sh', '-c', 'echo $$ > "$0" && exec "$@"', join(this.#folder, 'cgroup.procs')];
   }
 
+  get isEmpty(): boolean {
+    return readFileSync(join(this.#folder, IS_V1 ? 'tasks' : 'cgroup.threads'), 'utf8') === '';
+  }
+
   add(pid: number): void {
     this.#write({ 'cgroup.procs': pid });
   }

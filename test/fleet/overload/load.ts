@@ -40,6 +40,8 @@ export interface Target {
   readonly token?: string;
   readonly bystanderToken?: string;
   readonly longJobs?: number;
+  /** The command of the workers in Java. */
+  readonly java?: readonly string[];
 }
 
 /** The rate with which the program keeps its workers busy, and no more. */
@@ -102,6 +104,8 @@ export class Load {
   async kill(): Promise<void> {
     this.#child.kill('SIGKILL');
     await this.#closed;
+    // The workers in Java end a moment later.
+    await until(WAIT_MS, () => this.#weight.isEmpty);
     this.#weight.remove();
   }
 

@@ -21,7 +21,7 @@ const { seed, seeds, seconds, edge, nodesOf, curve, logs, verbose, ...given } = 
   .option('--seed <n>', 'the first seed', count, 0)
   .option('--seeds <n>', 'number of trials', count, 1)
   .option('--seconds <n>', 'duration of a burst, a smaller quota, or a step of the curve', count, 20)
-  .addOption(new Option('--edge <edge>', 'this edge instead of the drawn one').choices(EDGES))
+  .addOption(new Option('--edge <edge>', 'this edge instead of the drawn one').choices([...EDGES, 'java']))
   .addOption(new Option('--trigger <trigger>', 'this trigger instead of the drawn one').choices(TRIGGERS))
   .option('--clients <n>', 'this number of clients', count)
   .option('--waiting-max <n>', 'this bound for the submissions without an answer', count)

@@ -1,7 +1,8 @@
 import { SeededRandom } from '../../simulator/random.js';
 
 export const EDGES = ['grpc', 'http', 'sdk', 'gearman'] as const;
-export type Edge = (typeof EDGES)[number];
+/** `java`: plain gRPC clients, and workers of the Java library. No seed draws it, because it needs Maven. */
+export type Edge = (typeof EDGES)[number] | 'java';
 
 /** `burst`: four times the capacity. `quota`: a fifth of the CPU time. `restart`: all nodes are killed at once. */
 export const TRIGGERS = ['burst', 'quota', 'rollout', 'restart'] as const;
@@ -20,7 +21,8 @@ export interface Shape {
 
 /** With HTTP and Gearman, each waiting call has a connection. */
 export function waitingMaxOf(edge: Shape['edge']): number {
-  return { http: 2_000, gearman: 2_000, grpc: 6_000, etcd: 6_000, sdk: 30_000, rabbitmq: 30_000 }[edge];
+  if (edge === 'http' || edge === 'gearman') return 2_000;
+  return edge === 'sdk' || edge === 'rabbitmq' ? 30_000 : 6_000;
 }
 
 export interface Plan extends Shape {

@@ -1,5 +1,6 @@
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
+import { javaProgram } from '../../support/java.js';
 import { CpuQuota } from '../../support/quota.js';
 import { until, WAIT_MS } from '../../support/real-cluster.js';
 import { SecureCluster } from '../../support/secure-cluster.js';
@@ -62,10 +63,17 @@ export async function withCluster<T>(
   }
 }
 
+async function javaWorkers(secure: SecureCluster, { token }: Target): Promise<string[]> {
+  const endpoints = `GEARMESH_ENDPOINT=${secure.cluster.endpoints.join()}`;
+  const credentials = [`GEARMESH_TLS_CA=${secure.ca.certFile}`, `GEARMESH_TOKEN=${token}`];
+  return ['env', endpoints, ...credentials, ...(await javaProgram('Overloaded'))];
+}
+
 export function runTrial(plan: Plan, options: TrialOptions): Promise<Trial> {
   return withCluster(options.server, async ({ secure, quotas, target }) => {
     const { nodes } = secure.cluster;
-    const load = new Load(options.program, plan, { ...target, longJobs: LONG_JOBS }, options.onSecond);
+    const java = plan.edge === 'java' ? await javaWorkers(secure, target) : undefined;
+    const load = new Load(options.program, plan, { ...target, longJobs: LONG_JOBS, java }, options.onSecond);
     const watches = nodes.map((node) => new NodeWatch(node, { scrapes: false }));
     try {
       await until(WAIT_MS, () => load.counts.long === LONG_JOBS);

@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"log"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
@@ -25,9 +27,13 @@ type grpcCalls struct {
 func (c *config) newGRPCCalls(o origin, first int) *grpcCalls {
 	g := &grpcCalls{rotation: newRotation(c, first), token: o.token}
 	pauses := backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 2 * time.Second}
+	security := insecure.NewCredentials()
+	if c.tls != nil {
+		security = credentials.NewTLS(c.tls)
+	}
 	for _, node := range c.Nodes {
 		channel, err := grpc.NewClient("passthrough:///"+node.GRPC,
-			grpc.WithTransportCredentials(credentials.NewTLS(c.tls)),
+			grpc.WithTransportCredentials(security),
 			grpc.WithContextDialer(o.dial),
 			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
 			grpc.WithConnectParams(grpc.ConnectParams{Backoff: pauses, MinConnectTimeout: 20 * time.Second}),
@@ -53,6 +59,7 @@ func (g *grpcCalls) call(ctx context.Context, path string, request message) (ans
 			// Without a RetryInfo, the rules tell a client to drop the request.
 			if len(status.Convert(err).Details()) == 0 {
 				counts.Add("tooLarge", 1)
+				log.Println(path, err)
 			}
 		}
 		return err

@@ -57,6 +57,8 @@ func newLoad(c *config) *load {
 			go l.gearmanWorker(workers, i)
 		case c.Edge == "sdk" && i%64 == 0:
 			go l.sdkWorker("short", 64)
+		case c.Edge == "java" && i == 0:
+			go l.javaWorkers()
 		case c.Edge == "rabbitmq" && i%64 == 0:
 			go l.rabbitWorker(i/64, 64)
 		}
@@ -92,6 +94,8 @@ func (l *load) startLongJobs(o origin) {
 		if i%10 == 0 {
 			function = "long-plain"
 			go l.leaseJobs(l.newGRPCCalls(o, i), function)
+		} else if l.Edge == "java" {
+			function = "long-java"
 		} else {
 			go l.sdkWorker(function, 1)
 		}
@@ -150,18 +154,24 @@ func (l *load) standBy(client submitter) {
 // run is the handler of all jobs. It returns false if the job was aborted.
 func (l *load) run(ctx context.Context, payload []byte) bool {
 	name := strings.TrimSpace(string(payload))
-	if _, isRepeated := l.started.LoadOrStore(name, false); isRepeated {
-		counts.Add("repeated", 1)
-	}
+	l.begin(name)
 	if !strings.HasPrefix(name, longPrefix) {
 		time.Sleep(shortJob)
 		return true
 	}
-	counts.Add("long", 1)
 	<-ctx.Done()
 	counts.Add("aborted", 1)
 	log.Println(name, "was aborted:", context.Cause(ctx))
 	return false
+}
+
+func (l *load) begin(name string) {
+	if _, isRepeated := l.started.LoadOrStore(name, false); isRepeated {
+		counts.Add("repeated", 1)
+	}
+	if strings.HasPrefix(name, longPrefix) {
+		counts.Add("long", 1)
+	}
 }
 
 // finish counts a job once, however often it has run.

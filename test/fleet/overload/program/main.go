@@ -26,7 +26,7 @@ type addresses struct {
 }
 
 type config struct {
-	// Edge is "sdk", "grpc", "http" or "gearman", or the name of another system.
+	// Edge is "sdk", "grpc", "http" or "gearman", or the name of another system. With "java", clients make plain gRPC calls.
 	Edge  string
 	Nodes []addresses
 	// CA is empty for plain text. The bystander has its own token.
@@ -40,6 +40,10 @@ type config struct {
 	DeadlineMs     int
 	// Slots is the number of short jobs that can run at a time. LongJobs run until the end, each at its own worker.
 	Slots, LongJobs int
+	// Java is the command of the workers in Java.
+	Java []string
+	// Cycles replaces the load, and its input and output.
+	Cycles *cycles
 
 	tls *tls.Config
 }
@@ -52,6 +56,10 @@ func main() {
 	if c.CA != "" {
 		c.tls = &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1"}
 		c.tls.RootCAs.AppendCertsFromPEM([]byte(c.CA))
+	}
+	if c.Cycles != nil {
+		c.runCycles()
+		return
 	}
 	var rate, waitingMax atomic.Int64
 	go newLoad(&c).offer(&rate, &waitingMax)
