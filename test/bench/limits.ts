@@ -75,7 +75,13 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
   W26: [
     ...['pythonRatio', 'pythonProcessesRatio'].map((figure) => ({ figure, unit: ' × Celery', least: 3 })),
     { figure: 'goRatio', unit: ' × TypeScript', least: 1 },
+    { figure: 'javaRatio', unit: ' × Go', least: 0.5 },
+    { figure: 'javaManyRatio', unit: ' × Go', least: 0.75 },
     { figure: 'memoryRatio', unit: ' × after a tenth of the jobs', most: 1.1 },
+  ],
+  W47: [
+    { figure: 'threadsRatio', unit: ' × 0.7.0', least: 1.8 },
+    ...['threadRatio', 'slotRatio'].map((figure) => ({ figure, unit: ' × 0.7.0', least: 0.95 })),
   ],
   W37: [
     { figure: 'oneRatio', unit: ' × Redis', least: 1 },

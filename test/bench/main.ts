@@ -19,6 +19,7 @@ import { frozen, killed, stopped } from './workloads/failover.js';
 import { PARTS } from './workloads/gearman.js';
 import { growth } from './workloads/growth.js';
 import { idle } from './workloads/idle.js';
+import { javaBesideRelease } from './workloads/java.js';
 import { laravelWorker } from './workloads/laravel.js';
 import { outage } from './workloads/outage.js';
 import { outbox } from './workloads/outbox.js';
@@ -42,6 +43,7 @@ const ONCE: readonly (readonly [readonly string[], (context: Context) => Promise
   [['W24'], backupAndRestore],
   [['W25'], idle],
   [['W26'], sdkWorkers],
+  [['W47'], javaBesideRelease],
   [['W37'], laravelWorker],
   [['W33'], dueFromDisk],
   [['W38'], backlog],

@@ -10,7 +10,7 @@ const DEFAULT_SCALE = 1_000_000;
 
 export const HELP = `Measures a three-node cluster of real processes on this machine, with real fdatasync. Jobs have 100 bytes unless a
 size is given. Other installed systems run the same workloads in turn.
-    npm run bench                       all workloads except W7d, W20, W26, W27, W36, W37, W45 and W46
+    npm run bench                       all workloads except W7d, W20, W26, W27, W36, W37, W45, W46 and W47
     npm run bench:publish               measures the published figures, and writes their tables into the manual
     npm run bench -- --only W1,W3       only these workloads
     npm run bench -- --peers none       other systems to measure: none, a list of names (rabbitmq,gearmand), or all (default)
@@ -35,7 +35,7 @@ size is given. Other installed systems run the same workloads in turn.
   W3h  like W3, with whole cycles at half the rate of W2 in the background
   Repeated, the loads of applications (connections × pending calls), with counts per job; "apps" selects all but W46:
   W28  64 × 1 of 1 KiB: W28a acknowledged submissions, W28c whole cycles; also with TLS, with gRPC instead of WebSockets,
-       with plain gRPC calls, and with HTTP
+       with plain gRPC calls, with those of Go and ReportOutcomes, and with HTTP
   W29  8 × 8 of 16 KiB: W29a acknowledged submissions, W29c whole cycles
   W30  like W28a, with 4 ms added to each sync
   W31  64 × 1 of 1 KiB without an SDK: W31g SubmitJob beside Put of etcd, W31n workers with next; W31t and W31u the same with TLS;
@@ -70,17 +70,30 @@ size is given. Other installed systems run the same workloads in turn.
   W37  one worker of Laravel: rate relative to Redis with appendfsync always; memory over a hundredth of --scale jobs
   W39  one worker with plain gRPC calls, and one with HTTP: rate with one call for each job, relative to two
   W45  one job of 500 turns, with children or with messages: time of its last tenth relative to its first
+  W47  the Java library relative to that of 0.7.0: submissions from 64 threads and from one, and a worker with one slot
 `;
 
 const APPS = [...APPLICATIONS.map(({ workload }) => workload), 'W33', 'W38'];
 const APP_FAMILIES = ['W28', 'W29', 'W31', 'W32', 'W46'];
 const WORKLOADS = [
   ...'W1 W1b W2 W3 W3h W5 W5j W5f W5w W6 W6t W6s W7 W7d W8 W10 W10a W10b W10c W10d W10e W10f W10p'.split(' '),
-  ...'W15 W19 W20 W23 W24 W25 W26 W27 W35 W36 W37 W39 W45'.split(' '),
+  ...'W15 W19 W20 W23 W24 W25 W26 W27 W35 W36 W37 W39 W45 W47'.split(' '),
   ...['apps', ...APP_FAMILIES, ...APPS],
 ];
 /** Workloads that run only if selected by name, because they take minutes. */
-const LONG: readonly string[] = ['W7d', 'W20', 'W26', 'W27', 'W36', 'W37', 'W45', 'W46', 'W46a', 'W46b'];
+const LONG: readonly string[] = [
+  'W7d',
+  'W20',
+  'W26',
+  'W27',
+  'W36',
+  'W37',
+  'W45',
+  'W46',
+  'W46a',
+  'W46b',
+  'W47',
+];
 /** Names that stand for a group of workloads. */
 const FAMILIES: Readonly<Record<string, readonly string[]>> = {
   apps: APPS.filter((name) => !LONG.includes(name)),

@@ -108,7 +108,7 @@ export async function measureLoad(
   const serversUs = done.counts?.figures.serversUs ?? (cpuOf(running.pids) - cpu) / done.jobs;
   const speed: MachineSpeed = { spinBefore, spinAfter: spin() };
   const perSecond = done.jobs / done.seconds;
-  const { clientUs, busiestClient } = done;
+  const { clientUs, busiestClient, firstMs } = done;
   // The busiest client is reported because it, and not the servers, is the bottleneck if it needs nearly a whole core.
   let text =
     `${Math.round(perSecond)} ${unit}, CPU per job: servers ${serversUs.toFixed(1)} µs, ` +
@@ -116,7 +116,15 @@ export async function measureLoad(
   if (entries !== undefined) {
     text += `, ${(done.jobs / Math.max(1, (await turn.entries!()) - entries)).toFixed(0)} jobs per log entry`;
   }
-  const figures: Figures = { ...done.counts?.figures, perSecond, serversUs, clientUs, busiestClient };
+  const figures: Figures = {
+    ...done.counts?.figures,
+    perSecond,
+    serversUs,
+    clientUs,
+    busiestClient,
+    ...(firstMs !== undefined && { firstMs }),
+  };
+  if (firstMs !== undefined) text += `; a first job takes ${firstMs.toFixed(1)} ms more`;
   if (done.waits === undefined) {
     if (done.counts !== undefined) text += `; ${done.counts.text}`;
     report.add(workload, text, figures, { run, side, speed });

@@ -1,4 +1,5 @@
 import { whyNoStalls } from '../../support/disk-stall.js';
+import { hasGo } from '../../support/go.js';
 import { whyNoQuotas, withQuota } from '../../support/quota.js';
 import type { Context } from '../context.js';
 import { quiet } from '../gauge.js';
@@ -107,9 +108,16 @@ const KINDS = {
 async function measure(
   { options, report }: Context,
   { workload, shape, kind, condition, cores }: Application,
-  { side, system, run, driver }: { side: string; system: ShapedPeer; run: number; driver?: DriverName },
+  {
+    side,
+    system,
+    run,
+    driver,
+  }: { side: string; system: ShapedPeer; run: number; driver?: DriverName | 'go' },
 ): Promise<void> {
-  const work = (seconds: number): Promise<Load> => system[KINDS[kind].method](seconds, { ...shape, driver });
+  if (driver === 'go' && !hasGo()) return report.add(workload, 'skipped: Go is not installed', {}, { side });
+  const own = driver === 'go' ? { ...shape, inGo: true } : { ...shape, driver };
+  const work = (seconds: number): Promise<Load> => system[KINDS[kind].method](seconds, own);
   if (run === 1) await work(options.seconds);
   const { connections, inFlight, payloadBytes } = shape;
   const details = [

@@ -27,8 +27,8 @@ export interface Application {
   readonly cores?: number;
   /** The other systems that run the load, each with its own driver. Default: all comparable ones. */
   readonly peers?: readonly string[];
-  /** Further drivers with which the nodes of this checkout run the load. Each is also the name of its side. */
-  readonly drivers?: readonly DriverName[];
+  /** Further drivers with which the nodes of this checkout run the load. Each is also the name of its side. `go`: see `Shape.inGo`. */
+  readonly drivers?: readonly (DriverName | 'go')[];
   /** Those of `VARIANTS` on which the load also runs. */
   readonly variants?: readonly string[];
   /** Goal: the smallest ratio to the rate of each of `peers`, or else of `REPLICATED`. */
@@ -42,7 +42,7 @@ export const APPLICATIONS: readonly Application[] = [
     shape: SINGLE,
     kind: 'cycles',
     variants: ['grpc', 'tls'],
-    drivers: ['stub', 'http'],
+    drivers: ['stub', 'go', 'http'],
     least: 1.5,
   },
   {

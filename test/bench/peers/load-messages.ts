@@ -11,6 +11,8 @@ export interface SubmitConfig {
   /** Number of pending calls on each connection. */
   readonly inFlight: number;
   readonly payloadBytes: number;
+  /** True: each connection submits two jobs before the load. */
+  readonly sendsFirst: boolean;
   /** Number of jobs in each call. 1 uses the call for single jobs. */
   readonly batch: number;
   /** Duration of the load; null: until the command `stop`. */
@@ -77,6 +79,8 @@ export interface LoadResult {
   readonly cpuUs: number;
   /** Latency of each call, in milliseconds. Empty for workers. */
   readonly waits: Float64Array;
+  /** With `sendsFirst`: the median time by which the first submission of a connection exceeds its second, in milliseconds. */
+  readonly firstMs?: number;
 }
 
 /** Longest wait of a load process for a reply. After this time the process exits with an error, and the measurement fails. */

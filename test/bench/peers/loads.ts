@@ -2,6 +2,7 @@ import { until } from '../../support/real-cluster.js';
 import { type Counters, kernelCounters, perJob } from '../counts.js';
 import { QUEUES } from './driver.js';
 import type { Sdk } from './gearmesh-drivers.js';
+import { goCycles } from './go-cycles.js';
 import type { LoadCommand, LoadResult, SubmitConfig, WorkConfig } from './load-messages.js';
 import { LoadProcess } from './load-process.js';
 import type { Load, ShapedPeer, StartsOptions } from './peer.js';
@@ -21,6 +22,8 @@ const BACKLOG_BYTES = 64 * 1024 * 1024;
 /** Number of jobs at the beginning of `starts` that are not measured, because they warm up the new connections. */
 const WARM_STARTS = 50;
 const WARM_SECONDS = 1;
+/** With larger payloads a turn has so few jobs that the first one of each connection would distort it. */
+const SMALL_BYTES = 1_024;
 /** Time limit for two waits at the end of a load: for the next completed job, and for the expected job count on the servers. */
 const SETTLED_MS = 30_000;
 const CHECK_MS = 1;
@@ -121,8 +124,19 @@ export class Loads implements ShapedPeer {
 
   async cyclesFor(seconds: number, shape = PIPELINED): Promise<Load> {
     const backlog = Math.min(BACKLOG, BACKLOG_BYTES / shape.payloadBytes);
+    if (shape.inGo) return this.#goCycles(seconds, shape, backlog);
     const done = await this.#cycles({ ...shape, seconds, batch: 1, backlog }, null);
     return { ...loadOf(done.submitted, done.worked, done.seconds), counts: done.counts };
+  }
+
+  async #goCycles(seconds: number, shape: Shape, backlog: number): Promise<Load> {
+    if ((await this.#servers.left()) > 0) await this.purge();
+    const [leader] = await this.#servers.addresses();
+    const count = await this.#beginCounting(shape);
+    const result = await goCycles(leader!, seconds, shape, { workers: WORKERS, slots: CREDITS, backlog });
+    const counts = await count(result.jobs);
+    await this.#untilLeft(0, `${result.jobs} jobs were completed`);
+    return { ...loadOf([result], [], result.seconds), counts };
   }
 
   async drainFor(seconds: number, { connections, inFlight, payloadBytes, driver }: Shape): Promise<Load> {
@@ -157,8 +171,8 @@ export class Loads implements ShapedPeer {
 
   /** Submits without workers. Rejects if the servers do not have all accepted jobs afterwards. */
   async #submitted(submit: Submit): Promise<Load> {
-    const before = await this.#servers.left();
     await this.#openSubmitters(submit);
+    const before = await this.#servers.left();
     const count = await this.#beginCounting(submit);
     sendAll(this.#submitters, { type: 'go' });
     const results = await resultsOf(this.#submitters);
@@ -249,6 +263,7 @@ export class Loads implements ShapedPeer {
       addresses,
       connections: submit.connections / processes,
       payloadBytes: submit.payloadBytes,
+      sendsFirst: submit.payloadBytes > SMALL_BYTES,
       inFlight: submit.inFlight,
       batch: submit.batch,
       seconds: submit.seconds,
@@ -258,6 +273,9 @@ export class Loads implements ShapedPeer {
     await Promise.all(
       this.#submitters.map((one, i) => one.open({ ...config, addresses: rotated(addresses, i) })),
     );
+    if (!config.sendsFirst) return;
+    await this.purge();
+    await this.#untilLeft(0, 'the first jobs were purged');
   }
 
   async #openWorkers(
@@ -332,5 +350,6 @@ function loadOf(submitted: readonly LoadResult[], worked: readonly LoadResult[],
     clientUs: cpuUs / jobs,
     busiestClient: Math.max(...all.map((one) => one.cpuUs / 1e6 / one.seconds)),
     waits: submitted.flatMap((one) => [...one.waits]),
+    firstMs: submitted[0]?.firstMs,
   };
 }

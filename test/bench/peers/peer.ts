@@ -75,6 +75,8 @@ export interface Load {
   readonly busiestClient: number;
   /** Latency of each call, in milliseconds. Absent if it was not measured. */
   readonly waits?: readonly number[];
+  /** As in `LoadResult`. */
+  readonly firstMs?: number;
   /** Work of the servers, without that for opening and closing the connections: see `perJob`. */
   readonly counts?: { readonly figures: Figures; readonly text: string };
 }

@@ -21,6 +21,8 @@ export interface Shape {
   readonly payloadBytes: number;
   /** For clients and workers. Default: the usual driver of the system. */
   readonly driver?: DriverName;
+  /** True: the whole cycles of go-cycles.ts, instead of a driver. */
+  readonly inGo?: boolean;
 }
 
 /** The shape of W1 and W2. */

@@ -1,3 +1,4 @@
+import { median } from '../gauge.js';
 import type { Driver, Producer } from './driver.js';
 import { type LoadReport, STUCK_MS, type SubmitConfig, type Task } from './load-messages.js';
 import { randomPayloads } from './shape.js';
@@ -30,6 +31,7 @@ export class SubmitTask implements Task {
   #cpu = process.cpuUsage();
   #isStopping = false;
   #isReported = false;
+  #firstMs: number | undefined;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(config: SubmitConfig, driver: Driver, send: (report: LoadReport) => void) {
@@ -44,6 +46,7 @@ export class SubmitTask implements Task {
     for (let i = 0; i < connections; i++) {
       this.#producers.push(await this.#driver.producer(addresses[i % addresses.length]!, queue));
     }
+    if (this.#config.sendsFirst) await this.#sendFirst();
     // Slots of different connections alternate, so that calls are spread over the connections even if only few are pending.
     for (let i = 0; i < inFlight; i++) {
       for (const producer of this.#producers) this.#idle.unshift(this.#slot(producer));
@@ -78,6 +81,17 @@ export class SubmitTask implements Task {
 
   async close(): Promise<void> {
     await Promise.all(this.#producers.map((one) => one.close()));
+  }
+
+  async #sendFirst(): Promise<void> {
+    const time = async (producer: Producer): Promise<number> => {
+      const began = performance.now();
+      await new Promise<void>((resolve) => producer.submit(this.#payloads[0]!, resolve));
+      return performance.now() - began;
+    };
+    const extra: number[] = [];
+    for (const producer of this.#producers) extra.push((await time(producer)) - (await time(producer)));
+    this.#firstMs = median(extra);
   }
 
   #slot(producer: Producer): Slot {
@@ -125,7 +139,7 @@ export class SubmitTask implements Task {
     const seconds = (performance.now() - this.#began) / 1_000;
     const { user, system } = process.cpuUsage(this.#cpu);
     const waits = Float64Array.from(this.#waits);
-    const result = { jobs: this.#accepted, seconds, cpuUs: user + system, waits };
+    const result = { jobs: this.#accepted, seconds, cpuUs: user + system, waits, firstMs: this.#firstMs };
     this.#send({ type: 'done', result });
   }
 }

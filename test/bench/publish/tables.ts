@@ -1,5 +1,6 @@
 /** The published figures: which workloads measure them, and the tables that show them. */
 import { QUOTAS, REPLICATED } from '../applications/table.js';
+import { JAVA_LOADS } from '../workloads/java.js';
 import { type Figure, type Results, rounded, type Tables, table } from './results.js';
 
 const NAMES: Readonly<Record<string, string>> = {
@@ -7,6 +8,7 @@ const NAMES: Readonly<Record<string, string>> = {
   tls: 'the same with TLS and access control',
   grpc: 'Gearmesh, gRPC streams, as in Python and Go',
   stub: 'Gearmesh, plain gRPC calls, as from generated stubs',
+  go: 'the same from Go, with many outcomes in each call',
   http: 'Gearmesh, plain HTTP',
   'nats-always': 'NATS JetStream',
   rabbitmq: 'RabbitMQ',
@@ -45,7 +47,8 @@ const GEARMAN = {
 const WORKERS = {
   typescript: 'TypeScript',
   go: 'Go',
-  java: 'Java',
+  java: 'Java, 128 slots',
+  'java-512': 'Java, 512 slots',
   python: 'Python, one process',
   celery: 'Celery on Redis, one process',
   'python-processes': 'Python, two child processes',
@@ -54,7 +57,7 @@ const WORKERS = {
 
 const WORKLOADS = [
   ...Object.keys({ ...PAYLOADS, ...GEARMAN }),
-  'W1,W2,W3,W6,W6s,W7,W26,W27,W28,W31,W37,W45,W46',
+  'W1,W2,W3,W6,W6s,W7,W26,W27,W28,W31,W37,W45,W46,W47',
 ];
 
 export const ARGUMENTS: readonly string[] = [
@@ -74,11 +77,12 @@ const ratio = (r: Results, workload: string): number =>
   r.median([workload, 'perSecond']) / bestPeer(r, workload).rate;
 
 function singleJobs(r: Results, sides: readonly string[], hasTails: boolean): string {
-  const cells = (workload: string, side: string): string[] => [
-    r.range([workload, 'perSecond', side]),
-    ...(hasTails ? [one(r, workload, 'p99', side)] : []),
-  ];
   const tail = hasTails ? ['99th percentile, ms'] : [];
+  // The program in Go differs only in its workers.
+  const cells = (workload: string, side: string): string[] =>
+    side === 'go' && workload === 'W28a'
+      ? ['', ...tail.map(() => '')]
+      : [r.range([workload, 'perSecond', side]), ...tail.map(() => one(r, workload, 'p99', side))];
   return table(
     ['system', 'accepted jobs/s', ...tail, 'submitted, run and completed, jobs/s', ...tail],
     sides.map((side) => [NAMES[side]!, ...cells('W28a', side), ...cells('W28c', side)]),
@@ -138,6 +142,7 @@ const PERFORMANCE: Tables = {
         'Gearmesh',
         ...REPLICATED.map((side) => NAMES[side]!),
         'ratio to the faster',
+        'extra time of a first job in Gearmesh, ms',
         '`--only`',
       ],
       Object.entries(PAYLOADS).map(([load, texts]) => [
@@ -146,6 +151,7 @@ const PERFORMANCE: Tables = {
           (side) => `${r.range([load, 'perSecond', side])}; ${one(r, load, 'p99', side)} ms`,
         ),
         ratio(r, load).toFixed(2),
+        one(r, load, 'firstMs'),
         load,
       ]),
     ),
@@ -257,6 +263,15 @@ const PERFORMANCE: Tables = {
         one(r, 'W26', `${name} cpuUs`),
       ]),
     ),
+  java: (r) =>
+    table(
+      ['Java library', 'jobs/s', 'ratio to a call for each job'],
+      Object.entries(JAVA_LOADS).map(([name, { text }]) => [
+        text,
+        one(r, 'W47', name),
+        r.median(['W47', `${name}Ratio`]).toFixed(2),
+      ]),
+    ),
   laravel: (r) =>
     table(
       ['Gearmesh, one node', 'Gearmesh, three nodes', 'Redis with `appendfsync always`'],
@@ -274,7 +289,7 @@ const PERFORMANCE: Tables = {
 export const PAGES: Readonly<Record<string, Tables>> = {
   'README.md': {
     rates: (r) =>
-      `${singleJobs(r, ['', 'tls', 'grpc', 'stub', 'http', ...REPLICATED], false)}\n\n${wherePeersLead(r)}`,
+      `${singleJobs(r, ['', 'tls', 'grpc', 'stub', 'go', 'http', ...REPLICATED], false)}\n\n${wherePeersLead(r)}`,
   },
   'docs/reference/performance.md': PERFORMANCE,
 };

@@ -16,10 +16,9 @@ const run = promisify(execFile);
 const SOURCES = join(ROOT, 'test/bench/sdks');
 const PYTHON = join(PEERS_FOLDER, 'python/bin/python');
 const PYTHON_ENVIRONMENT = { PYTHONPATH: SOURCES, PYTHONDONTWRITEBYTECODE: '1' };
-/** Number of jobs that a worker holds at a time. Python, Java and Celery need a thread or a prefetched task for each. */
+/** Number of jobs that a worker holds at a time. Python and Celery need a thread or a prefetched task for each. */
 const SLOTS = 512;
 const PYTHON_SLOTS = 64;
-const JAVA_SLOTS = 128;
 
 /** A running worker with a queue of its own. */
 export interface Side {
@@ -88,9 +87,9 @@ export class Sides {
   }
 
   /** The heap has a fixed size, so that the resident memory shows a leak and not the growth of the heap. */
-  async java(name: string): Promise<Side> {
+  async java(name: string, slots: number): Promise<Side> {
     const flags = ['-Xms128m', '-Xmx128m', '-XX:+AlwaysPreTouch', '-XX:+UseSerialGC'];
-    return this.#gearmesh(name, [...(await javaProgram('Empty', flags)), name, `${JAVA_SLOTS}`]);
+    return this.#gearmesh(name, [...(await javaProgram('Empty', flags)), name, `${slots}`]);
   }
 
   /** `children`: number of processes that run the handlers; 0: the worker itself. */

@@ -34,9 +34,11 @@ const RATIOS = [
   ['pythonProcessesRatio', 'python-processes', 'celery-prefork'],
   ['goRatio', 'go', 'typescript'],
   ['javaRatio', 'java', 'go'],
+  ['javaManyRatio', 'java-512', 'go'],
 ] as const;
 
 function plans(withCelery: boolean): Plan[] {
+  const java = { share: 1 / 25, missing: MISSING.java() };
   const python = { share: 1 / 50, missing: MISSING.python() };
   const celery = {
     share: 1 / 250,
@@ -46,7 +48,8 @@ function plans(withCelery: boolean): Plan[] {
   return [
     { name: 'typescript', share: 1 / 10, missing: null, start: (sides, name) => sides.typescript(name) },
     { name: 'go', share: 1 / 10, missing: MISSING.go(), start: (sides, name) => sides.go(name) },
-    { name: 'java', share: 1 / 50, missing: MISSING.java(), start: (sides, name) => sides.java(name) },
+    { name: 'java', ...java, start: (sides, name) => sides.java(name, 128) },
+    { name: 'java-512', ...java, start: (sides, name) => sides.java(name, 512) },
     { name: 'python', ...python, start: (sides, name) => sides.python(name, 0) },
     { name: 'celery', ...celery, start: (sides, name) => sides.celery(name, 0) },
     { name: 'python-processes', ...python, start: (sides, name) => sides.python(name, CHILDREN) },
