@@ -92,7 +92,7 @@ export class Limits {
       const what = `live jobs of ${queue.namespace}/${queue.function}`;
       const retried = queue.totals.retried - (this.#retried.get(what) ?? 0);
       this.#retried.set(what, queue.totals.retried);
-      // A retry revives the skipped successors of its job, even above the limit.
+      // A retry revives the skipped successors of its job and the skipped members of its group, even above the limit.
       const revived = retried > 0 ? Math.min(retried, changedSuccessors(core, queue, this.#index)) : 0;
       checkLimit(what, live, settings.jobsPerFunctionMax, revived);
     }
@@ -101,13 +101,13 @@ export class Limits {
   }
 }
 
-/** Returns the number of live jobs with conditions in the queue that have changed after this log index. */
+/** Returns the number of live jobs in the queue that have changed after this log index, and that a condition or a group can have skipped. */
 function changedSuccessors(core: Core, queue: QueueView, index: number): number {
   return liveJobs(core).filter(
     (job) =>
       job.namespace === queue.namespace &&
       job.function === queue.function &&
-      job.after !== undefined &&
+      (job.after !== undefined || (job.groupId !== undefined && job.attempts.length === 0)) &&
       job.revision > index,
   ).length;
 }
