@@ -66,6 +66,12 @@ describe('the lockfile', () => {
     expect(unpinned(packages)).toEqual([]);
   });
 
+  test('for the site pins every package too', () => {
+    const { packages } = JSON.parse(text('site/package-lock.json')) as typeof lock;
+    expect(Object.keys(packages)).toContain('node_modules/vitepress');
+    expect(unpinned(packages)).toEqual([]);
+  });
+
   test.each<[string, Locked]>([
     ['a package without a hash', {}],
     ['a package with a weak hash', { integrity: 'sha1-abc' }],
