@@ -41,8 +41,7 @@ const digest = digestOf(
 );
 if (process.argv.includes('--if-changed') && readStamp() === digest) process.exit(0);
 
-const require = createRequire(import.meta.url);
-const tsc = join(dirname(require.resolve('typescript/package.json')), 'bin/tsc');
+const tsc = compiler();
 const began = Date.now();
 rmSync(join(dist, STAMP), { force: true });
 // dist/ is overwritten instead of deleted first, because a program that runs from it may still load files.
@@ -57,6 +56,17 @@ await bundle();
 for (const file of filesBelow(dist)) if (statSync(file).mtimeMs < began && !isOfCompiler(file)) rmSync(file);
 chmodSync(join(dist, 'cmd/gearmesh.js'), 0o755);
 writeFileSync(join(dist, STAMP), digest);
+
+/** Returns the path of tsc. `npm pack` also builds, and installs nothing before that. */
+function compiler() {
+  try {
+    return join(dirname(createRequire(import.meta.url).resolve('typescript/package.json')), 'bin/tsc');
+  } catch (error) {
+    if (error.code !== 'MODULE_NOT_FOUND') throw error;
+    console.error(`The build needs the development dependencies. Run "npm ci" in ${root} first.`);
+    process.exit(1);
+  }
+}
 
 function isOfCompiler(file) {
   const source = join(root, relative(dist, file)).replace(OUTPUT, '.ts');
