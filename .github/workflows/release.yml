@@ -7,8 +7,17 @@ permissions:
 jobs:
   checks:
     uses: ./.github/workflows/ci.yml
+  # The parts of the long tier that test consensus, storage and the state machine.
+  core:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [simulation, bugs, seeds, clusters, releases, torture, volume, chaos]
+    uses: ./.github/workflows/ci.yml
+    with:
+      part: ${{ matrix.part }}
   publish:
-    needs: checks
+    needs: [checks, core]
     # This runner has Docker, Helm, Maven with Java 17, Python and gh.
     runs-on: ubuntu-24.04
     timeout-minutes: 30
