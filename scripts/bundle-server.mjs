@@ -104,10 +104,10 @@ const withoutProgram = {
 
 /**
  * Writes gearmesh.mjs, program.mjs, dashboard/, THIRD-PARTY-LICENSES and sbom.cdx.json into the folder `out`. `protos` is the
- * path from there to the protos.
+ * path from there to the protos. `withMap` adds program.mjs.map.
  * Throws if the bundle would import a package at run time, or contain more of the Raft package than its port.
  */
-export async function bundleServer({ out, protos }) {
+export async function bundleServer({ out, protos, withMap = false }) {
   const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const options = {
     absWorkingDir: root,
@@ -136,6 +136,8 @@ export async function bundleServer({ out, protos }) {
     },
     footer: { js: 'return module.exports; });' },
     plugins: [replace, channelz(protos)],
+    outfile: join(out, PROGRAM),
+    sourcemap: withMap && 'external',
   });
   // Calls of `require` may remain in the bundle: packages such as ws load their optional dependencies this way, in a try block.
   const missing = Object.values(done.metafile.inputs)
@@ -149,8 +151,10 @@ export async function bundleServer({ out, protos }) {
   const inputs = [...Object.keys(done.metafile.inputs), ...(await bundleDashboard(out))];
   const forbidden = unwanted(inputs);
   if (forbidden.length > 0) throw new Error(`these must not be in the bundle:\n  ${forbidden.join('\n  ')}`);
+  const output = (ending) => done.outputFiles.find(({ path }) => path.endsWith(ending)).text;
+  if (withMap) replaceFile(join(out, `${PROGRAM}.map`), output('.map'), 0o644);
   // esbuild leaves other characters than ASCII in comments. With them, V8 would keep two bytes for each character of the file.
-  const text = done.outputFiles[0].text.replace(
+  const text = output('.mjs').replace(
     /[\x80-\uffff]/g,
     (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from './load-ts.mjs';
 
-export function writePage(path, content) {
+export function writePage(path, content, command = 'npm run docs') {
   const file = join(root, path);
   if (!process.argv.includes('--check')) {
     writeFileSync(file, content);
@@ -16,6 +16,6 @@ export function writePage(path, content) {
     if (error.code !== 'ENOENT') throw error;
   }
   if (present === content) return;
-  console.error(`${path} is out of date: run "npm run docs"`);
+  console.error(`${path} is out of date: run "${command}"`);
   process.exitCode = 1;
 }

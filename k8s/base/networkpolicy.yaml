@@ -1,3 +1,4 @@
+# Generated from k8s/chart by "npm run k8s:base". Edit only the comments here.
 # Only the nodes can reach the peer port. All pods of this namespace can reach gRPC; an overlay can add other namespaces. All
 # pods of the Kubernetes cluster can reach the HTTP port, for metrics and probes. That port also serves the dashboard and the
 # HTTP API: narrow its rule before you set http-open. Needs a network plugin that enforces policies.

@@ -1,3 +1,4 @@
+# Generated from k8s/chart by "npm run k8s:base". Edit only the comments here.
 # The only permission of the nodes: to read the number of replicas.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

@@ -1,3 +1,4 @@
+# Generated from k8s/chart by "npm run k8s:base". Edit only the comments here.
 # For clients and workers: connects them to any node that is ready.
 apiVersion: v1
 kind: Service

@@ -1,3 +1,4 @@
+# Generated from k8s/chart by "npm run k8s:base". Edit only the comments here.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

@@ -70,6 +70,14 @@ describe.skipIf(NO_HELM)('the chart', () => {
     return objectsOf(spawnSync('kubectl', ['kustomize', folder], { encoding: 'utf8' }));
   }
 
+  it('is the source of the files in k8s/base', () => {
+    const done = spawnSync(process.execPath, ['scripts/k8s-base.mjs', '--check'], {
+      cwd: ROOT,
+      encoding: 'utf8',
+    });
+    expect(done).toMatchObject({ status: 0, stderr: '' });
+  });
+
   const monitoring = { enabled: true };
   it.each<[string, object]>([
     ['', {}],
