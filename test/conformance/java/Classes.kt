@@ -7,6 +7,7 @@ data class AllDefaults(val table: String = "", val isDryRun: Boolean = false, va
 data class NoDefaults(val to: String, val isUrgent: Boolean)
 data class Single(val to: String)
 data class Mutable(var isDryRun: Boolean = false)
+data class Twins(val isExpress: Boolean, val express: String)
 data class SomeDefaults(val to: String, val tries: Int = 3)
 data class Renamed(@JsonProperty("mail_to") val to: String?, val isUrgent: Boolean?)
 @JvmInline value class Id(val text: String)
@@ -28,6 +29,7 @@ fun main(modules: Array<String>) {
   show(NoDefaults("ada", true), "{'to':'ada','isUrgent':true}", "{}")
   show(Single("ada"), "'ada'")
   show(Mutable(true))
+  show(Twins(true, "y"))
   show(SomeDefaults("ada", 1), "{'to':'ada'}")
   if (modules.isEmpty()) return
   show(Renamed("ada", true), "{'to':'ada'}")

@@ -72,7 +72,7 @@ const WEB =
 const KOTLIN =
   dependency('com.fasterxml.jackson.module:jackson-module-kotlin') +
   dependency('org.jetbrains.kotlin:kotlin-compiler-embeddable', `\${kotlin.version}`);
-/** What Classes.kt prints with and without the module for Kotlin. Release 0.7.0 has written the same names. */
+/** What Classes.kt prints with and without the module for Kotlin. Release 0.7.0 has written the same names, but dropped `isExpress`. */
 const KOTLIN_VALUES = [
   "{'table':'users','dryRun':true,'xpos':1} AllDefaults(table=users, isDryRun=true, xPos=1)",
   "{'isDryRun':true,'xPos':1} AllDefaults(table=, isDryRun=true, xPos=1)",
@@ -82,6 +82,7 @@ const KOTLIN_VALUES = [
   "{'to':'ada'} Single(to=ada)",
   "'ada' Single(to=ada)",
   "{'dryRun':true} Mutable(isDryRun=true)",
+  "{'isExpress':true,'express':'y'} Twins(isExpress=true, express=y)",
 ];
 
 /** A mail to "/FILE" creates FILE.begun, and waits until FILE exists. */
@@ -165,6 +166,7 @@ describe.skipIf(isMissing)(`the Java library${isMissing ? ' (skipped: Maven is n
         .split('\n');
       expect(lines).toEqual([
         'auto-commit connection',
+        'after the commit connection',
         'no table DATABASE',
         'large PAYLOAD_TOO_LARGE',
         'NUL INVALID_FIELD',

@@ -60,18 +60,36 @@ final class Background {
 
   private void sendAll() {
     for (List<Pending> batch = take(); !batch.isEmpty(); batch = take()) {
-      for (Pending one : batch) {
-        if (one.future.isDone()) fail(one, Code.CANCELLED, "the future has ended before the job was sent", null);
-        else if (Times.now() > one.endsAt) fail(one, Code.DEADLINE_EXCEEDED, "the timeout has passed behind earlier submissions", null);
-      }
-      try {
-        submitter.submit(batch.stream().map(Pending::item).filter(Submitter.Item::isOpen).toList());
-      } catch (Throwable e) {
-        batch.forEach(one -> one.item.isUnknown = true);
-        for (Pending one : batch) if (one.item.isOpen()) fail(one, Code.INTERNAL, e.toString(), e);
-      }
-      batch.forEach(one -> ACTIONS.execute(one.end));
+      while (!batch.isEmpty()) batch = send(batch);
     }
+  }
+
+  /** Tries the batch until the timeout of its oldest job, give or take a tenth. Returns the younger jobs that may still succeed. */
+  private List<Pending> send(List<Pending> batch) {
+    for (Pending one : batch) {
+      if (one.future.isDone()) fail(one, Code.CANCELLED, "the future has ended before the job was accepted", null);
+      else if (Times.now() > one.endsAt) fail(one, Code.DEADLINE_EXCEEDED, "the timeout has passed behind earlier submissions", null);
+    }
+    List<Pending> open = batch.stream().filter(one -> one.item.isOpen()).toList();
+    long marginMs = timeoutMs / 10;
+    try {
+      if (!open.isEmpty()) submitter.submit(open.stream().map(Pending::item).toList(), Math.max(marginMs, open.get(0).endsAt - Times.now()));
+    } catch (Throwable e) {
+      open.forEach(one -> one.item.isUnknown = true);
+      for (Pending one : open) if (one.item.isOpen()) fail(one, Code.INTERNAL, e.toString(), e);
+    }
+    var again = new ArrayList<Pending>();
+    for (Pending one : batch) {
+      GearmeshException error = one.item.error;
+      boolean isEarly = !open.isEmpty() && one.endsAt > Math.max(open.get(0).endsAt, Times.now() + marginMs);
+      if (isEarly && error != null && error.code != Code.CANCELLED && Call.isTemporary(error)) {
+        one.item.error = null;
+        again.add(one);
+      } else {
+        ACTIONS.execute(one.end);
+      }
+    }
+    return again;
   }
 
   private static void fail(Pending one, Code code, String text, @Nullable Throwable cause) {

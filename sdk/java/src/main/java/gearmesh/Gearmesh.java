@@ -113,7 +113,7 @@ public final class Gearmesh implements AutoCloseable {
    * Inserts a job into the outbox in PostgreSQL, without a call to the cluster. If the transaction commits, the relay submits the job in
    * its own namespace, and chooses the id.
    *
-   * @throws IllegalArgumentException if the connection has auto-commit
+   * @throws IllegalArgumentException if the connection has auto-commit, or Spring has ended its transaction
    * @throws GearmeshException with the reason DATABASE if the insertion fails. After any other reason, the transaction remains usable
    */
   public void submitInTransaction(Connection connection, Submission<?> job) {
@@ -209,7 +209,7 @@ public final class Gearmesh implements AutoCloseable {
     List<Submitter.Item> items = jobs.stream().map(job -> new Submitter.Item(json, job)).toList();
     Runnable endSpans = tracing.submit(namespace(), items);
     try {
-      submitter.submit(items);
+      submitter.submit(items, timeoutMs);
     } finally {
       endSpans.run();
     }

@@ -8,10 +8,13 @@ import com.fasterxml.jackson.core.JsonParser;
 import com.fasterxml.jackson.core.StreamReadConstraints;
 import com.fasterxml.jackson.core.util.JsonGeneratorDelegate;
 import com.fasterxml.jackson.databind.BeanDescription;
+import com.fasterxml.jackson.databind.BeanProperty;
 import com.fasterxml.jackson.databind.DeserializationConfig;
 import com.fasterxml.jackson.databind.DeserializationContext;
 import com.fasterxml.jackson.databind.DeserializationFeature;
 import com.fasterxml.jackson.databind.JsonDeserializer;
+import com.fasterxml.jackson.databind.JsonMappingException;
+import com.fasterxml.jackson.databind.JsonSerializer;
 import com.fasterxml.jackson.databind.Module;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.ObjectWriter;
@@ -110,6 +113,7 @@ record Jackson2(ObjectMapper mapper, @Nullable ObjectMapper fallback) implements
         return readOne(fallback, json, type);
       } catch (IOException again) {
         if (!String.valueOf(e.getMessage()).contains("Creator")) throw e;
+        if (String.valueOf(e.getMessage()).contains("abstract types")) throw new IOException("a type with subtypes needs @JsonTypeInfo. " + e.getMessage(), e);
         throw new IOException("use a record, or one constructor whose parameters are named as the fields, compiled with -parameters. Kotlin "
             + "needs com.fasterxml.jackson.module:jackson-module-kotlin. " + e.getMessage(), e);
       }
@@ -127,8 +131,13 @@ record Jackson2(ObjectMapper mapper, @Nullable ObjectMapper fallback) implements
 
   /** RFC 3339 has only an offset, and other languages reject a zone behind it. A field with its own format gets another serializer. */
   @SuppressWarnings("serial")
-  private static final class WarningOfLostZone extends ZonedDateTimeSerializer {
-    private final AtomicBoolean hasWarned = new AtomicBoolean();
+  static final class WarningOfLostZone extends ZonedDateTimeSerializer {
+    final AtomicBoolean hasWarned = new AtomicBoolean();
+
+    @Override
+    public JsonSerializer<?> createContextual(SerializerProvider provider, @Nullable BeanProperty field) throws JsonMappingException {
+      return field == null || field.getAnnotation(JsonFormat.class) == null ? this : super.createContextual(provider, field);
+    }
 
     @Override
     public void serialize(ZonedDateTime time, JsonGenerator generator, SerializerProvider provider) throws IOException {

@@ -49,7 +49,7 @@ final class Names extends AnnotationIntrospectorPair {
   @Override
   public @Nullable String findImplicitPropertyName(AnnotatedMember member) {
     // The module for Kotlin would keep the prefix.
-    if (member instanceof AnnotatedMethod method && isFlag(method.getAnnotated())) return null;
+    if (member instanceof AnnotatedMethod method && isFlag(method.getAnnotated())) return hasTwin(method.getAnnotated()) ? method.getName() : null;
     String own = ownName(member);
     String written = own == null ? null : writtenName(member, own);
     return written != null ? written : own;
@@ -108,6 +108,14 @@ final class Names extends AnnotationIntrospectorPair {
 
   private static String lowerCapitals(String name) {
     return CAPITALS.matcher(name).replaceFirst(match -> match.group().toLowerCase(Locale.ROOT));
+  }
+
+  /** Returns true for {@code isExpress()} beside {@code getExpress()} if each has its own field. Under one name, Jackson would drop the flag. */
+  private static boolean hasTwin(Method flag) {
+    String rest = flag.getName().substring(2);
+    List<String> fields = inherited(flag.getDeclaringClass(), Class::getDeclaredFields).map(Field::getName).toList();
+    return fields.contains(flag.getName()) && fields.contains(lowerCapitals(rest))
+        && Arrays.stream(flag.getDeclaringClass().getMethods()).anyMatch(one -> one.getName().equals("get" + rest));
   }
 
   private static boolean isFlag(Method method) {

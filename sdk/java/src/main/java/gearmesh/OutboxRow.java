@@ -74,6 +74,10 @@ final class OutboxRow {
         throw new IllegalArgumentException("connection: expected that of an open transaction, but it has auto-commit, so no rollback would "
             + "remove the job. With Spring, pass DataSourceUtils.getConnection(dataSource) in a @Transactional method");
       }
+      if (SpringTransaction.hasEnded(connection)) {
+        throw new IllegalArgumentException("connection: expected that of an open transaction, but Spring has ended it. In a "
+            + "@TransactionalEventListener, use the phase BEFORE_COMMIT");
+      }
       try (PreparedStatement insert = connection.prepareStatement("INSERT INTO " + table
           + " (function, key, payload, payload_bytes, options) VALUES (?, nullif(?, ''), CAST(? AS json), ?, CAST(? AS jsonb))")) {
         insert.setString(1, spec.getFunction());

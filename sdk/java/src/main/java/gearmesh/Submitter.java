@@ -75,8 +75,8 @@ final class Submitter {
     if (fallbacks != 0) retry.setFallbacks(fallbacks);
   }
 
-  /** Gives each item its result or its error. After the failure of a whole call, later batches are not sent. */
-  void submit(List<Item> items) {
+  /** Gives each item its result or its error. Each batch is tried for {@code limitMs}. After its failure, later ones are not sent. */
+  void submit(List<Item> items, long limitMs) {
     try {
       items.forEach(item -> requireFeatures(item.spec));
       for (int from = 0, to = 0; from < items.size(); from = to) {
@@ -86,7 +86,7 @@ final class Submitter {
         List<Item> batch = items.subList(from, to);
         while (batch.stream().anyMatch(Item::isOpen)) {
           for (Item item : batch) if (item.isOpen()) prepare(item);
-          send(batch.stream().filter(Item::isOpen).toList());
+          send(batch.stream().filter(Item::isOpen).toList(), limitMs);
         }
       }
     } catch (GearmeshException e) {
@@ -107,11 +107,11 @@ final class Submitter {
   }
 
   /** Sends the jobs until each has an answer. A job that stays open needs a new id or a new upload. */
-  private void send(List<Item> batch) {
+  private void send(List<Item> batch, long limitMs) {
     if (batch.isEmpty()) return;
     for (Item item : batch) if (item.spec.getId().isEmpty()) item.spec.setId(ids.next());
     var unanswered = new ArrayList<>(batch);
-    var call = new Call(nodes, timeoutMs);
+    var call = new Call(nodes, limitMs);
     try {
       call.run(channel -> {
         var request = SubmitJobsRequest.newBuilder().setNamespace(nodes.namespace);

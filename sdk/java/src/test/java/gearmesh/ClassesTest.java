@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.*;
 import com.fasterxml.jackson.annotation.*;
 import com.fasterxml.jackson.core.type.TypeReference;
 import com.fasterxml.jackson.databind.ObjectMapper;
+import com.fasterxml.jackson.databind.module.SimpleModule;
 import com.fasterxml.jackson.datatype.jdk8.Jdk8Module;
 import com.google.protobuf.ByteString;
 import java.lang.reflect.Type;
@@ -177,6 +178,12 @@ class ClassesTest {
   @Test
   void sendsTheZoneOnlyOfAFieldThatAsksForIt() {
     var time = ZonedDateTime.parse("2030-01-02T03:04:05+01:00[Europe/Berlin]");
+    var zones = new Jackson2.WarningOfLostZone();
+    var mapper = new Jackson2(new ObjectMapper().registerModule(new SimpleModule().addSerializer(ZonedDateTime.class, zones)));
+    write(mapper, Meeting.class, new Meeting(time.withFixedOffsetZone(), time));
+    assertFalse(zones.hasWarned.get());
+    write(mapper, Meeting.class, new Meeting(time, time));
+    assertTrue(zones.hasWarned.get());
     String text = write(JSON, Meeting.class, new Meeting(time, time));
     assertEquals("{'plain':'2030-01-02T03:04:05+01:00','zoned':'2030-01-02T03:04:05+01:00[Europe/Berlin]'}", text);
     assertEquals(new Meeting(time.withFixedOffsetZone(), time), read(JSON, Meeting.class, text));

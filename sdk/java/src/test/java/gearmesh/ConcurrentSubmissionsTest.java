@@ -179,6 +179,23 @@ class ConcurrentSubmissionsTest {
   }
 
   @Test
+  void aYoungerFutureOutlastsTheBatchOfAnOlderOne() throws Exception {
+    Gearmesh hasty = node.client(Gearmesh.builder().timeout(Duration.ofSeconds(10)), null);
+    judge = request -> {
+      if (request.getJobsList().stream().anyMatch(spec -> textOf(spec).equals("old"))) throw Status.UNAVAILABLE.asRuntimeException();
+    };
+    var ahead = hasty.submitAsync(F, "ahead");
+    node.await(SubmitJobsRequest.class, 1);
+    var old = hasty.submitAsync(F, "old");
+    Thread.sleep(5_000);
+    var young = hasty.submitAsync(F, "young");
+    answered = Integer.MAX_VALUE;
+    assertEquals(Outcome.UNKNOWN, errorOf(old).outcome());
+    assertEquals(List.of("ahead", "young"), List.of(ahead.get().id(), young.get().id()));
+    assertTrue(calls().contains(List.of("old", "young")));
+  }
+
+  @Test
   void aFutureEndsAfterTheTimeoutWithItsOutcome() throws Exception {
     Gearmesh hasty = node.client(Gearmesh.builder().timeout(Duration.ofMillis(1_000)), null);
     var error = errorOf(hasty.submitAsync(F, "a"));

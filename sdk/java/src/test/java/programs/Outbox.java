@@ -11,6 +11,11 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Consumer;
+import org.springframework.jdbc.datasource.DataSourceTransactionManager;
+import org.springframework.jdbc.datasource.SingleConnectionDataSource;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+import org.springframework.transaction.support.TransactionTemplate;
 
 /**
  * Submits the same jobs to the function "direct", and in transactions to "committed" and "undone". For each invalid job, it prints the
@@ -82,6 +87,13 @@ public final class Outbox {
       Consumer<Submission<?>> insert = job -> client.submitInTransaction(connection, job);
       System.out.println("auto-commit " + reasonOf(() -> insert.accept(type.job(new byte[0]))));
       connection.setAutoCommit(false);
+      new TransactionTemplate(new DataSourceTransactionManager(new SingleConnectionDataSource(connection, false))).executeWithoutResult(status ->
+          TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+            @Override
+            public void afterCompletion(int end) {
+              System.out.println("after the commit " + reasonOf(() -> insert.accept(type.job(new byte[0]))));
+            }
+          }));
       String earlier = client.submit(JobType.of("earlier", String.class, Void.class), "").id();
       valid("direct", earlier).forEach(job -> client.submitAll(List.of(job)));
       valid("undone", earlier).forEach(insert);
