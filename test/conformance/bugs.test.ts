@@ -24,9 +24,9 @@ afterAll(async () => {
   builds.remove();
 });
 
-it('each rule of the manual has a scenario, and each scenario a rule', () => {
-  const page = readFileSync(join(ROOT, 'docs/reference/sdk-rules.md'), 'utf8');
-  const rules = page.split('\n## Rules for clients and workers\n')[1]!.matchAll(/^\| `([\w-]+)` \|/gm);
+it('each rule of RULES.md has a scenario, and each scenario a rule', () => {
+  const page = readFileSync(join(ROOT, 'test/conformance/RULES.md'), 'utf8');
+  const rules = page.matchAll(/^\| `([\w-]+)` \|/gm);
   expect([...rules].map((match) => match[1]).sort()).toEqual(RULES);
 });
 

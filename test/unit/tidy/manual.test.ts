@@ -6,7 +6,7 @@ import { paths as filePaths, repository } from './source.js';
 
 const all = repository();
 const pages = all.filter(({ path }) =>
-  /^(docs\/[\w/-]+|README|CONTRIBUTING|CHANGELOG|SECURITY)\.md$/.test(path),
+  /^(docs\/[\w/-]+|README|CONTRIBUTING|CHANGELOG|SECURITY|test\/conformance\/RULES)\.md$/.test(path),
 );
 const texts = new Map(all.map(({ path, text }) => [path, text]));
 const paths = new Set(filePaths());
@@ -17,9 +17,6 @@ for (const path of [...paths]) {
 const ELSEWHERE = /^(proto\/gen|test\/fixtures\/releases\/VERSION|dist|build|node_modules)(\/|$)/;
 
 const INDEX = 'docs/README.md';
-
-/** Pages that still exceed the limit of words. */
-const TOO_LONG = ['docs/using/grpc.md'];
 
 const NAMED =
   /`((?:[\w.-]+\/)*[\w.-]+\.(?:ts|mjs|proto|json|ya?ml|sh|py|md)|(?:src|test|scripts|deploy|k8s|examples|proto|vendor)\/[\w./-]+)`/g;
@@ -107,11 +104,11 @@ test('the guides leave feature levels and releases to docs/operating/upgrades.md
 });
 
 describe.each(pages.filter(({ path }) => path.startsWith('docs/using/')))('$path', ({ path, text }) => {
-  test.skipIf(TOO_LONG.includes(path))('is short enough', () => {
+  test('is short enough', () => {
     expect(text.match(/\S+/g)!.length).toBeLessThanOrEqual(path.endsWith('/guarantees.md') ? 1_500 : 1_200);
   });
 
-  test.skipIf(TOO_LONG.includes(path))('has adjacent code blocks only as tabs for languages', () => {
+  test('has adjacent code blocks only as tabs for languages', () => {
     const pairs = [...text.matchAll(/^```(\w+)\n(?:(?!```).*\n)*```\n\n(?=```(\w+))/gm)];
     const others = pairs
       .map(([, first, second]) => `${first} ${second}`)

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// grpcCalls has one channel of grpc-go for each node, with the settings in docs/using/grpc.md. The numbers are those of the fields in
+// grpcCalls has one channel of grpc-go for each node, with the settings in docs/reference/grpc-details.md. The numbers are those of the fields in
 // the protos.
 type grpcCalls struct {
 	*rotation
