@@ -8,6 +8,13 @@ data class NoDefaults(val to: String, val isUrgent: Boolean)
 data class Single(val to: String)
 data class Mutable(var isDryRun: Boolean = false)
 data class Twins(val isExpress: Boolean, val express: String)
+class Cents(amount: Int = 0) {
+  val amount = amount * 100
+  override fun toString() = "Cents($amount)"
+}
+data class Hidden(internal val count: Int = 0)
+data class Needed(internal val count: Int)
+data class Digit(var is2fa: Boolean = false)
 data class SomeDefaults(val to: String, val tries: Int = 3)
 data class Renamed(@JsonProperty("mail_to") val to: String?, val isUrgent: Boolean?)
 @JvmInline value class Id(val text: String)
@@ -30,6 +37,10 @@ fun main(modules: Array<String>) {
   show(Single("ada"), "'ada'")
   show(Mutable(true))
   show(Twins(true, "y"))
+  show(Cents(5))
+  show(Hidden(1))
+  show(Needed(1))
+  show(Digit(true))
   show(SomeDefaults("ada", 1), "{'to':'ada'}")
   if (modules.isEmpty()) return
   show(Renamed("ada", true), "{'to':'ada'}")

@@ -83,6 +83,10 @@ const KOTLIN_VALUES = [
   "'ada' Single(to=ada)",
   "{'dryRun':true} Mutable(isDryRun=true)",
   "{'isExpress':true,'express':'y'} Twins(isExpress=true, express=y)",
+  "{'amount':500} Cents(500)",
+  "{'count$main':1} Hidden(count=1)",
+  "{'count$main':1} Needed(count=1)",
+  "{'2fa':true} Digit(is2fa=true)",
 ];
 
 /** A mail to "/FILE" creates FILE.begun, and waits until FILE exists. */

@@ -30,7 +30,7 @@ record Content(ByteString bytes, String type) {
       return json.write(value, type);
     } catch (IOException | RuntimeException e) {
       // After an unchecked cast, the elements can have other classes than the declared ones.
-      if (!(e instanceof ClassCastException || e.getCause() instanceof ClassCastException)) throw e;
+      if (value == null || !Json.needsDeclaredType(value, type)) throw e;
       return json.write(value, Object.class);
     }
   }

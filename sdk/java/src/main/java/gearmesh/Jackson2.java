@@ -48,24 +48,25 @@ import org.jspecify.annotations.Nullable;
 /**
  * JSON with Jackson 2.
  *
- * @param fallback reads what {@code mapper} rejects, such as a string for a class whose constructor takes one. Null with the mapper of an
+ * @param mapper writes
+ * @param fallback reads what {@code reader} rejects, such as a string for a class whose constructor takes one. Null with the mapper of an
  *     application
  */
-record Jackson2(ObjectMapper mapper, @Nullable ObjectMapper fallback) implements Json {
+record Jackson2(ObjectMapper mapper, ObjectMapper reader, @Nullable ObjectMapper fallback) implements Json {
   Jackson2(ObjectMapper mapper) {
-    this(mapper, null);
+    this(mapper, mapper, null);
   }
 
   /** Returns the default, whose encodings the other SDKs read without a loss. It runs with Jackson 2.15, which Spring Boot 3.2 imposes. */
   static Json portable() {
-    return new Jackson2(portable(true), portable(false));
+    return new Jackson2(portable(Names.Use.WRITE), portable(Names.Use.READ), portable(Names.Use.READ_WITHOUT_CONSTRUCTORS));
   }
 
-  private static ObjectMapper portable(boolean usesConstructors) {
+  private static ObjectMapper portable(Names.Use use) {
     var factory = JsonFactory.builder().streamReadConstraints(StreamReadConstraints.builder().maxStringLength(Integer.MAX_VALUE).build()).build();
     var times = new SimpleModule().setDeserializerModifier(new TimesAsText()).addSerializer(ZonedDateTime.class, new WarningOfLostZone());
     var mapper = JsonMapper.builder(factory).addModules(new JavaTimeModule(), new Jdk8Module(), times)
-        .addModules(usesConstructors ? kotlinModule() : List.of())
+        .addModules(use == Names.Use.READ_WITHOUT_CONSTRUCTORS ? List.of() : kotlinModule())
         .disable(SerializationFeature.WRITE_DATES_AS_TIMESTAMPS, SerializationFeature.WRITE_DURATIONS_AS_TIMESTAMPS)
         .disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES, DeserializationFeature.ACCEPT_FLOAT_AS_INT,
             DeserializationFeature.ADJUST_DATES_TO_CONTEXT_TIME_ZONE)
@@ -73,7 +74,7 @@ record Jackson2(ObjectMapper mapper, @Nullable ObjectMapper fallback) implements
         .withCoercionConfigDefaults(rules -> rules.setCoercion(CoercionInputShape.EmptyString, CoercionAction.Fail))
         .withConfigOverride(BigDecimal.class, type -> type.setFormat(JsonFormat.Value.forShape(JsonFormat.Shape.STRING)))
         .build();
-    return mapper.setAnnotationIntrospector(new Names(mapper.getDeserializationConfig().getAnnotationIntrospector(), usesConstructors));
+    return mapper.setAnnotationIntrospector(new Names(mapper.getDeserializationConfig().getAnnotationIntrospector(), use));
   }
 
   /** Returns the module for Kotlin if the application has it. Other modules on the class path could change the encodings. */
@@ -107,7 +108,7 @@ record Jackson2(ObjectMapper mapper, @Nullable ObjectMapper fallback) implements
   public @Nullable Object read(ByteString json, Type type) throws IOException {
     if (fallback == null) return mapper.readValue(json.newInput(), mapper.constructType(type));
     try {
-      return readOne(mapper, json, type);
+      return readOne(reader, json, type);
     } catch (MismatchedInputException | InvalidDefinitionException e) {
       try {
         return readOne(fallback, json, type);

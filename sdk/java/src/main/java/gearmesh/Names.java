@@ -32,24 +32,27 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Links the properties of the default mapper to fields and to the parameters of constructors. Jackson writes {@code isDryRun()} as
- * "dryRun" and {@code getXPos()} as "xpos", and would read neither into {@code isDryRun} or {@code xPos}. These members therefore get the
- * name of their getter, and their own name as an alias. The written names stay, because stored jobs and other programs have them.
+ * "dryRun" and {@code getXPos()} as "xpos", and would read neither into {@code isDryRun} or {@code xPos}. For reading, these members therefore
+ * get the name of their getter, and their own name as an alias. The written names and their order stay, because other programs have them.
  */
 @SuppressWarnings("serial")
 final class Names extends AnnotationIntrospectorPair {
   private static final Pattern CAPITALS = Pattern.compile("^\\p{Lu}+");
 
-  private final boolean usesOnlyConstructor;
+  enum Use { WRITE, READ, READ_WITHOUT_CONSTRUCTORS }
 
-  Names(AnnotationIntrospector usual, boolean usesOnlyConstructor) {
+  private final Use use;
+
+  Names(AnnotationIntrospector usual, Use use) {
     super(usual, NopAnnotationIntrospector.instance);
-    this.usesOnlyConstructor = usesOnlyConstructor;
+    this.use = use;
   }
 
   @Override
   public @Nullable String findImplicitPropertyName(AnnotatedMember member) {
     // The module for Kotlin would keep the prefix.
     if (member instanceof AnnotatedMethod method && isFlag(method.getAnnotated())) return hasTwin(method.getAnnotated()) ? method.getName() : null;
+    if (use == Use.WRITE) return super.findImplicitPropertyName(member);
     String own = ownName(member);
     String written = own == null ? null : writtenName(member, own);
     return written != null ? written : own;
@@ -64,8 +67,10 @@ final class Names extends AnnotationIntrospectorPair {
     String written = writtenName(member, own);
     // Without the module for Kotlin, a writer ignores the annotation of a parameter.
     boolean isRenamed = member instanceof AnnotatedParameter && member.hasAnnotation(JsonProperty.class) && !member.getDeclaringClass().isRecord();
-    if (written == null && !isRenamed) return usual;
+    List<PropertyName> mangled = mangledNames(member.getDeclaringClass(), own);
+    if (written == null && !isRenamed && mangled.isEmpty()) return usual;
     var all = new ArrayList<PropertyName>(Objects.requireNonNullElse(usual, List.of()));
+    all.addAll(mangled);
     all.add(PropertyName.construct(own));
     if (written != null) all.add(PropertyName.construct(written));
     return all;
@@ -73,7 +78,28 @@ final class Names extends AnnotationIntrospectorPair {
 
   @Override
   public JsonCreator.@Nullable Mode findCreatorAnnotation(MapperConfig<?> config, Annotated annotated) {
+    if (isBypassed(annotated.getAnnotated())) return JsonCreator.Mode.DISABLED;
     return isOnlyConstructor(annotated.getAnnotated()) ? JsonCreator.Mode.PROPERTIES : super.findCreatorAnnotation(config, annotated);
+  }
+
+  /**
+   * Returns true for a constructor in Kotlin whose class has one without parameters too. Such a class is filled like a bean. Its module
+   * would pass the stored values through the constructor, which may convert them a second time.
+   */
+  private static boolean isBypassed(@Nullable AnnotatedElement element) {
+    if (!(element instanceof Constructor<?> constructor) || constructor.getParameterCount() == 0) return false;
+    Class<?> type = constructor.getDeclaringClass();
+    return isPlain(constructor) && Arrays.stream(constructor.getParameters()).allMatch(Names::isPlain)
+        && Arrays.stream(type.getAnnotations()).anyMatch(one -> one.annotationType().getName().equals("kotlin.Metadata"))
+        && Arrays.stream(type.getConstructors()).anyMatch(one -> one.getParameterCount() == 0);
+  }
+
+  /** Kotlin appends a suffix to the getter of an internal property, and to that of a value class. */
+  private static List<PropertyName> mangledNames(Class<?> type, String own) {
+    return Arrays.stream(type.getMethods()).filter(one -> one.getParameterCount() == 0).map(Method::getName)
+        .filter(name -> name.matches("(get|is).+[-$].+")).map(name -> lowerCapitals(name.replaceFirst("get|is", "")))
+        .filter(name -> Stream.of("", "is").anyMatch(prefix -> own.equalsIgnoreCase(prefix + name.split("[-$]", 2)[0])))
+        .map(PropertyName::construct).toList();
   }
 
   private @Nullable String ownName(AnnotatedMember member) {
@@ -89,8 +115,13 @@ final class Names extends AnnotationIntrospectorPair {
     // A link would apply the annotations or the visibility of a field to its getter, and so change the JSON.
     boolean isPlainField = member instanceof AnnotatedField field && !field.isPublic() && !field.isTransient() && isPlain(field.getAnnotated());
     if (!(isPlainField || member instanceof AnnotatedParameter) || member.getDeclaringClass().isRecord() || own.isEmpty()) return null;
+    for (PropertyName internal : mangledNames(member.getDeclaringClass(), own)) {
+      if (isPlainField && !internal.getSimpleName().contains("-")) return internal.getSimpleName();
+    }
     String capitalised = Character.toUpperCase(own.charAt(0)) + own.substring(1);
-    for (Method getter : member.getDeclaringClass().getMethods()) {
+    Method[] methods = member.getDeclaringClass().getMethods();
+    if (Arrays.stream(methods).anyMatch(one -> one.getName().equals("get" + capitalised) && lowerCapitals(capitalised).equals(own))) return null;
+    for (Method getter : methods) {
       if (getter.getParameterCount() > 0 || getter.getReturnType() != member.getRawType()) continue;
       String rest = getter.getName().replaceFirst(isFlag(getter) ? "^is" : "^get", "");
       boolean isOwn = !rest.equals(getter.getName()) && (rest.equals(capitalised) || rest.equals(own) || getter.getName().equals(own));
@@ -119,13 +150,13 @@ final class Names extends AnnotationIntrospectorPair {
   }
 
   private static boolean isFlag(Method method) {
-    return method.getName().matches("is\\p{Lu}[^-]*") && method.getParameterCount() == 0 && !method.getDeclaringClass().isRecord()
+    return method.getName().matches("is[^-\\p{Ll}][^-]*") && method.getParameterCount() == 0 && !method.getDeclaringClass().isRecord()
         && (method.getReturnType() == boolean.class || method.getReturnType() == Boolean.class);
   }
 
   /** Returns true for the only constructor of an application's class that has no form of its own, if each parameter names a field. */
   private boolean isOnlyConstructor(@Nullable AnnotatedElement element) {
-    if (!usesOnlyConstructor || !(element instanceof Constructor<?> constructor) || constructor.getParameterCount() == 0) return false;
+    if (use != Use.READ || !(element instanceof Constructor<?> constructor) || constructor.getParameterCount() == 0) return false;
     Class<?> type = constructor.getDeclaringClass();
     if (type.isRecord() || type.isEnum() || Modifier.isAbstract(type.getModifiers()) || type.getDeclaredConstructors().length > 1) return false;
     List<String> fields = inherited(type, Class::getDeclaredFields).map(Field::getName).toList();

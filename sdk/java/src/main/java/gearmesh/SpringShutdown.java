@@ -1,6 +1,7 @@
 package gearmesh;
 
 import java.util.Arrays;
+import java.util.Comparator;
 import java.util.List;
 import java.util.stream.Stream;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
@@ -67,13 +68,15 @@ final class SpringShutdown implements ApplicationListener<ContextClosedEvent>, O
   }
 
   /** Returns the workers that the destruction of the beans would close: beans, and those of a client that is a bean. */
-  private List<Worker> workers() {
+  List<Worker> workers() {
     return Stream.concat(owned(Worker.class), owned(Gearmesh.class).flatMap(client -> client.workers().stream())).distinct().toList();
   }
 
+  /** The youngest bean is first, as in the destruction, because its jobs may wait for a worker on which it depends. */
   private <T> Stream<T> owned(Class<T> type) {
     ConfigurableListableBeanFactory beans = context.getBeanFactory();
-    return Arrays.stream(beans.getBeanNamesForType(type, false, false))
+    List<String> byAge = List.of(beans.getSingletonNames());
+    return Arrays.stream(beans.getBeanNamesForType(type, false, false)).sorted(Comparator.<String>comparingInt(byAge::indexOf).reversed())
         .filter(name -> beans.containsBeanDefinition(name) && !"".equals(beans.getBeanDefinition(name).getDestroyMethodName()))
         .map(beans::getSingleton).filter(type::isInstance).map(type::cast);
   }

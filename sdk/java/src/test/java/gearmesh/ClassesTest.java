@@ -189,6 +189,30 @@ class ClassesTest {
     assertEquals(new Meeting(time.withFixedOffsetZone(), time), read(JSON, Meeting.class, text));
   }
 
+  static class Urgent {
+    private boolean isUrgent = true;
+    private String to = "ada";
+
+    public boolean isUrgent() { return isUrgent; }
+    public String getTo() { return to; }
+  }
+
+  @JsonIgnoreProperties("dry")
+  static class TwoGetters {
+    private boolean isDry;
+
+    public boolean isDry() { return isDry; }
+    public boolean getIsDry() { return isDry; }
+  }
+
+  /** Older workers read these names, and a node compares the bytes of a repeated submission. */
+  @Test
+  void writesTheNamesAndTheOrderOfPlainJackson() {
+    assertEquals("{'to':'ada','urgent':true}", write(JSON, Urgent.class, new Urgent()));
+    assertEquals("{isDry=true}", reread(TwoGetters.class, "{'isDry':true}"));
+    assertEquals("[{'a':1}]", write(JSON, new TypeReference<List<Meeting>>() {}.getType(), List.of(Map.of("a", 1))));
+  }
+
   @Test
   void mixesAClassWithAGenericType() {
     var all = new TypeReference<List<Pay>>() {};

@@ -100,6 +100,16 @@ class SpringTest {
     }
   }
 
+  static class Chain {
+    @Bean Worker needed(Gearmesh gearmesh) {
+      return new Plain().worker(gearmesh);
+    }
+
+    @Bean @DependsOn("needed") Worker needing(Gearmesh gearmesh) {
+      return new Plain().worker(gearmesh);
+    }
+  }
+
   static class Plain {
     @Bean Worker worker(Gearmesh gearmesh) {
       return gearmesh.worker(1).consume(F, (text, job) -> {}).start();
@@ -183,6 +193,13 @@ class SpringTest {
       contextOf(Object.class, child -> child.setParent(context)).close();
       node.add("ada");
       assertEquals("ada", node.await(CompleteJobRequest.class, 1).getJobId());
+    }
+  }
+
+  @Test
+  void closesAWorkerBeforeTheOneOnWhichItDepends() {
+    try (var context = contextOf(Chain.class)) {
+      assertEquals(List.of(context.getBean("needing"), context.getBean("needed")), context.getBean(SpringShutdown.class).workers());
     }
   }
 
