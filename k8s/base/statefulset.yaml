@@ -6,13 +6,13 @@ metadata:
   labels:
     app.kubernetes.io/name: gearmesh
 spec:
-  # The members of the cluster follow this number: docs/operating/kubernetes.md#change-the-number-of-nodes.
+  # The members of the cluster follow this number: docs/operating/kubernetes-updates.md#change-the-number-of-nodes.
   replicas: 3
   serviceName: gearmesh-peers
   # All pods start at the same time, because a node becomes ready only when the others run too.
   podManagementPolicy: Parallel
   # Kubernetes replaces the pods from the last to the first, even while another one is down. A node that the majority needs
-  # therefore delays its stop: docs/operating/kubernetes.md#update-the-pods.
+  # therefore delays its stop: docs/operating/kubernetes-updates.md#a-pod-stays-terminating.
   updateStrategy:
     type: RollingUpdate
     rollingUpdate:

@@ -1,6 +1,6 @@
 /**
  * `npm run docs:images`: runs the jobs of a shop on three nodes for some minutes, and writes the images of
- * docs/operating/dashboard.md.
+ * docs/operating/dashboard.md and docs/operating/dashboard-jobs.md.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';

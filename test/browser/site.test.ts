@@ -20,6 +20,10 @@ const QUESTIONS = [
   ['staging beside production', 'using/connecting'],
   ["delete a customer's data", 'operating/personal-data'],
   ['encryption', 'operating/personal-data'],
+  ['disk full', 'operating/troubleshooting-resources'],
+  ['GearmeshNoLeader', 'operating/troubleshooting-nodes'],
+  ['rotate a token', 'operating/credentials'],
+  ['health checks', 'operating/monitoring'],
   ['secrets in logs', 'using/failed-jobs'],
 ] as const;
 

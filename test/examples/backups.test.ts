@@ -1,5 +1,5 @@
 /**
- * Goal: the exercise in docs/operating/backups.md works as printed, under load. Only its ports and its time are replaced. The
+ * Goal: the commands for backups and restores work as printed, under load. Only their ports and their time are replaced. The
  * restored cluster has exactly the jobs of the chosen second, and repeats no lease token.
  */
 
@@ -14,6 +14,7 @@ import { Exercise } from '../support/exercise.js';
 import { freePorts } from '../support/ports.js';
 import { until, WAIT_MS } from '../support/real-cluster.js';
 
+const PAGES = ['membership.md#Add nodes', 'backups.md', 'restore.md'].map((part) => `docs/operating/${part}`);
 const SHOWN_SECOND = '2030-01-31T14:02:00';
 
 async function jobsOf(client: Client): Promise<JobInfo[]> {
@@ -38,7 +39,7 @@ async function nextToken(endpoints: string[]): Promise<number> {
 it('one node grows to three, is backed up under load, loses all disks, and is restored to a chosen second', {
   tags: 'long/variants',
 }, async () => {
-  const exercise = new Exercise('docs/operating/backups.md', await freePorts(10));
+  const exercise = new Exercise(PAGES, await freePorts(10));
   const { folder } = exercise;
   const store = [join(folder, 'backups'), '--key-file', join(folder, 'backup.key')];
   onTestFinished(() => exercise.killAll().then(() => rmSync(folder, { recursive: true, force: true })));

@@ -6,7 +6,7 @@ import { Exercise } from '../support/exercise.js';
 import { freePorts } from '../support/ports.js';
 
 it('one node grows to three and shrinks to one, with its job', async () => {
-  const exercise = new Exercise('docs/operating/membership.md', await freePorts(10));
+  const exercise = new Exercise(['docs/operating/membership.md'], await freePorts(10));
   onTestFinished(() =>
     exercise.killAll().then(() => rmSync(exercise.folder, { recursive: true, force: true })),
   );

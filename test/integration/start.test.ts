@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { freePorts } from '../support/ports.js';
 import { RealCluster } from '../support/real-cluster.js';
 
-/** Goal: if a node cannot start, its log explains how to fix the problem (docs/operating/troubleshooting.md). */
+/** Goal: if a node cannot start, its log explains how to fix the problem (docs/operating/troubleshooting-nodes.md). */
 let cluster: RealCluster;
 beforeAll(async () => {
   cluster = await RealCluster.prepare({ nodes: 1 });

@@ -343,7 +343,9 @@ describe.skipIf(NO_HELM)('the chart', () => {
   });
 
   it('renders the load balancer of the manual', () => {
-    const values = parse(/^ {4}service:\n( {4}.*\n)+/m.exec(textOf('docs/operating/kubernetes.md'))![0]);
+    const values = parse(
+      /^ {4}service:\n( {4}.*\n)+/m.exec(textOf('docs/operating/kubernetes-clients.md'))![0],
+    );
     const { annotations, ...spec } = values.service;
     expect(Object.keys(spec)).toHaveLength(4);
     const objects = comparable(objectsOf(helm(values)));

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { ENTRY, ROOT } from './root.js';
 import { ShellLine } from './shell.js';
-import { codeBlocks, outputPattern } from './shell-examples.js';
+import { codeBlocks, outputPattern, section } from './shell-examples.js';
 
-/** Runs the commands of a page that starts its own nodes, in their order. */
+/** Runs the commands of pages that start their own nodes, in their order. */
 export class Exercise {
   readonly folder = mkdtempSync(join(tmpdir(), 'gearmesh-manual-'));
   /** Texts of the page, and what stands for them. */
@@ -16,9 +16,14 @@ export class Exercise {
   readonly #environment: Record<string, string>;
   readonly #background: ShellLine[] = [];
 
-  constructor(page: string, ports: readonly number[]) {
-    const text = readFileSync(join(ROOT, page), 'utf8');
-    this.#steps = codeBlocks(text, 'console').join('\n').split(/^\$ /m).slice(1);
+  /** `parts`: paths of pages. A heading after "#" selects one section. */
+  constructor(parts: readonly string[], ports: readonly number[]) {
+    const blocks = parts.flatMap((part) => {
+      const [path, heading] = part.split('#');
+      const text = readFileSync(join(ROOT, path!), 'utf8');
+      return codeBlocks(heading === undefined ? text : section(text, heading), 'console');
+    });
+    this.#steps = blocks.join('\n').split(/^\$ /m).slice(1);
     this.#ports = ports;
     writeFileSync(join(this.folder, 'gearmesh'), `#!/bin/sh\nexec '${process.execPath}' '${ENTRY}' "$@"\n`);
     chmodSync(join(this.folder, 'gearmesh'), 0o755);

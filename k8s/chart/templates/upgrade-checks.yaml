@@ -53,7 +53,7 @@ The nodes then still keep their majority, by delaying their stops, and shrink-ch
       {{- if ne $state "ready" }}
         {{- $down = append $down (printf "gearmesh-%d (%s)" $i $state) }}
       {{- else if le (sub $count (add1 (len $down))) (div $count 2) }}
-        {{- fail (printf "the restart of a pod would leave no majority without %s. Repair that first; \"%s describe pod\" shows the cause. If this upgrade is the repair, set requireReadyPods=false: docs/operating/kubernetes.md#if-a-pod-is-down" (join ", " $down) $kubectl) }}
+        {{- fail (printf "the restart of a pod would leave no majority without %s. Repair that first; \"%s describe pod\" shows the cause. If this upgrade is the repair, set requireReadyPods=false: docs/operating/kubernetes-updates.md#if-a-pod-is-down" (join ", " $down) $kubectl) }}
       {{- end }}
     {{- end }}
   {{- end }}

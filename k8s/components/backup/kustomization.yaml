@@ -1,4 +1,4 @@
-# Writes a full backup to S3 each night: docs/operating/kubernetes.md#back-up. It needs TLS, and the Secret gearmesh-s3 with
+# Writes a full backup to S3 each night: docs/operating/kubernetes-backups.md#back-up. It needs TLS, and the Secret gearmesh-s3 with
 # variables such as AWS_ACCESS_KEY_ID. Set the store with this patch in your overlay:
 #
 #   - target: { kind: CronJob, name: gearmesh-backup }

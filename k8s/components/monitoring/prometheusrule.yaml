@@ -66,7 +66,7 @@ spec:
             summary: Cluster {{ $labels.job }} accepts no jobs.
             description: >-
               No node of {{ $labels.job }} knows a leader. Number of nodes that respond to Prometheus: {{ $value }}.
-            runbook_url: docs/operating/troubleshooting.md#no-leader-is-known-or-no-node-answers
+            runbook_url: docs/operating/troubleshooting-nodes.md#no-leader-is-known-or-no-node-answers
 
         - alert: GearmeshRedundancyLost
           expr: job_node:gearmesh_ready:max == 0
@@ -79,7 +79,7 @@ spec:
             description: >-
               {{ $labels.node }} is down, sick, not ready, or without a leader. Until it is back, {{ $labels.job }} tolerates fewer
               further failures.
-            runbook_url: docs/operating/troubleshooting.md#a-node-is-not-ready
+            runbook_url: docs/operating/troubleshooting-nodes.md#a-node-is-not-ready
 
         # GearmeshRedundancyLost reports a node that is not ready. This rule covers two voters, and a ready voter that lags.
         - alert: GearmeshNoLossTolerated
@@ -96,7 +96,7 @@ spec:
             description: >-
               All nodes of {{ $labels.job }} are ready, but the next failure of a voter stops the cluster. It has only two
               voters, or a voter lags behind.
-            runbook_url: docs/operating/troubleshooting.md#no-loss-is-tolerated
+            runbook_url: docs/operating/troubleshooting-nodes.md#no-loss-is-tolerated
 
         # The window joins the attempts of a node, and changes of the leader.
         - alert: GearmeshNodeCannotCatchUp
@@ -110,7 +110,7 @@ spec:
             description: >-
               {{ $labels.peer }} stays behind the other nodes, so {{ $labels.job }} tolerates fewer further failures. The command
               "gearmesh doctor" shows the details.
-            runbook_url: docs/operating/troubleshooting.md#a-node-cannot-catch-up
+            runbook_url: docs/operating/troubleshooting-nodes.md#a-node-cannot-catch-up
 
         # The window joins the relapses of a node. One short stall fires no alert.
         - alert: GearmeshNodeSick
@@ -127,7 +127,7 @@ spec:
             description: >-
               {{ $labels.node }} is much slower than the other nodes, and has sent its clients to them. The command
               "gearmesh doctor" shows the details.
-            runbook_url: docs/operating/troubleshooting.md#a-node-is-sick
+            runbook_url: docs/operating/troubleshooting-nodes.md#a-node-is-sick
 
         # A node is not sick if it is alone, or if all disks hang.
         - alert: GearmeshDiskHangs
@@ -143,7 +143,7 @@ spec:
             description: >-
               A disk operation of {{ $labels.node }} has been pending for {{ $value | printf "%.0f" }} s. If this applies to at
               least half of the disks, the cluster accepts no jobs.
-            runbook_url: docs/operating/troubleshooting.md#a-node-is-sick
+            runbook_url: docs/operating/troubleshooting-nodes.md#a-node-is-sick
 
         - alert: GearmeshMemoryLow
           expr: max by (job, instance) (gearmesh_memory_used_ratio) >= 0.8
@@ -155,7 +155,7 @@ spec:
             summary: The memory of {{ $labels.instance }} in {{ $labels.job }} is almost full.
             description: >-
               {{ $labels.instance }} rejects new functions, keys, groups and schedules, except those of small namespaces.
-            runbook_url: docs/operating/troubleshooting.md#memory-is-full
+            runbook_url: docs/operating/troubleshooting-resources.md#memory-is-full
 
         - alert: GearmeshDiskLow
           expr: max by (job, instance) (gearmesh_disk_low) == 1
@@ -168,7 +168,7 @@ spec:
             description: >-
               Less than disk-reserve-bytes is free on {{ $labels.instance }}. If this applies to at least half of the disks, the
               cluster accepts no new jobs.
-            runbook_url: docs/operating/troubleshooting.md#a-disk-is-full
+            runbook_url: docs/operating/troubleshooting-resources.md#a-disk-is-full
 
         - alert: GearmeshSnapshotsFailing
           expr: max by (job, instance) (increase(gearmesh_snapshots_failed_total[10m])) > 0
@@ -180,7 +180,7 @@ spec:
             description: >-
               The disk of {{ $labels.instance }} is too full for a snapshot. Without a snapshot, the log grows until the disk is
               full and the node exits.
-            runbook_url: docs/operating/troubleshooting.md#a-disk-is-full
+            runbook_url: docs/operating/troubleshooting-resources.md#a-disk-is-full
 
         # The counter is needed because the gauge can be 0 for less than a scrape interval. The gauge is needed for release 0.1.0,
         # which has no counter.
@@ -197,7 +197,7 @@ spec:
             description: >-
               Two nodes of {{ $labels.job }} computed different states from the same log: a defect in Gearmesh or in the
               memory of a machine. Keep the folder damaged-… of the node that was in the minority.
-            runbook_url: docs/operating/troubleshooting.md#replicas-differ
+            runbook_url: docs/operating/troubleshooting-nodes.md#replicas-differ
 
         - alert: GearmeshLogsConflict
           expr: max by (job) (gearmesh_peer_log_conflict) == 1
@@ -209,7 +209,7 @@ spec:
             description: >-
               An old copy of a disk has voted in {{ $labels.job }}, and the majority may lack accepted jobs. Keep the data of
               the node that has no leader: it may be the only copy of these jobs.
-            runbook_url: docs/operating/troubleshooting.md#logs-conflict
+            runbook_url: docs/operating/troubleshooting-nodes.md#logs-conflict
 
         # While limits hold back all waiting jobs, a worker would have nothing to do. Workers that lease jobs over HTTP or
         # with LeaseJobs are connected only while they wait, so running and recently started jobs count as signs of a worker.
@@ -246,7 +246,7 @@ spec:
             description: >-
               The oldest job of function {{ $labels.function }} in namespace {{ $labels.namespace }} has waited for
               {{ $value | humanizeDuration }}, and no worker offers this function.
-            runbook_url: docs/operating/troubleshooting.md#jobs-wait-and-no-worker-offers-their-function
+            runbook_url: docs/operating/troubleshooting-jobs.md#jobs-wait-and-no-worker-offers-their-function
 
         - alert: GearmeshWorkerSlotsStuck
           expr: |
@@ -260,7 +260,7 @@ spec:
             description: >-
               Number of handlers that still run after the end of their attempts: {{ $value }}. Each keeps a slot of its worker, until it
               returns or the worker is restarted.
-            runbook_url: docs/operating/troubleshooting.md#worker-slots-are-stuck
+            runbook_url: docs/operating/troubleshooting-jobs.md#worker-slots-are-stuck
 
         - alert: GearmeshFunctionFailing
           expr: |
@@ -276,7 +276,7 @@ spec:
             description: >-
               Jobs of function {{ $labels.function }} in namespace {{ $labels.namespace }} wait for a retry, and none has succeeded
               for at least 5 minutes.
-            runbook_url: docs/operating/troubleshooting.md#a-function-is-failing
+            runbook_url: docs/operating/troubleshooting-jobs.md#a-function-is-failing
 
         - alert: GearmeshJobsFailed
           expr: |
@@ -292,7 +292,7 @@ spec:
             description: >-
               Number of failed jobs of function {{ $labels.function }} in namespace {{ $labels.namespace }} that have not been
               retried, deleted or acknowledged: {{ $value }}.
-            runbook_url: docs/operating/troubleshooting.md#jobs-have-failed
+            runbook_url: docs/operating/troubleshooting-jobs.md#jobs-have-failed
 
         - alert: GearmeshFailedJobsEvicted
           expr: |
@@ -305,7 +305,7 @@ spec:
             description: >-
               Number of failed jobs that {{ $labels.cause }} has evicted in the last 10 minutes: {{ $value }}. They can no longer
               be retried.
-            runbook_url: docs/operating/troubleshooting.md#jobs-are-evicted
+            runbook_url: docs/operating/troubleshooting-jobs.md#jobs-are-evicted
 
         # A clock is wrong if more than half of the other nodes differ from it.
         - alert: GearmeshClockWrong
@@ -322,7 +322,7 @@ spec:
             description: >-
               The clock of {{ $labels.peer }} differs from those of most other nodes, by up to
               {{ $value | humanizeDuration }}.
-            runbook_url: docs/operating/troubleshooting.md#a-clock-is-wrong
+            runbook_url: docs/operating/troubleshooting-nodes.md#a-clock-is-wrong
 
         - alert: GearmeshSchedulesSkipped
           expr: |
@@ -334,7 +334,7 @@ spec:
             summary: Schedules of {{ $labels.job }} did not submit their jobs.
             description: >-
               A limit prevented {{ $value }} jobs of schedules in the last 10 minutes. They are not submitted again.
-            runbook_url: docs/operating/troubleshooting.md#a-schedule-skipped-its-job
+            runbook_url: docs/operating/troubleshooting-jobs.md#a-schedule-skipped-its-job
 
         # From 90% of the two limits on groups, the cluster deletes ended groups early. A busy cluster therefore stays at that value.
         - alert: GearmeshLimitNear
@@ -355,7 +355,7 @@ spec:
             description: >-
               {{ $value | humanizePercentage }} of {{ $labels.limit }} is in use. At 100% the cluster rejects requests with
               LIMIT_REACHED.
-            runbook_url: docs/operating/troubleshooting.md#a-limit-is-almost-reached
+            runbook_url: docs/operating/troubleshooting-resources.md#a-limit-is-almost-reached
 
         - alert: GearmeshBlobsMissing
           expr: max by (job, instance) (gearmesh_blobs_missing) > 0
@@ -367,7 +367,7 @@ spec:
             summary: Payloads or results are missing on node {{ $labels.instance }} of {{ $labels.job }}.
             description: >-
               {{ $labels.instance }} cannot fetch {{ $value }} payloads or results that jobs refer to.
-            runbook_url: docs/operating/troubleshooting.md#payloads-or-results-outside-the-log-are-missing
+            runbook_url: docs/operating/troubleshooting-jobs.md#payloads-or-results-outside-the-log-are-missing
 
         # The window joins the relapses of a node. Releases up to 0.7.0 export only the delay of the event loop.
         - alert: GearmeshNodeOverloaded
@@ -383,7 +383,7 @@ spec:
             description: >-
               Submissions wait in {{ $labels.instance }}. If the CPU limit of its container throttles it, raise or remove that
               limit. Otherwise provide more CPU time, or lower the load. The command "gearmesh doctor" names the cause.
-            runbook_url: docs/operating/troubleshooting.md#a-node-is-overloaded
+            runbook_url: docs/operating/troubleshooting-resources.md#a-node-is-overloaded
 
         - alert: GearmeshConnectionsRefused
           expr: max by (job, instance, listener) (increase(gearmesh_connections_refused_total[10m])) > 0
@@ -395,7 +395,7 @@ spec:
             description: >-
               The {{ $labels.listener }} port of {{ $labels.instance }} has refused connections in the last 10 minutes, because it
               was full. The command "gearmesh doctor" shows the limit and the remedy.
-            runbook_url: docs/operating/troubleshooting.md#a-node-refuses-connections
+            runbook_url: docs/operating/troubleshooting-resources.md#a-node-refuses-connections
 
         # Fires in the last 14 days, but only in the last fifth of the time between first use and expiry. A short-lived certificate
         # that is renewed after two thirds of its validity therefore causes no alert.
@@ -412,7 +412,7 @@ spec:
             description: >-
               Remaining validity of the file in {{ $labels.setting }}: {{ $value | humanizeDuration }}. New connections fail
               after the expiry.
-            runbook_url: docs/operating/troubleshooting.md#a-certificate-expires
+            runbook_url: docs/operating/troubleshooting-access.md#a-certificate-expires
 
         - alert: GearmeshTokenExpiring
           expr: |
@@ -427,7 +427,7 @@ spec:
             description: >-
               Remaining validity of the token {{ $labels.token }}: {{ $value | humanizeDuration }}. Its calls fail after the
               expiry.
-            runbook_url: docs/operating/troubleshooting.md#an-api-token-expires
+            runbook_url: docs/operating/troubleshooting-access.md#an-api-token-expires
 
         - alert: GearmeshAccessNotEnforced
           expr: count by (job) (gearmesh_access_mode{mode="count"} == 1)
@@ -439,7 +439,7 @@ spec:
             summary: Cluster {{ $labels.job }} has executed calls without enforcing access control for a day.
             description: >-
               The move to TLS and access control is incomplete. Number of nodes that only count unauthorised calls: {{ $value }}.
-            runbook_url: docs/operating/troubleshooting.md#access-control-is-not-enforced
+            runbook_url: docs/operating/troubleshooting-access.md#access-control-is-not-enforced
 
         # A node that has never erased reports the time 0. Its first erasure has the time of "for".
         - alert: GearmeshErasureOverdue
@@ -454,7 +454,7 @@ spec:
             summary: Node {{ $labels.instance }} in {{ $labels.job }} has missed the deadline for erasures.
             description: >-
               Its disk may have jobs that were deleted longer ago than jobs.erasure-deadline-ms allows.
-            runbook_url: docs/operating/troubleshooting.md#an-erasure-is-overdue
+            runbook_url: docs/operating/troubleshooting-access.md#an-erasure-is-overdue
 
         # A daily backup has two hours to complete. A cluster that never had a backup reports the time 0.
         - alert: GearmeshBackupOld
@@ -467,7 +467,7 @@ spec:
             summary: Cluster {{ $labels.job }} has had no backup for more than a day.
             description: >-
               Age of the newest backup: {{ $value | humanizeDuration }}. A loss of all disks would lose the changes of this time.
-            runbook_url: docs/operating/troubleshooting.md#the-last-backup-is-old
+            runbook_url: docs/operating/troubleshooting-access.md#the-last-backup-is-old
 
         # A backup that never worked leaves no trace in the nodes. The Helm chart or a rule of your own therefore records
         # job_kind:gearmesh_backup_configured: see docs/operating/backups.md#alerts. A restore and a lost store reset the time to 0.
@@ -484,7 +484,7 @@ spec:
             summary: Cluster {{ $labels.job }} should have backups, but none is recorded.
             description: >-
               The backups have never worked, or not since a restore or the loss of their store. A loss of all disks would lose all jobs.
-            runbook_url: docs/operating/troubleshooting.md#the-last-backup-is-old
+            runbook_url: docs/operating/troubleshooting-access.md#the-last-backup-is-old
 
         # "backup follow" records its time each minute. Unless it is declared as configured, the alert ends after 7 days.
         - alert: GearmeshLogBackupStopped
@@ -503,7 +503,7 @@ spec:
             summary: The log of cluster {{ $labels.job }} is not being backed up.
             description: >-
               "gearmesh backup follow" has stopped or fails. A loss of all disks would lose the changes since the last base.
-            runbook_url: docs/operating/troubleshooting.md#the-last-backup-is-old
+            runbook_url: docs/operating/troubleshooting-access.md#the-last-backup-is-old
 
         # Every cluster has these metrics. Without one of them, an alert above could never fire.
         - alert: GearmeshMetricsMissing
@@ -532,4 +532,4 @@ spec:
             summary: Prometheus lacks metrics of {{ $labels.job }}.
             description: >-
               Prometheus has no target in a scrape job "gearmesh", or the nodes do not serve all metrics that the alerts need.
-            runbook_url: docs/operating/troubleshooting.md#metrics-are-missing
+            runbook_url: docs/operating/troubleshooting-access.md#metrics-are-missing

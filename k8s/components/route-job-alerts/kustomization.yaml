@@ -1,5 +1,5 @@
 # Gives the three alerts about jobs the Kubernetes namespace as their label "namespace", like all other alerts:
-# docs/operating/kubernetes.md#route-alerts. List this component after components/monitoring.
+# docs/operating/kubernetes-clients.md#route-alerts. List this component after components/monitoring.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 replacements:

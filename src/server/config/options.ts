@@ -367,7 +367,7 @@ export const OPTIONS = {
   'limits.retained-jobs-max': count(initial.retainedJobsMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.retainedJobsMax,
-    help: 'Maximum number of ended jobs that are kept with their results. Ended jobs with the same function and state form a group. Above the limit, the cluster deletes the oldest job of one of the largest groups. Unacknowledged failed jobs are deleted only if they alone exceed the limit. The other jobs keep half of the limit, so the total can exceed it by that much. Lower feature levels have other rules (docs/operating/upgrades.md).',
+    help: 'Maximum number of ended jobs that are kept with their results. Ended jobs with the same function and state form a group. Above the limit, the cluster deletes the oldest job of one of the largest groups. Unacknowledged failed jobs are deleted only if they alone exceed the limit. The other jobs keep half of the limit, so the total can exceed it by that much. Lower feature levels have other rules (docs/reference/older-releases.md).',
   }),
   'limits.retained-bytes-max': bytes(initial.retainedBytesMax, {
     section: 'Limits',

@@ -60,10 +60,10 @@ type Found = Omit<HealthProblem, 'node'> | false;
 
 export const RECOVERY = 'docs/operating/recovery.md';
 export const FREE_SPACE =
-  'enlarge the volume or free some space: docs/operating/troubleshooting.md#a-disk-is-full';
-export const OVERLOADED_NODE = 'docs/operating/troubleshooting.md#a-node-is-overloaded';
+  'enlarge the volume or free some space: docs/operating/troubleshooting-resources.md#a-disk-is-full';
+export const OVERLOADED_NODE = 'docs/operating/troubleshooting-resources.md#a-node-is-overloaded';
 
-const SICK_NODE = 'docs/operating/troubleshooting.md#a-node-is-sick';
+const SICK_NODE = 'docs/operating/troubleshooting-nodes.md#a-node-is-sick';
 /** Age from which a pending disk operation is a problem even if no other node is quicker. */
 const DISK_HANGS_MS = 5_000;
 
@@ -83,7 +83,7 @@ const CLUSTER_RULES: readonly ((cluster: ClusterFacts) => Found)[] = [
       severity: 'error',
       check: 'replicas',
       text: hashDisagreement,
-      action: 'restart no node, and follow docs/operating/troubleshooting.md#replicas-differ',
+      action: 'restart no node, and follow docs/operating/troubleshooting-nodes.md#replicas-differ',
       headline: `The nodes have diverged: ${hashDisagreement}.`,
     },
   ({ nodes }) => {
@@ -238,7 +238,7 @@ export function overloadProblem(name: string, cause: string) {
 export function stuckProblem(slots: number, workers: readonly string[]) {
   const text = `${counted(slots, 'worker slot is', 'worker slots are')} stuck: handlers still run after the end of their attempts`;
   const names = workers.length === 0 ? '' : `, beginning with ${workers.join(', ')}`;
-  const action = `restart these workers${names}: docs/operating/troubleshooting.md#worker-slots-are-stuck`;
+  const action = `restart these workers${names}: docs/operating/troubleshooting-jobs.md#worker-slots-are-stuck`;
   return {
     kind: 'stuck-slots',
     severity: 'warning',

@@ -15,8 +15,15 @@ import { Kubelet, type RunningPod } from './kubelet.js';
 
 const NAMESPACE = 'gearmesh';
 export const REPOSITORY = 'images.example.com/gearmesh';
-const MANUAL = ['kubernetes', 'autoscaling']
-  .map((page) => readFileSync(join(ROOT, `docs/operating/${page}.md`), 'utf8'))
+const MANUAL = [
+  'docs/operating/kubernetes.md',
+  'docs/operating/kubernetes-clients.md',
+  'docs/operating/kubernetes-updates.md',
+  'docs/operating/kubernetes-backups.md',
+  'docs/operating/autoscaling.md',
+  'docs/reference/older-releases.md',
+]
+  .map((path) => readFileSync(join(ROOT, path), 'utf8'))
   .join('\n');
 
 /** The kubelet has no API, so `kubectl exec` and `kubectl logs` use the files of the sandbox. */

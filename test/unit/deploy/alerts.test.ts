@@ -1,21 +1,33 @@
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { RULES_PATH, readRules } from '../../support/alert-rules.js';
 import { compose } from '../../support/compose.js';
 import { readQuery } from '../../support/promql.js';
 import { queryFaults } from '../../support/query-faults.js';
+import { ROOT } from '../../support/root.js';
 import { textOf } from './scripts.js';
 
 /** Goal: the alert rules match the metrics and the deployments, and the documentation lists each alert with its runbook. */
-const PAGE = 'docs/operating/troubleshooting.md';
 const { alerts, recordings } = readRules();
-const page = textOf(PAGE);
 
-/** Returns the alerts of this severity on the page, each with the section to which its name links. */
-function documented(severity: string): Record<string, string> {
-  const [, table = ''] = page.split(`\nSeverity \`${severity}\``);
-  const rows = table.slice(0, table.indexOf('|\n\n')).matchAll(/^\| \[(\w+)\]\((#[\w-]+)\) \|/gm);
-  return Object.fromEntries([...rows].map((row) => [row[1]!, row[2]!]));
+/** Returns each mention of an alert in the pages for operators, with the severity before it and the link to its section. */
+function documented(): string[] {
+  return readdirSync(join(ROOT, 'docs/operating')).flatMap((name) =>
+    textOf(`docs/operating/${name}`)
+      .split(/^## /m)
+      .flatMap((section) => {
+        const anchor = section.split('\n')[0]!.toLowerCase().replaceAll(',', '').replaceAll(' ', '-');
+        return [...section.matchAll(/Gearmesh[A-Z]\w+/g)].map(({ 0: alert, index }) => {
+          const severity = section
+            .slice(0, index)
+            .match(/Critical|Warning/g)
+            ?.at(-1);
+          return `${alert} ${severity?.toLowerCase()} docs/operating/${name}#${anchor}`;
+        });
+      }),
+  );
 }
 
 describe('the alert rules', () => {
@@ -115,17 +127,9 @@ describe('the alert rules', () => {
   });
 });
 
-// test/unit/tidy/manual.test.ts checks that the sections exist.
-describe('the documentation of the alerts', () => {
-  it.each(['critical', 'warning'])('lists each %s alert with its section', (severity) => {
-    const expected = alerts
-      .filter(({ labels }) => labels.severity === severity)
-      .map(({ alert, annotations }) => [alert, annotations.runbook_url.replace(PAGE, '')]);
-    expect(expected.length).toBeGreaterThan(0);
-    expect(documented(severity)).toEqual(Object.fromEntries(expected));
-  });
-
-  it('covers every severity', () => {
-    expect([...new Set(alerts.map(({ labels }) => labels.severity))].sort()).toEqual(['critical', 'warning']);
-  });
+it('the pages for operators name each alert once, with its severity, in the section of its runbook', () => {
+  const expected = alerts.map(
+    ({ alert, labels, annotations }) => `${alert} ${labels.severity} ${annotations.runbook_url}`,
+  );
+  expect(documented().sort()).toEqual(expected.sort());
 });

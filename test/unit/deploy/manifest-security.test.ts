@@ -63,8 +63,10 @@ describe('the rules for TLS and credentials in k8s/', () => {
   });
 });
 
-describe('the commands of docs/operating/kubernetes.md', () => {
-  const page = textOf('docs/operating/kubernetes.md').replaceAll('\\\n', '');
+describe('the commands of the manual for Kubernetes', () => {
+  const page = ['docs/operating/kubernetes.md', 'docs/operating/kubernetes-clients.md']
+    .map((path) => textOf(path).replaceAll('\\\n', ''))
+    .join('\n');
 
   it('create a certificate for all hosts of the nodes', () => {
     const { hosts } = nodeSubject(/--node +"(.+)"/.exec(page)![1]!.replaceAll('$ns', 'some-namespace'))[0]!;
@@ -81,7 +83,7 @@ describe('the commands of docs/operating/kubernetes.md', () => {
   it('store the token for Prometheus without a line feed', () => {
     const cwd = mkdtempSync(join(tmpdir(), 'gearmesh-metrics-'));
     onTestFinished(() => rmSync(cwd, { recursive: true }));
-    const [, commands] = /### Metrics\n.*?\n\$ ([^\n]*)/s.exec(page)!;
+    const [, commands] = /## Metrics\n.*?\n\$ ([^\n]*)/s.exec(page)!;
     const standIns = `admin() { echo gm_secret; }; kubectl() { for last; do :; done; cat "\${last##*=}"; }`;
     const input = `mkdir secrets; ${standIns}\n${commands}`;
     expect(execFileSync('sh', { cwd, input, encoding: 'utf8' })).toBe('gm_secret');

@@ -97,10 +97,17 @@ test('the index lists each page once, under the heading of its folder', () => {
   );
 });
 
-test('the guides leave feature levels and releases to docs/operating/upgrades.md', () => {
+test('the guides leave feature levels and releases to docs/reference/older-releases.md', () => {
   const history = /feature[\s-]level|\blevels?\s\d|\breleases?\s\d+\.\d/i;
   const guides = pages.filter(({ path }) => path.startsWith('docs/using/'));
   expect(guides.filter(({ text }) => history.test(text)).map(({ path }) => path)).toEqual([]);
+});
+
+describe.each(pages.filter(({ path }) => path.startsWith('docs/operating/')))('$path', ({ text }) => {
+  test('is short enough, and names no release', () => {
+    expect(text.match(/\S+/g)!.length).toBeLessThanOrEqual(1_200);
+    expect(text).not.toMatch(/(?<![\d.])0\.\d+\.0(?!\.?\d)/);
+  });
 });
 
 describe.each(pages.filter(({ path }) => path.startsWith('docs/using/')))('$path', ({ path, text }) => {

@@ -179,7 +179,7 @@ export function checkMemory(
     problems.push(
       error(
         'the node rejects new work for lack of memory',
-        'delete work, or add memory: docs/operating/troubleshooting.md#memory-is-full',
+        'delete work, or add memory: docs/operating/troubleshooting-resources.md#memory-is-full',
       ),
     );
   if (residentBytes > limitBytes * MEMORY_SHARE) problems.push(warning(`the process uses ${use}`, action));

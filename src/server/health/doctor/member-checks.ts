@@ -45,7 +45,7 @@ export function checkCatchUp(peers: readonly Pick<PeerReading, 'peer' | 'obstacl
       ? []
       : findingsOf('members', peer).error(
           `cannot catch up: ${obstacle.text}`,
-          'stop no other node, and follow docs/operating/troubleshooting.md#a-node-cannot-catch-up',
+          'stop no other node, and follow docs/operating/troubleshooting-nodes.md#a-node-cannot-catch-up',
         ),
   );
 }
@@ -108,12 +108,12 @@ export function checkData(node: string, facts: DataFacts): Finding[] {
     problems.push(
       warning(
         `files of payloads or results are missing: ${whole(missingBlobs)}`,
-        'if the number does not fall: docs/operating/troubleshooting.md#payloads-or-results-outside-the-log-are-missing',
+        'if the number does not fall: docs/operating/troubleshooting-jobs.md#payloads-or-results-outside-the-log-are-missing',
       ),
     );
   }
   if (erasureObstacle) {
-    const action = 'if this lasts: docs/operating/troubleshooting.md#an-erasure-is-overdue';
+    const action = 'if this lasts: docs/operating/troubleshooting-access.md#an-erasure-is-overdue';
     problems.push(warning(`deleted jobs are not erased yet, because ${erasureObstacle}`, action));
   }
   return orElse(problems, ok('no fault found'));

@@ -18,7 +18,7 @@ function logBytes({ disk }: SimNode): number {
 }
 
 /**
- * Goal: the log uses no more disk space than docs/operating/sizes.md states, even if jobs arrive one by one, so that each fills a
+ * Goal: the log uses no more disk space than docs/operating/data-directory.md states, even if jobs arrive one by one, so that each fills a
  * block of 4 KiB.
  */
 describe('the log under a light load', () => {
