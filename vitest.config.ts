@@ -64,7 +64,7 @@ const TIMED = [
 /** The tests of the package. Unlike other tests of real processes, `.ci/run` runs them with the installed Node.js. */
 const INSTALL = ['test/integration/install/*.test.ts'];
 
-/** `.ci/run` omits tests with these tags (CONTRIBUTING.md, "Tests"). */
+/** `.ci/run` omits tests with these tags (docs/internals/tests.md). */
 const TAGS = [
   { name: 'long', description: 'run by the parts of the long tier that run whole projects' },
   ...'clusters conformance java php releases runtimes sdks seeds stubs variants volume'

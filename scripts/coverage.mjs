@@ -1,5 +1,5 @@
 // Measures which lines of src/ the processes of a command reach. It sees the modules in dist/src and the bundle, so unit tests need
-// `--mode built`. docs/internals/code.md#coverage lists its limits.
+// `--mode built`. docs/internals/tests.md#coverage lists its limits.
 import { spawnSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';

@@ -23,7 +23,7 @@ size is given. Other installed systems run the same workloads in turn.
     npm run bench -- --kills 50         number of leader failures in each of W6, W6t and W6s (20)
     npm run bench -- --scale 5000000    largest number of waiting jobs in W5, W7 and W8 (1000000). W5 uses a hundredth of it
                                         for functions and workers, at most 10,000
-    npm run bench -- --sick loss,leader rows of W27: conditions, leader or follower (all); docs/internals/benchmark.md lists them
+    npm run bench -- --sick loss,leader rows of W27: conditions, leader or follower (all); test/bench/README.md lists them
     npm run bench -- --profile DIR      write a CPU profile of each node
     npm run bench -- --json             print one line of JSON, and the text to standard error
 

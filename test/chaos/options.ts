@@ -25,7 +25,7 @@ export const HELP = `Runs a cluster of real processes under load and faults, and
     .join('\n          ')}
 
   kill-two needs five nodes, and some kinds are not possible on every machine. A kind that cannot be injected is an error
-  if --faults names it. It is skipped if it is selected by a group or by default. docs/internals/chaos.md describes all kinds.
+  if --faults names it. It is skipped if it is selected by a group or by default. test/chaos/faults/kinds.ts describes all kinds.
 
   Exit code 0: no violation; 1: a violation; 2: the run was not possible, or ended with an error.
   A failed run keeps all data. Its last lines show the causes, the history file and the command that repeats it.

@@ -7,7 +7,7 @@ import { resetSocket } from '../support/reset-socket.js';
 
 /**
  * Goal: the cluster has the behaviour on which real Gearman clients and workers depend, byte by byte, at three nodes.
- * Each title starts with the number of the point in the table of docs/internals/reliability.md#gearman. Clients and workers use
+ * Titles with the same number of a point have the same subject; gearman-large.test.ts continues them. Clients and workers use
  * different nodes on purpose.
  */
 let cluster: RealCluster;

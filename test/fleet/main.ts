@@ -1,4 +1,4 @@
-/** `npm run fleet`: runs fleets of workers through rollouts and faults, and judges them. docs/internals/fleet.md describes it. */
+/** `npm run fleet`: runs fleets of workers through rollouts and faults, and judges them. docs/internals/reliability.md describes it. */
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,5 +1,5 @@
 /**
- * How much a test does in each tier (CONTRIBUTING.md, "Tests"). `TEST_LONG=N` selects the long tier, with N as the first of its
+ * How much a test does in each tier (docs/internals/tests.md). `TEST_LONG=N` selects the long tier, with N as the first of its
  * additional seeds. `TEST_SEED=N` repeats one seed.
  */
 

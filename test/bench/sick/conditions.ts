@@ -77,7 +77,7 @@ export const COMPARED = {
   'write-hangs': { operation: 'write' },
 } as const;
 
-/** docs/internals/benchmark.md describes the conditions. */
+/** test/bench/README.md describes the conditions. */
 export const CONDITIONS: Readonly<Record<string, Condition>> = {
   'sync-hangs': disk(COMPARED['sync-hangs']),
   'sync-slow': disk({ operation: 'sync', ms: SLOW_MS }),

@@ -1,4 +1,4 @@
-/** Runs the cells of the table of bytes, and judges them by memory and by counts. docs/internals/fleet.md describes it. */
+/** Runs the cells of the table of bytes, and judges them by memory and by counts. docs/internals/reliability.md describes it. */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { STALL_MS } from '../../../src/shared/base/transit/transit.js';

@@ -6,7 +6,9 @@ import { paths as filePaths, repository } from './source.js';
 
 const all = repository();
 const pages = all.filter(({ path }) =>
-  /^(docs\/[\w/-]+|README|CONTRIBUTING|CHANGELOG|SECURITY|test\/conformance\/RULES)\.md$/.test(path),
+  /^(docs\/[\w/-]+|README|CONTRIBUTING|CHANGELOG|SECURITY|test\/conformance\/RULES|test\/bench\/README)\.md$/.test(
+    path,
+  ),
 );
 const texts = new Map(all.map(({ path, text }) => [path, text]));
 const paths = new Set(filePaths());

@@ -10,7 +10,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
 
 /**
  * The modules of the code: folders, each with its purpose and with what it may import. The files of a module may always import one
- * another. docs/internals/code.md shows the modules and their purposes.
+ * another. `npm run docs` writes their purposes to docs/internals/modules.md.
  */
 export interface Module {
   readonly purpose: string;

@@ -75,7 +75,7 @@ const KINDS = new Set(['Added', 'Changed', 'Deprecated', 'Removed', 'Fixed', 'Se
 
 /**
  * Checks the form of https://keepachangelog.com: Unreleased first, then dated releases, newest first, with the known kinds
- * of changes.
+ * of changes. Each release begins with a summary of three items, which Unreleased may still lack.
  */
 export function changelogForm(changelog: Source): Finding[] {
   const findings: Finding[] = [];
@@ -85,21 +85,24 @@ export function changelogForm(changelog: Source): Finding[] {
   const lines = changelog.text.split('\n');
   if (lines[0] !== '# Changelog') add(1, 'the first line must be "# Changelog"');
   const releases: string[] = [];
-  let kind = '';
   lines.forEach((line, i) => {
     if (line.startsWith('## ')) {
-      kind = '';
       const release = /^## \[(Unreleased|\d+\.\d+\.\d+)\](?: - (\d{4}-\d{2}-\d{2}))?$/.exec(line);
       if (release === null || (release[1] === 'Unreleased') === (release[2] !== undefined)) {
         add(i + 1, 'a heading must be "## [1.2.3] - 2026-01-31" for a release, or "## [Unreleased]"');
         return;
       }
       releases.push(release[1]!);
+      const summary = lines
+        .slice(i + 1)
+        .join('\n')
+        .split(/^#/m)[0]!;
+      const items = summary.match(/^- /gm)?.length ?? 0;
+      if (items !== 3 && (items > 0 || release[1] !== 'Unreleased'))
+        add(i + 1, 'expected a summary of three items, and the changes below their kind, e.g. "### Added"');
     } else if (line.startsWith('### ')) {
-      kind = line.slice(4);
+      const kind = line.slice(4);
       if (!KINDS.has(kind)) add(i + 1, `unknown kind "${kind}"; use any of ${[...KINDS].join(', ')}`);
-    } else if (line.startsWith('- ') && kind === '') {
-      add(i + 1, 'a change must be below the heading of its kind, e.g. "### Added"');
     }
   });
   if (releases[0] !== 'Unreleased') add(1, 'the first section must be "## [Unreleased]"');

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { importCircles, importsOf, wrongImports } from './imports.js';
 import { FOLDERS, MODULES } from './modules.js';
+import { RULES } from './rule-list.js';
 import { ruleTitles } from './rule-titles.js';
 import { bannedCalls, changelogForm, longFiles, machineTraces, unfinished } from './rules.js';
 import type { Source } from './source.js';
@@ -75,12 +76,6 @@ describe('the rule that imports follow the table of modules', () => {
     expect(described).toEqual(Object.entries(FOLDERS));
     const folders = Object.keys(MODULES).flatMap((module) => /^src\/(\w+)/.exec(module)?.[1] ?? []);
     expect(folders.filter((folder, at) => folder !== folders[at - 1])).toEqual(Object.keys(FOLDERS));
-  });
-
-  test('docs/internals/code.md shows the table of modules', () => {
-    const page = all.find(({ path }) => path === 'docs/internals/code.md')!.text;
-    const rows = Object.entries(MODULES).map(([module, { purpose }]) => `| \`${module}\` | ${purpose} |`);
-    expect(page).toContain(rows.join('\n'));
   });
 
   test('no files import one another in a circle', () => {
@@ -211,43 +206,21 @@ describe('the limit of 500 lines per file', () => {
   });
 });
 
-describe('the table of rules that are easy to get wrong', () => {
-  const table = (...rows: string[]): Source =>
-    file(
-      'docs/internals/rules.md',
-      [
-        '# Rules that are easy to get wrong',
-        '',
-        '| rule | what it says | shown in |',
-        ...rows,
-        '',
-        '## Next',
-      ].join('\n'),
-    );
+describe('the list of rules that are easy to get wrong', () => {
   const shown = file('test/unit/a.test.ts', "it('rule: first thing - it holds', () => {});");
-  const row = '| **first thing** | It holds | `unit/a.test.ts` |';
 
   test('matches the tests in this repository', () => {
-    expect(show(ruleTitles(all))).toEqual([]);
+    expect(show(ruleTitles(all, Object.keys(RULES)))).toEqual([]);
   });
   test('is accepted if it matches the tests', () => {
-    expect(ruleTitles([table(row), shown])).toEqual([]);
+    expect(ruleTitles([shown], ['first thing'])).toEqual([]);
   });
   test.each([
-    ['no table', [shown]],
-    ['a rule that no test shows', [table(row, '| **second** | It holds | `unit/b.test.ts` |'), shown]],
-    [
-      'a test of a rule that the table does not list',
-      [table(row), shown, file('test/b.ts', "it('rule: other - x')")],
-    ],
-    ['a title of another form', [table(row), shown, file('test/b.ts', "it('rule: first thing, it holds')")]],
-    ['a file that is not listed', [table(row), shown, file('test/b.ts', "it('rule: first thing - again')")]],
-    [
-      'a listed file that does not show the rule',
-      [table(row.replace('` |', '`, `unit/c.test.ts` |')), shown],
-    ],
+    ['a rule that no test shows', []],
+    ['a test of a rule that it does not have', [shown, file('test/b.ts', "it('rule: other - x')")]],
+    ['a title of another form', [shown, file('test/b.ts', "it('rule: first thing, it holds')")]],
   ])('is rejected for %s', (_, sources) => {
-    expect(ruleTitles(sources)).toHaveLength(1);
+    expect(ruleTitles(sources, ['first thing'])).toHaveLength(1);
   });
 });
 
@@ -282,8 +255,8 @@ describe('the form of the changelog', () => {
     expect(changelog).toBeDefined();
     expect(show(changelogForm(changelog!))).toEqual([]);
   });
-  const good =
-    '# Changelog\n\n## [Unreleased]\n\n### Added\n\n- a\n\n## [0.2.0] - 2026-01-31\n\n## [0.1.0] - 2026-01-01\n';
+  const summary = '\n\n- x\n- y\n- z\n\n';
+  const good = `# Changelog\n\n## [Unreleased]\n\n### Added\n\n- a\n\n## [0.2.0] - 2026-01-31${summary}## [0.1.0] - 2026-01-01${summary}`;
   test('accepts a correct changelog', () => {
     expect(show(changelogForm(file('CHANGELOG.md', good)))).toEqual([]);
   });
@@ -292,6 +265,8 @@ describe('the form of the changelog', () => {
     ['no Unreleased', good.replace('## [Unreleased]\n', '')],
     ['an unknown kind', good.replace('### Added', '### New')],
     ['a change without its kind', good.replace('### Added\n', '')],
+    ['a release without a summary', good.replace(summary, '\n')],
+    ['a summary of two lines', good.replace('- z\n', '')],
     ['a release without its date', good.replace(' - 2026-01-31', '')],
     ['Unreleased with a date', good.replace('[Unreleased]', '[Unreleased] - 2026-01-31')],
     ['releases out of order', good.replace('0.2.0', '0.0.9')],
