@@ -13,14 +13,17 @@ import { shareOf } from '../options.js';
 /** The last release that made one call for each job. */
 const RELEASE = '0.7.0';
 /** The first rounds let the JVM compile its code. */
-const WARM_ROUNDS = 3;
+const WARM_ROUNDS = 10;
 const ROUNDS = 10;
 
-/** The verb of programs/Turns.java, the number of threads or slots, and the jobs of each in a round. */
+/**
+ * The verb of programs/Turns.java, the number of threads or slots, and the jobs of each in a round. Many threads come last, because
+ * they warm up the code of a single call far more in the release.
+ */
 export const JAVA_LOADS = {
-  threads: { text: 'submissions of 1 KiB from 64 threads', verb: 'submit', threads: 64, each: 150 },
-  thread: { text: 'the same from one thread', verb: 'submit', threads: 1, each: 500 },
+  thread: { text: 'submissions of 1 KiB from one thread', verb: 'submit', threads: 1, each: 500 },
   slot: { text: 'empty jobs in one slot', verb: 'work', threads: 1, each: 500 },
+  threads: { text: 'submissions of 1 KiB from 64 threads', verb: 'submit', threads: 64, each: 150 },
 } as const;
 
 /** Lets the Java library and that of a release take turns at the same nodes (W47). */
