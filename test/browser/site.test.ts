@@ -11,6 +11,10 @@ import { buildSite, serveSite, VITEPRESS } from './site.js';
 
 /** Users search in the words of other systems. One of the first three hits must be on the page that has the answer. */
 const QUESTIONS = [
+  ['getting started', 'using/tutorial'],
+  ['pecl extension', 'using/gearman'],
+  ['max queue length', 'using/limits'],
+  ['queue depth', 'operating/monitoring'],
   ['poison job', 'using/failed-jobs'],
   ['dead letter queue', 'using/failed-jobs'],
   ['export failed jobs', 'using/files'],
