@@ -9,7 +9,7 @@ import { ReleaseJob, Worker } from '../../src/sdk/worker/index.js';
 import { RawGearman } from '../support/gearman.js';
 import { GrpcCaller } from '../support/grpc-caller.js';
 import { PlainHttp } from '../support/plain-http.js';
-import { RealCluster, until } from '../support/real-cluster.js';
+import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 
 type Ending = 'error' | 'timeout' | 'loss' | 'release';
 /** Number of starts after which a job that has not ended is cancelled. A pause is due after the sixth loss. */
@@ -142,7 +142,7 @@ const WORKERS: Record<string, { endings: Ending[]; knowsOptions: boolean; run(wo
               const { handle } = await connection.work();
               started();
               if (ending === 'error') connection.send('WORK_FAIL', handle);
-              // The answer shows that the cluster has stored the start.
+              // The answer shows that the node has read the packets before it.
               await connection.send('ECHO_REQ', '').expect('ECHO_RES');
               if (ending === 'loss') break;
             }
@@ -155,6 +155,8 @@ const WORKERS: Record<string, { endings: Ending[]; knowsOptions: boolean; run(wo
       },
     },
   };
+
+const countedAttempts = ({ attempts }: JobInfo) => attempts.filter(({ number }) => number > 0);
 
 async function observe(policy: keyof typeof POLICIES, submitter: string, worker: string, ending: Ending) {
   const name = [policy, submitter, worker, ending].join('.').replaceAll(' ', '-');
@@ -173,7 +175,10 @@ async function observe(policy: keyof typeof POLICIES, submitter: string, worker:
   const isOver = async () => starts >= STARTS[ending] || (await client.queues.get(name)).kept.failed > 0;
   await Promise.race([working, until(120_000, isOver)]);
   await client.queues.pause(name);
-  const [job, seen] = [await read(), starts];
+  const seen = starts;
+  // A node logs the start of a Gearman worker some milliseconds after the worker has its job.
+  if (ending !== 'release') await until(WAIT_MS, async () => countedAttempts(await read()).length >= seen);
+  const job = await read();
   stop.abort();
   await working;
   return { job, starts: job.state === 'failed' ? starts : seen };
@@ -219,7 +224,7 @@ it.concurrent.for(ROWS)(
       // A lease can end before it has reached a slow worker.
       if (job.state === 'failed' && (ending === 'error' || ending === 'release')) check(starts).toBe(limit);
       else check(starts).toBeLessThanOrEqual(limit);
-      const counted = job.attempts.filter(({ number }) => number > 0);
+      const counted = countedAttempts(job);
       if (ending !== 'release') check(counted.length).toBeGreaterThanOrEqual(starts);
       for (const [at, { startedAt }] of counted.slice(1).entries()) {
         const { number, endedAt } = counted[at]!;
