@@ -1,7 +1,5 @@
 # Image of a node. It adds only the bundled program and tini to the base image of Node.js.
-#   docker build -f deploy/Dockerfile -t gearmesh .          (in the root of the repository)
-#   docker run -p 127.0.0.1:7730:7730 -v gearmesh:/data gearmesh server --insecure
-# The second command starts a node without TLS and authentication. deploy/compose.yaml starts a cluster with both.
+# docs/operating/deployment.md#run-nodes-with-docker has the commands that build and start it.
 # `.ci/run long image` builds and runs the image.
 # Active LTS release of Node.js, the same as in .ci/node. `.ci/run long node` runs the unit tests with it.
 ARG NODE_IMAGE=node:26-bookworm-slim

@@ -113,6 +113,24 @@ async function runJobAtAgent(node: Container): Promise<void> {
   passed('the agent is healthy, runs a job as another user, and stops with SIGTERM');
 }
 
+/** Returns the flags of `gearmesh server` in the manual's `docker run`. */
+function flagsOfManual(): string[] {
+  const page = readFileSync(join(ROOT, 'docs/operating/deployment.md'), 'utf8');
+  return /docker run .*\\\n +gearmesh server (.+)/.exec(page)![1]!.split(' ');
+}
+
+/** A call through a published port does not arrive on loopback. */
+async function callFromOutside(): Promise<void> {
+  const host = '192.0.2.1';
+  execFileSync('ip', ['address', 'add', host, 'dev', 'lo']);
+  const answer = await fetch(`http://${host}:7732/v1/submit/outside`, { method: 'POST', body: 'x' });
+  assert.ok(answer.ok, await answer.text());
+  assert.match(
+    execFileSync('gearadmin', ['--host', host, '--status'], { encoding: 'utf8' }),
+    /^outside\t1\t/m,
+  );
+}
+
 async function runPlainNode(): Promise<void> {
   const container = nodeContainer({ GEARMESH_MEMORY_LIMIT_BYTES: '512MiB' });
   const refused = container.exec(...container.config.Entrypoint, ...container.config.Cmd);
@@ -120,13 +138,15 @@ async function runPlainNode(): Promise<void> {
   assert.match(refused.output, /--insecure/);
   passed('the node does not start without a certificate or --insecure');
 
-  const node = await container.start('--insecure');
+  const node = await container.start(...flagsOfManual());
   await ready();
   assert.equal(node.uid, '10001');
   assert.match(node.log(), /"heapFlags":".*--max-semi-space-size=16"/);
   assert.equal((await fetch('http://127.0.0.1:7732/')).status, 200);
   await askChannelz();
   passed('the node runs as its user, sizes its heap, and serves the dashboard and channelz');
+  await callFromOutside();
+  passed('the node of the manual serves HTTP and Gearman beyond loopback');
   await runJobAtAgent(container);
   await node.stop();
   passed('the node stops with SIGTERM, and its health check then fails');
