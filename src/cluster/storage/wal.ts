@@ -312,6 +312,7 @@ class SegmentedWal implements Wal {
       let body = 0;
       while (to < entries.length) {
         const nextSize = body + ENTRY_HEADER + entries[to]!.data.length;
+        // The size of a write batch is limited, because reading one entry reads its whole write batch.
         if (nextSize > room || (nextSize > SYNC_BYTES && to > from)) break;
         body = nextSize;
         to++;

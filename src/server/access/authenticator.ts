@@ -33,6 +33,7 @@ export class ConnectionAuthenticator implements Authenticator, Origin {
   caller(authorization?: undefined): Caller;
   caller(authorization?: string): Caller | Promise<Caller> {
     const parts = this.#parts;
+    // A header takes precedence over a client certificate, because the certificate may belong to a proxy.
     if (authorization === undefined) {
       this.#withoutHeader ??= new GuardedCaller(new Judge(parts, this, connectionCredential(parts, this)));
       return this.#withoutHeader;

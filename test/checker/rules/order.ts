@@ -63,6 +63,7 @@ function staysOf(history: JobHistory, histories: JobHistories): QueueStay[] {
   if (creators.some((one) => one.priority !== creator.priority || one.function !== creator.function))
     return [];
   if (history.changes.some((one) => one.type === 'retry' && mayHaveApplied(one))) return [];
+  // Only the journal of a simulated run checks the order of a job whose time or priority was updated.
   if (history.updates.some((one) => (one.due ?? one.priority) !== undefined && mayHaveApplied(one)))
     return [];
   const accepted = Math.min(...creators.filter((one) => one.fate === 'done').map(endOf));

@@ -28,18 +28,29 @@ The nodes of the release run as separate processes on loopback. The release is b
 If its dependencies differ, its own packages are installed. The part outbox needs PostgreSQL, chart needs Helm,
 handlers needs Go and the environments of the Python SDK, and log needs Linux and a C compiler.
 `;
+/** The parts of a recording, each a file or folder. A recording has only those that its release supports. */
 const PARTS = [
+  // The bundled server, with which tests start nodes of the release.
   'program',
+  // Data directories of one node, of three, and of a node that lost power during a write, with what the API of the release returned.
   'one',
   'three',
   'torn',
+  // A plain and an encrypted store, the release's `list` and `verify` of them, and the data directory that it restored.
   'backup',
+  // A dump of the table with rows of the release's SDK, and the jobs that its relay made of them.
   'outbox',
+  // The chart, its default values, and the effect of each value on the rendered objects.
   'chart',
+  // A crontab and a file of supervisord, the agent's file that the release made of them, and the values that it read from that file.
   'imports',
+  // A data directory in which the release's SDKs left the durable handlers of the recording waiting.
   'handlers',
+  // The SDKs, which `test/compat/differential` compares with the present ones.
   'sdk-sources',
+  // The present document must keep the operations, parameters, responses and fields of this one, and accept all its input.
   'openapi',
+  // A log of random work on three nodes at each feature level, and the state hashes that the release computed.
   'log',
 ] as const;
 
