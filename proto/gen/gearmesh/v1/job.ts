@@ -244,8 +244,9 @@ export interface Unique {
   /** Jobs that the submission can join. Default UNIQUE_SCOPE_LIVE. */
   scope: UniqueScope;
   /**
-   * If true, the submission replaces the payload, content type, metadata, trace context and start time of a waiting job. Its id and
-   * other options stay. A waiting job that has had an attempt ends with the code SUPERSEDED, and a new job is created.
+   * If true, the submission replaces the payload, content type, metadata, trace context and start time of a waiting job. From feature
+   * level 6 on, it also replaces the retry policy, the run timeout and the start deadline. The id and the other options stay.
+   * A waiting job that has had an attempt ends with the code SUPERSEDED, and a new job is created.
    */
   replace: boolean;
   /**
