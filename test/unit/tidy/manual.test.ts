@@ -99,6 +99,14 @@ test('the index lists each page once, under the heading of its folder', () => {
   );
 });
 
+test('the manual has at most 105,000 words that no script writes', () => {
+  const tables = /<!-- (?:bench:publish|Start of the table) .*?<!-- end/gis;
+  const byHand = pages
+    .filter(({ path, text }) => path.startsWith('docs/') && !text.includes('<!-- Generated '))
+    .flatMap(({ text }) => text.replace(tables, '').match(/\S+/g)!);
+  expect(byHand.length).toBeLessThanOrEqual(105_000);
+});
+
 test('the guides leave feature levels and releases to docs/reference/older-releases.md', () => {
   const history = /feature[\s-]level|\blevels?\s\d|\breleases?\s\d+\.\d/i;
   const guides = pages.filter(({ path }) => path.startsWith('docs/using/'));
