@@ -13,6 +13,9 @@ import { buildSite, serveSite, VITEPRESS } from './site.js';
 const QUESTIONS = [
   ['getting started', 'using/tutorial'],
   ['pecl extension', 'using/gearman'],
+  ['PHP worker fatal error', 'using/gearman'],
+  ['prevent duplicate jobs', 'using/unique'],
+  ['enable TLS authentication', 'operating/credentials'],
   ['max queue length', 'using/limits'],
   ['queue depth', 'operating/monitoring'],
   ['poison job', 'using/failed-jobs'],
