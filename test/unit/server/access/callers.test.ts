@@ -1,5 +1,10 @@
 import { expect, it } from 'vitest';
-import type { NodeApi } from '../../../../src/cluster/node/contract/interface.js';
+import type {
+  Assignment,
+  NodeApi,
+  SessionPort,
+  WorkerSession,
+} from '../../../../src/cluster/node/contract/interface.js';
 import { newTokenText } from '../../../../src/cluster/state/access/token-text.js';
 import { GearmeshError } from '../../../../src/cluster/state/errors.js';
 import type { GateOptions } from '../../../../src/server/access/gate.js';
@@ -8,17 +13,22 @@ import type { Remote } from '../../../../src/shared/base/wire/remote.js';
 import { ADMIN_TOKEN, MemoryAccessSource, MemoryAdminTokens, testGate } from '../../../support/access.js';
 import { type LogLine, logTo } from '../../../support/log.js';
 import { jobSpec, newWorld, pass, settled } from '../../cluster/node/parts.js';
-import { codeOf, EACH, REMOTE } from './fixture.js';
+import { codeOf, EACH, offer, REMOTE, Recorder } from './fixture.js';
 
 const PROXY: Remote = { ...REMOTE, certificate: { name: 'proxy', fingerprint: 'ab', expiresWall: 0 } };
 
-function setUp(options: Partial<GateOptions> = {}) {
+function setUp(options: Partial<GateOptions> = {}, methods: Partial<NodeApi> = {}) {
   const world = newWorld();
   const clock = world.clock(0);
   const source = new MemoryAccessSource();
   const lines: LogLine[] = [];
   const submitted = Promise.resolve([]);
-  const node: Partial<NodeApi> = { phase: 'ready', wallMs: () => clock.wallMs(), submit: () => submitted };
+  const node: Partial<NodeApi> = {
+    phase: 'ready',
+    wallMs: () => clock.wallMs(),
+    submit: () => submitted,
+    ...methods,
+  };
   const log = logTo((line) => lines.push(line));
   const gate = testGate(node as NodeApi, { source, clock, log, isConfigured: true, ...options });
   const bearer = async (token: string, remote = REMOTE): Promise<Caller> =>
@@ -83,6 +93,44 @@ it('the Gearman principal applies only at its port and without a certificate', (
     'anonymous',
   ]);
   expect(() => rejected.caller().require('submit')).toThrow('not accepted: it has expired');
+});
+
+it('a certificate with an unusable name gets neither its grants nor those of anonymous', () => {
+  const { gate, source } = setUp();
+  source.grant('anonymous', 'viewer');
+  const certificate = { ...PROXY.certificate!, name: 'a\nb' };
+  const caller = gate.connect('grpc', { ...REMOTE, certificate }).caller();
+  expect(() => caller.require('readCluster')).toThrow('the name in the client certificate cannot be used');
+});
+
+it('a cancelled call does not wait for the replica', async () => {
+  const { source, bearer } = setUp();
+  const { api } = await bearer(source.createToken('shop'));
+  source.catchUp = () => new Promise(() => {});
+  expect(await codeOf(api.createBlob(-1, { signal: AbortSignal.abort() }))).toBe('NO_LEADER');
+});
+
+it('an assignment of a foreign function closes a session, and one that cannot be checked only detaches it', async () => {
+  const calls: string[] = [];
+  const ports: SessionPort[] = [];
+  const inner = { id: 1, detach: () => calls.push('detach'), close: async () => calls.push('close') };
+  const openSession = async (_: unknown, port: SessionPort) => {
+    ports.push(port);
+    return inner as unknown as WorkerSession;
+  };
+  const { source, bearer } = setUp({}, { openSession });
+  source.grant('token:worker', 'worker', 'default', 'mail');
+  const { api } = await bearer(source.createToken('worker'));
+  const port = new Recorder();
+  const terms = { namespace: 'default', name: 'w', functions: offer('mail'), resumable: true, credit: 1 };
+  const assign = (at: SessionPort, fn: string) =>
+    at.assigned([{ job: { namespace: 'default', function: fn, payloadBlob: null } } as Assignment]);
+  for (let i = 0; i < 2; i++) await api.openSession(terms, port);
+  assign(ports[0]!, 'pay');
+  source.setHasState(false);
+  assign(ports[1]!, 'mail');
+  expect([port.jobs, port.events]).toEqual([[], ['PERMISSION_DENIED', 'NO_LEADER']]);
+  expect(calls).toEqual(['close', 'detach']);
 });
 
 it('the grants of anonymous apply to no other caller', async () => {

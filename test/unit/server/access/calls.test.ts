@@ -382,3 +382,44 @@ it('a bulk change affects only the functions of its caller, and is audited once'
     },
   ]);
 });
+
+it('the calls of a session do not overtake a change that waits for the replica', async () => {
+  const { api } = await f.caller('worker', ['worker', 'mail']);
+  const id = await f.job('mail');
+  const port = new Recorder();
+  const session = await f.open(api, port, 'mail');
+  await f.settled(f.admin.change('grant', grantOf('worker', ['submitter', 'pay']), {}));
+  const delayed = api.submit('default', [specOf(api, 'pay'), specOf(api, 'foreign')], EACH);
+  const settled = session.settle([{ ...completed(port.jobs[0]!.token), jobId: id }], 0);
+  const [[submitted], [outcome]] = await f.settled(Promise.all([delayed, settled, session.close()]));
+  expect(outcome!.revision).toBeGreaterThanOrEqual(submitted!.revision);
+  expect([f.stateOf(f.follower, id), f.core(f.follower).session(session.id)]).toEqual(['succeeded', null]);
+});
+
+it('rule: worker calls - a caller without the role worker can neither extend nor settle a lease', async () => {
+  const { api } = await f.caller('shop', ['submitter', 'mail']);
+  const id = await f.job('mail');
+  const { token } = (await f.settled(f.leader.node!.leaseJobs(leaseRequest('mail'), {})))[0]!;
+  const calls = [api.extendLeases([token], 60_000, {}), api.settle('default', id, completed(token), {})];
+  expect(await f.settled(Promise.allSettled(calls))).toMatchObject(
+    Array(2).fill({ reason: { code: 'PERMISSION_DENIED' } }),
+  );
+  expect(f.stateOf(f.leader, id)).toBe('running');
+});
+
+it('a batch can mix jobs with and without a group', async () => {
+  const { api } = await f.caller('shop', ['submitter', 'mail']);
+  const relations = { groupId: 'missing', after: [], unique: null, readable: null, writable: null };
+  const specs = [specOf(api, 'mail'), { ...specOf(api, 'mail'), relations }];
+  const answers = await f.settled(api.submit('default', specs, EACH));
+  expect(answers.map(({ error }) => error === null)).toEqual([true, false]);
+});
+
+it('only an administrator can replace the listener that wakes workers', async () => {
+  const { api } = await f.caller('worker', ['worker', '*']);
+  const woken: string[] = [];
+  f.admin.onWakeWorkers((fn) => woken.push(fn));
+  expect(() => api.onWakeWorkers(() => {})).toThrow('token:worker may not');
+  api.wakeWorkers('mail');
+  await f.until(() => woken.includes('mail'));
+});

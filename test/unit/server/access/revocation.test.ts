@@ -2,6 +2,7 @@ import { beforeEach, expect, it } from 'vitest';
 import {
   AccessFixture,
   codeOf,
+  completed,
   EACH,
   grantOf,
   LATEST,
@@ -186,4 +187,49 @@ it('after a rotation, a worker resumes with the new key and keeps its job', asyn
   await f.pass(3_000);
   expect([after.events, f.stateOf(f.leader, job)]).toEqual([[], 'running']);
   expect(await f.code(api.leaseJobs(leaseRequest('mail'), {}))).toBe('UNAUTHENTICATED');
+});
+
+it('a grant permits a watch and an upload at once at a node that has not received it yet', async () => {
+  const { api } = await f.caller('shop');
+  const id = await f.job('mail');
+  f.isolate(f.follower);
+  await f.settled(f.admin.change('grant', grantOf('shop', ['submitter', 'mail']), {}));
+  const watcher = new Recorder();
+  const calls = [api.watchJob('default', id, watcher, LATEST), api.createBlob(-1, {})];
+  f.heal();
+  expect(await f.settled(Promise.all(calls.map(codeOf)))).toEqual(['OK', 'OK']);
+  expect(watcher.events).toEqual(['accepted']);
+});
+
+it('an upload without a grant, and a watch without a credential, are rejected', async () => {
+  const { api } = await f.caller('shop');
+  expect(await f.code(api.createBlob(-1, {}))).toBe('PERMISSION_DENIED');
+  const watch = f.anonymous.api.watchJob('default', await f.job('mail'), new Recorder(), LATEST);
+  expect(await f.code(watch)).toBe('UNAUTHENTICATED');
+});
+
+it('a session that a revocation has ended stays ended after a new grant', async () => {
+  const { api } = await f.caller('worker', ['worker', 'mail']);
+  const id = await f.job('mail');
+  const port = new Recorder();
+  const session = await f.open(api, port, 'mail');
+  for (const name of ['ungrant', 'grant'] as const) {
+    await f.settled(f.admin.change(name, grantOf('worker', ['worker', 'mail']), {}));
+    await f.pass(500);
+  }
+  const outcome = { ...completed(port.jobs[0]!.token), jobId: id };
+  expect(await f.code(session.settle([outcome], 0))).toBe('PERMISSION_DENIED');
+  expect(await f.code(session.changeFunctions(offer('mail')))).toBe('PERMISSION_DENIED');
+  expect(f.stateOf(f.leader, id)).toBe('queued');
+});
+
+it('a connection that is held after its revocation ends in a later turn', async () => {
+  const caller = await f.caller('shop');
+  await f.settled(f.admin.change('revokeToken', { name: 'shop' }, {}));
+  await f.until(() => f.agree());
+  const ends: string[] = [];
+  caller.hold('connect', ({ code }) => ends.push(code));
+  expect(ends).toEqual([]);
+  await f.pass(1);
+  expect(ends).toEqual(['UNAUTHENTICATED']);
 });

@@ -70,6 +70,7 @@ describe('a JWT', () => {
       { resource_access: { jobs: {}, 'jobs.example': { roles: ['dev'] } } },
     ],
     ['https://example.com/groups', { 'https://example.com/groups': ['dev'] }],
+    ['a.b.c', { a: null, 'a.b': { c: ['dev'] } }],
     ['a.b', { a: { b: ['nested'] }, 'a.b': ['dev'] }],
   ])('has its groups in the claim %s', async (groupsClaim, claims) => {
     const { issuer, open } = await setUp();
@@ -145,6 +146,16 @@ describe('a JWT', () => {
         message: expect.stringContaining(text),
       });
     }
+  });
+
+  it('without a key id is compared with at most 8 keys', async () => {
+    const { issuer, open } = await setUp();
+    for (let keys = 1; keys < 8; keys++) issuer.addKey();
+    const eighth = issuer.token({}, { kid: undefined });
+    issuer.addKey();
+    const { verify } = await open();
+    expect(await verify(eighth)).toMatchObject(ALICE);
+    await expect(verify(issuer.token({}, { kid: undefined }))).rejects.toThrow('invalid signature');
   });
 
   it('is verified once, and then known until it expires', async () => {
@@ -244,6 +255,7 @@ describe('the keys of the issuer', () => {
     ['before the response was complete', (response) => response.write('{', () => response.destroy())],
     ['expected JSON', (response) => response.end('<html>')],
     ['names the issuer "other"', (response) => response.end('{"issuer":"other"}')],
+    ['jwks_uri', (response, url) => response.end(JSON.stringify({ issuer: url }))],
     [
       'expected an https URL',
       (response, url) =>
