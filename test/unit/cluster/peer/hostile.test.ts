@@ -1,8 +1,12 @@
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import type { AddressInfo } from 'node:net';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { afterEach, describe, expect, it } from 'vitest';
-import { encodeFrame } from '../../../../src/cluster/peer/codec.js';
+import { type WebSocket, WebSocketServer } from 'ws';
+import { decodeFrame, encodeFrame, type WireFrame } from '../../../../src/cluster/peer/codec.js';
+import { ANNOUNCE_PATH } from '../../../../src/cluster/peer/context.js';
 import { MalformedBytesError } from '../../../../src/shared/base/bytes.js';
 import { useSteadyTime } from '../../../support/steady-time.js';
 import { closed, Fixture, helloOf, numbered, type TestNode } from './fixture.js';
@@ -76,6 +80,15 @@ describe('the peer port', () => {
     const headers = `GET / HTTP/1.1\r\nX: ${'x'.repeat(20_000)}\r\n\r\n`;
     expect(await exchange(b.transport.port, headers)).toMatch(/^HTTP\/1.1 4/);
     await expectUndisturbed(a, b);
+  });
+
+  it.each([
+    ['is not JSON', '{'],
+    ['has no valid address', JSON.stringify({ ...helloOf('a'), supports: 1, peer: 'a:b:c' })],
+  ])('rejects an announcement that %s', async (_, body) => {
+    const { port } = (await fixture.node('b')).transport;
+    const head = `POST ${ANNOUNCE_PATH} HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n`;
+    expect(await exchange(port, head, body)).toMatch(/^HTTP\/1.1 400/);
   });
 
   it('closes silent connections and incomplete requests and frames after the handshake timeout', async () => {
@@ -199,6 +212,88 @@ describe('a connected peer that violates the protocol', () => {
     stranger.send(encodeFrame(numbered(1)));
     await end;
     expect(b.seen.all).toEqual([]);
+  });
+});
+
+describe('a handshake', () => {
+  const hello = (name: string): WireFrame => ({
+    type: 'hello',
+    channel: 'control',
+    token: '',
+    hello: helloOf(name),
+  });
+  const reasonOf = async (ws: WebSocket): Promise<string> => String((await once(ws, 'close'))[1]);
+
+  /** Opens the channel `control` as the node a. Returns it with the token for the other channels. */
+  async function greet(node: TestNode) {
+    const control = await fixture.bareSocket(node, 'control');
+    control.send(encodeFrame(hello('a')));
+    const [bytes] = await once(control, 'message');
+    const { token } = decodeFrame(bytes, { frameValuesMax: 1_000, frameDepthMax: 8 }) as { token: string };
+    return { control, token };
+  }
+
+  it.each<[string, string, WireFrame]>([
+    ['unexpected first frame on channel control: batch', 'control', numbered(1)],
+    ['unexpected first frame on channel data: hello', 'data', hello('a')],
+    ['b dials c, not the other way round', 'control', hello('c')],
+  ])('is ended by the listener: %s', async (reason, channel, frame) => {
+    const b = await fixture.node('b');
+    const ws = await fixture.bareSocket(b, channel);
+    ws.send(encodeFrame(frame));
+    expect([await reasonOf(ws), b.seen.all]).toEqual([reason, []]);
+  });
+
+  it('is ended by a frame on a channel that has joined before the last one', async () => {
+    const b = await fixture.node('b');
+    const { control, token } = await greet(b);
+    const data = await fixture.bareSocket(b, 'data');
+    data.send(encodeFrame({ type: 'join', channel: 'data', token }));
+    data.send(encodeFrame(numbered(1)));
+    expect([await reasonOf(control), b.seen.all]).toEqual(['another channel ended during the handshake', []]);
+  });
+
+  it('is ended when the listener changes its disk id, because its hello has the old one', async () => {
+    const b = await fixture.node('b');
+    const { control } = await greet(b);
+    b.transport.setHello(helloOf('b', { diskId: 'new' }));
+    await reasonOf(control);
+    expect((await b.log.next((l) => l.event === 'peer.incomplete')).fields.text).toContain('disk id');
+  });
+
+  it('is refused at linksMax, except for a peer that replaces its connection', async () => {
+    const c = await fixture.node('c', { limits: { linksMax: 1 } });
+    await fixture.scripted('a', c);
+    await expect(fixture.scripted('b', c)).rejects.toThrow('linksMax');
+    await fixture.scripted('a', c);
+  });
+
+  it('is refused with a long reason that is cut between two characters', async () => {
+    const b = await fixture.node('b');
+    b.judge = () => 'ä'.repeat(100);
+    await expect(fixture.scripted('a', b)).rejects.toThrow(/^ä+$/);
+  });
+
+  it('fails with a log line if the address of the peer is invalid', async () => {
+    const a = await fixture.node('a');
+    a.transport.setPeers([{ name: 'b', host: '127.0.0.1', port: 70_000 }]);
+    await a.lost('b', 'closed');
+    expect(JSON.stringify(a.log.all)).toContain('Invalid URL');
+  });
+
+  it.each([
+    ['unexpected batch during the handshake', encodeFrame(numbered(1))],
+    ['ready before all channels were open', encodeFrame({ type: 'ready', channel: 'control' })],
+    ['more than 1000 bytes before the channel was ready', encodeFrame(numbered(1, 200_000))],
+  ])('is ended by the dialer: %s', async (reason, answer) => {
+    const server = new WebSocketServer({ host: '127.0.0.1', port: 0 });
+    fixture.onClose(() => server.close());
+    server.on('connection', (ws) => ws.on('error', () => {}).once('message', () => ws.send(answer)));
+    await once(server, 'listening');
+    const a = await fixture.node('a', { limits: { helloBytesMax: 1_000 } });
+    a.transport.setPeers([{ name: 'b', host: '127.0.0.1', port: (server.address() as AddressInfo).port }]);
+    await a.lost('b', 'closed');
+    expect(JSON.stringify(a.log.all)).toContain(reason);
   });
 });
 
