@@ -90,6 +90,13 @@ class Reader {
 }
 
 describe('a backup', () => {
+  it('gets no entries if its connection closes while it waits for memory', async () => {
+    const { fixture, node } = await Reader.started({ nodes: 1 });
+    const room = { reserve: async () => false } as never;
+    const log = node.node!.backup.readLog(fixture.core(node).appliedIndex, { room })[Symbol.asyncIterator]();
+    await expect(fixture.settled(log.next())).rejects.toMatchObject({ code: 'CANCELLED' });
+  });
+
   it.each<[string, Partial<SimClusterOptions>]>([
     ['the newest level', {}],
     ['level 1', { newestLevel: 1 }],

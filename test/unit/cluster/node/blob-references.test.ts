@@ -26,6 +26,8 @@ class Fixture {
   readonly counts = new Map<string, (error?: GearmeshError) => void>();
   /** Error with which the next proposal fails; null: it succeeds. */
   fails: GearmeshError | null = null;
+  /** Errors with which the next proposal answers its positions. */
+  errors: readonly (GearmeshError | null)[] = [];
   readonly #references = {
     claims: this.claims,
     recount: (ref: BlobRef) =>
@@ -55,7 +57,9 @@ class Fixture {
         const { fails } = this;
         this.fails = null;
         if (fails !== null) throw fails;
-        return positions.map((position) => ({ summary: `${position}`, error: null }));
+        const { errors } = this;
+        this.errors = [];
+        return positions.map((position) => ({ summary: `${position}`, error: errors[position] ?? null }));
       },
       refused: (position, error) => ({ summary: `refused ${position}`, error }),
       together,
@@ -63,6 +67,7 @@ class Fixture {
   }
 }
 
+const OUTDATED = new GearmeshError('NO_LEADER', { metadata: { reason: 'BLOB_UNCOUNTED' } });
 const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 const summary = (answers: readonly Answer[]) => answers.map((one) => [one.summary, one.error?.code ?? '']);
 
@@ -94,6 +99,27 @@ describe('a call that refers to blobs', () => {
     fixture.counts.get(blob(1).id)!();
     await answers;
     expect(fixture.proposed).toEqual([[0, 1]]);
+  });
+
+  it('proposes all items again if they belong together and one proof was outdated', async () => {
+    const fixture = new Fixture();
+    fixture.counted(blob(1));
+    fixture.errors = [OUTDATED, new GearmeshError('WRONG_STATE')];
+    const answers = await fixture.propose([blob(1), null], true);
+    expect(answers.map(({ error }) => error)).toEqual([null, null]);
+    expect(fixture.proposed).toEqual(Array(2).fill([0, 1]));
+  });
+
+  it('keeps the answers of accepted items if the second proposal of another item fails', async () => {
+    const fixture = new Fixture();
+    fixture.counted(blob(1));
+    fixture.errors = [OUTDATED];
+    const answers = fixture.propose([blob(1), null]);
+    fixture.fails = new GearmeshError('NO_LEADER');
+    expect(summary(await answers)).toEqual([
+      ['refused 0', 'NO_LEADER'],
+      ['1', ''],
+    ]);
   });
 
   it('returns a result for each item if only some proposals fail, and rejects if all fail', async () => {

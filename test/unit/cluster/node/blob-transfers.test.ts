@@ -35,14 +35,16 @@ class Fixture {
   /** Sink for the next incoming blob; null: the node already has the blob. */
   accepted: BlobSink | null = this.sink;
   refuses: Error | null = null;
+  isQueueFull = false;
+  isConnected = true;
   readonly transfers = new BlobTransfers({
     ownName: 'n1',
     transport: {
       send: (_to, _channel, frame) => {
-        this.sent.push(frame);
-        return true;
+        if (!this.isQueueFull) this.sent.push(frame);
+        return !this.isQueueFull;
       },
-      isConnected: () => true,
+      isConnected: () => this.isConnected,
     },
     clock: this.world.clock(0),
     accept: async () => {
@@ -215,6 +217,29 @@ describe('a stream that a peer requested', () => {
     ]);
     fixture.receive({ type: 'blob-taken', transfer: 5, fetch: true, count: 3, sealed: true });
     expect(fixture.sink.events).toEqual(['closed']);
+  });
+
+  it.each([
+    ['continues when the queue has room', true, ['blob-piece', 'blob-end'], []],
+    ['is closed when the connection is lost', false, [], ['closed']],
+  ])('waits at a full queue, and %s', async (_, isConnected, frames, events) => {
+    const fixture = new Fixture();
+    fixture.isQueueFull = true;
+    fixture.receive({ ...get, from: 2 });
+    await fixture.rest();
+    fixture.isConnected = isConnected;
+    fixture.isQueueFull = !isConnected;
+    await fixture.rest();
+    expect([fixture.sent.map(({ type }) => type), fixture.sink.events]).toEqual([frames, events]);
+  });
+
+  it('is rejected above the maximum number of streams', async () => {
+    const fixture = new Fixture();
+    for (let transfer = 1; transfer <= 257; transfer++) fixture.receive({ ...get, transfer, from: 3 });
+    await fixture.rest();
+    expect(fixture.sent.filter(({ type }) => type === 'blob-stop')).toMatchObject([
+      { transfer: 257, reason: 'too many blobs are being sent' },
+    ]);
   });
 
   it('sends nothing if it was stopped while its file was being opened', async () => {

@@ -135,6 +135,59 @@ describe('the transfer of a snapshot', () => {
     expect(sender.isDelayed('n2')).toBe(true);
   });
 
+  it('is abandoned by the receiver after 20 s without a piece', async () => {
+    answersArrive = false;
+    sender.start('n2', message, message.snapshot!);
+    await pass(world, 19_000);
+    expect(receiver.receiving).toBe(true);
+    await pass(world, 2_000);
+    expect(receiver.receiving).toBe(false);
+    await receiver.idle;
+    expect(disk.bytes).toBe(0);
+  });
+
+  it.each([[null], [['key', 1, 'text']]])('is abandoned after the malformed page %j', async (body) => {
+    answersArrive = false;
+    sender.start('n2', message, message.snapshot!);
+    await pass(world, 100);
+    receiver.piece('n1', { type: 'piece', transfer: 1, piece: 8, last: false, body });
+    await receiver.idle;
+    expect([answers.at(-1)!.refusal, disk.bytes]).toEqual(['a piece is malformed', 0]);
+  });
+
+  it('ends without a failure if the receiver no longer needs it', async () => {
+    answersArrive = false;
+    sender.start('n2', message, message.snapshot!);
+    await pass(world, 100);
+    arrived = 1;
+    await pass(world, 100);
+    expect([reported, sender.isReading]).toEqual([[true], false]);
+  });
+
+  it('fails if the receiver has written it, but does not install it within 30 s', async () => {
+    // Consensus sees an installation only once this count is positive.
+    arrived = -1;
+    sender.start('n2', message, message.snapshot!);
+    await pass(world, 29_000);
+    expect(reported).toEqual([]);
+    await pass(world, 2_000);
+    expect(reported).toEqual([false]);
+  });
+
+  it('ends when the sender stops', async () => {
+    sender.start('n2', message, message.snapshot!);
+    sender.stop();
+    await pass(world, 100);
+    expect([reported, sent]).toEqual([[false], 0]);
+  });
+
+  it('is ignored by a receiver that has stopped', async () => {
+    await receiver.stop();
+    sender.start('n2', message, message.snapshot!);
+    await pass(world, 100);
+    expect([answers, disk.bytes]).toEqual([[], 0]);
+  });
+
   it('is refused while two abandoned transfers wait for a hung disk, and succeeds afterwards', async () => {
     const hang = world.sleep(35_000);
     disk.before = () => hang;
