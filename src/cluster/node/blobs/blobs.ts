@@ -186,7 +186,7 @@ export class Blobs {
     return this.#interruptions.call(this.#recount(ref, signal));
   }
 
-  async #recount(ref: BlobRef, signal: AbortSignal | undefined): Promise<void> {
+  async #recount(ref: BlobRef, signal: AbortSignal | undefined, mayRepair = true): Promise<void> {
     const { core, store, clock } = this.#parts;
     const opened = (await this.#openIntact(ref)) ?? (await this.#obtain(ref));
     const { wall } = core;
@@ -209,6 +209,8 @@ export class Blobs {
         if (signal?.aborted) throw new GearmeshError('CANCELLED');
         if (this.#stopped) throw new GearmeshError('SHUTTING_DOWN');
         if (clock.monotonicMs() > until) throw noMajority();
+        // Each stream would end at the damaged chunk. The second count begins by fetching an intact copy.
+        if (mayRepair && this.#keeper.isDamaged(ref.id)) return this.#recount(ref, signal, false);
         await notifier.wait();
       }
       this.claims.addCount(ref, { configuration: core.configuration, wall });

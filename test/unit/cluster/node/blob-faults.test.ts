@@ -148,6 +148,24 @@ it.each(['read', 'recount'])('a %s that finds a damaged header replaces the copy
   expect(sha256(await fixture.read(node, ref))).toEqual(ref.digest);
 });
 
+it('a recount that finds a damaged chunk while it sends the blob replaces the copy', async () => {
+  const fixture = await BlobFixture.started(71);
+  const { leader, follower } = fixture;
+  follower.kill();
+  const ref = await fixture.upload(leader, BYTES);
+  void follower.start();
+  await fixture.until(() => fixture.cluster.allReady());
+  leader.disk.flipBit(fixture.files(leader)[0]!, 10_000);
+  await fixture.settled(leader.node!.engine!.blobs.recount(ref, undefined));
+  expect(fixture.statistics(leader).fetched).toBe(1);
+});
+
+it('a recount fails without a long wait if each copy has a damaged chunk', async () => {
+  const { fixture, blobs, ref } = await withBlob();
+  for (const node of fixture.cluster.nodes) node.disk.flipBit(fixture.files(node)[0]!, 10_000);
+  await expect(fixture.settled(blobs.recount(ref, undefined))).rejects.toMatchObject({ code: 'NO_LEADER' });
+});
+
 it.each([
   ['CANCELLED', 'its cancellation', 100],
   ['SHUTTING_DOWN', 'a stop', 100],
