@@ -148,6 +148,14 @@ it.each(['read', 'recount'])('a %s that finds a damaged header replaces the copy
   expect(sha256(await fixture.read(node, ref))).toEqual(ref.digest);
 });
 
+it('a node stops if its disk is broken when it fetches a copy', async () => {
+  const { fixture, node, ref, path } = await withBlob();
+  node.disk.flipBit(path, 10_000);
+  await fixture.read(node, ref);
+  fail(node, 'open', 'EIO');
+  await fixture.until(() => node.fatal !== null);
+});
+
 it('a recount that finds a damaged chunk while it sends the blob replaces the copy', async () => {
   const fixture = await BlobFixture.started(71);
   const { leader, follower } = fixture;

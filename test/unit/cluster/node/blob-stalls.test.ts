@@ -75,6 +75,16 @@ describe('a node without a blob', () => {
     await expect(readMs()).rejects.toMatchObject({ code: 'NO_LEADER' });
   });
 
+  it('ends a cancelled read at once while all holders hang', async () => {
+    const { fixture, lacking, holders, ref } = await withMissingCopy();
+    for (const holder of holders) delay(fixture, holder, 'read', HANG_MS);
+    const cancel = new AbortController();
+    const chunk = lacking.node!.readBlob(ref, 0, { signal: cancel.signal })[Symbol.asyncIterator]().next();
+    await fixture.pass(10);
+    cancel.abort();
+    await expect(fixture.settled(chunk, 1)).rejects.toMatchObject({ code: 'CANCELLED' });
+  });
+
   it('accepts a job with it while one holder hangs', async () => {
     const { fixture, lacking, holders, ref } = await withMissingCopy();
     delay(fixture, holders[0], 'read', HANG_MS, 4);

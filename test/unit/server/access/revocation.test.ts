@@ -226,7 +226,7 @@ it('a session that a revocation has ended stays ended after a new grant', async 
 it('a connection that is held after its revocation ends in a later turn', async () => {
   const caller = await f.caller('shop');
   await f.settled(f.admin.change('revokeToken', { name: 'shop' }, {}));
-  await f.until(() => f.agree());
+  await f.pass(500);
   const ends: string[] = [];
   caller.hold('connect', ({ code }) => ends.push(code));
   expect(ends).toEqual([]);
