@@ -14,6 +14,8 @@ const QUESTIONS = [
   ['getting started', 'using/tutorial'],
   ['pecl extension', 'using/gearman'],
   ['PHP worker fatal error', 'using/gearman'],
+  ['GearmanWorker SIGTERM', 'using/pecl'],
+  ['roll back to gearmand', 'using/from-gearmand'],
   ['prevent duplicate jobs', 'using/unique'],
   ['enable TLS authentication', 'operating/credentials'],
   ['max queue length', 'using/limits'],
