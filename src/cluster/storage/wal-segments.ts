@@ -22,6 +22,8 @@ export interface Segment extends SegmentHeader {
 }
 
 const SPARE = 'spare-';
+/** Prefix of the spare files that were segments. The others are new files that `#prepare` has not finished. */
+const USED = `${SPARE}used-`;
 /**
  * Maximum number of released segment files kept for recycling, besides the prepared one. With the default settings, one snapshot
  * releases up to this many segments. So a log that has run for a while reuses files instead of filling new ones with zeroes.
@@ -169,13 +171,17 @@ export class SegmentPool {
     this.#prepared = null;
   }
 
-  /** Keeps a spare file found at the start if it has the right size, otherwise deletes it. */
+  /**
+   * Keeps a spare file found at the start if it was a segment of the right size, otherwise deletes it. After a failed sync, an
+   * unfinished file can have a size that the next power failure reduces.
+   */
   async adopt(name: string): Promise<void> {
     const path = `${this.#directory}/${name}`;
     const file = await this.#disk.open(path, { create: false });
     const size = await file.size();
     await file.close();
-    if (size === this.#segmentBytes && this.#spares.length < SPARES_MAX.enough) this.#spares.push(name);
+    const fits = name.startsWith(USED) && size === this.#segmentBytes;
+    if (fits && this.#spares.length < SPARES_MAX.enough) this.#spares.push(name);
     else await this.#disk.remove(path);
   }
 
@@ -243,8 +249,7 @@ export class SegmentPool {
       await file.close();
       const fits = capacity === this.#segmentBytes && end <= capacity && number >= this.recyclesFrom;
       if (fits && this.#spares.length + kept.length < SPARES_MAX[this.#space]) {
-        // `used-` keeps these names apart from those of the new files that `#prepare` creates.
-        const name = `${SPARE}used-${number}`;
+        const name = `${USED}${number}`;
         await this.#disk.rename(file.path, `${this.#directory}/${name}`);
         kept.push(name);
       } else {

@@ -86,34 +86,28 @@ describe('segments that grow', () => {
   });
 });
 
-describe('files that are kept for reuse', () => {
-  // A process that is killed while it creates segment N leaves a complete file `spare-N`. The next process may be turning that
-  // file into another segment just when it retires its own segment N. The retired file must then not be named `spare-N` too.
-  it('never get the name of a file that becomes a segment', async () => {
-    const disk = new MemoryDisk();
-    const first = await openLog(disk);
-    let last = 0;
-    while (first.wal.segments < 3) {
-      last += 1;
-      first.wal.append(state(1, last), entries(last, last, 1, 9_000));
-      await first.wal.sync();
-    }
-    await first.wal.release({ index: last, term: 1 });
-    await first.wal.close();
-    const made = disk.paths().filter((path) => path.endsWith('.wal'));
-    expect(made.length).toBe(2);
-    await disk.rename(made[1]!, `/wal/spare-${Number.parseInt(made[1]!.slice(5), 10)}`);
-    // Delays the preparation, so that the retired segment is renamed first.
-    disk.before = async ({ kind, path }) => {
-      if (kind === 'rename' && path.includes('/spare-')) await new Promise(setImmediate);
+it('a start does not reuse an unfinished segment, because a failed sync may have lost its size', async () => {
+  const disk = new MemoryDisk();
+  disk.failSync((path) => path === '/wal/spare-1');
+  const removal = new Promise<void>((resolve) => {
+    disk.before = ({ kind }) => {
+      if (kind !== 'remove') return;
+      disk.stop();
+      resolve();
     };
-    const { wal } = await openLog(disk, { seed: 2 });
-    for (let index = 101; index <= 103; index++) await wal.reset({ index, term: 1 }, state(1, index));
-    wal.append(null, [entry(104)]);
-    await wal.sync();
-    await wal.close();
-    const { recovery } = await openLog(disk, { seed: 3 });
-    expect(recovery.damage).toBeNull();
-    expect(recovery.entries.map(({ index }) => index)).toEqual([104]);
+  });
+  await openLog(disk);
+  await removal;
+  disk.before = null;
+  disk.failSync(null);
+  expect(disk.paths()).toEqual(['/wal/spare-1']);
+
+  const { wal } = await openLog(disk, { seed: 2 });
+  wal.append(state(1), [entry(1)]);
+  await wal.sync();
+  disk.crashKeeping({ names: [], files: [] });
+  expect((await openLog(disk, { seed: 3 })).recovery).toMatchObject({
+    damage: null,
+    entries: [{ index: 1 }],
   });
 });
