@@ -71,6 +71,8 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
     (plan.level ?? Infinity) >= SINCE.failedEvictedLast &&
     !plan.faults.includes('upgrade');
   const settings: Partial<Settings> = {
+    // A job with unlimited attempts must get several of them within `LIVENESS_MS`.
+    maxBackoffMs: 20_000,
     retentionMs: 86_400_000,
     retainedJobsMax: evicts ? FEW_ENDED_JOBS : 1_000_000,
     ...options.settings,
