@@ -13,7 +13,7 @@ import { buildSite, serveSite, VITEPRESS } from './site.js';
 const QUESTIONS = [
   ['getting started', 'using/tutorial'],
   ['pecl extension', 'using/gearman'],
-  ['PHP worker fatal error', 'using/gearman'],
+  ['PHP worker fatal error', 'using/pecl'],
   ['GearmanWorker SIGTERM', 'using/pecl'],
   ['roll back to gearmand', 'using/from-gearmand'],
   ['prevent duplicate jobs', 'using/unique'],

@@ -1,15 +1,16 @@
-/** Goal: the settings and programs of docs/using/pecl.md work as printed, while the first node of their list is down. */
+/** Goal: the settings and programs of docs/using/pecl.md work as printed, and jobs end as its table states. */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
 import { gearmesh } from '../support/cli.js';
 import { debianClients } from '../support/gearman-clients.js';
 import { RUN_MS } from '../support/gearman-programs.js';
+import { RealCluster } from '../support/real-cluster.js';
 import { lacksProgram } from '../support/required.js';
 import { ROOT } from '../support/root.js';
 import { SecureCluster } from '../support/secure-cluster.js';
@@ -25,8 +26,10 @@ function sendMail($to) {
 }`;
 const run = promisify(execFile);
 
-it.skipIf(debianClients()[0].missing !== '' || lacksProgram('supervisord'))(
-  'a worker under supervisord finishes its job after the stop signal (tested only with PHP and supervisord)',
+const NO_PHP = debianClients()[0].missing !== '';
+
+it.skipIf(NO_PHP || lacksProgram('supervisord'))(
+  'a worker under supervisord finishes its job after the stop signal, while one node is down (tested only with PHP and supervisord)',
   async () => {
     const { 'listen-gearman': _, ...settings } = parse(codeBlocks(PAGE, 'yaml')[0]!);
     const flags = Object.entries(settings).map(([name, value]) => `--${name}=${value}`);
@@ -85,3 +88,35 @@ it.skipIf(debianClients()[0].missing !== '' || lacksProgram('supervisord'))(
       .toMatchObject({ jobs: [{ state: 'succeeded', attempts: [{ number: 1, error: null }] }] });
   },
 );
+
+describe.skipIf(NO_PHP)('the table of endings (tested only with PHP)', () => {
+  const rows = [...PAGE.matchAll(/^\| [^`|]*`(.+)` \| (\w+)(?:: (.+)| again)? \| (\w+) \|$/gm)];
+  let cluster: RealCluster;
+  beforeAll(async () => {
+    cluster = await RealCluster.start({ nodes: 1 });
+  });
+  afterAll(() => cluster?.remove());
+
+  it('has seven rows', () => expect(rows).toHaveLength(7));
+
+  it.each(
+    rows.map(([, code, state, message, process], at) => ({ code, state, message, process, fn: `f${at}` })),
+  )('$code', async ({ code, state, message, process, fn }) => {
+    const { gearman, grpc } = cluster.node('n1');
+    const program = `
+      $client = new GearmanClient();
+      $client->addServers('${gearman}');
+      $client->doBackground('${fn}', 'x');
+      $worker = new GearmanWorker();
+      $worker->addServers('${gearman}');
+      $worker->addFunction('${fn}', function ($job) { ${code}; });
+      $worker->work();
+      echo 'continues';`;
+    const { stdout } = await run('php', ['-r', program]).catch(() => ({ stdout: 'ends' }));
+    expect(stdout).toBe(process);
+    const list = ['jobs', 'list', '--function', fn, '--json', '--endpoint', grpc];
+    await expect
+      .poll(async () => JSON.parse((await gearmesh(list)).stdout).jobs, { timeout: RUN_MS })
+      .toMatchObject([{ state, attempts: [message === undefined ? {} : { error: { message } }] }]);
+  });
+});
