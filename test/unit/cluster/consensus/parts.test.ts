@@ -1,13 +1,18 @@
 import { Message, MessageType } from '@coaty/consensus.raft/ported/raftpb/raft.pb.js';
 import { describe, expect, test } from 'vitest';
 import { Durability } from '../../../../src/cluster/consensus/durability.js';
-import { createConsensus, raftIdFromDiskId } from '../../../../src/cluster/consensus/index.js';
+import {
+  createConsensus,
+  messageFromWire,
+  messageToWire,
+  raftIdFromDiskId,
+} from '../../../../src/cluster/consensus/index.js';
 import { decodeProposal, encodeProposal } from '../../../../src/cluster/consensus/membership.js';
 import type { ConsensusOptions, InitialState } from '../../../../src/cluster/consensus/types.js';
 import { Withheld } from '../../../../src/cluster/consensus/withheld.js';
 import { InvariantError } from '../../../../src/shared/base/invariant.js';
 import { SILENT_LOG } from '../../../../src/shared/base/log.js';
-import { bytes, members, text } from './cluster.js';
+import { bytes, Cluster, members, text } from './cluster.js';
 
 describe('Raft ids', () => {
   test('rule: formation - a Raft id derives from the disk id: its first 52 bits', () => {
@@ -41,6 +46,13 @@ describe('the durable index', () => {
     expect(durability.index).toBe(14);
     durability.persisted(replaced);
     expect(durability.index).toBe(16);
+  });
+
+  test('does not fall if an earlier write is reported late', () => {
+    const durability = new Durability(10);
+    const writes = [durability.begin(11, 12), durability.begin(13, 14)];
+    for (const write of writes.toReversed()) durability.persisted(write);
+    expect([durability.index, durability.lastCompleted]).toEqual([14, writes[1]]);
   });
 
   test('rule: durable index - a truncation lowers it at once', () => {
@@ -166,4 +178,28 @@ describe('the state found on disk', () => {
     expect(() => node.applyMembership(entry(2, 1))).toThrow(InvariantError);
     expect(() => node.compact({ index: 2, term: 4, membership: members([1]) }, 3)).toThrow(InvariantError);
   });
+});
+
+test.each([
+  [0, 'the unknown format 99'],
+  [5, 'a change of an unknown kind'],
+])('a membership entry with an unknown value in byte %i is refused', (at, message) => {
+  const data = encodeProposal({ changes: [{ kind: 'remove', id: 2 }], context: bytes('') });
+  data[at] = 99;
+  expect(() => decodeProposal(data)).toThrow(message);
+});
+
+test('a follower cannot transfer the leadership', () => {
+  const cluster = new Cluster({
+    factory: createConsensus,
+    codec: { toWire: messageToWire, fromWire: messageFromWire },
+    voters: [1, 2, 3],
+  });
+  const leader = cluster.elect(1);
+  cluster.settle();
+  const { consensus } = cluster.node(2);
+  consensus.transferTo(3);
+  expect(consensus.take()).toBeNull();
+  cluster.tick(5);
+  expect(cluster.leader).toBe(leader);
 });

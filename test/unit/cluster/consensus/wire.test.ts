@@ -162,6 +162,19 @@ describe('encoded messages', () => {
       'a snapshot with a learner that votes',
       [7, 1, 2, 5, 0, 0, 0, 0, 0, '', [], [9, 4, [1], [], [1], [], 0]],
     ],
+    ['an entry whose data is text', [3, 1, 2, 5, 1, 1, 1, 0, 0, '', [3, 0, 'text']]],
+    [
+      'a snapshot with the same voter twice',
+      [7, 1, 2, 5, 0, 0, 0, 0, 0, '', [], [9, 4, [1, 1], [], [], [], 0]],
+    ],
+    [
+      'a snapshot with a future learner that is no outgoing voter',
+      [7, 1, 2, 5, 0, 0, 0, 0, 0, '', [], [9, 4, [1], [1, 2], [], [3], 1]],
+    ],
+    [
+      'a snapshot with a future learner that stays a voter',
+      [7, 1, 2, 5, 0, 0, 0, 0, 0, '', [], [9, 4, [1], [1, 2], [], [1], 1]],
+    ],
     ['a mark on a heartbeat', [8, 1, 2, 5, 0, 0, 0, 0, 0, '', [], [9, 4, [1], [], [], [], 0]]],
   ])('%s is rejected', (_, wire) => {
     expect(() => messageFromWire(wire)).toThrow(MalformedBytesError);

@@ -266,3 +266,66 @@ describe('blobs on disk', () => {
     });
   });
 });
+
+describe('a blob file', () => {
+  const bytes = bytesOf(100);
+
+  async function stored() {
+    const disk = new MemoryDisk();
+    const store = await openBlobs(disk, PATH);
+    await write(store, ID, bytes);
+    return { disk, store };
+  }
+
+  function failAt(disk: MemoryDisk, failing: string): void {
+    disk.before = ({ kind }) => {
+      if (kind === failing) throw Object.assign(new Error('EIO'), { code: 'EIO' });
+    };
+  }
+
+  it('that is cut while it is open gives no short content', async () => {
+    const { disk, store } = await stored();
+    const blob = await store.open(headerOf(ID, bytes));
+    const file = await disk.open(disk.paths()[0]!, { create: false });
+    await file.truncate((await file.size()) - 1);
+    await expect(blob!.read(0)).rejects.toMatchObject({ code: 'DAMAGED' });
+  });
+
+  it('that is removed while it is being opened is missing, not damaged', async () => {
+    const { disk, store } = await stored();
+    disk.before = () => {
+      disk.before = null;
+      return store.remove(ID);
+    };
+    expect(await read(store, ID, bytes)).toBeNull();
+  });
+
+  it('is removed when a blob of another size replaces it', async () => {
+    const { disk, store } = await stored();
+    const draft = await store.begin(ID, true);
+    await draft.append(bytesOf(7));
+    await draft.seal(headerOf(ID, bytesOf(7)).digest);
+    await draft.close();
+    expect(await read(store, ID, bytesOf(7))).toEqual(bytesOf(7));
+    expect([disk.paths().length, store.bytes]).toEqual([1, 7]);
+  });
+
+  it('that cannot be examined at the start is kept', async () => {
+    const { disk } = await stored();
+    failAt(disk, 'size');
+    const store = await openBlobs(disk, PATH);
+    disk.before = null;
+    expect(await read(store, ID, bytes)).toEqual(bytes);
+  });
+
+  it('of a draft that cannot be removed is reported, and its id is free again', async () => {
+    const { disk, store } = await stored();
+    const draft = await store.begin(OTHER);
+    await draft.close();
+    failAt(disk, 'remove');
+    await expect(draft.discard()).rejects.toThrow('removing');
+    disk.before = null;
+    await write(store, OTHER, bytes);
+    expect(await read(store, OTHER, bytes)).toEqual(bytes);
+  });
+});

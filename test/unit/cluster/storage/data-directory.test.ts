@@ -246,3 +246,28 @@ describe('the data directory', () => {
       await again.close();
     }));
 });
+
+it.each([
+  { formatVersion: 0 },
+  { diskId: 1 },
+  { nodeName: null },
+  { setAside: 1 },
+  { cluster: { id: 'c-1' } },
+])('an identity with a valid checksum and %j is damaged, and stays unchanged', async (fields) => {
+  const disk = new MemoryDisk();
+  await (await open(disk)).close();
+  await rewriteIdentity(disk, (line) => JSON.stringify({ ...JSON.parse(line), ...fields }));
+  const before = contents(disk);
+  await expect(open(disk)).rejects.toMatchObject({ code: 'DAMAGED' });
+  expect(contents(disk)).toEqual(before);
+});
+
+it('a directory with an interrupted restore does not become an empty node', async () => {
+  const disk = new MemoryDisk();
+  await disk.makeDirectory('/data/restoring');
+  await expect(open(disk)).rejects.toMatchObject({
+    code: 'DAMAGED',
+    message: expect.stringContaining('backup restore" again'),
+  });
+  expect(disk.paths()).toEqual([]);
+});

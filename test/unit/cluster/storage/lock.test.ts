@@ -1,7 +1,9 @@
 /** Tests the lock of a data directory with a second process. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir } from 'node:fs/promises';
+import { createServer } from 'node:net';
 import { build } from 'esbuild';
 import { expect, it } from 'vitest';
 import { realDisk } from '../../../../src/cluster/storage/index.js';
@@ -44,4 +46,25 @@ it('a lock is held until its process ends, even while the process is stopped', (
     }
     const taken = await realDisk().lock(lock);
     await taken.release();
+  }));
+
+it.runIf(process.platform === 'linux')(
+  'a lock is refused while a process of another container listens on its file',
+  () =>
+    inTemporaryDirectory(async (path) => {
+      // A process in another network namespace shares only the socket file.
+      const other = createServer().listen(`${path}/lock`);
+      await once(other, 'listening');
+      try {
+        await expect(realDisk().lock(`${path}/lock`)).rejects.toMatchObject({ code: 'LOCKED' });
+      } finally {
+        await once(other.close(), 'close');
+      }
+      await (await realDisk().lock(`${path}/lock`)).release();
+    }),
+);
+
+it('a lock in a missing directory fails, but not as a lock in use', () =>
+  inTemporaryDirectory(async (path) => {
+    await expect(realDisk().lock(`${path}/missing/lock`)).rejects.toMatchObject({ code: 'FAILED' });
   }));

@@ -81,3 +81,37 @@ it('rule: newer data - a snapshot in a newer format is not reported as damage', 
     'the snapshot manifest-0000000000000001',
   );
 });
+
+it.each<[string, (batch: Buffer) => unknown]>([
+  ['another last index before it', (batch) => batch.writeDoubleLE(1, 88)],
+  ['a gap in its indexes', (batch) => batch.writeDoubleLE(9, BATCH_HEADER + 8)],
+  ['more entries than fit', (batch) => batch.writeUInt32LE(99, 40)],
+  ['an entry longer than its body', (batch) => batch.writeUInt32LE(9_999, BATCH_HEADER + 16)],
+])('a synced write batch with valid checksums and %s is damage', async (_, change) => {
+  const disk = await writtenLog();
+  const { wal } = await openLog(disk);
+  for (const index of [3, 4]) {
+    wal.append(null, entries(index, index));
+    await wal.sync();
+  }
+  await wal.close();
+  const data = Buffer.alloc(100, 3);
+  await rewrite(disk, disk.paths().find((path) => disk.contentOf(path).includes(data))!, (bytes) => {
+    const at = bytes.indexOf(data);
+    const batch = bytes.subarray(at - (at % BLOCK));
+    change(batch);
+    batch.writeUInt32LE(crc32(batch.subarray(BATCH_HEADER, BATCH_HEADER + batch.readUInt32LE(32))), 36);
+    batch.writeUInt32LE(crc32(batch.subarray(8, BATCH_HEADER)), 4);
+  });
+  const { recovery } = await openLog(disk);
+  expect([recovery.damage?.file, recovery.entries.map(({ index }) => index)]).toEqual([SEGMENT, [1, 2]]);
+});
+
+it('a log segment with the header of another number is damage', async () => {
+  const disk = await writtenLog();
+  await rewrite(disk, SEGMENT, (bytes) => {
+    bytes.writeDoubleLE(2, 16);
+    bytes.writeUInt32LE(crc32(bytes.subarray(8, 40)), 4);
+  });
+  expect((await openLog(disk)).recovery).toMatchObject({ damage: { file: SEGMENT, offset: 0 }, entries: [] });
+});

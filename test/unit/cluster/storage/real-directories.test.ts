@@ -1,6 +1,6 @@
 /**
  * Tests which directories `makeDirectory` syncs on the real disk. A directory is opened to sync it, so the tests record the calls
- * of `open`.
+ * of `open`. Also tests writes that the system completes only in part.
  */
 import * as fs from 'node:fs/promises';
 import { expect, it, vi } from 'vitest';
@@ -22,6 +22,16 @@ vi.mock('node:fs/promises', async (original) => {
       if (code !== undefined) throw Object.assign(new Error(code), { code });
       return real.open(...args);
     },
+  };
+});
+
+/** Each write takes at most 3 bytes. */
+vi.mock('node:fs', async (original) => {
+  const real = await original<typeof import('node:fs')>();
+  return {
+    ...real,
+    writev: (fd: number, parts: Uint8Array[], position: number, done: () => void) =>
+      real.writev(fd, [Buffer.concat(parts).subarray(0, 3)], position, done),
   };
 });
 
@@ -62,4 +72,21 @@ it('makeDirectory() ignores a refused sync of the parent only if the directory a
     refused.set(path, 'EIO');
     await expect(realDisk().makeDirectory(`${path}/a`)).rejects.toMatchObject({ code: 'EIO' });
     refused.clear();
+  }));
+
+it('a short write is continued at the right byte', () =>
+  inTemporaryDirectory(async (path) => {
+    const file = await realDisk().open(`${path}/a`, { create: true });
+    await file.write(
+      ['ab', '', 'cdefgh', 'i', 'jk'].map((part) => Buffer.from(part)),
+      1,
+    );
+    await file.close();
+    expect(await fs.readFile(`${path}/a`, 'latin1')).toBe('\0abcdefghijk');
+  }));
+
+it('exists() does not report a path that it cannot examine as missing', () =>
+  inTemporaryDirectory(async (path) => {
+    await fs.symlink('loop', `${path}/loop`);
+    await expect(realDisk().exists(`${path}/loop`)).rejects.toMatchObject({ code: 'ELOOP' });
   }));

@@ -78,6 +78,13 @@ describe('salvage reads data without changing it', () => {
     expect(newest).toBe(40);
   });
 
+  it('beside files that are no segments', async () => {
+    const disk = await written();
+    disk.lose(segments(disk)[2]!);
+    await disk.open(`${FOLDERS.wal}/notes.txt`, { create: true });
+    expect((await read(disk)).newest).toBe(40);
+  });
+
   it('up to a missing segment', async () => {
     const disk = await written();
     disk.lose(segments(disk)[2]!);

@@ -364,3 +364,40 @@ describe('the snapshot store after a power failure', () => {
     expect(crashes).toBeGreaterThan(30);
   });
 });
+
+it('a manifest under the name of another number is damage', async () => {
+  const disk = new MemoryDisk();
+  const store = await open(disk);
+  await snapshot(store, 1, { a: page(1, 10) });
+  await store.close();
+  await disk.rename('/s/manifest-0000000000000001', '/s/manifest-0000000000000002');
+  const { newest, damage } = await open(disk);
+  expect([newest, damage?.file]).toEqual([null, '/s/manifest-0000000000000002']);
+});
+
+it('a page is written again if its stored copy cannot be compared', async () => {
+  const disk = new MemoryDisk();
+  const store = await open(disk);
+  await snapshot(store, 1, { a: page(1, 1_000) });
+  disk.flipBit(disk.paths().find((path) => path.includes('pack-'))!, 500);
+  const writer = await store.begin(mark(2));
+  await writer.reuseOrWrite({ key: 'a', ...page(1, 1_000) });
+  await writer.finish();
+  expect(await content(store)).toEqual(expected({ a: page(1, 1_000) }));
+});
+
+it('a snapshot that is aborted while it finishes does not become the newest', async () => {
+  const disk = new MemoryDisk();
+  const store = await open(disk);
+  const writer = await store.begin(mark(1));
+  await writer.write({ key: 'a', ...page(1, 10) });
+  let aborting: Promise<void> | undefined;
+  disk.before = ({ kind }) => {
+    if (kind !== 'syncDirectory') return;
+    disk.before = null;
+    aborting = writer.abort();
+  };
+  await expect(writer.finish()).rejects.toMatchObject({ code: 'CLOSED' });
+  await aborting;
+  expect([store.newest, (await open(disk)).newest]).toEqual([null, null]);
+});

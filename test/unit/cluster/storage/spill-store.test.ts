@@ -205,3 +205,25 @@ describe('spilled bytes', () => {
     expect(await disk.list(DIRECTORY)).toEqual([]);
   });
 });
+
+it('a spill file that was cut gives no short content', async () => {
+  const { disk, spill } = await fixture();
+  const handle = spill.put(filled(1024 * 1024, 1), 'body');
+  await settled();
+  await (await disk.open(disk.paths()[0]!, { create: false })).truncate(100);
+  expect(() => spill.get(handle, 1024 * 1024)).toThrow('is shorter than expected');
+});
+
+it('an erasure is not complete while a spill file cannot be deleted', async () => {
+  const { disk, spill } = await fixture();
+  const handle = spill.put(filled(1024 * 1024, 1), 'image');
+  await settled();
+  spill.expire();
+  disk.before = ({ kind }) => {
+    if (kind === 'remove') throw Object.assign(new Error('EIO'), { code: 'EIO' });
+  };
+  spill.release(handle, 1024 * 1024);
+  await expect(spill.emptyExpired(0)).rejects.toThrow('EIO');
+  disk.before = null;
+  expect([await spill.emptyExpired(0), disk.paths()]).toEqual(['gone', []]);
+});
