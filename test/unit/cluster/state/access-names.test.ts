@@ -23,6 +23,7 @@ describe('names in grants', () => {
     ['', grantOf('anonymous', 'viewer')],
     ['principal', grantOf('admin', 'viewer')],
     ['principal', grantOf('billing', 'viewer')],
+    ['principal', grantOf('', 'viewer')],
     ['principal', grantOf('cert:', 'viewer')],
     ['principal', grantOf('cert:a\nb', 'viewer')],
     ['principal', grantOf(`cert:${'ä'.repeat(254)}`, 'viewer')],

@@ -9,6 +9,7 @@ import {
 } from '../../../../src/cluster/state/types.js';
 import { type CoreFixture, fail, type RecordedEffects } from './fixture.js';
 import { assigned, settle, submitKeys, submitMany, take, withFlow } from './flow-fixture.js';
+import { createGroup, dependent, member, on } from './group-fixture.js';
 
 function atBulkLevel(flow: FlowChange = {}): CoreFixture {
   const f = withFlow(flow);
@@ -89,4 +90,13 @@ it('a retry skips a unique key in use, and stops at a limit', () => {
   expect(answerOf(change(f, 'retry', [1, 2, 3, 4]))).toMatchObject({ refusal: null, value: 1, seq: 3 });
   expect(answerOf(change(f, 'retry', [3, 4]))).toMatchObject({ refusal: 'LIMIT_REACHED', limit: 'jobsMax' });
   expect(statesOf(f, [1, 2, 3, 4])).toEqual(['cancelled', 'queued', 'cancelled', 'cancelled']);
+});
+
+it('spares a member whose group another job awaits', () => {
+  const f = atBulkLevel();
+  for (const id of ['awaited', 'free']) createGroup(f, id);
+  const seqs = [member(f, 'awaited'), member(f, 'free')];
+  dependent(f, on(f, 'awaited', 'ended'));
+  change(f, 'cancel', seqs, { sparesHolders: true });
+  expect(statesOf(f, seqs)).toEqual(['queued', 'cancelled']);
 });

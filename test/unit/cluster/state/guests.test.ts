@@ -3,7 +3,7 @@ import type { JobSpec, Relations } from '../../../../src/cluster/state/index.js'
 import { SINCE } from '../../../../src/cluster/state/levels.js';
 import { restored, textOf } from './failure-fixture.js';
 import type { CoreFixture } from './fixture.js';
-import { settle, take } from './flow-fixture.js';
+import { idOf, settle, take } from './flow-fixture.js';
 import {
   atStepLevel,
   createGroup,
@@ -145,4 +145,34 @@ it('an edit replaces the waiting member of another group, and both groups wait f
     'g',
     'closed',
   ]);
+});
+
+it('a group waits once for a guest that two members have joined, and reports the deletion of its result', () => {
+  const f = withGroup({ keep: true });
+  f.submit(keyed({}));
+  f.submit(keyed({ groupId: 'g' }));
+  const guest = join(f);
+  settle(f, guest);
+  expect(groupState(f, 'g')).toBe('succeeded');
+  f.do((b) => b.delete('default', idOf(f, guest)));
+  const query = { token: f.token(callback(f)), condition: 0, after: 0 };
+  expect(() => restored(f).core.listInputs(query)).toThrow('1 of the results of group g were deleted');
+});
+
+it('a group does not wait for a job at the end of a chain that is too long to search for a circle', () => {
+  const f = withGroup();
+  let last = callback(f);
+  for (let i = 0; i < 250; i++) last = f.submit(related({ after: [on(f, last)] }));
+  join(f, { after: [on(f, last)] });
+  expect(groupState(f, 'g')).toBe('succeeded');
+});
+
+it('an edit joins the callback of its own group, which does not wait for it', () => {
+  const f = withGroup();
+  const rules = unique({ waiting: true, replace: true }).relations;
+  createGroup(f, 'h');
+  const seq = f.submit(keyed({ ...rules, groupId: 'h', after: [on(f, 'g')] }));
+  expect(f.trySubmit(keyed({ ...rules, groupId: 'g' }))).toMatchObject({ disposition: 'replaced', seq });
+  onGroup(f, 'close', 'g');
+  expect([groupState(f, 'g'), fate(f, seq)]).toEqual(['succeeded', 'running']);
 });

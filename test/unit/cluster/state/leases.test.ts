@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ENDLESS_RETRY } from '../../../../src/cluster/state/index.js';
+import { TokenTable } from '../../../../src/cluster/state/tables/token-table.js';
 import { CoreFixture, complete, fail, release } from './fixture.js';
 
 describe('outcomes', () => {
@@ -251,4 +252,11 @@ describe('long polls', () => {
     const effects = fixture.do((b) => b.leaseExtend([fixture.token(seq)], 1_000));
     expect(effects.results.get(0)!.refusal).toBe('WRONG_STATE');
   });
+});
+
+it('a lease is found after 65,536 later ones', () => {
+  const table = new TokenTable();
+  const tokens = [1, 1 + 2 ** 16];
+  for (const token of tokens) table.add(token, token + 1);
+  expect(tokens.map((token) => table.get(token))).toEqual([2, 2 + 2 ** 16]);
 });

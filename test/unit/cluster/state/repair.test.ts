@@ -1,7 +1,12 @@
 import { describe, expect, it } from 'vitest';
+import { sharedLimitSet } from '../../../../src/cluster/state/commands/shared-limits.js';
 import { type Core, createCore, NO_EFFECTS } from '../../../../src/cluster/state/index.js';
+import { SUPPORTED_LEVEL } from '../../../../src/cluster/state/levels.js';
 import { MalformedBytesError } from '../../../../src/shared/base/bytes.js';
+import { run } from './failure-fixture.js';
 import { blob, CoreFixture, complete, MapPayloads } from './fixture.js';
+import { submitMany } from './flow-fixture.js';
+import { atStepLevel, createGroup, groupState, member, onGroup, related, unique } from './group-fixture.js';
 
 type Pages = ReadonlyMap<string, Uint8Array>;
 
@@ -210,4 +215,68 @@ describe('a state from which a new cluster is started', () => {
       2 ** 40,
     );
   });
+});
+
+describe('after the loss of a page', () => {
+  function current(settings = {}): CoreFixture {
+    const f = atStepLevel(settings);
+    f.do((b) => b.level(SUPPORTED_LEVEL));
+    return f;
+  }
+
+  it('a lost job can be submitted again within its window, and frees its place in a shared limit', () => {
+    const f = current();
+    const limit = { namespace: 'default', name: 'api', reach: null, functions: ['f'] };
+    run(f, sharedLimitSet({ ...limit, change: { runningMax: 1 } }));
+    f.open(9);
+    const spec = unique({ windowMs: 60_000 });
+    f.submit(spec);
+    const other = f.replica(/^jobs/);
+    other.core.startNewCluster(2 ** 33, Buffer.alloc(0));
+    other.startNode('n1', 2);
+    other.open(9);
+    expect(other.state(other.submit(spec))).toBe('running');
+  });
+
+  it('a group still waits for its guest', () => {
+    const f = current();
+    createGroup(f, 'g');
+    for (const groupId of ['', 'g']) f.submit(related({ groupId }, { uniqueKey: 'u' }));
+    onGroup(f, 'close', 'g');
+    expect(groupState(f.replica(/^nodes/), 'g')).toBe('closed');
+  });
+
+  it('a group fails in place of waiting for a lost nested group', () => {
+    const f = current();
+    createGroup(f, 'g');
+    for (let i = 0; i < 64; i++) createGroup(f, `other ${i}`);
+    createGroup(f, 'nested', { parentId: 'g' });
+    const other = f.replica(/^groups\/1$/);
+    onGroup(other, 'close', 'g');
+    expect([groupState(other, 'nested'), groupState(other, 'g')]).toEqual(['gone', 'failed']);
+  });
+
+  it('the replay refuses no member because of a limit, and drops no job because of its waiters', () => {
+    const f = current({ keptJobsMax: 1 });
+    createGroup(f, 'g', { keep: true });
+    const foreground = f.submit({ foreground: true });
+    const other = f.replica(/^nodes/);
+    submitMany(other, 3, () => related({ groupId: 'g' }));
+    other.do((b) => b.waiters(new Map([[foreground, -1]])));
+    expect([other.state(member(other, 'g')), other.state(foreground)]).toEqual(['queued', 'queued']);
+  });
+
+  it('a retired incarnation does not return', () => {
+    const other = current().replica(/^nodes/);
+    other.useNode(1);
+    other.do((b) => b.nodeDown(1));
+    expect(other.do((b) => b.submit('default', other.spec())).of('skipped')).toHaveLength(1);
+  });
+});
+
+it('a cluster can be recovered 255 times', () => {
+  const { core } = new CoreFixture();
+  const recover = () => core.startNewCluster(core.appliedIndex + 1, Buffer.alloc(0));
+  for (let i = 0; i < 255; i++) recover();
+  expect(recover).toThrow('255 times at most');
 });

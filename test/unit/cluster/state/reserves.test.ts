@@ -50,3 +50,13 @@ it.each(COMMON_LIMITS)('one namespace can use all of %s, and ten others a hundre
   expect(ADD[limit](f, 'careless', 'more')).toBe(limit);
   expect([...'abcdefghijk'].map(fill)).toEqual([...Array(10).fill(2), 0]);
 });
+
+it('a namespace with more than 1,000 functions gets no reserve of jobs', () => {
+  const f = atStepLevel({ jobsMax: 200 });
+  f.do((b) => {
+    b.level(SINCE.namespaceReserves);
+    for (let i = 0; i <= 1_000; i++) b.queueCreate('wide', `f${i}`);
+    for (let i = 0; i < 200; i++) b.submit('careless', f.spec());
+  });
+  expect([job(f, 'wide', {}), job(f, 'small', {})]).toEqual(['jobsMax', '']);
+});

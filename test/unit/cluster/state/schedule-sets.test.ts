@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import type { CommandResult, JobSpec, ScheduleView, Settings } from '../../../../src/cluster/state/index.js';
 import { SINCE } from '../../../../src/cluster/state/levels.js';
-import { PROBLEM } from '../../../../src/cluster/state/schedules/types.js';
+import { BACKFILLS_MAX, PROBLEM } from '../../../../src/cluster/state/schedules/types.js';
 import { FALLBACK } from '../../../../src/cluster/state/types.js';
 import type { Timing } from '../../../../src/shared/base/time/cron-timing.js';
 import { timingOf } from '../../../support/timings.js';
@@ -262,4 +262,17 @@ it('a replica from a snapshot applies a set in the same way', () => {
   expect(here!.setReport).toMatchObject({ unchanged: ['a'], removed: ['c', 'b'] });
   expect(there).toEqual(here);
   expect(replica.core.stateHash()).toEqual(f.core.stateHash());
+});
+
+it('a change counts a time that waits for its jitter as missed if the schedule has no room for another backfill', () => {
+  const f = new SetFixture();
+  f.declare({ a: { timing: { jitterMs: 30 * MINUTE, overlap: 'skip' } } });
+  f.named('a');
+  // This job makes the backfills wait.
+  f.act({ kind: 'trigger' });
+  f.advance(HOUR + 1);
+  for (let i = 1; i <= BACKFILLS_MAX; i++)
+    f.act({ kind: 'backfill', startWall: MIDNIGHT - i * HOUR - 1, endWall: MIDNIGHT - i * HOUR + 1 });
+  f.declare({ a: { cron: '@daily', timing: { overlap: 'skip' } } });
+  expect(f.view).toMatchObject({ missed: 1, backfillPending: BACKFILLS_MAX });
 });

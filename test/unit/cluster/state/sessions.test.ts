@@ -146,3 +146,18 @@ describe('sessions', () => {
     expect(open(['x'])).toMatchObject({ refusal: 'LIMIT_REACHED', limit: 'sessionsMax', limitValue: 1 });
   });
 });
+
+it('the state remembers 64 nodes, and forgets the oldest one that is down', () => {
+  const f = new CoreFixture();
+  for (let i = 2; i <= 64; i++) f.startNode(`n${i}`, i);
+  for (const incarnation of [9, 5]) f.do((b) => b.nodeDown(incarnation));
+  f.startNode('n65', 65);
+  const names = f
+    .replica()
+    .core.nodes()
+    .map(({ name }) => name);
+  expect([names.length, ['n1', 'n5', 'n9', 'n65'].filter((name) => names.includes(name))]).toEqual([
+    64,
+    ['n1', 'n9', 'n65'],
+  ]);
+});

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { JobSpec, Relations, Settings } from '../../../../src/cluster/state/index.js';
 import { failure, restored, textOf } from './failure-fixture.js';
-import { type CoreFixture, complete } from './fixture.js';
-import { settle, take } from './flow-fixture.js';
+import { blob, type CoreFixture, complete } from './fixture.js';
+import { idOf, settle, take } from './flow-fixture.js';
 import {
   atStepLevel,
   cancelJob,
@@ -63,6 +63,17 @@ describe('a fan-out', () => {
     const { f, template, payloads } = fanOut(result);
     expect([fate(f, template), payloads]).toEqual(['failed', []]);
     expect(f.core.job(template)!.error!.message).toContain(message);
+  });
+
+  it('fails if its list is a large result, or was deleted before a retry', () => {
+    const f = withWorkflow();
+    const split = member(f, 'w');
+    const template = member(f, 'w', on(f, split, 'each'));
+    settle(f, split, (seq, token) => ({ ...complete(seq, token, ''), resultBlob: blob(1) }));
+    expect(f.core.job(template)!.error!.message).toContain('is a large result');
+    f.do((b) => b.delete('default', idOf(f, split)));
+    retryJob(f, template);
+    expect(f.core.job(template)!.error!.message).toContain('is no longer stored');
   });
 
   it('creates no job above a limit, and all of them after a retry', () => {
@@ -196,3 +207,41 @@ it('a restored replica shows the jobs that are retrying', () => {
   cancelJob(f, job);
   expect(shown(f)).toEqual([0, '', 0]);
 });
+
+it.each(['cancel', 'windDown'] as const)(
+  'a repeated %s succeeds, also after the end of the group',
+  (action) => {
+    const f = withWorkflow();
+    const job = member(f, 'w');
+    const refusals = [0, 1].map(() => onGroup(f, action, 'w').refusal);
+    failJob(f, job);
+    expect([...refusals, groupState(f, 'w'), onGroup(f, action, 'w').refusal]).toEqual([
+      null,
+      null,
+      'cancelled',
+      null,
+    ]);
+  },
+);
+
+it('a step of a workflow cannot be deleted alone', () => {
+  const f = withWorkflow();
+  createGroup(f, 'map', { parentId: 'w' });
+  onGroup(f, 'close', 'map');
+  expect(onGroup(f, 'delete', 'map')).toMatchObject({ refusal: 'WRONG_STATE', limit: 'nested' });
+});
+
+it.each([
+  ['w', 'succeeded', 'outsider'],
+  ['plain', 'failed', 'outsider'],
+  ['plain', 'succeeded', ''],
+])(
+  'a member of the group %s joins the window of a deleted job that %s: objection "%s"',
+  (groupId, end, limit) => {
+    const f = withWorkflow();
+    const window = unique({ windowMs: 60_000 }, { retentionMs: 0 });
+    (end === 'failed' ? failJob : settle)(f, f.submit(window));
+    createGroup(f, 'plain');
+    expect(f.trySubmit(related({ ...window.relations, groupId }, window)).limit).toBe(limit);
+  },
+);

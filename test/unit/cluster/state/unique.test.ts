@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { atRepairLevel, failure, restored, textOf } from './failure-fixture.js';
 import { blob, CoreFixture, release } from './fixture.js';
-import { assigned, idOf, settle, take } from './flow-fixture.js';
+import { assigned, idOf, settle, submitMany, take } from './flow-fixture.js';
 import { cancelJob, failJob, fate, related, retryJob, unique } from './group-fixture.js';
 
 const text = (payload: string) => ({ payload: Buffer.from(payload) });
@@ -190,4 +190,41 @@ it('a batch cannot wait for a job of which only the window is left', () => {
   const next = f.spec(related({ after: [{ isGroup: false, id: first.id, on: 'succeeded' }] }));
   const { submissions } = f.do((b) => b.submitAll('default', [first, next]));
   expect(submissions.get(1)).toMatchObject({ refusal: 'NOT_FOUND', limit: 'after' });
+});
+
+it('windows fill several pages, and a restored replica reuses the same rows', () => {
+  const f = atRepairLevel();
+  const windowed = (key: string, windowMs: number) => unique({ windowMs }, { uniqueKey: key });
+  submitMany(f, 600, (i) => windowed(`${i}`, i < 300 ? 1_000 : 60_000));
+  f.advance(2_000);
+  expect(f.core.counts().windows).toBe(300);
+  const other = restored(f);
+  for (const one of [f, other]) submitMany(one, 400, (i) => windowed(`new ${i}`, 60_000));
+  expect(other.core.stateHash()).toBe(f.core.stateHash());
+  const seqs = ['299', '300', '599', 'new 0', 'new 399'].map(
+    (key) => other.core.windowJob('default', 'f', key)?.seq,
+  );
+  expect(seqs).toEqual([undefined, 301, 600, 601, 1_000]);
+});
+
+it('the end of an earlier job does not change the window of a later one', () => {
+  const f = atRepairLevel();
+  const submit = () => f.submit(unique({ windowMs: 1_000 }));
+  cancelJob(f, submit());
+  f.advance(2_000);
+  take(f, 9);
+  settle(f, submit());
+  expect(retryJob(f, 1)).toBeNull();
+  failJob(f, 1);
+  expect(f.core.windowJob('default', 'f', 'u')).toMatchObject({ seq: 2, state: 'succeeded' });
+});
+
+it('a unique key is found only in its namespace, and among the permitted functions', () => {
+  const f = new CoreFixture();
+  f.trySubmit({ uniqueKey: 'u' }, 'other');
+  const seq = f.submit({ uniqueKey: 'u' });
+  expect([f.core.seqOfUnique('default', 'u'), f.core.seqOfUnique('default', 'u', () => false)]).toEqual([
+    seq,
+    0,
+  ]);
 });
