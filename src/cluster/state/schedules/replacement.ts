@@ -13,7 +13,6 @@ import { REPLACED_MAX } from './types.js';
 
 /** Seqs of the jobs that a new job of the schedule replaces, oldest first. None if there are too many. */
 export function jobsToReplace(state: State, schedule: Schedule): number[] {
-  if (schedule.extras?.timing?.overlap !== 'replace') return [];
   const live = state.cohorts.liveOfSchedule(schedule.id);
   return live.size > REPLACED_MAX ? [] : [...live].sort((a, b) => a - b);
 }
