@@ -8,10 +8,15 @@ import {
   raftIdFromDiskId,
 } from '../../../../src/cluster/consensus/index.js';
 import { decodeProposal, encodeProposal } from '../../../../src/cluster/consensus/membership.js';
-import type { ConsensusOptions, InitialState } from '../../../../src/cluster/consensus/types.js';
+import type {
+  ConsensusOptions,
+  InitialState,
+  MembershipChange,
+} from '../../../../src/cluster/consensus/types.js';
 import { Withheld } from '../../../../src/cluster/consensus/withheld.js';
 import { InvariantError } from '../../../../src/shared/base/invariant.js';
 import { SILENT_LOG } from '../../../../src/shared/base/log.js';
+import { logTo } from '../../../support/log.js';
 import { bytes, Cluster, members, text } from './cluster.js';
 
 describe('Raft ids', () => {
@@ -202,4 +207,39 @@ test('a follower cannot transfer the leadership', () => {
   expect(consensus.take()).toBeNull();
   cluster.tick(5);
   expect(cluster.leader).toBe(leader);
+});
+
+describe('a committed membership change', () => {
+  function committed(change: MembershipChange, voters: number[]) {
+    const data = encodeProposal({ changes: [change], context: bytes('') });
+    const logged: string[] = [];
+    const node = createConsensus({
+      id: 1,
+      initial: {
+        hardState: { term: 1, vote: 0, commit: 2 },
+        mark: { index: 1, term: 1, membership: members(voters) },
+        entries: [{ index: 2, term: 1, kind: 'membership', data }],
+      },
+      electionTicks: 10,
+      heartbeatTicks: 1,
+      maxMessageBytes: 1000,
+      maxInflight: 4,
+      maxUncommittedBytes: 1000,
+      random: () => 0,
+      log: logTo(({ event }) => logged.push(event)),
+    });
+    return { node, entry: node.take()!.committed[0]!, logged };
+  }
+
+  test('is ignored if it would leave no voter', () => {
+    const { node, entry, logged } = committed({ kind: 'remove', id: 1 }, [1]);
+    expect(node.applyMembership(entry).membership).toEqual(members([1]));
+    expect(logged).toContain('raft.change_ignored');
+  });
+
+  test('does not replace the membership of a snapshot that has arrived meanwhile', () => {
+    const { node, entry } = committed({ kind: 'add-learner', id: 7 }, [1, 2, 3]);
+    node.step(messageFromWire([7, 1, 2, 5, 0, 0, 0, 0, 0, '', [], [9, 4, [1, 2], [], [], [], 0]]));
+    expect(node.applyMembership(entry).membership).toEqual(members([1, 2]));
+  });
 });

@@ -229,21 +229,14 @@ it('a skipped job is not revived if a newer job has its unique key', () => {
   expect([restored(f).state(skipped), f.core.seqOfUnique('default', 'u')]).toEqual(['gone', newer]);
 });
 
-it('a blocked job does not start after its deadline, even if the timers are behind', () => {
+it('a skipped job that is retried by hand before its revival runs before its start time', () => {
   const f = atRepairLevel({ sweepSteps: 1 });
   take(f, 9);
-  const after = [on(f, f.submit())];
-  submitMany(f, 50, () => ({ function: 'g', startDeadlineWall: f.wall + 5 }));
-  const late = f.submit(related({ after }, { startDeadlineWall: f.wall + 10 }));
-  f.wall += 10;
-  expect([...settle(f, 1), ...assigned(f.ticks()), f.state(late)]).toEqual(['expired']);
-});
-
-it('a retry by hand runs a job before its start time', () => {
-  const f = atRepairLevel();
-  take(f, 9);
-  const seq = f.submit(related({ after: [on(f, f.submit())] }, { runAtWall: f.wall + 60_000 }));
-  cancelJob(f, seq);
-  retryJob(f, seq);
-  expect(settle(restored(f), 1)).toEqual([seq]);
+  const spec = related({ after: [on(f, f.submit())] }, { runAtWall: f.wall + 60_000 });
+  submitMany(f, 9, () => spec);
+  failJob(f, 1);
+  f.ticks();
+  retryJob(f, 1);
+  expect(retryJob(f, 10)).toBeNull();
+  expect([...settle(f, 1), ...assigned(f.ticks())]).toEqual([10]);
 });

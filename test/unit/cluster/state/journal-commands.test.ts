@@ -238,6 +238,15 @@ it('a running purge removes a job in place of its clean-up', () => {
   expect(f.state(job)).toBe('gone');
 });
 
+it('a job that suspends after its last client has left ends', () => {
+  const f = withWorker();
+  const job = f.submit({ waits: true });
+  extend(f, job, { kind: 'wait', durationMs: 9_000 });
+  f.do((b) => b.waiters(new Map([[job, -1]])));
+  suspend(f, job);
+  expect(f.core.counts().liveJobs).toBe(0);
+});
+
 it('a job that suspends after its cancellation ends', () => {
   const f = withWorker();
   const job = f.submit();

@@ -130,8 +130,8 @@ describe('a running purge', () => {
   it('does not close the queue of a function that replaces a dropped one', () => {
     const f = slow();
     for (let i = 0; i < 9; i++) cancelJob(f, f.submit());
-    purge(f, 'cancelled');
-    purge(f, 'queued');
+    f.submit();
+    purge(f, 'queued', 'cancelled');
     expect(f.do((b) => b.queueDrop('default', 'f')).results.get(0)!.refusal).toBeNull();
     f.ticks();
     const next = f.submit();

@@ -1,4 +1,5 @@
 /** Entries and snapshot pages with impossible content are refused, even if their checksums were right. */
+
 import { describe, expect, it } from 'vitest';
 import { sharedLimitSet } from '../../../../src/cluster/state/commands/shared-limits.js';
 import { bodyLength } from '../../../../src/cluster/state/encoding/bodies.js';
@@ -9,6 +10,7 @@ import {
   readBatchHead,
   UnknownCommandError,
 } from '../../../../src/cluster/state/index.js';
+import { BODY_GROUPS } from '../../../../src/cluster/state/jobs/body-pages.js';
 import { SUPPORTED_LEVEL } from '../../../../src/cluster/state/levels.js';
 import { MalformedBytesError } from '../../../../src/shared/base/bytes.js';
 import { run } from './failure-fixture.js';
@@ -115,6 +117,8 @@ describe('a snapshot', () => {
     ['snapshot format 1 is not known', edited('meta', (bytes) => bytes.writeUInt32LE(1, 8))],
     ['page nodes is too long', edited('nodes', (bytes) => Buffer.concat([bytes, Buffer.of(0)]))],
     ['a page of jobs has 257 jobs', edited('jobs/', (bytes) => bytes.writeUInt32LE(257, 8))],
+    // The place of the first job follows the count and the versions of the bodies.
+    ['job 2 is in its page twice', edited('jobs/', (bytes) => bytes.writeUInt8(2, 12 + 8 * BODY_GROUPS))],
     ['two jobs refer to the blob', edited('jobs/', sameBlob)],
     ['has 0 entries', edited('ended/', (bytes) => bytes.writeUInt32LE(0, 8))],
     [

@@ -259,11 +259,11 @@ describe('after the loss of a page', () => {
   it('the replay refuses no member because of a limit, and drops no job because of its waiters', () => {
     const f = current({ keptJobsMax: 1 });
     createGroup(f, 'g', { keep: true });
-    const foreground = f.submit({ foreground: true });
+    const awaited = f.submit({ waits: true });
     const other = f.replica(/^nodes/);
     submitMany(other, 3, () => related({ groupId: 'g' }));
-    other.do((b) => b.waiters(new Map([[foreground, -1]])));
-    expect([other.state(member(other, 'g')), other.state(foreground)]).toEqual(['queued', 'queued']);
+    other.do((b) => b.waiters(new Map([[awaited, -1]])));
+    expect([other.state(member(other, 'g')), other.state(awaited)]).toEqual(['queued', 'queued']);
   });
 
   it('a retired incarnation does not return', () => {

@@ -10,7 +10,7 @@ import {
 import type { Timing } from '../../../../src/shared/base/time/cron-timing.js';
 import { accessContent, changeAccess, grantOf, keyOf } from './access-fixture.js';
 import { CoreFixture, complete } from './fixture.js';
-import { createGroup, groupState } from './group-fixture.js';
+import { createGroup, groupState, member, onGroup } from './group-fixture.js';
 import { DAY, HOUR, MIDNIGHT, MINUTE, TimingFixture } from './timing-fixture.js';
 
 const members = Buffer.from('members');
@@ -259,6 +259,9 @@ it.each([1, 2])('snoozed jobs are due at their original times after %i restores'
 
 it('an open group keeps the rest of its idle timeout after a restore', () => {
   const live = atNewestLevel();
+  createGroup(live, 'closed');
+  member(live, 'closed');
+  onGroup(live, 'close', 'closed');
   createGroup(live, 'g', { idleTimeoutMs: HOUR });
   const fixture = restored(live, live.wall + DAY);
   fixture.advance(HOUR - 1);

@@ -176,3 +176,16 @@ it('a backfill waits while the live jobs of its schedule hold 64 MiB of payloads
   fixture.advance(SECOND);
   expect(fixture.view).toMatchObject({ fired: 257, backfillPending: 43 });
 });
+
+it('a backfill ends if new time zone data moves its last time out of the period', () => {
+  const f = new TimingFixture();
+  f.setZone('2024a', [0]);
+  f.create('0 12 * * *', { timeZone: 'Test/Land', overlap: 'skip' });
+  f.act({ kind: 'trigger' });
+  f.act({ kind: 'backfill', startWall: MIDNIGHT - 13 * HOUR, endWall: MIDNIGHT - 11 * HOUR });
+  expect(f.view.backfillPending).toBe(1);
+  f.setZone('2024b', [-5 * HOUR]);
+  f.cancel(f.jobs()[0]!.id);
+  f.pass(5, MINUTE);
+  expect(f.view).toMatchObject({ backfillPending: 0, fired: 1 });
+});

@@ -125,3 +125,32 @@ describe('the memory of jobs', () => {
     expect(fixture.payloads.count).toBe(0);
   });
 });
+
+it('a snapshot can get the payloads of a page on disk that it had first skipped', () => {
+  const { fixture } = spilling(0);
+  fill(fixture, 3, (_, job) => ({ payload: Buffer.alloc(job === 0 ? 100_000 : 9, 7) }));
+  const asked = new Set<string>();
+  // A page can turn out to be damaged after the first question about it.
+  const skip = (key: string) => (key.startsWith('blob/') ? asked.size < asked.add(key).size : true);
+  const cursor = fixture.core.beginSnapshot();
+  const payloads: boolean[] = [];
+  for (let page = cursor.next(skip); page !== null; page = cursor.next(skip))
+    if (page.bytes !== null) payloads.push(Buffer.from(page.bytes).includes(Buffer.alloc(100_000, 7)));
+  expect(payloads.length).toBeGreaterThan(0);
+  expect(payloads).not.toContain(false);
+});
+
+it('a restore after damage leaves the pages on disk that it has checked', () => {
+  const { fixture } = spilling(0);
+  fill(fixture, 5);
+  const spill = { store: new CompactSpill(), memoryBytes: 0 };
+  const core = createCore({ payloads: new MapPayloads(), spill, settings: SETTINGS, clusterName: 'test' });
+  const [cursor, restorer] = [fixture.core.beginSnapshot(), core.beginRestore()];
+  for (let page = cursor.next(() => false); page !== null; page = cursor.next(() => false)) {
+    if (page.key === 'nodes') restorer.skipDamagedPage(page.key);
+    else restorer.page(page.key, page.bytes!);
+  }
+  restorer.finish();
+  expect(core.counts().jobs).toBe(5 * JOBS_PER_PAGE);
+  expect(core.counts().spilledJobs).toBeGreaterThan(3 * JOBS_PER_PAGE);
+});
