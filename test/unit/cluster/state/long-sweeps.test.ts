@@ -130,8 +130,10 @@ describe('a running purge', () => {
   it('does not close the queue of a function that replaces a dropped one', () => {
     const f = slow();
     for (let i = 0; i < 9; i++) cancelJob(f, f.submit());
-    f.submit();
-    purge(f, 'queued', 'cancelled');
+    const last = f.submit();
+    // The second purge waits behind the first one.
+    for (const state of ['cancelled', 'queued'] as const) purge(f, state);
+    cancelJob(f, last);
     expect(f.do((b) => b.queueDrop('default', 'f')).results.get(0)!.refusal).toBeNull();
     f.ticks();
     const next = f.submit();
