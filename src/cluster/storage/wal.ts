@@ -222,8 +222,9 @@ class SegmentedWal implements Wal {
       this.#cutAt = next.number;
       return true;
     } catch (error) {
-      if (lacksSpace(error)) return false;
-      throw diskError('erasing the log', error);
+      const failure = diskError('erasing the log', error);
+      if (lacksSpace(failure)) return false;
+      throw failure;
     } finally {
       pool.recyclesFrom = this.#cutAt;
     }

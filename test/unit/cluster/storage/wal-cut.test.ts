@@ -24,3 +24,19 @@ it.each([
   const { recovery } = await openLog(disk);
   expect([recovery.damage, plain(recovery.entries)]).toEqual([null, plain(entries(1, 3))]);
 });
+
+it('a cut reports a full disk if overwriting a segment needs space, as with copy-on-write', async () => {
+  const disk = new MemoryDisk();
+  const { wal } = await openLog(disk);
+  wal.append(state(1), entries(1, 2));
+  await wal.sync();
+  let isWiping = false;
+  disk.before = ({ kind, path }) => {
+    if (!path.endsWith('2.wal')) return;
+    isWiping ||= kind === 'size';
+    if (isWiping && kind === 'write') throw Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' });
+  };
+  expect([await wal.cut(), wal.lastBeforeCut]).toEqual([false, null]);
+  disk.before = null;
+  expect([await wal.cut(), wal.lastBeforeCut]).toEqual([true, 2]);
+});
