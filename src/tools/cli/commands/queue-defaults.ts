@@ -267,8 +267,10 @@ export function defaultsReport(queue: WithDefaults, cluster: QueueDefaults): str
   const ofDefinitions = { ...values, ...asDefaults(retries.definitions) };
   const rows = NAMES.map((name) => {
     const set = shown(own, name);
-    if (set !== undefined)
-      return [...set, String(declared && shown(declared, name)) === String(set) ? 'definition' : 'function'];
+    const setBy = String(declared && shown(declared, name)) === String(set) ? 'definition' : 'function';
+    // Scripts read the row "attempts" after --retry-for. The sentences below the table have the duration.
+    if (set?.[0] === 'retry-for') return [LABELS[name], String(own.maxAttempts), setBy];
+    if (set !== undefined) return [...set, setBy];
     const [value, other] = [values[name], ofDefinitions[name]];
     if (value === undefined && name === 'runTimeoutMs') return [LABELS[name], 'none'];
     return [
