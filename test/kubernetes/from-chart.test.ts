@@ -75,6 +75,8 @@ describe.skipIf(NO_KUBERNETES)('a cluster with the chart of release 0.3.0', () =
   });
 
   it('runs the Deployment of k8s/workers', async () => {
+    // The role of KEDA's token is newer than the release.
+    await cluster.run('admin cluster upgrade');
     await cluster.follow('token create shop');
     await cluster.follow('checksum-keda');
     await cluster.run('kubectl -n $app apply -f k8s/workers/deployment.yaml');
