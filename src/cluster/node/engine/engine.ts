@@ -463,7 +463,7 @@ export class Engine {
   #openSequencer(appliedTerm: number): void {
     const { role, term } = this.cluster.standing;
     if (this.#sequencer.isOpen || role !== 'leader' || appliedTerm !== term) return;
-    this.#sequencer.open(term, this.#contact.ledUs);
+    this.#sequencer.open(this.#contact.ledUs);
     this.duties.reset();
     this.#router.announceReady();
     this.#clients.resend();

@@ -39,7 +39,6 @@ export class BatchSequencer {
   readonly pace = new EntryPace();
   readonly #parts: BatchSequencerParts;
   #open = false;
-  #term = 0;
   /** Accepted batches that are not proposed yet. */
   #held: Uint8Array[] = [];
   #heldBytes = 0;
@@ -68,9 +67,8 @@ export class BatchSequencer {
    * Starts to accept batches.
    * @param ledUs time for which the cluster has had a leader since the timestamp of the last applied entry, microseconds
    */
-  open(term: number, ledUs: number): void {
+  open(ledUs: number): void {
     this.#open = true;
-    this.#term = term;
     this.#clearHeld();
     this.#lastAccepted.clear();
     // Elapsed time does not advance while the cluster has no leader.
@@ -87,11 +85,6 @@ export class BatchSequencer {
     this.#tick?.cancel();
     this.#tick = null;
     this.#tickAtMs = Number.POSITIVE_INFINITY;
-  }
-
-  /** Raft term in which the sequencer was opened. */
-  get term(): number {
-    return this.#term;
   }
 
   /** Current elapsed time of the cluster, microseconds. */

@@ -55,7 +55,7 @@ describe('the batch sequencer', () => {
       },
     });
     incarnation = machine.nodeUp('n2');
-    sequencer.open(2, 0);
+    sequencer.open(0);
   });
 
   function batch(number: number): Uint8Array {
@@ -136,7 +136,7 @@ describe('the batch sequencer', () => {
   it('of a new leader expects the batch that follows the last one in the log', () => {
     machine.entry([batch(1)]);
     sequencer.close();
-    sequencer.open(3, 0);
+    sequencer.open(0);
     expect(sequencer.accept('n2', incarnation, 1, batch(1))).toBeNull();
     sequencer.flush();
     expect(proposed).toEqual([]);
@@ -147,7 +147,7 @@ describe('the batch sequencer', () => {
     sequencer.accept('n2', incarnation, 1, batch(1));
     sequencer.flush();
     sequencer.close();
-    sequencer.open(3, 0);
+    sequencer.open(0);
     proposed = [];
     expect(sequencer.accept('n2', incarnation, 1, batch(1))).toBeNull();
     sequencer.flush();
@@ -224,7 +224,7 @@ describe('the batch sequencer', () => {
     const before = machine.core.elapsedUs;
     sequencer.close();
     await pass(world, 60_000);
-    sequencer.open(3, 0);
+    sequencer.open(0);
     expect(sequencer.elapsedUs()).toBe(before);
     await pass(world, 5);
     expect(sequencer.elapsedUs()).toBe(before + 5_000);
@@ -253,7 +253,7 @@ describe('the batch sequencer', () => {
     });
     wall = Number.POSITIVE_INFINITY;
     expiryWall = world.clock(0).wallMs() + 100;
-    one.open(2, 0);
+    one.open(0);
     await pass(world, 1_050);
     one.flush();
     expect(proposed).toEqual([]);
