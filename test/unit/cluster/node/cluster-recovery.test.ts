@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Recovery } from '../../../../src/cluster/node/index.js';
 import type { SimNode } from '../../../simulator/cluster.js';
 import type { MemoryDisk } from '../../../simulator/memory-disk.js';
+import { timingOf } from '../../../support/timings.js';
 import { actorOf, grantOf } from '../state/access-fixture.js';
 import { BlobFixture, content } from './blob-fixture.js';
 import { jobSpec } from './parts.js';
@@ -90,6 +91,41 @@ describe('a cluster in which the data of every node is damaged', () => {
     const shown = await recover(fixture, fixture.cluster.nodes[0]!, 'n1', false);
     expect(shown.jobs).toBeLessThan(20);
     expect(shown.losses).toEqual([expect.stringContaining('an unknown number of later log entries')]);
+  });
+
+  it('reports that the log is gone, and that withdrawn tokens would be valid again', async () => {
+    const fixture = await SimFixture.started(30, { nodes: 1 });
+    const only = fixture.leader;
+    await fixture.settled(
+      only.node!.change('createToken', { name: 'ci', lifetimeMs: 0 }, { actor: actorOf('admin') }),
+    );
+    await fixture.settled(only.node!.engine!.snapshots.take());
+    await killAll(fixture);
+    for (const path of only.disk.paths()) if (path.startsWith('/data/wal/')) only.disk.lose(path);
+    await startDamaged(fixture);
+    expect((await recover(fixture, only, 'n1', false)).losses).toEqual([
+      'all later log entries would be lost: the log is gone',
+      'tokens and grants that the lost log entries withdrew would be valid again',
+    ]);
+  });
+
+  it('reports the schedules of a damaged page', async () => {
+    const fixture = await SimFixture.started(30, { nodes: 1 });
+    const only = fixture.leader;
+    const api = only.node!;
+    const job = jobSpec({ id: api.newJobId() });
+    const schedules = [{ name: 'nightly report', timing: timingOf('@daily'), paused: false, job }];
+    const set = { namespace: 'default', set: 'shop', schedules, requestId: api.newJobId(), dryRun: false };
+    await fixture.settled(api.change('applySchedules', set, {}));
+    await fixture.settled(api.engine!.snapshots.take());
+    await killAll(fixture);
+    const pack = only.disk
+      .paths()
+      .find((path) => path.includes('/pack-') && only.disk.contentOf(path).includes('nightly'))!;
+    only.disk.flipBit(pack, only.disk.contentOf(pack).indexOf('nightly'));
+    await startDamaged(fixture);
+    const { losses } = await recover(fixture, only, 'n1', false);
+    expect(losses.join()).toMatch(/up to \d+ schedules? would be lost with damaged pages/);
   });
 
   it('continues from the log of one node up to the damage, and can add the others again', async () => {
@@ -231,6 +267,18 @@ describe('a node without a majority', () => {
   });
 });
 
+it('a recovery has an unknown outcome if the new cluster does not start in 10 minutes', async () => {
+  const fixture = await SimFixture.started(34);
+  const [n1, ...gone] = fixture.cluster.nodes as [SimNode, ...SimNode[]];
+  for (const node of gone) node.kill();
+  await fixture.pass(3_000);
+  n1.stalls.add(() => (n1.node!.engine === null ? new Promise(() => {}) : null));
+  await expect(fixture.settled(n1.node!.recoverNode('n1', true, {}), 700_000)).rejects.toMatchObject({
+    outcome: 'UNKNOWN',
+    message: expect.stringContaining('n1 has not started the new cluster in time'),
+  });
+});
+
 describe('a payload outside the log that the recovered node lacks', () => {
   it('is reported, and restored from a node that still has it', async () => {
     const fixture = await BlobFixture.started(39);
@@ -321,6 +369,75 @@ describe('a recovery is refused', () => {
         '"gearmesh cluster replace n1", or, if n3 has no leader, use "gearmesh cluster recover n3"',
     );
     expect((await recover(fixture, n2, 'n3', false)).jobs).toBe(20);
+    // The damaged node still shows its data, for the comparison.
+    expect((await recover(fixture, n2, 'n1', false)).losses.join()).toContain('n3 belongs to the cluster');
+  });
+
+  it('while another recovery of the node is running', async () => {
+    const fixture = await SimFixture.started(34);
+    const [n1, ...gone] = fixture.cluster.nodes as [SimNode, ...SimNode[]];
+    for (const node of gone) node.kill();
+    await fixture.pass(3_000);
+    const both = [1, 2].map(() => refusal(n1.node!.recoverNode('n1', true, {})));
+    expect(await fixture.settled(Promise.all(both), 60_000)).toEqual([
+      'accepted',
+      'WRONG_STATE a recovery of n1 is already running',
+    ]);
+  });
+
+  it('if another node returns while the data is being read', async () => {
+    const fixture = await SimFixture.started(34, { nodes: 5 });
+    await submitMany(fixture, 0, 3);
+    const [n1, n2] = fixture.cluster.nodes as [SimNode, SimNode];
+    const { clusterId } = n1.node!;
+    await killAll(fixture);
+    void n1.start();
+    await fixture.until(() => Boolean(n1.node?.engine));
+    let isReading = false;
+    let resume = (): void => {};
+    const returned = new Promise<void>((resolve) => {
+      resume = resolve;
+    });
+    n1.stalls.add(({ kind, path }) => {
+      if (kind !== 'read' || !path.includes('/snapshots/')) return null;
+      isReading = true;
+      return returned;
+    });
+    const recovered = refusal(n1.node!.recoverNode('n1', true, {}));
+    await fixture.until(() => isReading);
+    void n2.start();
+    await fixture.until(() => n1.node!.engine!.board.current('n2') !== null);
+    resume();
+    expect(await fixture.settled(recovered)).toBe(
+      'WRONG_STATE other nodes are connected again: run the same command again',
+    );
+    expect([n1.node!.clusterId, asideOf(n1.disk)]).toEqual([clusterId, []]);
+  });
+
+  it('while the node is still loading its state', async () => {
+    const fixture = await SimFixture.started(34, { nodes: 1 });
+    const only = fixture.leader;
+    await killAll(fixture);
+    only.stalls.add(({ path }) => (path.includes('/snapshots/') ? fixture.world.sleep(60_000) : null));
+    void only.start();
+    await fixture.until(() => only.node?.phase === 'catching-up');
+    expect(await refusal(recover(fixture, only, 'n1', true))).toBe(
+      'WRONG_STATE n1 is starting or stopping: try again in a moment',
+    );
+  });
+
+  it('if its caller gives up while the node cannot be reached', async () => {
+    const fixture = await SimFixture.started(34);
+    const { leader, follower } = fixture;
+    follower.kill();
+    await fixture.pass(500);
+    const call = new AbortController();
+    const recovered = leader.node!.recoverNode(follower.name, true, { signal: call.signal });
+    call.abort();
+    await expect(fixture.settled(recovered, 500)).rejects.toMatchObject({
+      code: 'CANCELLED',
+      outcome: 'NOT_APPLIED',
+    });
   });
 
   it('by a node of an older version, with a message that says so', async () => {

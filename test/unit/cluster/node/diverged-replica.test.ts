@@ -123,6 +123,24 @@ describe('a replica whose state differs from the others', () => {
     expect(new Set(broken.disk.paths().flatMap((path) => /damaged-[^/]*/.exec(path) ?? [])).size).toBe(1);
   });
 
+  it.each([
+    ['while it ends its engine', 'catching-up'],
+    ['while it requests its replacement', 'forming'],
+  ])('can be stopped %s, and rebuilds its state at the next start', async (_, phase) => {
+    const broken = fixture.follower;
+    const marked = await fixture.submit(broken, { runTimeoutMs: RUN_TIMEOUT_MS });
+    await fixture.until(() => fixture.agree());
+    corruptState(fixture.core(broken));
+    await fixture.submit(fixture.leader);
+    await fixture.until(() => broken.node!.phase === phase, 2_000);
+    await fixture.settled(broken.stop());
+    expect(broken.fatal).toBeNull();
+    void broken.start();
+    await fixture.until(() => fixture.cluster.allReady(), 60_000);
+    await fixture.until(() => fixture.agree());
+    expect(fixture.core(broken).findJob('default', marked)!.runTimeoutMs).toBe(RUN_TIMEOUT_MS);
+  });
+
   it('rule: replicated inputs - a node in the minority continues to rebuild its state if it is killed meanwhile', async () => {
     const broken = fixture.follower;
     await fixture.submit(broken, { runTimeoutMs: RUN_TIMEOUT_MS });

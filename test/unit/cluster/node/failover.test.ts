@@ -12,7 +12,7 @@ describe('fast failover', () => {
   /** The other voters; null: this node has no vote. */
   let voters: readonly string[] | null;
   /** Answer of the other follower; null: it does not answer. */
-  let report: { lost: boolean; lastTerm: number; lastIndex: number; clockOff?: boolean } | null;
+  let report: unknown;
   let clockOff: boolean;
   let campaigns: number[];
   let failover: Failover;
@@ -79,6 +79,16 @@ describe('fast failover', () => {
     await pass(world, 2_000);
     expect(campaigns).toEqual([]);
   });
+
+  it.each(['lost', { lost: 'yes', lastTerm: 3, lastIndex: 10 }, { lost: true, lastTerm: 3 }])(
+    'does not count the malformed answer %j for the majority',
+    async (answer) => {
+      report = answer;
+      failover.peerLost('n1');
+      await pass(world, 2_000);
+      expect(campaigns).toEqual([]);
+    },
+  );
 
   it('replaces a sick leader whose report has reached only this node, if a majority answers', async () => {
     [reachable, isSick, report] = [true, true, null];

@@ -39,6 +39,9 @@ describe('the jobs of another caller', () => {
     const data = vi.spyOn(node.engine!.liveData, 'data');
     other.ack([token]);
     other.start(token);
+    const proposed = vi.spyOn(node.engine!.proposals, 'propose');
+    void other.pass(token, other.id);
+    expect(proposed).not.toHaveBeenCalled();
     other.progress(token, 1, 2, 'half');
     other.data(token, 0, [Buffer.from('chunk')]);
     await fixture.pass(100);

@@ -39,3 +39,31 @@ it('after an eviction, NOT_FOUND names the limit in reads and changes', async ()
   for (const call of calls)
     await expect(fixture.settled<unknown>(call())).rejects.toMatchObject({ code: 'NOT_FOUND', message });
 });
+
+it('a duplicate within the window of a deleted job gets the id of that job', async () => {
+  const fixture = await SimFixture.started(13, {
+    nodes: 1,
+    settings: { retainedJobsMax: 0, dedupeWindowMs: 60_000 },
+  });
+  const { leader } = fixture;
+  const unique = { waiting: false, replace: false, maxDelayMs: 0, windowMs: 3_600_000, fromEnd: false };
+  const fields = {
+    uniqueKey: 'u',
+    relations: { groupId: '', after: [], unique, readable: null, writable: null },
+  };
+  const { session, got } = await fixture.worker(leader, 1);
+  const jobId = await fixture.submit(leader, fields);
+  await fixture.until(() => got.length === 1);
+  const done = {
+    kind: 'complete',
+    result: Buffer.alloc(0),
+    resultBlob: null,
+    resultContentType: '',
+    dataCount: 0,
+  } as const;
+  await fixture.settled(session.settle([{ ...done, jobId, token: got[0]!.token }], 1));
+  leader.setClock(1_800_000);
+  await fixture.submit(leader, { function: 'other' });
+  await fixture.until(() => fixture.core(leader).endedJob(1) === null, 120_000);
+  expect(await fixture.submit(leader, fields)).toBe(jobId);
+});

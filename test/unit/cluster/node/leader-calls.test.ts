@@ -85,6 +85,16 @@ describe('a transfer of leadership', () => {
     expect(await fixture.settled(begun, 2)).toMatchObject({ code: 'NO_LEADER', outcome: 'NOT_APPLIED' });
   });
 
+  it('has an unknown outcome if the answer of the leader is incomplete', async () => {
+    const fixture = await SimFixture.started(3);
+    Object.assign(fixture.leader.node!, { transferLeadership: async () => ({ leader: 'n1', term: 2 }) });
+    await expect(fixture.settled(transfer(fixture.follower, ''))).rejects.toMatchObject({
+      code: 'INTERNAL',
+      outcome: 'UNKNOWN',
+      message: "the leader's answer has no revision",
+    });
+  });
+
   it('has the outcome NOT_APPLIED if the node has no connection to the leader', async () => {
     const fixture = await SimFixture.started(3);
     const { follower } = fixture;
@@ -241,6 +251,11 @@ describe('an error from another node', () => {
       outcome: 'UNKNOWN',
       message: 'boom',
     });
+  });
+
+  it('may consist of a code alone', () => {
+    const error = { code: 'NOT_FOUND', outcome: 'UNKNOWN', metadata: {}, violations: [] };
+    expect(errorFromWire('gone', { code: 'NOT_FOUND' })).toMatchObject(error);
   });
 
   it('contains only fields of the expected types', () => {

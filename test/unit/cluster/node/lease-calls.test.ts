@@ -3,6 +3,7 @@
  * does not report a valid lease as lost, and a granted lease is never reported as NOT_APPLIED.
  */
 import { describe, expect, it } from 'vitest';
+import type { CallOptions } from '../../../../src/cluster/node/contract/call-options.js';
 import type { Assignment } from '../../../../src/cluster/node/index.js';
 import type { SimNode } from '../../../simulator/cluster.js';
 import { SimFixture } from './sim-fixture.js';
@@ -26,7 +27,7 @@ function lease(
   return node.node!.leaseJobs({ ...REQUEST, ...over }, signal === undefined ? {} : { signal });
 }
 
-function complete(node: SimNode, jobId: string, token: number) {
+function complete(node: SimNode, jobId: string, token: number, call: CallOptions = {}) {
   const outcome = {
     kind: 'complete',
     seq: 0,
@@ -36,7 +37,7 @@ function complete(node: SimNode, jobId: string, token: number) {
     resultContentType: '',
     dataCount: 0,
   } as const;
-  return node.node!.settle('default', jobId, outcome, {});
+  return node.node!.settle('default', jobId, outcome, call);
 }
 
 describe('a lease without a request id', () => {
@@ -184,4 +185,52 @@ describe('a node that is behind', () => {
     const progress = late.node!.reportProgress(token + 1, 1, 2, '', {});
     await expect(fixture.settled(progress)).rejects.toMatchObject({ code: 'LEASE_LOST' });
   });
+});
+
+describe('a call on a lease', () => {
+  async function leased() {
+    const fixture = await SimFixture.started(3);
+    const { leader } = fixture;
+    const [id, other] = [await fixture.submit(leader), await fixture.submit(leader)];
+    const { token } = (await fixture.settled(lease(leader)))[0]!;
+    const state = () => fixture.core(leader).findJob('default', id)!.state;
+    return { fixture, leader, id, other, token, state };
+  }
+
+  it('does not settle the lease of another job than the named one, if the job id is checked', async () => {
+    const { fixture, leader, other, token, state } = await leased();
+    const { error } = await fixture.settled(complete(leader, other, token, { checksJobId: true }));
+    expect([error?.code, state()]).toEqual(['LEASE_LOST', 'running']);
+  });
+
+  it('is not applied if its caller has already given up', async () => {
+    const { fixture, leader, id, token, state } = await leased();
+    const settled = fixture.settled(complete(leader, id, token, { signal: AbortSignal.abort() }));
+    await expect(settled).rejects.toMatchObject({ code: 'CANCELLED', outcome: 'NOT_APPLIED' });
+    await fixture.pass(1_000);
+    expect(state()).toBe('running');
+  });
+
+  it('extends the valid leases, and reports the others as lost', async () => {
+    const { fixture, leader, token } = await leased();
+    const { ends } = await fixture.settled(leader.node!.extendLeases([token + 1, token], 120_000, {}));
+    expect(ends[0]).toMatchObject({ code: 'LEASE_LOST' });
+    expect(ends[1]).toBeGreaterThan(leader.node!.wallMs() + 110_000);
+  });
+});
+
+it('a lease of ordered functions takes the first one with a job, also at a node that is behind', async () => {
+  const fixture = await SimFixture.started(3);
+  const { leader, follower } = fixture;
+  await fixture.submit(follower, { function: 'low' });
+  fixture.cluster.network.cut(leader.name, follower.name);
+  await fixture.submit(leader, { function: 'high' });
+  fixture.cluster.network.heal();
+  const functions = ['high', 'low'].map((name) => ({ name, concurrency: 0, runTimeoutMs: 0 }));
+  for (const expected of [['high'], ['low'], []]) {
+    const jobs = await fixture.settled(
+      follower.node!.leaseJobs({ ...REQUEST, functions, isOrdered: true }, {}),
+    );
+    expect(jobs.map(({ job }) => job.function)).toEqual(expected);
+  }
 });

@@ -1,6 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import type { JobQuery } from '../../../../src/cluster/state/interface.js';
 import { SUPPORTED_LEVEL } from '../../../../src/cluster/state/levels.js';
+import { AT_MOST_ONCE, ENDLESS_RETRY, type Relations } from '../../../../src/cluster/state/types.js';
 import type { SimNode } from '../../../simulator/cluster.js';
+import { timingOf } from '../../../support/timings.js';
+import { jobSpec } from './parts.js';
 import { SimFixture } from './sim-fixture.js';
 
 const SETTLE_MS = 5_000;
@@ -98,6 +102,107 @@ describe('the feature level of a cluster', () => {
     expect(answer.level).toBe(SUPPORTED_LEVEL);
     await fixture.until(() => levels(fixture).every((level) => level === SUPPORTED_LEVEL));
     expect((await fixture.settled(fixture.follower.node!.raiseLevel({}))).level).toBe(SUPPORTED_LEVEL);
+  });
+
+  it('stops a node that cannot store the format of the new level', async () => {
+    const fixture = await started(7);
+    for (const node of fixture.cluster.nodes) await restart(fixture, node);
+    await fixture.pass(1_000);
+    const { leader, follower } = fixture;
+    follower.stalls.add(({ path }) =>
+      path.includes('/identity') ? Promise.reject(new Error('the disk is broken')) : null,
+    );
+    await fixture.settled(leader.node!.raiseLevel({}));
+    await fixture.until(() => !follower.up);
+    expect(follower.fatal?.message).toContain('the disk is broken');
+  });
+
+  it('has an unknown outcome if the requested raise is not committed in time', async () => {
+    const fixture = await started(7);
+    for (const node of fixture.cluster.nodes) await restart(fixture, node);
+    await fixture.pass(1_000);
+    const { leader } = fixture;
+    for (const other of fixture.others(leader)) fixture.cluster.network.cut(other.name, leader.name);
+    await expect(fixture.settled(leader.node!.raiseLevel({}), 30_000)).rejects.toMatchObject({
+      code: 'OUTCOME_UNKNOWN',
+      outcome: 'UNKNOWN',
+      message: expect.stringContaining(`feature level ${SUPPORTED_LEVEL} was proposed`),
+    });
+  });
+
+  const retry = { ...ENDLESS_RETRY, maxAttempts: AT_MOST_ONCE, fallbacks: 0 };
+
+  it.each([false, true])(
+    'keeps a job of a higher level out of the log (all or nothing: %s)',
+    async (allOrNothing) => {
+      const fixture = await started(10);
+      const api = fixture.leader.node!;
+      const specs = [jobSpec({ id: api.newJobId() }), jobSpec({ id: api.newJobId(), retry })];
+      const results = await fixture.settled(api.submit('default', specs, { allOrNothing }));
+      const refusal = expect.stringContaining('at-most-once needs feature level 6');
+      expect(results.map(({ error }) => error?.message)).toEqual([
+        allOrNothing ? refusal : undefined,
+        refusal,
+      ]);
+      expect(fixture.core(fixture.leader).counts().jobs).toBe(allOrNothing ? 0 : 1);
+    },
+  );
+
+  it('rejects a step of a fan-out below its level', async () => {
+    const fixture = await started(10);
+    const api = fixture.leader.node!;
+    const relations = { after: [{ isGroup: false, id: api.newJobId(), on: 'each' }] } as unknown as Relations;
+    const [result] = await fixture.settled(
+      api.submit('default', [jobSpec({ id: api.newJobId(), relations })], { allOrNothing: false }),
+    );
+    expect(result!.error?.message).toContain('a fan-out or an undo step needs feature level 6');
+  });
+
+  it('rejects a schedule with a job of a higher level', async () => {
+    const fixture = await started(10);
+    const api = fixture.leader.node!;
+    const schedules = [
+      { name: 'a', timing: timingOf('@daily'), paused: false, job: jobSpec({ id: api.newJobId(), retry }) },
+    ];
+    const set = { namespace: 'default', set: 'shop', schedules, requestId: api.newJobId(), dryRun: false };
+    await expect(fixture.settled(api.change('applySchedules', set, {}))).rejects.toThrow(
+      'at-most-once needs feature level 6',
+    );
+  });
+
+  it('rejects the outcomes of a higher level, keeps their leases, and applies the others', async () => {
+    const fixture = await started(11);
+    const { leader } = fixture;
+    for (let i = 0; i < 3; i++) await fixture.submit(leader);
+    const { session, got } = await fixture.worker(leader, 3);
+    await fixture.until(() => got.length === 3);
+    const lease = (at: number) => ({ token: got[at]!.token, jobId: got[at]!.job.id });
+    const snooze = { ...lease(0), kind: 'snooze', delayMs: 1_000 } as const;
+    const release = { ...lease(1), kind: 'release', reason: '' } as const;
+    const suspend = { ...lease(2), kind: 'suspend', steps: ['a'] } as const;
+    const results = await fixture.settled(session.settle([snooze, release, suspend], 0));
+    expect(results.map(({ token, error }) => [token, error?.message])).toEqual([
+      [snooze.token, expect.stringContaining('a snooze needs feature level 5')],
+      [release.token, undefined],
+      [suspend.token, expect.stringContaining('a step needs feature level 6')],
+    ]);
+    const single = leader.node!.settle('default', snooze.jobId, { ...snooze, seq: 0 }, {});
+    await expect(fixture.settled(single)).rejects.toThrow('a snooze needs feature level 5');
+    expect(got.slice(0, 3).map(({ token }) => leader.node!.leaseStatus(token) !== null)).toEqual([
+      true,
+      false,
+      true,
+    ]);
+  });
+
+  it.each([
+    [{ key: 'k' }, 'a filter by key or schedule needs feature level 4'],
+    [{ groupId: 'g' }, 'a filter by group needs feature level 5'],
+  ])('rejects a list of jobs with the filter %j of a higher level', async (filter, message) => {
+    const fixture = await started(12);
+    const query = { namespace: 'default', pageSize: 10, after: 0, budget: 10, ...filter } as JobQuery;
+    const listed = fixture.leader.node!.listJobs(query, { consistency: 'eventual', minRevision: 0 });
+    await expect(fixture.settled(listed)).rejects.toThrow(message);
   });
 
   it('rejects a call that needs a higher level, and names the node that prevents it', async () => {

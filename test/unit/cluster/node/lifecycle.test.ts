@@ -54,6 +54,30 @@ describe('a node', () => {
     expect(first!.fatal).toBeNull();
   });
 
+  it('starts no engine if it is stopped while it reads its snapshot', async () => {
+    await ready();
+    const first = cluster.nodes[0]!;
+    first.kill();
+    let stopped: Promise<void> | undefined;
+    first.stalls.add(({ path }) => {
+      if (path.includes('/snapshots/')) stopped ??= first.node?.stop();
+      return null;
+    });
+    void first.start();
+    await world.run(world.now + 1_000, () => stopped !== undefined);
+    expect(await settled(stopped!, 5_000)).toBeUndefined();
+    expect([first.node!.engine, first.fatal]).toEqual([null, null]);
+  });
+
+  it('reports that it is not among its own peers, and forms no cluster', async () => {
+    const events: string[] = [];
+    cluster.onLog = (_, event) => events.push(event);
+    const stranger = cluster.enter();
+    void stranger.start();
+    await world.run(30_000, () => events.includes('formation.no_member'));
+    expect([events.at(-1), stranger.node?.phase]).toEqual(['formation.no_member', 'forming']);
+  });
+
   it('can be replaced by an empty disk before any snapshot was taken', async () => {
     await ready();
     const leader = cluster.leader!;

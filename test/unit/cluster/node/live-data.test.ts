@@ -320,10 +320,84 @@ describe('data of a running job', () => {
     expect(worker.liveData.streams).toBe(0);
   });
 
-  it('ends with an error if the job is deleted', () => {
+  it('rule: skipped log - watchers learn once of each start, and of each return to the queue, that was skipped', () => {
+    const waiting = job({ seq: SEQ });
+    client.jobWatchers.add(waiting, watcher);
+    for (const view of [waiting, running(1), running(1), running(2, 2), waiting, waiting]) {
+      client.jobs.set(SEQ, view);
+      client.jobWatchers.resync();
+    }
+    expect(events).toEqual(['accepted', 'started', 'started', 'queued']);
+  });
+
+  it('still precedes the end of its job if a snapshot is installed in between', () => {
+    both(running(1), 'started');
+    client.jobWatchers.add(running(1), watcher);
+    client.become(ended(1), 'ended');
+    client.jobWatchers.resync();
+    send(1, 0, 'a');
+    expect(events.slice(2)).toEqual(['data 1 0 a', 'ended']);
+  });
+
+  it('is a gap for a second watcher at the same node that has missed it', () => {
+    both(running(1), 'started');
+    client.jobWatchers.add(running(1), { ...watcher, state: () => {}, data: () => {} });
+    send(1, 0, 'a', 'b');
+    client.jobWatchers.add(running(1), watcher);
+    send(1, 2, 'c');
+    expect(events).toEqual(['accepted', 'started', 'gap 0-1', 'data 1 2 c']);
+    expect([2, 3].map((count) => client.jobWatchers.hasAtLeast(count))).toEqual([true, false]);
+  });
+
+  it('is reported once if a worker or a node repeats it, also after the next start', () => {
+    both(running(1), 'started');
+    client.jobWatchers.add(running(1), watcher);
+    send(1, 0, 'a', 'b');
+    send(1, 0, 'a');
+    client.jobWatchers.data(SEQ, 1, 1, [Buffer.from('b')]);
+    both(running(2, 2), 'started');
+    client.jobWatchers.data(SEQ, 1, 1, [Buffer.from('b')]);
+    expect(events.slice(2)).toEqual(['data 1 0 ab', 'started']);
+  });
+
+  it('keeps its numbers in the replay if the worker has skipped chunks', () => {
+    both(running(1), 'started');
+    send(1, 0, 'a');
+    send(1, 3, 'd');
+    client.jobWatchers.add(running(1), watcher);
+    expect(events.slice(2)).toEqual(['gap 0-2', 'data 1 3 d']);
+  });
+
+  it('of a replaced lease is dropped, with its progress, by the nodes of the worker and of the watcher', () => {
+    both(running(2, 2), 'started');
+    send(2, 0, 'new');
+    send(1, 1, 'old');
+    worker.liveData.progress(SEQ, 1, 1, 2, '');
+    client.jobWatchers.add(running(2, 2), watcher);
+    client.jobWatchers.progress(SEQ, 1, 1, 2, '');
+    expect(events.slice(2)).toEqual(['data 2 0 new']);
+  });
+
+  it.each([
+    { reports: 300, chars: 0, kept: 256 },
+    { reports: 10, chars: 16 * 1024, kept: 4 },
+  ])(
+    'includes the last $kept of $reports progress reports with $chars characters',
+    ({ reports, chars, kept }) => {
+      both(running(1), 'started');
+      for (let i = 1; i <= reports; i++) worker.liveData.progress(SEQ, 1, i, reports, 'x'.repeat(chars));
+      client.jobWatchers.add(running(1), watcher);
+      expect(events.slice(2)).toEqual(
+        Array.from({ length: kept }, (_, i) => `progress ${reports - kept + i + 1}`),
+      );
+    },
+  );
+
+  it.each(['an entry', 'a snapshot'])('ends with an error if %s deletes the job', (what) => {
     client.jobWatchers.add(job({ seq: SEQ }), watcher);
     client.jobs.clear();
-    client.jobWatchers.resync();
+    if (what === 'an entry') client.jobWatchers.job(SEQ, 'deleted');
+    else client.jobWatchers.resync();
     expect(events).toEqual(['accepted', 'failed NOT_FOUND']);
   });
 

@@ -1,6 +1,10 @@
 import { expect, it } from 'vitest';
 import type { NodeStatus } from '../../../../src/cluster/node/known/status.js';
-import { LogHistory, type StoredHistory } from '../../../../src/cluster/node/replication/log-history.js';
+import {
+  LogHistory,
+  readHistory,
+  type StoredHistory,
+} from '../../../../src/cluster/node/replication/log-history.js';
 import { SUPPORTED_LEVEL } from '../../../../src/cluster/state/levels.js';
 import { SeededRandom } from '../../../simulator/random.js';
 import { World } from '../../../simulator/world.js';
@@ -71,4 +75,20 @@ it('finds the conflict if an old copy has begun a term where the other log conti
 it('stores the rows of release 0.7.0 at its level', async () => {
   const { stored } = await restarted({ terms: [1, 1, 2], content: 'a' }, 9);
   expect(stored.terms.map((row) => row.length)).toEqual([3, 3]);
+});
+
+it('keeps the newest 1,000 terms, and the 1,000 disks that reported last', async () => {
+  const numbers = Array.from({ length: 1_002 }, (_, i) => i + 1);
+  const { history, stored } = await restarted({ terms: numbers, content: 'a' });
+  expect(stored.terms.map(([term]) => term)).toEqual(numbers.slice(2));
+  for (const number of numbers) {
+    history.peerApplied('busy', number);
+    history.peerApplied(`disk ${number}`, 7);
+  }
+  expect(['busy', 'disk 3', 'disk 4'].map((disk) => history.appliedBy(disk))).toEqual([1_002, 0, 7]);
+});
+
+it('a history that cannot be read counts as empty', async () => {
+  const directory = { readNote: () => Promise.reject(new Error('damaged')) };
+  expect(await readHistory(directory as never)).toEqual({ terms: [], applied: [] });
 });

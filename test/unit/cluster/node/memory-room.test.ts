@@ -73,3 +73,54 @@ it('old ended jobs give up their keys before memory is low', async () => {
   expect(ended()).toBe(5_000);
   await fixture.until(() => fixture.agree());
 });
+
+it('while memory is low, a node rejects a watcher above 1,000, and a worker that would make too many offers', async () => {
+  const { fixture, fill } = await crowded();
+  const { leader } = fixture;
+  const api = leader.node!;
+  const id = await fixture.submit(leader);
+  const nothing = (): void => {};
+  const watcher = { state: nothing, progress: nothing, data: nothing, dataGap: nothing, failed: nothing };
+  const watch = () =>
+    api.watchJob('default', id, { ...watcher }, { consistency: 'eventual', minRevision: 0 });
+  for (let i = 0; i < 67; i++) await fixture.worker(leader, 0);
+  await fill([leader], 0.9);
+  for (let i = 0; i < 1_000; i++) await watch();
+  await expect(watch()).rejects.toMatchObject({ metadata: { limit: FULL } });
+  const functions = Array.from({ length: 300 }, (_, i) => ({
+    name: `f${i}`,
+    concurrency: 0,
+    runTimeoutMs: 0,
+  }));
+  const open = { namespace: 'default', name: 'w', functions, resumable: true, credit: 0 };
+  await expect(fixture.settled(api.openSession(open, {} as never))).rejects.toMatchObject({
+    metadata: { limit: FULL },
+  });
+  await fixture.worker(leader, 0);
+});
+
+it('rejects a call whose new functions would not fit into the free memory', async () => {
+  const { fixture, submit, fill } = await crowded();
+  await fill([fixture.leader], 0.999);
+  const jobs = (count: number) => Array.from({ length: count }, (_, i) => ({ function: `f${i}` }));
+  expect(await submit(fixture.leader, 'shop', ...jobs(300))).toBe(FULL);
+  expect(await submit(fixture.leader, 'shop', ...jobs(100))).toBe('ok');
+});
+
+it('while memory is full, a limit for a new function is rejected', async () => {
+  const { fixture, fill } = await crowded();
+  await fill([fixture.leader], 1.1);
+  const limit = (fn: string) => {
+    const request = {
+      namespace: 'default',
+      name: fn,
+      reach: null,
+      functions: [fn],
+      change: { runningMax: 1 },
+      pauseMs: undefined,
+    };
+    return fixture.settled(fixture.leader.node!.change('setSharedLimit', request, {}));
+  };
+  await expect(limit('new')).rejects.toMatchObject({ metadata: { limit: FULL } });
+  await limit('f1');
+});

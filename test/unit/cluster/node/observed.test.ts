@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { CallTimes } from '../../../../src/cluster/node/calls/call-times.js';
 import type { Outcome } from '../../../../src/cluster/state/types.js';
 import { SimFixture } from './sim-fixture.js';
 
@@ -119,4 +120,14 @@ describe('the observer of a node', () => {
     expect(ended[0]).toBeGreaterThan(2_900_000);
     expect(ran).toEqual([{ ms: expect.closeTo(2_000, -2), fn: 'default/f' }]);
   });
+});
+
+it('a start counts once while its lease is among the last 10,000', () => {
+  const counted: number[] = [];
+  const times = new CallTimes({ started: (token: number) => counted.push(token) } as never);
+  const core = { seqOfToken: () => 1, waitedUs: (token: number) => token };
+  const lease = (token: number) => times.leased(core as never, [{ token } as never]);
+  for (let token = 1; token <= 10_002; token++) lease(token);
+  for (const token of [3, 10_002, 2]) lease(token);
+  expect(counted.slice(10_002)).toEqual([2]);
 });

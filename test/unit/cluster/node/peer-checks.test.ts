@@ -26,3 +26,15 @@ function setsDataAside(ownConflict: number): boolean {
 it('a node that has found a conflict keeps its data, even if the peer has found only an old copy', () => {
   expect([setsDataAside(0), setsDataAside(8)]).toEqual([true, false]);
 });
+
+it('a status or an answer that arrives after the end of its connection has no effect', () => {
+  const checks = new PeerChecks({
+    transport: { hello: () => null },
+    history: { writeSoon() {} },
+  } as unknown as PeerChecksParts);
+  checks.connected('n1');
+  checks.lost('n1');
+  expect(checks.check('n1', status())).toEqual({ applied: 0, conflict: 0 });
+  checks.answered('n1', { applied: 0, conflict: 0 });
+  expect([checks.hasStatus('n1'), checks.isTrusted('n1')]).toEqual([false, false]);
+});

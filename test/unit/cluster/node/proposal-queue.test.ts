@@ -315,6 +315,14 @@ describe('the proposal queue', () => {
     ]);
   });
 
+  it('cannot withdraw a call that has already failed', () => {
+    const withdraw = [call('large', { bytes: 2_000 })];
+    proposals.close();
+    withdraw.push(call('late'));
+    expect(withdraw.map((one) => one())).toEqual([false, false]);
+    expect(results).toEqual(['large LIMIT_REACHED NOT_APPLIED', 'late SHUTTING_DOWN NOT_APPLIED']);
+  });
+
   it('ignores the batches of other nodes', () => {
     const effects = new LocalEffects({ proposals } as never);
     proposals.begin(machine.nodeUp('n1'));

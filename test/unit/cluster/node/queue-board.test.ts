@@ -6,7 +6,7 @@ import type { QueueCounters } from '../../../../src/cluster/state/inspect/tally.
 import { systemRandom } from '../../../../src/shared/common/random.js';
 import { UlidSource } from '../../../../src/shared/common/ulid.js';
 import { EPOCH_WALL_MS, type World } from '../../../simulator/world.js';
-import { jobSpec, Machine, newWorld, pass } from './parts.js';
+import { jobSpec, Machine, newWorld, pass, settled } from './parts.js';
 import { SimFixture } from './sim-fixture.js';
 
 const FUNCTIONS = 3_000;
@@ -139,6 +139,20 @@ describe('the board of queues', () => {
     await pass(world, 2_000);
     expect(seen[1]!.length).toBe(seen[0]!.length + 2);
     expect(seen[1]).toEqual([...seen[1]!].sort());
+  });
+
+  it('does not let a caller wait for the changes that are being collected for a watcher', async () => {
+    const { number } = await settled(world, board.current(undefined));
+    await pass(world, 5_000);
+    void board.after(number, undefined);
+    change('f1');
+    expect((await settled(world, board.current(undefined), 5)).number).toBe(number + 1);
+  });
+
+  it('reads nothing for a caller that has already given up', async () => {
+    await expect(board.current(AbortSignal.abort())).rejects.toMatchObject({ code: 'CANCELLED' });
+    await pass(world, 2_000);
+    expect(visited).toBe(0);
   });
 
   it('rejects all waiting calls if there is no state to read, and serves later ones', async () => {

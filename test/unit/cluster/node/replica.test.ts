@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { LogEntry, Output, SnapshotMark } from '../../../../src/cluster/consensus/types.js';
 import { Replica } from '../../../../src/cluster/node/replication/replica.js';
-import { newWorld, pass } from './parts.js';
+import { newWorld, pass, settled } from './parts.js';
 
 const noOutput: Output = {
   hardState: null,
@@ -24,7 +24,8 @@ function entries(from: number, to: number): LogEntry[] {
 }
 
 describe('a replica', () => {
-  function newReplica() {
+  /** `failsAt`: index of an entry that cannot be applied. */
+  function newReplica(failsAt = 0) {
     const world = newWorld();
     const clock = world.clock(0);
     const outputs: Output[] = [];
@@ -51,6 +52,7 @@ describe('a replica', () => {
       observer: { synced: () => {}, applied: () => {} } as never,
       send: () => done.push('sent'),
       apply: (entry) => {
+        if (entry.index === failsAt) throw new Error('defect');
         now += 4;
         done.push(`applied ${entry.index}`);
       },
@@ -109,6 +111,47 @@ describe('a replica', () => {
     replica.pump();
     await pass(world, 100);
     expect(done).toContain('read r');
+  });
+
+  it('reports a write that needs no sync at once, but not before an earlier sync has ended', async () => {
+    const { world, outputs, done, replica } = newReplica();
+    for (const write of [1, 2, 3]) {
+      outputs.push({ ...noOutput, mustSync: write === 2, write });
+      replica.pump();
+    }
+    expect(done).toEqual(['persisted 1']);
+    await pass(world, 10);
+    expect(done).toEqual(['persisted 1', 'synced', 'persisted 2', 'persisted 3']);
+  });
+
+  it('stops for good if an entry fails in a later turn of the event loop', async () => {
+    const { world, outputs, done, replica } = newReplica(5);
+    outputs.push({ ...noOutput, committed: entries(1, 9) });
+    replica.pump();
+    expect(done.at(-1)).toBe('applied 3');
+    await pass(world, 10);
+    outputs.push({ ...noOutput, committed: entries(10, 10), messages: [{} as never] });
+    replica.pump();
+    await pass(world, 10);
+    expect(done.slice(3)).toEqual(['applied 4', 'fatal defect']);
+  });
+
+  it('sends the messages that arrive together with a snapshot after its installation', async () => {
+    const { world, outputs, done, replica } = newReplica();
+    outputs.push({ ...noOutput, snapshot: mark, mustSync: true, write: 1, messages: [{} as never] });
+    replica.pump();
+    await pass(world, 100);
+    expect(done).toEqual(['install begins', 'install ends', 'sent', 'synced', 'persisted 1']);
+  });
+
+  it('installs no snapshot if it is stopped during the sync before it', async () => {
+    const { world, outputs, done, replica } = newReplica();
+    outputs.push({ ...noOutput, entries: entries(1, 1), mustSync: true, write: 1 });
+    replica.pump();
+    outputs.push({ ...noOutput, snapshot: mark, mustSync: true, write: 2 });
+    replica.pump();
+    await settled(world, replica.stop());
+    expect(done).toEqual(['synced']);
   });
 
   it('stops only after a sync or the installation of a snapshot has ended', async () => {

@@ -52,3 +52,82 @@ it('below level 5, the call names the level', async () => {
     ),
   );
 });
+
+it('an error names the schedule and its position in the set', async () => {
+  const fixture = await SimFixture.started(3);
+  const { leader } = fixture;
+  const api = leader.node!;
+  Object.assign(leader.zoneData, { offsetsOf: (name: string) => (name === 'x/x' ? null : () => 0) });
+  await expect(
+    fixture.settled(api.change('applySchedules', requestOf(api, ['A/a', 'X/x']), {})),
+  ).rejects.toMatchObject({
+    code: 'INVALID_FIELD',
+    message: expect.stringMatching(/^schedule "X\/x": timing.time_zone: "X\/x" is not a known time zone/),
+    violations: [{ field: 'schedules[1].timing.time_zone' }],
+  });
+});
+
+it('a set above 512 KiB is rejected before it reaches the log', async () => {
+  const fixture = await SimFixture.started(4);
+  const api = fixture.leader.node!;
+  const request = requestOf(api, ['A/a', 'B/b', 'C/c']);
+  const schedules = request.schedules.map((one) => ({
+    ...one,
+    job: { ...one.job, payload: Buffer.alloc(200_000) },
+  }));
+  await expect(
+    fixture.settled(api.change('applySchedules', { ...request, schedules }, {})),
+  ).rejects.toMatchObject({
+    code: 'PAYLOAD_TOO_LARGE',
+    message: expect.stringContaining('divide the set'),
+  });
+});
+
+it('a set is rejected if it takes the unique key of a schedule outside it, or has no future time', async () => {
+  const fixture = await SimFixture.started(5);
+  const api = fixture.leader.node!;
+  const apply = (set: string, uniqueKey: string, timing = timingOf('@daily')) => {
+    const schedules = [{ name: 'a', timing, paused: false, job: jobSpec({ id: api.newJobId(), uniqueKey }) }];
+    return fixture.settled(api.change('applySchedules', { ...requestOf(api, []), set, schedules }, {}));
+  };
+  const { ids } = await apply('shop', 'k');
+  await expect(apply('other', 'k')).rejects.toMatchObject({
+    code: 'ID_REUSED',
+    metadata: { scheduleId: ids[0]![1] },
+  });
+  Object.assign(fixture.leader.zoneData, { offsetsOf: () => () => 3_600_000 });
+  const late = timingOf('@daily', { timeZone: 'A/a', startWall: Date.UTC(2100, 0) });
+  await expect(apply('other', 'l', late)).rejects.toMatchObject({
+    code: 'INVALID_FIELD',
+    violations: [{ field: 'schedules[0].timing' }],
+  });
+});
+
+it('a preview ends with the last time of its timing, and reads each time zone once', async () => {
+  const fixture = await SimFixture.started(6);
+  const { leader } = fixture;
+  const now = leader.node!.wallMs();
+  const timing = timingOf('@daily', { timeZone: 'A/a', endWall: now + 3 * 86_400_000 });
+  const preview = () =>
+    fixture.settled(leader.node!.previewSchedule({ timing, anchorWall: now, afterWall: now, count: 9 }));
+  Object.assign(leader.zoneData, { offsetsOf: () => () => 3_600_000 });
+  const first = await preview();
+  expect(first.times).toHaveLength(3);
+  Object.assign(leader.zoneData, { offsetsOf: () => null });
+  expect(await preview()).toEqual(first);
+});
+
+it('a set is rejected if one of its payloads exceeds the limit', async () => {
+  const fixture = await SimFixture.started(7, { nodes: 1, settings: { payloadBytesMax: 1_024 } });
+  const api = fixture.leader.node!;
+  const request = requestOf(api, ['UTC']);
+  const schedules = request.schedules.map((one) => ({
+    ...one,
+    job: { ...one.job, payload: Buffer.alloc(1_025) },
+  }));
+  await expect(
+    fixture.settled(api.change('applySchedules', { ...request, schedules }, {})),
+  ).rejects.toMatchObject({
+    metadata: { limit: 'limits.payload-bytes-max' },
+  });
+});
