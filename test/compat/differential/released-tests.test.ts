@@ -24,6 +24,8 @@ const SETTINGS = {
   expect: { poll: { timeout: 45_000 } },
 };
 const RELEASED = ['test', 'docs', 'examples', 'sdk/go/*_test.go'];
+/** It implements an internal interface of the present sources, so that of the release does not fit. */
+const FAKE_NODE = 'test/unit/server/api/grpc/fake-node.ts';
 
 /** The tests that must fail, each as `FILE: TITLE`. */
 const DIFFERENCES: string[] = [];
@@ -47,6 +49,7 @@ it('the last release passes its own tests with the present code', { timeout: LIM
     });
   for (const path of ['node_modules', 'dist']) symlinkSync(join(ROOT, path), join(cwd, path), 'dir');
   extractReleased(releasesWithSdk('go').at(-1)!, RELEASED, cwd);
+  cpSync(join(ROOT, FAKE_NODE), join(cwd, FAKE_NODE));
   writeFileSync(join(cwd, 'vitest.config.mjs'), `export default ${JSON.stringify({ test: SETTINGS })};`);
 
   const args = ['node_modules/vitest/vitest.mjs', 'run', '--reporter=json', '--outputFile=report.json'];
