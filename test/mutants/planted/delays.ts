@@ -12,12 +12,6 @@ export const DELAYED: readonly Mutant[] = [
       '* 1000)',
     ],
     ['signs of life are ignored', 'delays - each job starts once', 'this.port.activity ?? 0', '0'],
-    [
-      'a run timeout passes without room',
-      'delays - each job starts once',
-      'if (job.dueUs !== 0) job.dueUs = Math.max(',
-      'if (false) job.dueUs = Math.max(',
-    ],
     ['a delivery leaves no trace', 'delays - the job of a', 'recordDelivery(state, job);', ';'],
   ]),
   ...shownBy('test/unit/cluster/node/waiting-for-room.test.ts', [
@@ -26,6 +20,12 @@ export const DELAYED: readonly Mutant[] = [
       'room - a poll',
       'for (const token of tokens) undelivered.add(token);',
       '',
+    ],
+    [
+      'a run timeout passes without room',
+      'room - the run timeout begins',
+      'if (job.dueUs !== 0) job.dueUs = Math.max(',
+      'if (false) job.dueUs = Math.max(',
     ],
     ['a run timeout passes while a result waits', 'room - a result', 'this.port.isHeld ?', 'false ?'],
   ]),
