@@ -42,7 +42,8 @@ export type RelationEvent =
   | { readonly type: 'raised' }
   /** From feature level 7: the submission of a member has joined this job. */
   | { readonly type: 'joined'; readonly job: string; readonly group: number }
-  | { readonly type: 'leased'; readonly job: string; readonly payload: string }
+  /** `uniqueKey`: as in `JobAccepted`, which a move to another function outdates. */
+  | { readonly type: 'leased'; readonly job: string; readonly payload: string; readonly uniqueKey?: string }
   | { readonly type: 'released' | 'deleted'; readonly job: string }
   /** `mayStopKey`: the job has a key and had failed. Its retry then may ignore the unique key. */
   | { readonly type: 'retried'; readonly job: string; readonly mayStopKey: boolean }

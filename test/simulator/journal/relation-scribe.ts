@@ -57,7 +57,13 @@ export class RelationScribe implements Scribe<RelationEvent> {
         if (job === undefined) return;
         this.#readGroups(core, events);
         this.#leases.set(token, job);
-        events.push({ type: 'leased', job, payload: Buffer.from(core.assignedJob(seq)!.payload).toString() });
+        const view = core.assignedJob(seq)!;
+        events.push({
+          type: 'leased',
+          job,
+          payload: Buffer.from(view.payload).toString(),
+          uniqueKey: uniqueKeyOf(view),
+        });
       },
       leaseLost: (_session, _epoch, _seq, token) => release(token),
       outcome: (_position, token, refusal) => refusal === null && release(token),

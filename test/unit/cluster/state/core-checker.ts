@@ -19,6 +19,9 @@ export class CoreChecker {
   readonly #skipped = new Set<number>();
   /** Ids of guests, and of the jobs that conditions have named. They may be kept beyond `retainedJobsMax`, as may members of groups. */
   readonly #awaited = new Set<string>();
+  /** The first function of each job by its seq, and the jobs that have left it. They are no submissions of their new function. */
+  readonly #firstFunctions = new Map<number, string>();
+  readonly #moved = new Set<number>();
   #lastToken = 0;
   /** The queues before the entry; null from its first batch on. Schedules fire before the batches, under the former limits. */
   #formerQueues: ReturnType<Core['queues']> | null = null;
@@ -51,7 +54,9 @@ export class CoreChecker {
       if (state !== 'failed' || !key || this.#core.level < SINCE.repetitionComparesOptions) continue;
       if (this.#core.key(namespace, fn, key).held?.blockedBy === id) this.#exempt.add(seq);
     }
-    for (const { seq, after = [], error } of jobs) {
+    for (const { seq, function: fn, after = [], error } of jobs) {
+      if (!this.#firstFunctions.has(seq)) this.#firstFunctions.set(seq, fn);
+      if (this.#firstFunctions.get(seq) !== fn) this.#moved.add(seq);
       for (const { id } of after) this.#awaited.add(id);
       if (error?.code === 'SKIPPED' || error?.code === 'NOT_NEEDED') this.#skipped.add(seq);
     }
@@ -258,7 +263,7 @@ export class CoreChecker {
         expect(queue.waiting[priority]).toBe(waiting);
       }
       const { totals } = queue;
-      expect(totals.submitted).toBeGreaterThanOrEqual(mine.length);
+      expect(totals.submitted).toBeGreaterThanOrEqual(mine.filter(({ seq }) => !this.#moved.has(seq)).length);
       // No session with credit may be idle while a job for it waits, unless its limit for the function is reached.
       const unheld = mine.some(
         ({ state, token, held }) => state === 'queued' && token === 0 && held === undefined,
