@@ -237,7 +237,7 @@ it('queues defaults computes the attempts from the backoff in force, and removes
   );
   await cli('queues defaults patient --backoff 1h --keep-failed 30d');
   expect(await cli('queues defaults patient --retry-for 2d')).toMatch(
-    /retry-for +2d +function[\s\S]*49 attempts.*about 2d\./,
+    /attempts +49 +function[\s\S]*49 attempts.*about 2d\./,
   );
   expect((await client.get(jobId)).retry).toMatchObject({ maxAttempts: 49, maxBackoffMs: HOUR_MS });
   expect(await cli('queues list')).toContain('defaults: retry-for 2d, backoff 1h, keep-failed 30d');

@@ -90,7 +90,7 @@ it('a deployment keeps what an operator has set, and the operator can return to 
   const sync = defineJob('sync', { retry: { maxAttempts: 3 }, runTimeoutMs: 5_000 });
   await client.queues.declareDefaults([sync]);
   const { stdout } = await cli(cluster, 'queues', 'defaults', 'sync', '--retry-for', '2d');
-  expect(stdout).toMatch(/^retry-for +2d +function\n[\s\S]*^run-timeout +5s +definition\n/m);
+  expect(stdout).toMatch(/^attempts +585 +function +60\n[\s\S]*^run-timeout +5s +definition\n/m);
   expect(stdout).toMatch(
     /Background jobs have 60 attempts, .* about 2d.*\nForeground jobs have 585 attempts, .* about 2d/,
   );

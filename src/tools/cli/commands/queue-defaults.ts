@@ -269,14 +269,13 @@ export function defaultsReport(queue: WithDefaults, cluster: QueueDefaults): str
     const set = shown(own, name);
     const setBy = String(declared && shown(declared, name)) === String(set) ? 'definition' : 'function';
     // Scripts read the row "attempts" after --retry-for. The sentences below the table have the duration.
-    if (set?.[0] === 'retry-for') return [LABELS[name], String(own.maxAttempts), setBy];
-    if (set !== undefined) return [...set, setBy];
+    if (set !== undefined && set[0] !== 'retry-for') return [...set, setBy];
     const [value, other] = [values[name], ofDefinitions[name]];
     if (value === undefined && name === 'runTimeoutMs') return [LABELS[name], 'none'];
     return [
       LABELS[name],
       value === undefined ? '?' : valueText(name, value),
-      'cluster',
+      set === undefined ? 'cluster' : setBy,
       ...(other === undefined || other === value ? [] : [valueText(name, other)]),
     ];
   });
