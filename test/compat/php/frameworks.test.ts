@@ -418,7 +418,8 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP', () => {
       const { jobId } = await app.client.submit('default', 'no envelope}');
       const { output } = await app.start(...work).ended;
       const { error } = await app.client.get(jobId);
-      expect(error?.message).toContain('Could not decode');
+      // Newer releases of Symfony reject the body when they check its signature.
+      expect(error?.message).toMatch(/Could not decode|refusing to decode/);
       expect(JSON.stringify([error, output])).not.toContain('no envelope');
       expect((await app.histories())[3]).toMatch(/^failed .*MessageDecodingFailedException$/);
     });
