@@ -12,6 +12,7 @@ import {
   type StoredIdentity,
   writeIdentity,
 } from './identity.js';
+import { clearSpill } from './spill-store.js';
 import type { Identity } from './types.js';
 
 const NOTES = 'notes';
@@ -21,6 +22,7 @@ const NOTE_NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;
 export const SET_ASIDE_PREFIX = 'damaged-';
 /** Folders that `setAside` moves. Blobs stay, because each is checked when it is read. */
 const SET_ASIDE_NAMES = [NOTES, 'wal', 'snapshots'];
+const RECOVERY_SPILL = 'spill-recovery';
 
 /** Folder in which `gearmesh backup restore` prepares the content of a data directory. */
 export const RESTORING = 'restoring';
@@ -35,6 +37,8 @@ export interface DataDirectory {
   readonly blobsPath: string;
   /** Folder for `openSpill`. Its content is deleted at each start. */
   readonly spillPath: string;
+  /** The same for the jobs that a recovery reads. */
+  readonly recoverySpillPath: string;
   /** A file for testing the speed of the disk. It is deleted at each start. */
   readonly probePath: string;
   readonly identity: Identity;
@@ -104,6 +108,10 @@ class OpenDirectory implements DataDirectory {
 
   get spillPath(): string {
     return `${this.path}/spill`;
+  }
+
+  get recoverySpillPath(): string {
+    return `${this.path}/${RECOVERY_SPILL}`;
   }
 
   get identity(): Identity {
@@ -305,6 +313,8 @@ async function loadIdentity(disk: Disk, path: string, options: DirectoryOptions)
   await removeTemporary(disk, path);
   const names = await disk.list(path);
   if (stored === null) checkNoOrphans(path, names, options.nodeName);
+  // An erasure does not look into this folder.
+  if (names.includes(RECOVERY_SPILL)) await clearSpill(disk, `${path}/${RECOVERY_SPILL}`);
   const found = stored === null ? null : await finishSetAside(disk, path, stored);
   await prepareNotes(disk, path);
   const identity = withSetAsideMark(found ?? newIdentity(options.nodeName, options.random), names);

@@ -11,6 +11,6 @@ export { readOnlyDisk } from './read-only-disk.js';
 export { realDisk } from './real-disk.js';
 export { openSalvage } from './salvage.js';
 export { openSnapshots } from './snapshots.js';
-export { openSpill } from './spill-store.js';
+export { clearSpill, openSpill } from './spill-store.js';
 export type { OpenSpill, SnapshotStore, Wal, WalRecovery } from './types.js';
 export { openWal } from './wal.js';

@@ -469,6 +469,12 @@ export async function openSpill(
   directory: string,
   options: SpillFileOptions,
 ): Promise<OpenSpill> {
+  await clearSpill(disk, directory);
+  return new SpillFiles(disk, directory, options);
+}
+
+/** Durably deletes the files of a store that is not open. */
+export async function clearSpill(disk: Disk, directory: string): Promise<void> {
   try {
     if (await disk.exists(directory)) {
       for (const name of await disk.list(directory)) {
@@ -480,5 +486,4 @@ export async function openSpill(
   } catch (error) {
     throw diskError(`clearing ${directory}`, error);
   }
-  return new SpillFiles(disk, directory, options);
 }

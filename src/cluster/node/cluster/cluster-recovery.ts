@@ -289,7 +289,7 @@ export class ClusterRecovery {
    */
   async #folders(): Promise<DataFolders[]> {
     const { directory, running, options } = this.#parts;
-    const { path, blobsPath: blobs } = directory;
+    const { path, blobsPath: blobs, recoverySpillPath: spill } = directory;
     const asides = (await options.disk.list(path)).filter((name) => name.startsWith('damaged-'));
     const from = asides.map((name) => `${path}/${name}`);
     if (running() !== null) from.unshift(path);
@@ -297,7 +297,7 @@ export class ClusterRecovery {
       wal: `${one}/wal`,
       snapshots: `${one}/snapshots`,
       blobs,
-      spill: `${path}/spill-recovery`,
+      spill,
     }));
   }
 

@@ -3,7 +3,7 @@ import { nextTurn } from '../../../shared/base/time/clock.js';
 import type { LogEntry } from '../../consensus/types.js';
 import { createCore, NO_EFFECTS } from '../../state/index.js';
 import type { Core } from '../../state/interface.js';
-import { createBodyStore, type OpenSpill, openSpill } from '../../storage/index.js';
+import { clearSpill, createBodyStore, type OpenSpill, openSpill } from '../../storage/index.js';
 import type { NodeOptions } from '../contract/options.js';
 import { applyEntry } from '../replication/apply-entry.js';
 import { type RestoreParts, restoreNewest, SLICE_MS } from '../replication/restore-snapshot.js';
@@ -64,9 +64,7 @@ export class OfflineState {
 
   /** Deletes the spilled jobs. */
   async close(): Promise<void> {
-    const [{ disk }, folder] = [this.#options, this.#spillFolder];
     await this.spill.close();
-    for (const name of (await disk.exists(folder)) ? await disk.list(folder) : [])
-      await disk.remove(`${folder}/${name}`);
+    await clearSpill(this.#options.disk, this.#spillFolder);
   }
 }

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { salvage } from '../../../../src/cluster/node/cluster/salvage.js';
 import { SimFixture } from './sim-fixture.js';
 
-it('salvaged data gives each entry of its log by index, and none outside the log', async () => {
+it('salvaged data gives each entry of its log by index, and none outside the log; its spilled jobs are deleted for good', async () => {
   const fixture = await SimFixture.started(1, { nodes: 1 });
   const only = fixture.leader;
   await fixture.submit(only, { payload: Buffer.from('the last job') });
@@ -28,5 +28,8 @@ it('salvaged data gives each entry of its log by index, and none outside the log
     index,
     undefined,
   ]);
+  await fixture.settled(options.disk.makeDirectory(folders.spill));
+  await fixture.settled(options.disk.open(`${folders.spill}/spill-00000001`, { create: true }));
   await fixture.settled(close());
+  expect([...only.disk.paths(), ...only.disk.unsynced().names].join()).not.toContain('spill-00000001');
 });

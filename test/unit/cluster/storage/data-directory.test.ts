@@ -27,6 +27,20 @@ function contents(disk: MemoryDisk): Map<string, Buffer> {
 }
 
 describe('the data directory', () => {
+  it('deletes for good the jobs that an interrupted recovery has spilled', async () => {
+    const disk = new MemoryDisk();
+    const first = await open(disk);
+    const path = `${first.recoverySpillPath}/spill-00000001`;
+    await disk.makeDirectory(first.recoverySpillPath);
+    await (await disk.open(path, { create: true })).close();
+    await disk.syncDirectory(first.recoverySpillPath);
+    await first.close();
+    expect(disk.paths()).toContain(path);
+    await (await open(disk)).close();
+    expect(disk.paths()).not.toContain(path);
+    expect(disk.unsynced().names.join()).not.toContain('spill');
+  });
+
   it('rule: formation - a data directory is created with a random disk id and keeps it', async () => {
     const disk = new MemoryDisk();
     const first = await open(disk);
