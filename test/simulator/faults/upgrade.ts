@@ -11,8 +11,12 @@ const DOWNGRADE_PERMILLE = 150;
 export function upgradeFaults(context: FaultContext, isLastStep: boolean): Fault[] {
   const { cluster, coverage } = context;
 
-  const isRaised = (): boolean =>
-    cluster.nodes.some(({ node }) => (node?.booted?.core.level ?? FIRST_LEVEL) > FIRST_LEVEL);
+  /** The latest known state of each machine. It outlives its process, because all nodes can be down when one has stopped. */
+  const states = new Map<string, { readonly level: number }>();
+  const isRaised = (): boolean => {
+    for (const { name, node } of cluster.nodes) if (node?.booted) states.set(name, node.booted.core);
+    return [...states.values()].some(({ level }) => level > FIRST_LEVEL);
+  };
 
   const upgrade = (): boolean => {
     const older = cluster.running.filter((one) => one.featureLevelMax !== 0 && !context.damaged.has(one));
