@@ -288,10 +288,9 @@ export class ClusterRecovery {
    * may have no other data than the data that it set aside.
    */
   async #folders(): Promise<DataFolders[]> {
-    const { directory, running, options } = this.#parts;
+    const { directory, running } = this.#parts;
     const { path, blobsPath: blobs, recoverySpillPath: spill } = directory;
-    const asides = (await options.disk.list(path)).filter((name) => name.startsWith('damaged-'));
-    const from = asides.map((name) => `${path}/${name}`);
+    const from = (await directory.setAsideFolders()).map((name) => `${path}/${name}`);
     if (running() !== null) from.unshift(path);
     return from.map((one) => ({
       wal: `${one}/wal`,
