@@ -25,6 +25,8 @@ export interface StreamLimitParts {
   readonly flow: { readonly calls: number };
   readonly usual: number;
   readonly areManyHeld: () => boolean;
+  /** See `StreamLimits.#queueMs`. */
+  readonly queueMs: () => number;
   /** See `Intake.turnMs`. */
   readonly turnMs: () => number;
   /** Called when a hold begins. It lasts until `release`. */
@@ -34,8 +36,8 @@ export interface StreamLimitParts {
 /**
  * The setting `MAX_CONCURRENT_STREAMS` of one connection.
  *
- *     open ──(a call is late or lost)──▶ held ──(release)──▶ opening ──▶ open
- *                                         ▲──(a call is late)───┘
+ *     open ──(a call is lost, or is or will be late)──▶ held ──(release)──▶ opening ──▶ open
+ *                                                        ▲──(a call is late)───┘
  */
 export class StreamLimit {
   /** Calls that waited when the last hold began. About as many are expected after the release. */
@@ -94,7 +96,9 @@ export class StreamLimit {
     this.hasWorker ||= kind === 'finishing';
     this.#waiting++;
     if (leftMs < Infinity) this.#sample ??= own;
-    const isLate = !this.hasWorker && nowMs > (this.#sample?.lateAtMs ?? nowMs);
+    // By the time the first call is late, a flood has brought more calls than the node can serve before their deadlines.
+    const willBeLate = this.#waiting >= FEW_CALLS && this.#parts.queueMs() > leftMs * LATE_SHARE;
+    const isLate = !this.hasWorker && (willBeLate || nowMs > (this.#sample?.lateAtMs ?? nowMs));
     // The rest of this read is then refused by Node.js, which costs much less.
     const isSwamping =
       this.#waiting >= FEW_CALLS && this.#parts.turnMs() > Math.max(LONG_TURN_MS, (leftMs * LATE_SHARE) / 2);

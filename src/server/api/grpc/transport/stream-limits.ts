@@ -10,6 +10,10 @@ const CHECK_MS = 10;
 /** Held connections are released while fewer calls wait or are on their way than the node has begun in this time, milliseconds. */
 const SUPPLY_MS = 200;
 const SUPPLY_MIN = 32;
+/** Time after which a call counts 1/e as much for the rate of the node. It spans several commits of a throttled node. Milliseconds. */
+const RATE_MS = 1_000;
+/** Time after a hold in which that rate counts as the capacity of the node, milliseconds. Clients return from the other nodes within it. */
+const SATURATED_MS = 10_000;
 /** Longest time without a release, milliseconds. */
 const RELEASE_MS = 3_000;
 /** From this number of held connections on, a second waiting call holds another one. */
@@ -23,20 +27,20 @@ const MANY_HELD = 32;
 export class StreamLimits {
   /** Calls of all connections that wait in the `Intake`. */
   waiting = 0;
-  /**
-   * Those of them that could cause a hold, and such calls that have begun, which fade within `SUPPLY_MS`. Other calls do not count,
-   * because a steady flow of them would keep all connections held.
-   */
-  readonly holdable = { waiting: 0, begun: 0 };
+  /** Those of them that could cause a hold. Other calls do not count, because a steady flow of them would keep all connections held. */
+  holdable = 0;
   readonly #clock: Clock;
   readonly #usual: number;
+  /** Holdable calls that have begun per millisecond, as of the monotonic time `atMs`. */
+  readonly #rate = { perMs: 0, atMs: 0 };
   readonly #all = new WeakMap<Socket, StreamLimit>();
   /** Each entry releases a connection. */
   readonly #held = new Lane(systemRandom);
   /** Released connections whose calls are on their way. */
   readonly #opening = new Set<StreamLimit>();
   #timer: Timer | null = null;
-  /** Monotonic times of the last release and of the last check. */
+  /** Monotonic times of the last hold, of the last release and of the last check. */
+  #heldMs = Number.NEGATIVE_INFINITY;
   #releasedMs = 0;
   #checkedMs = 0;
   /** After a long turn, Raft, the probes and the workers get the same time without a release. It ends at this monotonic time. */
@@ -57,10 +61,8 @@ export class StreamLimits {
     let leave = (): unknown => null;
     const onHeld = (client: string): void => {
       if (session.destroyed) return;
-      if (this.#timer === null) {
-        this.#releasedMs = this.#checkedMs = this.#clock.monotonicMs();
-        this.holdable.begun = 0;
-      }
+      this.#heldMs = this.#clock.monotonicMs();
+      if (this.#timer === null) this.#releasedMs = this.#checkedMs = this.#heldMs;
       this.#opening.delete(limit);
       leave = this.#held.add({ client, connection: limit }, () => {
         this.#opening.add(limit);
@@ -76,6 +78,7 @@ export class StreamLimits {
       ...own,
       usual: this.#usual,
       areManyHeld,
+      queueMs: this.#queueMs,
       onHeld,
     });
     this.#all.set(socket, limit);
@@ -91,24 +94,36 @@ export class StreamLimits {
     return this.#all.get(socket);
   }
 
+  /** A holdable call has begun after its wait. */
+  began(): void {
+    this.#rate.perMs = this.#perMs() + 1 / RATE_MS;
+  }
+
+  #perMs(): number {
+    const [rate, nowMs] = [this.#rate, this.#clock.monotonicMs()];
+    rate.perMs *= Math.exp((rate.atMs - nowMs) / RATE_MS);
+    rate.atMs = nowMs;
+    return rate.perMs;
+  }
+
+  /** Time that the node will need for the holdable calls. 0 without a recent hold, because a low rate may then only mean few calls. */
+  readonly #queueMs = (): number =>
+    this.#clock.monotonicMs() - this.#heldMs < SATURATED_MS ? this.holdable / this.#perMs() : 0;
+
   readonly #check = (): void => {
     const nowMs = this.#clock.monotonicMs();
     const gapMs = nowMs - this.#checkedMs;
-    this.holdable.begun *= Math.exp(-gapMs / SUPPLY_MS);
     if (gapMs > LONG_TURN_MS) this.#restUntilMs = nowMs + Math.min(gapMs, RELEASE_MS);
     this.#checkedMs = nowMs;
     // Neither a busy client nor one that confirms no SETTINGS may keep the others held.
     const isOverdue = nowMs - this.#releasedMs >= RELEASE_MS;
-    this.#expected = isOverdue ? 0 : this.holdable.waiting;
+    this.#expected = isOverdue ? 0 : this.holdable;
     for (const limit of this.#opening) {
       if (limit.state === 'opening' && !isOverdue) this.#expected += limit.heldCalls;
       else this.#opening.delete(limit);
     }
-    while (
-      this.#held.size > 0 &&
-      nowMs >= this.#restUntilMs &&
-      this.#expected < SUPPLY_MIN + this.holdable.begun
-    ) {
+    const supply = SUPPLY_MIN + SUPPLY_MS * this.#perMs();
+    while (this.#held.size > 0 && nowMs >= this.#restUntilMs && this.#expected < supply) {
       this.#releasedMs = nowMs;
       // Each release draws its client anew.
       this.#held.take(Infinity)();

@@ -35,15 +35,15 @@ export function inTurns(
     const leftMs = (): number => Number(call.getDeadline()) - deps.clock.wallMs();
     const sender = senderOf(deps, link);
     const endWait = limit?.wait(kind, sender.client, leftMs());
-    const weight = Number(limit?.mayCauseHold === true && leftMs() < Infinity);
+    const isHoldable = limit?.mayCauseHold === true && leftMs() < Infinity;
     const count = (change: number): void => {
       limits.waiting += change;
-      limits.holdable.waiting += change * weight;
+      if (isHoldable) limits.holdable += change;
     };
     count(1);
     const leave = deps.intake.wait(kind, sender, () => {
       count(-1);
-      limits.holdable.begun += weight;
+      if (isHoldable) limits.began();
       endWait?.(false);
       limit?.began(kind);
       begin(call, answer);

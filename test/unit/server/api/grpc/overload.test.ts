@@ -110,6 +110,35 @@ it('a connection whose callers leave is held too', async () => {
   await expect.poll(() => limits[0]).toBe(0);
 });
 
+/** Has the connection held once, and then lets `served` calls begin, so that it is open again. */
+async function holdAndServe(served: number) {
+  const calls = await waitingCalls(20 + served, '1H');
+  for (const { cancel } of calls.slice(0, 20)) cancel();
+  await untilWaiting(served);
+  await expect.poll(() => limits[0]).toBe(0);
+  intake.begin();
+  await results(calls);
+  await expect.poll(() => limits.at(-1)).toBe(STREAMS);
+  limits.length = 0;
+}
+
+it('rule: held connections - soon after a hold, calls that the node cannot serve in time cause the next one before any is late', async () => {
+  await holdAndServe(0);
+  many(100, () => submit('1H'));
+  await expect.poll(() => limits).toEqual([0]);
+});
+
+it.each([
+  ['has held no connection', async () => {}],
+  ['is fast enough for their deadlines', () => holdAndServe(100)],
+])('many calls cause no hold at a node that %s', async (_, before) => {
+  await before();
+  const calls = await waitingCalls(100, '1H');
+  await roundTrips(fixture, 5);
+  intake.begin();
+  expect([await results(calls), limits]).toEqual([new Set(['status 0']), []]);
+});
+
 it('a flood of calls without a deadline keeps no other connection held', async () => {
   for (let i = 0; i < 100; i++)
     fixture.job.submitJob(SubmitJobRequest.create({ job: { function: 'f' } }), () => {});
