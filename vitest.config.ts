@@ -56,10 +56,13 @@ const SMOKE = ['test/integration/leader-loss.test.ts'];
 /** Tests of real clusters that run one at a time. */
 const TIMED = [
   // They bound a delay, or fail if a busy machine causes an election.
-  'test/fault/{bad-frames,gearman,no-leader,overload,pause,secure,sick,stop}.test.ts',
+  'test/fault/{bad-frames,gearman,no-leader,pause,secure,sick,stop}.test.ts',
   // Their load has a fixed rate, so its cost grows when other files slow them down.
   'test/compat/releases/{rollout,upgrade}.test.ts',
 ];
+
+/** Tests that compare a rate with an earlier one. Other work on the machine slows the cores down, so nothing may run beside them. */
+const RATES = ['test/fault/overload.test.ts'];
 
 /** The tests of the package. Unlike other tests of real processes, `.ci/run` runs them with the installed Node.js. */
 const INSTALL = ['test/integration/install/*.test.ts'];
@@ -106,7 +109,7 @@ const BUILT = {
 
 /** A project without the files that the lists above assign to others. Groups run one after the other, in ascending order. */
 function project(name: string, groupOrder: number, include: string[], options: Record<string, unknown>) {
-  const exclude = [ISOLATED, SLOW_UNIT, RULES, SMOKE, TIMED, INSTALL, CLUSTERS]
+  const exclude = [ISOLATED, SLOW_UNIT, RULES, SMOKE, TIMED, RATES, INSTALL, CLUSTERS]
     .flat()
     .filter((files) => !include.includes(files));
   const plugins = 'globalSetup' in options ? [compiledImports] : [];
@@ -147,7 +150,7 @@ const PROCESSES = {
 
 /**
  * By default, a new node writes 192 MiB of zeros for its log, which takes a third of the CPU time of its start. The projects `smoke`,
- * `timed` and `clusters` keep that default.
+ * `timed`, `rates` and `clusters` keep that default.
  */
 const SMALL_LOG = { GEARMESH_SEGMENT_BYTES: '8MiB' };
 
@@ -216,6 +219,7 @@ export default defineConfig(({ mode }) => {
         // Each file runs a control plane and up to five nodes.
         project('kubernetes', 5, below('kubernetes'), { ...PROCESSES, maxWorkers: availableParallelism() }),
         project('timed', 4, TIMED, { ...PROCESSES, maxWorkers: 1 }),
+        project('rates', 8, RATES, PROCESSES),
         project('clusters', 7, CLUSTERS, { ...PROCESSES, maxWorkers: availableParallelism() }),
       ],
     },

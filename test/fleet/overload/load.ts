@@ -46,8 +46,11 @@ export interface Target {
 
 /** The rate with which the program keeps its workers busy, and no more. */
 const CLOSED = -1;
-/** The clients keep at most the work of this time waiting, and skip further jobs. */
-const WAITING_SECONDS = 10;
+/**
+ * The clients keep at most the work of this time waiting, as guarantee 14 requires, and skip further jobs. With 35 % of its capacity to
+ * spare, even a perfect server needs nearly three times as long to catch up.
+ */
+const WAITING_SECONDS = 5;
 
 export async function buildProgram(output: string): Promise<void> {
   const folder = join(ROOT, 'test/fleet/overload/program');
@@ -96,7 +99,8 @@ export class Load {
     await this.offer(CLOSED, 7);
     for (const quota of quotas) quota.limit(cores);
     await this.offer(CLOSED, 2);
-    const { done, seconds } = await this.offer(CLOSED, 6);
+    // Shorter periods differ by a quarter, with the number of collections and compilations in them.
+    const { done, seconds } = await this.offer(CLOSED, 12);
     this.#waitingMax = Math.min(this.#waitingMax, Math.round((WAITING_SECONDS * done) / seconds));
     return done / seconds;
   }
