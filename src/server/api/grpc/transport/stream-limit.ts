@@ -14,7 +14,7 @@ const GROWTH_MAX = 16;
 const STEP = 192;
 const STEP_MS = 10;
 /** A connection without a worker is held after this many lost calls. With fewer waiting ones, it opens in a single step. */
-const FEW_CALLS = 16;
+export const FEW_CALLS = 16;
 /** Node.js ends a connection with more than ten unconfirmed SETTINGS, and windows and pings use them too. */
 const UNCONFIRMED_MAX = 4;
 
@@ -26,11 +26,11 @@ export interface StreamLimitParts {
   readonly usual: number;
   readonly areManyHeld: () => boolean;
   /** See `StreamLimits.#queueMs`. */
-  readonly queueMs: () => number;
+  readonly queueMs: (calls: number) => number;
   /** See `Intake.turnMs`. */
   readonly turnMs: () => number;
-  /** Called when a hold begins. It lasts until `release`. */
-  readonly onHeld: (client: string) => void;
+  /** Called when a hold begins. It lasts until `release`. `isEarly`: no call was late or lost yet. */
+  readonly onHeld: (client: string, isEarly: boolean) => void;
 }
 
 /**
@@ -42,6 +42,8 @@ export interface StreamLimitParts {
 export class StreamLimit {
   /** Calls that waited when the last hold began. About as many are expected after the release. */
   heldCalls = 0;
+  /** Waiting calls that could cause a hold. `StreamLimits` counts them. */
+  holdable = 0;
   state: 'open' | 'held' | 'opening' = 'open';
   /** True from the first call of a worker on. */
   hasWorker = false;
@@ -96,13 +98,15 @@ export class StreamLimit {
     this.hasWorker ||= kind === 'finishing';
     this.#waiting++;
     if (leftMs < Infinity) this.#sample ??= own;
+    const isLate = !this.hasWorker && nowMs > (this.#sample?.lateAtMs ?? nowMs);
     // By the time the first call is late, a flood has brought more calls than the node can serve before their deadlines.
-    const willBeLate = this.#waiting >= FEW_CALLS && this.#parts.queueMs() > leftMs * LATE_SHARE;
-    const isLate = !this.hasWorker && (willBeLate || nowMs > (this.#sample?.lateAtMs ?? nowMs));
+    const willBeLate =
+      !this.hasWorker && this.#parts.queueMs(this.holdable) > Math.max(leftMs, 0) * LATE_SHARE;
     // The rest of this read is then refused by Node.js, which costs much less.
     const isSwamping =
       this.#waiting >= FEW_CALLS && this.#parts.turnMs() > Math.max(LONG_TURN_MS, (leftMs * LATE_SHARE) / 2);
     if (isLate || isSwamping) this.#hold(client);
+    else if (willBeLate) this.#hold(client, true);
     // A library sends its calls in order, so waiting submissions must not take the streams that the outcomes need.
     // Without a hold, calls must not use up their time in that queue either.
     const grows = this.hasWorker || (this.isCCore && leftMs < Infinity);
@@ -143,12 +147,12 @@ export class StreamLimit {
     this.#send();
   }
 
-  #hold(client: string): void {
+  #hold(client: string, isEarly = false): void {
     if (this.state === 'held' || this.isCCore) return;
     this.state = 'held';
     this.heldCalls = this.#waiting + 1;
     this.#set(0);
-    this.#parts.onHeld(client);
+    this.#parts.onHeld(client, isEarly);
   }
 
   /** The queue of the client could take a long turn to read. So the limit grows in steps, for as long as they are used. */

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import { Lane } from '../../../../shared/base/intake/lane.js';
 import type { Clock, Timer } from '../../../../shared/base/time/clock.js';
 import { systemRandom } from '../../../../shared/common/random.js';
-import { LONG_TURN_MS, StreamLimit, type StreamLimitParts } from './stream-limit.js';
+import { FEW_CALLS, LONG_TURN_MS, StreamLimit, type StreamLimitParts } from './stream-limit.js';
 
 /** Interval at which held connections are considered, milliseconds. */
 const CHECK_MS = 10;
@@ -12,7 +12,7 @@ const SUPPLY_MS = 200;
 const SUPPLY_MIN = 32;
 /** Time after which a call counts 1/e as much for the rate of the node. It spans several commits of a throttled node. Milliseconds. */
 const RATE_MS = 1_000;
-/** Time after a hold in which that rate counts as the capacity of the node, milliseconds. Clients return from the other nodes within it. */
+/** Time after a late or lost call in which that rate counts as the capacity, milliseconds. Clients return from the other nodes within it. */
 const SATURATED_MS = 10_000;
 /** Longest time without a release, milliseconds. */
 const RELEASE_MS = 3_000;
@@ -28,7 +28,9 @@ export class StreamLimits {
   /** Calls of all connections that wait in the `Intake`. */
   waiting = 0;
   /** Those of them that could cause a hold. Other calls do not count, because a steady flow of them would keep all connections held. */
-  holdable = 0;
+  #holdable = 0;
+  /** Connections with at least `FEW_CALLS` of those. The `Intake` divides the rate of the node among them. */
+  #longQueues = 0;
   readonly #clock: Clock;
   readonly #usual: number;
   /** Holdable calls that have begun per millisecond, as of the monotonic time `atMs`. */
@@ -39,7 +41,7 @@ export class StreamLimits {
   /** Released connections whose calls are on their way. */
   readonly #opening = new Set<StreamLimit>();
   #timer: Timer | null = null;
-  /** Monotonic times of the last hold, of the last release and of the last check. */
+  /** Monotonic times of the last hold that was not early, of the last release and of the last check. */
   #heldMs = Number.NEGATIVE_INFINITY;
   #releasedMs = 0;
   #checkedMs = 0;
@@ -59,10 +61,11 @@ export class StreamLimits {
     own: Pick<StreamLimitParts, 'flow' | 'turnMs'>,
   ): StreamLimit {
     let leave = (): unknown => null;
-    const onHeld = (client: string): void => {
+    const onHeld = (client: string, isEarly: boolean): void => {
       if (session.destroyed) return;
-      this.#heldMs = this.#clock.monotonicMs();
-      if (this.#timer === null) this.#releasedMs = this.#checkedMs = this.#heldMs;
+      const nowMs = this.#clock.monotonicMs();
+      if (!isEarly) this.#heldMs = nowMs;
+      if (this.#timer === null) this.#releasedMs = this.#checkedMs = nowMs;
       this.#opening.delete(limit);
       leave = this.#held.add({ client, connection: limit }, () => {
         this.#opening.add(limit);
@@ -94,6 +97,14 @@ export class StreamLimits {
     return this.#all.get(socket);
   }
 
+  /** A call that could cause a hold begins (1) or ends (-1) its wait. */
+  countHoldable(limit: StreamLimit, change: number): void {
+    const wasLong = limit.holdable >= FEW_CALLS;
+    limit.holdable += change;
+    this.#holdable += change;
+    this.#longQueues += Number(limit.holdable >= FEW_CALLS) - Number(wasLong);
+  }
+
   /** A holdable call has begun after its wait. */
   began(): void {
     this.#rate.perMs = this.#perMs() + 1 / RATE_MS;
@@ -106,9 +117,11 @@ export class StreamLimits {
     return rate.perMs;
   }
 
-  /** Time that the node will need for the holdable calls. 0 without a recent hold, because a low rate may then only mean few calls. */
-  readonly #queueMs = (): number =>
-    this.#clock.monotonicMs() - this.#heldMs < SATURATED_MS ? this.holdable / this.#perMs() : 0;
+  /** Time that the node will need for these calls of one connection. 0 for few, and if a low rate may only mean a low demand. */
+  readonly #queueMs = (calls: number): number =>
+    calls >= FEW_CALLS && this.#clock.monotonicMs() - this.#heldMs < SATURATED_MS
+      ? (calls * this.#longQueues) / this.#perMs()
+      : 0;
 
   readonly #check = (): void => {
     const nowMs = this.#clock.monotonicMs();
@@ -117,7 +130,7 @@ export class StreamLimits {
     this.#checkedMs = nowMs;
     // Neither a busy client nor one that confirms no SETTINGS may keep the others held.
     const isOverdue = nowMs - this.#releasedMs >= RELEASE_MS;
-    this.#expected = isOverdue ? 0 : this.holdable;
+    this.#expected = isOverdue ? 0 : this.#holdable;
     for (const limit of this.#opening) {
       if (limit.state === 'opening' && !isOverdue) this.#expected += limit.heldCalls;
       else this.#opening.delete(limit);

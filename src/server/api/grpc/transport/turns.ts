@@ -38,7 +38,7 @@ export function inTurns(
     const isHoldable = limit?.mayCauseHold === true && leftMs() < Infinity;
     const count = (change: number): void => {
       limits.waiting += change;
-      if (isHoldable) limits.holdable += change;
+      if (isHoldable) limits.countHoldable(limit, change);
     };
     count(1);
     const leave = deps.intake.wait(kind, sender, () => {
