@@ -26,6 +26,10 @@ it.runIf(hasGo() && whyNoQuotas() === null)(
       deadlineMs: 2_000,
       waitingMax: 4_000,
     };
-    expect(judge(await runTrial(plan, { program, seconds: 15 }))).toEqual([]);
+    // With 0.2 of a slow core, compilations and elections take so much that two measurements of the capacity can differ by half.
+    const trial = await runTrial(plan, { program, seconds: 15, cores: 0.3 });
+    const seconds = trial.after.map(({ accepted, failed, waiting }) => `${accepted}/${failed}/${waiting}`);
+    const counts = `capacity ${Math.round(trial.capacity)}; then accepted/failed/waiting ${seconds.join(' ')}`;
+    expect(judge(trial), counts).toEqual([]);
   },
 );

@@ -23,6 +23,8 @@ export interface TrialOptions {
   readonly server?: string | undefined;
   /** Duration of a burst or of a smaller quota. */
   readonly seconds: number;
+  /** CPU time of each node. Default: `CORES`. */
+  readonly cores?: number;
   /** Folder to which the logs of the nodes are copied. */
   readonly logs?: string | undefined;
   readonly onSecond?: (span: Span) => void;
@@ -72,19 +74,20 @@ async function javaWorkers(secure: SecureCluster, { token }: Target): Promise<st
 export function runTrial(plan: Plan, options: TrialOptions): Promise<Trial> {
   return withCluster(options.server, async ({ secure, quotas, target }) => {
     const { nodes } = secure.cluster;
+    const { cores = CORES } = options;
     const java = plan.edge === 'java' ? await javaWorkers(secure, target) : undefined;
     const load = new Load(options.program, plan, { ...target, longJobs: LONG_JOBS, java }, options.onSecond);
     const watches = nodes.map((node) => new NodeWatch(node, { scrapes: false }));
     try {
       await until(WAIT_MS, () => load.counts.long === LONG_JOBS);
-      const capacity = await load.capacity(quotas, CORES);
+      const capacity = await load.capacity(quotas, cores);
       const marks = nodes.map((node) => node.log().length);
       await load.offer(USUAL * capacity, 2);
       const burst = plan.trigger === 'burst' ? await load.offer(4 * capacity, options.seconds) : null;
       if (plan.trigger === 'quota') {
-        for (const quota of quotas) quota.limit(CORES / 5);
+        for (const quota of quotas) quota.limit(cores / 5);
         await load.offer(USUAL * capacity, options.seconds);
-        for (const quota of quotas) quota.limit(CORES);
+        for (const quota of quotas) quota.limit(cores);
       } else if (plan.trigger === 'rollout') {
         for (const watch of watches.toReversed()) await restart(watch, 'SIGTERM');
       } else if (plan.trigger === 'restart')
