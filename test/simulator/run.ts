@@ -140,6 +140,7 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
       SINCE.namespaceReserves,
       SINCE.races,
       SINCE.postponedLeases,
+      SINCE.erasure,
     ].filter(
       // A level that came after a recorded run must not change its choice.
       (level) =>

@@ -8,7 +8,7 @@
 export const FIRST_LEVEL = 1;
 
 /** Highest feature level that this version supports. It is open until the next release. */
-export const SUPPORTED_LEVEL = 10;
+export const SUPPORTED_LEVEL = 11;
 
 const BEHAVIOURS = {
   /** The command `dropUnused`. */
@@ -153,6 +153,7 @@ const BEHAVIOURS = {
   /** The command `leaseReturn`. A repeated long poll starts a new epoch, and the jobs of a withdrawn one return to their places. */
   unsentJobsReturn: 9,
 
+  // Level 10 is that of release 0.8.0.
   /** A segment of the log names its disk, and shows when the log continues in the next one. */
   markedSegments: 10,
   /** The history of the log has the last applied index of each term. */

@@ -14,6 +14,7 @@ const FORMATS = [
   { format: 6, firstLevel: 8 },
   { format: 7, firstLevel: 9 },
   { format: 8, firstLevel: 10 },
+  { format: 9, firstLevel: 11 },
 ];
 /** First format with the fields `setAside` and `unfinished`. Later formats have the same fields. */
 export const SET_ASIDE_FORMAT = 2;

@@ -5,7 +5,7 @@ import type { SpillRecord, SpillStore } from '../state/stores.js';
 /** Owner of a data directory: node, disk and cluster. */
 export interface Identity {
   /**
-   * Format of the directory, 1 to 8. Gearmesh 0.1.0 starts only with format 1. A directory gets format 2 if it may contain data
+   * Format of the directory, 1 to 9. Gearmesh 0.1.0 starts only with format 1. A directory gets format 2 if it may contain data
    * that 0.1.0 cannot read (`DataDirectory.raiseFormat`). It also gets format 2 when its data is set aside, because 0.1.0 would
    * treat the disk as new and form a cluster with it. Each later format excludes one more release (`FORMATS`).
    */

@@ -294,7 +294,7 @@ describe('the feature level of a cluster', () => {
         const isNewer = (node.node?.booted?.core.level ?? 1) > 1;
         if (isNewer && operation.path.includes('/snapshots/')) {
           snapshots.add(node.name);
-          expect(node.disk.contentOf('/data/identity').toString()).toContain('"formatVersion":8');
+          expect(node.disk.contentOf('/data/identity').toString()).toContain('"formatVersion":9');
         }
         await before?.(operation);
       };
@@ -303,6 +303,6 @@ describe('the feature level of a cluster', () => {
     await fixture.until(() => levels(fixture).every((level) => level === SUPPORTED_LEVEL));
     for (const node of fixture.cluster.nodes) await fixture.settled(node.node!.engine!.snapshots.take());
     expect(snapshots.size).toBe(3);
-    expect(formats()).toEqual(['8', '8', '8']);
+    expect(formats()).toEqual(['9', '9', '9']);
   });
 });

@@ -86,7 +86,7 @@ describe('the data directory', () => {
   it('rule: newer data - a directory in a newer format is rejected and not modified', async () => {
     const disk = new MemoryDisk();
     await (await open(disk)).close();
-    await rewriteIdentity(disk, (line) => line.replace('"formatVersion":1', '"formatVersion":9'));
+    await rewriteIdentity(disk, (line) => line.replace('"formatVersion":1', '"formatVersion":10'));
     const before = contents(disk);
     await expect(open(disk)).rejects.toMatchObject({
       code: 'FORMAT',
@@ -141,6 +141,7 @@ describe('the data directory', () => {
     [6, 8],
     [7, 9],
     [8, 10],
+    [9, 11],
   ])(
     'gets format %i for feature level %i, also while the format of a lower level is written',
     async (format, level) => {
