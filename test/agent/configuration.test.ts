@@ -208,7 +208,7 @@ describe.skipIf(lacks())('the file (tested only as root)', () => {
       });
     }
     expect(await problems(Buffer.from(text, 'latin1'))).toContain(
-      ':3: functions.f.run.4: contains an invalid character',
+      'agent.yaml is not valid text: save it as UTF-8',
     );
   });
 

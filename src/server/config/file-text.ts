@@ -1,15 +1,4 @@
-/** Finds invalid characters in configuration files, and white space that YAML does not accept. */
-
-/** Replacement for bytes that are invalid in the encoding of the file. */
-const UNREADABLE = '\ufffd';
-
-/** Returns a warning with the line of the first character that could not be decoded; null if there is none. */
-export function unreadableCharacter(text: string): string | null {
-  const at = text.indexOf(UNREADABLE);
-  if (at < 0) return null;
-  const line = text.slice(0, at).split('\n').length;
-  return `line ${line}: invalid UTF-8, read as "${UNREADABLE}": save the file as UTF-8`;
-}
+/** Finds white space that YAML does not accept. */
 
 /** Characters that look like a space but are not U+0020. */
 const SPACES = '\\u00a0\\u1680\\u2000-\\u200b\\u202f\\u205f\\u3000\\ufeff';

@@ -1,6 +1,6 @@
 import { type Document, parseDocument, visit } from 'yaml';
 import { suggestion } from '../../shared/common/similar.js';
-import { misplacedSpace, unreadableCharacter } from './file-text.js';
+import { misplacedSpace } from './file-text.js';
 import type { Option } from './option.js';
 import { environmentNameOf, flagOf } from './options.js';
 import { readLimitedText } from './read-file.js';
@@ -156,8 +156,6 @@ function readYaml(path: string, table: Table, problems: string[], warnings: stri
   const space = wrong.length > 0 ? misplacedSpace(text) : null;
   if (space !== null) problems.push(`file ${path}, ${space}`);
   problems.push(...wrong);
-  const unreadable = unreadableCharacter(text);
-  if (unreadable !== null) warnings.push(`file ${path}, ${unreadable}`);
   if (wrong.length === 0 && found.size === 0) warnings.push(`file ${path} has no settings`);
   return found;
 }

@@ -3,7 +3,7 @@ import { decodeText } from '../../shared/common/decode-text.js';
 
 const CHUNK_BYTES = 64 << 10;
 
-/** Reads a file, pipe or device in UTF-8 or UTF-16. Throws if that fails, and as soon as it has more than `mibMax` MiB. */
+/** Reads the text of a file, pipe or device. Throws if that fails, and as soon as it has more than `mibMax` MiB. */
 export function readLimitedText(path: string, mibMax: number): string {
   const bytesMax = mibMax * 2 ** 20;
   const descriptor = openSync(path, 'r');
@@ -13,7 +13,7 @@ export function readLimitedText(path: string, mibMax: number): string {
     const chunks: Buffer[] = [];
     for (let bytes = 0; Math.max(size, bytes) <= bytesMax; ) {
       const length = readSync(descriptor, buffer);
-      if (length === 0) return decodeText(Buffer.concat(chunks));
+      if (length === 0) return decodeText(Buffer.concat(chunks), 'the file');
       chunks.push(Buffer.from(buffer.subarray(0, length)));
       bytes += length;
     }

@@ -58,8 +58,6 @@ export class ScheduleFile {
 
   #read(text: string): Declaration | null {
     const document = this.#document;
-    if (text.includes('\ufffd'))
-      return this.#fail(text.indexOf('\ufffd'), 'invalid character: save the file as UTF-8');
     // Further syntax errors are usually consequences of the first one.
     const [error] = [...document.errors, ...document.warnings];
     if (error !== undefined) {

@@ -13,7 +13,7 @@ export async function readPem(path: string): Promise<string> {
     const about = await stat(path);
     if (!about.isFile()) throw new Error('expected a regular file');
     if (about.size > FILE_BYTES_MAX) throw new Error('expected a PEM file of at most 4 MiB');
-    const lines = decodeText(await readFile(path)).split('\n');
+    const lines = decodeText(await readFile(path), 'the file').split('\n');
     return lines.map((line) => line.trim()).join('\n');
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;

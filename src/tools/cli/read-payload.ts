@@ -113,5 +113,9 @@ export async function readTextOrInput(
     if (!(error instanceof CliError)) throw error;
     throw new CliError('USAGE', `standard input is larger than ${mibMax} MiB`);
   });
-  return decodeText(bytes as Uint8Array);
+  try {
+    return decodeText(bytes as Uint8Array, 'standard input');
+  } catch (error) {
+    throw new CliError('USAGE', `${source}: ${fileProblem(error)}`);
+  }
 }

@@ -9,7 +9,7 @@ export { fileProblem };
 
 export const readCredentials = (path: string): string => readLimitedText(path, CREDENTIALS_MIB_MAX);
 
-/** Reads a file in UTF-8 or UTF-16. Throws CliError, which begins with `source`: the flag or variable that names the file. */
+/** Reads a text file. Throws CliError, which begins with `source`: the flag or variable that names the file. */
 export function readTextFile(source: string, path: string, mibMax = CREDENTIALS_MIB_MAX): string {
   try {
     return readLimitedText(path, mibMax);

@@ -76,5 +76,5 @@ function tokenOf(environment: Environment): SecurityOptions['token'] {
 
 function fileOf(environment: Environment, source: string): GivenFile | null {
   const path = environment[source];
-  return path ? { source, path, read: () => decodeText(readFileSync(path)) } : null;
+  return path ? { source, path, read: () => decodeText(readFileSync(path), 'the file') } : null;
 }

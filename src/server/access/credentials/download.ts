@@ -58,7 +58,7 @@ async function attempt(url: URL, proxy: string, options: DownloadOptions): Promi
       if (answer.statusCode > 200 && answer.statusCode < 300) answer.statusCode = 200;
       tunnel = answer.statusCode;
     });
-    return await bodyOf(request);
+    return decodeText(await bodyOf(request), 'the response');
   } catch (error) {
     if (Number.isNaN(tunnel)) throw new Error('the proxy did not answer CONNECT with HTTP');
     if ((tunnel ?? 200) !== 200) throw new Error(`the proxy answered CONNECT with status ${tunnel}`);
@@ -74,7 +74,7 @@ async function attempt(url: URL, proxy: string, options: DownloadOptions): Promi
   }
 }
 
-function bodyOf(request: ClientRequest): Promise<string> {
+function bodyOf(request: ClientRequest): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const fail = (problem: string): void => reject(new Error(problem));
     request.on('error', reject);
@@ -91,7 +91,7 @@ function bodyOf(request: ClientRequest): Promise<string> {
         if (bytes > BYTES_MAX) fail(`the response has more than ${BYTES_MAX} bytes`);
         else chunks.push(chunk);
       });
-      response.on('end', () => resolve(decodeText(Buffer.concat(chunks))));
+      response.on('end', () => resolve(Buffer.concat(chunks)));
     });
   });
 }

@@ -20,7 +20,7 @@ export async function readTextFile(setting: string, path: string): Promise<strin
     // A pipe cannot be read a second time, and would block a thread that also serves the data directory.
     if (!stats.isFile()) throw new Error('expected a regular file');
     if (stats.size > FILE_BYTES_MAX) throw new Error(`expected at most ${FILE_BYTES_MAX} bytes`);
-    return decodeText(await readFile(path));
+    return decodeText(await readFile(path), 'the file');
   } catch (error) {
     const { code = '', message } = error as NodeJS.ErrnoException;
     throw settingError(setting, path, REASONS[code] ?? message);

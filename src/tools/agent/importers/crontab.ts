@@ -1,6 +1,6 @@
 /** Reads a crontab as Debian's cron does. */
 import { expressionOf } from './cron-times.js';
-import { type Findings, type Place, Rejection, requireReadable } from './types.js';
+import { type Findings, type Place, Rejection } from './types.js';
 
 export interface CronLine {
   readonly place: Place;
@@ -45,7 +45,6 @@ export function readCrontab(
     const place = { file, line: index + 1 };
     const note = (message: string): void => findings.note(place, message);
     const read = findings.attempt(place, () => {
-      requireReadable(line);
       const match = VARIABLE.exec(line);
       if (match === null) return { place, variables, ...commandLineOf(line, user, note) };
       variables = { ...variables, ...variableOf(match[1] ?? match[2] ?? match[3]!, match[4]!, note) };

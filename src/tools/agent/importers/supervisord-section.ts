@@ -1,7 +1,7 @@
 import { dirname, resolve } from 'node:path';
 import type { Section } from './ini.js';
 import { expand } from './supervisord-values.js';
-import { type Findings, type Place, Rejection, requireReadable } from './types.js';
+import { type Findings, type Place, Rejection } from './types.js';
 
 /** What supervisord would find on this host. */
 export interface SupervisordHost {
@@ -38,7 +38,6 @@ export class SectionReader {
     if (option === undefined) return undefined;
     this.#unread.delete(key);
     try {
-      requireReadable(option.text);
       return parse(expand(option.text, (name, zeros) => this.#valueOf(key, name, zeros)));
     } catch (error) {
       throw error instanceof Rejection ? new Rejection(`${key}: ${error.message}`, option.place) : error;

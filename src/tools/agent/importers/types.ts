@@ -67,9 +67,3 @@ export class Findings {
     return [...new Set(sorted.map(({ place, text }) => `${place.file}:${place.line}: ${text}`))];
   }
 }
-
-/** Throws Rejection for text that was not decoded correctly. */
-export function requireReadable(text: string, place?: Place): void {
-  if (/[\0\ufffd]/.test(text))
-    throw new Rejection('the line has an invalid character: save the file as UTF-8', place);
-}

@@ -6,7 +6,7 @@ const NAME = /[^\S\n]*(?:export[^\S\n]+)?(\w+)[^\S\n]*=/y;
 const QUOTED = /[^\S\n]*(?:"((?:[^"\\]|\\.)*)"|'([^']*)')(?:[^\S\n]+(?:#[^\n]*)?)?(?:\n|$)/sy;
 const REST_OF_LINE = /[^\n]*\n?/y;
 const EXPECTED =
-  'expected NAME=VALUE in UTF-8; a value may have one pair of quotes around it, and needs them to span lines';
+  'expected NAME=VALUE; a value may have one pair of quotes around it, and needs them to span lines';
 
 /** Throws for an invalid line. The error does not repeat the line, which may contain a secret. */
 export function variablesIn(text: string, path: string): Record<string, string> {
@@ -24,7 +24,7 @@ export function variablesIn(text: string, path: string): Record<string, string> 
     const name = take(NAME)?.[1] ?? '';
     const quoted = take(QUOTED);
     const value = quoted === null ? bare(take(REST_OF_LINE)![0]) : (quoted[2] ?? unescaped(quoted[1]!));
-    if (!VARIABLE_NAME.test(name) || value === undefined || /[\0\ufffd]/.test(value))
+    if (!VARIABLE_NAME.test(name) || value === undefined)
       throw new Error(`${path}:${text.slice(0, start).split('\n').length}: ${EXPECTED}`);
     entries.push([name, value]);
   }

@@ -100,8 +100,7 @@ export function scalar<T>(
       if (!isScalar(node))
         return file.report(path, `expected ${expected}; quote a value that begins with {, [ or *`);
       const text = String(node.value ?? '');
-      if (/[\0\ufffd]/.test(text))
-        return file.report(path, 'contains an invalid character: save the file as UTF-8');
+      if (text.includes('\0')) return file.report(path, 'contains the character NUL: remove it');
       try {
         return (
           parse(text) ?? file.report(path, `expected ${expected}, not "${text.slice(0, SHOWN_CHARS_MAX)}"`)

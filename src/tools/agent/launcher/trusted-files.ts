@@ -77,7 +77,7 @@ export function readProtected(path: string): { readonly text: string; readonly o
     if (checked.ino !== opened.ino || checked.dev !== opened.dev) {
       throw new Error('the file was replaced while it was read: try again');
     }
-    return { text: decodeText(readFileSync(descriptor)), owner: opened.uid };
+    return { text: decodeText(readFileSync(descriptor), path), owner: opened.uid };
   } finally {
     closeSync(descriptor);
   }
@@ -95,5 +95,5 @@ export async function readAs(user: Identity, path: string): Promise<string> {
       );
     },
   );
-  return decodeText(bytes);
+  return decodeText(bytes, path);
 }

@@ -113,7 +113,7 @@ class Import {
 
   #entryOf({ number, text }: Line): Entry | undefined {
     try {
-      if (text === null) throw new BadLine('is not valid UTF-8; save the file as UTF-8 or UTF-16');
+      if (text === null) throw new BadLine('is not valid UTF-8; save the file as UTF-8');
       const job = this.parse(text);
       if (typeof job === 'string') {
         this.#counts[job === 'state' ? 'other_state' : 'not_whole']++;

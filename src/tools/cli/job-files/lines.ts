@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { encodingOf } from '../../../shared/common/decode-text.js';
+import { declaredEncoding } from '../../../shared/common/decode-text.js';
 import { CliError } from '../cli-error.js';
 
 /** Has room for a payload and a result of 64 MiB each, and is below the longest string of V8. */
@@ -13,7 +13,7 @@ export interface Line {
   readonly text: string | null;
 }
 
-/** Yields the lines that each chunk completes, except blank ones. The input is UTF-8 or UTF-16, with LF or CRLF. */
+/** Yields the lines that each chunk completes, except blank ones. The input is UTF-8, or UTF-16 with a byte-order mark, with LF or CRLF. */
 export async function* linesOf(input: AsyncIterable<Uint8Array>): AsyncGenerator<Line[]> {
   let number = 0;
   let open: Buffer[] = [];
@@ -68,7 +68,7 @@ async function* asUtf8(input: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer>
       bytes = Buffer.concat([head, bytes]);
       head = bytes.length < 2 ? bytes : null;
       if (head !== null) continue;
-      const encoding = encodingOf(bytes);
+      const encoding = declaredEncoding(bytes);
       if (encoding !== 'utf-8') decoder = new TextDecoder(encoding, { fatal: true });
     }
     yield decoder === undefined ? bytes : decode(bytes);

@@ -21,7 +21,7 @@ function load(content: string | Uint8Array) {
   return loadServerConfig({ flags: {}, environment: {}, file }, 'host');
 }
 
-function problems(content: string): readonly string[] {
+function problems(content: string | Uint8Array): readonly string[] {
   try {
     load(content);
   } catch (error) {
@@ -36,9 +36,7 @@ const utf16 = (text: string): Buffer => Buffer.from(text, 'utf16le');
 test.each<[string, string | Uint8Array]>([
   ['UTF-8', TEXT],
   ['UTF-8 with a byte-order mark', `\ufeff${TEXT}`],
-  ['UTF-16, little-endian', utf16(TEXT)],
   ['UTF-16, little-endian, with a byte-order mark', utf16(`\ufeff${TEXT}`)],
-  ['UTF-16, big-endian', utf16(TEXT).swap16()],
   ['UTF-16, big-endian, with a byte-order mark', utf16(`\ufeff${TEXT}`).swap16()],
   ['line ends of Windows', TEXT.replaceAll('\n', '\r\n')],
   ['line ends of an old Mac', TEXT.replaceAll('\n', '\r')],
@@ -52,10 +50,18 @@ test.each<[string, string | Uint8Array]>([
   ]);
 });
 
-test('a file in another encoding is read as UTF-8, as in release 0.1.0, and causes a warning', () => {
-  const { id, warnings } = load(Buffer.from('id: n2\n# Zürich\n', 'latin1'));
-  expect(id).toBe('n2');
-  expect(warnings).toEqual([`file ${file}, line 2: invalid UTF-8, read as "\ufffd": save the file as UTF-8`]);
+test.each([
+  ['Latin-1', Buffer.from(TEXT, 'latin1')],
+  ['UTF-16 without a byte-order mark', utf16('id: n2\n')],
+  ['UTF-16 that is cut off', utf16(`\ufeff${TEXT}`).subarray(0, -1)],
+  ['UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 0x23, 0, 0, 0])],
+])('a file in %s is refused by its name', (_form, content) => {
+  expect(problems(content)).toEqual([expect.stringMatching(/"F".*is not valid text: save it as UTF-8/)]);
+});
+
+test('U+FFFD is a character like any other', () => {
+  const { values, warnings } = load('data-dir: /tmp/\ufffd');
+  expect([values['data-dir'], warnings]).toEqual(['/tmp/\ufffd', []]);
 });
 
 test('an empty file causes a warning', () => {

@@ -61,7 +61,7 @@ it.each(seeds(10, 200))(
     const lines = payloads
       .map(lineOf)
       .map((line) => (below(2) === 0 ? line : JSON.stringify(JSON.parse(line))));
-    const text = ['', '\ufeff'][below(2)] + lines.join(end) + ['', end][below(2)];
+    const text = ['', '\ufeff'][seed % 3 === 0 ? below(2) : 1] + lines.join(end) + ['', end][below(2)];
     const bytes = [Buffer.from(text), Buffer.from(text, 'utf16le'), Buffer.from(text, 'utf16le').swap16()][
       seed % 3
     ]!;

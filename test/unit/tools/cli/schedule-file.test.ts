@@ -72,7 +72,6 @@ it.each([
   ],
   [fileWith('payload: &self [*self]'), 'f:5: schedules[0].payload: is nested'],
   [fileWith('payload: !!binary AAAA'), 'f:5: invalid syntax'],
-  [fileWith('key: gr\ufffdn'), 'f:5: invalid character'],
 ])('rejects %j', (text, problem) => {
   const file = new ScheduleFile('f', text);
   expect(file.declaration).toBeNull();

@@ -129,7 +129,6 @@ describe('a line', () => {
     ['export A=b', 'expected NAME=VALUE'],
     ['A="b', 'closing quote'],
     ['A.B=c', 'name of a variable'],
-    ['@daily caf\ufffd', 'UTF-8'],
   ])('%s is rejected, and the next line is not', (line, text) => {
     const { entries, rejected, notes } = read(`${line}\n@daily next`);
     expect([entries.length, rejected]).toEqual([1, 1]);
@@ -145,7 +144,7 @@ describe('a line', () => {
 
 it('a crontab has the same entries however it was saved', () => {
   const text = '# Büro\nA=ü\n30 2 * * mon root  echo ü\n';
-  const entriesOf = (bytes: Buffer) => read(decodeText(bytes), null).entries;
+  const entriesOf = (bytes: Buffer) => read(decodeText(bytes, 't'), null).entries;
   const expected = entriesOf(Buffer.from(text));
   expect(expected).toHaveLength(1);
   for (const bytes of [

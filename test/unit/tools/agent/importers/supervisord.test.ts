@@ -69,7 +69,6 @@ it.each([
   ['directory=/%(ENV_ABSENT)s', 'set the variable ABSENT'],
   ['directory=/%(process_num)d\nnumprocs=2', 'one section for each'],
   ['environment=A=a@b', 'in pair 1$'],
-  ['directory=/caf\ufffd', 'UTF-8'],
   ['[eventlistener:m]\ncommand=memmon', 'recycle'],
   ['[fcgi-program:f]\ncommand=a', 'FastCGI'],
   ['[programm:q]\ncommand=a', 'expected \\[program:NAME\\]'],
@@ -101,5 +100,5 @@ it('a file has the same programs however it was saved', () => {
     Buffer.from(text.replaceAll('\n', ' \t; comment\n    ').trimEnd()),
     Buffer.from(text.replace('command=', 'Command : ').replace('user=', 'user\u00a0=\t')),
   ])
-    expect(read(decodeText(bytes)).entries).toEqual(expected);
+    expect(read(decodeText(bytes, 't')).entries).toEqual(expected);
 });
