@@ -232,6 +232,20 @@ describe(`gearmesh import gearmand${missing === '' ? '' : ` (skipped: ${missing}
     },
   );
 
+  it.runIf(missing === '')('fails while a job remains, and for a misspelt function', async () => {
+    const fn = `import-${randomUUID()}`;
+    const raw = await RawGearman.open(gearmand.address);
+    await raw.submit('SUBMIT_JOB_BG', fn, '', 'now');
+    raw.send('SUBMIT_JOB_EPOCH', fn, '', '4000000000', 'later');
+    await raw.expect('JOB_CREATED');
+    raw.end();
+    expect((await gearmesh(importing('--function', fn, '--function', 'misspelt'))).code).toBe(3);
+    expect(await countLeft()).toBe(2);
+    const done = await gearmesh(importing());
+    expect([done.code, await countLeft()]).toEqual([1, 1]);
+    expect(done.stderr).toContain(`${fn}: 1 job remains in gearmand`);
+  });
+
   it.runIf(missing === '')('imports further jobs with --follow until it is stopped', async () => {
     const fn = `import-${randomUUID()}`;
     const raw = await RawGearman.open(gearmand.address);

@@ -251,7 +251,10 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   'gearmesh jobs acknowledge --state failed': { before: failedJob, stdout: /^[1-9] jobs? acknowledged$/ },
   [`gearmesh jobs delete ${SHOWN_ID}`]: { before: endedJob },
   'gearmesh jobs delete --state failed --until 7d --yes': { stdout: /^0 jobs deleted$/ },
-  'gearmesh jobs move --function mail.sned --to mail.send': { stdout: /^0 jobs moved$/ },
+  'gearmesh jobs move --function mail.sned --to mail.send': {
+    before: async () => (await client.submit('mail.sned', '')).jobId,
+    stdout: /^1 job moved$/,
+  },
   'gearmesh jobs export --state failed': { stdout: /^(\{.*\}\n?)*$/ },
   'gearmesh jobs export --state failed | gearmesh jobs import - --function reverse --dry-run': {
     stdout: /^\d+ jobs? would be submitted/,
@@ -276,11 +279,13 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   'gearmesh queues list': { stdout: /reverse/ },
   'gearmesh queues pause reverse': {},
   'gearmesh queues get reverse': { stdout: /^function +reverse\n[\s\S]*defaults +none/ },
-  'gearmesh queues defaults mail --retry-for 2d --backoff-max 1h': { stdout: /retried for about 2d/ },
+  'gearmesh queues defaults mail --retry-for 2d --backoff-max 1h --create': {
+    stdout: /retried for about 2d/,
+  },
   'gearmesh queues defaults mail --run-timeout 30s --backoff-max none': {
     stdout: /backoff-max +5m +cluster[\s\S]*run-timeout +30s +function/,
   },
-  'gearmesh queues limit sync --running 200 --key-running 5 --key-rate 100/min': {
+  'gearmesh queues limit sync --running 200 --key-running 5 --key-rate 100/min --create': {
     stdout: /all jobs +200 running\neach key +5 running, 100 starts per 1m\n/,
   },
   'gearmesh queues keys sync --sort oldest': {
@@ -291,7 +296,7 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   'gearmesh queues list --all-namespaces --json': { stdout: /^\{"queues":\[\{.*"function":"reverse"/ },
   'gearmesh queues resume reverse': {},
   'gearmesh limits list': { before: sharedLimit, stdout: /^llm /m },
-  'gearmesh limits set llm summarise translate --cost 190000 --per 1m': { stdout: /190,?000/ },
+  'gearmesh limits set llm summarise translate --cost 190000 --per 1m --create': { stdout: /190,?000/ },
   'gearmesh limits delete llm': { before: sharedLimit },
   'gearmesh queues resume --restored': { stdout: /^0 queues resumed$/ },
   'gearmesh queues purge reverse': { before: delayedJob, stdout: /^reverse: [1-9]\d* jobs? deleted$/ },

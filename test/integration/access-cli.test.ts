@@ -85,7 +85,7 @@ test('each command works with its natural role, and makes no call that is denied
   })) {
     for (const line of lines) await output(role, `${line} -n shop`);
   }
-  expect(await attempt('operator', 'queues defaults mail --retry-for 400d -n shop')).toMatchObject({
+  expect(await attempt('operator', 'queues defaults mail --retry-for 400d --create -n shop')).toMatchObject({
     code: 6,
     err: expect.stringContaining('add --backoff'),
   });

@@ -115,7 +115,6 @@ describe('the filter', () => {
     expect((await cli('queues purge mail --dry-run --state failed,failed')).out).toBe(
       'mail: 4 jobs would be deleted\n',
     );
-    expect((await cli('queues purge unknown --dry-run')).out).toBe('unknown: 0 jobs would be deleted\n');
     expect(await listed({ function: 'mail', states: ['failed'] })).toHaveLength(4);
   });
 

@@ -226,7 +226,7 @@ describe('the commands jobs, queues, schedules and cluster', () => {
     const explain = async (): Promise<{ code: string }[]> =>
       JSON.parse((await gearmesh(['jobs', 'explain', id, '--json', ...at])).stdout).reasons;
     expect((await explain()).map(({ code }) => code)).toEqual(['NO_WORKER', 'PLACE', 'UNIQUE_KEY']);
-    await gearmesh(['queues', 'pause', 'unserved', ...at]);
+    await gearmesh(['queues', 'pause', 'unserved', '--create', ...at]);
     expect((await explain())[0]!.code).toBe('QUEUE_PAUSED');
     const { stdout } = await gearmesh(['jobs', 'explain', id, ...at]);
     expect(stdout).toContain(
@@ -236,7 +236,7 @@ describe('the commands jobs, queues, schedules and cluster', () => {
 
   it('show, pause, resume and purge queues', async () => {
     await gearmesh(['submit', 'queued', 'x', ...at]);
-    expect((await gearmesh(['queues', 'pause', 'queued', ...at])).code).toBe(0);
+    expect((await gearmesh(['queues', 'pause', 'queued', '--create', ...at])).code).toBe(0);
     const find = async (): Promise<unknown> => {
       const { stdout } = await gearmesh(['queues', 'list', '--json', ...at]);
       const { queues } = JSON.parse(stdout) as { queues: { function: string }[] };

@@ -298,14 +298,14 @@ it.each([
   ['queues defaults f --backoff-jitter 20', 'from 0 to 1'],
   ['queues defaults f --retry-for 2d --attempts 3', 'cannot be used with'],
   ['queues defaults f --retry-for 2d --at-most-once', 'cannot be used with'],
-  ['queues defaults f --backoff 1h --backoff-max 1m', 'shorter than'],
+  ['queues defaults f --backoff 1h --backoff-max 1m --create', 'shorter than'],
 ])('"%s" is a usage error', async (line, message) => {
   expect(await attempt(line)).toMatchObject({ code: 2, err: expect.stringContaining(message) });
 });
 
 it.each([
   ['jobs cancel --function f --reason --dry-run', 'the value of --reason is the flag --dry-run'],
-  ['jobs retry --error A --error B', 'Expected only one value'],
+  ['jobs retry --error A --error B', 'is given more than once'],
   ['jobs failures --function mial', 'function mial not found'],
 ])('%s is not taken for something else', async (line, message) => {
   const { code, err } = await attempt(line);

@@ -136,9 +136,9 @@ it('below feature level 10, the newer defaults are rejected, --retry-for stores 
       reason: 'WRONG_STATE',
       message: expect.stringContaining('level 10'),
     });
-  await cli(older, 'queues', 'defaults', 'charge', '--retry-for', '30ms', '--backoff', '10ms');
+  await cli(older, 'queues', 'defaults', 'charge', '--create', '--retry-for', '30ms', '--backoff', '10ms');
   expect((await old.queues.get('charge')).defaults).toEqual({ maxAttempts: 3, initialBackoffMs: 10 });
-  expect((await cli(older, 'queues', 'defaults', 'f', '--retry-for', '60d')).stderr).toContain(
+  expect((await cli(older, 'queues', 'defaults', 'f', '--create', '--retry-for', '60d')).stderr).toContain(
     'spans only 34d',
   );
   let starts = 0;

@@ -64,7 +64,7 @@ async function listed(options: ListOptions): Promise<JobInfo[]> {
 describe('limits', () => {
   /** Submits five jobs of the key "a" and one of "b" to two workers. Returns the keys that run, and why the fifth job waits. */
   async function limited(fn: string, flags: string): Promise<{ running: string; why: string }> {
-    await cli(`queues limit ${fn} ${flags}`);
+    await cli(`queues limit ${fn} ${flags} --create`);
     await Promise.all([serve(fn, neverEnds, 0), serve(fn, neverEnds, 1)]);
     const ids = await submit(fn, 'aaaaa');
     await cli(`submit ${fn} x --key b`);
@@ -110,7 +110,7 @@ describe('limits', () => {
   });
 
   it('keep the order of a key after a failure, and name the command that continues it', async () => {
-    await cli('queues limit stops --ordered --stop-after-failure');
+    await cli('queues limit stops --ordered --stop-after-failure --create');
     const started: string[] = [];
     await serve('stops', (job) => {
       if (started.push(job.id) === 1) throw new NonRetryableError('no');
@@ -123,7 +123,7 @@ describe('limits', () => {
   });
 
   it('share a worker between keys by their weights, whatever their backlogs', async () => {
-    await cli('queues key shared b --weight 3');
+    await cli('queues key shared b --weight 3 --create');
     await submit('shared', 'a'.repeat(500) + 'b'.repeat(10));
     const worker = await serve('shared', neverEnds);
     await expect.poll(() => worker.active, POLL).toBe(8);
@@ -152,7 +152,7 @@ describe('limits', () => {
     await client.queues.limit('kept', { low: 7 });
     await Promise.all(
       ['--running 1', '--rate 2/s', '--key-running 3', '--key-rate 4/min', '--ordered'].map((flag) =>
-        cli(`queues limit kept ${flag}`),
+        cli(`queues limit kept ${flag} --create`),
       ),
     );
     const flow = {
@@ -297,7 +297,7 @@ it.each([
   ['queues limit f --running 0', '"none" for no limit'],
   ['queues limit f --rate 100', '100/min'],
   ['queues limit f --key-rate 1/2d', '10ms to 1d'],
-  ['queues limit f --stop-after-failure', 'ordered'],
+  ['queues limit f --stop-after-failure --create', 'ordered'],
   ['queues key f k --pause 10', 'with a unit'],
   ['jobs cancel --key ', '--key is empty'],
   ['schedules create f', '--cron or --every'],
@@ -366,7 +366,7 @@ describe('names with special characters', () => {
 
   it('survive the shell in the commands that jobs explain prints', async () => {
     const jobId = await named(`submit --key=${key}`, fn, 'x');
-    await named('queues pause', fn);
+    await named('queues pause --create', fn);
     await named('queues key --pause 1h', fn, key);
     await follow('to resume it', jobId);
     await follow('to end the pause', jobId);
@@ -400,15 +400,32 @@ describe('names with special characters', () => {
 });
 
 describe('mistakes', () => {
-  it.each(['pause typo1', 'limit typo2 --running 1', 'key typo3 k --weight 2'])(
-    '"queues %s" reports that it has created a queue, and how to delete it',
-    async (line) => {
-      const { err } = await attempt(`queues ${line}`);
-      expect(await attempt(`queues ${line}`)).toMatchObject({ code: 0, err: '' });
-      await cli(/had no queue.*: gearmesh (.*)/.exec(err)![1]!);
-      expect(await cli('queues list')).not.toContain('typo');
-    },
-  );
+  it.each([
+    'queues pause typo1',
+    'queues limit typo2 --running 1',
+    'queues key typo3 k --weight 2',
+    'queues defaults typo4 --attempts 2',
+    'limits set budget typo5 --running 1',
+  ])('"%s" creates a queue only with --create', async (line) => {
+    const [fn] = /typo\d/.exec(line)!;
+    expect(await attempt(line)).toMatchObject({ code: 3, out: '', err: expect.stringContaining('--create') });
+    expect(await cli('queues list')).not.toContain(fn);
+    await cli(`${line} --create`);
+    expect(await cli('queues list')).toContain(fn);
+    expect(await attempt(line)).toMatchObject({ code: 0, err: '' });
+  });
+
+  it.each([
+    'queues resume absent',
+    'queues purge absent',
+    'queues purge absent --dry-run',
+    'queues drop absent',
+    'jobs move --function absent --to other',
+    'jobs cancel --group absent --yes',
+    ...['cancel', 'retry', 'delete --yes', 'acknowledge'].map((name) => `jobs ${name} --function absent`),
+  ])('"%s" fails for the unknown name', async (line) => {
+    expect(await attempt(line)).toMatchObject({ code: 3, out: '', err: expect.stringContaining('absent') });
+  });
 
   it('a file above the limit is reported with its size', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'gearmesh-file-'));

@@ -149,18 +149,18 @@ class Section {
 }
 
 /** The result is meaningless if a mistake was reported. The cluster checks ranges, expressions and time zones. */
-export function readDeclaration(content: unknown, report: Report, warn: Report = () => {}): Declaration {
+export function readDeclaration(content: unknown, report: Report): Declaration {
   const keys = ['set', 'schedules'];
   const top = new Section(content, [], report, keys, keys);
   const set = top.text('set') ?? '';
   const { schedules = [] } = top.values;
   if (Array.isArray(schedules))
-    return { set, schedules: schedules.map((one, i) => readSchedule(one, ['schedules', i], report, warn)) };
+    return { set, schedules: schedules.map((one, i) => readSchedule(one, ['schedules', i], report)) };
   top.problem('schedules', 'expected a list of schedules, each with a name and a function');
   return { set, schedules: [] };
 }
 
-function readSchedule(value: unknown, path: Path, report: Report, warn: Report): Complete<DeclaredSchedule> {
+function readSchedule(value: unknown, path: Path, report: Report): Complete<DeclaredSchedule> {
   const section = new Section(value, path, report, SCHEDULE_KEYS, ['name', 'function']);
   const timeZone = section.text('zone');
   const moment = (key: 'start' | 'end'): Date | undefined => {
@@ -170,8 +170,8 @@ function readSchedule(value: unknown, path: Path, report: Report, warn: Report):
       parseTime,
     );
     if (time === undefined) return undefined;
-    const ambiguity = ambiguityOf(String(section.values[key]));
-    if (ambiguity !== undefined) warn([...path, key], ambiguity);
+    if (ambiguityOf(String(section.values[key])) !== undefined)
+      return section.problem(key, 'has a day and a month that can be swapped: write YEAR-MONTH-DAY');
     return (
       momentIn(time, timeZone ?? 'UTC', key) ??
       section.problem('zone', 'is not a known time zone: expected an IANA name such as Europe/Berlin')

@@ -16,8 +16,6 @@ const ALIASES_MAX = 10_000;
 export class ScheduleFile {
   /** The mistakes, each as `FILE:LINE: FIELD: TEXT`. */
   readonly problems: string[] = [];
-  /** The values that may be misread, in the form of `problems`. */
-  readonly warnings: string[] = [];
   /** Null if the file has mistakes. */
   readonly declaration: Declaration | null;
   readonly #name: string;
@@ -75,11 +73,7 @@ export class ScheduleFile {
       return this.#fail(0, `invalid syntax: ${(thrown as Error).message}`);
     }
     if (content === null) return this.#fail(0, 'the file is empty: expected the keys set and schedules');
-    return readDeclaration(
-      content,
-      (path, problem) => this.problems.push(this.describe(path, problem)),
-      (path, text) => this.warnings.push(this.describe(path, text)),
-    );
+    return readDeclaration(content, (path, problem) => this.problems.push(this.describe(path, problem)));
   }
 
   /** Outside payloads, each value stays as it was typed: the key 007 does not become 7. */

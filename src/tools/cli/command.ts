@@ -6,21 +6,15 @@ export interface Example {
   readonly description: string;
 }
 
-/**
- * Reaction to an empty flag or argument. Such a value usually comes from an unset shell variable, and selects a default, such as
- * another namespace. `warn` is for released commands with a harmless default, on which scripts may rely.
- */
-type OnEmpty = 'reject' | 'warn' | 'allow';
-
 /** Command with examples, which are shown at the end of `--help` and in docs/reference/cli.md. */
 export class CliCommand extends Command {
   readonly examples: Example[] = [];
   /** Longer description for `--help` and docs/reference/cli.md. */
   notes = '';
-  /** If set, warnings about repeated flags are collected here, and not printed. */
-  repetitions: string[] | undefined;
-  #onEmpty: OnEmpty = 'reject';
-  readonly #onEmptyByName = new Map<string, OnEmpty>();
+  /** If set, a later flag overrides an earlier one, and this list gets a warning. Otherwise the repetition is an error. */
+  overrides: string[] | undefined;
+  /** Names of the flags and arguments for which '' has a meaning. */
+  readonly mayBeEmpty = new Set<string>();
 
   override createCommand(name?: string): CliCommand {
     return new CliCommand(name);
@@ -36,15 +30,9 @@ export class CliCommand extends Command {
     return this;
   }
 
-  /** Sets the reaction for the named flags and arguments. Without names, sets it for all others; initially it is `reject`. */
-  onEmpty(reaction: OnEmpty, ...names: readonly string[]): this {
-    if (names.length === 0) this.#onEmpty = reaction;
-    for (const name of names) this.#onEmptyByName.set(name, reaction);
+  allowEmpty(...names: readonly string[]): this {
+    for (const name of names) this.mayBeEmpty.add(name);
     return this;
-  }
-
-  reactionToEmpty(name: string): OnEmpty {
-    return this.#onEmptyByName.get(name) ?? this.#onEmpty;
   }
 
   override helpInformation(context?: Parameters<Command['helpInformation']>[0]): string {

@@ -19,11 +19,15 @@ Scripts can rely on the exit codes below and on the JSON of \`--json\`, to which
 contains only the result of a command. Messages for people go to standard error. In text, characters that control a terminal or
 the direction of writing appear as escape sequences such as \`\\u202e\`.
 
-An empty flag or argument usually comes from a shell variable that is not set, and causes a warning. It is an error for \`jobs
-cancel\`, \`retry\` and \`delete\`, for \`queues purge\` and \`drop\`, and for \`access\` and \`agent\`. An empty environment variable counts as unset.
+A command exits with code 2, and changes nothing, if:
 
-If a flag that takes one value is repeated, the last value applies, with a warning. A day such as \`04/03/2030\` begins with the month,
-and causes a warning if its month could be read as the day.
+- a flag or argument is empty, or the value of a flag is another flag. Both usually come from a shell variable that is not set. A
+  payload may be empty, and an empty environment variable counts as unset;
+- a flag that takes one value is repeated with another. Only for \`gearmesh server\` does the last value apply;
+- an argument is not UTF-8, or contains U+FFFD, by which Node.js replaces invalid bytes. Pass such a payload with \`--file\`.
+
+A command that changes a queue, or the jobs of a function, exits with code 3 if the function has no queue. To configure a queue
+before its first job, pass \`--create\`.
 
 Commands find the cluster with \`--endpoint\` or \`GEARMESH_ENDPOINT\`; the default is \`127.0.0.1:7730\`. With the addresses of
 several nodes, separated by commas, a command still works when one of them is down. Commands use a proxy only if the environment
@@ -36,9 +40,9 @@ reason. With \`--timeout 60s\` it waits up to 60 s, for example for a cluster th
 command that waits for a job keeps waiting until the job ends, unless \`--timeout\` is given. If a command has other time limits,
 the description of its \`--timeout\` names them.
 
-In the tables below, \`<DURATION>\` is a number with a unit, for example \`500ms\`, \`30s\`, \`10min\`, \`2h\` or \`7d\`; a number without a
-unit is in milliseconds. \`<DATE-TIME>\` is a date and time, for example \`2030-01-31T12:00:00Z\`. A time without a zone is
-read in the zone of this machine, and a day such as \`2030-01-31\` begins at midnight UTC. [glossary.md](glossary.md) explains
+In the tables below, \`<DURATION>\` is a number with a unit, for example \`500ms\`, \`30s\`, \`10min\`, \`2h\` or \`7d\`. \`<DATE-TIME>\` is a
+day or a time, for example \`2030-01-31\` or \`2030-01-31T12:00:00Z\`. Without a zone, it is read in the zone of this machine. A day whose
+month is ambiguous, such as \`04/03/2030\`, is rejected. [glossary.md](glossary.md) explains
 terms such as lease, learner and feature level.
 
 ## Common flags

@@ -18,6 +18,7 @@ import { replaceProcess } from './replace-process.js';
  */
 export async function run(args: readonly string[], context: CliContext): Promise<number> {
   try {
+    requireUtf8(args);
     const root = program(context);
     const words = upToUnknownCommand(withHelp(withoutSelf(args, context.entry)), root);
     await root.parseAsync(words, { from: 'user' });
@@ -25,6 +26,17 @@ export async function run(args: readonly string[], context: CliContext): Promise
   } catch (error) {
     return report(error, context);
   }
+}
+
+/** Node.js replaces the invalid bytes of an argument by U+FFFD, and so do npx and other wrappers, before this program can read them. */
+function requireUtf8(args: readonly string[]): void {
+  const at = args.findIndex((word) => word.includes('\ufffd'));
+  if (at >= 0)
+    throw new CliError(
+      'USAGE',
+      `argument ${at + 1} is not valid UTF-8`,
+      'convert it to UTF-8; to send other bytes as a payload, use --file or standard input',
+    );
 }
 
 /** Removes the paths of Node.js and the script, and the flags between them, from the `args` of a node of `dev --json`. */

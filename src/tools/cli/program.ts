@@ -27,7 +27,7 @@ import { versionCommand } from './commands/version.js';
 import { whoamiCommand } from './commands/whoami.js';
 import { workCommand } from './commands/work.js';
 import type { CliContext } from './context.js';
-import { checkValues } from './flags/doubtful-values.js';
+import { rejectLostValues } from './flags/lost-values.js';
 
 const NO_TOKEN_FLAG =
   "error: unknown option '--token': use --token-file FILE, or the variable GEARMESH_TOKEN\n";
@@ -41,14 +41,14 @@ export function program(context: CliContext): CliCommand {
     .example('gearmesh dev --nodes 3', 'Start a cluster of three nodes on this machine')
     .example("gearmesh submit reverse 'Hello World!' --wait", 'Submit a job and wait for its result')
     .example('gearmesh work reverse -- rev', 'Start a worker that runs the command "rev" for each job');
-  root.addCommand(serverCommand(context).onEmpty('warn'));
-  root.addCommand(devCommand(context).onEmpty('warn'));
-  root.addCommand(demoCommand(context).onEmpty('warn'));
-  root.addCommand(submitCommand(context).onEmpty('warn'));
-  root.addCommand(workCommand(context).onEmpty('warn'));
+  root.addCommand(serverCommand(context));
+  root.addCommand(devCommand(context));
+  root.addCommand(demoCommand(context));
+  root.addCommand(submitCommand(context));
+  root.addCommand(workCommand(context));
   root.addCommand(agentCommand(context));
-  root.addCommand(statusCommand(context).onEmpty('warn'));
-  root.addCommand(topCommand(context).onEmpty('warn'));
+  root.addCommand(statusCommand(context));
+  root.addCommand(topCommand(context));
   root.addCommand(jobsCommand(context));
   root.addCommand(groupsCommand(context));
   root.addCommand(queuesCommand(context));
@@ -59,12 +59,12 @@ export function program(context: CliContext): CliCommand {
   root.addCommand(doctorCommand(context));
   root.addCommand(backupCommand(context));
   root.addCommand(accessCommand(context));
-  root.addCommand(whoamiCommand(context, 'gearmesh whoami').onEmpty('warn'));
+  root.addCommand(whoamiCommand(context, 'gearmesh whoami'));
   root.addCommand(certsCommand(context));
   root.addCommand(importCommand(context));
-  root.addCommand(benchCommand(context).onEmpty('warn'));
-  root.addCommand(completionCommand(context, () => root).onEmpty('warn'));
-  root.addCommand(versionCommand(context).onEmpty('warn'));
+  root.addCommand(benchCommand(context));
+  root.addCommand(completionCommand(context, () => root));
+  root.addCommand(versionCommand(context));
   prepare(root, context);
   return root;
 }
@@ -72,7 +72,7 @@ export function program(context: CliContext): CliCommand {
 /** Makes commander throw errors instead of exiting, and write to the streams of the context. */
 function prepare(each: CliCommand, context: CliContext): void {
   each.exitOverride();
-  checkValues(each, context);
+  rejectLostValues(each);
   each.configureOutput({
     writeOut: (text) => context.stdout.write(text),
     writeErr: (text) => context.stderr.write(printableLines(text)),

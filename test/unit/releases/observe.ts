@@ -233,7 +233,7 @@ async function jobs(samples: Samples, client: Client, worker: Worker): Promise<v
   await samples.run('jobs retry', [waiting]);
   await samples.run('jobs cancel', [waiting]);
   await samples.run('jobs delete', [waiting]);
-  await samples.run('jobs move', ['--function', 'absent', '--to', 'other']);
+  await samples.run('jobs move', ['--function', 'desk', '--key', 'absent', '--to', 'other']);
   await samples.run('jobs import', ['/dev/null']);
   await samples.run('cluster erase', ['--timeout', '1s']);
 }
@@ -262,7 +262,17 @@ async function queues(samples: Samples): Promise<void> {
   await samples.run('queues key', ['keyed', 'k', '--rate', '5/s', '--pause', '1h']);
   await samples.run('queues keys', ['keyed']);
   await samples.run('jobs explain', [held]);
-  await samples.run('limits set', ['api', 'limited', '--cost', '5', '--per', '1s', '--pause', '1h']);
+  await samples.run('limits set', [
+    'api',
+    'limited',
+    '--create',
+    '--cost',
+    '5',
+    '--per',
+    '1s',
+    '--pause',
+    '1h',
+  ]);
   await samples.run('limits list', []);
   await samples.run('limits delete', ['api']);
   await samples.run('jobs get', [held]);

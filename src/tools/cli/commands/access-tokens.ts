@@ -28,7 +28,7 @@ import {
 } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson, printNotice, table } from '../context.js';
-import { duration, durationWithUnit, lifetime } from '../flags/values.js';
+import { duration, lifetime } from '../flags/values.js';
 import { timeText } from '../output/terminal.js';
 
 interface IssueFlags extends ClusterFlags {
@@ -137,7 +137,7 @@ function rotateCommand(context: CliContext): CliCommand {
         '--overlap <DURATION>',
         'Longest time for which the old secret stays valid. Use 0 after a leak.',
       )
-        .argParser(durationWithUnit)
+        .argParser(duration)
         .default(duration('24h'), '24h'),
     )
     .option(

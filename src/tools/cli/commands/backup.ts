@@ -5,7 +5,7 @@ import { addClusterFlags } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { pastTime } from '../flags/filter-flags.js';
-import { durationWithUnit, positiveDuration } from '../flags/values.js';
+import { duration, positiveDuration } from '../flags/values.js';
 
 const STORE = 'A folder, or s3://BUCKET/PREFIX.';
 const TIMEOUT = 'Longest time to wait for a node at the start. Default: 30s.';
@@ -124,11 +124,7 @@ function verifyCommand(context: CliContext): CliCommand {
 
 function pruneCommand(context: CliContext): CliCommand {
   return readingCommand('prune', 'Delete old backups. The newest intact base always stays.')
-    .option(
-      '--keep <DURATION>',
-      'How far back a restore must remain possible, e.g. 30d. Required.',
-      durationWithUnit,
-    )
+    .option('--keep <DURATION>', 'How far back a restore must remain possible, e.g. 30d. Required.', duration)
     .hook('preAction', requires('--keep'))
     .option('--dry-run', 'Only show how much would be deleted.')
     .example('gearmesh backup prune backups --keep 30d', 'Keep what a restore to the last 30 days needs')

@@ -14,8 +14,8 @@ const CREATE_EXAMPLE = [
 export function certsCommand(context: CliContext): CliCommand {
   return command('certs', 'Create and inspect certificates for TLS.')
     .example(...CREATE_EXAMPLE)
-    .addCommand(createCommand(context).onEmpty('warn'))
-    .addCommand(showCommand(context).onEmpty('warn'));
+    .addCommand(createCommand(context))
+    .addCommand(showCommand(context));
 }
 
 interface CreateFlags {

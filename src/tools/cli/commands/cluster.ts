@@ -24,13 +24,13 @@ export function clusterCommand(context: CliContext): CliCommand {
     .example('gearmesh cluster status', 'Show the leader and the state of each node')
     .example('gearmesh cluster transfer n2', 'Make n2 the leader')
     .example('gearmesh cluster can-restart n2', 'Check whether n2 can be restarted now (exit code 0)');
-  cluster.addCommand(statusCommand(context).onEmpty('warn'));
-  cluster.addCommand(transferCommand(context).onEmpty('warn'));
-  for (const one of memberCommands(context)) cluster.addCommand(one.onEmpty('warn'));
-  cluster.addCommand(recoverCommand(context).onEmpty('warn'));
-  cluster.addCommand(canRestartCommand(context).onEmpty('warn'));
-  cluster.addCommand(upgradeCommand(context).onEmpty('warn'));
-  cluster.addCommand(eraseCommand(context).onEmpty('warn'));
+  cluster.addCommand(statusCommand(context));
+  cluster.addCommand(transferCommand(context));
+  for (const one of memberCommands(context)) cluster.addCommand(one);
+  cluster.addCommand(recoverCommand(context));
+  cluster.addCommand(canRestartCommand(context));
+  cluster.addCommand(upgradeCommand(context));
+  cluster.addCommand(eraseCommand(context));
   cluster.addCommand(settingsCommand(context));
   return cluster;
 }

@@ -36,7 +36,7 @@ null if the nodes check their callers, for example because of --admin-token-file
 export function devCommand(context: CliContext): CliCommand {
   return command('dev', 'Run a cluster of several nodes on this machine, for development and tests.')
     .argument('[server-flags...]', 'Flags of "gearmesh server" for all nodes, after --.')
-    .onEmpty('allow', 'server-flags')
+    .allowEmpty('server-flags')
     .option('--nodes <N>', 'Number of nodes, 1 to 9.', wholeNumber(1, 9), 3)
     .option('--base-port <PORT>', 'gRPC port of the first node.', wholeNumber(1, 65_000), 7730)
     .option(

@@ -33,7 +33,7 @@ before low priority. Jobs with a start time stay in gearmand until that time.
 
 If a client of the gearmand waits for a job, the job runs in the cluster and its result is sent to that client; this needs
 workers that are connected to the cluster. Jobs that the cluster rejects, for example because the payload or a name is too long,
-stay in gearmand. The command reports them and ends with exit code 1.
+stay in gearmand. The command ends with exit code 1 if any job of the selected functions remains in gearmand.
 
 If the command ends early, it may have taken jobs that it has not completed. gearmand treats them like the jobs of a lost worker
 and queues them again. If gearmand runs with --job-retries, each of these jobs loses one attempt.`;
@@ -43,7 +43,7 @@ export function importCommand(context: CliContext): CliCommand {
     'import',
     'Import the jobs of a gearmand, crontabs, or the programs of supervisord.',
   ).example('gearmesh import gearmand --from 10.0.0.9:4730', 'Import all jobs of a gearmand');
-  root.addCommand(gearmandCommand(context).onEmpty('warn'));
+  root.addCommand(gearmandCommand(context));
   root.addCommand(crontabCommand(context));
   root.addCommand(supervisordCommand(context));
   return root;
@@ -91,6 +91,14 @@ async function importGearmand(context: CliContext, flags: GearmandFlags): Promis
   }
   const all = await readStatus(flags.from);
   const wanted = flags.function ?? all.map(({ name }) => name);
+  const unknown = wanted.find((name) => !all.some((one) => one.name === name));
+  // With --follow, the first job of a function may still come.
+  if (unknown !== undefined && !flags.follow)
+    throw new CliError(
+      'NOT_FOUND',
+      `${flags.from} has no function ${unknown}`,
+      'list its functions with --dry-run alone',
+    );
   const rows = wanted.map(
     (name) => all.find((one) => one.name === name) ?? { name, total: 0, running: 0, workers: 0 },
   );
@@ -144,15 +152,26 @@ async function importGearmand(context: CliContext, flags: GearmandFlags): Promis
       clearInterval(timer);
       report(context, flags, counts, (performance.now() - began) / 1_000);
     }
-    if (context.signal.aborted) {
-      if (!flags.follow) throw new CliError('INTERRUPTED', 'stopped', 'run the command again to continue');
-    } else {
-      await reportRemaining(context, flags.from, wanted, readStatus);
-    }
+    if (context.signal.aborted && !flags.follow)
+      throw new CliError('INTERRUPTED', 'stopped', 'run the command again to continue');
+    const remaining = (await readStatus(flags.from)).filter(
+      ({ name, total }) => total > 0 && (flags.function?.includes(name) ?? true),
+    );
+    for (const { name, total, running } of remaining)
+      printNotice(
+        context,
+        `${name}: ${counted(total, 'job remains', 'jobs remain')} in gearmand, ${running} running`,
+      );
     if (counts.refused > 0)
       throw new CliError(
         'FAILED',
         `${counted(counts.refused, 'job was rejected and stays', 'jobs were rejected and stay')} in gearmand`,
+      );
+    if (remaining.length > 0)
+      throw new CliError(
+        'FAILED',
+        'jobs remain in gearmand: they have a start time, run on its other workers, or have just arrived',
+        'keep the gearmand running, and repeat the command later',
       );
   });
 }
@@ -176,20 +195,4 @@ function report(
   if (foreground > 0) print(context, `  ${foreground} ran for a waiting client of the gearmand`);
   if (refused > 0)
     print(context, `  ${counted(refused, 'was rejected and stays', 'were rejected and stay')} in gearmand`);
-}
-
-/** Prints the jobs that remain in the gearmand: jobs with a start time, and jobs that its other workers run. */
-async function reportRemaining(
-  context: CliContext,
-  from: string,
-  wanted: readonly string[],
-  readStatus: typeof import('../gearmand/status.js').readStatus,
-): Promise<void> {
-  for (const { name, total, running } of await readStatus(from)) {
-    if (total === 0 || !wanted.includes(name)) continue;
-    printNotice(
-      context,
-      `${name}: ${counted(total, 'job remains', 'jobs remain')} in gearmand, ${running} running; a job that is not running may have a start time`,
-    );
-  }
 }

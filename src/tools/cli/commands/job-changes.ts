@@ -18,6 +18,7 @@ import type { CliContext } from '../context.js';
 import { print, printJson, printNotice } from '../context.js';
 import { addFilterFlags, type FilterFlags, filterOf } from '../flags/filter-flags.js';
 import { duration } from '../flags/values.js';
+import { requireQueue } from '../known-queue.js';
 import { changeOneByOne, type Totals } from '../one-by-one.js';
 import { counted } from '../output/plural.js';
 import { showStatus } from '../output/terminal.js';
@@ -57,7 +58,7 @@ export function cancelCommand(context: CliContext): CliCommand {
   const summary =
     'Cancel jobs. Queued and scheduled jobs end immediately; the workers of running jobs are asked to stop.';
   return changeCommand('cancel', summary)
-    .onEmpty('allow', 'reason')
+    .allowEmpty('reason')
     .option('--reason <TEXT>', 'Reason for the cancellation, which the worker receives.')
     .option(
       '--grace <DURATION>',
@@ -155,12 +156,22 @@ export function moveCommand(context: CliContext): CliCommand {
         throw new CliError('USAGE', '--function and --to are required', 'name the old and the new function');
       const filter = { ...filterOf(flags), function: fn };
       return withClient(context, flags, async (client) => {
+        await requireKnown(context, flags, client);
         const totals = await withProgress(context, 'move', dryRun, (onProgress) =>
           client.moveMany(filter, to, { dryRun, onProgress, signal: context.signal }),
         );
         printTotals(context, flags, { name: 'move' }, totals);
       });
     });
+}
+
+/** Throws if the flags name a function or a group that does not exist. A deleted group counts while it has jobs. */
+async function requireKnown(context: CliContext, flags: ChangeFlags, client: Client): Promise<void> {
+  const { signal } = context;
+  const { function: fn, group: groupId } = flags;
+  if (fn !== undefined) await requireQueue(context, flags, client, fn);
+  if (groupId !== undefined && (await client.list({ groupId, pageSize: 1, signal }).next()).done)
+    await client.groups.get(groupId, { signal });
 }
 
 /** Shows the progress of a bulk change on a terminal, and reports the changed jobs before an error. */
@@ -214,6 +225,7 @@ async function change(
   const { signal } = context;
   await withClient(context, flags, async (client) => {
     if (id === undefined) {
+      await requireKnown(context, flags, client);
       const totals = await changeMany(context, client, flags, action, filter);
       const deletes = action.name === 'delete' && !flags.dryRun;
       printTotals(

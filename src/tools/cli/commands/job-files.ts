@@ -81,7 +81,6 @@ export function addImportFlags(each: CliCommand, condition = ''): CliCommand {
   const text = (rest: string): string =>
     condition === '' ? rest[0]!.toUpperCase() + rest.slice(1) : condition + rest;
   return each
-    .onEmpty('reject', 'again')
     .option(
       '--again <LABEL>',
       text('create jobs that were imported before once more. To resume this import, use the same label.'),

@@ -32,10 +32,10 @@ export function jobsCommand(context: CliContext): CliCommand {
   const jobs = command('jobs', 'Show and change jobs.')
     .example('gearmesh jobs list --function reverse --state failed', 'List the failed jobs of a function')
     .example('gearmesh jobs get 01JZ0000000000000000000000', 'Show all details of a job');
-  jobs.addCommand(listCommand(context).onEmpty('warn'));
-  jobs.addCommand(getCommand(context).onEmpty('warn'));
-  jobs.addCommand(explainCommand(context).onEmpty('warn'));
-  jobs.addCommand(watchCommand(context).onEmpty('warn'));
+  jobs.addCommand(listCommand(context));
+  jobs.addCommand(getCommand(context));
+  jobs.addCommand(explainCommand(context));
+  jobs.addCommand(watchCommand(context));
   jobs.addCommand(failuresCommand(context));
   jobs.addCommand(updateCommand(context));
   jobs.addCommand(signalCommand(context));
@@ -63,7 +63,6 @@ function listCommand(context: CliContext): CliCommand {
     command('list', 'List jobs, the newest first. With --json, the oldest first.'),
     JOB_STATES,
   )
-    .onEmpty('reject', 'text')
     .option(
       '--text <TEXT>',
       'Select jobs with this text in their payload, result, keys, metadata or errors, in any case. The command reads all jobs that the other flags select.',

@@ -5,10 +5,11 @@ import { sharedLimitJson } from '../../../shared/model/json-shapes.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson, printNotice, table } from '../context.js';
-import { countLimit, durationWithUnit, jobCost } from '../flags/values.js';
+import { countLimit, duration, jobCost } from '../flags/values.js';
+import { addCreateFlag, type CreateFlags, requireQueueOrCreate } from '../known-queue.js';
 import { timeText } from '../output/terminal.js';
 
-interface SetFlags extends ClusterFlags {
+interface SetFlags extends CreateFlags {
   readonly running?: number;
   readonly starts?: number;
   readonly cost?: number;
@@ -39,19 +40,20 @@ function setCommand(context: CliContext): CliCommand {
     .option('--running <N>', 'Maximum number of running jobs.', countLimit)
     .option('--starts <N>', 'Maximum number of starts in a window.', countLimit)
     .option('--cost <N>', 'Maximum sum of the costs of the starts in a window.', countLimit)
-    .option('--per <DURATION>', 'Length of the window, 10ms to 1d.', durationWithUnit)
+    .option('--per <DURATION>', 'Length of the window, 10ms to 1d.', duration)
     .option('--default-cost <N>', 'Cost of a job that was submitted without one. Initially 1.', jobCost)
-    .option('--pause <DURATION>', 'Start no job for this time.', durationWithUnit)
+    .option('--pause <DURATION>', 'Start no job for this time.', duration)
     .addOption(new Option('--resume', 'End a pause.').conflicts('pause'));
-  return addClusterFlags(set)
+  return addClusterFlags(addCreateFlag(set))
     .example(
-      'gearmesh limits set llm summarise translate --cost 190000 --per 1m',
+      'gearmesh limits set llm summarise translate --cost 190000 --per 1m --create',
       'Give two functions one budget',
     )
     .action((name: string, functions: string[], flags: SetFlags) =>
       withClient(context, flags, async (client) => {
         const { running, starts, cost, per: perMs, defaultCost, pause, resume } = flags;
         const changes = { running, starts, cost, perMs, defaultCost, pauseMs: resume ? 0 : pause };
+        for (const fn of functions) await requireQueueOrCreate(context, flags, client, fn);
         await client.limits.set(name, functions.length > 0 ? { ...changes, functions } : changes, {
           signal: context.signal,
         });

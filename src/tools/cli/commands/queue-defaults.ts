@@ -24,20 +24,20 @@ import {
 } from '../../../shared/base/time/retries.js';
 import { defaultsJson } from '../../../shared/model/json-shapes.js';
 import { CliError } from '../cli-error.js';
-import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
+import { addClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { mayReadCluster } from '../cluster/cluster-status.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson, printNotice, table } from '../context.js';
 import { addRetryFlags, type RetryFlags, retryOfFlags } from '../flags/retry-flags.js';
-import { durationWithUnit, ifAnyGiven, orNone, positiveDuration } from '../flags/values.js';
-import { changeQueue } from '../new-queue.js';
+import { duration, ifAnyGiven, orNone, positiveDuration } from '../flags/values.js';
+import { addCreateFlag, type CreateFlags, requireQueueOrCreate } from '../known-queue.js';
 import { ATTEMPTS_MAX, roughDuration } from '../output/retry-text.js';
 import { kindOf, newestJobs, ownRetriesText } from './queue-sample.js';
 
 type Value = number | 'none';
 type Name = Exclude<keyof QueueDefaults, 'retryForMs' | 'atMostOnce'>;
 
-interface DefaultsFlags extends ClusterFlags, RetryFlags<Value> {
+interface DefaultsFlags extends CreateFlags, RetryFlags<Value> {
   readonly retryFor?: Value;
   readonly atMostOnce?: boolean;
   readonly undeclare?: boolean;
@@ -93,18 +93,18 @@ export function defaultsCommand(context: CliContext): CliCommand {
     .option(
       '--keep <DURATION>',
       'How long a job is kept after it has succeeded, expired or been cancelled.',
-      orNone(durationWithUnit),
+      orNone(duration),
     )
-    .option('--keep-failed <DURATION>', 'How long a failed job is kept.', orNone(durationWithUnit))
+    .option('--keep-failed <DURATION>', 'How long a failed job is kept.', orNone(duration))
     .option(
       '--reset',
       'Remove all defaults that no other flag sets, except those that a definition has declared.',
     )
     .option('--undeclare', 'Remove the defaults that a definition has declared.');
-  return addClusterFlags(defaults)
+  return addClusterFlags(addCreateFlag(defaults))
     .note(NOTES)
     .example(
-      'gearmesh queues defaults mail --retry-for 2d --backoff-max 1h',
+      'gearmesh queues defaults mail --retry-for 2d --backoff-max 1h --create',
       'Retry for two days, at least hourly',
     )
     .example(
@@ -118,12 +118,9 @@ export function defaultsCommand(context: CliContext): CliCommand {
           ? await client.cluster.getSettings({ signal })
           : {};
         const changes = changesOf(flags);
+        if (flags.undeclare || ifAnyGiven(changes)) await requireQueueOrCreate(context, flags, client, fn);
         const undeclared = flags.undeclare && (await client.queues.undeclareDefaults(fn, { signal }));
-        const change =
-          ifAnyGiven(changes) &&
-          (await changeQueue(context, flags, client, fn, () =>
-            setDefaults(client, fn, changes, cluster, signal),
-          ));
+        const change = ifAnyGiven(changes) && (await setDefaults(client, fn, changes, cluster, signal));
         const queue = await client.queues.get(fn, { signal });
         const own = queue.defaults;
         const { definitions, others } = retriesOf(own, cluster);

@@ -4,12 +4,12 @@ import { flowJson, keyJson } from '../../../shared/model/json-shapes.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, fieldsText, print, printJson, printNotice, table } from '../context.js';
-import { countLimit, durationWithUnit, ifAnyGiven, oneOf, rateLimit, wholeNumber } from '../flags/values.js';
-import { changeQueue } from '../new-queue.js';
+import { countLimit, duration, ifAnyGiven, oneOf, rateLimit, wholeNumber } from '../flags/values.js';
+import { addCreateFlag, type CreateFlags, requireQueueOrCreate } from '../known-queue.js';
 import { HELD_BY, limitText } from '../output/limit-text.js';
 import { timeText } from '../output/terminal.js';
 
-interface RateFlags extends ClusterFlags {
+interface RateFlags extends CreateFlags {
   readonly running?: number;
   readonly rate?: Limit;
 }
@@ -47,11 +47,11 @@ export function limitCommand(context: CliContext): CliCommand {
       'Reject submissions of all priorities while this many jobs are unfinished.',
       countLimit,
     );
-  return addClusterFlags(limit)
+  return addClusterFlags(addCreateFlag(limit))
     .note(RATE_NOTE)
     .example(
-      'gearmesh queues limit sync --running 200 --key-running 5 --key-rate 100/min',
-      'Limit a function and each of its keys',
+      'gearmesh queues limit sync --running 200 --key-running 5 --key-rate 100/min --create',
+      'Limit a function and each of its keys, also before its first job',
     )
     .action((fn: string, flags: LimitFlags) =>
       withClient(context, flags, async (client) => {
@@ -66,9 +66,8 @@ export function limitCommand(context: CliContext): CliCommand {
           }),
           ...ifAnyGiven({ high: jobsMax, normal: jobsMax, low: jobsMax }),
         });
-        const change =
-          changes &&
-          (await changeQueue(context, flags, client, fn, () => client.queues.limit(fn, changes, { signal })));
+        if (changes) await requireQueueOrCreate(context, flags, client, fn);
+        const change = changes && (await client.queues.limit(fn, changes, { signal }));
         const queue = await client.queues.get(fn, { signal });
         if (!flags.json) return print(context, fieldsText({ function: fn, ...limitFields(queue) }));
         printJson(context, {
@@ -172,9 +171,9 @@ export function keyCommand(context: CliContext): CliCommand {
       'Share of the workers relative to other keys, 1 to 1000. Initially 1.',
       wholeNumber(1, 1_000),
     )
-    .option('--pause <DURATION>', 'Start no job of this key for this time, e.g. 10m.', durationWithUnit)
+    .option('--pause <DURATION>', 'Start no job of this key for this time, e.g. 10m.', duration)
     .addOption(new Option('--resume', 'End the pause.').conflicts('pause'));
-  return addClusterFlags(one)
+  return addClusterFlags(addCreateFlag(one))
     .note(`${KEY_NOTE}\n\n${RATE_NOTE}`)
     .example(
       'gearmesh queues key sync acme --weight 3 --pause 10m',
@@ -188,11 +187,8 @@ export function keyCommand(context: CliContext): CliCommand {
           weight: flags.weight,
           pauseMs: flags.resume ? 0 : flags.pause,
         });
-        const change =
-          changes &&
-          (await changeQueue(context, flags, client, fn, () =>
-            client.queues.limitKey(fn, name, changes, { signal }),
-          ));
+        if (changes) await requireQueueOrCreate(context, flags, client, fn);
+        const change = changes && (await client.queues.limitKey(fn, name, changes, { signal }));
         const key = await client.queues.getKey(fn, name, { signal });
         if (flags.json)
           printJson(context, { function: fn, ...keyJson(key), revision: change?.revision ?? null });

@@ -1,14 +1,13 @@
 import { JOB_STATES } from '../../../cluster/state/types.js';
-import type { Client, GearmeshError, JobState, QueueInfo } from '../../../sdk/client/index.js';
+import type { Client, JobState, QueueInfo } from '../../../sdk/client/index.js';
 import { queueJson } from '../../../shared/model/json-shapes.js';
-import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, nextCommand, withClient } from '../cluster/cluster-client.js';
 import type { CliCommand } from '../command.js';
 import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { fieldsText, print, printJson, table } from '../context.js';
 import { someOf } from '../flags/values.js';
-import { changeQueue } from '../new-queue.js';
+import { addCreateFlag, type CreateFlags, requireQueue, requireQueueOrCreate } from '../known-queue.js';
 import { counted } from '../output/plural.js';
 import { roughDuration } from '../output/retry-text.js';
 import { timeText } from '../output/terminal.js';
@@ -22,14 +21,14 @@ export function queuesCommand(context: CliContext): CliCommand {
   )
     .example('gearmesh queues list', 'List all queues of a namespace')
     .example('gearmesh queues pause reverse', 'Pause the queue of a function');
-  queues.addCommand(listCommand(context).onEmpty('warn'));
+  queues.addCommand(listCommand(context));
   queues.addCommand(getCommand(context));
   queues.addCommand(defaultsCommand(context));
-  queues.addCommand(limitCommand(context).onEmpty('warn'));
-  queues.addCommand(keysCommand(context).onEmpty('warn'));
-  queues.addCommand(keyCommand(context).onEmpty('warn'));
-  queues.addCommand(pauseCommand(context).onEmpty('warn'));
-  queues.addCommand(resumeCommand(context).onEmpty('warn'));
+  queues.addCommand(limitCommand(context));
+  queues.addCommand(keysCommand(context));
+  queues.addCommand(keyCommand(context));
+  queues.addCommand(pauseCommand(context));
+  queues.addCommand(resumeCommand(context));
   queues.addCommand(purgeCommand(context));
   queues.addCommand(dropCommand(context));
   return queues;
@@ -136,7 +135,7 @@ function evictionText({ resultEviction }: QueueInfo): string {
   return `last only ${roughDuration(Math.max(1_000, keptForMs))} so far: older ones were evicted because of ${cause}`;
 }
 
-interface PauseFlags extends ClusterFlags {
+interface PauseFlags extends CreateFlags {
   readonly all?: boolean;
   readonly restored?: boolean;
 }
@@ -145,7 +144,7 @@ function pauseCommand(context: CliContext): CliCommand {
   const pause = command('pause', 'Pause a queue: no more jobs of the function start. Running jobs continue.')
     .argument('[function]', 'Function of the queue. Required without --all.')
     .option('--all', 'Pause all queues of the namespace. Queues that are created later are not paused.');
-  return addClusterFlags(pause)
+  return addClusterFlags(addCreateFlag(pause))
     .example('gearmesh queues pause reverse', 'Pause the queue of "reverse"')
     .action((fn: string | undefined, flags: PauseFlags) => {
       if ((fn === undefined) === (flags.all === undefined))
@@ -183,8 +182,6 @@ function setSeveral(
   flags: ClusterFlags,
   name: 'pauseAll' | 'resumeAll' | 'resumeRestored',
 ): Promise<void> {
-  if (name !== 'resumeRestored' && flags.namespace === '')
-    throw new CliError('USAGE', '--namespace is empty', 'name the namespace, or omit the flag');
   return withClient(context, flags, async (client) => {
     const { queues, revision, isExact } = await client.queues[name]({ signal: context.signal });
     const done = name === 'pauseAll' ? 'paused; queues that are created later are not paused' : 'resumed';
@@ -200,9 +197,8 @@ function setPaused(
   name: 'pause' | 'resume',
 ): Promise<void> {
   return withClient(context, flags, async (client) => {
-    const { revision } = await changeQueue(context, flags, client, fn, () =>
-      client.queues[name](fn, { signal: context.signal }),
-    );
+    await (name === 'pause' ? requireQueueOrCreate : requireQueue)(context, flags, client, fn);
+    const { revision } = await client.queues[name](fn, { signal: context.signal });
     if (flags.json) printJson(context, { function: fn, paused: name === 'pause', revision });
     else print(context, `${fn}: ${name === 'pause' ? 'paused' : 'resumed'}`);
   });
@@ -231,6 +227,7 @@ function purgeCommand(context: CliContext): CliCommand {
     .example('gearmesh queues purge reverse --state failed', 'Delete the failed jobs')
     .action((fn: string, flags: PurgeFlags) =>
       withClient(context, flags, async (client) => {
+        await requireQueue(context, flags, client, fn);
         if (flags.dryRun) {
           const jobs = await countJobs(context, client, fn, flags.state ?? ['scheduled', 'queued']);
           if (flags.json) printJson(context, { function: fn, jobs, revision: null, dry_run: true });
@@ -246,21 +243,15 @@ function purgeCommand(context: CliContext): CliCommand {
     );
 }
 
-/** Like a purge, finds no jobs for an unknown function. */
 async function countJobs(
   { signal }: CliContext,
   client: Client,
   fn: string,
   states: readonly JobState[],
 ): Promise<number> {
-  try {
-    const { waiting, scheduled, running, kept } = await client.queues.get(fn, { signal });
-    const counts = { ...kept, scheduled, running, queued: waiting.high + waiting.normal + waiting.low };
-    return [...new Set(states)].reduce((sum, state) => sum + counts[state], 0);
-  } catch (error) {
-    if ((error as GearmeshError).reason === 'NOT_FOUND') return 0;
-    throw error;
-  }
+  const { waiting, scheduled, running, kept } = await client.queues.get(fn, { signal });
+  const counts = { ...kept, scheduled, running, queued: waiting.high + waiting.normal + waiting.low };
+  return [...new Set(states)].reduce((sum, state) => sum + counts[state], 0);
 }
 
 const DROP_NOTES = 'If the function is used again, it gets a new queue without limits and defaults.';

@@ -4,7 +4,7 @@ import { appliedJson } from '../../../shared/model/json-shapes.js';
 import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
-import { type CliContext, print, printJson, printNotice } from '../context.js';
+import { type CliContext, print, printJson } from '../context.js';
 import { readTextOrInput } from '../read-payload.js';
 
 const PROBLEMS_SHOWN = 20;
@@ -46,7 +46,6 @@ export function applyCommand(context: CliContext): CliCommand {
         await readTextOrInput(context, 'file', path, FILE_MIB_MAX),
       );
       if (file.declaration === null) throw mistakes('USAGE', file.problems);
-      for (const warning of file.warnings) printNotice(context, `warning: ${warning}`);
       const { set, schedules } = file.declaration;
       if (schedules.length === 0 && !allowEmpty) {
         const hint = 'to delete all schedules of the set, add --allow-empty';

@@ -172,7 +172,7 @@ function updateCommand(context: CliContext): CliCommand {
     'update',
     'Change a schedule. Properties without a flag keep their values.',
   ).argument('[payload]', 'New input of each job; "-" reads standard input.');
-  update.onEmpty('allow', 'key');
+  update.allowEmpty('key');
   return addClusterFlags(addJobFlags(addPolicyFlags(addTimeFlags(update))))
     .note(
       `--meta replaces all metadata. --key '' removes the key. Jobs that exist are not affected.\n\n${TIME_NOTE}`,

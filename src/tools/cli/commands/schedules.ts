@@ -24,11 +24,11 @@ export function schedulesCommand(context: CliContext): CliCommand {
   )
     .example('gearmesh schedules list', 'List the schedules with their next times')
     .example('gearmesh schedules delete 01JZ0000000000000000000000', 'Delete a schedule');
-  schedules.addCommand(listCommand(context).onEmpty('warn'));
-  schedules.addCommand(getCommand(context).onEmpty('warn'));
+  schedules.addCommand(listCommand(context));
+  schedules.addCommand(getCommand(context));
   schedules.addCommand(applyCommand(context));
-  for (const each of scheduleChangeCommands(context)) schedules.addCommand(each.onEmpty('warn'));
-  schedules.addCommand(deleteCommand(context).onEmpty('warn'));
+  for (const each of scheduleChangeCommands(context)) schedules.addCommand(each);
+  schedules.addCommand(deleteCommand(context));
   return schedules;
 }
 
@@ -42,7 +42,6 @@ function listCommand(context: CliContext): CliCommand {
   const list = command('list', 'List schedules, the oldest first. Timestamps are in UTC.')
     .option('--all-namespaces', 'List the schedules of all namespaces.')
     .option('--set <NAME>', 'List only the schedules of this set.')
-    .onEmpty('reject', 'set')
     .option('--limit <N>', 'Maximum number of schedules.', wholeNumber(1, 1_000_000), 1_000);
   return addClusterFlags(list)
     .note(LIST_NOTES)

@@ -40,13 +40,13 @@ export function serverCommand(context: CliContext): CliCommand {
       'Run one of three nodes on a trusted network',
     )
     .example('gearmesh server --data-dir .gearmesh/n1 --log-level debug --check', 'Check the settings');
-  // The log of a node has one format.
-  server.repetitions = [];
+  // The chart, "gearmesh dev" and the test nodes of the SDKs append the flags of the user to their own.
+  server.overrides = [];
   const keys = new Map<string, string>();
   for (const [key, setting] of Object.entries(OPTIONS)) {
     const option = optionFor(key, setting);
     server.addOption(option);
-    server.onEmpty('allow', option.name());
+    server.allowEmpty(option.name());
     keys.set(option.attributeName(), key);
   }
   return server.action(async (given: Record<string, string | boolean | undefined>) => {
@@ -54,7 +54,7 @@ export function serverCommand(context: CliContext): CliCommand {
     for (const [attribute, key] of keys) flags[key] = given[attribute];
     const file = typeof given.config === 'string' ? given.config : undefined;
     const config = loadServerConfig({ flags, environment: context.environment, file }, hostname());
-    const memory = serverMemory({ ...config, warnings: [...server.repetitions!, ...config.warnings] });
+    const memory = serverMemory({ ...config, warnings: [...server.overrides!, ...config.warnings] });
     if (given.check === true) return check(context, memory.config);
     rejectWindows();
     if (canReadAgain(file ?? context.environment.GEARMESH_CONFIG)) restartIfNeeded(context, memory.plan);

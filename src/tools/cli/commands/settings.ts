@@ -14,8 +14,8 @@ export function settingsCommand(context: CliContext): CliCommand {
   )
     .example('gearmesh cluster settings get', 'Show all settings of the cluster')
     .example('gearmesh cluster settings set limits.jobs-max=5000000', 'Change a setting');
-  settings.addCommand(getCommand(context).onEmpty('warn'));
-  settings.addCommand(setCommand(context).onEmpty('warn'));
+  settings.addCommand(getCommand(context));
+  settings.addCommand(setCommand(context));
   return settings;
 }
 

@@ -23,7 +23,7 @@ export function topCommand(context: CliContext): CliCommand {
       oneOf(...FUNCTION_SORTS),
       'waiting',
     )
-    .onEmpty('allow', 'filter')
+    .allowEmpty('filter')
     .option('--filter <TEXT>', 'List only functions whose name contains this text.')
     .option('-n, --namespace <NAME>', 'List only the functions of this namespace. Default: all namespaces.')
     .option('--limit <N>', 'Maximum number of functions at a time.', wholeNumber(1, LIMITS.rows), LIMITS.rows)

@@ -94,7 +94,7 @@ export function workCommand(context: CliContext): CliCommand {
     timeout: 'Longest time to wait until a node accepts this worker, e.g. 10s. Default: no limit.',
   })
     .showHelpAfterError('(usage: gearmesh work [options] <function> -- <command> [arguments of the command])')
-    .onEmpty('allow', 'command', 'content-type')
+    .allowEmpty('command', 'content-type')
     .note(NOTES)
     .example('gearmesh work reverse -- rev', 'Reverse each payload')
     .example('gearmesh work checksum --concurrency 4 -- sha256sum', 'Run up to four jobs at the same time')

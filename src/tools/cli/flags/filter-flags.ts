@@ -1,6 +1,7 @@
 /** The flags with which `jobs list` and the bulk changes select jobs. */
 import { InvalidArgumentError } from 'commander';
 import type { JobFilter, JobState } from '../../../sdk/client/index.js';
+import { parseTime } from '../../../shared/base/time/date-time.js';
 import { parseMs } from '../../../shared/base/time/durations.js';
 import type { Complete } from '../../../shared/common/fields.js';
 import type { CliCommand } from '../command.js';
@@ -25,7 +26,6 @@ export interface FilterFlags {
 /** `states`: those that the command can select. `usual`: those that it selects without the flag. */
 export function addFilterFlags(command: CliCommand, states: readonly JobState[], usual = states): CliCommand {
   command
-    .onEmpty('reject', 'key', 'schedule', 'group', 'error', 'signature')
     .option('--function <NAME>', 'Select jobs of this function.')
     .option(
       '--state <STATE>',
@@ -34,13 +34,12 @@ export function addFilterFlags(command: CliCommand, states: readonly JobState[],
     )
     .option('--key <KEY>', 'Select jobs with this key.')
     .option('--schedule <ID>', 'Select jobs that this schedule submitted.')
-    .option('--group <ID>', 'Select the members of this group and of its nested groups.', once)
+    .option('--group <ID>', 'Select the members of this group and of its nested groups.')
     .option('--unique <KEY>', 'Select jobs with this unique key.')
-    .option('--error <CODE>', 'Select jobs whose latest error has exactly this code.', once)
+    .option('--error <CODE>', 'Select jobs whose latest error has exactly this code.')
     .option(
       '--signature <TEXT>',
       'Select jobs whose latest error is like "CODE: message", except for numbers, ids and addresses.',
-      once,
     )
     .option(
       '-m, --meta <KEY=VALUE>',
@@ -58,13 +57,6 @@ export function addFilterFlags(command: CliCommand, states: readonly JobState[],
     : command;
 }
 
-/** A second value would silently replace the first. */
-function once(text: string, previous: string | undefined): string {
-  if (previous !== undefined)
-    throw new InvalidArgumentError('Expected only one value: run the command once for each.');
-  return text;
-}
-
 export function pastTime(text: string): Date {
   const daysAgo = ['today', 'yesterday'].indexOf(text);
   if (daysAgo >= 0) {
@@ -73,13 +65,10 @@ export function pastTime(text: string): Date {
   }
   const agoMs = /\D$/.test(text) ? parseMs(text) : undefined;
   if (agoMs !== undefined) return new Date(Math.max(0, Date.now() - agoMs));
-  try {
-    return dateTime(text);
-  } catch {
-    throw new InvalidArgumentError(
-      'Expected a day or a time, e.g. 2030-01-31 or 2030-01-31T12:00Z, a duration with a unit, e.g. 2h, or today or yesterday.',
-    );
-  }
+  if (parseTime(text) !== undefined) return dateTime(text);
+  throw new InvalidArgumentError(
+    'Expected a day or a time, e.g. 2030-01-31 or 2030-01-31T12:00Z, a duration with a unit, e.g. 2h, or today or yesterday.',
+  );
 }
 
 /** Returns a filter with only the conditions that were given. */

@@ -18,9 +18,7 @@ export interface JobFlags extends RetryFlags {
 }
 
 export function addJobFlags(command: CliCommand): CliCommand {
-  command
-    .onEmpty('allow', 'payload', 'content-type')
-    .option('-f, --file <FILE>', 'Read the payload from a file.');
+  command.allowEmpty('payload', 'content-type').option('-f, --file <FILE>', 'Read the payload from a file.');
   return addOptionFlags(command);
 }
 

@@ -1,22 +1,23 @@
 import { InvalidArgumentError } from 'commander';
-import { type GivenTime, parseTime } from '../../../shared/base/time/date-time.js';
+import { ambiguityOf, type GivenTime, parseTime } from '../../../shared/base/time/date-time.js';
 import { momentIn } from '../../../shared/base/time/moment.js';
 import { CliError } from '../cli-error.js';
 
 export function givenTime(text: string): GivenTime {
   const time = parseTime(text);
+  if (time !== undefined && ambiguityOf(text) !== undefined)
+    throw new InvalidArgumentError('The day and the month can be swapped: write YEAR-MONTH-DAY.');
   if (time !== undefined) return time;
   throw new InvalidArgumentError(
     'Expected a day or a time, e.g. 2030-01-31, 2030-01-31T12:00 or 2030-01-31T12:00Z.',
   );
 }
 
-/** Reads a time without a zone in the zone of this machine. Only a day of ISO 8601 begins at midnight UTC. */
+/** Reads a day, or a time without a zone, in the zone of this machine. */
 export function dateTime(text: string): Date {
   const { ms, kind } = givenTime(text);
-  const isUtc = kind === 'absolute' || /^\d{4}(-\d\d)+$/.test(text);
   // Without its final Z, the text is a local time.
-  return new Date(isUtc ? ms : new Date(ms).toISOString().slice(0, -1));
+  return new Date(kind === 'absolute' ? ms : new Date(ms).toISOString().slice(0, -1));
 }
 
 /** As `momentIn`, but throws CliError for an unknown zone. */

@@ -3,12 +3,11 @@ import { InvalidArgumentError } from 'commander';
 import type { After } from '../../../sdk/client/index.js';
 import { AFTER_FORMS, parseAfter } from '../../../shared/model/jobs/rule-options.js';
 import type { CliCommand } from '../command.js';
-import { durationWithUnit, oneOf, positiveDuration } from './values.js';
+import { duration, oneOf, positiveDuration } from './values.js';
 
 /** The values of the flags form `RuleOptions`. */
 export function addRuleFlags(command: CliCommand): CliCommand {
   return command
-    .onEmpty('reject', 'idempotency-key', 'group')
     .option(
       '-u, --unique <KEY>',
       'If the function has an unfinished job with this unique key, return that job instead of creating one.',
@@ -16,7 +15,7 @@ export function addRuleFlags(command: CliCommand): CliCommand {
     .option(
       '--debounce <DURATION>',
       'With --unique: start the job this long after the last submission, with the newest payload.',
-      durationWithUnit,
+      duration,
     )
     .option(
       '--debounce-max <DURATION>',

@@ -3,7 +3,7 @@ import type { ChangesOf, Timing } from '../../../sdk/client/index.js';
 import type { GivenTime } from '../../../shared/base/time/date-time.js';
 import type { CliCommand } from '../command.js';
 import { givenTime, momentOf } from './local-time.js';
-import { durationWithUnit, oneOf, orNone, wholeNumber } from './values.js';
+import { duration, oneOf, orNone, wholeNumber } from './values.js';
 
 /** Flags for the times and policies of a schedule. Durations are milliseconds. */
 export interface TimingFlags extends Pick<Timing, 'cron' | 'gap' | 'fold' | 'overlap'> {
@@ -27,7 +27,7 @@ export function addTimeFlags(command: CliCommand): CliCommand {
       '--cron <EXPRESSION>',
       "Cron expression in quotes, e.g. '30 2 * * MON-FRI' (docs/reference/cron.md).",
     )
-    .addOption(every.argParser(durationWithUnit).conflicts('cron'))
+    .addOption(every.argParser(duration).conflicts('cron'))
     .option('--zone <NAME>', 'IANA time zone, e.g. Europe/Berlin. Default for a new schedule: UTC.')
     .option(
       '--gap <POLICY>',
@@ -54,7 +54,7 @@ export function addPolicyFlags(command: CliCommand): CliCommand {
     .option(
       '--jitter <DURATION>',
       'Upper bound of a delay that is chosen once for the schedule and applies to all its jobs.',
-      durationWithUnit,
+      duration,
     )
     .option(
       '--catch-up <N>',
@@ -64,7 +64,7 @@ export function addPolicyFlags(command: CliCommand): CliCommand {
     .option(
       '--catch-up-window <DURATION>',
       'Maximum age of an overdue time that still gets a job, or "none".',
-      orNone(durationWithUnit),
+      orNone(duration),
     );
 }
 

@@ -21,23 +21,14 @@ export function decimal(min: number, max: number): (text: string) => number {
   };
 }
 
-/** Returns milliseconds. */
+/** Returns milliseconds. Only 0 needs no unit. */
 export function duration(text: string): number {
   const value = parseMs(text);
-  if (value !== undefined) return value;
-  throw new InvalidArgumentError(
-    'Expected a duration: a number of milliseconds, or a number with ms, s, m, h or d.',
-  );
-}
-
-/** Returns milliseconds. Only 0 needs no unit. For long durations, where "24" is unlikely to mean 24 ms. */
-export function durationWithUnit(text: string): number {
-  const value = parseMs(text);
   if (value === 0 || (value !== undefined && /[a-z]/i.test(text))) return value;
-  throw new InvalidArgumentError('Expected 0, or a duration with a unit (ms, s, m, h or d), e.g. 24h.');
+  throw new InvalidArgumentError('Expected 0, or a duration with a unit (ms, s, m, h or d), e.g. 30s.');
 }
 
-/** As `durationWithUnit`, without 0. */
+/** As `duration`, without 0. */
 export function positiveDuration(text: string): number {
   const value = parseMs(text) ?? 0;
   if (value > 0 && /\D$/.test(text)) return value;

@@ -139,30 +139,22 @@ describe('command lines', () => {
 });
 
 test.each([
-  ['error', '--namespace', 'queues drop f -n _'],
-  ['error', '--namespace', 'jobs cancel --function f -n _'],
-  ['error', '<function>', 'queues purge _'],
-  ['error', '--namespace', 'access grant cert:a viewer --namespace _'],
-  ['error', '--key', 'jobs list --key _'],
-  ['warning', '--key', 'submit f x --key _'],
-  ['warning', '--unique', 'submit f x --unique='],
-  ['warning', '--function', 'jobs list --function _'],
-  ['warning', '<node>', 'cluster transfer _'],
-])('an empty value causes the %s for %s in "%s"', async (kind, name, line) => {
+  ['--namespace', 'queues drop f -n _'],
+  ['--namespace', 'queues pause --all -n _'],
+  ['--namespace', 'submit f x -n _'],
+  ['<function>', 'queues purge _'],
+  ['--namespace', 'access grant cert:a viewer --namespace _'],
+  ['--key', 'submit f x --key _'],
+  ['--unique', 'submit f x --unique='],
+  ['--function', 'jobs list --function _'],
+  ['<node>', 'cluster transfer _'],
+])('an empty %s is an error in "%s"', async (name, line) => {
   const words = line.split(' ').map((word) => (word === '_' ? '' : word));
   const { code, err } = await gearmesh([...words, ...UNREACHABLE]);
-  expect(err).toMatch(new RegExp(`^${kind}: .*${name} is empty`));
-  expect(code === 2).toBe(kind === 'error');
+  expect([code, err]).toEqual([2, expect.stringMatching(`^error: .*${name} is empty`)]);
 });
 
 test('the launcher leaves an empty flag to the full command line, which rejects it', async () => {
   expect(launcherFlags(['--runtime-dir', ''])).toBeNull();
   expect((await gearmesh(['agent', '--runtime-dir', ''])).err).toContain('--runtime-dir is empty');
-});
-
-test('a duration without a unit causes a warning unless it has whole seconds', async () => {
-  const { err } = await gearmesh(['submit', 'f', '--delay', '3600', '--keep', '5000', '--attempts', '0']);
-  expect(err).toMatch(
-    /^warning: --delay 3600 means 3600ms; for seconds, write 3600s\nerror: option '--attempts/,
-  );
 });

@@ -167,7 +167,7 @@ describe('the payload', () => {
 test('values of flags are parsed and validated', () => {
   expect(duration('2m')).toBe(120_000);
   expect(duration('2min')).toBe(120_000);
-  expect(() => duration('2 weeks')).toThrow('Expected a duration');
+  expect(() => duration('2 weeks')).toThrow('a duration with a unit');
   expect(wholeNumber(1, 9)('9')).toBe(9);
   expect(() => wholeNumber(1, 9)('10')).toThrow('from 1 to 9');
   expect(() => wholeNumber(1, 9)('1.5')).toThrow('from 1 to 9');

@@ -1,4 +1,4 @@
-import type { Option } from 'commander';
+import { CommanderError, type Option } from 'commander';
 import { expect, test } from 'vitest';
 import { ScheduleFile } from '../../../../src/server/schedule-file/yaml-file.js';
 import { ambiguityOf } from '../../../../src/shared/base/time/date-time.js';
@@ -24,7 +24,7 @@ const SAMPLES = [
   ['a', 'b'],
 ];
 
-/** Calls `visit` for each flag. `parse` returns the value after these arguments, and the warnings that they have caused. */
+/** Calls `visit` for each flag. `parse` returns the value after these arguments, and the messages that they have caused. */
 function eachFlag(
   visit: (option: Option, title: string, parse: (...args: string[]) => [unknown, string]) => void,
 ): void {
@@ -38,10 +38,14 @@ function eachFlag(
     for (const option of command.options)
       visit(option, `${path} ${option.flags}`, (...args) => {
         printed = '';
-        command.parseOptions(args);
+        try {
+          command.parseOptions(args);
+        } catch (error) {
+          if (!(error instanceof CommanderError)) throw error;
+        }
         return [
           command.getOptionValue(option.attributeName()),
-          printed + (command.repetitions?.splice(0) ?? ''),
+          printed + (command.overrides?.splice(0) ?? ''),
         ];
       });
     for (const child of command.commands) walk(child as CliCommand, `${path} ${child.name()}`);
@@ -73,8 +77,8 @@ function expected(option: Option): string {
   }
 }
 
-test('each repeated flag keeps both values, rejects the second, or warns that only the last applies', () => {
-  const counts = { kept: 0, rejected: 0, warned: 0 };
+test('each repeated flag keeps both values, or is reported', () => {
+  const counts = { kept: 0, reported: 0 };
   eachFlag((option, title, parse) => {
     if (!option.required && !option.optional) return;
     const [first, second] = valuesOf(option);
@@ -83,42 +87,41 @@ test('each repeated flag keeps both values, rejects the second, or warns that on
     if (second === undefined) return;
     const [before, silence] = parse(`${option.long}=${first}`);
     expect(silence, title).not.toContain('more than once');
-    if (!accepts(option, second, before)) return void counts.rejected++;
-    const [after, warnings] = parse(`${option.long}=${second}`);
+    const [after, messages] = parse(`${option.long}=${second}`);
     const size = (value: unknown) => (typeof value === 'object' ? Object.keys(value!).length : 0);
     const isKept = size(after) > size(before);
-    expect(warnings.includes(`${option.long} is given more than once: only `), title).toBe(!isKept);
-    counts[isKept ? 'kept' : 'warned']++;
+    expect(messages.includes(`${option.long} is given more than once`), title).toBe(!isKept);
+    counts[isKept ? 'kept' : 'reported']++;
   });
   expect(Math.min(...Object.values(counts))).toBeGreaterThan(10);
 });
 
 test.each([
-  [
-    'access token create a --role worker --role admin',
-    '--role is given more than once: only "admin" applies',
-  ],
-  [
-    'submit f --meta a=1 --meta b=1 --meta a=2',
-    '--meta is given more than once with the key a: only the last value applies',
-  ],
-  ['queues limit f --ordered --no-ordered', '--no-ordered contradicts --ordered: only --no-ordered applies'],
-  [
-    `status --token-file a --token-file ${'s'.repeat(17)}`,
-    '--token-file is given more than once: only the last value applies',
-  ],
-  ['jobs list --since 1h --since 1h --json --json --limit 5 --limit 05', ''],
-  ['submit f --at 04/03/2030', '--at 04/03/2030 means 3 April, not 4 March; write a day as YEAR-MONTH-DAY'],
-  ['submit f --key 04/03/2030', ''],
-])('warns for "%s": %s', async (line, warning) => {
+  ['access token create a --role worker --role admin', '--role is given more than once: give only one'],
+  ['submit f --meta a=1 --meta b=1 --meta a=2', '--meta is given more than once with the key a'],
+  ['queues limit f --ordered --no-ordered', '--no-ordered contradicts --ordered'],
+  ['submit f --lines --key --dry-run', 'the value of --key is the flag --dry-run'],
+  ['submit f --key -n staging', 'the value of --key is the flag -n'],
+  ['submit f --key --namespace=staging', 'the value of --key is the flag --namespace:'],
+  ['submit f --key --help', 'the value of --key is the flag --help'],
+  ['submit f caf\ufffd', 'argument 3 is not valid UTF-8'],
+])('"%s" is rejected: %s', async (line, problem) => {
   const { code, err } = await gearmesh([...line.split(' '), '--help']);
-  expect([code, err]).toEqual([0, warning && `warning: ${warning}\n`]);
+  expect([code, err]).toEqual([2, expect.stringContaining(problem)]);
 });
 
-test('a node reports a repeated flag with the warnings of its settings', async () => {
-  expect(await gearmesh(['server', '--check', '--id', 'a', '--id', 'b'])).toMatchObject({
+test.each([
+  'jobs list --since 1h --since 1h --json --json --limit 5 --limit 05',
+  'submit f --key 04/03/2030 --at 1/31/2030 --delay 0',
+  'submit f --key -5 --meta a=--json',
+])('"%s" is accepted', async (line) => {
+  expect(await gearmesh([...line.split(' '), '--help'])).toMatchObject({ code: 0, err: '' });
+});
+
+test('a later flag of a node overrides an earlier one', async () => {
+  expect(await gearmesh(['server', '--check', '--id', '?', '--id', 'b'])).toMatchObject({
     code: 0,
-    err: 'warning: --id is given more than once: only "b" applies\n',
+    err: 'warning: --id is given more than once: the last one applies\n',
   });
 });
 
@@ -127,13 +130,26 @@ test('the launcher of the agent leaves a repeated flag to the command', () => {
   expect(launcherFlags(['--config', 'a', '--config', 'b'])).toBeNull();
 });
 
-test('each flag for a time warns of an ambiguous day', () => {
+test('each flag for a time rejects an ambiguous day', () => {
   let count = 0;
   eachFlag((option, title, parse) => {
-    const isTime = accepts(option, '04/03/2030') && !accepts(option, '14/13/2030');
-    if (!isTime && !/[<-](TIME|DATE)>/.test(option.flags)) return;
-    if (!accepts(option, '2030-04-03')) return;
-    expect(parse(`${option.long}=04/03/2030`)[1], title).toContain('means 3 April, not 4 March');
+    if (!/[<-](TIME|DATE)>/.test(option.flags)) return;
+    expect(parse(`${option.long}=04/03/2030`)[1], title).toContain('YEAR-MONTH-DAY');
+    expect(accepts(option, '04/03/2030'), title).toBe(false);
+    count++;
+  });
+  expect(count).toBeGreaterThan(10);
+});
+
+test('each flag for a duration needs a unit', () => {
+  let count = 0;
+  eachFlag((option, title) => {
+    if (!option.flags.includes('DURATION') || title.startsWith('gearmesh server ')) return;
+    expect([accepts(option, '3600s'), accepts(option, '3600'), accepts(option, '3000')], title).toEqual([
+      true,
+      false,
+      false,
+    ]);
     count++;
   });
   expect(count).toBeGreaterThan(10);
@@ -153,10 +169,9 @@ test.each([
   expect(ambiguityOf(text) !== undefined).toBe(isAmbiguous);
 });
 
-test('a file of schedules warns of an ambiguous day', () => {
+test('a file of schedules rejects an ambiguous day', () => {
   const text = 'set: s\nschedules:\n  - name: a\n    function: f\n    every: 1h\n    end: 04/03/2030\n';
   expect(new ScheduleFile('file', text)).toMatchObject({
-    problems: [],
-    warnings: [expect.stringMatching(/^file:6: .*end: means 3 April, not 4 March/)],
+    problems: [expect.stringMatching(/^file:6: .*end: .*YEAR-MONTH-DAY/)],
   });
 });
