@@ -10,7 +10,7 @@
 name: gearmesh
 
 x-program: &program
-  image: gearmesh:0.8.0
+  image: gearmesh:0.9.0-dev
   # No registry has this image. Only copy-secrets builds it, because simultaneous builds of one tag can fail.
   pull_policy: never
   read_only: true

@@ -13,7 +13,7 @@ components:
 images:
   - name: gearmesh
     newName: images.example.com/gearmesh
-    newTag: 0.8.0
+    newTag: 0.9.0-dev
 patches:
   - path: statefulset.yaml
     target:

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { sampled } from '../../support/releases/recorded.js';
+import { toRun } from '../../support/releases/recorded.js';
 import { type Language, releasesWithSdk } from '../../support/releases/sdk-sources.js';
 import { exceptionsOf } from './exceptions.js';
 
@@ -41,15 +41,12 @@ export function compareReleases(
     return found;
   }
 
-  it.each(sampled(releasesWithSdk(language)))(
-    'whatever release %s accepted arrives equal',
-    async (release) => {
-      const found = await differences(release, PRESENT);
-      expect(Object.keys(found).sort(), JSON.stringify(found, null, 2)).toEqual(
-        exceptionsOf(language, release),
-      );
-    },
-  );
+  it.each(toRun(releasesWithSdk(language)))('whatever release %s accepted arrives equal', async (release) => {
+    const found = await differences(release, PRESENT);
+    expect(Object.keys(found).sort(), JSON.stringify(found, null, 2)).toEqual(
+      exceptionsOf(language, release),
+    );
+  });
 
   it('would have failed with release 0.4.0 as the present SDK', { tags: 'long/sdks' }, async () => {
     const found = Object.keys(await differences('0.3.0', '0.4.0'));

@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe } from 'vitest';
 import { GO_ENVIRONMENT, go, hasGo } from '../../support/go.js';
 import { RealCluster } from '../../support/real-cluster.js';
-import { sampled } from '../../support/releases/recorded.js';
+import { toRun } from '../../support/releases/recorded.js';
 import { releasesWithSdk, unpackSdk } from '../../support/releases/sdk-sources.js';
 import { REQUIRED } from '../../support/required.js';
 import { ROOT } from '../../support/root.js';
@@ -32,7 +32,7 @@ async function observe(producer: string, consumer: string): Promise<Observed> {
 describe.runIf(hasGo() || REQUIRED)('the Go SDK', { tags: 'long' }, () => {
   beforeAll(async () => {
     cluster = await RealCluster.start({ nodes: 1 });
-    for (const version of [...sampled(releasesWithSdk('go')), PRESENT]) {
+    for (const version of [...toRun(releasesWithSdk('go')), PRESENT]) {
       const sdk =
         version === PRESENT
           ? join(ROOT, 'sdk/go')

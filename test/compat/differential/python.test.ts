@@ -10,7 +10,7 @@ import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { HAS_PYTHONS, KEEP_BYTECODE, PYTHONS } from '../../support/python.js';
 import { RealCluster } from '../../support/real-cluster.js';
-import { sampled } from '../../support/releases/recorded.js';
+import { toRun } from '../../support/releases/recorded.js';
 import { releasesWithSdk, unpackSdk } from '../../support/releases/sdk-sources.js';
 import { REQUIRED } from '../../support/required.js';
 import { ROOT } from '../../support/root.js';
@@ -21,7 +21,7 @@ import { exceptionsOf } from './exceptions.js';
 type Observed = Record<string, Record<string, (string | null)[]>>;
 
 const PROGRAM = join(ROOT, 'test/compat/differential/python/program.py');
-const VERSIONS = sampled(releasesWithSdk('python'));
+const VERSIONS = toRun(releasesWithSdk('python'));
 const SEEDS = seeds(1, 20);
 
 describe.runIf(HAS_PYTHONS || REQUIRED)('the Python SDK', () => {

@@ -11,7 +11,7 @@ import { SeededRandom } from '../../simulator/random.js';
 import { GO_ENVIRONMENT, go, hasGo } from '../../support/go.js';
 import { HAS_PYTHONS, KEEP_BYTECODE, PYTHONS } from '../../support/python.js';
 import { RealCluster } from '../../support/real-cluster.js';
-import { sampled } from '../../support/releases/recorded.js';
+import { toRun } from '../../support/releases/recorded.js';
 import { releasesWithSdk, unpackSdk } from '../../support/releases/sdk-sources.js';
 import { REQUIRED } from '../../support/required.js';
 import { ROOT } from '../../support/root.js';
@@ -152,14 +152,14 @@ for (const [language, ...tags] of [['typescript'], ['python'], ['go', 'long']] a
     const commands: Record<string, Command> = {};
     const alone: Record<string, Effects> = {};
     const isTypeScript = language === 'typescript';
-    // Two tests of TypeScript are about release 0.5.0.
-    const released = sampled(WITH_STEPS, isTypeScript ? '0.5.0' : undefined);
+    const released = toRun(WITH_STEPS);
+    const comparesUnwinding = isTypeScript && released.includes('0.5.0');
     /** What a release has done right. */
     const right = (release: string, effects: Effects) =>
       isTypeScript && release === '0.5.0' ? without(effects, /^outside|^unhandled/) : effects;
 
     beforeAll(async () => {
-      for (const version of [...released, PRESENT, ...(isTypeScript ? [UNWINDING] : [])]) {
+      for (const version of [...released, PRESENT, ...(comparesUnwinding ? [UNWINDING] : [])]) {
         const folder = join(cluster.directory, `${language}-${version}`);
         const sdk = released.includes(version) ? unpackSdk(version, language, folder) : undefined;
         commands[version] = await COMMANDS[language](sdk, version);
@@ -183,7 +183,7 @@ for (const [language, ...tags] of [['typescript'], ['python'], ['go', 'long']] a
       expect(shared).toBeGreaterThan(0);
     });
 
-    if (!isTypeScript) return;
+    if (!comparesUnwinding) return;
 
     it('show that release 0.5.0 ran catch after a passing failure, and ended its process', () => {
       const [before, after] = [alone['0.4.0']!, alone['0.5.0']!];

@@ -8,6 +8,7 @@ import { type Contents, differences, readContents } from '../../support/releases
 import { type Administrator, useAccess, useKeys, useTimings } from '../../support/releases/features.js';
 import { useJournals } from '../../support/releases/journals.js';
 import { useRefunds, useTurns } from '../../support/releases/level-9.js';
+import { useDeclarations, useMoves, usePauseAll } from '../../support/releases/level-10.js';
 import { useRaces } from '../../support/releases/races.js';
 import {
   administrator,
@@ -15,11 +16,11 @@ import {
   prepareAdministered,
   readRecorded,
   releases,
+  toRun,
   unpackProgram,
 } from '../../support/releases/recorded.js';
 import { useRelations } from '../../support/releases/relations.js';
 import { attemptAt, useRepairs } from '../../support/releases/repairs.js';
-import { byTier } from '../../support/tier.js';
 
 const CALLERS = 4;
 const CALLS = 100;
@@ -36,6 +37,9 @@ const FEATURES: readonly (readonly [number, (admin: Administrator) => Promise<un
   [8, useRaces],
   [9, useRefunds],
   [9, useTurns],
+  [10, useDeclarations],
+  [10, useMoves],
+  [10, usePauseAll],
 ];
 
 async function failOneJob(admin: Administrator): Promise<void> {
@@ -58,7 +62,7 @@ function knownTo(version: string, contents: Contents): unknown {
  * Goal: a release and the present program read each other's log commands alike. Recorded logs cannot show that, because they
  * contain nothing that the present program has written.
  */
-it.each(byTier(releases().slice(-1), releases()))(
+it.each(toRun(releases()))(
   'a node of release %s and a present node reach the same state from the calls at both',
   async (version) => {
     const level = LEVELS[version]!;

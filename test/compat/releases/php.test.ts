@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { installApplication, PHP_MISSING } from '../../support/php.js';
 import { RealCluster } from '../../support/real-cluster.js';
-import { RELEASES, sampled } from '../../support/releases/recorded.js';
+import { RELEASES, toRun } from '../../support/releases/recorded.js';
 import { releasesWithSdk, unpackSdk } from '../../support/releases/sdk-sources.js';
 import { REQUIRED } from '../../support/required.js';
 import { Application } from '../php/application.js';
@@ -32,7 +32,7 @@ const FRAMEWORKS = [
   },
 ];
 
-describe.skipIf(!REQUIRED && PHP_MISSING).each(sampled(releasesWithSdk('php'), '0.4.0'))(
+describe.skipIf(!REQUIRED && PHP_MISSING).each(toRun(releasesWithSdk('php')))(
   'the PHP programs of release %s',
   (version) => {
     let cluster: RealCluster;

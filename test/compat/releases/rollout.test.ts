@@ -14,8 +14,6 @@ import { forProcedure, unpackProgram } from '../../support/releases/recorded.js'
 import { ENTRY } from '../../support/root.js';
 import { SecureCluster } from '../../support/secure-cluster.js';
 
-/** The first release has no TLS, so its way is the longest. upgrade.test.ts restarts the last release under load too. */
-const VERSIONS = forProcedure('oldest');
 const FUNCTION = 'reverse';
 /** Number of jobs that the cluster must accept after each step. */
 const JOBS_BETWEEN = 50;
@@ -34,7 +32,7 @@ interface Application {
 /**
  * Goal: the rollout in docs/operating/move-to-tls.md works without downtime, and its two metrics show when the next step is safe.
  */
-describe.concurrent.each(VERSIONS)(
+describe.concurrent.each(forProcedure())(
   'a plain-text cluster of release %s',
   { tags: 'long/releases' },
   (version) => {

@@ -28,7 +28,7 @@ const END_MS = 120_000;
  * continue meanwhile, and nodes are killed between the restarts. Afterwards the checker verifies the history of all
  * clients and workers.
  */
-describe.each(forProcedure('newest'))('a cluster of release %s', (version) => {
+describe.each(forProcedure())('a cluster of release %s', (version) => {
   let directory: string;
   let cluster: RealCluster;
   /**

@@ -34,6 +34,7 @@ export async function recordCluster(program: string, nodes: number, folder: stri
   const cluster = await prepareAdministered({ nodes, program, flags: SMALL_FILES });
   await cluster.launch();
   try {
+    await erase(cluster);
     const { worker, admin, backfilling, secrets } = await fill(cluster);
     cluster.useCredentials(ADMIN);
     if (nodes > 1) await enforce(admin.client);
@@ -59,6 +60,17 @@ export async function recordCluster(program: string, nodes: number, folder: stri
   } finally {
     await cluster.remove();
   }
+}
+
+/** Completes an erasure, and sets a deadline that causes no further one. */
+async function erase(cluster: RealCluster): Promise<void> {
+  const client = cluster.client();
+  const { index } = await client.cluster.requestErasure();
+  await until(WAIT_MS, async () =>
+    (await client.cluster.get()).nodes.every((node) => node.erasure?.index === index),
+  );
+  await client.cluster.changeSettings({ erasureDeadlineMs: 300 * 86_400_000 });
+  await client.close();
 }
 
 /** Enforces access control. The worker of `fill` has no token, and keeps its session through a grant. */

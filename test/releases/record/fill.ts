@@ -18,11 +18,12 @@ import {
 } from '../../support/releases/features.js';
 import { useJournals } from '../../support/releases/journals.js';
 import { useEvictions, useRefunds } from '../../support/releases/level-9.js';
+import { useDeclarations, useMoves, usePauseAll } from '../../support/releases/level-10.js';
 import { useLongSteps } from '../../support/releases/long-steps.js';
 import { useRaces } from '../../support/releases/races.js';
 import { administrator, callerOf } from '../../support/releases/recorded.js';
 import { useRelations } from '../../support/releases/relations.js';
-import { useRepairs } from '../../support/releases/repairs.js';
+import { attemptAt, useRepairs } from '../../support/releases/repairs.js';
 
 const CALL_MS = 20_000;
 const WAIT_MS = 30_000;
@@ -52,6 +53,8 @@ interface Filled {
  */
 export async function fill(cluster: RealCluster): Promise<Filled> {
   const admin = administrator(cluster, 'features');
+  await admin.client.submit('dropped', 'succeeds');
+  await (await attemptAt(admin, 'dropped')).complete();
   await useEvictions(admin);
   const client = cluster.client();
   const other = cluster.client({ namespace: 'other' });
@@ -79,6 +82,11 @@ export async function fill(cluster: RealCluster): Promise<Filled> {
   await useLongSteps(admin);
   await useRaces(admin);
   await useRefunds(admin);
+  await useDeclarations(admin);
+  await useMoves(admin);
+  const paused = administrator(cluster, 'paused');
+  await usePauseAll(paused).finally(() => paused.client.close());
+  await admin.client.access.grant({ principal: 'group:graphs', role: 'monitor' });
   const backfilling = await useTimings(admin);
   const secrets = await useAccess(admin);
   const used = await callerOf(cluster, Object.keys(secrets)[0]!);

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { SINCE } from '../../../src/cluster/state/levels.js';
 import { Worker } from '../../../src/sdk/worker/index.js';
 import { SeededRandom } from '../../simulator/random.js';
-import { stallEnvironment } from '../../support/disk-stall.js';
+import { stallDisk, stallEnvironment } from '../../support/disk-stall.js';
 import { type RealCluster, type RealNode, until } from '../../support/real-cluster.js';
 import { ADMIN } from '../../support/releases/contents.js';
 import { packTree } from '../../support/releases/packed-tree.js';
@@ -16,7 +16,7 @@ import { FUNCTIONS, RandomWork } from './random-work.js';
 import { issueJwt, rareWork } from './rare-work.js';
 import { RandomWorker } from './workers.js';
 
-const ROUNDS = 104;
+const ROUNDS = 110;
 /** The cluster begins at feature level 1, and reaches the next level after this many rounds. */
 const ROUNDS_PER_LEVEL = 10;
 const CALLS_PER_ROUND = 30;
@@ -112,10 +112,15 @@ export async function recordLog(
     print(`log: calls ${answers.join(', ')}`);
     await cluster.agreedHash();
     await hashes.nextHash(HASH_WAIT_MS);
-    await hashes.stop();
-    for (const node of cluster.nodes) await node.end('SIGKILL');
     if (snapshotsOf(kept) !== firstSnapshot)
       throw new Error(`${kept.name} took a snapshot: use another --seed`);
+    // An erasure would replace the log by a snapshot.
+    stallDisk(kept.directory, { folder: 'snapshots' });
+    const client = cluster.client({ as: ADMIN });
+    const { index } = await client.cluster.requestErasure().finally(() => client.close());
+    await until(REPLACE_MS, () => hashes.newest >= index);
+    await hashes.stop();
+    for (const node of cluster.nodes) await node.end('SIGKILL');
     mkdirSync(folder, { recursive: true });
     writeFileSync(join(folder, DATA), packTree(kept.directory));
     const lines = hashes.hashes.map((one) => JSON.stringify(one));

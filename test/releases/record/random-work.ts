@@ -10,6 +10,7 @@ import {
 import { SINCE } from '../../../src/cluster/state/levels.js';
 import {
   type Client,
+  defineJob,
   GearmeshError,
   type JobInput,
   type JobOptions,
@@ -99,6 +100,7 @@ export class RandomWork {
           randomCallOfLevel6(this.#random, this.#client, this.#function(), this.#job()),
         ),
     ],
+    [10, () => this.#from(SINCE.movedJobs, () => this.#callOfLevel10())],
     [3, () => sleep(this.#random.below(150))],
   ];
 
@@ -274,6 +276,20 @@ export class RandomWork {
     return this.level >= level ? call() : this.#submit();
   }
 
+  #callOfLevel10(): Promise<unknown> {
+    const { queues } = this.#client;
+    const random = this.#random;
+    const fn = this.#function();
+    const retry = random.pick([{ atMostOnce: true }, { maxAttempts: 3 }]);
+    return random.pick<() => Promise<unknown>>([
+      () => this.#client.moveMany({ function: fn }, this.#function()),
+      () => queues.declareDefaults([defineJob(fn, { retry, resultRetentionMs: random.below(3_000) })]),
+      () => queues.undeclareDefaults(fn),
+      () => queues.pauseAll().then(() => queues.resumeAll()),
+      () => this.#timedSchedule('replace'),
+    ])();
+  }
+
   #limit(): Limit {
     const random = this.#random;
     const rate = { starts: 5 + random.below(30), perMs: 100 + random.below(900) };
@@ -302,14 +318,14 @@ export class RandomWork {
     return this.#client.queues.limitKey(this.#function(), random.pick(KEYS), changes);
   }
 
-  async #timedSchedule(): Promise<void> {
+  async #timedSchedule(overlap?: Timing['overlap']): Promise<void> {
     const random = this.#random;
     const timing: Timing = {
       ...(random.chance(500)
         ? { everyMs: 1_000 * (2 + random.below(20)) }
         : { cron: '* * * * *', timeZone: random.pick(ZONES) }),
       ...(random.chance(300) ? { jitterMs: 1_000 } : {}),
-      overlap: random.pick(['allow', 'skip'] as const),
+      overlap: overlap ?? random.pick(['allow', 'skip'] as const),
       // Schedules end soon, because nodes compute hashes only while their log is idle.
       endAt: new Date(Date.now() + 15_000),
     };

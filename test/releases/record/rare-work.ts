@@ -13,11 +13,13 @@ import { survivesEviction, useCorrections } from '../../support/releases/correct
 import { useAccess, useKeys, useTimings } from '../../support/releases/features.js';
 import { useJournals } from '../../support/releases/journals.js';
 import { useRefunds, useTurns } from '../../support/releases/level-9.js';
+import { useDeclarations, useMoves, usePauseAll } from '../../support/releases/level-10.js';
 import { useLongSteps } from '../../support/releases/long-steps.js';
 import { useRaces } from '../../support/releases/races.js';
 import { administrator, callerOf } from '../../support/releases/recorded.js';
 import { useRelations } from '../../support/releases/relations.js';
 import { useRepairs } from '../../support/releases/repairs.js';
+import { evictByCount, evictBySize, useBulkRetries, useRetentions } from './failures.js';
 import { sleep } from './hash-log.js';
 import { crowdMemory, ignoreAssignment } from './pressure.js';
 import { useReservations } from './reservations.js';
@@ -88,12 +90,21 @@ export async function rareWork(
     useRaces,
     useRefunds,
     useTurns,
+    useDeclarations,
+    useMoves,
     useCorrections,
     survivesEviction,
   ]) {
     await use(admin);
     await hashed();
   }
+  const paused = administrator(cluster, 'paused');
+  await usePauseAll(paused);
+  await hashed();
+  await paused.client.queues.resumeAll();
+  await paused.client.close();
+  for (const use of [useRetentions, useBulkRetries, evictByCount]) await use(admin, hashed);
+  await evictBySize(cluster, admin, hashed);
   await useReservations(cluster);
   await useUndelivered(cluster, hashed);
   await interruptPoll(cluster, client);
@@ -110,6 +121,7 @@ export async function rareWork(
   await client.schedules.pause(backfilling);
   for (const secret of Object.keys(await useAccess(admin))) await callerOf(cluster, secret);
   await client.access.grant({ principal: 'group:oncall', role: 'operator' });
+  await client.access.grant({ principal: 'group:graphs', role: 'monitor' });
   const oncall = cluster.client({ namespace: admin.namespace, as: { token: jwt } });
   await oncall.queues.pause('timed');
   await oncall.close();

@@ -5,7 +5,7 @@ import { buildSync } from 'esbuild';
 import { packTree } from '../../support/releases/packed-tree.js';
 import { RELEASES } from '../../support/releases/recorded.js';
 import {
-  extractReleased,
+  extractCommit,
   type Language,
   SDK_SOURCES,
   sdkFolderOf,
@@ -25,10 +25,9 @@ const FOLDERS: Record<Language, string> = {
 export function recordSdkSources(version: string, commit: string): void {
   const folder = join(RELEASES, version, SDK_SOURCES);
   mkdirSync(folder, { recursive: true });
-  writeFileSync(join(folder, 'commit'), `${commit}\n`);
   const sources = mkdtempSync(join(tmpdir(), 'gearmesh-sdks-'));
   try {
-    extractReleased(version, ['.', ':!test', ':!*_test.go', ':!sdk/go/conformance'], sources);
+    extractCommit(commit, ['.', ':!test', ':!*_test.go', ':!sdk/go/conformance'], sources);
     buildSync({
       stdin: { contents: ENTRY, resolveDir: join(sources, sdkFolderOf(sources)) },
       absWorkingDir: sources,

@@ -19,6 +19,7 @@ export const LEVELS: Readonly<Record<string, number>> = {
   '0.5.0': 7,
   '0.6.0': 8,
   '0.7.0': 9,
+  '0.8.0': 10,
 };
 /** File with the packed program of a release. */
 export const PROGRAM = 'program';
@@ -76,24 +77,23 @@ export function releasesWith(part: string): string[] {
   return releases().filter((version) => existsSync(join(RELEASES, version, part)));
 }
 
-/**
- * Returns the `versions` that a costly test uses in this tier. The usual tier has the oldest and the newest, and those up to `upTo`,
- * so that a new release adds no time to it.
- */
-export function sampled(versions: readonly string[], upTo = versions[0]!): readonly string[] {
+/** Returns the `versions` whose programs a costly test runs: the newest, and in the long tier all. */
+export function toRun(versions: readonly string[]): readonly string[] {
+  return byTier(versions.slice(-1), versions);
+}
+
+/** Returns the `versions` whose data a costly test opens: the oldest and the newest, and in the long tier all. */
+export function sampled(versions: readonly string[]): readonly string[] {
   return byTier(
-    versions.filter((version) => version <= upTo || version === versions.at(-1)),
+    versions.filter((version) => version === versions[0] || version === versions.at(-1)),
     versions,
   );
 }
 
-/**
- * Returns the releases with which an operator's procedure is tested: `usual`, and in the long tier the oldest and the newest. A new
- * release therefore adds no time to any tier.
- */
-export function forProcedure(usual: 'oldest' | 'newest'): readonly string[] {
-  const ends = { oldest: releases()[0]!, newest: releases().at(-1)! };
-  return byTier([ends[usual]], Object.values(ends));
+/** Returns the releases with which an operator's procedure is tested: the newest, and in the long tier also the oldest. */
+export function forProcedure(): readonly string[] {
+  const [oldest, newest] = [releases()[0]!, releases().at(-1)!];
+  return byTier([newest], [oldest, newest]);
 }
 
 /** Returns the names of the recordings of data directories of a release. */

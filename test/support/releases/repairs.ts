@@ -1,6 +1,7 @@
 /** Calls that use the features of level 5 for failures and waiting jobs. The resulting state does not change within the next hour. */
 import {
   AppendLogRequest,
+  CompleteJobRequest,
   FailJobRequest,
   SaveCheckpointRequest,
   SnoozeJobRequest,
@@ -16,7 +17,7 @@ export async function attemptAt(admin: Administrator, fn: string) {
   const { endpoint, namespace } = admin;
   const { jobId, leaseToken } = (await leaseJobs(admin, fn, 1))[0]!;
   const lease = { namespace, jobId, leaseToken };
-  const { appendLog, saveCheckpoint, snoozeJob, failJob } = WorkerServiceService;
+  const { appendLog, saveCheckpoint, snoozeJob, completeJob, failJob } = WorkerServiceService;
   const checkpoint = { value: Buffer.from('{"page":7}'), contentType: 'application/json' };
   const error = { code: 'BROKEN', message: 'row 17 is broken', stack: 'Error: row 17\n    at import.ts:3' };
   return {
@@ -32,6 +33,7 @@ export async function attemptAt(admin: Administrator, fn: string) {
       ),
     snooze: (how: Partial<SnoozeJobRequest>) =>
       rawCall(endpoint, snoozeJob, SnoozeJobRequest.fromPartial({ ...lease, ...how }), CALL_MS),
+    complete: () => rawCall(endpoint, completeJob, CompleteJobRequest.fromPartial(lease), CALL_MS),
     fail: (how: Partial<FailJobRequest> = {}) =>
       rawCall(endpoint, failJob, FailJobRequest.fromPartial({ ...lease, error, ...how }), CALL_MS),
   };

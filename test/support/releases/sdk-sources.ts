@@ -7,7 +7,7 @@ import { RELEASES, releasesWith } from './recorded.js';
 
 export type Language = 'typescript' | 'python' | 'go' | 'php' | 'java';
 
-/** Folder of a recording with one packed SDK for each language, and the hash of the release in the file `commit`. */
+/** Folder of a recording with one packed SDK for each language. */
 export const SDK_SOURCES = 'sdk-sources';
 
 /** Returns the folder of a checkout that contains `client` and `worker`. Up to release 0.6.0, it is `src`. */
@@ -37,15 +37,9 @@ export function unpackSdk(version: string, language: Language, directory: string
 }
 
 /**
- * Writes files of a release, such as its tests and its manual, below `directory`. `paths` are pathspecs of git, and none selects all
- * files. Needs the history of the repository, so only the long tier and the recorder use it.
+ * Writes files of a commit below `directory`. `paths` are pathspecs of git, and none selects all files. Unlike `git archive`, this
+ * includes the files that .gitattributes omits. The index of the checkout is not changed.
  */
-export function extractReleased(version: string, paths: readonly string[], directory: string): void {
-  const commit = readFileSync(join(RELEASES, version, SDK_SOURCES, 'commit'), 'utf8').trim();
-  extractCommit(commit, paths, directory);
-}
-
-/** Unlike `git archive`, this includes the files that .gitattributes omits. The index of the checkout is not changed. */
 export function extractCommit(commit: string, paths: readonly string[], directory: string): void {
   mkdirSync(directory, { recursive: true });
   const env = { ...process.env, GIT_INDEX_FILE: join(directory, '.index'), GIT_WORK_TREE: directory };

@@ -74,4 +74,18 @@ export const FORMATS: Readonly<Record<string, Format>> = {
     ],
     pages: `${SECOND_PAGES} groups predecessors windows limits guests`.split(' '),
   },
+  '0.8.0': {
+    commands: [
+      ...range(1, 24),
+      ...range(26, 33),
+      ...range(42, 51),
+      ...range(55, 62),
+      ...range(64, 73),
+      76,
+      ...range(81, 89),
+      100,
+      ...range(105, 111),
+    ],
+    pages: `${SECOND_PAGES} groups predecessors windows limits guests`.split(' '),
+  },
 };
