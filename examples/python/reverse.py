@@ -40,6 +40,8 @@ EXTEND_SECONDS = 5
 FINISH_SECONDS = 10
 # A larger payload or result is uploaded in chunks of this size.
 CHUNK_BYTES = 128 * 1024
+# Declares that this program downloads a large payload or result.
+DOWNLOADS = [("gearmesh-blobs", "download")]
 
 # Gets the assignment, and an event that is set when the handler should stop. Returns the result.
 Handler = Callable[[Any, threading.Event], bytes]
@@ -125,7 +127,7 @@ def submit(channel: grpc.Channel, function: str, payload: bytes) -> bytes:
     jobs = job_grpc.JobServiceStub(channel)
     spec = job_pb.JobSpec(id=ulid(), function=function, **content(channel, "payload", payload))
     call(lambda: jobs.SubmitJob(job_pb.SubmitJobRequest(job=spec), timeout=CALL_SECONDS))
-    ended = call(lambda: list(jobs.WatchJob(job_pb.WatchJobRequest(job_id=spec.id)))[-1])
+    ended = call(lambda: list(jobs.WatchJob(job_pb.WatchJobRequest(job_id=spec.id), metadata=DOWNLOADS))[-1])
     if ended.HasField("error"):
         raise RuntimeError(f"job {spec.id}: {ended.error.code} {ended.error.message}")
     if ended.HasField("result_blob"):
@@ -145,7 +147,7 @@ def work(channel: grpc.Channel, function: str, handle: Handler, stopping: thread
         worker_name="python", functions=[function], wait={"seconds": 3}, request_id=str(uuid.uuid4())
     )
     while not stopping.is_set():
-        jobs = call(lambda: workers.LeaseJobs(poll, timeout=CALL_SECONDS)).assignments
+        jobs = call(lambda: workers.LeaseJobs(poll, timeout=CALL_SECONDS, metadata=DOWNLOADS)).assignments
         while jobs:
             # The request_id changes only after a job was received. Until then, each call returns the same lease.
             poll.request_id = str(uuid.uuid4())
@@ -171,7 +173,7 @@ def supervise(channel: grpc.Channel, job: Any, handle: Handler, stopping: thread
             outcome["error"] = describe(error)
 
     def report(method: Callable[..., Any], request: Any) -> Any:
-        return call(lambda: method(request, timeout=CALL_SECONDS), LEASE_PAUSE_SECONDS)
+        return call(lambda: method(request, timeout=CALL_SECONDS, metadata=DOWNLOADS), LEASE_PAUSE_SECONDS)
 
     thread = threading.Thread(target=run, daemon=True)
     try:

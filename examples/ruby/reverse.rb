@@ -18,7 +18,8 @@ module Cluster
     'grpc.enable_retries' => 0
   }.freeze
   CA = ENV.fetch('GEARMESH_TLS_CA', nil)
-  METADATA = CA && ENV['GEARMESH_TOKEN'] ? { 'authorization' => "Bearer #{ENV['GEARMESH_TOKEN']}" } : {}
+  METADATA = { 'gearmesh-blobs' => 'download' }
+  METADATA['authorization'] = "Bearer #{ENV['GEARMESH_TOKEN']}" if CA && ENV['GEARMESH_TOKEN']
   @channels = ENV.fetch('GEARMESH_ENDPOINT', '127.0.0.1:7730').split(',').map do |endpoint|
     GRPC::Core::Channel.new(endpoint, OPTIONS, CA ? GRPC::Core::ChannelCredentials.new(File.read(CA)) : :this_channel_is_insecure)
   end

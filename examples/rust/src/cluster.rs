@@ -26,6 +26,7 @@ pub struct Authorization(Option<MetadataValue<Ascii>>);
 
 impl Interceptor for Authorization {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
+        request.metadata_mut().insert("gearmesh-blobs", MetadataValue::from_static("download"));
         if let Some(value) = &self.0 {
             request.metadata_mut().insert("authorization", value.clone());
         }

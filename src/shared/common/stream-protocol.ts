@@ -15,6 +15,10 @@ export const IF_FIT = 'if-fit';
 /** Header of the answer to a rejected call: its `Ending` as JSON, in base64. Any other refusal means that the call should use gRPC. */
 export const STATUS_HEADER = 'gearmesh-status';
 
+/** With the value `DOWNLOADS` in this header of a call of gRPC, a large payload or result arrives as a reference to its blob. */
+export const BLOBS_HEADER = 'gearmesh-blobs';
+export const DOWNLOADS = 'download';
+
 /** Number of unwritten messages at which a stream is full, as in grpc-js. */
 export const UNWRITTEN_MAX = 16;
 

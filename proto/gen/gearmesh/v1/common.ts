@@ -204,7 +204,8 @@ export enum EntryState {
 
 /**
  * Reference to a payload or result that is too large for a message and is stored outside the log. PayloadService uploads
- * and downloads its bytes.
+ * and downloads its bytes. A caller without the header `gearmesh-blobs: download` gets the content in place of the reference,
+ * or an error if it exceeds 3.75 MiB.
  */
 export interface Blob {
   /** Id of the blob: 32 lower-case hexadecimal digits, chosen by the node that received the upload. */

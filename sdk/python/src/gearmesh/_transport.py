@@ -325,7 +325,8 @@ class Transport:
 
 
 def metadata_of(credentials: Credentials) -> tuple[tuple[str, str], ...]:
-    return () if credentials.token is None else (("authorization", f"Bearer {credentials.token}"),)
+    token = () if credentials.token is None else (("authorization", f"Bearer {credentials.token}"),)
+    return (("gearmesh-blobs", "download"), *token)
 
 
 class Tries:

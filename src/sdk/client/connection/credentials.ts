@@ -1,4 +1,5 @@
 import { type ChannelCredentials, type ChannelOptions, credentials, Metadata } from '@grpc/grpc-js';
+import { BLOBS_HEADER, DOWNLOADS } from '../../../shared/common/stream-protocol.js';
 import { closedError, GearmeshError } from '../../../shared/model/errors.js';
 import type { SecurityOptions, TlsOptions } from '../../../shared/model/security-options.js';
 import { isLoopback } from './addresses.js';
@@ -62,6 +63,7 @@ export class Credentials {
   /** Returns the headers for a call. */
   metadata(): Metadata {
     const metadata = new Metadata();
+    metadata.set(BLOBS_HEADER, DOWNLOADS);
     if (this.#token !== '') metadata.set('authorization', `Bearer ${this.#token}`);
     return metadata;
   }

@@ -9,6 +9,7 @@ import { NO_BYTES } from '../../../shared/base/bytes.js';
 import type { Outflow } from '../../../shared/base/transit/outflow.js';
 import { evictionHint } from '../../../shared/common/eviction-text.js';
 import { lengthOf } from '../../../shared/common/parts.js';
+import type { Loader, Loading } from './whole-content.js';
 
 /** Memory for an event that waits, besides its content. A change of state with no more content than this need not wait. */
 const EVENT_BYTES = 256;
@@ -32,6 +33,8 @@ interface WaitingEvent {
 export interface PacedWatcherParts {
   readonly api: Pick<NodeApi, 'getJob'>;
   readonly flow: Outflow;
+  /** With it, the end of a job has the content of its result instead of a blob. */
+  readonly loader?: Loader | undefined;
   /** Must add what it sends to `flow`. */
   readonly watcher: JobWatcher;
   /**
@@ -60,8 +63,12 @@ export class PacedWatcher implements JobWatcher {
   }
 
   state(kind: JobEventKindForWatchers, job: JobView): void {
-    const { watcher } = this.#parts;
+    const { watcher, loader } = this.#parts;
     this.hasEnded ||= kind === 'ended';
+    if (kind === 'ended' && job.resultBlob !== null && loader !== undefined) {
+      this.#addLoaded(withoutBytes(job), loader(`the result of job ${job.id}`, job.resultBlob, 0));
+      return;
+    }
     const error =
       kind === 'attempt-failed' ? job.attempts.at(-1)?.error : kind === 'ended' ? job.error : null;
     const resultBytes = kind === 'ended' ? job.result.length : 0;
@@ -72,7 +79,7 @@ export class PacedWatcher implements JobWatcher {
       this.#parts.flow.endReservation();
       return;
     }
-    const bare = { ...job, payload: NO_BYTES, result: NO_BYTES, checkpoint: undefined, journal: undefined };
+    const bare = withoutBytes(job);
     if (resultBytes === 0)
       this.#add({ bytes, source: bare, keptBytes: EVENT_BYTES, send: () => watcher.state(kind, bare) });
     else this.#addResult(job, bare);
@@ -165,6 +172,18 @@ export class PacedWatcher implements JobWatcher {
     this.#add({ bytes, source: bare, keptBytes: EVENT_BYTES, send: readingAgain(this.#parts, bare) });
   }
 
+  #addLoaded(job: JobView, { bytes, load, keepsBlob }: Loading): void {
+    const { watcher } = this.#parts;
+    const resultBlob = keepsBlob ? job.resultBlob : null;
+    const send = (): Promise<void> =>
+      load().then(
+        (result) => watcher.state('ended', { ...job, result, resultBlob }),
+        (error: GearmeshError) => watcher.failed(error),
+      );
+    const isFirst = !this.#isWaiting;
+    if (this.#add({ bytes, source: job, keptBytes: EVENT_BYTES, send }) && isFirst) this.#continue();
+  }
+
   #shift(): WaitingEvent {
     const event = this.#events[this.#head]!;
     this.#events[this.#head++] = SENT;
@@ -185,6 +204,10 @@ export class PacedWatcher implements JobWatcher {
       else flow.endReservation();
     }
   };
+}
+
+function withoutBytes(job: JobView): JobView {
+  return { ...job, payload: NO_BYTES, result: NO_BYTES, checkpoint: undefined, journal: undefined };
 }
 
 const SENT: WaitingEvent = { bytes: 0, source: {}, keptBytes: 0, send: () => {} };

@@ -71,6 +71,7 @@ public class Reverse {
     String token = System.getenv("GEARMESH_TOKEN");
     var credentials = ca == null ? InsecureChannelCredentials.create() : TlsChannelCredentials.newBuilder().trustManager(new File(ca)).build();
     var headers = new Metadata();
+    headers.put(Metadata.Key.of("gearmesh-blobs", Metadata.ASCII_STRING_MARSHALLER), "download");
     if (ca != null && token != null) headers.put(Metadata.Key.of("authorization", Metadata.ASCII_STRING_MARSHALLER), "Bearer " + token);
     return Grpc.newChannelBuilder(endpoint, credentials).proxyDetector(address -> null)
         .keepAliveTime(10, TimeUnit.SECONDS).keepAliveTimeout(5, TimeUnit.SECONDS)

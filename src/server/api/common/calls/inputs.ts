@@ -10,23 +10,26 @@ import { fillPage } from '../checks/read-options.js';
 import type { Checker } from '../checks/validate.js';
 import { STATES, toBlob, toJobError, toMetadata } from '../convert/convert.js';
 import { parsePageToken, toPageToken } from '../convert/revision.js';
+import { type Loader, withBlobAlone, withContent } from '../whole-content.js';
 
 const CALLS_MAX = 1_000;
 
-/** Reads a page of the inputs of a running job, for gRPC and plain HTTP. */
+/** Reads a page of the inputs of a running job, for gRPC and plain HTTP. With `loader`, each result is in its message. */
 export async function listInputs(
   api: NodeApi,
   checker: Checker,
   request: ListInputsRequest,
   bytesMax: number,
   call: CallOptions,
+  loader?: Loader,
 ): Promise<ListInputsResponse> {
   const token = checker.token('lease_token', request.leaseToken);
+  const needsLoad = (job: JobView): boolean => loader !== undefined && job.resultBlob !== null;
   if (request.calls !== undefined) {
     const { steps } = request.calls;
     if (steps.length > CALLS_MAX) checker.add('calls.steps', `has more than ${CALLS_MAX} elements`);
     checker.throwIfInvalid();
-    return { inputs: await childrenOf(api, token, steps, bytesMax, call), nextPageToken: '' };
+    return { inputs: await childrenOf(api, token, steps, bytesMax, call, needsLoad), nextPageToken: '' };
   }
   const query = ['inputs', token];
   const position = /^(?:(\d{1,3})\/(\d{1,16}))?$/.exec(parsePageToken(query, request.pageToken) ?? '?');
@@ -34,7 +37,10 @@ export async function listInputs(
   checker.throwIfInvalid();
   const [condition, after] = [Number(position![1] ?? 0), Number(position![2] ?? 0)];
   const page = await api.listInputs({ token, condition, after, step: request.step }, call);
-  const [inputs, last] = fillPage(page.jobs, 0, bytesMax, Input, toInput);
+  const [jobs, more] = withBlobAlone(page.jobs, 0, needsLoad);
+  const [inputs, last] = fillPage(jobs, more, bytesMax, Input, toInput);
+  if (jobs.some(needsLoad))
+    inputs[0] = await withContent(loader!, call.room, Input, inputs[0]!, { result: jobs[0]!.resultBlob });
   const next = last === 0 ? page.next : { condition, after: last };
   return {
     inputs,
@@ -49,6 +55,7 @@ async function childrenOf(
   steps: readonly string[],
   bytesMax: number,
   call: CallOptions,
+  needsLoad: (job: JobView) => boolean,
 ): Promise<Input[]> {
   const all: Input[] = [];
   let bytes = 0;
@@ -59,7 +66,7 @@ async function childrenOf(
         if (error instanceof GearmeshError && error.code === 'NOT_FOUND') return null;
         throw error;
       });
-    if (page?.next !== null || all.length + page.jobs.length > CALLS_MAX) break;
+    if (page?.next !== null || all.length + page.jobs.length > CALLS_MAX || page.jobs.some(needsLoad)) break;
     const inputs = page.jobs.map(toInput);
     for (const input of inputs) bytes += Input.encode(input).finish().length;
     if (bytes > bytesMax) break;

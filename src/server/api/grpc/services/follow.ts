@@ -13,7 +13,6 @@ import type {
 } from '../../../../cluster/node/contract/interface.js';
 import { GearmeshError } from '../../../../cluster/state/errors.js';
 import type { JobView } from '../../../../cluster/state/types.js';
-import type { Outflow } from '../../../../shared/base/transit/outflow.js';
 import { evictionHint } from '../../../../shared/common/eviction-text.js';
 import { readOptions } from '../../common/checks/read-options.js';
 import { Checker } from '../../common/checks/validate.js';
@@ -77,7 +76,7 @@ async function follow(
   const drain = () => out.fail(shuttingDownError());
   deps.draining.addEventListener('abort', drain, { once: true });
   out.onEnd(() => deps.draining.removeEventListener('abort', drain));
-  const watcher = jobEvents(deps, id, disposition, out, out.flow);
+  const watcher = jobEvents(deps, id, disposition, out, out);
   out.onEnd(() => watcher.close());
   const watch = await deps.api.watchJob(namespace, id, watcher, read);
   out.onEnd(() => watch.close());
@@ -108,10 +107,16 @@ export function jobEvents(
   id: string,
   disposition: Disposition,
   out: EventReceiver,
-  flow: Outflow,
+  { flow, loader }: Pick<ResponseStream<unknown>, 'flow' | 'loader'>,
 ): PacedWatcher {
   const watcher = new JobEventSender(deps, id, disposition, out);
-  return new PacedWatcher({ api: deps.api, flow, watcher, backlogBytesMax: deps.limits.followBytesMax });
+  return new PacedWatcher({
+    api: deps.api,
+    flow,
+    loader,
+    watcher,
+    backlogBytesMax: deps.limits.followBytesMax,
+  });
 }
 
 class JobEventSender implements JobWatcher {

@@ -83,7 +83,7 @@ export class FollowedJobs {
       end: () => close(job),
       fail: (error) => this.#stop(job, error),
     };
-    job.watcher = jobEvents(this.#deps, jobId, DISPOSITIONS[disposition], receiver, this.#out.flow);
+    job.watcher = jobEvents(this.#deps, jobId, DISPOSITIONS[disposition], receiver, this.#out);
     this.#deps.api
       .watchJob(namespace, jobId, job.watcher, { consistency: 'eventual', minRevision: revision })
       .then(

@@ -11,6 +11,7 @@ import {
   type RetryJobResponse,
 } from '../../../../../proto/gen/gearmesh/v1/job.js';
 import type { ChangeResult } from '../../../../cluster/node/contract/interface.js';
+import type { JobView } from '../../../../cluster/state/types.js';
 import { changeJobs } from '../../common/calls/change-jobs.js';
 import { listFailures } from '../../common/calls/failures.js';
 import { sendMessage, sendOrStart, signalJob } from '../../common/calls/journal.js';
@@ -23,6 +24,7 @@ import { toJob } from '../../common/convert/convert.js';
 import { toRevision } from '../../common/convert/revision.js';
 import type { Deps } from '../../common/deps.js';
 import { DURATION_MS_MAX, JOBS_PAGE_DEFAULT, JOBS_PAGE_MAX, TEXT_BYTES_MAX } from '../../common/limits.js';
+import { withBlobAlone, withContent } from '../../common/whole-content.js';
 import type { Handlers } from '../transport/add-service.js';
 import type { Call } from '../transport/call.js';
 import { runJob, watchJob } from './follow.js';
@@ -66,11 +68,19 @@ async function getJob(deps: Deps, request: GetJobRequest, call: Call): Promise<J
   const view = checkView(checker, request.view);
   const read = readOptions(checker, request, call);
   checker.throwIfInvalid();
-  return toJob(
-    await deps.api.getJob(namespace, id, { ...read, withPlace: true, acceptsStates: view !== ViewKind.FULL }),
-    view,
-    deps.api.clusterName,
-  );
+  const acceptsStates = view !== ViewKind.FULL;
+  const job = await deps.api.getJob(namespace, id, { ...read, withPlace: true, acceptsStates });
+  const message = toJob(job, view, deps.api.clusterName);
+  return acceptsStates ? message : withBlobs(call, job, message);
+}
+
+function hasBlob(job: JobView): boolean {
+  return job.payloadBlob !== null || job.resultBlob !== null;
+}
+
+function withBlobs({ loader, room }: Call, job: JobView, message: Job): Job | Promise<Job> {
+  if (loader === undefined || !hasBlob(job)) return message;
+  return withContent(loader, room, Job, message, { payload: job.payloadBlob, result: job.resultBlob });
 }
 
 async function listJobs(deps: Deps, request: ListJobsRequest, call: Call): Promise<ListJobsResponse> {
@@ -98,9 +108,13 @@ async function listJobs(deps: Deps, request: ListJobsRequest, call: Call): Promi
     { ...filter, pageSize, after, budget, newestFirst },
     { ...read, acceptsStates: view !== ViewKind.FULL },
   );
-  const [jobs, next] = fillPage(page.jobs, page.next, deps.limits.pageBytes, Job, (job) =>
+  const isWhole = view === ViewKind.FULL && call.loader !== undefined;
+  const [views, more] = withBlobAlone(page.jobs, page.next, (job) => isWhole && hasBlob(job));
+  const [jobs, next] = fillPage(views, more, deps.limits.pageBytes, Job, (job) =>
     toJob(job, view, deps.api.clusterName),
   );
+  if (isWhole && views.length === 1 && hasBlob(views[0]!))
+    jobs[0] = await withBlobs(call, views[0]!, jobs[0]!);
   return { jobs, nextPageToken: nextPageToken(query, next), filtered };
 }
 

@@ -63,6 +63,7 @@ import {
 } from '../../common/limits.js';
 import type { Handlers } from '../transport/add-service.js';
 import type { Call } from '../transport/call.js';
+import { wholeAssignment } from './whole-assignments.js';
 import { work } from './work.js';
 
 export const workerHandlers: Handlers<typeof WorkerServiceService> = {
@@ -77,8 +78,8 @@ export const workerHandlers: Handlers<typeof WorkerServiceService> = {
   saveCheckpoint,
   recordSteps,
   appendLog,
-  listInputs: ({ api, limits }, request, { signal, room }) =>
-    listInputs(api, new Checker(), request, limits.pageBytes, { signal, room }),
+  listInputs: ({ api, limits }, request, { signal, room, loader }) =>
+    listInputs(api, new Checker(), request, limits.pageBytes, { signal, room }, loader),
   reportProgress,
   sendData,
 };
@@ -133,15 +134,30 @@ async function leaseJobs(deps: Deps, request: LeaseJobsRequest, call: Call): Pro
 
 async function toLeased(
   deps: Deps,
-  { requestId }: LeaseRequest,
+  { requestId, bytesMax }: LeaseRequest,
   assignments: readonly Assignment[],
   call: Call,
 ): Promise<LeaseJobsResponse> {
+  let messages: LeaseJobsResponse['assignments'] = assignments.map((one) =>
+    toAssignment(one, toLeaseStatus(deps.api.leaseStatus(one.token))),
+  );
+  if (call.loader !== undefined && assignments.some(({ job }) => job.payloadBlob !== null)) {
+    const wholes = assignments.map((one, i) => wholeAssignment(deps.api, one, messages[i]!, bytesMax));
+    let bytes = 0;
+    const fitting = wholes.filter((one, i) => {
+      bytes += one.bytes;
+      return i === 0 || bytes <= bytesMax;
+    });
+    await releaseAll(deps.api, assignments.slice(fitting.length));
+    await call.reserve(fitting.reduce((sum, one) => sum + one.bytes, 0));
+    const loaded = await Promise.all(fitting.map((one) => one.load(call.signal)));
+    messages = loaded.filter((one) => one !== null);
+  }
   // If the client has disconnected, it can get these leases only by a retry with the same request id. Without an id, they are
   // released.
   if (call.isEnded && requestId === '') await releaseAll(deps.api, assignments);
   return {
-    assignments: assignments.map((one) => toAssignment(one, toLeaseStatus(deps.api.leaseStatus(one.token)))),
+    assignments: messages,
     serverTime: toTimestamp(deps.api.wallMs()),
     revision: assignments.length === 0 ? '' : toRevision(Math.max(...assignments.map((a) => a.job.revision))),
   };

@@ -23,6 +23,7 @@ import type { Deps } from '../../common/deps.js';
 import { toItemStatus } from '../../common/errors.js';
 import type { Duplex } from '../transport/call.js';
 import { ServeFrames } from './serve-frames.js';
+import { wholeAssignment } from './whole-assignments.js';
 
 /** Number of results of outcomes that may wait for a slow reader. Above it, the stream is not read. */
 const RESULTS_WAITING_MAX = 1_024;
@@ -42,7 +43,7 @@ export class WorkPort implements SessionPort {
   #slowReaderTimer: Timer | null = null;
   /** Outcomes that were received since the send buffer became full. */
   #resultsWaiting = 0;
-  /** Delivers the jobs that have waited in the node because the send buffer was full. */
+  /** Delivers the jobs that have waited in the node because the send buffer was full, or a payload was being read. */
   #retry: (() => void) | null = null;
   #isEnding = false;
   /** Number of received frames whose outcomes have no results yet. */
@@ -58,6 +59,12 @@ export class WorkPort implements SessionPort {
   #jobsReceived = 0;
   /** Jobs that have been sent to the worker. */
   #jobsWritten = 0;
+  /** Jobs that were given up before the worker saw them. It has not counted them against its credit. */
+  #jobsWithheld = 0;
+  /** Resolves when the jobs whose payloads are being read, and the messages about jobs since then, are in `#frames`. */
+  #loading: Promise<void> | null = null;
+  /** False if each payload must be in its assignment. */
+  downloads: boolean;
   sessionClosed = false;
   activity = 0;
   /**
@@ -69,6 +76,7 @@ export class WorkPort implements SessionPort {
   constructor(deps: Deps, duplex: Duplex<WorkFrame, ServeFrame>) {
     this.#deps = deps;
     this.#duplex = duplex;
+    this.downloads = duplex.link.blobUse === 'downloads';
     this.#frames = new ServeFrames(deps.limits.serveFrameBytes);
     this.#lastSentMs = deps.clock.monotonicMs();
   }
@@ -125,28 +133,68 @@ export class WorkPort implements SessionPort {
 
   reserve(bytes: number, retry: () => void): boolean {
     const { flow, isEnded } = this.#duplex;
-    if (this.#isBlocked) this.#retry = retry;
-    return !this.#isBlocked && !isEnded && !flow.isClosed && flow.take(bytes, retry);
+    const mustWait = this.#isBlocked || this.#loading !== null;
+    if (mustWait) this.#retry = retry;
+    return !mustWait && !isEnded && !flow.isClosed && flow.take(bytes, retry);
   }
 
   assigned(jobs: readonly Assignment[]): void {
-    for (const job of jobs) this.#frames.assignment(toAssignment(job));
-    this.#jobsReceived += jobs.length;
+    for (const job of jobs) {
+      if (this.downloads || (job.job.payloadBlob === null && this.#loading === null)) {
+        this.#frames.assignment(toAssignment(job));
+        this.#jobsReceived++;
+      } else this.#assignWhole(job);
+    }
     // Sends the jobs at once, unless they can share a frame with other messages of this turn, such as the results of outcomes.
     if (this.#pendingOutcomes > 0 || this.#isFlushScheduled) this.#scheduleFlush();
     else this.#flush();
   }
 
-  leasesLost(lost: readonly { readonly token: number; readonly reason: Lost }[]): void {
-    for (const { token, reason } of lost) {
-      this.#frames.leaseLost({ leaseToken: token, reason: LEASE_LOST_REASONS[reason] });
-    }
+  #assignWhole(job: Assignment): void {
+    const { bytes, load } = wholeAssignment(this.#deps.api, job, toAssignment(job));
+    const { flow, signal } = this.#duplex;
+    this.#inOrder(async () => {
+      await flow.reserve(bytes, signal);
+      const message = await load(signal);
+      this.#jobsReceived++;
+      if (message === null) this.#jobsWithheld++;
+      else this.#frames.assignment(message);
+    });
+  }
+
+  #inOrder(add: () => void | Promise<void>): void {
+    const loading: Promise<void> = Promise.resolve(this.#loading)
+      .then(add)
+      .then(() => {
+        if (this.#loading === loading) this.#loading = null;
+        this.#flush();
+        this.#deliverWaiting();
+      })
+      .catch((error: unknown) => this.#duplex.fail(error));
+    this.#loading = loading;
+  }
+
+  /** A message about a job must not overtake its assignment. */
+  #afterAssignments(add: () => void): void {
+    if (this.#loading === null) add();
+    else this.#inOrder(add);
     this.#scheduleFlush();
   }
 
+  leasesLost(lost: readonly { readonly token: number; readonly reason: Lost }[]): void {
+    const parts = lost.map(({ token, reason }) => ({
+      leaseToken: token,
+      reason: LEASE_LOST_REASONS[reason],
+    }));
+    this.#afterAssignments(() => {
+      for (const part of parts) this.#frames.leaseLost(part);
+    });
+  }
+
   cancelRequested(token: number, reason: string, graceMs: number): void {
-    this.#frames.cancel({ leaseToken: token, reason, grace: toDuration(graceMs) });
-    this.#scheduleFlush();
+    this.#afterAssignments(() =>
+      this.#frames.cancel({ leaseToken: token, reason, grace: toDuration(graceMs) }),
+    );
   }
 
   redirect(endpoints: readonly string[], reason: string): void {
@@ -226,7 +274,10 @@ export class WorkPort implements SessionPort {
   /** Returns the total credit of the worker, reduced so that at most `assignmentsWaitingMax` jobs wait here. */
   limitCredit(total: number): number {
     this.#workerCredit = Math.max(this.#workerCredit, total);
-    return Math.min(this.#workerCredit, this.#jobsWritten + this.#deps.limits.assignmentsWaitingMax);
+    return Math.min(
+      this.#workerCredit + this.#jobsWithheld,
+      this.#jobsWritten + this.#deps.limits.assignmentsWaitingMax,
+    );
   }
 
   /** Sends a heartbeat unless a frame was sent within the last half interval. */
@@ -293,6 +344,10 @@ export class WorkPort implements SessionPort {
     this.#duplex.resume();
     this.#jobsSent();
     this.#flush();
+    this.#deliverWaiting();
+  }
+
+  #deliverWaiting(): void {
     const retry = this.#retry;
     this.#retry = null;
     retry?.();

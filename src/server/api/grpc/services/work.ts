@@ -17,6 +17,7 @@ import { toDuration, toTimestamp } from '../../common/convert/time.js';
 import type { Deps } from '../../common/deps.js';
 import { toItemStatus } from '../../common/errors.js';
 import { HEARTBEAT_MS_MAX, HEARTBEAT_MS_MIN } from '../../common/limits.js';
+import { SDK_PREFIX } from '../../common/whole-content.js';
 import { type Duplex, shuttingDownError } from '../transport/call.js';
 import { ServeFrames } from './serve-frames.js';
 import { WorkPort } from './work-port.js';
@@ -103,6 +104,7 @@ class WorkStream {
     checker.within('hello');
     checker.optionalName('sdk_name', hello.sdkName);
     checker.optionalName('sdk_version', hello.sdkVersion);
+    this.#port.downloads ||= hello.sdkName.startsWith(SDK_PREFIX);
     const defaultMs = this.#deps.limits.heartbeatMs;
     this.#workerIntervalMs = checker.duration(
       'heartbeat_interval',

@@ -12,6 +12,7 @@ import { GearmeshError } from '../../../../cluster/state/errors.js';
 import type { Authenticator, Caller, Gate } from '../../../access/types.js';
 import type { Deps } from '../../common/deps.js';
 import { type CallStatus, reportCallError } from '../../common/errors.js';
+import { type BlobUse, blobUseOf } from '../../common/whole-content.js';
 import type { MethodPermissions } from '../method-permissions.js';
 import { claimStatusOf, countAbandoned, LINK_KEY, Link } from './link.js';
 import { limitRequest } from './open-requests.js';
@@ -29,6 +30,7 @@ interface Credential {
 
 /** Connection and credential of a call. */
 interface Origin extends Credential {
+  readonly blobUse: BlobUse;
   readonly session: ServerHttp2Session;
   readonly socket: Socket;
   readonly stream: ServerHttp2Stream;
@@ -77,7 +79,16 @@ export class Admission {
       const { authorization } = headers;
       // grpc-js must not get the secret: it prints headers with non-ASCII characters, and all headers while it traces.
       if (authorization !== undefined) headers.authorization = undefined;
-      this.#arriving = { session, socket, stream, openCalls, authenticator, authorization, decided: null };
+      this.#arriving = {
+        session,
+        socket,
+        stream,
+        openCalls,
+        authenticator,
+        authorization,
+        blobUse: blobUseOf(headers),
+        decided: null,
+      };
     });
     session.on('stream', () => {
       this.#arriving = null;
@@ -94,7 +105,7 @@ export class Admission {
         if (permission === undefined) throw new Error(`${path} has no permission`);
         if (origin === null)
           throw new Error('unsupported version of @grpc/grpc-js: the connection of a call is unknown');
-        const link = new Link(this.#deps.transit, permission, origin.socket, origin.stream);
+        const link = new Link(this.#deps.transit, permission, origin.socket, origin.stream, origin.blobUse);
         Reflect.set(call, LINK_KEY, link);
         origin.stream.once('close', () =>
           countAbandoned(this.#deps, link, path.slice(1), Number(call.getDeadline())),
@@ -146,9 +157,13 @@ export class Admission {
     }
     origin.decided = () => caller;
     if (caller instanceof Promise) return null;
-    const { session, socket, stream } = origin;
+    const { session, socket, stream, blobUse } = origin;
     return {
-      metadata: withCaller(new Metadata(), caller, new Link(this.#deps.transit, permission, socket, stream)),
+      metadata: withCaller(
+        new Metadata(),
+        caller,
+        new Link(this.#deps.transit, permission, socket, stream, blobUse),
+      ),
       session,
       handOver: (serve) => {
         this.#arriving = origin;

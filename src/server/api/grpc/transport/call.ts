@@ -9,6 +9,7 @@ import type { Outflow } from '../../../../shared/base/transit/outflow.js';
 import { setReadAhead } from '../../../../shared/base/wire/read-ahead.js';
 import type { Deps } from '../../common/deps.js';
 import { type CallStatus, reportCallError } from '../../common/errors.js';
+import { type Loader, loaderFor } from '../../common/whole-content.js';
 import type { MethodPermission } from '../method-permissions.js';
 import { checkAgain, holdPermission } from './call-permission.js';
 import { type Link, linkOf } from './link.js';
@@ -82,6 +83,11 @@ export class Call implements AnswerRoom {
   /** True while the next request of the client is not read for lack of room. */
   get isHeld(): boolean {
     return this.link.inflow?.isWaiting === true;
+  }
+
+  /** Undefined if the caller downloads large payloads and results. */
+  get loader(): Loader | undefined {
+    return loaderFor(this.#deps.api, this.link.blobUse, this.signal);
   }
 
   get room(): AnswerRoom {

@@ -7,6 +7,7 @@ import { Outflow } from '../../../../shared/base/transit/outflow.js';
 import { readerAt, senderAt } from '../../../../shared/base/transit/socket-ends.js';
 import type { Transit } from '../../../../shared/base/transit/transit.js';
 import type { Deps } from '../../common/deps.js';
+import type { BlobUse } from '../../common/whole-content.js';
 
 /** Key among the opaque values of a call's metadata. These values are local: no header can set them. */
 export const LINK_KEY = 'link';
@@ -18,11 +19,20 @@ export class Link {
   readonly transit: Transit;
   inflow: Inflow | null = null;
   readonly socket: Socket;
+  readonly blobUse: BlobUse;
   readonly #permission: string;
   #outflow: Outflow | null = null;
   #isClaimed = false;
 
-  constructor(transit: Transit, permission: string, socket: Socket, stream: Link['stream'] = socket) {
+  /** The defaults are those of a WebSocket, which only SDKs open. */
+  constructor(
+    transit: Transit,
+    permission: string,
+    socket: Socket,
+    stream: Link['stream'] = socket,
+    blobUse: BlobUse = 'downloads',
+  ) {
+    this.blobUse = blobUse;
     this.transit = transit;
     this.#permission = permission;
     this.socket = socket;

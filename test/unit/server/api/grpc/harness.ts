@@ -56,8 +56,9 @@ export async function startGrpcFixture({
     ...options,
   });
   await server.start();
-  const make = <C>(Client: new (address: string, c: ReturnType<typeof credentials.createInsecure>) => C) =>
-    new Client(server.address, credentials.createInsecure());
+  // Like an SDK, these clients get references to blobs.
+  const make = <C>(Stub: new (...parts: ConstructorParameters<typeof Client>) => C) =>
+    new Stub(server.address, credentials.createInsecure(), { 'grpc.primary_user_agent': 'gearmesh-test' });
   const clients = {
     job: make(JobServiceClient),
     worker: make(WorkerServiceClient),
