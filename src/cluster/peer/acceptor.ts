@@ -162,8 +162,15 @@ export class Acceptor {
     );
   }
 
+  /** A web page can reach a port on loopback. Its browser adds `Origin` to each POST and WebSocket, and no node does. */
+  #refusesPage({ headers, socket }: IncomingMessage): boolean {
+    if (headers.origin !== undefined) this.#badRequest(socket, 'the request comes from a web page');
+    return headers.origin !== undefined;
+  }
+
   #onRequest(request: IncomingMessage, response: ServerResponse): void {
     response.setHeader('connection', 'close');
+    if (this.#refusesPage(request)) return;
     if (request.url === ALIVE_PATH && request.method === 'GET') {
       response.end();
       return;
@@ -192,6 +199,7 @@ export class Acceptor {
   }
 
   #onUpgrade(request: IncomingMessage, socket: Socket, head: Buffer): void {
+    if (this.#refusesPage(request)) return;
     const channel = CHANNELS.find((name) => request.url === CHANNEL_PATH + name);
     if (channel === undefined) {
       this.#badRequest(socket, 'the request has an unknown path');

@@ -1,5 +1,5 @@
 import { NO_BYTES } from '../../../shared/base/bytes.js';
-import { HEADER_BYTES, REQUEST_MAGIC, RESPONSE_MAGIC, TYPE_MAX } from './packets.js';
+import { HEADER_BYTES, isHttpRequest, REQUEST_MAGIC, RESPONSE_MAGIC, TYPE_MAX } from './packets.js';
 
 /** Events of a decoder. They are called in the order of the bytes, within a call of `push` or `resume`. */
 export interface DecoderEvents {
@@ -269,7 +269,10 @@ export class Decoder {
     const line = this.#joinParts();
     this.#state = 'between';
     const length = line.at(-1) === CR ? line.length - 1 : line.length;
-    this.#events.text(line.toString('latin1', 0, length));
+    const text = line.toString('latin1', 0, length);
+    if (isHttpRequest(text))
+      this.#break('an HTTP request has arrived at the Gearman port: use the HTTP port');
+    else this.#events.text(text);
     return end + 1;
   }
 

@@ -118,3 +118,8 @@ export function argumentsOf(body: Buffer, count: number): Buffer[] | null {
   args.push(body.subarray(from));
   return args;
 }
+
+/** True for the beginning of an HTTP request. A web page can send one to any port, with commands in its body. */
+export function isHttpRequest(line: string): boolean {
+  return /^(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS|CONNECT|TRACE|PRI) /.test(line);
+}

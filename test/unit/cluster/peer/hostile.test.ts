@@ -91,6 +91,17 @@ describe('the peer port', () => {
     expect(await exchange(port, head, body)).toMatch(/^HTTP\/1.1 400/);
   });
 
+  it('rejects an announcement and a WebSocket of a web page', async () => {
+    const { port } = (await fixture.node('b')).transport;
+    const body = JSON.stringify({ ...helloOf('a'), supports: 1, peer: '127.0.0.1:1' });
+    const post = `POST ${ANNOUNCE_PATH} HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
+    expect(await exchange(port, post)).toMatch(/^HTTP\/1.1 200/);
+    for (const request of [post, UPGRADE('/gearmesh/peer/v1/control')]) {
+      const ofPage = request.replace('\r\n', '\r\nOrigin: https://news.example\r\n');
+      expect(await exchange(port, ofPage)).toMatch(/^HTTP\/1.1 400/);
+    }
+  });
+
   it('closes silent connections and incomplete requests and frames after the handshake timeout', async () => {
     const [a, b] = await fixture.pair(SHORT);
     const half = Buffer.from([0x82, 0xfe, 0x01]);

@@ -62,3 +62,16 @@ test('a program does not get the error with which an earlier release rejects the
   await asked.passed;
   expect(await client.send('ECHO_REQ', 'b').expect('ECHO_RES')).toBe('b');
 });
+
+test('no part of an HTTP request reaches a node', async () => {
+  let received = '';
+  const address = await listen((socket) => socket.on('data', (chunk) => (received += chunk)));
+  const nodes = new Nodes({ listen: address, nodes: [address], hasTls: false }, async () => ({}));
+  const { host, port } = await listen((socket) => new Relay(socket, nodes, async () => {}));
+  await expect(
+    fetch(`http://${host}:${port}`, { method: 'POST', body: 'cancel job H:1\n' }),
+  ).rejects.toThrow();
+  (await RawGearman.open(`${host}:${port}`)).send('ECHO_REQ', 'later').end();
+  await expect.poll(() => received).toContain('later');
+  expect(received).not.toMatch(/POST|cancel/);
+});

@@ -6,6 +6,8 @@ import { HEADER_BYTES } from '../../../../server/api/gearman/packets.js';
 export const TEXT = -1;
 /** The first piece of a packet has this number of bytes of its body, or all of them. That covers any handle or function name. */
 export const HEAD_BYTES = 1_024;
+/** The first piece of a line has this number of its bytes, or all of them. That covers any method of HTTP. */
+export const LINE_HEAD_BYTES = 8;
 const LINE_FEED = 10;
 
 /** A part of a packet or line. The first piece of a packet begins with its header. */
@@ -45,7 +47,7 @@ export class Splitter {
   /** Returns false if more bytes are needed. */
   #begin(bytes: Buffer): boolean {
     this.#type = TEXT;
-    if (bytes[0] !== 0) return true;
+    if (bytes[0] !== 0) return bytes.length >= LINE_HEAD_BYTES || bytes.includes(LINE_FEED);
     if (bytes.length < HEADER_BYTES) return false;
     const size = bytes.readUInt32BE(8);
     if (bytes.length < HEADER_BYTES + Math.min(size, HEAD_BYTES)) return false;

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import {
   HEADER_BYTES,
+  isHttpRequest,
   packet,
   REQUEST_MAGIC,
   response,
@@ -9,7 +10,7 @@ import {
 import { doubledMs } from '../../../../shared/common/doubling.js';
 import { FitnessCheck } from './fitness.js';
 import type { Nodes } from './nodes.js';
-import { firstArgument, Outlet, type Piece, Splitter, TEXT } from './pieces.js';
+import { firstArgument, LINE_HEAD_BYTES, Outlet, type Piece, Splitter, TEXT } from './pieces.js';
 import { RelayedWorker } from './relayed-worker.js';
 
 const RECONNECT_MS_MIN = 25;
@@ -34,6 +35,10 @@ const FOREGROUND: ReadonlySet<number> = new Set([
 ]);
 const REFUSAL = /^(UNAUTHENTICATED|PERMISSION_DENIED)$/;
 const OUTAGE = /^(NO_LEADER|OUTCOME_UNKNOWN|SERVER_SHUTTING_DOWN)$/;
+
+function beginsHttp({ type, isFirst, bytes }: Piece): boolean {
+  return type === TEXT && isFirst && isHttpRequest(bytes.toString('latin1', 0, LINE_HEAD_BYTES));
+}
 
 /**
  * One connection to the local port, and its connection to a node. If the node is lost, the relay continues at another one. It
@@ -72,7 +77,10 @@ export class Relay {
       this.#advance();
     };
     socket.on('data', (chunk: Buffer) => {
-      this.#pending = this.#pending.concat(splitter.push(chunk));
+      const pieces = splitter.push(chunk);
+      // Left to the node, the rest of the request would go to the next node, as commands.
+      if (pieces.some(beginsHttp)) socket.destroy();
+      else this.#pending = this.#pending.concat(pieces);
       this.#advance();
     });
     socket.on('drain', () => this.#limitReading());

@@ -263,3 +263,14 @@ describe('packets', () => {
     ]);
   });
 });
+
+it.each(['POST / HTTP/1.1', 'GET /a%20b HTTP/1.1', 'OPTIONS * HTTP/1.1'])(
+  'nothing after %s is decoded',
+  (line) => {
+    const { decoder, found } = new DecoderFixture();
+    const request = Buffer.from(`${line}\r\nHost: localhost\r\n\r\ncancel job H:1\n`);
+    for (const byte of [...request, ...packet(REQUEST_MAGIC, PACKET_TYPE.SUBMIT_JOB_BG, ['f', '', ''])])
+      decoder.push(Buffer.of(byte));
+    expect(found.map(([kind]) => kind)).toEqual(['broken']);
+  },
+);
