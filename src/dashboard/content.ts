@@ -1,6 +1,7 @@
 /** Reads the parts of a job that its view does not contain. */
 import { type Ask, LIMITS } from '../server/dashboard-backend/protocol.js';
 import type { JobRow } from '../server/dashboard-backend/view-types.js';
+import { exactText } from '../shared/common/exact-text.js';
 import { connection } from './connection.js';
 
 /** Pause between two parts, ms. A payload and a result together stay below the node's limit of messages. */
@@ -30,12 +31,8 @@ export async function readContent(
 }
 
 export function decoded(content: ArrayBuffer): { text: string; isHex: boolean } {
-  try {
-    return { text: new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(content), isHex: false };
-  } catch {
-    return {
-      text: Array.from(new Uint8Array(content), (byte) => byte.toString(16).padStart(2, '0')).join(' '),
-      isHex: true,
-    };
-  }
+  const bytes = new Uint8Array(content);
+  const text = exactText(bytes);
+  if (text !== null) return { text, isHex: false };
+  return { text: Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join(' '), isHex: true };
 }

@@ -1,5 +1,6 @@
 import { type IncomingMessage, request } from 'node:http';
 import { parseAddress } from '../../shared/base/wire/address.js';
+import { parseBounded } from '../../shared/common/bounds.js';
 import { ANNOUNCE_PATH, type PeerContext } from './context.js';
 import type { Announcement, PeerAddress } from './types.js';
 
@@ -69,7 +70,7 @@ async function readJson(message: IncomingMessage, bytesMax: number): Promise<unk
       if (bytes > bytesMax) return null;
       chunks.push(chunk);
     }
-    return JSON.parse(Buffer.concat(chunks).toString('utf8'));
+    return parseBounded(Buffer.concat(chunks).toString('utf8'));
   } catch {
     return null;
   }

@@ -1,3 +1,4 @@
+import { parseBounded } from '../../shared/common/bounds.js';
 import type {
   DefaultName,
   FailureAction,
@@ -196,7 +197,7 @@ export type NodeMessage =
 
 export function isJson(text: string): boolean {
   try {
-    JSON.parse(text);
+    parseBounded(text);
     return true;
   } catch {
     return false;

@@ -8,6 +8,7 @@ import {
   STEP_NAME_BYTES_MAX,
 } from '../../cluster/state/types.js';
 import { isSignatureFilter } from '../../shared/base/text/other-errors.js';
+import { parseBounded } from '../../shared/common/bounds.js';
 import { isUlid } from '../../shared/common/ulid.js';
 import { type Ask, isJson, LIMITS } from './protocol.js';
 import { FUNCTION_SORTS, PRIORITIES, type Query, type ViewName } from './view-types.js';
@@ -183,7 +184,7 @@ function readVariant<Result>(body: unknown, tag: string, shapes: Readonly<Record
 export function readMessage(json: string): [string, unknown] {
   let message: unknown = null;
   try {
-    message = JSON.parse(json);
+    message = parseBounded(json);
   } catch {
     throw invalid('message', 'JSON');
   }

@@ -1,4 +1,5 @@
-import { type Document, isMap, isNode, isPair, isSeq, LineCounter, parseDocument, visit } from 'yaml';
+import { type Document, isMap, isNode, isPair, isSeq, Lexer, LineCounter, parseDocument, visit } from 'yaml';
+import { yamlExcess } from '../../shared/common/bounds.js';
 import { misplacedSpace } from '../config/file-text.js';
 import { type Declaration, type Path, pathText, readDeclaration } from './declaration.js';
 
@@ -26,8 +27,13 @@ export class ScheduleFile {
     this.#name = name;
     // The parser's own search for duplicate keys takes quadratic time.
     const options = { merge: true, prettyErrors: false, resolveKnownTags: false, uniqueKeys: false };
-    this.#document = parseDocument(text, { ...options, lineCounter: this.#lines, logLevel: 'error' });
-    const declaration = this.#read(text);
+    const excess = yamlExcess(new Lexer().lex(text));
+    this.#document = parseDocument(excess === null ? text : '', {
+      ...options,
+      lineCounter: this.#lines,
+      logLevel: 'error',
+    });
+    const declaration = excess === null ? this.#read(text) : this.#fail(0, `the file ${excess}`);
     this.declaration = this.problems.length === 0 ? declaration : null;
     const space = this.declaration === null && !/^\s*[{[]/.test(text) ? misplacedSpace(text) : null;
     if (space !== null) this.problems.unshift(`${name}:${space.replace(/^line (\d+),/, '$1:')}`);

@@ -1,3 +1,4 @@
+import { exactText } from '../common/exact-text.js';
 import type { Exhaustive } from '../common/fields.js';
 import type { CallerInfo, GrantInfo, TokenInfo, Withdrawal } from './access-types.js';
 import type { AttemptInfo, FailureGroup, Failures, JobErrorInfo, QueueDefaults } from './failure-types.js';
@@ -15,11 +16,8 @@ import type { BlobInfo, ClusterInfo, JobInfo, QueueInfo, RecoveryInfo } from './
 
 /** Returns bytes as text if they are valid UTF-8; otherwise as base 64, with `_base64` appended to the name of the field. */
 export function contentJson(name: string, bytes: Uint8Array): Record<string, string> {
-  try {
-    return { [name]: new TextDecoder('utf-8', { fatal: true }).decode(bytes) };
-  } catch {
-    return { [`${name}_base64`]: Buffer.from(bytes).toString('base64') };
-  }
+  const text = exactText(bytes);
+  return text === null ? { [`${name}_base64`]: Buffer.from(bytes).toString('base64') } : { [name]: text };
 }
 
 /** Returns a payload or result like `contentJson`; for a blob, its SHA-256 digest. */

@@ -1,4 +1,5 @@
 import type { JobInput } from '../../sdk/client/client.js';
+import { parseBounded } from '../../shared/common/bounds.js';
 import { ulidFromBytes, ulidToBytes } from '../../shared/common/ulid.js';
 import { toSpec } from '../../shared/model/jobs/convert.js';
 import { LONG_RETRY } from '../../shared/model/jobs/fallback-retry.js';
@@ -69,7 +70,7 @@ const TIME = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/;
 
 /** Converts the column `options`. Throws TypeError or RangeError with the name of an invalid option. */
 export function parseOptions(text: string): RowOptions {
-  const { longRetry, ...options }: Record<string, unknown> = JSON.parse(text);
+  const { longRetry, ...options } = parseBounded(text) as Record<string, unknown>;
   rejectUnknown('options', options as JobOptions, JOB_OPTIONS);
   for (const [name, value] of Object.entries(options)) {
     if (name === 'id') throw new TypeError('options.id: the relay sets the id; use idempotencyKey');

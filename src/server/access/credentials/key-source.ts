@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import type { JWK } from 'jose';
+import { parseBounded } from '../../../shared/common/bounds.js';
 import { isTokenText } from './bearer-token.js';
 import { download } from './download.js';
 import { isLoopback } from './egress-proxy.js';
@@ -103,7 +104,7 @@ function parseKeys(text: string): JWK[] {
 
 function parseJson(text: string): Record<string, unknown> {
   try {
-    return JSON.parse(text) ?? {};
+    return (parseBounded(text) ?? {}) as Record<string, unknown>;
   } catch {
     // The message of the parser quotes the text, which can be a secret that was configured by mistake.
     throw new Error('expected JSON');

@@ -15,7 +15,8 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { type Document, isMap, isSeq, parseDocument, YAMLMap } from 'yaml';
+import { type Document, isMap, isSeq, Lexer, parseDocument, YAMLMap } from 'yaml';
+import { yamlExcess } from '../../../shared/common/bounds.js';
 import { printable } from '../../../shared/common/printable.js';
 import { IS_ROOT } from '../launcher/accounts.js';
 import { controllersOf } from '../launcher/cgroups.js';
@@ -57,6 +58,8 @@ export class AgentFile {
     readonly path: string,
     text: string | undefined,
   ) {
+    const excess = yamlExcess(new Lexer().lex(text ?? ''));
+    if (excess !== null) throw new AgentFileError(`${path}: the file ${excess}`);
     const document: Document = parseDocument(text ?? '', READING);
     const [error] = document.errors;
     document.contents ??= new YAMLMap();

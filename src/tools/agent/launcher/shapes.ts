@@ -6,11 +6,13 @@ import {
   isNode,
   isScalar,
   isSeq,
+  Lexer,
   LineCounter,
   type Pair,
   parseDocument,
 } from 'yaml';
 import { misplacedSpace } from '../../../server/config/file-text.js';
+import { yamlExcess } from '../../../shared/common/bounds.js';
 import { suggestion } from '../../../shared/common/similar.js';
 
 /** Keys from the top of the file to a value. */
@@ -45,11 +47,14 @@ export class YamlFile {
     this.#text = text;
     // With the schema "failsafe", every scalar stays as it was typed: 077 and 1.10 do not become numbers.
     const options = { schema: 'failsafe', prettyErrors: false, uniqueKeys: false } as const;
-    this.#document = parseDocument(text, { ...options, lineCounter: this.#counter });
+    const excess = yamlExcess(new Lexer().lex(text));
+    if (excess !== null) this.problems.push(`${name}: the file ${excess}`);
+    this.#document = parseDocument(excess === null ? text : '', { ...options, lineCounter: this.#counter });
   }
 
   /** Returns undefined if the file has problems. */
   read<T>(shape: Shape<T>): T | undefined {
+    if (this.problems.length > 0) return undefined;
     // Further syntax errors are usually consequences of the first one.
     const [error] = [...this.#document.errors, ...this.#document.warnings];
     if (error !== undefined) {

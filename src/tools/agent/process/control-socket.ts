@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { json } from 'node:stream/consumers';
+import { parseBounded } from '../../../shared/common/bounds.js';
 import type { AgentStatus } from './status.js';
 
 export interface ControlRequest {
@@ -36,7 +37,7 @@ export async function serveControl(
     });
     socket.on('end', async () => {
       try {
-        socket.end(JSON.stringify(await answer(JSON.parse(text) as ControlRequest)));
+        socket.end(JSON.stringify(await answer(parseBounded(text) as ControlRequest)));
       } catch {
         socket.destroy();
       }

@@ -1,5 +1,6 @@
 import { auditHash } from '../../../cluster/state/access/audit-hash.js';
 import type { AuditRecord } from '../../../cluster/state/access/types.js';
+import { parseBounded } from '../../../shared/common/bounds.js';
 import { asciiJson } from '../../../shared/common/printable.js';
 
 const TEXT_FIELDS = [
@@ -95,7 +96,7 @@ function chainProblem(
 function parseLine(line: string): AuditRecord | string {
   let fields: Record<string, unknown>;
   try {
-    fields = { ...JSON.parse(line) };
+    fields = { ...(parseBounded(line) as object) };
   } catch {
     return 'expected a line of "gearmesh access audit --json"';
   }

@@ -1,6 +1,7 @@
-import { isUtf8 } from 'node:buffer';
 import { buffer } from 'node:stream/consumers';
 import type { Client, GearmeshError, JobInfo } from '../../../sdk/client/index.js';
+import { parseBounded } from '../../../shared/common/bounds.js';
+import { exactText } from '../../../shared/common/exact-text.js';
 import { jobJson } from '../../../shared/model/json-shapes.js';
 import { compact } from './json-text.js';
 
@@ -43,19 +44,18 @@ export function jobLine(job: JobInfo): string {
 
 /** A JSON object or array appears as such. `payload_exact` has its text, unless every tool would print it in the same way. */
 export function contentMembers(name: 'payload' | 'result', content: Uint8Array): string {
-  const bytes = Buffer.from(content.buffer, content.byteOffset, content.length);
-  if (!isUtf8(bytes)) return `"${name}_base64":"${bytes.toString('base64')}"`;
-  const text = bytes.toString();
+  const text = exactText(content);
+  if (text === null) return `"${name}_base64":"${Buffer.from(content).toString('base64')}"`;
   const usual = usualForm(text);
   if (usual === undefined) return `"${name}":${JSON.stringify(text)}`;
   if (usual === text && !RESPELLED.test(text)) return `"${name}":${text}`;
   return `"${name}":${compact(text)},"${name}_exact":${JSON.stringify(text)}`;
 }
 
-/** Undefined unless the text is a JSON object or array. */
+/** Undefined unless the text is a JSON object or array within the bounds of an import. */
 function usualForm(text: string): string | undefined {
   try {
-    return /^\s*[[{]/.test(text) ? JSON.stringify(JSON.parse(text)) : undefined;
+    return /^\s*[[{]/.test(text) ? JSON.stringify(parseBounded(text)) : undefined;
   } catch {
     return undefined;
   }

@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import { IMPORT_KEY_PREFIX } from '../../../shared/base/text/import-key.js';
+import { parseBounded } from '../../../shared/common/bounds.js';
 import { compact } from './json-text.js';
 import type { LineJob } from './parse.js';
 
@@ -16,7 +17,7 @@ function normalized({ payload, isJson }: LineJob): Buffer {
   // `JSON.parse` would round different large numbers to the same one.
   if (/\d{16}/.test(text)) return Buffer.from(compact(text));
   try {
-    return Buffer.from(JSON.stringify(JSON.parse(text)));
+    return Buffer.from(JSON.stringify(parseBounded(text)));
   } catch {
     // The value is nested too deeply.
     return payload;

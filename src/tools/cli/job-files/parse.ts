@@ -2,6 +2,7 @@
 import { JOB_STATES } from '../../../cluster/state/types.js';
 import type { JobOptions, JobState } from '../../../sdk/client/index.js';
 import { IMPORT_KEY_PREFIX } from '../../../shared/base/text/import-key.js';
+import { parseBounded } from '../../../shared/common/bounds.js';
 import type { Complete } from '../../../shared/common/fields.js';
 import { JSON_TYPE, parseJson } from '../../../shared/model/payload.js';
 import { isUnedited, memberText, roundedInteger } from './json-text.js';
@@ -166,8 +167,9 @@ function payloadOf(line: Fields, text: string): { payload: Buffer; type: string 
 
 function jsonOf(text: string, advice: string, subject = ''): unknown {
   try {
-    return parseJson(text);
+    return parseBounded(text, parseJson);
   } catch (error) {
+    if (error instanceof RangeError) throw new BadLine(subject + error.message);
     throw new BadLine(
       `${subject}is not JSON (${(error as Error).message.replace(/ \(line .*/, '')})${advice}`,
     );

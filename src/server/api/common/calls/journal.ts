@@ -44,6 +44,7 @@ import {
   STEP_VALUE_BYTES_MAX,
 } from '../../../../cluster/state/types.js';
 import { NO_BYTES } from '../../../../shared/base/bytes.js';
+import { parseBounded } from '../../../../shared/common/bounds.js';
 import { cutText } from '../../../../shared/common/cut-text.js';
 import { Checker, invalid } from '../checks/validate.js';
 import { toLeaseStatus } from '../convert/lease-status.js';
@@ -131,9 +132,9 @@ export function checkValue(
     if (value.length > bytesMax) checker.add(field, `has ${value.length} bytes, the limit is ${bytesMax}`);
     else if (!isUtf8(value)) checker.add(field, 'must be UTF-8');
     else if (value.length > 0)
-      JSON.parse(Buffer.from(value.buffer, value.byteOffset, value.length).toString());
-  } catch {
-    checker.add(field, 'must be JSON, or empty');
+      parseBounded(Buffer.from(value.buffer, value.byteOffset, value.length).toString());
+  } catch (error) {
+    checker.add(field, error instanceof RangeError ? error.message : 'must be JSON, or empty');
   }
   return value;
 }
