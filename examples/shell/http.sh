@@ -6,7 +6,7 @@ api=http://127.0.0.1:7732/v1
 
 # Send a file, and read the payload of a job.
 seq 100000 > numbers.txt
-curl -s -H 'Content-Type: text/plain' --data-binary @numbers.txt "$api/run/reverse" | tail -n 1
+curl -fsS -H 'Content-Type: text/plain' --data-binary @numbers.txt "$api/run/reverse" | tail -n 1
 #> 000001
 id=$(curl -s -d 'report.pdf' "$api/submit/report/send?key=acme" | jq -r .id)
 curl -s "$api/jobs/$id/payload"

@@ -75,10 +75,9 @@ describe('the shape on which generators depend', () => {
     expect(schema).not.toHaveProperty('additionalProperties');
   });
 
-  it('makes runJob ask for an error instead of a 202', async () => {
+  it('answers runJob with an error until the job has its result', async () => {
     const http = new PlainHttp(origin);
-    const accept = Object.keys(run.responses[200].content).find((type) => /json|\*/.test(type))!;
-    const { status, headers, json } = await http.call('POST run/idle?wait=0', '', { accept });
+    const { status, headers, json } = await http.call('POST run/idle?wait=0');
     const id = headers['gearmesh-job'];
     expect({ status, ...json }).toMatchObject({
       status: 409,
@@ -87,19 +86,12 @@ describe('the shape on which generators depend', () => {
       id,
     });
     expect(headers.location).toBe(`../jobs/${id}`);
-    const again = () => http.call(`POST run/idle?wait=0&id=${id}`, '', { accept });
+    const again = () => http.call(`POST run/idle?wait=0&id=${id}`);
     expect((await again()).json.id).toBe(id);
     await http.call((await http.lease('idle')).to('done'), 'late');
     expect(await again()).toMatchObject({ status: 200, body: 'late' });
     await http.call(`POST jobs/${id}/delete`);
   });
-
-  it.each(['*/*', 'application/json', 'application/octet-stream,*/*,application/json'])(
-    'keeps the 202 for a client of an earlier document, which accepts %s',
-    async (accept) => {
-      expect((await new PlainHttp(origin).call('POST run/earlier?wait=0', '', { accept })).status).toBe(202);
-    },
-  );
 });
 
 it('the check of the tests finds each kind of difference', async () => {

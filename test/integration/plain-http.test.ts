@@ -110,12 +110,25 @@ describe('the JSON of a job', () => {
 });
 
 describe('options', () => {
-  it('with an ambiguous day apply, and the response names the day', async () => {
-    const { json, headers } = await http.call('POST submit/day?at=04/03/2090+12:00+UTC', 'x');
-    expect(headers.warning).toBe('299 - "at means 3 April, not 4 March; write a day as YEAR-MONTH-DAY"');
-    expect((await client.get(json.id as string)).dueAt).toEqual(new Date('2090-04-03T12:00Z'));
-    expect((await http.call('POST submit/day?at=2090-04-03T12:00Z', 'x')).headers.warning).toBeUndefined();
+  it('with an ambiguous day are refused', async () => {
+    const { status, json } = await http.call('POST submit/day?at=04/03/2090+12:00+UTC', 'x');
+    expect([status, json.message]).toEqual([400, expect.stringMatching(/^at: .*YEAR-MONTH-DAY/)]);
+    expect((await http.call('GET jobs?function=day')).json.jobs).toEqual([]);
   });
+
+  it('`view=full` keeps a byte-order mark', async () => {
+    const { id } = (await http.call('POST submit/marked', '\ufeffa;b')).json;
+    expect((await http.call(`GET jobs/${id}?view=full`)).json.payload).toBe('\ufeffa;b');
+  });
+
+  it.each(['outcomes', 'bulk/submit/f', 'schedules/apply'])(
+    '%s refuses JSON beyond the bounds',
+    async (path) => {
+      const messageFor = async (body: string) => (await http.call(`POST ${path}`, body)).json.message;
+      expect(await messageFor('['.repeat(1_001))).toBe('body: is nested more than 1000 levels deep');
+      expect(await messageFor(`[${'0,'.repeat(70_000)}0]`)).toMatch(/^body: has more than 65536 values/);
+    },
+  );
 
   it('reach the job', async () => {
     const traceparent = `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01`;
@@ -775,19 +788,11 @@ describe('rules and groups', () => {
     expect([answer.status, String(answer.json.message).slice(0, start.length)]).toEqual([status, start]);
   });
 
-  it('the option unique takes precedence over an Idempotency-Key', async () => {
-    const submit = (key: string) =>
-      http.call('POST submit/both?unique=u', Buffer.alloc(0), { 'Idempotency-Key': key });
-    expect([(await submit('a')).json.disposition, (await submit('b')).json.disposition]).toEqual([
-      'created',
-      'coalesced',
-    ]);
-  });
-
   it.each([
     ['', '', 'has no value'],
     ['', '\xff', 'is not UTF-8'],
     ['', 'k'.repeat(1_025), 'is longer than 1024 bytes'],
+    ['unique=k', 'k', 'cannot be combined with unique'],
     ['unique=k&throttle=1s', 'k', 'cannot be combined with unique'],
   ])('an invalid Idempotency-Key is refused (%#)', async (query, key, problem) => {
     const { json } = await http.call(`POST submit/f?${query}`, Buffer.alloc(0), { 'Idempotency-Key': key });
@@ -885,6 +890,9 @@ describe('an adapter of a framework', () => {
   it.each([
     [{ priority: 'urgent' }, '[1].priority: must be one of'],
     [{ prio: 'high' }, '[1].prio: is not an option'],
+    [{ unique: 2 ** 53 }, '[1].unique: is a number that JSON cannot keep'],
+    [{ unique: 'a\ud800' }, '[1].unique: has half of a surrogate pair'],
+    [{ payload: '\udc80' }, '[1].payload: has half of a surrogate pair'],
     [{ key: null }, '[1].key: must be a string'],
     [{ payload: { a: 1 } }, '[1].payload: must be a string'],
     [{ payload_base64: '!' }, '[1].payload_base64: must be base 64'],
@@ -1039,6 +1047,7 @@ describe('access', () => {
         call,
         { payload: 'new', 'bulk/submit': '[{}]', outcomes }[name],
       );
+      if (name === 'run') return status === 409 ? [name] : [];
       return status < 300 && !/^\{"(jobs|groups)":\[\]/.test(body) ? [name] : [];
     });
     return (await Promise.all(names)).flat().sort();
@@ -1102,6 +1111,6 @@ it('a stopping node answers its waiting calls, and does not invite a second subm
   await hasJob('stopped');
   await hasCredits('none', 1);
   expect(await node.end('SIGTERM')).toBe(0);
-  expect(await calls).toMatchObject([{ status: 202, json: { id: expect.any(String) } }, { status: 204 }]);
+  expect(await calls).toMatchObject([{ status: 409, json: { id: expect.any(String) } }, { status: 204 }]);
   expect(node.log()).not.toMatch(/http\.request_failed|Warning/);
 });

@@ -44,11 +44,11 @@ it('below feature level 5, jobs are cancelled and retried one by one at a node o
     await expectRefusedRules(fn);
   }
   const headers = { 'Idempotency-Key': 'k' };
-  const accepted = await fetch(`http://${cluster.node('n1').http}/v1/submit/hook`, {
+  const refused = await fetch(`http://${cluster.node('n1').http}/v1/submit/hook`, {
     method: 'POST',
     headers,
   });
-  expect(accepted.ok).toBe(true);
+  expect(refused.ok).toBe(false);
   // A caller without the SDK does not check the level. Its node must not write what the released node cannot read.
   const caller = new GrpcCaller(cluster.node('n1').grpc);
   onTestFinished(() => caller.close());

@@ -75,7 +75,11 @@ it.each(releasesWith(OPENAPI))('the present document keeps that of release %s', 
   // `patternProperties` allows the same values.
   const isRestated = (line: string): boolean =>
     line.endsWith('query:meta schema additionalProperties: missing');
-  expect(broken(released, parse(openApiText())).filter((line) => !isRestated(line))).toEqual([]);
+  // The 409 that these documents asked for is now the only answer to an unfinished run.
+  const isWithdrawn = (line: string): boolean =>
+    /^(\/v1\/run\S+ post responses (202|200 .*unfinished=error)|schema UnfinishedRun): missing$/.test(line);
+  const lines = broken(released, parse(openApiText()));
+  expect(lines.filter((line) => !isRestated(line) && !isWithdrawn(line))).toEqual([]);
 });
 
 describe('the comparison of documents', () => {

@@ -22,6 +22,9 @@ const CHANGED_DEFAULTS: Readonly<Record<string, string>> = {
   'limits.payload-bytes-max': '512KiB',
 };
 
+/** Parts of a release that were removed intentionally. The changelog has an upgrade step for each. */
+const WITHDRAWN = ['response POST /v1/run/FUNCTION 202: missing'];
+
 /** Commands whose JSON requires separate processes: the tests of the command line, the agent and the outbox check it. */
 const NOT_OBSERVED = ['gearmesh dev', 'gearmesh agent status', 'gearmesh outbox status'];
 
@@ -42,7 +45,7 @@ beforeAll(async () => {
 
 describe.each(releases)('release $version', ({ released }) => {
   test('nothing is missing and no type has changed', () => {
-    expect(broken(released, today)).toEqual([]);
+    expect(broken(released, today).filter((line) => !WITHDRAWN.includes(line))).toEqual([]);
   });
 });
 

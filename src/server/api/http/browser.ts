@@ -18,6 +18,25 @@ const LOOPBACK = /^(localhost|\[::1\])(?=:|$)/;
 /** Other loopback addresses do not count, because a proxy beside the node may use them for traffic from other machines. */
 const LOCAL_PEERS = ['127.0.0.1', '::ffff:127.0.0.1', '::1'];
 
+/** A proxy adds one of these headers to the request of its caller, who may be on any machine. */
+const FORWARDED = [
+  'forwarded',
+  'via',
+  'x-forwarded-for',
+  'x-forwarded-host',
+  'x-forwarded-proto',
+  'x-real-ip',
+];
+
+function isLocal({ socket, headers }: IncomingMessage): boolean {
+  return LOCAL_PEERS.includes(socket.remoteAddress ?? '') && !FORWARDED.some((name) => name in headers);
+}
+
+/** A page can change these headers, but cannot remove the first. Programs that collect metrics send neither. */
+export function isFromBrowser({ headers }: IncomingMessage): boolean {
+  return 'accept-language' in headers || headers['user-agent']?.startsWith('Mozilla/') === true;
+}
+
 /** Null unless the text consists of a host and an optional port. */
 function parseHost(protocol: string, host = ''): URL | null {
   const url = `${protocol}//${host}`;
@@ -61,9 +80,8 @@ export class BrowserChecks {
 
   /** Null unless the request may reach jobs only with a credential. A port may have been opened for the metrics alone. */
   anonymousProblem(request: IncomingMessage, mode: AccessMode): string | null {
-    if (mode === 'enforce' || this.#isOpen || LOCAL_PEERS.includes(request.socket.remoteAddress ?? ''))
-      return this.hostProblem(request);
-    return 'callers on other machines need a credential for the dashboard and /v1; on a trusted network, the setting http-open (--http-open) admits them without one';
+    if (mode === 'enforce' || this.#isOpen || isLocal(request)) return this.hostProblem(request);
+    return 'callers on other machines or behind a proxy need a credential for the dashboard and /v1; on a trusted network, the setting http-open (--http-open) admits them without one';
   }
 
   /**

@@ -19,7 +19,7 @@ import { setReadAhead } from '../../../shared/base/wire/read-ahead.js';
 import type { PortTerminator } from '../../../shared/tls/types.js';
 import type { Gate } from '../../access/types.js';
 import { type Answer, textAnswer } from './answer.js';
-import { BrowserChecks, type HttpNames } from './browser.js';
+import { BrowserChecks, type HttpNames, isFromBrowser } from './browser.js';
 import { type LiveSocketParts, liveSockets } from './live-sockets.js';
 import { PAGE_FILES, PageFiles } from './page-files.js';
 import { Probes, type ReadinessObstacle, type Verdict } from './probes.js';
@@ -146,7 +146,11 @@ class NodeHttpServer implements HttpServer {
     this.#routes = new Map<string, Route>([
       [
         '/metrics',
-        { help: "metrics in Prometheus' text format", rule: 'readCluster', answer: () => this.#metrics() },
+        {
+          help: "metrics in Prometheus' text format",
+          rule: 'readCluster',
+          answer: (request) => this.#metrics(request),
+        },
       ],
       ['/livez', this.#probeRoute('whether the process is running', () => this.#probes.live())],
       ['/readyz', this.#probeRoute('whether the node should receive traffic', () => this.#readyz())],
@@ -357,10 +361,17 @@ class NodeHttpServer implements HttpServer {
       help,
       rule: 'open',
       answer: async (request, asJson) => {
-        const hasDetails = await this.#access.may(request, 'readCluster');
+        const hasDetails =
+          this.#rebindingProblem(request) === null && (await this.#access.may(request, 'readCluster'));
         return verdictAnswer(await probe(), hasDetails, asJson);
       },
     };
+  }
+
+  /** Only a browser can be led here by a foreign name. Prometheus and the kubelet may use any name. */
+  #rebindingProblem(request: IncomingMessage): string | null {
+    const hasCredential = this.#options.gate.mode === 'enforce' && request.headers.authorization;
+    return isFromBrowser(request) && !hasCredential ? this.#browser.hostProblem(request) : null;
   }
 
   #notFound(): Answer {
@@ -370,7 +381,9 @@ class NodeHttpServer implements HttpServer {
     return textAnswer(404, `not found; available paths:\n${lines.join('')}`);
   }
 
-  async #metrics(): Promise<Answer> {
+  async #metrics(request: IncomingMessage): Promise<Answer> {
+    const problem = this.#rebindingProblem(request);
+    if (problem !== null) return textAnswer(403, `${problem}\n`);
     const { metrics, clock } = this.#options;
     const now = clock.monotonicMs();
     // The cache protects the node from frequent scrapes.

@@ -129,7 +129,28 @@ describe('a caller on another machine', () => {
   );
 });
 
+it.each(['x-forwarded-for', 'forwarded'])('a request from loopback with %s needs http-open', async (name) => {
+  for (const isOpen of [false, true]) {
+    const { at } = await start({}, {}, isOpen);
+    const { body } = await httpRequest(`http://${at}/v1/unknown`, { headers: { [name]: '192.0.2.7' } });
+    expect(body).toContain(isOpen ? 'NOT_FOUND' : 'http-open');
+  }
+});
+
 describe('the HTTP port', () => {
+  it('hides the metrics and the reasons of probes only from a browser that uses an unknown name', async () => {
+    const { at } = await start();
+    const read = async (headers: Record<string, string>) => {
+      const [metrics, probe] = await Promise.all(
+        ['/metrics', '/livez'].map((path) => httpRequest(`http://${at}${path}`, { headers })),
+      );
+      return [metrics!.status, probe!.status, probe!.body.includes('the process is running')];
+    };
+    expect(await read({ host: 'other.example', 'accept-language': '' })).toEqual([403, 200, false]);
+    expect(await read({ host: 'jobs.example', 'accept-language': 'en' })).toEqual([200, 200, true]);
+    expect(await read({ host: 'other.example', 'user-agent': 'Prometheus/3.0' })).toEqual([200, 200, true]);
+  });
+
   it('names the other nodes only to a page at an advertised address', async () => {
     const { at } = await start();
     const policy = async (host: string): Promise<unknown> =>

@@ -40,7 +40,7 @@ export async function submitMany(call: Call): Promise<Reply> {
 function specOf(call: Call, item: Item): JobSpec {
   const { payload: text, payload_base64: base64, content_type: type = '', ...rest } = item;
   const payload = bytesOf(call, 'payload', text, base64, 'submit this job alone');
-  const options = optionsOf(call, rest, JOB_OPTIONS);
+  const options = optionsOf(rest, JOB_OPTIONS);
   const contentType = options.optionalName('content_type', stringOf('content_type', type));
   return { ...readSpec({ ...call, options }, false), payload, contentType };
 }

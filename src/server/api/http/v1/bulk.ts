@@ -10,7 +10,7 @@ export const BULK_OPTIONS = [...FILTER_OPTIONS, 'dry-run', 'as-of', 'page', 'wai
 /** The token of a cancellation lists deferred jobs. A call does not stop at a token that may not fit into a URL. */
 const TOKEN_LENGTH_MAX = 2_048;
 
-/** Returns the handler that takes the steps of a bulk change until its end, or until `wait` has passed. */
+/** Returns the handler that takes the steps of a bulk change until its end. Only a caller that sets `wait` gets a part of it. */
 export function bulk(action: JobAction): Handler {
   return async (call) => {
     const { exchange, api, options, namespace } = call;
@@ -37,7 +37,8 @@ export function bulk(action: JobAction): Handler {
         });
       pageToken = nextPageToken;
       if (!request.dryRun) changedSoFar = changed;
-      if (pageToken !== '' && (hasTime() || pageToken.length > TOKEN_LENGTH_MAX)) continue;
+      if (pageToken !== '' && (!options.has('wait') || hasTime() || pageToken.length > TOKEN_LENGTH_MAX))
+        continue;
       const totals = { changed, skipped, as_of: asOf, revision, next: next(pageToken) };
       return json(pageToken === '' ? 200 : 202, totals);
     }

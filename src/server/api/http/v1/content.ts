@@ -5,6 +5,7 @@ import { GearmeshError } from '../../../../cluster/state/errors.js';
 import type { BlobRef } from '../../../../cluster/state/types.js';
 import { NO_BYTES } from '../../../../shared/base/bytes.js';
 import { TextEnds } from '../../../../shared/base/text/report-text.js';
+import { DOCUMENT_VALUES_MAX, parseBounded } from '../../../../shared/common/bounds.js';
 import { parseJson as parseText } from '../../../../shared/model/payload.js';
 import { invalid } from '../../common/checks/validate.js';
 import { blobTooLarge } from '../../common/checks/validate-payload.js';
@@ -53,8 +54,13 @@ export async function readInline(call: Call, bytesMax: number, what: string): Pr
 
 export function parseJson(body: Buffer): unknown {
   try {
-    return parseText(new TextDecoder('utf-8', { fatal: true }).decode(body));
+    return parseBounded(
+      new TextDecoder('utf-8', { fatal: true }).decode(body),
+      parseText,
+      DOCUMENT_VALUES_MAX,
+    );
   } catch (error) {
+    if (error instanceof RangeError) throw invalid('body', error.message);
     throw invalid('body', `is not JSON in UTF-8: ${(error as Error).message}`);
   }
 }

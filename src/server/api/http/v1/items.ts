@@ -22,15 +22,18 @@ export function isItem(value: unknown): value is Item {
 }
 
 /** A list repeats its option. Throws for a key that is not in `known`. */
-export function optionsOf(call: Call, item: Item, known: readonly string[]): Options {
+export function optionsOf(item: Item, known: readonly string[]): Options {
   const query = new URLSearchParams();
   for (const [name, values] of Object.entries(item)) {
     for (const value of [values].flat()) {
       if (typeof value === 'object') throw invalid(name, 'must be a string, a number, true or false');
-      query.append(name, String(value));
+      if (typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER)
+        throw invalid(name, 'is a number that JSON cannot keep exactly: put it in quotes');
+      // The code of an error can quote any text.
+      query.append(name, name === 'code' ? String(value) : wellFormed(name, String(value)));
     }
   }
-  return new Options(query.toString(), known, call.options.warn);
+  return new Options(query.toString(), known);
 }
 
 /** Returns the bytes of the field `name`, or of its twin with the suffix `_base64`. Throws if they exceed the size for the log. */
@@ -39,7 +42,7 @@ export function bytesOf({ api }: Call, name: string, text: unknown, base64: unkn
   if (text !== undefined && base64 !== undefined) throw invalid(twin, `cannot be combined with ${name}`);
   const bytes =
     base64 === undefined
-      ? Buffer.from(text === undefined ? '' : stringOf(name, text))
+      ? Buffer.from(text === undefined ? '' : wellFormed(name, stringOf(name, text)))
       : Buffer.from(stringOf(twin, base64), 'base64');
   if (base64 !== undefined && bytes.toString('base64') !== base64)
     throw invalid(twin, 'must be base 64 with padding and without line breaks');
@@ -48,6 +51,13 @@ export function bytesOf({ api }: Call, name: string, text: unknown, base64: unkn
   throw new GearmeshError('PAYLOAD_TOO_LARGE', {
     message: `${name}: is longer than ${payloadBytesMax} bytes: ${advice}`,
   });
+}
+
+/** UTF-8 has no form for half of a surrogate pair, so different texts would become the same bytes. */
+function wellFormed(field: string, text: string): string {
+  if (/\p{Surrogate}/u.test(text))
+    throw invalid(field, 'has half of a surrogate pair, which is no character');
+  return text;
 }
 
 export function stringOf(field: string, value: unknown): string {

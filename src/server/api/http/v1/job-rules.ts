@@ -1,7 +1,6 @@
 /** The options of a submission that relate its job to other jobs. */
 
 import type { JobSpec as ProtoSpec } from '../../../../../proto/gen/gearmesh/v1/job.js';
-import { SINCE } from '../../../../cluster/state/levels.js';
 import { withRules } from '../../../../shared/model/jobs/job-rules.js';
 import {
   AFTER_FORMS,
@@ -30,12 +29,9 @@ const HEADER = 'Idempotency-Key';
 
 /** Returns the job with the rules of the request. If a rule is invalid, adds the violation to the options instead. */
 export function withRulesOf(call: Call, spec: ProtoSpec): ProtoSpec {
-  const { options, exchange, api } = call;
+  const { options, exchange } = call;
   const hasRules = RULE_OPTIONS.some((name) => options.has(name));
-  const level = api.featureLevel();
-  // Released versions ignored the header, so it must not make one of their requests fail.
-  const isIgnored = !hasRules && (spec.uniqueKey !== '' || (level !== 0 && level < SINCE.relations));
-  const hasHeader = exchange.request.headers['idempotency-key'] !== undefined && !isIgnored;
+  const hasHeader = exchange.request.headers['idempotency-key'] !== undefined;
   if (!hasHeader && !hasRules) return spec;
   const readMs = (name: string, min: number, max: number): number | undefined =>
     options.has(name) ? options.readMs(name, min, max, 0) : undefined;

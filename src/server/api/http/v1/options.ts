@@ -87,15 +87,10 @@ export function throwWithOptionNames(error: unknown): never {
 export class Options extends Checker {
   readonly #values = new Map<string, string[]>();
   readonly #known: readonly string[];
-  readonly warn: (text: string) => void;
 
-  /**
-   * Throws for an option that is not in `known`. There, `meta.NAME` stands for all options that begin with `meta.`. `warn` is called
-   * for a valid value that may be meant otherwise. Its text quotes nothing from the request.
-   */
-  constructor(query: string, known: readonly string[], warn: (text: string) => void) {
+  /** Throws for an option that is not in `known`. There, `meta.NAME` stands for all options that begin with `meta.`. */
+  constructor(query: string, known: readonly string[]) {
     super();
-    this.warn = warn;
     this.#known = known;
     for (const pair of query.replaceAll('+', ' ').split('&')) {
       if (pair === '') continue;
@@ -219,8 +214,8 @@ export class Options extends Checker {
 
   #time(name: string, text: string): Timestamp | undefined {
     const time = absoluteTime(text);
-    const ambiguity = time && ambiguityOf(text);
-    if (ambiguity !== undefined) this.warn(`${name} ${ambiguity}`);
+    if (time && ambiguityOf(text))
+      this.add(name, 'has a day and a month that can be swapped: write YEAR-MONTH-DAY');
     return time;
   }
 

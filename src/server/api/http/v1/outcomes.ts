@@ -1,11 +1,11 @@
 /** Many outcomes in one call, with a request for many jobs. */
-import { isUtf8 } from 'node:buffer';
 import { JobError } from '../../../../../proto/gen/gearmesh/v1/common.js';
 import { type JobOutcome, OutcomeKind } from '../../../../../proto/gen/gearmesh/v1/worker.js';
 import type { Assignment, SessionOutcome } from '../../../../cluster/node/contract/interface.js';
 import { GearmeshError } from '../../../../cluster/state/errors.js';
 import { headline } from '../../../../shared/base/text/report-text.js';
 import { isoTime } from '../../../../shared/base/time/date-time.js';
+import { contentJson } from '../../../../shared/model/json-shapes.js';
 import { settleAll } from '../../common/calls/job-steps.js';
 import { invalid } from '../../common/checks/validate.js';
 import { DEFAULT_API_LIMITS, LEASES_MAX } from '../../common/limits.js';
@@ -71,7 +71,7 @@ function outcomeOf(call: Call, item: unknown): SessionOutcome | GearmeshError {
     const kind = item.kind as Kind;
     const known = ['id', 'lease', 'kind', ...OUTCOME_KEYS[kind]];
     const others = Object.entries(item).filter(([key]) => !(TEXTS.includes(key) && known.includes(key)));
-    const options = optionsOf(call, Object.fromEntries(others), known);
+    const options = optionsOf(Object.fromEntries(others), known);
     const one = { ...call, options, target: options.jobId('id', options.read('id') ?? '') };
     return toOutcome(one, { ...fieldsOf(one, kind, item), leaseToken: readToken(one) });
   } catch (error) {
@@ -83,11 +83,6 @@ function outcomeOf(call: Call, item: unknown): SessionOutcome | GearmeshError {
 /** The facts of the headers of `/v1/lease`, with the names that the JSON of a job has. */
 function leaseJson({ api }: Call, { job, token, attempt, deadlineWall }: Assignment): object {
   const status = api.leaseStatus(token);
-  const { buffer, byteOffset, length } = job.payload;
-  const payload = Buffer.from(buffer, byteOffset, length);
-  const inline = isUtf8(payload)
-    ? { payload: payload.toString() }
-    : { payload_base64: payload.toString('base64') };
   return {
     id: job.id,
     lease_token: token,
@@ -107,8 +102,8 @@ function leaseJson({ api }: Call, { job, token, attempt, deadlineWall }: Assignm
     metadata: Object.fromEntries(job.metadata),
     traceparent: job.traceparent,
     content_type: job.contentType,
-    payload_size: job.payloadBlob?.size ?? length,
-    ...(job.payloadBlob === null && inline),
+    payload_size: job.payloadBlob?.size ?? job.payload.length,
+    ...(job.payloadBlob === null && contentJson('payload', job.payload)),
   };
 }
 

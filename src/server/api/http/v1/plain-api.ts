@@ -161,10 +161,7 @@ export class PlainApi {
     const caller = await this.#parts.access.caller(request);
     const kind = kindOf(route.permission);
     if (kind !== null && !this.#parts.intake.admits(kind)) await this.#awaitTurn(kind, exchange, caller);
-    const options = new Options(query, route.options, (text) => {
-      // A bulk submission can have a warning for each of its jobs, so only the last one is sent.
-      exchange.response.setHeader('Warning', `299 - "${text}"`);
-    });
+    const options = new Options(query, route.options);
     const namespace = options.namespace('namespace', options.read('namespace') ?? '');
     const target = percentDecode('path', route.pattern.exec(path)![1] ?? '');
     const scope = route.path.includes('FUNCTION')

@@ -79,12 +79,10 @@ export async function run(call: Call): Promise<Reply | null> {
   return unfinished(call, id);
 }
 
-/** Many generated clients return the body of each 2xx as the result. Clients and proxies repeat no 409 by themselves. */
+/** Clients take the body of each 2xx for the result. They and proxies repeat no 409 by themselves. */
 function unfinished(call: Call, id: string): Reply {
   const { request } = call.exchange;
   const location = locationHeaders(call, id);
-  if (!/;\s*unfinished=error\s*(?:[,;]|$)/i.test(request.headers.accept ?? ''))
-    return json(202, { id }, location);
   const message = `job ${id} has not ended yet, and continues: wait for its result instead of submitting it again`;
   const reply = errorReply(
     request,

@@ -51,7 +51,7 @@ it('too many waiting calls get 429 before their job is submitted, and other call
   expect((await http.call('POST submit/f')).status).toBe(201);
   first.destroy();
   await expect.poll(() => node.watchesClosed, { timeout: 30_000 }).toBe(1);
-  expect((await http.call('POST run/f?wait=1ms')).status).toBe(202);
+  expect((await http.call('POST run/f?wait=1ms')).status).toBe(409);
 });
 
 it('the waiting calls of a namespace leave a reserve for its workers and for other namespaces', async () => {
@@ -59,7 +59,7 @@ it('the waiting calls of a namespace leave a reserve for its workers and for oth
   const waiting = Array.from({ length: 16 }, () => http.open('POST run/f').end());
   await node.until(() => node.watchers.length === 16);
   expect((await http.call('POST run/f')).status).toBe(429);
-  expect((await http.call('POST run/f?namespace=shop&wait=1ms')).status).toBe(202);
+  expect((await http.call('POST run/f?namespace=shop&wait=1ms')).status).toBe(409);
   expect((await http.call('POST lease?function=f&wait=1ms')).status).toBeLessThan(300);
   for (const call of waiting) call.destroy();
 });
@@ -158,7 +158,7 @@ it('a granted lease whose payload cannot be read gets 409, never 503', async () 
 
 it('a wait may be longer than the idle timeout of the server', async () => {
   const { http } = await start({}, 1_000);
-  expect((await http.call('POST run/f?wait=1200ms')).status).toBe(202);
+  expect((await http.call('POST run/f?wait=1200ms')).status).toBe(409);
 });
 
 it('a connection with too many pipelined calls is closed', async () => {

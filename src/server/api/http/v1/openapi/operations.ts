@@ -58,22 +58,12 @@ const CHANGED = { 200: json('Change', 'The change is stored.') };
 const DELIVERED = { 200: json('Delivery', 'The job has received the value.') };
 const GROUP = { 200: json('Group', 'The group.') };
 const RESULT = { 200: download('The result.') };
-/** Generated clients send the first type of JSON as `Accept`. With this one, a job that has not ended gets 409 instead of 202. */
-const RESULT_OF_RUN: Message = {
-  description: 'The result. With `unfinished=error` in `Accept`, no other response has a status of success.',
-  content: {
-    'application/octet-stream': BINARY,
-    'application/json; unfinished=error': BINARY,
-    '*/*': BINARY,
-  },
-  headers: JOB,
-};
 const REPORTED = { 204: { description: 'The report is accepted.', headers: LEASE_STATUS } };
 const LEASED = download('The payload of a leased job.', ASSIGNMENT);
 const SETTLED = { 200: LEASED, 204: { description: 'The outcome is stored, and no job is leased.' } };
 const BULK = {
   200: json('BulkChange', 'The change is complete.'),
-  202: json('BulkChange', 'The change continues with a call for `next`.'),
+  202: json('BulkChange', 'Only with `wait`: the change continues with a call for `next`.'),
 };
 
 function call(id: string, summary: string, responses: Operation['responses'], request?: Message): Operation {
@@ -86,9 +76,12 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     'runJob',
     'Submit a job and wait for its result',
     {
-      200: RESULT_OF_RUN,
-      202: json('UnfinishedRun', 'The job has not ended yet, and continues.', { ...JOB, ...LOCATION }),
-      409: json('Error', 'An error. With `Gearmesh-Job`, it takes the place of 202.', UNFINISHED),
+      200: download('The result.', JOB),
+      409: json(
+        'Error',
+        'An error. With `Gearmesh-Job`, the job has not ended yet, and continues.',
+        UNFINISHED,
+      ),
       422: json('FailedRun', 'The job has failed, expired or was cancelled.', JOB),
     },
     PAYLOAD,

@@ -59,7 +59,6 @@ export const SHAPES = {
   JobError: object(all(text, 'code message'), { ...content('details'), stack: text }),
   Submitted: object({ ...all(text, 'id disposition revision'), state }),
   SubmittedJobs: object({ jobs: list(ref('Submitted')) }),
-  UnfinishedRun: object({ id: text }),
   FailedRun: object({ id: text, state, error }),
   Attempt: object(
     { number: whole, ...all(text, 'worker node'), ...all(orNull(time), 'started_at ended_at'), error },
