@@ -4,10 +4,7 @@ import { gearmesh } from '../support/cli.js';
 import { PlainHttp } from '../support/plain-http.js';
 import { RealCluster } from '../support/real-cluster.js';
 
-/**
- * Goal: an operator notices that a replicated setting given to a node has no effect in a running cluster. Such a value
- * counts only when the cluster forms (docs/reference/configuration.md). A change in the cluster applies to running workers.
- */
+/** Goal: the latest change of a replicated setting wins, whether it is in a command or in the configuration of a node. */
 const WARNING = 'config.ignored';
 
 let cluster: RealCluster;
@@ -19,15 +16,35 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.remove());
 
-it('a node logs once at each start which of its settings differ from those of the cluster', async () => {
+function settings(): Promise<object> {
+  const client = cluster.client();
+  return client.cluster.getSettings().finally(() => client.close());
+}
+
+it('a start applies the settings that have changed since the previous one, and only warns of the others', async () => {
   const node = cluster.node('n1');
   expect(node.log()).not.toContain(WARNING);
   const done = await gearmesh(['cluster', 'settings', 'set', 'limits.jobs-max=7', '--endpoint', node.grpc]);
   expect(done).toMatchObject({ code: 0, stdout: 'limits.jobs-max is 7, was 9\n' });
   await node.end('SIGTERM');
+  node.flags = ['--limits-jobs-max', '9', '--retry-max-attempts', '4', '--jobs-failed-retention-ms', '30d'];
   node.start();
-  await node.logged([WARNING, 'limits.jobs-max = 9 (the cluster has 7); ']);
+  await node.logged([WARNING, ': limits.jobs-max = 9 (the cluster has 7); ']);
   expect(node.log().split(WARNING)).toHaveLength(2);
+  expect(await settings()).toMatchObject({ jobsMax: 7, maxAttempts: 4, failedRetentionMs: 30 * 86_400_000 });
+});
+
+it('a node exits if the cluster rejects a changed setting, and a removed one keeps its value', async () => {
+  const node = cluster.node('n1');
+  await gearmesh(['cluster', 'settings', 'set', 'retry.max-backoff-ms=2s', '--endpoint', node.grpc]);
+  await node.end('SIGTERM');
+  node.flags = ['--retry-initial-backoff-ms', '3s'];
+  node.start();
+  await node.logged(['node.failed', 'the cluster rejects retry.initial-backoff-ms = 3s']);
+  await node.end('SIGKILL');
+  node.flags = [];
+  node.start();
+  expect(await settings()).toMatchObject({ maxAttempts: 4, initialBackoffMs: 1_000 });
 });
 
 it('a running worker uploads a result that exceeds a lowered limits.payload-bytes-max', async () => {

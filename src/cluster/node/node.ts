@@ -108,6 +108,10 @@ export class GearmeshNode extends NodeCalls {
     });
   }
 
+  get notes(): Pick<DataDirectory, 'readNote' | 'writeNote'> {
+    return this.#directory;
+  }
+
   get clusterId(): string {
     return this.#directory.identity.cluster?.id ?? '';
   }

@@ -9,7 +9,7 @@ Every setting of \`gearmesh server\` can be a flag, an environment variable or a
 environment variable, which overrides the file, which overrides the default.
 
 - Flag: \`--listen-grpc 10.0.0.1:7730\`
-- Environment: \`GEARMESH_LISTEN_GRPC=10.0.0.1:7730\` (an empty variable counts as unset)
+- Environment: \`GEARMESH_LISTEN_GRPC=10.0.0.1:7730\`
 - YAML file, given by \`--config FILE\` or \`GEARMESH_CONFIG\`:
 
 \`\`\`yaml
@@ -37,6 +37,9 @@ unknown key in the file is an error too; an unknown \`GEARMESH_…\` variable on
 \`gearmesh server --check\` prints the same errors and warnings without starting a node. It also reads and checks the files with
 certificates, keys and tokens, so run it as the user of the node. It opens no port, and does not contact an OIDC issuer.
 
+A node refuses to start with a misspelt key or variable, an empty file, or an empty flag other than an optional address. An empty variable
+counts as unset, except that an empty \`GEARMESH_CONFIG\` or an empty setting for TLS or credentials is an error.
+
 The file can have up to 1 MiB. Put text in quotes if YAML would read it as a number, such as \`id: "007"\`.
 
 A duration is a number of milliseconds, or a number with a unit: \`ms\`, \`s\`, \`m\` (or \`min\`, minutes), \`h\` or \`d\` (days), for
@@ -44,8 +47,9 @@ example \`10m\`. A size is a number of bytes, or a number with \`KiB\`, \`MiB\` 
 address in brackets. [glossary.md](glossary.md) explains terms such as lease, session and blob.
 
 Settings marked *replicated* belong to the whole cluster and have the same value on every node. Flags, environment variables and
-the file set them only when the cluster forms. After that, change them with \`gearmesh cluster settings set\`. A node whose
-configuration differs from the value in the cluster logs a warning.
+the file set them when the cluster forms. Later, the latest change wins: \`gearmesh cluster settings set\`, or the start of a node whose
+configuration has a new or changed value since its previous start. The node exits if the cluster rejects that value. An unchanged or
+removed value has no effect, nor has any value at the first start with a new or restored data directory.
 
 In Kubernetes, every pod of a StatefulSet can have the same arguments:
 \`--id-from-hostname --peers-template 'gearmesh-{i}.gearmesh-peers:7731' --replicas 3\`.

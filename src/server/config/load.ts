@@ -1,5 +1,7 @@
-import { type Document, parseDocument, visit } from 'yaml';
+import { type Document, Lexer, parseDocument, visit } from 'yaml';
+import { yamlExcess } from '../../shared/common/bounds.js';
 import { suggestion } from '../../shared/common/similar.js';
+import { unknownVariables } from './environment.js';
 import { misplacedSpace } from './file-text.js';
 import type { Option } from './option.js';
 import { environmentNameOf, flagOf } from './options.js';
@@ -42,27 +44,12 @@ export class ConfigError extends Error {
 
 const FILE_MIB_MAX = 1;
 
-/** Variables that other parts of Gearmesh read or set. They cause no warning. */
-const OTHER_ENVIRONMENT = new Set([
-  'GEARMESH_CONFIG',
-  'GEARMESH_ENDPOINT',
-  'GEARMESH_NAMESPACE',
-  'GEARMESH_TRANSPORT',
-  'GEARMESH_TOKEN',
-  'GEARMESH_TOKEN_FILE',
-  'GEARMESH_TLS_CA',
-  'GEARMESH_CLIENT_CERT',
-  'GEARMESH_CLIENT_KEY',
-  'GEARMESH_OUTBOX_URL',
-  'GEARMESH_OUTBOX_URL_FILE',
-  'GEARMESH_JOB_ID',
-  'GEARMESH_FUNCTION',
-  'GEARMESH_ATTEMPT',
-  'GEARMESH_LEASE_TOKEN',
-  'GEARMESH_STOP_WITH_PARENT',
-]);
-/** Variables that Kubernetes sets in pods for each service. For a service named gearmesh, they begin with GEARMESH_. */
-const SERVICE_LINK = /_SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?$|_PORT(_\d+_(TCP|UDP)(_(PROTO|PORT|ADDR))?)?$/;
+const CONFIG = 'GEARMESH_CONFIG';
+/** Variables without which a node could be less protected. */
+const PROTECTING = /^GEARMESH_(CONFIG$|ADMIN_|TLS_|OIDC_|GEARMAN_PRINCIPAL$)/;
+/** Addresses that the node can also derive. */
+const MAY_BE_EMPTY = /^(pod-ip$|advertise-)/;
+const EMPTY = 'is empty: give it a value, or leave it out';
 
 /**
  * Reads all options of `table`. Precedence: flag, environment variable, YAML file, default. Throws `ConfigError` with all
@@ -70,10 +57,13 @@ const SERVICE_LINK = /_SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?$|_PORT(_\d+_(TCP|UDP)(_
  */
 export function loadValues<T extends Table>(table: T, sources: Sources): Loaded<T> {
   const problems: string[] = [];
-  const warnings: string[] = [];
-  const path = sources.file ?? nonEmpty(sources.environment.GEARMESH_CONFIG);
-  const file = path === undefined ? new Map<string, string>() : readYaml(path, table, problems, warnings);
-  warnings.push(...unknownEnvironment(table, sources.environment));
+  const path = sources.file ?? nonEmpty(sources.environment[CONFIG]);
+  const file = path === undefined ? new Map<string, string>() : readYaml(path, table, problems);
+  const variables = [CONFIG, ...Object.keys(table).map(environmentNameOf)];
+  const { problems: misspelt, warnings } = unknownVariables(variables, sources.environment);
+  problems.push(...misspelt);
+  if (path === undefined && sources.environment[CONFIG] === '')
+    problems.push(`environment variable ${CONFIG} ${EMPTY}`);
 
   const values: Record<string, unknown> = {};
   const origins: Record<string, SourceKind> = {};
@@ -90,9 +80,11 @@ export function loadValues<T extends Table>(table: T, sources: Sources): Loaded<
       problems.push(`${key} = ${shown} (from ${found.from}): expected ${option.expected}`);
       continue;
     }
-    if (found.kind === 'flag' && found.text === '' && option.show(option.default) === '') {
-      warnings.push(`${found.from} is empty, so the node runs without this setting`);
-    }
+    // An empty text usually comes from a variable of a shell or template that is not set.
+    const needsValue =
+      (found.kind === 'flag' && !MAY_BE_EMPTY.test(key)) || PROTECTING.test(environmentNameOf(key));
+    if (needsValue && found.text.trim() === '' && option.show(option.default) === '')
+      problems.push(`${key} (from ${found.from}) ${EMPTY}`);
     values[key] = value;
     origins[key] = found.kind;
   }
@@ -116,8 +108,9 @@ function find(
   const flag = sources.flags[key];
   if (flag !== undefined) return { kind: 'flag', text: String(flag), from: `flag ${flagOf(key)}` };
   const variable = environmentNameOf(key);
-  // An empty variable counts as unset: compose files and manifests leave a variable out by giving it an empty value.
-  const environment = nonEmpty(sources.environment[variable]);
+  // An empty variable mostly counts as unset: compose files and manifests leave a variable out by giving it an empty value.
+  const given = sources.environment[variable];
+  const environment = PROTECTING.test(variable) && !file.has(key) ? given : nonEmpty(given);
   if (environment !== undefined) {
     return { kind: 'environment', text: environment, from: `environment variable ${variable}` };
   }
@@ -130,19 +123,8 @@ function nonEmpty(value: string | undefined): string | undefined {
   return value === '' ? undefined : value;
 }
 
-function unknownEnvironment(table: Table, environment: Sources['environment']): string[] {
-  const known = new Set(Object.keys(table).map(environmentNameOf));
-  return Object.keys(environment)
-    .filter((n) => n.startsWith('GEARMESH_') && !known.has(n) && !OTHER_ENVIRONMENT.has(n))
-    .filter((n) => !SERVICE_LINK.test(n))
-    .map((n) => `unknown environment variable ${n}${suggestion(n, [...known])}`);
-}
-
-/**
- * Returns the settings of the file as text, by key. Adds errors to `problems`, and problems that do not prevent the start to
- * `warnings`.
- */
-function readYaml(path: string, table: Table, problems: string[], warnings: string[]): Map<string, string> {
+/** Returns the settings of the file as text, by key. Adds errors to `problems`. */
+function readYaml(path: string, table: Table, problems: string[]): Map<string, string> {
   const found = new Map<string, string>();
   let text: string;
   try {
@@ -156,12 +138,14 @@ function readYaml(path: string, table: Table, problems: string[], warnings: stri
   const space = wrong.length > 0 ? misplacedSpace(text) : null;
   if (space !== null) problems.push(`file ${path}, ${space}`);
   problems.push(...wrong);
-  if (wrong.length === 0 && found.size === 0) warnings.push(`file ${path} has no settings`);
+  if (text.trim() === '') problems.push(`file ${path} is empty: add settings, or leave the file out`);
   return found;
 }
 
 /** Adds the settings of the text to `found`. Returns the errors. */
 function settingsIn(text: string, path: string, table: Table, found: Map<string, string>): string[] {
+  const excess = yamlExcess(new Lexer().lex(text));
+  if (excess !== null) return [`file ${path} ${excess}`];
   const document = parseDocument(text, { logLevel: 'error' });
   // The parser only warns of a tag such as !secret, and then uses the text after it.
   const errors = [

@@ -440,10 +440,7 @@ export type Values = {
   readonly [K in OptionKey]: (typeof OPTIONS)[K] extends Option<infer T> ? T : never;
 };
 
-/**
- * Maps each replicated setting to the key of its option. The option is used only when the cluster forms. Afterwards the setting
- * is part of the replicated state, the same on every node, and the option has no effect.
- */
+/** Maps each replicated setting to the key of its option. */
 export const OPTION_OF_SETTING = {
   sessionGraceMs: 'workers.session-grace-ms',
   ackTimeoutMs: 'workers.ack-timeout-ms',

@@ -3,7 +3,7 @@ import { suggestion } from '../../shared/common/similar.js';
 import type { Option } from './option.js';
 import { flagOf, OPTION_OF_SETTING, OPTIONS } from './options.js';
 
-/** Setting of the whole cluster. The option of a node gives its value only when the cluster forms. */
+/** Setting of the whole cluster. The option of a node gives its value when the cluster forms, and when the option changes. */
 export interface ReplicatedOption {
   /** Key of the option. */
   readonly name: string;

@@ -20,7 +20,7 @@ export interface ServerConfig {
   readonly peers: readonly PeerEntry[];
   /** Addresses at which clients and other nodes reach this node. */
   readonly advertise: { readonly grpc: Address; readonly peer: Address; readonly http: Address };
-  /** Initial values of the replicated settings. Used only when the cluster forms. */
+  /** Values of the replicated settings for a cluster that forms. */
   readonly settings: Settings;
   /** The part of `settings` that was given by a flag, an environment variable or the file. */
   readonly givenSettings: Partial<Settings>;

@@ -3,13 +3,14 @@ import { realDisk } from '../../cluster/storage/index.js';
 import { EXIT_CODES } from '../../shared/base/exit-codes.js';
 import { systemClock } from '../../shared/base/time/system-clock.js';
 import { systemRandom } from '../../shared/common/random.js';
-import { differentSettings, type ServerConfig } from '../config/index.js';
+import type { ServerConfig } from '../config/index.js';
 import { createLogger } from '../metrics/index.js';
 import { cpuThrottling } from './cgroups.js';
 import { paceCollector } from './collector.js';
 import { openFilesMax } from './connection-limiter.js';
 import { heapFlags } from './engine-flags.js';
 import { disableFastApiCalls } from './fast-calls.js';
+import { applyGivenSettings } from './given-settings.js';
 import { safeToStop } from './kubernetes/safe-stop.js';
 import { StatefulSet } from './kubernetes/stateful-set.js';
 import { StopTurns } from './kubernetes/stop-turns.js';
@@ -91,15 +92,7 @@ export async function runServer(memory: ServerMemory, context: ProcessContext): 
     if (config.values['tls-cert'] !== '' || config.values['tls-peer-ca'] !== '') {
       process.on('SIGHUP', () => void server.reload());
     }
-    void server.node.ready.then(() => {
-      const ignored = differentSettings(config.givenSettings, server.node.settings());
-      if (ignored.length === 0) return;
-      log.warn(
-        'config.ignored',
-        {},
-        `${ignored.join(', ')}; change the cluster with "gearmesh cluster settings set"`,
-      );
-    });
+    applyGivenSettings(server.node, config.givenSettings, deps).catch(fail);
     const turns = new StopTurns(server.node, deps.random);
     const signalled = aborted(context.signal).then(
       () => statefulSet && safeToStop(server.node, statefulSet, turns, deps),

@@ -11,7 +11,9 @@ export const LOG_EVENTS = {
     'disconnected clients that had stalled or were far behind, to make room for the bytes of others',
 
   'config.warning': 'configuration warning',
-  'config.ignored': 'settings of this node differ from those of the cluster and have no effect',
+  'config.applied': 'the node has applied its changed settings to the cluster',
+  'config.ignored': 'unchanged settings of this node differ from those of the cluster and have no effect',
+  'config.note_failed': 'the note with the settings of the previous start cannot be read or written',
 
   'node.start_failed': 'the node failed to start',
   'node.failed': 'unrecoverable error: the node exits',

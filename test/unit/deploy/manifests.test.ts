@@ -72,7 +72,7 @@ describe('the rules for k8s/', () => {
     [
       'ports that are open without mutual TLS',
       'StatefulSet',
-      (s) => replaceArgument(s, '--cluster-name=gearmesh', '--tls-peer-ca='),
+      set(`${C}.env`, []),
       'is open to other machines',
     ],
     [

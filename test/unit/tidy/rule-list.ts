@@ -118,7 +118,7 @@ export const RULES: Readonly<Record<string, string>> = {
   'bounded apply':
     'An entry has at most 1 MiB and does at most a few thousand steps. The rest continues as a sweep in the following entries',
   'replicated inputs':
-    "Settings of the cluster are in the log; flags set them only when the cluster forms. A node stops when it reads an unknown command or feature level. State hashes are compared at fixed indexes. A node whose hash differs from the majority's stops serving and copies the state from the others",
+    "Settings of the cluster are in the log; flags set them when the cluster forms, and a node proposes a flag that has changed. A node stops when it reads an unknown command or feature level. State hashes are compared at fixed indexes. A node whose hash differs from the majority's stops serving and copies the state from the others",
   delays:
     'No timer counts a stall of the log or of a node against a worker. The node of a worker times its acknowledgements, from the delivery on',
   unsent:

@@ -23,8 +23,8 @@ import { print, printNotice } from '../context.js';
 import { rejectWindows } from '../reject-windows.js';
 
 const NOTES = `Settings come from flags, GEARMESH_… environment variables and the YAML file, in this order of precedence.
-docs/reference/configuration.md describes them. Settings marked "replicated" take effect only when the cluster forms; change
-them later with "gearmesh cluster settings set".
+docs/reference/configuration.md describes them. Settings marked "replicated" belong to the whole cluster: a value that has
+changed since the previous start applies to all nodes, as with "gearmesh cluster settings set".
 SIGTERM or SIGINT starts an orderly stop, with exit code 0. A second signal stops the node immediately.`;
 
 export function serverCommand(context: CliContext): CliCommand {

@@ -5,7 +5,7 @@ import { SimFixture } from './sim-fixture.js';
 
 /** Goal: all replicas compute the same state, regardless of the settings with which each node was started. */
 describe('a replica', () => {
-  it('rule: replicated inputs - the settings of a node are used when the cluster forms, and have no effect afterwards', async () => {
+  it('rule: replicated inputs - the settings of a node are used when the cluster forms, and do not replace those of the cluster afterwards', async () => {
     const fixture = await SimFixture.started(3, { settings: { maxAttempts: 7 } });
     const { follower } = fixture;
     for (const node of fixture.cluster.nodes) expect(fixture.core(node).settings.maxAttempts).toBe(7);

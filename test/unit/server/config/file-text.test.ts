@@ -64,8 +64,10 @@ test('U+FFFD is a character like any other', () => {
   expect([values['data-dir'], warnings]).toEqual(['/tmp/\ufffd', []]);
 });
 
-test('an empty file causes a warning', () => {
-  expect(load('').warnings).toEqual([`file ${file} has no settings`]);
+test('an empty file and one beyond the bounds are refused, but one with only comments is not', () => {
+  expect(problems('\n')).toEqual(['file F is empty: add settings, or leave the file out']);
+  expect(problems(`peers: ${'['.repeat(100_000)}`)).toEqual(['file F is nested more than 1000 levels deep']);
+  expect(load('# id: n1\n').warnings).toEqual([]);
 });
 
 describe('the error for an invalid file contains the position of', () => {

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -12,6 +12,7 @@ import {
   OPTION_OF_SETTING,
   OPTIONS,
 } from '../../../../src/server/config/options.js';
+import { ROOT } from '../../../support/root.js';
 
 let directory: string;
 beforeEach(() => {
@@ -133,11 +134,13 @@ describe('the error for an invalid setting', () => {
     expect(problems(() => load({}, {}, yaml('a: [1\n')))[0]).toContain(directory);
     expect(problems(() => load({}, {}, yaml('just words\n')))[0]).toContain('expected "key: value" lines');
   });
-  test('is only a warning for unknown variables, and the variables that Kubernetes sets cause no warning', () => {
+  test('is only a warning for a variable that resembles no setting, and none for those of Kubernetes', () => {
     const { warnings } = load(
       {},
       {
-        GEARMESH_DATADIR: '/x',
+        GEARMESH_HOME: '/x',
+        GEARMESH_PEERS_PORT_7731_TCP: 'tcp://10.0.0.1:7731',
+        GEARMESH_ADMIN_SERVICE_PORT: '80',
         GEARMESH_SERVICE_HOST: '10.0.0.1',
         GEARMESH_PORT: 'tcp://10.0.0.1:7730',
         GEARMESH_PORT_7730_TCP_ADDR: '10.0.0.1',
@@ -145,9 +148,42 @@ describe('the error for an invalid setting', () => {
         HOME: '/root',
       },
     );
-    expect(warnings).toEqual([
-      'unknown environment variable GEARMESH_DATADIR: did you mean GEARMESH_DATA_DIR?',
+    expect(warnings).toEqual(['unknown environment variable GEARMESH_HOME']);
+  });
+  test.each([
+    'GEARMESH_ADMIN_TOKENFILE',
+    'GEARMESH_ADMIN_TOKEN',
+    'GEARMESH_TLS_CERT_FILE',
+    'GEARMESH_HTTP_PORT',
+    'GEARMESH_CONFG',
+    'GEARMSH_ADMIN_TOKEN_FILE',
+    'gearmesh_admin_token_file',
+  ])('covers the misspelt variable %s', (name) => {
+    expect(problems(() => load({}, { [name]: '8080' }))).toEqual([
+      expect.stringContaining(`unknown environment variable ${name}: `),
     ]);
+  });
+  test('does not cover the variables that the manual gives to the SDKs, the command and the agent', () => {
+    const pages = ['reference/cli', 'reference/agent-details', 'using/connecting', 'using/php', 'using/go'];
+    const texts = pages.map((page) => readFileSync(join(ROOT, `docs/${page}.md`), 'utf8'));
+    const settings = ['config', ...Object.keys(OPTIONS)].map(environmentNameOf);
+    const names = texts
+      .join()
+      .match(/GEARMESH_\w*[A-Z]\b/g)!
+      .filter((name) => !settings.includes(name));
+    expect(names).toContain('GEARMESH_JOB_ID');
+    expect(load({}, Object.fromEntries(names.map((name) => [name, 'x']))).warnings).toEqual([]);
+  });
+  test('covers an empty flag, and a setting that protects the node and is empty anywhere', () => {
+    for (const start of [
+      () => load({ peers: '' }),
+      () => load({ 'admin-token-file': '' }),
+      () => load({}, { GEARMESH_ADMIN_TOKEN_FILE: '' }),
+      () => load({}, { GEARMESH_CONFIG: '' }),
+      () => load({}, {}, yaml('tls-client-ca: ""')),
+    ])
+      expect(problems(start)).toEqual([expect.stringContaining('is empty: give it a value')]);
+    expect(load({ 'listen-gearman': '' }).values['listen-gearman']).toBeNull();
   });
 });
 

@@ -120,10 +120,10 @@ describe('gearmesh cluster settings set', () => {
 });
 
 test('gearmesh server --check warns about unknown variables', async () => {
-  const done = await gearmesh(['server', '--check'], { environment: { GEARMESH_DATADIR: '/x' } });
+  const done = await gearmesh(['server', '--check'], { environment: { GEARMESH_HOME: '/x' } });
   expect(done).toEqual({
     code: 0,
     out: 'the settings are valid\n',
-    err: 'warning: unknown environment variable GEARMESH_DATADIR: did you mean GEARMESH_DATA_DIR?\n',
+    err: 'warning: unknown environment variable GEARMESH_HOME\n',
   });
 });
