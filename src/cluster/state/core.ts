@@ -152,9 +152,10 @@ class StateMachine implements Core {
     return this.#state.lostData;
   }
 
-  startNewCluster(index: number, members: Uint8Array, wall = 0): void {
+  startNewCluster(index: number, members: Uint8Array, wall = 0, dropsTokens = false): void {
     advanceTo(this.#state, index);
     startNewCluster(this.#state, members, wall);
+    if (dropsTokens) this.#state.access.dropTokens();
   }
 
   startRestoredCluster(restore: Restore): void {

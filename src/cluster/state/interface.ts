@@ -398,9 +398,9 @@ export interface Core {
   /**
    * Turns the restored state into that of a new cluster, at a log index above all earlier ones. Removes sessions, leases and
    * nodes; new jobs and leases get higher numbers than all earlier ones. Throws RangeError after 255 such recoveries. A state
-   * from a backup has no such limit, and needs the present time in `wall`.
+   * from a backup has no such limit, and needs the present time in `wall`. `dropsTokens`: see `AccessState.dropTokens`.
    */
-  startNewCluster(index: number, members: Uint8Array, wall?: number): void;
+  startNewCluster(index: number, members: Uint8Array, wall?: number, dropsTokens?: boolean): void;
   /**
    * As `startNewCluster`, for a state from a backup. Also raises the feature level and pauses all queues. Schedules skip their
    * times up to the next entry. Log indexes, seqs and lease tokens continue above those of every cluster that was restored
