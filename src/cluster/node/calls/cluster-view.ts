@@ -33,6 +33,7 @@ export function clusterView(
     if (one.leaving) return 'draining';
     if (status?.sickness && !status.draining) return 'stalled';
     if (status === undefined || node?.up !== true) return 'starting';
+    if (status.starting && !status.draining) return 'starting';
     // From this level on, a learner can stay one for long.
     const isBehind =
       core.level < SINCE.memberChanges || status.applied + CAUGHT_UP_ENTRIES < core.appliedIndex;

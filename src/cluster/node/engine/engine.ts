@@ -201,6 +201,7 @@ export class Engine {
       stuck: this.stuck,
       evictionLog: this.evictionLog,
       leaderlessMs: () => this.leaderlessMs,
+      isRegistered: () => this.proposals.incarnation !== 0,
       transferTo: (name) => this.transferTo(name),
       attached: () => this.sessions.size + this.jobWatchers.size > 0 || parts.hasWaitingPolls(),
       commitBroadcast: this.#commitBroadcast,

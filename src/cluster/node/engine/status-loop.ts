@@ -57,6 +57,7 @@ export interface StatusLoopParts {
   readonly levels: Pick<FeatureLevels, 'inMs'>;
   readonly takeSnapshot: () => void;
   readonly isInstalling: () => boolean;
+  readonly isRegistered: () => boolean;
   readonly transferTo: (name: string) => void;
   /** See `stateDiverged` in `EngineParts`. */
   readonly diverged: (index: number) => void;
@@ -138,6 +139,7 @@ export class StatusLoop {
       diskLow: cluster.isDiskLow,
       memoryShare: this.#parts.memory.ownShare,
       draining: cluster.isDraining,
+      starting: !this.#parts.isRegistered(),
       attached: this.#parts.attached(),
       snapshot: this.#parts.isInstalling() ? 'installing' : this.snapshotTurns.stage,
       hashIndex,

@@ -60,6 +60,8 @@ export interface NodeStatus extends HealthStatus, StuckStatus, ErasureStatus {
   readonly memoryShare?: number | undefined;
   /** True while the node is being stopped. Other nodes are then preferred as the next leader. */
   readonly draining: boolean;
+  /** True until the node serves calls, also if the state still lists its previous process as up. Releases up to 0.8.0 do not send it. */
+  readonly starting: boolean;
   readonly snapshot: SnapshotStage;
   /** True if the node has workers, watchers or calls that wait for jobs, and therefore needs new commit indexes at once. */
   readonly attached: boolean;
@@ -97,6 +99,7 @@ export function readStatus(body: unknown): NodeStatus | null {
     commitTermFrom: integerOf(s.commitTermFrom),
     memoryShare: typeof s.memoryShare === 'number' ? s.memoryShare : undefined,
     draining: s.draining === true,
+    starting: s.starting === true,
     attached: s.attached !== false,
     snapshot,
     sickKind: typeof s.sickKind === 'string' ? s.sickKind : '',

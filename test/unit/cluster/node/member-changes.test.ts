@@ -1,5 +1,5 @@
 /** Goal: a change of the members that is unsafe or ambiguous is refused with its reason, and leaves the members as they are. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { MembersFixture } from '../../../sim-runs/members-fixture.js';
 import { SimNode } from '../../../simulator/cluster.js';
 
@@ -156,4 +156,23 @@ it('a removed node can be stopped before it has closed its files', async () => {
   await f.until(() => f.hasLogged(learner, 'node.removed'));
   await f.settled(learner.stop());
   expect([learner.up, learner.fatal]).toEqual([false, null]);
+});
+
+it('lists a restarted node as starting until it is ready, although the state still has it as up', async () => {
+  const f = await MembersFixture.started(1);
+  const { leader, follower } = f;
+  const seen = new Set<string>();
+  follower.kill();
+  void follower.start();
+  await f.until(() => follower.node?.engine != null);
+  // The node can still exchange its status, but not register.
+  const registration = vi.spyOn(follower.node!.engine!.proposals, 'begin').mockImplementation(() => {});
+  for (let i = 0; i < 10; i++) {
+    await f.pass(50);
+    const { members } = await f.settled(leader.node!.cluster({ consistency: 'eventual', minRevision: 0 }));
+    seen.add(members.find(({ name }) => name === follower.name)!.condition);
+  }
+  expect(registration).toHaveBeenCalled();
+  expect(seen).toContain('starting');
+  expect(seen).not.toContain('serving');
 });

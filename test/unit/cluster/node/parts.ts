@@ -73,6 +73,7 @@ export function status(fields: Partial<NodeStatus> = {}): NodeStatus {
     hash: '',
     supports: 1,
     raiseInMs: null,
+    starting: false,
     sickKind: '',
     sickness: '',
     overload: '',
