@@ -90,9 +90,23 @@ describe('a cluster whose members change under load', () => {
       `n2 at ${joiners[0]!.peer} asks to join: gearmesh cluster add n2`,
     );
     expect(await members('n1')).toBe('n1');
+    expect(await command('n1', 'add', 'n2', 'n3')).toMatchObject({
+      code: 7,
+      stderr: expect.stringContaining(`restart it with ${peers('n1', 'n2', 'n3').join(' ')}`),
+    });
+    expect(await members('n1')).toBe('n1');
+    await cluster.node('n1').end('SIGTERM');
+    await start('n1', ...peers('n1', 'n2', 'n3')).ready();
     // The first endpoint is a node that cannot answer yet.
     await succeeds('n1', 'add', 'n2', 'n3', '--endpoint', joiners[0]!.grpc);
     expect(await members('n2')).toBe('n1 n2 n3');
+  });
+
+  it('lets no member run without peers', async () => {
+    await cluster.node('n3').end('SIGTERM');
+    expect(await start('n3', ...peers('n3')).exited()).toBe(1);
+    expect(cluster.node('n3').log()).toContain('would found a second cluster');
+    await start('n3', '--join', ...peers('n1')).ready();
   });
 
   it('keeps a fourth node as a learner, and gives it a vote with the fifth', async () => {

@@ -133,7 +133,14 @@ describe('gearmesh doctor', () => {
     });
     await n3.end('SIGKILL');
     n3.flags = [
-      ...[...FLAGS, '--insecure', '--peers', `n3=${n3.peer}`, '--disk-reserve-bytes', '1000GiB'],
+      ...[
+        ...FLAGS,
+        '--insecure',
+        '--peers',
+        `n3=${n3.peer},gone=127.0.0.1:1`,
+        '--disk-reserve-bytes',
+        '1000GiB',
+      ],
       ...['--memory-limit-bytes', '1000MiB', '--jobs-memory-bytes', '520MiB'],
     ];
     n3.start();
@@ -146,7 +153,7 @@ describe('gearmesh doctor', () => {
       /warning memory n3: jobs-memory-bytes is 520 MiB, more than half of the memory of 1,?000 MiB/,
       /error disk-space n3: .* free, less than disk-reserve-bytes \(1,000 GiB\)/,
       /warning access n3: --insecure: every program/,
-      /warning peer-list n3: .*would found a second cluster → .*n1, n2, n3/,
+      /warning peer-list n3: .*would not find its cluster → .*n1, n2, n3/,
       ...(canTrace ? [/warning disk-sync n2: a sync of the log takes/] : []),
     );
     await expect
@@ -244,6 +251,7 @@ describe('gearmesh doctor', () => {
     rmSync(n1.directory, { recursive: true });
     await run('backup', 'restore', store, '--data-dir', n1.directory, '--id', 'n1');
     n2.flags = [...n1.flags, '--join'];
+    n1.flags = [...FLAGS, '--peers', `n1=${n1.peer},n2=${n2.peer}`];
     for (const node of [n1, n2]) node.start();
     await finds(
       [n1],
@@ -256,9 +264,7 @@ describe('gearmesh doctor', () => {
     await client.queues.resumeRestored();
     await run('cluster', 'add', 'n2', '-e', n1.grpc);
     const learner = /warning members n2: is a learner that has caught up.*"gearmesh cluster promote n2"/;
-    expect(await finds([n2], learner, /warning peer-list n1/, /ok peers n2/)).not.toContain(
-      'warning restore',
-    );
+    expect(await finds([n2], learner, /ok peers n2/)).not.toContain('warning restore');
     await run('cluster', 'promote', 'n2', '-e', n1.grpc);
     await finds([n1], /warning voters -: 2 voters/, /ok members/);
   });

@@ -48,6 +48,7 @@ export class Exercise {
       const [, name, value] = /^export (\w+)=(\S+)$/.exec(line) ?? [];
       const options = { cwd: this.folder, environment: this.#environment };
       if (name !== undefined) this.#environment[name] = value!;
+      else if (line === 'kill $! && wait $!') await this.#background.pop()!.stop('SIGTERM');
       else if (line.endsWith(' &'))
         this.#background.push(new ShellLine(`exec ${line.slice(0, -2)}`, options));
       else {

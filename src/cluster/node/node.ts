@@ -9,6 +9,7 @@ import { RecentPollers } from './calls/recent-pollers.js';
 import { hasState, type Running } from './calls/running.js';
 import { ClusterRecovery } from './cluster/cluster-recovery.js';
 import { ClusterFormation } from './cluster/formation.js';
+import { checkOnlyReplica, loneFounderError } from './cluster/lone-founder.js';
 import { formationMemory } from './cluster/promise.js';
 import { undoRecovery } from './cluster/recovered-disk.js';
 import { SelfReplacement } from './cluster/self-replacement.js';
@@ -218,6 +219,8 @@ export class GearmeshNode extends NodeCalls {
       membersChanged: () => this.#membersChanged(),
       ready: () => {
         if (engine.cluster.isLeaving) return;
+        const error = this.#hasServed || options.scale ? null : loneFounderError(options, engine.members);
+        if (error !== null) return onFatal(error);
         this.#hasServed = true;
         if (this.#phase === 'catching-up') this.#phase = 'ready';
         this.#markReady();
@@ -379,6 +382,7 @@ export class GearmeshNode extends NodeCalls {
       ownPeerAddress: options.advertised.peer,
       supports: supportedLevel(options.featureLevelMax),
       remains: () => this.recovery.remains(),
+      checkFounding: () => checkOnlyReplica(options),
       foundMembers: () => this.#peers.discovery.answered?.members ?? null,
     });
     this.#formation = formation;

@@ -297,6 +297,7 @@ function wireNode(
     random: deps.random,
     transport,
     peers: config.peers,
+    foundsAlone: config.peers.every(({ name }) => name === config.id),
     rejoins: values.join,
     scale: deps.statefulSet,
     advertised: {

@@ -23,6 +23,8 @@ export interface FormationParts extends FounderParts {
   readonly foundMembers?: () => readonly Member[] | null;
   /** Returns a text for the log that describes what can be recovered from the data that was set aside. */
   readonly remains?: () => Promise<string>;
+  /** Rejects with the reason if this node must not found a cluster now. */
+  readonly checkFounding?: () => Promise<void>;
 }
 
 /** The state of the other configured nodes. */
@@ -189,6 +191,7 @@ export class ClusterFormation {
       if (this.#isAlone()) this.#log('info', 'formation.founder_waiting', { founder });
       return;
     }
+    await this.#parts.checkFounding?.();
     const listed = [...others.hellos.keys()];
     const formation = await proposeFormation(this.#parts, before?.formation, others.hellos);
     await this.#serially(() => this.#promise(formation));

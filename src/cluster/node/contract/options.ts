@@ -139,6 +139,8 @@ export interface NodeOptions {
   readonly transport: Transport;
   /** The nodes that form the cluster. Empty, or only this node: a cluster of one. A node that is not listed waits to be added. */
   readonly peers: readonly PeerAddress[];
+  /** True if this node would form a cluster of its own on an empty disk. It then refuses to be one of several members. */
+  readonly foundsAlone?: boolean;
   /** True if a node that finds at its start that it was removed deletes its data and waits to be added again. */
   readonly rejoins?: boolean;
   /** The leader makes the nodes `PREFIX-0` to `PREFIX-(replicas - 1)` members, and removes those with higher numbers. */

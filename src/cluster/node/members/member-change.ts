@@ -2,6 +2,7 @@ import type { MembershipChange } from '../../consensus/types.js';
 import type { Announcement } from '../../peer/types.js';
 import { GearmeshError } from '../../state/errors.js';
 import { FIRST_LEVEL, SINCE } from '../../state/levels.js';
+import { loneFounderError } from '../cluster/lone-founder.js';
 import type { MemberChange } from '../contract/cluster.js';
 import type { Member } from '../known/members.js';
 import { inDoubt } from '../operations/in-doubt.js';
@@ -65,6 +66,9 @@ class Steps {
     if (absent.length > 0) {
       const nodes = absent.flatMap((name) => this.#newNode(name) ?? []);
       if (nodes.length < absent.length) return false;
+      const members = [...roster.members.map((member) => roster.atCurrentAddress(member)), ...nodes];
+      const error = loneFounderError(roster.parts.options, members);
+      if (error !== null) throw error;
       roster.add(nodes);
       this.#isStarted = true;
       return false;

@@ -57,10 +57,9 @@ export function checkPeerList(
   members: readonly string[],
 ): Finding[] {
   if (members.length < 2 || listed.some((name) => name !== node && members.includes(name))) return [];
-  const effect = listed.every((name) => name === node) ? 'found a second cluster' : 'not find its cluster';
   return [
     findingsOf('peer-list', node).warning(
-      `--peers lists no other member: after the loss of its disk, this node would ${effect}`,
+      '--peers lists no other member: after the loss of its disk, this node would not find its cluster',
       `list all members in its --peers (${members.join(', ')}), and restart it`,
     ),
   ];

@@ -196,7 +196,12 @@ test.each<[string, Finding[], Finding[], RegExp]>([
     /^WARNING/,
   ],
   ['a short-lived certificate', certificate(DAY, 5 * HOUR), certificate(DAY, 0), /^ERROR .*restart no node/],
-  ['--peers', checkPeerList('n', ['n'], ['n']), checkPeerList('n', ['n'], ['n', 'm']), /second cluster/],
+  [
+    '--peers',
+    checkPeerList('n', ['n'], ['n']),
+    checkPeerList('n', ['n'], ['n', 'm']),
+    /not find its cluster/,
+  ],
   [
     'old --peers',
     checkPeerList('n', ['m'], ['n', 'm']),
