@@ -265,9 +265,17 @@ describe('an encrypted store with a base, a log and a wrong purge', () => {
     expect(await restoreTo(directory, ...withKey(STORE))).toMatchObject({ code: 0 });
     const identity = readFileSync(join(directory, 'identity'));
     expect(await restoreTo(directory, ...withKey(STORE))).toMatchObject({ code: 7 });
-    expect(await restoreTo(directory, at('nowhere'), '--if-empty', '--json')).toMatchObject({
+    // Without the key, the store cannot have been read.
+    expect(await restoreTo(directory, `${withKey(STORE)[0]}/`, '--if-empty', '--json')).toMatchObject({
       code: 0,
       out: '{"restored":false}\n',
+    });
+    for (const other of [[at('nowhere')], [...withKey(STORE), '--to-time', '1h']])
+      expect(await restoreTo(directory, ...other, '--if-empty')).toMatchObject({ code: 7 });
+    renameSync(join(directory, 'notes/restored'), at('note'));
+    expect(await restoreTo(directory, ...withKey(STORE), '--if-empty')).toMatchObject({
+      code: 7,
+      err: expect.stringContaining('no restore has created'),
     });
     expect(readFileSync(join(directory, 'identity'))).toEqual(identity);
 
@@ -336,7 +344,7 @@ it('reads from the upgraded node of a cluster with two releases', async () => {
   }
 });
 
-it('leaves out a payload file that the cluster has lost, and keeps jobs on disk while it loads a base', {
+it('fails after it has left out a payload file that the cluster has lost, and keeps jobs on disk while it loads a base', {
   tags: 'long',
 }, async () => {
   const cluster = await RealCluster.start({ nodes: 1 });
@@ -346,10 +354,17 @@ it('leaves out a payload file that the cluster has lost, and keeps jobs on disk 
   await node.end('SIGTERM');
   rmSync(join(node.directory, 'blobs'), { recursive: true });
   await cluster.launch();
-  const created = await backupJson(['create', '--to', at('deep'), '--endpoint', node.grpc]);
-  expect(created).toMatchObject({ jobs: 10_001, lost_blobs: 1 });
+  const failed = { code: 1, err: expect.stringContaining('that its source had lost: 1') };
+  const created = await backup(['create', '--to', at('deep'), '--endpoint', node.grpc, '--json']);
+  expect(created).toMatchObject(failed);
+  expect(JSON.parse(created.out)).toMatchObject({ jobs: 10_001, lost_blobs: 1 });
+  for (const command of ['list', 'verify']) expect(await backup([command, at('deep')])).toMatchObject(failed);
   const restored = await backup(['restore', at('deep'), '--data-dir', at('deep-node'), '--id', 'n1']);
-  expect(restored).toMatchObject({ code: 0, err: expect.stringContaining('that the cluster had lost: 1') });
+  expect(restored).toMatchObject({ ...failed, out: expect.stringMatching(/^restored 10,?001 jobs/) });
+  await node.end('SIGTERM');
+  expect(await backup(['create', '--to', at('deep-offline'), '--data-dir', node.directory])).toMatchObject(
+    failed,
+  );
 
   const archive = await Archive.open({ store: new FolderStore(at('deep')), key: null });
   const catalog = await readCatalog(archive);

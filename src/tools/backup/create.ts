@@ -43,7 +43,6 @@ export async function takeBase(source: ClusterSource, options: BackupOptions): P
       const stored = [...catalog.bases.filter((base) => !base.isOffline), ...catalog.runs];
       const storedIndex = stored.reduce((index, { last }) => Math.max(index, last), 0);
       const base = await copyState(source, archive, storedIndex, missing);
-      if (base.lostBlobs.length > 0) log(lostBlobsText(base.lostBlobs.length));
       const problem = await source.note(base.time);
       if (problem !== null) log(problem);
       return base;
@@ -97,8 +96,4 @@ function beginBase(archive: Archive, head: StateHead, storedIndex: number): Base
   if (clusterId !== archive.cluster.id || index < storedIndex) throw otherHistory(archive);
   const time = fromTimestamp(head.completeAt)!.getTime();
   return new BaseWriter(archive, { index, time, level, stateHash, jobs, isOffline: false });
-}
-
-export function lostBlobsText(count: number): string {
-  return `warning: the backup lacks large payloads or results that the cluster had lost: ${count}`;
 }

@@ -1,6 +1,7 @@
 import { reasonUnusable } from '../../cluster/node/cluster/salvage.js';
 import { NewerStateError, UnknownCommandError } from '../../cluster/state/encoding/codec.js';
 import { StorageError } from '../../cluster/storage/index.js';
+import { isoTime } from '../../shared/base/time/date-time.js';
 
 /**
  * - `INVALID`: a key, an address or a variable cannot be used.
@@ -45,6 +46,15 @@ export class Damage extends BackupError {
     super('DAMAGED', message, hint);
     this.part = part;
   }
+}
+
+/** Returns the damage of a base that lacks `count` payload files; none for 0. */
+export function lostBlobsOf({ name, time }: { name: string; time: number }, count: number): Damage[] {
+  if (count === 0) return [];
+  const message = `the base of ${isoTime(time)} lacks large payloads or results that its source had lost: ${count}`;
+  const hint =
+    'all other jobs can be restored; see docs/operating/troubleshooting-jobs.md#payloads-or-results-outside-the-log-are-missing';
+  return [new Damage(name, message, hint)];
 }
 
 /** Returns Damage instead of rejecting with it. */

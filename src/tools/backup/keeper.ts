@@ -4,7 +4,7 @@ import { Archive } from './archive.js';
 import type { WrittenBase } from './base-writer.js';
 import type { ClusterSource } from './cluster-source.js';
 import { type BackupOptions, createBackup } from './create.js';
-import { BackupError, Damage, isStoreFailure, orDamage } from './errors.js';
+import { BackupError, Damage, isStoreFailure, lostBlobsOf, orDamage } from './errors.js';
 import { HEADER } from './names.js';
 import { ReadBack } from './read-back.js';
 import type { Position } from './stamps.js';
@@ -21,8 +21,11 @@ export interface FollowOptions extends BackupOptions {
   readonly baseMs: number;
 }
 
-export const baseText = ({ time, jobs }: WrittenBase): string =>
-  `wrote a base as of ${isoTime(time)}; jobs: ${jobs}`;
+export function baseText(base: WrittenBase): string {
+  const { time, jobs, lostBlobs } = base;
+  const lost = lostBlobsOf(base, lostBlobs.length).map(({ message }) => message);
+  return [`wrote a base as of ${isoTime(time)}; jobs: ${jobs}`, ...lost].join('; ');
+}
 
 /**
  * Keeps the log that `follow` copies restorable. Records its time in the cluster only after reading it back. Writes a base when one is

@@ -1,5 +1,6 @@
 import { rm, rmdir } from 'node:fs/promises';
 import { RESTORING } from '../../cluster/storage/data-directory.js';
+import { readJson } from '../../cluster/storage/durable-file.js';
 import { realDisk } from '../../cluster/storage/index.js';
 import { BackupError } from './errors.js';
 
@@ -7,6 +8,9 @@ import { BackupError } from './errors.js';
 const FOLDERS = ['blobs', 'notes', 'snapshots', 'wal'];
 /** What an empty data directory may contain. */
 const IGNORED = ['lock', 'lost+found'];
+
+/** Name of the note with `RestoreOptions.origin`. */
+export const ORIGIN_NOTE = 'restored';
 
 const disk = realDisk();
 const remove = (path: string): Promise<void> => rm(path, { recursive: true, force: true });
@@ -16,9 +20,16 @@ export async function removeNode(folder: string): Promise<void> {
   for (const name of ['identity', ...FOLDERS]) await remove(`${folder}/${name}`);
 }
 
-/** True if a node has used the directory, or a restore to it has ended. */
-export function hasData(dataDir: string): Promise<boolean> {
-  return disk.exists(`${dataDir}/identity`);
+/** True if the restore `origin` has created the directory. False if no node has used it. Otherwise throws BackupError. */
+export async function isRestored(dataDir: string, origin: string): Promise<boolean> {
+  if (!(await disk.exists(`${dataDir}/identity`))) return false;
+  const found = await readJson(disk, `${dataDir}/notes/${ORIGIN_NOTE}`);
+  if (found === origin) return true;
+  throw new BackupError(
+    'CONFLICT',
+    `${dataDir} has the data of a node, which ${found === null ? 'no restore has created' : `was restored from ${found}`}`,
+    'nothing was restored; move the directory away, or start the node without a restore',
+  );
 }
 
 /** Throws BackupError unless the directory is missing, is empty, or contains only the remains of an interrupted restore. */

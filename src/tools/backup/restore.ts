@@ -9,10 +9,9 @@ import { systemClock } from '../../shared/base/time/system-clock.js';
 import { systemRandom } from '../../shared/common/random.js';
 import { type Archive, noBackup } from './archive.js';
 import { readCatalog } from './catalog.js';
-import { lostBlobsText } from './create.js';
-import { BackupError, Damage, orDamage } from './errors.js';
+import { BackupError, Damage, lostBlobsOf, orDamage } from './errors.js';
 import type { Replay } from './replay.js';
-import { createDirectory, removeNode } from './restore-directory.js';
+import { createDirectory, ORIGIN_NOTE, removeNode } from './restore-directory.js';
 import { basesAt, endOf, withStateAt } from './state-at.js';
 
 export interface RestoreOptions {
@@ -23,6 +22,8 @@ export interface RestoreOptions {
   readonly time: number | undefined;
   /** What happens to API tokens. Required if the store cannot show which of them were revoked. */
   readonly tokens: 'keep' | 'drop' | undefined;
+  /** Describes the request, so that `isRestored` recognises its repetition. */
+  readonly origin: string;
   readonly jobsMemoryBytes: number;
   readonly segmentBytes: number;
   readonly signal: AbortSignal;
@@ -36,6 +37,8 @@ export interface Restored {
   readonly jobs: number;
   /** Wall ms of the tokens, grants and audit records. */
   readonly accessTime: number;
+  /** What the restored jobs lack. */
+  readonly damage: readonly Damage[];
 }
 
 /** Creates the data directory of a new cluster with one node. Access is taken from the end of the store, never from `time`. */
@@ -83,10 +86,10 @@ export async function restore(archive: Archive, options: RestoreOptions): Promis
       }
       const jobs = replay.core.counts().jobs;
       await removeNode(folder); // of an attempt with a damaged base
-      const clusterId = await writeNode(folder, archive.cluster.name, replay, access.source, options);
+      const written = await writeNode(folder, archive.cluster.name, replay, access.source, options);
       if (access.time < end)
         log(`warning: ${doubt}, so tokens and grants are restored as of ${isoTime(access.time)}`);
-      return { clusterId, time, jobs, accessTime: access.time };
+      return { ...written, time, jobs, accessTime: access.time };
     });
   });
 }
@@ -109,14 +112,14 @@ function accessOf(core: Core, tokens: RestoreOptions['tokens'], time: number): A
   return { source: core.exportAccess(), isInUse, time };
 }
 
-/** Writes the replayed state as a data directory. Returns the id of the new cluster. */
+/** Writes the replayed state as a data directory. */
 async function writeNode(
   folder: string,
   clusterName: string,
   replay: Replay,
   access: Restore['access'],
-  { node, segmentBytes, signal, log }: RestoreOptions,
-): Promise<string> {
+  { node, segmentBytes, signal, origin }: RestoreOptions,
+): Promise<Pick<Restored, 'clusterId' | 'damage'>> {
   const { core } = replay;
   const [disk, random] = [realDisk(), systemRandom];
   const directory = await openDataDirectory(disk, folder, { nodeName: node.name, clusterName, random });
@@ -146,7 +149,6 @@ async function writeNode(
         await draft.close();
       }
     }
-    if (lost > 0) log(lostBlobsText(lost));
     await writeFirstState(
       { disk, random, segmentBytes, clock: systemClock, log: SILENT_LOG },
       directory,
@@ -155,8 +157,9 @@ async function writeNode(
     );
     signal.throwIfAborted();
     const clusterId = Buffer.from(random.bytes(16)).toString('hex');
+    await directory.writeNote(ORIGIN_NOTE, origin);
     await directory.join({ id: clusterId, name: clusterName }, core.level);
-    return clusterId;
+    return { clusterId, damage: lostBlobsOf(replay.base, lost) };
   } finally {
     await directory.close();
   }

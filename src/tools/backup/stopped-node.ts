@@ -12,19 +12,17 @@ import { systemClock } from '../../shared/base/time/system-clock.js';
 import { Archive, type Place } from './archive.js';
 import { BaseWriter, type WrittenBase } from './base-writer.js';
 import { readCatalog } from './catalog.js';
-import { lostBlobsText } from './create.js';
 import { BackupError } from './errors.js';
 import { checkStoppedHistory } from './history.js';
 import type { ReplayOptions } from './replay.js';
 
 export interface StoppedNodeOptions extends Place, ReplayOptions {
   readonly dataDir: string;
-  readonly log: (line: string) => void;
 }
 
 /** Writes a base from the data directory of a stopped node, which stays unchanged. */
 export async function backUpStoppedNode(options: StoppedNodeOptions): Promise<WrittenBase> {
-  const { dataDir, jobsMemoryBytes, spillFolder, log } = options;
+  const { dataDir, jobsMemoryBytes, spillFolder } = options;
   const disk = realDisk();
   const cluster = (await readIdentity(disk, dataDir))?.identity.cluster ?? null;
   if (cluster === null) throw new BackupError('NOT_FOUND', `${dataDir} contains no data of a cluster`);
@@ -52,14 +50,7 @@ export async function backUpStoppedNode(options: StoppedNodeOptions): Promise<Wr
       );
     }
     await checkStoppedHistory(salvaged, archive, await readCatalog(archive));
-    const base = await writeBase(
-      archive,
-      salvaged,
-      await openBlobs(readOnlyDisk(disk), blobs),
-      options.signal,
-    );
-    if (base.lostBlobs.length > 0) log(`${lostBlobsText(base.lostBlobs.length)}; another node may have them`);
-    return base;
+    return await writeBase(archive, salvaged, await openBlobs(readOnlyDisk(disk), blobs), options.signal);
   } finally {
     await salvaged?.close();
     await lock.release();

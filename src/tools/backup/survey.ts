@@ -4,7 +4,7 @@ import { type Archive, noBackup } from './archive.js';
 import { checkLogBlobs, drain, refOf } from './blobs.js';
 import { type Base, type Catalog, readCatalog, windowsOf } from './catalog.js';
 import { Chain, checkLevel } from './chain.js';
-import { Damage, orDamage } from './errors.js';
+import { Damage, lostBlobsOf, orDamage } from './errors.js';
 import { Replay, type ReplayOptions } from './replay.js';
 import { matches, type Stamp } from './stamps.js';
 import { merged, type Window, without } from './windows.js';
@@ -66,6 +66,7 @@ export async function survey(archive: Archive, options: SurveyOptions): Promise<
   const losses = catalog.losses.filter(({ until }) => until >= from);
   const damage = [...losses.map(({ error }) => error), ...all.flatMap((one) => one.damage)];
   if (damage.length > 0 && (await wasPruned(archive, catalog))) return survey(archive, options);
+  damage.push(...bases.flatMap((base) => lostBlobsOf(base, base.lostBlobs.length)));
   const windows = merged(all.flatMap((one) => one.windows));
   return {
     bases,

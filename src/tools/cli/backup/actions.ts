@@ -5,12 +5,12 @@ import { Archive, type Place } from '../../backup/archive.js';
 import type { WrittenBase } from '../../backup/base-writer.js';
 import { windowsOf } from '../../backup/catalog.js';
 import { type BackupOptions, createBackup } from '../../backup/create.js';
-import type { BackupError } from '../../backup/errors.js';
+import { type BackupError, lostBlobsOf } from '../../backup/errors.js';
 import { Follower } from '../../backup/follow.js';
 import { BASES } from '../../backup/names.js';
 import { prune as pruneStore } from '../../backup/prune.js';
 import { restore as restoreStore } from '../../backup/restore.js';
-import { checkEmpty, hasData } from '../../backup/restore-directory.js';
+import { checkEmpty, isRestored } from '../../backup/restore-directory.js';
 import { backUpStoppedNode } from '../../backup/stopped-node.js';
 import { type Survey, survey } from '../../backup/survey.js';
 import { type Window, windowText } from '../../backup/windows.js';
@@ -19,7 +19,7 @@ import { connectionOf } from '../cluster/connection.js';
 import { type CliContext, print, printJson, printNotice, table } from '../context.js';
 import { counted } from '../output/plural.js';
 import type { CreateFlags, FollowFlags, PruneFlags, RestoreFlags, SurveyFlags } from './flags.js';
-import { jobsMemoryBytes, withPlace, withSpill } from './place.js';
+import { asCliError, jobsMemoryBytes, withPlace, withSpill } from './place.js';
 
 const TIMEOUT_MS = 30_000;
 const FLUSH_MS = 5_000;
@@ -78,9 +78,8 @@ export function create(context: CliContext, flags: CreateFlags): Promise<void> {
   return withPlace(context, flags.to, flags, async (place) => {
     const base = await (dataDir === undefined
       ? createBackup(backupOptions(context, flags, place))
-      : withSpill(context, (spill) =>
-          backUpStoppedNode({ ...place, ...spill, dataDir, log: logOf(context) }),
-        ));
+      : withSpill(context, (spill) => backUpStoppedNode({ ...place, ...spill, dataDir })));
+    reportDamage(context, lostBlobsOf(base, base.lostBlobs.length));
     if (flags.json) return printJson(context, baseJson(base));
     print(
       context,
@@ -174,26 +173,32 @@ export function prune(context: CliContext, location: string, flags: PruneFlags):
 }
 
 export async function restore(context: CliContext, location: string, flags: RestoreFlags): Promise<void> {
-  const { dataDir, id } = flags;
-  // A node with data must start even if the store or its key is no longer available.
-  if (flags.ifEmpty && (await hasData(dataDir))) {
+  const { dataDir, id, toTime } = flags;
+  const origin = location.replace(/\/+$/, '') + (toTime ? ` with --to-time ${toTime.text}` : '');
+  // A restored node must start even if the store or its key is no longer available.
+  if (
+    flags.ifEmpty &&
+    (await isRestored(dataDir, origin).catch((error) => Promise.reject(asCliError(error))))
+  ) {
     if (flags.json) return printJson(context, { restored: false });
-    return print(context, `${dataDir} already has data; nothing was restored`);
+    return print(context, `${dataDir} was already restored from ${origin}`);
   }
   await withPlace(context, location, flags, async (place) => {
     await checkEmpty(dataDir);
     const archive = await Archive.open(place);
     const peer = OPTIONS['listen-peer'];
-    const { clusterId, time, jobs, accessTime } = await restoreStore(archive, {
+    const { clusterId, time, jobs, accessTime, damage } = await restoreStore(archive, {
       dataDir,
       node: { name: id, peer: peer.show(peer.default) },
-      time: flags.toTime?.getTime(),
+      time: toTime?.date.getTime(),
+      origin,
       tokens: flags.dropTokens ? 'drop' : flags.keepTokens ? 'keep' : undefined,
       jobsMemoryBytes: jobsMemoryBytes(context),
       segmentBytes: OPTIONS['segment-bytes'].default,
       signal: context.signal,
       log: logOf(context),
     });
+    reportDamage(context, damage);
     const { name } = archive.cluster;
     if (flags.json) {
       const times = { time: isoTime(time), access_time: isoTime(accessTime) };

@@ -29,7 +29,8 @@ export interface PruneFlags extends StoreFlags {
 export interface RestoreFlags extends StoreFlags {
   readonly dataDir: string;
   readonly id: string;
-  readonly toTime?: Date;
+  /** A text such as `2h` names another time in each run. */
+  readonly toTime?: { readonly text: string; readonly date: Date };
   readonly keepTokens?: boolean;
   readonly dropTokens?: boolean;
   readonly ifEmpty?: boolean;

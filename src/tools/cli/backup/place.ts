@@ -33,7 +33,14 @@ const EXITS: Readonly<Record<BackupErrorCode, ExitName>> = {
 /** Time after a signal in which the store can complete its last writes. */
 const GRACE_MS = 2_000;
 
-/** Runs `use` with a store and its key. Converts errors of backups, disks and clusters to CliError. */
+/** Converts errors of backups, disks and clusters to CliError, and returns others unchanged. */
+export function asCliError(error: unknown): unknown {
+  if (error instanceof GearmeshError) return cliError(error);
+  const known = knownError(error);
+  return known === null ? error : new CliError(EXITS[known.code], known.message, known.hint);
+}
+
+/** Runs `use` with a store and its key. Converts errors with `asCliError`. */
 export async function withPlace(
   context: CliContext,
   location: string,
@@ -63,9 +70,7 @@ export async function withPlace(
     await Promise.race([use({ store, key }), stalled]);
   } catch (error) {
     if (context.signal.aborted) throw new CliError('INTERRUPTED', 'stopped');
-    if (error instanceof GearmeshError) throw cliError(error);
-    const known = knownError(error);
-    throw known === null ? error : new CliError(EXITS[known.code], known.message, known.hint);
+    throw asCliError(error);
   } finally {
     closed.abort();
     for (let ms = 0; folder.running > 0 && ms < GRACE_MS / 2; ms += 10) await sleep(10);

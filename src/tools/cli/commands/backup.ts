@@ -17,8 +17,9 @@ const FOLLOW_NOTES = `The command continues where the log ends, or else begins w
 again; name all nodes with --endpoint. SIGTERM and Ctrl-C end it with exit code 0, after it has stored what it has read.`;
 
 const RESTORE_NOTES = `The result is a new cluster of one node, whose queues are paused until "gearmesh queues resume --restored". Tokens, grants and the
-audit log are taken from the end of the store, whatever the time. After an error, the directory is as it was. Exit code 3: the store
-has no state of this time. Exit code 7: the directory is not empty, or the restore needs --keep-tokens or --drop-tokens.`;
+audit log are taken from the end of the store, whatever the time. After an error, the directory is as it was, with one exception: if the
+base lacks payloads that its source had lost, the directory is written, and the exit code is 1. Exit code 3: the store has no state of
+this time. Exit code 7: the directory is not empty, or the restore needs --keep-tokens or --drop-tokens.`;
 
 /** The actions load the state machine, which other commands do not need. */
 const actions = () => import('../backup/actions.js');
@@ -82,6 +83,9 @@ function createCommand(context: CliContext): CliCommand {
     ).conflicts('endpoint'),
   );
   return addClusterFlags(create, { namespace: false, timeout: TIMEOUT })
+    .note(
+      'If the source has lost a large payload or result, the base is written without it, and the exit code is 1.',
+    )
     .example(
       'gearmesh backup create --to backups --json',
       'Write a backup, and print its time and size as JSON',
@@ -141,11 +145,14 @@ function restoreCommand(context: CliContext): CliCommand {
     .option(
       '--to-time <TIME>',
       'Time to restore, e.g. 2030-01-31T14:02 (local time), 2030-01-31T13:02:30Z, or 2h for two hours ago. Default: the latest.',
-      pastTime,
+      (text) => ({ text, date: pastTime(text) }),
     )
     .option('--keep-tokens', 'Keep the API tokens even if the store cannot show which were revoked later.')
     .addOption(new Option('--drop-tokens', 'Delete all API tokens.').conflicts('keepTokens'))
-    .option('--if-empty', 'Succeed without a change if a node has already used the directory.')
+    .option(
+      '--if-empty',
+      'Succeed without a change if a restore with the same store and --to-time has created the directory.',
+    )
     .hook('preAction', requires('--data-dir', '--id'))
     .note(RESTORE_NOTES)
     .example('gearmesh backup restore backups --data-dir restored --id n1', 'Restore the latest state')
