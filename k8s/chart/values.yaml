@@ -109,7 +109,7 @@ backup:
       cpu: 100m
       memory: 256Mi
 
-# Restores a backup into the empty volume of gearmesh-0. Remove these values after the restore.
+# Restores a backup into the empty volume of gearmesh-0. backup.to must name a new store. An upgrade needs these values removed.
 restore:
   # s3://BUCKET/PREFIX, or a folder below /backups.
   from: ""

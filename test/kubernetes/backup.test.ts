@@ -65,6 +65,11 @@ describe.skipIf(NO_KUBERNETES)('the backups of the chart', () => {
     await cluster.expectJobs(saved);
   });
 
+  it('are not restored again by an upgrade', async () => {
+    const upgrade = 'helm -n $ns upgrade gearmesh k8s/chart --reset-then-reuse-values';
+    expect((await cluster.attempt(upgrade)).stderr).toContain('restore.from: the cluster runs');
+  });
+
   it('are not restored again if gearmesh-0 loses its disk while the others run', async () => {
     await cluster.run(
       'kubectl -n $ns delete pvc data-gearmesh-0 --wait=false && kubectl -n $ns delete pod gearmesh-0 --wait=false',

@@ -385,18 +385,16 @@ describe.skipIf(NO_HELM)('the chart', () => {
     });
   });
 
-  it('accepts own peers, variables that refer to others, and a restore from the store of its backups', () => {
+  it('accepts own peers, and variables that refer to others', () => {
     const values = {
       extraArgs: ['--peers=gearmesh-0=gearmesh-0.jobs.example:7731'],
       extraEnv: [
         { name: 'TRACE', value: '--trace-warnings' },
         { name: 'NODE_OPTIONS', value: '$(TRACE)' },
       ],
-      backup: { to: 's3://b', follow: true },
-      restore: { from: 's3://b/' },
     };
     const { stdout, stderr } = helm(values, 'k8s/chart', ['install', '--dry-run=client']);
-    expect(stdout, stderr).toMatch(/jobs\.example.*"TRACE".*"NODE_OPTIONS".*WARNING.*backup\.to/s);
+    expect(stdout, stderr).toMatch(/jobs\.example.*"TRACE".*"NODE_OPTIONS"/s);
   });
 
   const image = { repository: 'gearmesh', useGlobalRegistry: true };
@@ -423,6 +421,7 @@ describe.skipIf(NO_HELM)('the chart', () => {
     ['memory', { resources: { limits: { memory: null } } }],
     ['backup.to', { backup: { follow: true } }],
     ['backup.to', { backup: { to: 'backups', follow: true } }],
+    ['backup.to.*restore.from', { backup: { to: 's3://b/p', follow: true }, restore: { from: 's3://b/p/' } }],
     ['backup.schedule', { backup: { to: 's3://b' } }],
     ['backup.claimName', { restore: { from: '/backups' } }],
     ['restore.from', { restore: { toTime: '2030-06-01T14:01:00Z' } }],

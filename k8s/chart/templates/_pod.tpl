@@ -155,8 +155,8 @@ livenessProbe:
 {{- end }}
 
 {{/*
-The init container of a restore. It does nothing while the Service leads to a node: otherwise gearmesh-0 would restore a second
-cluster if it lost its disk later.
+The init container of a restore. The values may have been forgotten, so an empty volume of gearmesh-0 does not prove that a restore is
+wanted. It is skipped if another node has data, and refused if the restored cluster has written backups.
 */}}
 {{- define "gearmesh.restore" -}}
 {{- $tls := include "gearmesh.tls" . -}}
@@ -168,11 +168,31 @@ cluster if it lost its disk later.
     - |
       trap 'exit 143' TERM
       [ "$HOSTNAME" = gearmesh-0 ] || exit 0
-      if node /opt/gearmesh/gearmesh.mjs whoami --endpoint gearmesh:7730 --timeout 5s >/dev/null 2>&1; then
-        echo "The cluster runs, so nothing is restored."
-        exit 0
+      [ ! -e /data/restore-skipped ] || exit 0
+      gearmesh='node /opt/gearmesh/gearmesh.mjs'
+      skip() { echo "$1, so nothing is restored."; touch /data/restore-skipped; exit 0; }
+      if [ ! -e /data/gearmesh/identity ]; then
+        for peer in {{ range untilStep 1 (int (min .Values.replicas 3)) 1 }}gearmesh-{{ . }} {{ end }}; do
+          while :; do
+            $gearmesh whoami --endpoint gearmesh:7730 --timeout 2s >/dev/null 2>&1 && skip "The cluster runs"
+            case `node -e 'fetch(process.argv[1], { signal: AbortSignal.timeout(5000) }).then((one) => one.text()).then(console.log, () => {})' \
+              "http://$peer.gearmesh-peers.{{ .Release.Namespace }}.svc:7732/readyz"` in
+              *'phase: forming'*) break ;;
+              *'phase: ready'* | *'phase: catching-up'*) skip "$peer has the data of a cluster" ;;
+            esac
+            echo "Waiting for $peer, which may have the data of a cluster."
+            sleep 1
+          done
+        done
+        {{- with .Values.backup.to }}
+        $gearmesh backup list {{ squote (replace "'" "'\\''" .) }} --since=1s{{ if $.Values.backup.keySecretName }} --key-file=/run/gearmesh/backup/key{{ end }}
+        if [ $? != 3 ]; then
+          echo "backup.to is not an empty store. If it has the newer backups, set restore.from to it, and backup.to to a new store." >&2
+          exit 7
+        fi
+        {{- end }}
       fi
-      exec node /opt/gearmesh/gearmesh.mjs backup restore "$@"
+      exec $gearmesh backup restore "$@"
     - restore
   args:
     - {{ quote .Values.restore.from }}

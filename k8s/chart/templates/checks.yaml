@@ -13,6 +13,9 @@
 {{- if and (or .Values.restore.toTime .Values.restore.tokens) (not .Values.restore.from) }}
   {{- fail "restore.from: expected a store, because restore.toTime or restore.tokens is set" }}
 {{- end }}
+{{- if and $backup.to (eq (clean $backup.to) (clean .Values.restore.from)) }}
+  {{- fail "backup.to: expected another store than restore.from, because a store rejects the cluster that was restored from it" }}
+{{- end }}
 {{- if and .Values.serviceAccountTokens.enabled (not (include "gearmesh.tls" .)) }}
   {{- fail "serviceAccountTokens.enabled needs TLS: set tls.source to secret or cert-manager" }}
 {{- end }}

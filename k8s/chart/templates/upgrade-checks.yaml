@@ -26,6 +26,10 @@ The nodes then still keep their majority, by delaying their stops, and shrink-ch
     {{- $states = append $states $state }}
   {{- end }}
 
+  {{- if and $.Values.restore.from (has "ready" $states) }}
+    {{- fail "restore.from: the cluster runs, and a restore needs empty volumes. Remove the values of \"restore\", or follow docs/operating/kubernetes-backups.md#restore" }}
+  {{- end }}
+
   {{- if and (ne $after $before) (gt $before 0) (not (contains "GEARMESH_SCALE_WITH" (toJson $set.spec.template))) }}
     {{- fail (printf "replicas = %d: the running nodes cannot change their members. Upgrade with replicas = %d first, and then run: %s cluster upgrade" $after $before $admin) }}
   {{- end }}

@@ -11,6 +11,8 @@ import { ROOT } from '../../support/root.js';
 const CHART = join(ROOT, 'k8s/chart');
 /** Values that act only on a running cluster. The tests in test/kubernetes check them. */
 const NOT_RENDERED = ['requireReadyPods'];
+/** The text of this script changes with the releases. The tests in test/kubernetes run it. */
+const RESTORE_SCRIPT = /initContainers\[restore\]\.command\[\]=.*\n/;
 
 describe.each(releasesWith('chart'))('the chart values of release %s', (version) => {
   const read = (file: string): string => readFileSync(join(RELEASES, version, 'chart', file), 'utf8');
@@ -30,7 +32,7 @@ describe.each(releasesWith('chart'))('the chart values of release %s', (version)
       const facts = factsOf(CHART, values);
       const isLost = (effect: string): boolean => facts.has(effect.slice(1)) !== effect.startsWith('+');
       const lost = Object.entries(effects).flatMap(([path, all]) =>
-        all.filter(isLost).map((one) => `${path}: ${one}`),
+        all.filter((one) => !RESTORE_SCRIPT.test(one) && isLost(one)).map((one) => `${path}: ${one}`),
       );
       expect(lost).toEqual([]);
     }
