@@ -39,7 +39,7 @@ export const OPTIONS = {
     placeholder: 'DIR',
     expected: 'a path',
     valid: (value) => value !== '' && !value.includes('\0'),
-    help: 'Directory for the log, snapshots and blobs of this node. The directory is created if it does not exist. Each node needs its own directory.',
+    help: 'Directory for the log, snapshots and blobs of this node. A missing directory is created only if the flag or an absolute path names it. Each node needs its own directory.',
   }),
   'cluster-name': name('gearmesh', {
     section: 'Node',

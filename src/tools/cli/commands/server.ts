@@ -1,5 +1,6 @@
-import { statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
+import { isAbsolute, resolve } from 'node:path';
 import { Option } from 'commander';
 import {
   ConfigError,
@@ -57,6 +58,7 @@ export function serverCommand(context: CliContext): CliCommand {
     const memory = serverMemory({ ...config, warnings: [...server.overrides!, ...config.warnings] });
     if (given.check === true) return check(context, memory.config);
     rejectWindows();
+    checkDataDirectory(config);
     if (canReadAgain(file ?? context.environment.GEARMESH_CONFIG)) restartIfNeeded(context, memory.plan);
     context.catchSignals?.();
     // Loaded only here, so that the other commands start faster.
@@ -77,6 +79,15 @@ async function check(context: CliContext, config: ServerConfig): Promise<void> {
     throw new ConfigError([(error as Error).message]);
   }
   print(context, 'the settings are valid');
+}
+
+/** Only a flag or an absolute path creates the directory. Otherwise a start in another folder would serve as an empty cluster. */
+function checkDataDirectory({ values, origins }: ServerConfig): void {
+  const path = values['data-dir'];
+  if (origins['data-dir'] === 'flag' || isAbsolute(path) || existsSync(path)) return;
+  throw new ConfigError([
+    `data-dir: ${resolve(path)} does not exist. Start the node in the folder of its earlier runs. For a new node, use --data-dir or an absolute path`,
+  ]);
 }
 
 /** Returns false if the restarted program could not read the configuration file again, because it is a pipe, for example. */

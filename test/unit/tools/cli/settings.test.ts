@@ -127,3 +127,11 @@ test('gearmesh server --check warns about unknown variables', async () => {
     err: 'warning: unknown environment variable GEARMESH_HOME\n',
   });
 });
+
+test.each<Record<string, string>>([{}, { GEARMESH_DATA_DIR: 'elsewhere' }])(
+  'gearmesh server creates no relative data directory from the environment %j',
+  async (environment) => {
+    const done = await gearmesh(['server'], { environment });
+    expect(done).toMatchObject({ code: 2, err: expect.stringMatching(/data-dir: .* does not exist/) });
+  },
+);
