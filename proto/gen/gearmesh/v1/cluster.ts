@@ -282,6 +282,13 @@ export interface RecoverNodeRequest {
    * false.
    */
   confirm: boolean;
+  /**
+   * The data of the node may lack later revocations. If it has API tokens or grants, a recovery therefore needs one of the next two
+   * fields, and fails with WRONG_STATE otherwise. If true, keeps the API tokens. Default false.
+   */
+  keepTokens: boolean;
+  /** If true, deletes all API tokens with their grants. Default false. */
+  dropTokens: boolean;
 }
 
 /** Response message for RecoverNode: recovered and lost data. */
@@ -314,6 +321,8 @@ export interface RecoverNodeResponse {
   grpcAddress: string;
   /** Names of the other members, in ascending order. After a recovery, call ReplaceNode for each of them. */
   others: string[];
+  /** True if the API tokens were deleted. Nodes before 0.9.0 ignore `drop_tokens`. */
+  tokensDropped: boolean;
 }
 
 /**
@@ -1984,7 +1993,7 @@ export const ChangeNodesProgress: MessageFns<ChangeNodesProgress> = {
 };
 
 function createBaseRecoverNodeRequest(): RecoverNodeRequest {
-  return { node: "", confirm: false };
+  return { node: "", confirm: false, keepTokens: false, dropTokens: false };
 }
 
 export const RecoverNodeRequest: MessageFns<RecoverNodeRequest> = {
@@ -1994,6 +2003,12 @@ export const RecoverNodeRequest: MessageFns<RecoverNodeRequest> = {
     }
     if (message.confirm !== false) {
       writer.uint32(16).bool(message.confirm);
+    }
+    if (message.keepTokens !== false) {
+      writer.uint32(24).bool(message.keepTokens);
+    }
+    if (message.dropTokens !== false) {
+      writer.uint32(32).bool(message.dropTokens);
     }
     return writer;
   },
@@ -2027,6 +2042,22 @@ export const RecoverNodeRequest: MessageFns<RecoverNodeRequest> = {
             message.confirm = reader.bool();
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.keepTokens = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.dropTokens = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2046,6 +2077,8 @@ export const RecoverNodeRequest: MessageFns<RecoverNodeRequest> = {
     const message = createBaseRecoverNodeRequest();
     message.node = object.node ?? "";
     message.confirm = object.confirm ?? false;
+    message.keepTokens = object.keepTokens ?? false;
+    message.dropTokens = object.dropTokens ?? false;
     return message;
   },
 };
@@ -2065,6 +2098,7 @@ function createBaseRecoverNodeResponse(): RecoverNodeResponse {
     revision: "",
     grpcAddress: "",
     others: [],
+    tokensDropped: false,
   };
 }
 
@@ -2108,6 +2142,9 @@ export const RecoverNodeResponse: MessageFns<RecoverNodeResponse> = {
     }
     for (const v of message.others) {
       writer.uint32(106).string(v!);
+    }
+    if (message.tokensDropped !== false) {
+      writer.uint32(112).bool(message.tokensDropped);
     }
     return writer;
   },
@@ -2229,6 +2266,14 @@ export const RecoverNodeResponse: MessageFns<RecoverNodeResponse> = {
             message.others.push(reader.string(true));
             continue;
           }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.tokensDropped = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2259,6 +2304,7 @@ export const RecoverNodeResponse: MessageFns<RecoverNodeResponse> = {
     message.revision = object.revision ?? "";
     message.grpcAddress = object.grpcAddress ?? "";
     message.others = object.others?.map((e) => e) || [];
+    message.tokensDropped = object.tokensDropped ?? false;
     return message;
   },
 };

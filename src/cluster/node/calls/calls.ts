@@ -33,7 +33,7 @@ import type { ClusterRecovery } from '../cluster/cluster-recovery.js';
 import type { AccessApi } from '../contract/access.js';
 import type { BackupApi } from '../contract/backup.js';
 import type { BulkRequest, BulkStep } from '../contract/bulk.js';
-import type { DiskSpace, MemberChange } from '../contract/cluster.js';
+import type { DiskSpace, MemberChange, RecoveryChoice } from '../contract/cluster.js';
 import type { FlowApi } from '../contract/flow.js';
 import type {
   Assignment,
@@ -419,7 +419,7 @@ export abstract class NodeCalls implements NodeApi {
     return this.#leaderCalls.raiseLevel(call);
   }
 
-  recoverNode(name: string, confirm: boolean, call: CallOptions): Promise<Recovery> {
+  recoverNode(name: string, confirm: boolean, call: CallOptions & RecoveryChoice): Promise<Recovery> {
     if (confirm) logRequest(this.options.log, call, { action: 'cluster.recover', target: { node: name } });
     return this.recovery.recover(name, confirm, call);
   }

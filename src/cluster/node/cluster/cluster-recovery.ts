@@ -2,13 +2,21 @@ import type { Clock } from '../../../shared/base/time/clock.js';
 import type { Membership } from '../../consensus/types.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { DataDirectory } from '../../storage/index.js';
+import type { RecoveryChoice } from '../contract/cluster.js';
 import type { CallOptions, Recovery } from '../contract/interface.js';
 import type { NodeOptions } from '../contract/options.js';
 import type { RunningEngine } from '../engine/running.js';
 import type { PeerRequests } from '../replication/peer-requests.js';
 import type { ClusterFormation } from './formation.js';
 import { writeRecovered } from './recovered-disk.js';
-import { type DataFolders, reasonUnusable, type Salvaged, salvage, summaryOf } from './salvage.js';
+import {
+  type DataFolders,
+  REVOCATIONS_LOST,
+  reasonUnusable,
+  type Salvaged,
+  salvage,
+  summaryOf,
+} from './salvage.js';
 
 /** Interval between checks while this node waits. */
 const POLL_MS = 50;
@@ -76,11 +84,12 @@ export class ClusterRecovery {
   }
 
   /** Reports what the data of node `name` contains. With `confirm` it continues the cluster from that data. */
-  async recover(name: string, confirm: boolean, call: CallOptions): Promise<Recovery> {
+  async recover(name: string, confirm: boolean, call: CallOptions & RecoveryChoice): Promise<Recovery> {
     const { options, requests } = this.#parts;
     const { clock, transport } = options;
     const id = Buffer.from(options.random.bytes(16)).toString('hex');
-    if (name === options.name) return this.answer({ id, confirm });
+    const body = { id, confirm, tokens: call.tokens };
+    if (name === options.name) return this.answer(body);
     const names = new Set(this.#parts.names());
     if (!names.has(name)) {
       throw new GearmeshError('NOT_FOUND', {
@@ -93,7 +102,7 @@ export class ClusterRecovery {
       if (call.signal?.aborted === true) throw new GearmeshError('CANCELLED', { outcome });
       if (transport.isConnected(name)) {
         try {
-          return (await requests().request(name, 'recover', { id, confirm }, RECOVER_MS, call)) as Recovery;
+          return (await requests().request(name, 'recover', body, RECOVER_MS, call)) as Recovery;
         } catch (error) {
           // The connection breaks when the node gets its new disk id. The repeated request finds the recovery that is running.
           const isLost = error instanceof GearmeshError && error.code === 'OUTCOME_UNKNOWN';
@@ -112,13 +121,16 @@ export class ClusterRecovery {
 
   /** Handles a request to recover this node, possibly forwarded by another node. */
   answer(body: unknown): Promise<Recovery> {
-    const { id, confirm } = (body ?? {}) as Record<string, unknown>;
+    const { id, confirm, tokens } = (body ?? {}) as Record<string, unknown>;
     if (typeof id !== 'string' || typeof confirm !== 'boolean') throw new Error('malformed recovery request');
     if (!confirm) return this.#show();
     if (this.#request?.id !== id) {
       if (this.#clusterId !== null)
         throw refused(`a recovery of ${this.#parts.options.name} is already running`);
-      this.#request = { id, result: this.#recover() };
+      this.#request = {
+        id,
+        result: this.#recover(tokens === 'keep' || tokens === 'drop' ? tokens : undefined),
+      };
     }
     return this.#request.result;
   }
@@ -176,7 +188,7 @@ export class ClusterRecovery {
   }
 
   /** Continues the cluster from the data of this node. Resolves once this node leads the new cluster. */
-  async #recover(): Promise<Recovery> {
+  async #recover(tokens: RecoveryChoice['tokens']): Promise<Recovery> {
     const { options, directory, running, formation, restartEmpty } = this.#parts;
     const clusterId = Buffer.from(options.random.bytes(16)).toString('hex');
     this.#clusterId = clusterId;
@@ -189,6 +201,13 @@ export class ClusterRecovery {
         );
       }
       let salvaged = await this.#salvage();
+      if (salvaged.mayLackRevocations && tokens === undefined) {
+        await salvaged.close();
+        throw refused(
+          `${REVOCATIONS_LOST}: add --keep-tokens and repeat those revocations, or add --drop-tokens to delete all API tokens`,
+        );
+      }
+      const areTokensDropped = tokens === 'drop';
       const now = running();
       if (now !== null) {
         await salvaged.close();
@@ -202,7 +221,10 @@ export class ClusterRecovery {
       try {
         await formation()!.joinBy(
           () => this.#checkOthers(),
-          () => writeRecovered(options, directory, salvaged, clusterId, () => this.#checkOthers()),
+          () =>
+            writeRecovered(options, directory, salvaged, { clusterId, areTokensDropped }, () =>
+              this.#checkOthers(),
+            ),
         );
       } finally {
         await salvaged.close();
@@ -214,7 +236,10 @@ export class ClusterRecovery {
         summaryOf(salvaged.remains),
       );
       await this.#until(() => running()?.engine.acceptsBatches === true);
-      return this.#recovery(salvaged, clusterId, running()!.booted.core.appliedIndex);
+      return {
+        ...this.#recovery(salvaged, clusterId, running()!.booted.core.appliedIndex),
+        areTokensDropped,
+      };
     } finally {
       this.#clusterId = null;
     }

@@ -23,7 +23,7 @@ export async function writeRecovered(
   options: NodeOptions,
   directory: DataDirectory,
   salvaged: Salvaged,
-  clusterId: string,
+  { clusterId, areTokensDropped }: { readonly clusterId: string; readonly areTokensDropped: boolean },
   check: () => Promise<void>,
 ): Promise<void> {
   const { name, disk, advertised } = options;
@@ -35,7 +35,7 @@ export async function writeRecovered(
   const members = [...salvaged.members.filter((member) => member.name !== name), own];
   members.sort((a, b) => (a.name < b.name ? -1 : 1));
   const index = salvaged.nextIndex + INDEX_JUMP;
-  salvaged.core.startNewCluster(index, encodeMembers(members), options.clock.wallMs());
+  salvaged.core.startNewCluster(index, encodeMembers(members), options.clock.wallMs(), areTokensDropped);
   await writeFirstState(options, directory, salvaged, salvaged.nextTerm);
   await check();
   await directory.join({ id: clusterId, name: options.clusterName }, salvaged.core.level);

@@ -16,6 +16,8 @@ export interface Salvaged {
   readonly remains: RecoverableData;
   /** True if log entries or pages are lost. */
   readonly isDamaged: boolean;
+  /** True if tokens or grants of this state may have been revoked in entries that are lost, or that only other members had. */
+  readonly mayLackRevocations: boolean;
   readonly core: Core;
   readonly spill: OpenSpill;
   readonly members: readonly Member[];
@@ -77,13 +79,17 @@ export async function salvage(options: OfflineOptions, folders: DataFolders): Pr
       lostBlobs,
     });
     const losesEntries = log.isGone || log.isDamaged;
-    losses.push(...accessLosses(core, losesEntries));
+    const members = decodeMembers(core.members) ?? [];
+    const hasRules = core.lostData?.access !== true && (core.access.hasTokens || core.access.grants.size > 0);
+    const mayLackRevocations = hasRules && (losesEntries || members.length > 1);
+    losses.push(...accessLosses(core, mayLackRevocations));
     return {
       remains: { ...found, losses },
       isDamaged: losesEntries || core.lostData !== null,
       core,
       spill: state.spill,
-      members: decodeMembers(core.members) ?? [],
+      mayLackRevocations,
+      members,
       nextIndex: log.newest + 1,
       nextTerm: log.term + 1,
       entryAt: (index) => (index >= log.first && index <= log.last.index ? log.read(index, 1)[0] : undefined),
@@ -144,17 +150,19 @@ function lossesOf(
   return losses;
 }
 
+export const REVOCATIONS_LOST =
+  'tokens and grants that were revoked after the last log entry would be valid again';
+
 /** Describes the losses of tokens, grants and audit records. */
-function accessLosses({ access, lostData }: Core, areEntriesLost: boolean): string[] {
+function accessLosses({ lostData }: Core, mayLackRevocations: boolean): string[] {
   const losses: string[] = [];
   if (lostData?.access === true) {
     losses.push(
       'all API tokens and grants would be lost with damaged pages, and access control would be enforced: create them again ' +
         'with a token from admin-token-file',
     );
-  } else if (areEntriesLost && (access.hasTokens || access.grants.size > 0)) {
-    losses.push('tokens and grants that the lost log entries withdrew would be valid again');
   }
+  if (mayLackRevocations) losses.push(REVOCATIONS_LOST);
   if (lostData !== null && lostData.auditRecordsMax > 0) {
     losses.push(
       `up to ${formatNumber(lostData.auditRecordsMax)} audit records would be lost with damaged pages`,

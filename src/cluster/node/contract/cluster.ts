@@ -35,6 +35,13 @@ export interface Recovery extends RecoverableData {
   /** Id of the new cluster; '' while nothing has changed. */
   readonly clusterId: string;
   readonly revision: number;
+  /** Releases up to 0.8.0 do not send it. */
+  readonly areTokensDropped?: boolean;
+}
+
+export interface RecoveryChoice {
+  /** What happens to the API tokens. Required if the data may lack revocations. */
+  readonly tokens?: 'keep' | 'drop' | undefined;
 }
 
 /**

@@ -43,6 +43,7 @@ import type {
   LevelResult,
   MemberChange,
   Recovery,
+  RecoveryChoice,
 } from './cluster.js';
 import type { FlowApi } from './flow.js';
 import type { Preview, PreviewQuery } from './schedules.js';
@@ -185,7 +186,7 @@ export interface NodeApi {
    * node `name` would restore. With `confirm` the cluster continues from that data, with node `name` as its only voter. Fails
    * with WRONG_STATE while the cluster works, or if no data is usable.
    */
-  recoverNode(name: string, confirm: boolean, call: CallOptions): Promise<Recovery>;
+  recoverNode(name: string, confirm: boolean, call: CallOptions & RecoveryChoice): Promise<Recovery>;
   /** Returns the same as `settings`, with the consistency that the caller requests. */
   readSettings(read: ReadOptions): Promise<Settings>;
 

@@ -9,7 +9,7 @@ import { CALL_OPTIONS, READ_OPTIONS, warnOfUnknown } from '../../../shared/model
 import type { CallOptions, ClusterInfo, ReadOptions, RecoveryInfo } from '../../../shared/model/types.js';
 import { type Calls, callOnce, serverStream, unary } from '../connection/calls.js';
 import { Delivery } from '../connection/delivery.js';
-import { unaryOfLevel10 } from '../connection/feature-level.js';
+import { olderNodeError, unaryOfLevel10 } from '../connection/feature-level.js';
 import { toRead } from '../connection/reads.js';
 import { type CallStatus, errorOfCall, isRetryable, outcomeOfSteps } from '../connection/status.js';
 import { timerMs } from '../connection/timers.js';
@@ -36,6 +36,11 @@ export interface RecoverOptions {
   readonly timeoutMs?: number;
   /** True: recovers the cluster. Default false: only reports what a recovery would restore. */
   readonly confirm?: boolean;
+  /**
+   * Keeps or deletes the API tokens. Required with `confirm` if there are tokens or grants, because the data of the node may lack later
+   * revocations.
+   */
+  readonly tokens?: 'keep' | 'drop';
 }
 
 const RECOVER_MS = 3_600_000;
@@ -115,20 +120,23 @@ export class Cluster {
    * nothing unless `confirm` is true. Any node accepts the call. Not retried.
    */
   async recover(node: string, options: RecoverOptions = {}): Promise<RecoveryInfo> {
-    warnOfUnknown('cluster.recover', options, { ...CALL_OPTIONS, confirm: true });
-    const { signal, timeoutMs, confirm = false } = options;
+    warnOfUnknown('cluster.recover', options, { ...CALL_OPTIONS, confirm: true, tokens: true });
+    const { signal, timeoutMs, confirm = false, tokens } = options;
+    const [keepTokens, dropTokens] = [tokens === 'keep', tokens === 'drop'];
     const method = ClusterServiceService.recoverNode;
     const began = performance.now();
     await this.#calls.cursor.pool.updateCredentials();
     const { client } = await this.#calls.cursor.open(began + (timeoutMs ?? this.#calls.timeoutMs), 0, signal);
-    const request = method.requestSerialize({ node, confirm });
-    const { asOf, ...found } = await callOnce(
+    const request = method.requestSerialize({ node, confirm, keepTokens, dropTokens });
+    const { asOf, tokensDropped, ...found } = await callOnce(
       client,
       method,
       request,
       began + (timeoutMs ?? RECOVER_MS),
       signal,
     );
+    if (confirm && dropTokens && !tokensDropped)
+      throw olderNodeError('the cluster was recovered, but you must delete its API tokens', 'UNKNOWN');
     return { ...found, asOf: fromTimestamp(asOf) };
   }
 

@@ -1,3 +1,4 @@
+import { Option } from 'commander';
 import type { Client, ClusterInfo, RecoveryInfo } from '../../../sdk/client/index.js';
 import { conditionText, type HealthProblem, headlineOf, problemsOf } from '../../../server/health/rules.js';
 import { clusterJson, recoveryJson } from '../../../shared/model/json-shapes.js';
@@ -143,8 +144,16 @@ With --yes the node continues as a new cluster with one voter. Jobs that were ru
 other node again with "gearmesh cluster replace NODE". Start each of them with an empty data directory before you add it. A node
 that found its data damaged has already set the data aside and needs no restart.
 
+The data of the node may lack later revocations. If it has API tokens or grants, --yes therefore needs --keep-tokens or --drop-tokens.
+
 With --json: {"node","recovered","jobs","as_of","log_index","lost_log_entries","lost_jobs_max","lost_schedules_max","losses",
 "cluster_id","revision","grpc","others"}. "cluster_id" and "revision" are null unless the cluster was recovered.`;
+
+interface RecoverFlags extends ClusterFlags {
+  readonly yes?: boolean;
+  readonly keepTokens?: boolean;
+  readonly dropTokens?: boolean;
+}
 
 function recoverCommand(context: CliContext): CliCommand {
   const recover = command(
@@ -155,18 +164,21 @@ function recoverCommand(context: CliContext): CliCommand {
     .option(
       '--yes',
       'Continue the cluster. Without this flag, the command only prints what would be restored and lost.',
-    );
+    )
+    .option('--keep-tokens', 'Keep the API tokens, although some may have been revoked later.')
+    .addOption(new Option('--drop-tokens', 'Delete all API tokens.').conflicts('keepTokens'));
   const timeout = 'Longest time to wait, e.g. 10min. Default: 1h.';
   return addClusterFlags(recover, { namespace: false, timeout })
     .note(RECOVER_NOTES)
     .example('gearmesh cluster recover n1', 'Show what the data of n1 would restore; changes nothing')
     .example('gearmesh cluster recover n1 --yes', 'Continue the cluster from the data of n1')
-    .action((node: string, flags: ClusterFlags & { readonly yes?: boolean }) => {
+    .action((node: string, flags: RecoverFlags) => {
       const recovered = async (client: Client): Promise<void> => {
         const info = await client.cluster.recover(node, {
           signal: context.signal,
           timeoutMs: flags.timeout,
           confirm: flags.yes === true,
+          tokens: flags.dropTokens ? 'drop' : flags.keepTokens ? 'keep' : undefined,
         });
         if (flags.json) printJson(context, recoveryJson(info));
         else print(context, recoveryText(info, flags));

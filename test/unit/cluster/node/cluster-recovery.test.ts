@@ -105,8 +105,28 @@ describe('a cluster in which the data of every node is damaged', () => {
     await startDamaged(fixture);
     expect((await recover(fixture, only, 'n1', false)).losses).toEqual([
       'all later log entries would be lost: the log is gone',
-      'tokens and grants that the lost log entries withdrew would be valid again',
+      'tokens and grants that were revoked after the last log entry would be valid again',
     ]);
+  });
+
+  it.each([
+    ['keep', 1],
+    ['drop', 0],
+  ] as const)('revives no revoked token without a choice, and obeys "%s"', async (tokens, left) => {
+    const fixture = await SimFixture.started(30);
+    const { leader } = fixture;
+    const behind = fixture.follower;
+    const call = { actor: actorOf('admin') };
+    await fixture.settled(leader.node!.change('createToken', { name: 'ci', lifetimeMs: 0 }, call));
+    await fixture.pass(1_000);
+    behind.kill();
+    await fixture.settled(leader.node!.change('revokeToken', { name: 'ci' }, call));
+    for (const node of fixture.others(behind)) node.kill();
+    void behind.start();
+    await fixture.pass(6_000);
+    await expect(recover(fixture, behind, behind.name, true)).rejects.toThrow(/valid again.*--drop-tokens/);
+    await fixture.settled(behind.node!.recoverNode(behind.name, true, { tokens }), 60_000);
+    expect(fixture.core(behind).access.tokens.all()).toHaveLength(left);
   });
 
   it('reports the schedules of a damaged page', async () => {

@@ -1,5 +1,5 @@
 /** Commands of clients, run within the test process. They connect to a real gRPC server with a fake node. */
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { JobWatcher } from '../../../../src/cluster/node/contract/interface.js';
 import { GearmeshError } from '../../../../src/cluster/state/errors.js';
 import { run } from '../../../../src/tools/cli/main.js';
@@ -105,6 +105,18 @@ describe('gearmesh cluster', () => {
         '',
       ].join('\n'),
     );
+  });
+
+  test('recover --drop-tokens fails if the node has kept the tokens', async () => {
+    const args = ['cluster', 'recover', 'n1', ...at(), '--yes', '--drop-tokens'];
+    expect(await gearmesh(args)).toMatchObject({
+      code: 7,
+      err: expect.stringContaining('delete its API tokens'),
+    });
+    const recover = vi.spyOn(fixture.node, 'recoverNode');
+    recover.mockResolvedValue({ ...fixture.node.recovery, areTokensDropped: true });
+    expect(await gearmesh(args)).toMatchObject({ code: 0 });
+    expect(recover).toHaveBeenCalledWith('n1', true, expect.objectContaining({ tokens: 'drop' }));
   });
 
   test('recover --yes prints the commands that add the other nodes again', async () => {

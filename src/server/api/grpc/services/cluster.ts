@@ -175,8 +175,11 @@ async function recoverNode(
 ): Promise<RecoverNodeResponse> {
   const checker = new Checker();
   const node = checker.name('node', request.node);
+  const { confirm, keepTokens, dropTokens } = request;
+  if (keepTokens && dropTokens) checker.add('drop_tokens', 'must be false if keep_tokens is true');
   checker.throwIfInvalid();
-  const found = await deps.api.recoverNode(node, request.confirm, { signal: call.signal });
+  const tokens = dropTokens ? 'drop' : keepTokens ? 'keep' : undefined;
+  const found = await deps.api.recoverNode(node, confirm, { signal: call.signal, tokens });
   return {
     node: found.node,
     jobs: found.jobs,
@@ -191,6 +194,7 @@ async function recoverNode(
     revision: found.clusterId === '' ? '' : toRevision(found.revision),
     grpcAddress: found.grpc,
     others: [...found.others],
+    tokensDropped: found.areTokensDropped === true,
   };
 }
 

@@ -1,6 +1,11 @@
 import { status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { ClusterServiceService, NodeRole, Settings } from '../../../../../proto/gen/gearmesh/v1/cluster.js';
+import {
+  ClusterServiceService,
+  NodeRole,
+  RecoverNodeRequest,
+  Settings,
+} from '../../../../../proto/gen/gearmesh/v1/cluster.js';
 import { Consistency, JobState, JobView, Priority } from '../../../../../proto/gen/gearmesh/v1/common.js';
 import {
   Disposition,
@@ -469,13 +474,18 @@ test('the methods of ClusterService pass their requests to the node', async () =
     { line: '', revision: toRevision(109) },
   ]);
 
-  const shown = await unary(fixture.cluster, ClusterServiceService.recoverNode, {
-    node: 'n2',
-    confirm: false,
-  });
+  const shown = await unary(
+    fixture.cluster,
+    ClusterServiceService.recoverNode,
+    RecoverNodeRequest.fromPartial({
+      node: 'n2',
+      confirm: false,
+    }),
+  );
   expect(fixture.node.calls.at(-1)).toEqual(['recoverNode', 'n2', false]);
   expect(shown).toEqual({
     node: 'n2',
+    tokensDropped: false,
     jobs: 1_204,
     asOf: { seconds: 1_767_323_045, nanos: 0 },
     logIndex: 5_012,
@@ -489,12 +499,20 @@ test('the methods of ClusterService pass their requests to the node', async () =
     grpcAddress: 'n1:7730',
     others: ['n2', 'n3'],
   });
-  const recovered = await unary(fixture.cluster, ClusterServiceService.recoverNode, {
-    node: 'n2',
-    confirm: true,
-  });
+  const recovered = await unary(
+    fixture.cluster,
+    ClusterServiceService.recoverNode,
+    RecoverNodeRequest.fromPartial({
+      node: 'n2',
+      confirm: true,
+    }),
+  );
   expect(recovered).toMatchObject({ clusterId: 'c2', revision: toRevision(110) });
-  const unnamed = unary(fixture.cluster, ClusterServiceService.recoverNode, { node: '', confirm: true });
+  const unnamed = unary(
+    fixture.cluster,
+    ClusterServiceService.recoverNode,
+    RecoverNodeRequest.fromPartial({ node: '', confirm: true }),
+  );
   expect((await errorOf(unnamed)).fields).toEqual(['node']);
 
   const { settings } = await unary(fixture.cluster, ClusterServiceService.getSettings, {
