@@ -397,6 +397,27 @@ describe.skipIf(NO_HELM)('the chart', () => {
     expect(stdout, stderr).toMatch(/jobs\.example.*"TRACE".*"NODE_OPTIONS"/s);
   });
 
+  it.each([
+    { peer: 'forming', listCode: 3, code: 0, says: 'backup restore' },
+    { peer: 'catching-up', listCode: 3, code: 0, says: 'gearmesh-1 has the data of a cluster' },
+    { peer: 'forming', listCode: 0, code: 7, says: 'backup.to is not an empty store' },
+  ])('begins a restore without a ready node with "$says"', ({ peer, listCode, code, says }) => {
+    const values = { backup: { to: 's3://new', follow: true }, restore: { from: 's3://old' } };
+    const set = objectsOf(helm(values)).find(({ kind }) => kind === 'StatefulSet')!;
+    const volume = mkdtempSync(join(folder, 'volume-'));
+    const script = set.spec!.template!.spec!.initContainers![0]!.command![2]!;
+    const node = `node() { case "$*" in
+      *whoami*) return 5 ;; *readyz) echo 'phase: ${peer}' ;; *'backup list'*) return ${listCode} ;; *) echo "$*" ;;
+    esac; }`;
+    const text = `${node}\n${String(script).replaceAll('/data/', `${volume}/`).replace('exec ', '')}`;
+    const done = spawnSync('sh', ['-c', text], {
+      encoding: 'utf8',
+      env: { ...process.env, HOSTNAME: 'gearmesh-0' },
+    });
+    expect([done.status, done.stdout + done.stderr]).toEqual([code, expect.stringContaining(says)]);
+    expect(done.stdout.includes('backup restore')).toBe(says === 'backup restore');
+  });
+
   const image = { repository: 'gearmesh', useGlobalRegistry: true };
   it.each<[string, object]>([
     ['global.imageRegistry', { image, global: { imageRegistry: 'https://images.example' } }],
