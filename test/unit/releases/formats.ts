@@ -84,7 +84,7 @@ export const FORMATS: Readonly<Record<string, Format>> = {
       76,
       ...range(81, 89),
       100,
-      ...range(105, 111),
+      ...range(105, 112),
     ],
     pages: `${SECOND_PAGES} groups predecessors windows limits guests`.split(' '),
   },
