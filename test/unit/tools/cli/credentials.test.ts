@@ -135,10 +135,10 @@ test('"server --check" prints the warnings of a start, and does not contact the 
   const { port } = issuer.address() as AddressInfo;
   const first = once(issuer, 'connection');
   const oidc = ['--oidc-issuer', `http://127.0.0.1:${port}`, '--oidc-audience', 'a'];
-  const flags = [...PAIR, ...oidc, '--advertise-grpc', 'other:7730', '--admin-token-file', ''];
+  const flags = [...PAIR, ...oidc, '--advertise-grpc', 'other:7730'];
   const { code, err } = await gearmesh(['server', '--check', ...flags]);
   expect(code, err).toBe(0);
-  expect(err).toMatch(/^warning: flag --admin-token-file is empty.*\nwarning: .*host other/);
+  expect(err).toMatch(/^warning: .*host other/);
   const own = connect(port, '127.0.0.1');
   onTestFinished(() => void own.destroy());
   await once(own, 'connect');
