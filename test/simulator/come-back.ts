@@ -55,10 +55,11 @@ export async function waitFor(cluster: SimCluster, whyNot: () => string | null):
 export async function call<T>(
   cluster: SimCluster,
   work: (node: NonNullable<SimNode['node']>) => Promise<T>,
+  at = cluster.nodes[0]!,
 ): Promise<T> {
-  const { world, nodes } = cluster;
+  const { world } = cluster;
   let isOver = false;
-  const result = nodes[0]!.attached(work).finally(() => {
+  const result = at.attached(work).finally(() => {
     isOver = true;
   });
   result.catch(() => {});

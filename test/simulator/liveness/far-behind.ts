@@ -57,9 +57,9 @@ export async function checkFarBehind(stage: Stage): Promise<void> {
   }
   await stage.caughtUp(cluster.nodes);
   if (cluster.installs > installs) coverage.effective('far-behind');
-  await call(cluster, (node) =>
-    node.change('purgeQueue', { namespace: NAMESPACE, fn: 'backlog', states: ['queued'] }, {}),
-  );
+  // A healed node can fall behind again on the narrow line, and then rightly declines calls.
+  const purge = { namespace: NAMESPACE, fn: 'backlog', states: ['queued'] as const };
+  await call(cluster, (node) => node.change('purgeQueue', purge, {}), majority[0]);
   stage.release();
   cluster.network.bytesPerMs = Number.POSITIVE_INFINITY;
 }
