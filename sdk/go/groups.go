@@ -88,19 +88,24 @@ func (c *Client) CloseGroup(ctx context.Context, id string) (*GroupInfo, error) 
 	return c.changeGroup(ctx, "CloseGroup", &pb.CloseGroupRequest{Namespace: c.pool.namespace, GroupId: id})
 }
 
-// CancelGroup closes a group and its nested groups, and cancels their members.
+// CancelGroup closes a group and its nested groups, and cancels their members. The clean-up still runs: the members that wait
+// for a failure or for any end within the group, and the members after those.
 func (c *Client) CancelGroup(ctx context.Context, id string) (*GroupInfo, error) {
-	return c.changeGroup(ctx, "CancelGroup", &pb.CancelGroupRequest{Namespace: c.pool.namespace, GroupId: id})
-}
-
-// CancelGroupAndCleanUp is like [Client.CancelGroup], but the clean-up still runs: the members that wait for a failure or for any
-// end within the group, and the members after those.
-func (c *Client) CancelGroupAndCleanUp(ctx context.Context, id string) (*GroupInfo, error) {
 	request, group := &pb.WindDownGroupRequest{Namespace: c.pool.namespace, GroupId: id}, new(pb.Group)
 	if err := c.call(ctx, "GroupService/WindDownGroup", request, group, needsLevel6); err != nil {
 		return nil, err
 	}
 	return groupOf(group), nil
+}
+
+// CancelGroupAndCleanUp is the same as [Client.CancelGroup].
+func (c *Client) CancelGroupAndCleanUp(ctx context.Context, id string) (*GroupInfo, error) {
+	return c.CancelGroup(ctx, id)
+}
+
+// CancelGroupWithoutCleanUp is like [Client.CancelGroup], but also cancels the clean-up.
+func (c *Client) CancelGroupWithoutCleanUp(ctx context.Context, id string) (*GroupInfo, error) {
+	return c.changeGroup(ctx, "CancelGroup", &pb.CancelGroupRequest{Namespace: c.pool.namespace, GroupId: id, CleanUp: new(bool)})
 }
 
 // Group reads a group.

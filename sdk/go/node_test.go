@@ -338,8 +338,14 @@ func testGroups(t *testing.T, p place) {
 	order := must(p.client.CreateGroup(ctx, gearmesh.GroupConfig{}))
 	late := must(count.Submit(ctx, p.client, 1, gearmesh.InGroup(order.ID), gearmesh.Delay(time.Hour)))
 	undo := must(count.Submit(ctx, p.client, 2, gearmesh.InGroup(order.ID), gearmesh.After(gearmesh.OnUndo, late.ID)))
-	must(p.client.CancelGroupAndCleanUp(ctx, order.ID))
+	must(p.client.CancelGroup(ctx, order.ID))
 	equal(t, must(undo.Result(ctx)), 4)
+
+	stopped := must(p.client.CreateGroup(ctx, gearmesh.GroupConfig{}))
+	late = must(count.Submit(ctx, p.client, 1, gearmesh.InGroup(stopped.ID), gearmesh.Delay(time.Hour)))
+	must(count.Submit(ctx, p.client, 2, gearmesh.InGroup(stopped.ID), gearmesh.After(gearmesh.OnUndo, late.ID), gearmesh.Delay(time.Hour)))
+	equal(t, must(p.client.CancelGroupAndCleanUp(ctx, stopped.ID)).State, gearmesh.GroupClosed)
+	equal(t, must(p.client.CancelGroupWithoutCleanUp(ctx, stopped.ID)).State, gearmesh.GroupCancelled)
 }
 
 func testSchedules(t *testing.T, p place) {

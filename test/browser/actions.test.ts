@@ -134,7 +134,8 @@ describe.skipIf(NO_CHROMIUM)('actions', () => {
     action('delete-failures', 'Delete 1', 'dialog', (fn) => openFailure(fn, 'failures'), 'gone'),
     action('retry-members', 'Retry 1 failed', 'dialog', openGroup, (group) => group.counts.live === 1),
     action('cancel-group', 'Cancel group', 'dialog', openGroup, (group) => group.state === 'cancelled'),
-    action('wind-down', 'Cancel and clean up', 'dialog', openWorkflow, (undo) => undo.state === 'queued'),
+    action('wind-down', 'Cancel group', 'dialog', openWorkflow, (undo) => undo.state === 'queued'),
+    action('stop', 'Cancel without clean-up', 'dialog', openWorkflow, (undo) => undo.state === 'cancelled'),
     action('end-backoff', 'Run 1 in backoff now', 'dialog', openBackoff, (job) => job.state === 'queued'),
     action('pause', 'Pause', 'dialog', openFunction, (queue) => queue.paused),
     action(

@@ -1,7 +1,9 @@
 /** Goal: the command line, its commands, Gearman clients and the metrics show conditions, groups and rules as they are. */
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
+import { credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { GroupServiceClient } from '../../proto/gen/gearmesh/v1/group.js';
 import type { Client } from '../../src/sdk/client/index.js';
 import { run } from '../../src/tools/cli/main.js';
 import { RawGearman } from '../support/gearman.js';
@@ -53,6 +55,35 @@ async function riseOf(series: string): Promise<() => Promise<number>> {
   const before = await read();
   return async () => (await read()) - before;
 }
+
+it.each<[string, (id: string, cleanUp?: false) => Promise<unknown>]>([
+  ['SDK', (id, cleanUp) => client.groups.cancel(id, { cleanUp })],
+  ['command', (id, cleanUp) => cli(`groups cancel ${id} --yes${cleanUp === false ? ' --no-clean-up' : ''}`)],
+  [
+    'HTTP',
+    (id, cleanUp) => http.call(`POST groups/${id}/cancel${cleanUp === false ? '?clean-up=false' : ''}`, ''),
+  ],
+  [
+    'stubs',
+    async (groupId, cleanUp) => {
+      const stub = new GroupServiceClient(cluster.endpoints[0]!, credentials.createInsecure());
+      await new Promise((resolve) => stub.cancelGroup({ namespace: '', groupId, cleanUp }, resolve));
+      stub.close();
+    },
+  ],
+])(
+  'a cancellation by %s lets the clean-up of a workflow run, unless it is told not to',
+  async (how, cancel) => {
+    const flow = client.workflow('order', { id: `order-${how}` });
+    const charge = flow.job('charge', 'order.charge');
+    const refund = flow.job('refund', 'order.refund', '', { after: { step: charge, on: 'undo' } });
+    await flow.start();
+    await cancel(flow.id);
+    expect((await client.get(refund.id)).state).toBe('queued');
+    await cancel(flow.id, false);
+    expect((await client.get(refund.id)).state).toBe('cancelled');
+  },
+);
 
 describe('submit', () => {
   it('debounces, and explains the wait for the running job and its end', async () => {

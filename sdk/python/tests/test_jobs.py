@@ -400,10 +400,14 @@ def test_groups_and_inputs(app):
             square.using(group=order, after=After(late, on="undo")).submit(2)
 
         async def cancelled():
-            return [(info, await order.acancel(clean_up=True))[0] async for info in order.awatch(WAIT)]
+            return [(info, await order.acancel())[0] async for info in order.awatch(WAIT)]
 
         first, *_, last = asyncio.run(cancelled())
         assert (first.live, last.state, last.succeeded) == (2, "cancelled", 1)
+        with app.group() as stopped:
+            late = square.using(group=stopped, delay=3600).submit(1)
+            square.using(group=stopped, after=After(late, on="undo")).submit(2)
+        assert stopped.cancel(clean_up=False).live == 0
     with pytest.raises(KeyError), app.group("half") as group:
         member = square.using(group=group).submit(1)
         raise KeyError

@@ -197,22 +197,22 @@ export function groupActions({ id, namespace, counts, asOf, actions }: GroupDeta
     label: 'Cancel group',
     title: `Cancel ${name}`,
     destroys: true,
-    consequence: `The group and its nested groups will accept no further jobs. Their unfinished jobs will be cancelled, at present ${counted(counts.live, 'job')}. Work that is done is not undone.`,
-    ask: { do: 'cancel-group', namespace, group: id },
+    consequence: `The group and its nested groups will accept no further jobs. Their unfinished jobs will be cancelled, at present ${counted(counts.live, 'job')}. A clean-up still runs: the jobs that wait for a failure or for any end, and the jobs after those.`,
+    ask: { do: 'wind-down-group', namespace, group: id },
     command: { name: 'groups cancel', args: [id], flags: { yes: true, namespace } },
     check,
   };
-  const windDown: Action = {
+  const stop: Action = {
     ...cancel,
-    label: 'Cancel and clean up',
-    title: `Cancel ${name} and clean up`,
+    label: 'Cancel without clean-up',
+    title: `Cancel ${name} without clean-up`,
     consequence:
-      'The current steps will be cancelled, which counts as their failure. Steps that wait for a failure or for any end still run, and so do the steps after those.',
-    ask: { do: 'wind-down-group', namespace, group: id },
-    command: { name: 'groups cancel', args: [id], flags: { 'clean-up': true, yes: true, namespace } },
+      'All unfinished steps will be cancelled, including those that clean up. Work that is done is not undone.',
+    ask: { do: 'cancel-group', namespace, group: id },
+    command: { name: 'groups cancel', args: [id], flags: { 'no-clean-up': true, yes: true, namespace } },
   };
   return actions.map(
-    (action) => ({ 'retry-members': retry, 'cancel-group': cancel, 'wind-down-group': windDown })[action],
+    (action) => ({ 'retry-members': retry, 'cancel-group': stop, 'wind-down-group': cancel })[action],
   );
 }
 

@@ -35,7 +35,7 @@ export function randomChange(
     create,
     create,
     () => client.groups.close(id, { ignoreRejected: true }),
-    () => client.groups.cancel(id),
+    () => client.groups.cancel(id, { cleanUp: false }),
     () => client.update(jobId, { priority: 'high', delayMs: random.below(300) }),
     () => client.update(jobId, { payload: 'updated' }),
     () => client.queues.setDefaults(fn, { maxAttempts: random.pick([null, 1, 3]) }),

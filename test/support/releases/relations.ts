@@ -55,7 +55,7 @@ async function useGroups(admin: Administrator): Promise<void> {
   for (const id of ['cancelled', 'deleted']) {
     await groups.create({ id });
     await client.submit('member', id, { groupId: id });
-    await groups.cancel(id);
+    await groups.cancel(id, { cleanUp: false });
   }
   await groups.delete('deleted');
 

@@ -193,6 +193,8 @@ export interface CancelGroupRequest {
   namespace: string;
   /** Id of the group. Required. */
   groupId: string;
+  /** False: the clean-up is cancelled too, even after an earlier cancellation. Default true. */
+  cleanUp?: boolean | undefined;
 }
 
 /** Request message for WindDownGroup. */
@@ -1019,7 +1021,7 @@ export const CloseGroupRequest: MessageFns<CloseGroupRequest> = {
 };
 
 function createBaseCancelGroupRequest(): CancelGroupRequest {
-  return { namespace: "", groupId: "" };
+  return { namespace: "", groupId: "", cleanUp: undefined };
 }
 
 export const CancelGroupRequest: MessageFns<CancelGroupRequest> = {
@@ -1029,6 +1031,9 @@ export const CancelGroupRequest: MessageFns<CancelGroupRequest> = {
     }
     if (message.groupId !== "") {
       writer.uint32(18).string(message.groupId);
+    }
+    if (message.cleanUp !== undefined) {
+      writer.uint32(24).bool(message.cleanUp);
     }
     return writer;
   },
@@ -1062,6 +1067,14 @@ export const CancelGroupRequest: MessageFns<CancelGroupRequest> = {
             message.groupId = reader.string(true);
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.cleanUp = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1081,6 +1094,7 @@ export const CancelGroupRequest: MessageFns<CancelGroupRequest> = {
     const message = createBaseCancelGroupRequest();
     message.namespace = object.namespace ?? "";
     message.groupId = object.groupId ?? "";
+    message.cleanUp = object.cleanUp ?? undefined;
     return message;
   },
 };
@@ -1628,8 +1642,9 @@ export const GroupServiceService = {
     responseDeserialize: (value: Buffer): Group => fromBuffer(Group, value),
   },
   /**
-   * Closes a group and its nested groups, and cancels all their members. Has no effect on a cancelled group. Errors: as for
-   * CloseGroup, and WRONG_STATE for a group that has ended in another way.
+   * Closes a group and its nested groups, and cancels their members, except the clean-up: the members that wait for a failure or
+   * for any end within the group, and the members after those. A repetition has no effect. Errors: as for CloseGroup, and
+   * WRONG_STATE for a group that has ended in another way.
    */
   cancelGroup: {
     path: "/gearmesh.v1.GroupService/CancelGroup" as const,
@@ -1640,10 +1655,7 @@ export const GroupServiceService = {
     responseSerialize: (value: Group): Buffer => toBuffer(Group, value),
     responseDeserialize: (value: Buffer): Group => fromBuffer(Group, value),
   },
-  /**
-   * As CancelGroup, but the clean-up still runs: the members that wait for a failure or for any end within the group, and the
-   * members after those. CancelGroup then stops the clean-up too. Needs feature level 6.
-   */
+  /** As CancelGroup with `clean_up`. Unlike that call, it also lets the clean-up run at a node of release 0.8.0. */
   windDownGroup: {
     path: "/gearmesh.v1.GroupService/WindDownGroup" as const,
     requestStream: false as const,
@@ -1701,14 +1713,12 @@ export interface GroupServiceServer extends UntypedServiceImplementation {
    */
   closeGroup: handleUnaryCall<CloseGroupRequest, Group>;
   /**
-   * Closes a group and its nested groups, and cancels all their members. Has no effect on a cancelled group. Errors: as for
-   * CloseGroup, and WRONG_STATE for a group that has ended in another way.
+   * Closes a group and its nested groups, and cancels their members, except the clean-up: the members that wait for a failure or
+   * for any end within the group, and the members after those. A repetition has no effect. Errors: as for CloseGroup, and
+   * WRONG_STATE for a group that has ended in another way.
    */
   cancelGroup: handleUnaryCall<CancelGroupRequest, Group>;
-  /**
-   * As CancelGroup, but the clean-up still runs: the members that wait for a failure or for any end within the group, and the
-   * members after those. CancelGroup then stops the clean-up too. Needs feature level 6.
-   */
+  /** As CancelGroup with `clean_up`. Unlike that call, it also lets the clean-up run at a node of release 0.8.0. */
   windDownGroup: handleUnaryCall<WindDownGroupRequest, Group>;
   /**
    * Deletes a group that has ended, with its nested groups. Its id can then be used again. The members stay for their own retention.
@@ -1762,8 +1772,9 @@ export interface GroupServiceClient extends Client {
     callback: (error: ServiceError | null, response: Group) => void,
   ): ClientUnaryCall;
   /**
-   * Closes a group and its nested groups, and cancels all their members. Has no effect on a cancelled group. Errors: as for
-   * CloseGroup, and WRONG_STATE for a group that has ended in another way.
+   * Closes a group and its nested groups, and cancels their members, except the clean-up: the members that wait for a failure or
+   * for any end within the group, and the members after those. A repetition has no effect. Errors: as for CloseGroup, and
+   * WRONG_STATE for a group that has ended in another way.
    */
   cancelGroup(
     request: CancelGroupRequest,
@@ -1780,10 +1791,7 @@ export interface GroupServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: Group) => void,
   ): ClientUnaryCall;
-  /**
-   * As CancelGroup, but the clean-up still runs: the members that wait for a failure or for any end within the group, and the
-   * members after those. CancelGroup then stops the clean-up too. Needs feature level 6.
-   */
+  /** As CancelGroup with `clean_up`. Unlike that call, it also lets the clean-up run at a node of release 0.8.0. */
   windDownGroup(
     request: WindDownGroupRequest,
     callback: (error: ServiceError | null, response: Group) => void,

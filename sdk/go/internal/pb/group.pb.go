@@ -601,6 +601,7 @@ type CancelGroupRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	GroupId       string                 `protobuf:"bytes,2,opt,name=group_id,json=groupId,proto3" json:"group_id,omitempty"`
+	CleanUp       *bool                  `protobuf:"varint,3,opt,name=clean_up,json=cleanUp,proto3,oneof" json:"clean_up,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -647,6 +648,13 @@ func (x *CancelGroupRequest) GetGroupId() string {
 		return x.GroupId
 	}
 	return ""
+}
+
+func (x *CancelGroupRequest) GetCleanUp() bool {
+	if x != nil && x.CleanUp != nil {
+		return *x.CleanUp
+	}
+	return false
 }
 
 type WindDownGroupRequest struct {
@@ -978,10 +986,12 @@ const file_gearmesh_sdk_group_proto_rawDesc = "" +
 	"\f_fingerprint\"L\n" +
 	"\x11CloseGroupRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x19\n" +
-	"\bgroup_id\x18\x02 \x01(\tR\agroupId\"M\n" +
+	"\bgroup_id\x18\x02 \x01(\tR\agroupId\"z\n" +
 	"\x12CancelGroupRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x19\n" +
-	"\bgroup_id\x18\x02 \x01(\tR\agroupId\"O\n" +
+	"\bgroup_id\x18\x02 \x01(\tR\agroupId\x12\x1e\n" +
+	"\bclean_up\x18\x03 \x01(\bH\x00R\acleanUp\x88\x01\x01B\v\n" +
+	"\t_clean_up\"O\n" +
 	"\x14WindDownGroupRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x19\n" +
 	"\bgroup_id\x18\x02 \x01(\tR\agroupId\"\xaa\x01\n" +
@@ -1097,6 +1107,7 @@ func file_gearmesh_sdk_group_proto_init() {
 	}
 	file_gearmesh_sdk_common_proto_init()
 	file_gearmesh_sdk_group_proto_msgTypes[3].OneofWrappers = []any{}
+	file_gearmesh_sdk_group_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -70,11 +70,11 @@ class Group:
             await _outbox.insert(connection, self._client._outbox_table, closing_row(self.id), is_async=True)
         self._is_closed_by_outbox = True
 
-    def cancel(self, *, clean_up: bool = False) -> GroupInfo:
-        """With `clean_up`, members that wait for a failure or any end still run, as do their successors."""
+    def cancel(self, *, clean_up: bool = True) -> GroupInfo:
+        """Members that wait for a failure or any end still run, as do their successors, unless `clean_up` is false."""
         if clean_up:
             return self._call("WindDownGroup", group_pb2.WindDownGroupRequest(group_id=self.id))
-        return self._call("CancelGroup", group_pb2.CancelGroupRequest(group_id=self.id))
+        return self._call("CancelGroup", group_pb2.CancelGroupRequest(group_id=self.id, clean_up=False))
 
     def info(self) -> GroupInfo:
         return self._call("GetGroup", group_pb2.GetGroupRequest(group_id=self.id))
@@ -93,7 +93,7 @@ class Group:
     async def aclose(self) -> GroupInfo:
         return await in_thread(self.close)
 
-    async def acancel(self, *, clean_up: bool = False) -> GroupInfo:
+    async def acancel(self, *, clean_up: bool = True) -> GroupInfo:
         return await in_thread(lambda: self.cancel(clean_up=clean_up))
 
     async def ainfo(self) -> GroupInfo:

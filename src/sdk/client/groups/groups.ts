@@ -170,13 +170,15 @@ export class Groups {
     }
   }
 
-  /** Closes a group and its nested groups, and cancels their members. Rejects with WRONG_STATE if it has succeeded or failed. */
+  /** Closes a group and its nested groups, and cancels their members, except the clean-up. Rejects with WRONG_STATE if it has succeeded or failed. */
   async cancel(groupId: string, options: CancelGroupOptions = {}): Promise<GroupInfo> {
     const request = this.#request(groupId, options, { ...CALL_OPTIONS, cleanUp: true });
-    const [call, method] = converted(() => flag('cleanUp', options.cleanUp))
-      ? [unaryOfLevel6, GroupServiceService.windDownGroup]
-      : [unaryOfLevel5, GroupServiceService.cancelGroup];
-    return fromGroup(await call(this.#host.calls, method, request, options, 'repeatable'));
+    const cleanUp = converted(() => flag('cleanUp', options.cleanUp ?? true));
+    // In nodes of 0.8.0, CancelGroup always stops the clean-up.
+    const method = cleanUp ? GroupServiceService.windDownGroup : GroupServiceService.cancelGroup;
+    return fromGroup(
+      await unaryOfLevel6(this.#host.calls, method, { ...request, cleanUp }, options, 'repeatable'),
+    );
   }
 
   /**

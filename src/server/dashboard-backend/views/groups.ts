@@ -62,9 +62,7 @@ export function groupDetail({ core, audience }: ViewContext, namespace: string, 
     });
   }
   const { parentId, functions, keep, failFast, idleTimeoutMs, retentionMs } = group;
-  const hasCleanUp =
-    core.level >= SINCE.workflowRoles &&
-    group.steps.some(({ after }) => after.some(({ on }) => endOf(on) !== 'succeeded'));
+  const mayCleanUp = group.steps.some(({ after }) => after.some(({ on }) => endOf(on) !== 'succeeded'));
   const detail: GroupDetail = {
     ...groupRow(group),
     parentId,
@@ -78,8 +76,8 @@ export function groupDetail({ core, audience }: ViewContext, namespace: string, 
     asOf: { lastJob: core.lastJob, index: core.appliedIndex },
     actions: [
       ...(group.counts.failed > 0 ? audience.offer('operate', group, 'retry-members') : []),
-      ...(group.finishedWall === 0 && hasCleanUp ? audience.offer('cancel', group, 'wind-down-group') : []),
-      ...(group.finishedWall === 0 ? audience.offer('cancel', group, 'cancel-group') : []),
+      ...(group.finishedWall === 0 ? audience.offer('cancel', group, 'wind-down-group') : []),
+      ...(group.finishedWall === 0 && mayCleanUp ? audience.offer('cancel', group, 'cancel-group') : []),
     ],
   };
   return Buffer.byteLength(JSON.stringify(detail)) <= ROW_BYTES_MAX ? detail : { ...detail, steps: [] };

@@ -97,8 +97,8 @@ export interface CloseGroupOptions extends CallOptions {
 
 export interface CancelGroupOptions extends CallOptions {
   /**
-   * True: the clean-up still runs: members that wait for a failure or for any end within the group, and the members after those.
-   * Needs feature level 6. Default false.
+   * False: also cancels the clean-up, which is the members that wait for a failure or for any end within the group, and the members
+   * after those. Default true.
    */
   readonly cleanUp?: boolean;
 }

@@ -109,8 +109,9 @@ export function cancelCommand(context: CliContext): CliCommand {
   return onGroup('cancel', 'Close a group and its nested groups, and cancel their members.')
     .option(
       '--clean-up',
-      'Still run the members that wait for a failure or for any end, and the members after those.',
+      'Still run the members that wait for a failure or for any end, and the members after those. This is the default.',
     )
+    .option('--no-clean-up', 'Cancel those members too, even after an earlier cancellation.')
     .option('--yes', 'Do not ask.')
     .example('gearmesh groups cancel album-7 --yes', 'Cancel a group')
     .action((id: string, flags: ConfirmedFlags & { readonly cleanUp?: boolean }) =>

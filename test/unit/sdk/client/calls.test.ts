@@ -210,7 +210,7 @@ test('the error for an older node keeps the unknown outcome of an earlier attemp
   const message = 'The server does not implement the method';
   a.unary.set('cancelGroup', throws({ code: status.UNAVAILABLE, message: 'lost', details: [] }));
   b.unary.set('cancelGroup', throws({ code: status.UNIMPLEMENTED, message, details: [] }));
-  await expect(client.groups.cancel('g')).rejects.toMatchObject({
+  await expect(client.groups.cancel('g', { cleanUp: false })).rejects.toMatchObject({
     reason: 'WRONG_STATE',
     outcome: 'UNKNOWN',
   });

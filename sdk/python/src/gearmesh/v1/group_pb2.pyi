@@ -132,12 +132,14 @@ class CloseGroupRequest(_message.Message):
     def __init__(self, namespace: _Optional[str] = ..., group_id: _Optional[str] = ...) -> None: ...
 
 class CancelGroupRequest(_message.Message):
-    __slots__ = ("namespace", "group_id")
+    __slots__ = ("namespace", "group_id", "clean_up")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     GROUP_ID_FIELD_NUMBER: _ClassVar[int]
+    CLEAN_UP_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     group_id: str
-    def __init__(self, namespace: _Optional[str] = ..., group_id: _Optional[str] = ...) -> None: ...
+    clean_up: bool
+    def __init__(self, namespace: _Optional[str] = ..., group_id: _Optional[str] = ..., clean_up: bool = ...) -> None: ...
 
 class WindDownGroupRequest(_message.Message):
     __slots__ = ("namespace", "group_id")

@@ -10,7 +10,15 @@ export const groupHandlers: Handlers<typeof GroupServiceService> = {
   closeGroup: async ({ api }, request, { signal }) =>
     toGroup((await api.change('closeGroup', checkGroupName(request), { signal })).group),
   cancelGroup: async ({ api }, request, { signal }) =>
-    toGroup((await api.change('cancelGroup', checkGroupName(request), { signal })).group),
+    toGroup(
+      (
+        await api.change(
+          request.cleanUp === false ? 'cancelGroup' : 'windDownGroup',
+          checkGroupName(request),
+          { signal },
+        )
+      ).group,
+    ),
   windDownGroup: async ({ api }, request, { signal }) =>
     toGroup((await api.change('windDownGroup', checkGroupName(request), { signal })).group),
   deleteGroup: async ({ api }, request, { signal }) => ({

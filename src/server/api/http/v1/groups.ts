@@ -46,7 +46,7 @@ export async function createGroup({ exchange, api, options, namespace }: Call): 
 
 export function endGroup(action: 'close' | 'cancel'): Handler {
   return async ({ exchange, api, options, namespace, target: groupId }) => {
-    const operation = action === 'cancel' && options.readFlag('clean-up') ? 'windDown' : action;
+    const operation = action === 'cancel' && options.readFlag('clean-up') !== false ? 'windDown' : action;
     options.throwIfInvalid();
     const name = checkGroupName({ namespace, groupId });
     const { group } = await exchange.step((step) => api.change(`${operation}Group`, name, step));

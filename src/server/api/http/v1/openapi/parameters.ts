@@ -44,7 +44,10 @@ const OPTIONS: Readonly<Record<string, Parameter>> = {
   'backoff-jitter': of(decimal, 'Random variation of each delay, 0 to 1.'),
   'backoff-max': of(duration, 'Longest delay between attempts.'),
   'backoff-multiplier': of(decimal, 'Factor from one delay to the next.'),
-  'clean-up': of(flag, 'The cancellation, or the step, includes a clean-up.'),
+  'clean-up': of(
+    flag,
+    'The cancellation of a group lets its clean-up run (default true), or the step has a clean-up.',
+  ),
   clear: commas(Object.keys(DEFAULT_FIELDS), 'Defaults to remove.'),
   code: of(text, 'Error code.'),
   'content-type': of(text, 'Media type of the body, such as `application/json`. It replaces the header.'),
