@@ -58,6 +58,7 @@ func RunTimeout(timeout time.Duration) Option {
 }
 
 // Retention sets the time for which the job and its result are kept after its end. Zero: they are not kept.
+// It never shortens the retention of a failure.
 func Retention(retention time.Duration) Option {
 	return func(s *Submission) { s.Retention = &retention }
 }

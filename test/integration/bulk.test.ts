@@ -165,10 +165,10 @@ describe('a cancellation', () => {
         throw ctx.later({ afterMs: 3_600_000 });
       });
       // The retry puts the older jobs behind the newest one.
-      await submit(fn, 3 * STEP, () => ({ key: 'acme', delayMs: 3_600_000 }));
+      const older = await submit(fn, 3 * STEP, () => ({ key: 'acme', delayMs: 3_600_000 }));
       await client.cancelMany({ function: fn });
       await client.submit(fn, 'head', { key: 'acme' });
-      await client.retryMany({ function: fn });
+      await Promise.all(older.map((id) => client.retry(id)));
       await expect.poll(() => started, POLL).toEqual(['head']);
 
       expect((await cli('jobs cancel --key acme --function', fn)).out).toBe(
@@ -203,7 +203,7 @@ describe('a retry', () => {
     });
     const steps: BulkResult[] = [];
     const { asOf } = await client.retryMany(
-      { function: 'again' },
+      { function: 'again', states: ['cancelled'] },
       { onProgress: (totals) => steps.push(totals) },
     );
     expect(steps.map(({ changed }) => changed)).toEqual([STEP, 2 * STEP, 2.5 * STEP]);
@@ -216,9 +216,59 @@ describe('a retry', () => {
     await submit('full', 5);
     await client.cancelMany({ function: 'full' });
     await client.queues.limit('full', { high: 3, normal: 3, low: 3 });
-    const { code, err } = await cli('jobs retry --function full');
+    const { code, err } = await cli('jobs retry --state cancelled --function full');
     expect(code).not.toBe(0);
     expect(err).toMatch(/^3 jobs queued again before this error:\n.*limit/);
+  });
+});
+
+describe('a change that leaves jobs out does not succeed', () => {
+  it('a retry takes only failed jobs, and skips and counts those that must not run again', async () => {
+    const worker = await serve('pay', () => {
+      throw new NonRetryableError('down');
+    });
+    const count = STEP + 2;
+    const ids = await submit('pay', count, (i) => (i % 2 === 0 ? { retry: { atMostOnce: true } } : {}));
+    const [cancelled] = await submit('pay', 1, () => ({ delayMs: 3_600_000 }));
+    await client.cancel(cancelled!);
+    await expect.poll(async () => (await client.queues.get('pay')).unacknowledged, POLL).toBe(count);
+    await worker.stop();
+    const half = count / 2;
+    expect(await client.retryMany({ function: 'pay' }, { dryRun: true })).toMatchObject({
+      changed: half,
+      skipped: half,
+    });
+    expect(await cli('queues drop pay')).toMatchObject({
+      code: 7,
+      err: expect.stringContaining(`${count} unacknowledged`),
+    });
+    expect(await cli('jobs retry --function pay')).toMatchObject({
+      code: 7,
+      out: expect.stringContaining(`${half} jobs queued again; ${half} skipped (at most once`),
+      err: expect.stringContaining('retry it by its id'),
+    });
+    const answer = await fetch(`http://${cluster.node('n1').http}/v1/bulk/retry?function=pay`, {
+      method: 'POST',
+    });
+    expect([answer.status, await answer.json()]).toMatchObject([
+      409,
+      { reason: 'WRONG_STATE', changed: 0, skipped: half },
+    ]);
+    expect((await client.get(cancelled!)).state).toBe('cancelled');
+    for (const id of [ids[0]!, cancelled!]) expect((await cli('jobs retry', id)).code).toBe(0);
+  });
+
+  it('a move of ordered keys names what it needs, and counts the jobs that stay', async () => {
+    const move = () => cli('jobs move --function events.v1 --to events.v2');
+    await client.queues.limit('events.v1', { ordered: true });
+    await submit('events.v1', 3, (i) => ({ key: i === 2 ? 'overtaken' : 'acme' }));
+    await client.submit('events.v2', '', { key: 'other' });
+    expect(await move()).toMatchObject({ code: 7, err: expect.stringContaining('make events.v2 ordered') });
+    await client.queues.limit('events.v2', { ordered: true });
+    await client.submit('events.v2', '', { key: 'overtaken' });
+    expect(await move()).toMatchObject({ code: 7, err: expect.stringContaining('first pause events.v1') });
+    await client.queues.pause('events.v1');
+    expect(await move()).toMatchObject({ code: 7, out: expect.stringContaining('2 jobs moved; 1 skipped') });
   });
 });
 
@@ -259,7 +309,10 @@ it('a retry continues at another node if its node, the leader, is killed', async
   const onProgress = ({ changed }: BulkResult): void => {
     if (changed === 5 * STEP) setImmediate(() => leader.signal('SIGKILL'));
   };
-  const { changed, isExact } = await atLeader.retryMany({ function: 'outage' }, { onProgress });
+  const { changed, isExact } = await atLeader.retryMany(
+    { function: 'outage', states: ['cancelled'] },
+    { onProgress },
+  );
   expect(isExact ? [count] : [count, count - STEP]).toContain(changed);
   expect(await client.queues.get('outage')).toMatchObject({
     waiting: { normal: count },

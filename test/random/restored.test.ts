@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { resumeRestored } from '../../src/cluster/state/commands/backups.js';
+import { resumeRestored } from '../../src/cluster/state/commands/pauses.js';
 import type { Core } from '../../src/cluster/state/index.js';
 import { flowViolations } from '../simulator/flow-invariants.js';
 import { byTier, seeds } from '../support/tier.js';

@@ -14,6 +14,7 @@ import * as room from './commands/make-room.js';
 import * as messages from './commands/messages.js';
 import * as moveJobs from './commands/move-jobs.js';
 import { outcomes } from './commands/outcomes.js';
+import * as pauses from './commands/pauses.js';
 import * as queues from './commands/queues.js';
 import * as reports from './commands/reports.js';
 import * as scheduleAct from './commands/schedule-act.js';
@@ -65,6 +66,7 @@ const FILES = [
   messages,
   moveJobs,
   room,
+  pauses,
   queues,
   reports,
   scheduleAct,

@@ -34,7 +34,10 @@ export function defaultsInForce(
 export function overridden(declared: QueueDefaults, inForce: QueueDefaults): DefaultName[] {
   const differ = (name: keyof QueueDefaults): boolean => declared[name] !== inForce[name];
   return DEFAULT_NAMES.filter(
-    (name) => isSet(declared, name) && (differ(name) || (name === 'maxAttempts' && differ('retryForMs'))),
+    (name) =>
+      isSet(declared, name) &&
+      isSet(inForce, name) &&
+      (differ(name) || (name === 'maxAttempts' && differ('retryForMs'))),
   );
 }
 

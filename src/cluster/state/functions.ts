@@ -42,6 +42,8 @@ export class FunctionState {
   pausedByRestore = false;
   /** True if the command `pauseAll` has paused the queue. Replicated. */
   pausedWithAll = false;
+  /** True from a restore until the queue is resumed: the retention of its ended jobs does not run out. Replicated. */
+  keepsEnded = false;
   /** True while waiting jobs are being purged: no job is assigned. Derived from the sweeps. */
   purging = false;
   /** True after the function was dropped. It is hidden from clients, and exists only until its ended jobs are removed. */
@@ -109,7 +111,9 @@ export class FunctionState {
 
   /** True if the stored record has a second byte of flags. */
   get hasMoreFlags(): boolean {
-    return this.declaredDefaults !== null || this.evictedResult !== null || this.pausedWithAll;
+    return (
+      this.declaredDefaults !== null || this.evictedResult !== null || this.pausedWithAll || this.keepsEnded
+    );
   }
 
   setDefaults(byHand: QueueDefaults | null, declared: QueueDefaults | null): void {
@@ -233,6 +237,7 @@ const FUNCTION = record(
       declaredDefaults: unless(null, QUEUE_DEFAULTS),
       evictedResult: unless(null, record({ finishedWall: f64, cause: EVICTION_CAUSE })),
       pausedWithAll: bit,
+      keepsEnded: bit,
     }),
   ),
   { jobsMax: JOBS_MAX, totals: repeated(f64, TOTALS) },
@@ -248,6 +253,8 @@ export class FunctionTable {
   readonly #byName = new Map<string, Map<string, FunctionState>>();
   /** The functions that were not dropped, sorted by namespace and name. */
   readonly sorted = new FunctionOrder<FunctionState>();
+  /** Namespaces whose new functions begin paused, in the order of their pauses. Stored in the page `meta`. */
+  pausedNamespaces = new Set<string>();
   /** The function with an id is at index id - 1; null: the id is free. */
   readonly #byId: (FunctionState | null)[] = [];
   /** Ids whose slot in `#byId` is null, descending: the smallest is used first. */
@@ -304,7 +311,9 @@ export class FunctionTable {
   create(namespace: string, name: string): FunctionState {
     const id = this.#free.pop() ?? this.#byId.length + 1;
     const page = this.#functionPages.touch(Math.floor((id - 1) / FUNCTIONS_PER_PAGE));
-    return this.#insert(new FunctionState(id, namespace, name, page));
+    const fn = new FunctionState(id, namespace, name, page);
+    fn.paused = fn.pausedWithAll = this.pausedNamespaces.has(namespace);
+    return this.#insert(fn);
   }
 
   /** Drops a function: its name can be used again at once. All jobs of the function must have ended. */

@@ -176,6 +176,17 @@ const BEHAVIOURS = {
   pauseAll: 10,
   /** The windows of imports have a mark, and `windowsMax` limits them apart from the others. */
   importWindows: 10,
+
+  /** A job that needs attention is never evicted. It counts for the limits of its function instead, which cannot be dropped. */
+  failuresStay: 11,
+  /** The retention of a job's result, and a declared retention, never shorten that of a failure. */
+  failuresKeepRetention: 11,
+  /** A job that has become at most once after an attempt fails instead of starting again. */
+  noSecondStart: 11,
+  /** Keys and unique keys show whether a job was overtaken. A bulk retry skips it, and a move keeps the order of a key. */
+  overtakenJobs: 11,
+  /** `pauseAll` also pauses the functions that are created later: `meta` has the paused namespaces. */
+  pausedNamespaces: 11,
 };
 
 /** The first level with each behaviour. `INTRODUCED` in settings.ts has the levels of the settings. */

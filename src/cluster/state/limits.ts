@@ -15,14 +15,25 @@ type OtherLimit =
   | 'sharedCostMax'
   | 'journalInlineBytesMax'
   | 'journalEntriesMax'
+  | 'pausedNamespacesMax'
   | 'queueJobsMax';
-export type Limit = keyof Settings | OtherLimit;
+
+/** Follows the name of a limit that is reached only because unacknowledged failures count for it. Schedules store such names. */
+export const BY_FAILURES = '+failures';
+export type FailureLimit = `${keyof Settings | 'queueJobsMax'}${typeof BY_FAILURES}`;
+export type Limit = keyof Settings | OtherLimit | FailureLimit;
 
 /** Name of a limit in errors, metrics and settings, for example limits.jobs-max. */
 export function limitName(limit: Limit): string {
+  if (limit.endsWith(BY_FAILURES)) return limitName(limit.slice(0, -BY_FAILURES.length) as Limit);
   if (limit === 'journalInlineBytesMax') return 'journal-bytes-max';
   const name = limit.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
   return Object.hasOwn(DEFAULT_SETTINGS, limit) ? `limits.${name}` : name;
+}
+
+/** The `skippedBy` of a schedule is the internal name of a limit, or an error code. Returns the public name of the limit, or the code. */
+export function skipReason(skippedBy: string): string {
+  return /^[a-z]/.test(skippedBy) ? limitName(skippedBy as Limit) : skippedBy;
 }
 
 /** Limits on the size of a single call, and on tables that only an administrator can shrink. A retry would be refused again. */
@@ -34,9 +45,13 @@ const NOT_RETRYABLE: ReadonlySet<Limit> = new Set([
   'journalStepsMax',
   'journalInlineBytesMax',
   'journalEntriesMax',
+  'pausedNamespacesMax',
   'tokensMax',
   'grantsMax',
 ]);
+
+const FAILURES_COUNT =
+  ', because the unacknowledged failed jobs of this function count for it: retry, acknowledge or delete them ("gearmesh jobs failures")';
 
 /** Creates the error for a reached limit. `retryAfterMs`: suggested delay before a retry; ignored if a retry cannot succeed. */
 export function limitReached(limit: Limit, value: number, message = '', retryAfterMs = 1_000): GearmeshError {
@@ -44,7 +59,7 @@ export function limitReached(limit: Limit, value: number, message = '', retryAft
   const usual =
     limit === 'sharedCostMax'
       ? `cost: expected at most ${value}, the whole budget of the shared limit`
-      : `the limit ${name} = ${value} is reached`;
+      : `the limit ${name} = ${value} is reached${limit.endsWith(BY_FAILURES) ? FAILURES_COUNT : ''}`;
   return new GearmeshError('LIMIT_REACHED', {
     message: message || usual,
     metadata: { limit: name, value: String(value) },

@@ -105,7 +105,7 @@ function letTimePass(state: State, us: number): void {
   }
 }
 
-/** Pauses all functions, including those that only a schedule names. */
+/** Pauses all functions, including those that only a schedule names, and stops the retention of their ended jobs. */
 function pauseAll(state: State): void {
   const { functions } = state;
   for (const { content } of state.schedules.all()) {
@@ -117,8 +117,9 @@ function pauseAll(state: State): void {
     }
   }
   for (const fn of functions.all()) {
-    if (fn.paused) continue;
     state.pages.touch(fn.page);
+    fn.keepsEnded = true;
+    if (fn.paused) continue;
     fn.paused = true;
     fn.pausedByRestore = true;
   }

@@ -3,7 +3,7 @@ import { AccessState } from './access/access-state.js';
 import type { AuditedCall } from './access/audited-call.js';
 import { BlobTable } from './blobs/blob-table.js';
 import { ForeignStateError, NewerStateError } from './encoding/codec.js';
-import { bytes, f64, list, u8 } from './encoding/format.js';
+import { bytes, f64, list, text, u8 } from './encoding/format.js';
 import { record } from './encoding/record-format.js';
 import { CohortTable } from './flow/cohorts.js';
 import { KeyTable } from './flow/keys.js';
@@ -132,6 +132,8 @@ export class State {
   readonly ids = new HashIndex(10);
   readonly tokens = new TokenTable();
   readonly uniqueKeys = new HashIndex(10);
+  /** The ended jobs with the standing `newest`, by their unique keys. */
+  readonly newestUnsuccessful = new HashIndex(6);
   readonly elapsedTimers = new TimerHeap();
   readonly wallTimers = new TimerHeap();
   /** Reviews of gates by elapsed time. The key of a timer is the id of a key, the negated id of a function, or above `SHARED_TIMERS`. */
@@ -238,7 +240,8 @@ export function readLevel(reader: ByteReader): number {
 /**
  * The page `meta` has: format, level, name of the cluster, log index, `COUNTERS`, `SETTING_VALUES`, `UNFINISHED`, from
  * `SINCE.relations` on `GROUP_COUNTERS`, from `SINCE.backupTimes` on `BACKUP_TIMES`, from `SINCE.followTime` on `lastFollowWall`,
- * from `SINCE.failedEvictedLast` on `EVICTIONS` and `limitsChangedUs`, and from `SINCE.erasure` on `ERASURE`.
+ * from `SINCE.failedEvictedLast` on `EVICTIONS` and `limitsChangedUs`, from `SINCE.erasure` on `ERASURE`, and from
+ * `SINCE.pausedNamespaces` on `NAMESPACES`.
  */
 const COUNTERS = record({
   partition: f64,
@@ -271,6 +274,7 @@ const GROUP_COUNTERS = record({
 });
 const BACKUP_TIMES = record({ lastBackupWall: f64, restoredWall: f64 });
 const ERASURE = record({ index: f64, wall: f64 });
+const NAMESPACES = list(text);
 
 /** Page with counters, clocks, settings, members and sweeps. */
 class MetaPage extends PlainPage {
@@ -299,6 +303,8 @@ class MetaPage extends PlainPage {
     if (state.level >= SINCE.failedEvictedLast) EVICTIONS.write(writer, state.evictions);
     if (state.level >= SINCE.returnedStartsFree) writer.f64(state.limitsChangedUs);
     if (state.level >= SINCE.erasure) ERASURE.write(writer, state.erasure);
+    if (state.level >= SINCE.pausedNamespaces)
+      NAMESPACES.write(writer, [...state.functions.pausedNamespaces]);
   }
 
   restore(reader: ByteReader): void {
@@ -319,5 +325,7 @@ class MetaPage extends PlainPage {
     if (state.level >= SINCE.failedEvictedLast) state.evictions = EVICTIONS.read(reader);
     if (state.level >= SINCE.returnedStartsFree) state.limitsChangedUs = reader.f64();
     if (state.level >= SINCE.erasure) state.erasure = ERASURE.read(reader);
+    if (state.level >= SINCE.pausedNamespaces)
+      state.functions.pausedNamespaces = new Set(NAMESPACES.read(reader));
   }
 }

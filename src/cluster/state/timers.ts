@@ -4,7 +4,7 @@ import { fireGroups } from './groups/lifecycle.js';
 import { hasUnsettled } from './groups/settle.js';
 import type { NextDue } from './interface.js';
 import { LEASE_ENDED, loseLease, loseUnacknowledged, TIMED_OUT } from './jobs/attempts.js';
-import { deleteEnded, evictFrom, evictOverCount } from './jobs/ended.js';
+import { evictFrom, evictOverCount, expireEnded } from './jobs/ended.js';
 import {
   fetchedWall,
   firstEndedWall,
@@ -164,7 +164,7 @@ function fireElapsed(state: State, seq: number): void {
 function fireWall(state: State, seq: number): void {
   const job = recordOf(state, seq);
   if (job.state > RUNNING) {
-    deleteEnded(state, seq);
+    expireEnded(state, seq);
     return;
   }
   if (job.state === QUEUED || job.isOverdue(state.wall)) endWaiting(state, seq, EXPIRED, '');
@@ -197,6 +197,6 @@ function deleteExpired(state: State, list: JobList, retentionMs: number): void {
     deleted++
   ) {
     if (hasManyKeys && deleted % PREFETCHED === 0) prefetchDeletions(state, list);
-    deleteEnded(state, list.head);
+    expireEnded(state, list.head);
   }
 }

@@ -33,14 +33,14 @@ export type BulkAction = (typeof BULK_ACTIONS)[number];
 /** States of the jobs that each action changes by default. */
 export const BULK_STATES: Record<BulkAction, readonly JobState[]> = {
   cancel: ['scheduled', 'queued', 'running'],
-  retry: ['failed', 'cancelled', 'expired'],
+  retry: ['failed'],
   delete: ['succeeded', 'failed', 'cancelled', 'expired'],
   acknowledge: ['failed'],
 };
 
 /** States that a filter can name. A retry of scheduled jobs ends their backoff. */
 export function bulkStatesOf(action: BulkAction): readonly JobState[] {
-  return action === 'retry' ? [...BULK_STATES.retry, 'scheduled'] : BULK_STATES[action];
+  return action === 'retry' ? ['failed', 'cancelled', 'expired', 'scheduled'] : BULK_STATES[action];
 }
 
 /** Reference to a payload or result that is stored outside the log. */

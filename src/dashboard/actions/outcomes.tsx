@@ -58,12 +58,13 @@ function update(action: Action, change: Partial<Outcome>): Outcome | undefined {
 
 /** Why an action on many jobs may leave out some of them. */
 const WHY_LEFT: Readonly<Record<BulkAsk['do'], string>> = {
-  'retry-failures': 'changed in the meantime, parent has continued, or unique key in use',
+  'retry-failures':
+    'at most once and already started, overtaken by a newer job of its key, changed in the meantime, or parent has continued',
   'acknowledge-failures': 'changed in the meantime',
   'delete-failures': 'changed in the meantime, or parent unfinished',
   'end-backoff': 'started in the meantime',
   'retry-members':
-    'deleted, changed in the meantime, condition not met, undo started, parent has continued, or unique key in use',
+    'deleted, changed in the meantime, condition not met, undo started, parent has continued, at most once and already started, or overtaken by a newer job of its key',
 };
 
 async function performSteps(action: Action, ask: BulkAsk): Promise<void> {

@@ -436,8 +436,9 @@ export class Client {
   }
 
   /**
-   * Queues the failed, cancelled and expired jobs that the filter selects again, the oldest first. Stops with LIMIT_REACHED at a
-   * job for which its queue has no room. With the state `scheduled`, it queues the jobs in backoff now (feature level 6).
+   * Queues the selected jobs again, the oldest first: failed ones, unless the filter names states. `skipped` counts those that only
+   * `retry` starts again: at-most-once jobs that have started, and jobs that a newer one of their ordered key or unique key has
+   * overtaken. Stops with LIMIT_REACHED at a full queue. With the state `scheduled`, it queues the jobs in backoff now.
    *
    * @example
    * const { changed } = await client.retryMany({ function: 'mail', states: ['failed'], errorCode: 'SMTP_DOWN' });
@@ -458,7 +459,7 @@ export class Client {
 
   /**
    * Gives the waiting jobs that the filter selects to the function `to` (feature level 10). They keep their ids. Jobs with steps or
-   * with ties to other jobs are skipped.
+   * with ties to other jobs are skipped. An ordered function must be paused, and `to` ordered.
    */
   moveMany(
     filter: JobFilter & { readonly function: string },

@@ -362,17 +362,17 @@ export const OPTIONS = {
   'limits.jobs-per-function-max': count(initial.jobsPerFunctionMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.jobsPerFunctionMax,
-    help: 'Maximum number of unfinished jobs of one function.',
+    help: 'Maximum number of unfinished jobs and unacknowledged failed jobs of one function.',
   }),
   'limits.retained-jobs-max': count(initial.retainedJobsMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.retainedJobsMax,
-    help: 'Maximum number of ended jobs that are kept with their results. Ended jobs with the same function and state form a group. Above the limit, the cluster deletes the oldest job of one of the largest groups. Unacknowledged failed jobs are deleted only if they alone exceed the limit. The other jobs keep half of the limit, so the total can exceed it by that much. Lower feature levels have other rules (docs/reference/older-releases.md).',
+    help: 'Maximum number of ended jobs that are kept with their results. Ended jobs with the same function and state form a group. Above the limit, the cluster deletes the oldest job of one of the largest groups. Unacknowledged failed jobs are neither counted nor deleted.',
   }),
   'limits.retained-bytes-max': bytes(initial.retainedBytesMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.retainedBytesMax,
-    help: 'Largest total size of the payloads, results, stacks, logs and checkpoints of ended jobs. 0: no limit. Ended jobs with the same function and state form a group. Above the limit, the cluster picks one of the groups with the most bytes and deletes its oldest job. Jobs that ended within the last minute are kept. Needs feature level 2. Unacknowledged failed jobs are protected as for limits.retained-jobs-max, and their files count only when limits.blobs-total-bytes-max is reached.',
+    help: 'Largest total size of the payloads, results, stacks, logs and checkpoints of ended jobs. 0: no limit. Ended jobs with the same function and state form a group. Above the limit, the cluster picks one of the groups with the most bytes and deletes its oldest job. Jobs that ended within the last minute are kept. Unacknowledged failed jobs are neither counted nor deleted, but a function rejects submissions while its own have this size, without their blobs.',
   }),
   'limits.dedupe-entries-max': count(initial.dedupeEntriesMax, {
     section: 'Limits',

@@ -37,7 +37,10 @@ type WaitingJob = Owner &
     readonly journal?: readonly { kind: string; name: string }[];
   };
 /** `jobsMax` is the limit for the priority of the job. */
-type Queue = Pick<QueueView, 'paused' | 'pausedByRestore' | 'workers' | 'credits' | 'running' | 'scheduled'> &
+type Queue = Pick<
+  QueueView,
+  'paused' | 'pausedByRestore' | 'workers' | 'credits' | 'running' | 'scheduled' | 'unacknowledged'
+> &
   Record<'queued' | 'jobsMax', number> & {
     readonly stuckSlots?: number | undefined;
     readonly stuckWorkers?: readonly string[] | undefined;
@@ -122,7 +125,7 @@ function* queueReasons(job: WaitingJob, queue: Queue, { counted, advice }: Wordi
     const text = `the job is waiting for its turn; workers accept jobs of ${fn}, and ${counted(queued, 'job is', 'jobs are')} queued`;
     yield { code: 'IN_TURN', text };
   }
-  const live = queued + queue.scheduled + running;
+  const live = queued + queue.scheduled + running + queue.unacknowledged;
   if (jobsMax > 0 && live >= jobsMax) {
     const text = `the queue is full (${live} of ${counted(jobsMax, 'job')}): further jobs of this priority are rejected`;
     yield { code: 'QUEUE_FULL', text };

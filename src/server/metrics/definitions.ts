@@ -121,7 +121,7 @@ const jobs: readonly ScrapedMetric[] = [
   ),
   perPriority(
     'gearmesh_queue_jobs_max',
-    'Limit of the queue: submissions of this priority are rejected while the function has at least this many unfinished jobs. 0: no limit.',
+    'Limit of the queue: submissions of this priority are rejected while the function has at least this many unfinished and unacknowledged jobs. 0: no limit.',
     (one) => one.jobsMax,
   ),
   perFunction(

@@ -27,9 +27,9 @@ export interface FlowInfo extends Required<FlowLimits> {
 }
 
 /**
- * Largest number of unfinished jobs of a function. A submission above the limit is rejected with LIMIT_REACHED. The priority of
- * the submitted job selects the limit, but jobs of all priorities count. The three values are set together: 0 or absent means no
- * limit.
+ * Largest number of unfinished jobs and unacknowledged failures of a function. A submission above the limit is rejected with
+ * LIMIT_REACHED. The priority of the submitted job selects the limit, but jobs of all priorities count. The three values are set
+ * together: 0 or absent means no limit.
  */
 export interface JobsMax {
   readonly high?: number;

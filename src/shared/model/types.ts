@@ -60,7 +60,7 @@ export interface JobOptions extends JobRules {
   /**
    * Time for which the job and its result are kept after the job has ended, milliseconds. Up to 365 days; 0: deleted at once.
    * `run` raises a given value to at least 10 s, but does not raise the default. Default: the cluster's setting, which is 1 day
-   * (60 s in clusters that were created by release 0.1.0), and 7 days for failed jobs.
+   * (60 s in clusters that were created by release 0.1.0). A failed job stays for at least the retention of failures, 7 days by default.
    */
   readonly resultRetentionMs?: number;
   /** W3C trace context, passed to the worker. */

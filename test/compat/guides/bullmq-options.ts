@@ -270,16 +270,14 @@ export const OPTIONS: readonly BullComparison[] = [
     },
   },
   {
-    rows: {
-      '`removeOnComplete`, `removeOnFail`': '`resultRetentionMs` of a job also deletes it after a failure',
-    },
-    theirs: 'failed',
-    ours: 'unknown',
+    rows: { '`removeOnComplete`, `removeOnFail`': '`resultRetentionMs` of a job keeps its failure' },
+    both: 'failed',
     bullmq: async (b) => (await b.work()) && b.ended(await b.add('bad', { removeOnComplete: true })),
     async gearmesh(g) {
       await g.work();
       const id = await g.add('bad', { resultRetentionMs: 0 });
-      await g.reaches(id, 'unknown');
+      await g.reaches(id, 'failed');
+      await quietTime();
       return g.state(id);
     },
   },

@@ -146,7 +146,7 @@ def in_celery(name: str, tag: str) -> object:
             until(lambda: runs(tag) == 2)
             return runs(tag)
         case "ignore_result":
-            result = plain.apply_async(("raises", tag), ignore_result=True)
+            result = plain.apply_async(("returns", tag), ignore_result=True)
             until(lambda: runs(tag))
             time.sleep(1)
             return result.state
@@ -201,7 +201,7 @@ def in_gearmesh(name: str, tag: str) -> object:
         case "task_id":
             return len({job.using(unique=tag, delay=3600).submit("returns", tag).id for _ in range(2)})
         case "ignore_result":
-            submitted = job.using(retention=0, attempts=1).submit("raises", tag)
+            submitted = job.using(retention=0).submit("returns", tag)
             try:
                 until(lambda: submitted.info() is None)
             except gearmesh.GearmeshError as error:

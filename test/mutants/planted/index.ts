@@ -16,6 +16,7 @@ import { NEIGHBOURS } from './neighbours.js';
 import { NODE } from './node.js';
 import { RELATED } from './relations.js';
 import { REPAIRS } from './repair.js';
+import { SAFE_DEFAULTS } from './safe-defaults.js';
 import { SCHEDULES } from './schedules.js';
 import { SHARED_LIMITS } from './shared-limits.js';
 import { SICK } from './sick.js';
@@ -47,4 +48,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...SICK,
   ...DELAYED,
   ...LIVENESS,
+  ...SAFE_DEFAULTS,
 ];

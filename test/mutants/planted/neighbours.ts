@@ -13,12 +13,10 @@ export const NEIGHBOURS: readonly Mutant[] = [
     text: "isOlder ? others.largest(functions) : measure.largest(functions, 'settled')",
     replacement: "measure.largest(functions, 'failed')",
   }),
-  {
-    name: 'failed jobs are evicted first',
-    rule: 'failed jobs are evicted last',
-    foundBy: 'eviction',
-    edits: [{ text: 'last.total > max ?', replacement: 'last.total > 0 ?' }],
-  },
+  shownBy(EVICTION, 'failed jobs are evicted first', 'failed jobs are evicted last', {
+    text: 'last.total > max ?',
+    replacement: 'last.total > 0 ?',
+  }),
   {
     name: 'a worker ignores the functions that it holds',
     rule: 'a backlog leaves a slot to another function',

@@ -12,12 +12,14 @@ import { describeSettings } from '../../checker/journal/settings.js';
 import { QUICK_FUNCTIONS } from '../workload/context.js';
 import { MANAGED_KEYS, PAUSED_KEY, workerPauseMs } from '../workload/keys.js';
 import { MOVING } from '../workload/move-user.js';
+import { ORDERING } from '../workload/order-user.js';
 import { LIMITED_FUNCTIONS, NAMESPACE } from '../workload/specs.js';
 import type { Scribe } from './journal.js';
 
 interface KnownJob {
   fields: Omit<JobStep, 'type'>;
   /** True while the job waits for its time or its backoff. */
+  readonly isOfOrderUser: boolean;
   isScheduled: boolean;
   lastStep?: JobStep['type'];
   /** 0 without a lease. */
@@ -132,7 +134,8 @@ export class FlowScribe implements Scribe<FlowEvent> {
     if (kind === 'accepted') {
       const { id, namespace, function: fn, key = '', priority } = core.assignedJob(seq)!;
       if (namespace === MOVING) this.#movable.add(seq);
-      this.#jobs.set(seq, { fields: { job: id, function: fn, key, priority }, isScheduled: false, token: 0 });
+      const fields = { job: id, function: fn, key, priority };
+      this.#jobs.set(seq, { fields, isScheduled: false, token: 0, isOfOrderUser: namespace === ORDERING });
     }
     const job = this.#jobs.get(seq)!;
     // Nodes also release jobs themselves, without a pause. Only a result or an error is certainly from a worker.
@@ -179,7 +182,8 @@ export class FlowScribe implements Scribe<FlowEvent> {
 
   #step(type: JobStep['type'], job: KnownJob): void {
     job.lastStep = type;
-    this.#events.push({ type, ...job.fields });
+    // The model does not follow a lock to another function. `OrderUser` checks these jobs itself.
+    if (!job.isOfOrderUser) this.#events.push({ type, ...job.fields });
   }
 
   /** Records what a command has changed. `checkSettings` compares these changes with the requests. */

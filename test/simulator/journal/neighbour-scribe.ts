@@ -8,10 +8,10 @@ export interface NeighbourReports {
   evicted(job: string, isFailed: boolean): void;
   /** A worker with a running job got one of a function of which it held none. */
   shared(): void;
-  violated(rule: 'eviction' | 'function-turns', text: string): void;
+  violated(rule: 'eviction' | 'function-turns' | 'second-start', text: string): void;
 }
 
-/** Checks that the jobs of one function take neither all slots of a worker, nor the room of failed jobs. */
+/** Checks that the jobs of one function take neither all slots of a worker, nor the room of failed jobs, and that none starts against its policy. */
 export class NeighbourScribe implements Scribe<never> {
   readonly entries = [];
   /** The key is the lease token. Ended leases are removed at the next assignment. */
@@ -44,6 +44,8 @@ export class NeighbourScribe implements Scribe<never> {
     const max = core.settings.retainedJobsMax;
     if (core.level < SINCE.attentionEvictedLast) {
       if (state === 'failed' ? failed > max : failed + others > max && others > max / 10) return;
+    } else if (core.level >= SINCE.failuresStay) {
+      if (!unacknowledged && failed - attention + others > max) return;
     } else if (state === 'failed' && attention > max) return;
     else if (!unacknowledged && failed + others > max && failed - attention + others > max / 2) return;
     const counts = `${failed} failed jobs, of which ${attention} need attention, and ${others} other ended jobs, at a limit of ${max}`;
@@ -53,7 +55,9 @@ export class NeighbourScribe implements Scribe<never> {
   #checkTurn(core: Core, session: number, seq: number, token: number): void {
     for (const old of this.#leases.keys()) if (core.seqOfToken(old) === 0) this.#leases.delete(old);
     const leases = [...this.#leases.values()];
-    const { function: name, id, priority } = core.job(seq, false)!;
+    const { function: name, id, priority, attempt, atMostOnce } = core.job(seq, false)!;
+    if (atMostOnce && attempt > 1 && core.level >= SINCE.noSecondStart)
+      this.reports.violated('second-start', `the at-most-once job ${id} got attempt ${attempt}`);
     this.#leases.set(token, { name, session });
     // Leases of a lower level are noted too, because they outlast the raise.
     if (core.level < SINCE.absentFunctionFirst) return;

@@ -37,7 +37,8 @@ export class BulkOperator {
     const random = this.#random;
     const action = random.pick(BULK_ACTIONS);
     const selection = action === 'acknowledge' ? this.#drawFailures() : this.#drawNarrow();
-    const filter = { namespace: NAMESPACE, states: BULK_STATES[action], uniqueKey: '', ...selection };
+    const states = action === 'retry' ? (['failed', 'cancelled', 'expired'] as const) : BULK_STATES[action];
+    const filter = { namespace: NAMESPACE, states, uniqueKey: '', ...selection };
     const graceMs = random.pick([0, 300]);
     const request = { action, filter, reason: 'in bulk', graceMs, dryRun: true, asOf: null, position: null };
     const counted = await this.#complete(request);
@@ -49,7 +50,8 @@ export class BulkOperator {
     // A job that is retried by hand can match a cancellation again.
     if (done === null || action === 'cancel') return;
     const left = (await this.#complete({ ...request, asOf }))?.changed ?? 0;
-    if (done.changed > counted.changed || left > done.skipped)
+    // A job is no longer overtaken once the newer jobs of its key have failed too.
+    if (done.changed > counted.changed + counted.skipped || left > done.skipped)
       this.#context.violations.push(
         `a bulk ${action} of ${counted.changed} jobs changed ${done.changed}, skipped ${done.skipped} and left ${left}`,
       );

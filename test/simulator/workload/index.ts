@@ -22,6 +22,7 @@ import { checkReports, describeUnfinished, recordFinalStates } from './final-sta
 import { FlowOperator } from './flow-operator.js';
 import { MoveUser } from './move-user.js';
 import { Operator } from './operator.js';
+import { OrderUser } from './order-user.js';
 import { Poller } from './poller.js';
 import { drawProfile } from './profile.js';
 import { RelationClient } from './relation-client.js';
@@ -213,6 +214,9 @@ export class Workload {
       this.#desk = new DeskUser(context);
       for (const user of [new StepUser(context), new ChatUser(context), this.#desk, new MoveUser(context)])
         context.runInBackground('operator', user.run());
+      // A run that was recorded at a lower level must keep its random numbers.
+      if ((context.cluster.options.newestLevel || SINCE.overtakenJobs) >= SINCE.overtakenJobs)
+        context.runInBackground('operator', new OrderUser(context).run());
     }
     if (context.loads.includes('erasure')) {
       this.#erasing = new ErasingUser(context);

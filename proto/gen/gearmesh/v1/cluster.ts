@@ -404,16 +404,14 @@ export interface Settings {
   jobsMax?:
     | number
     | undefined;
-  /** Maximum number of unfinished jobs of one function. 1 to 1,000,000,000. Default 20,000,000. */
+  /** Maximum number of unfinished jobs and unacknowledged failures of one function. 1 to 1,000,000,000. Default 20,000,000. */
   jobsPerFunctionMax?:
     | number
     | undefined;
   /**
    * Maximum number of ended jobs that are kept. Ended jobs with the same function and state form a group. Above the
-   * limit, the cluster deletes the oldest job of one of the largest groups. At feature level 1, it ignores the groups and
-   * deletes the job that ended first. From level 9 on, failed jobs are deleted only if they alone exceed the limit. The other
-   * jobs then keep a tenth of the limit, or half of it in the minute after their end. From level 10 on, only
-   * unacknowledged failed jobs are protected, and the others always keep half of the limit. 0 to 1,000,000,000. Default 200,000.
+   * limit, the cluster deletes the oldest job of one of the largest groups. Unacknowledged failed jobs are neither
+   * counted nor deleted. 0 to 1,000,000,000. Default 200,000.
    */
   retainedJobsMax?:
     | number
@@ -475,8 +473,8 @@ export interface Settings {
    * Maximum total size in bytes of the payloads and results of ended jobs. Ended jobs with the same function and state
    * form a group. Above the limit, the cluster picks one of the groups with the most bytes and deletes its oldest job. Jobs
    * that ended within the last minute are kept. 0: no limit. Up to 1 TiB. Default 512 MiB, or 0 in clusters that were
-   * created by release 0.1.0. Requires feature level 2. From level 9 on, failed jobs are deleted only if they alone exceed
-   * the limit, and the other jobs keep a tenth of the limit in addition. From level 10 on, the rule of `retained_jobs_max` applies.
+   * created by release 0.1.0. Unacknowledged failed jobs are neither counted nor deleted, but a function rejects submissions
+   * while its own have this size, without their blobs.
    */
   retainedBytesMax?:
     | number

@@ -118,8 +118,9 @@ export enum JobAction {
   /** CANCEL - As CancelJob. Selects scheduled, queued and running jobs. */
   CANCEL = 1,
   /**
-   * RETRY - As RetryJob, the oldest job first. Selects failed, cancelled and expired jobs. If the filter names the state SCHEDULED, jobs
-   * in backoff are queued at once, and keep their count of attempts. That needs feature level 6.
+   * RETRY - As RetryJob, the oldest job first. Selects failed jobs; the filter can also name CANCELLED and EXPIRED. A job is skipped if it
+   * is at most once and has started, or if a newer job of its ordered key or unique key has overtaken it. If the filter names the
+   * state SCHEDULED, jobs in backoff are queued at once, and keep their count of attempts.
    */
   RETRY = 2,
   /** DELETE - As DeleteJob. Selects jobs that have ended. */
@@ -129,8 +130,9 @@ export enum JobAction {
   /**
    * MOVE - Gives scheduled and queued jobs to `to_function`, the oldest first. They keep their ids, options and attempts. The filter must
    * name a function. A job is skipped if it is reserved, has steps, signals, a group, conditions, successors, a schedule or a
-   * window, if its unique key is in use at `to_function`, or if the shared limit there never admits its cost. Also needs the
-   * permission of SubmitJob for `to_function`. Requires feature level 10.
+   * window, if its unique key is in use at `to_function`, or if the shared limit there never admits its cost. An ordered function
+   * must be paused, and `to_function` ordered. Its keys move from their first job on, until a job stays or a newer one at
+   * `to_function` has overtaken it. Also needs the permission of SubmitJob for `to_function`. Requires feature level 10.
    */
   MOVE = 5,
 }
@@ -196,7 +198,7 @@ export interface JobSpec {
     | undefined;
   /**
    * Time for which the job and its result are kept after the job has ended. Up to 365 days. 0: not kept. Absent: the
-   * defaults of the function, else the cluster settings `retention` and, for failed jobs, `failed_retention`.
+   * default of the function, else the cluster setting `retention`. A failed job is kept for at least `failed_retention`.
    */
   resultRetention:
     | Duration

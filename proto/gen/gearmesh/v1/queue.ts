@@ -187,7 +187,7 @@ export interface QueueDefaults {
   retention:
     | Duration
     | undefined;
-  /** As `retention`, for failed jobs. */
+  /** As `retention`, for failed jobs. A declared value applies only if it is longer than the setting of the cluster. */
   failedRetention:
     | Duration
     | undefined;
@@ -4920,7 +4920,7 @@ export const QueueServiceService = {
     responseSerialize: (value: PauseQueueResponse): Buffer => toBuffer(PauseQueueResponse, value),
     responseDeserialize: (value: Buffer): PauseQueueResponse => fromBuffer(PauseQueueResponse, value),
   },
-  /** Resumes a paused queue. Errors: as for PauseQueue. */
+  /** Resumes a paused queue. Errors: as for PauseQueue, and WRONG_STATE between PauseAllQueues and ResumeAllQueues. */
   resumeQueue: {
     path: "/gearmesh.v1.QueueService/ResumeQueue" as const,
     requestStream: false as const,
@@ -4931,7 +4931,7 @@ export const QueueServiceService = {
     responseDeserialize: (value: Buffer): ResumeQueueResponse => fromBuffer(ResumeQueueResponse, value),
   },
   /**
-   * Pauses the queues of a namespace that are not paused. A queue that is created later is not paused. Needs the permission for
+   * Pauses the queues of a namespace that are not paused, and each one that is created until ResumeAllQueues. Needs the permission for
    * all functions of the namespace. Requires feature level 10. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   pauseAllQueues: {
@@ -4989,8 +4989,9 @@ export const QueueServiceService = {
     responseDeserialize: (value: Buffer): PurgeQueueResponse => fromBuffer(PurgeQueueResponse, value),
   },
   /**
-   * Limits the number of unfinished jobs of a function. Submissions above the limit are rejected with LIMIT_REACHED (limit
-   * `queue-jobs-max`). Existing jobs stay. Errors: INVALID_FIELD, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
+   * Limits the number of unfinished jobs and unacknowledged failures of a function. Submissions above the limit are rejected with
+   * LIMIT_REACHED (limit `queue-jobs-max`). Existing jobs stay.
+   * Errors: INVALID_FIELD, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
    */
   setQueueLimits: {
     path: "/gearmesh.v1.QueueService/SetQueueLimits" as const,
@@ -5104,8 +5105,8 @@ export const QueueServiceService = {
     responseDeserialize: (value: Buffer): ListKeysResponse => fromBuffer(ListKeysResponse, value),
   },
   /**
-   * Deletes a queue with its counters, limits and ended jobs. The function must have no worker session and no
-   * unfinished job, otherwise the call fails with WRONG_STATE. The ended jobs are removed in steps after the
+   * Deletes a queue with its counters, limits and ended jobs. The function must have no worker session, unfinished job or
+   * unacknowledged failure, otherwise the call fails with WRONG_STATE. The ended jobs are removed in steps after the
    * response. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   dropQueue: {
@@ -5143,10 +5144,10 @@ export interface QueueServiceServer extends UntypedServiceImplementation {
    * on a paused queue. Errors: INVALID_FIELD, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
    */
   pauseQueue: handleUnaryCall<PauseQueueRequest, PauseQueueResponse>;
-  /** Resumes a paused queue. Errors: as for PauseQueue. */
+  /** Resumes a paused queue. Errors: as for PauseQueue, and WRONG_STATE between PauseAllQueues and ResumeAllQueues. */
   resumeQueue: handleUnaryCall<ResumeQueueRequest, ResumeQueueResponse>;
   /**
-   * Pauses the queues of a namespace that are not paused. A queue that is created later is not paused. Needs the permission for
+   * Pauses the queues of a namespace that are not paused, and each one that is created until ResumeAllQueues. Needs the permission for
    * all functions of the namespace. Requires feature level 10. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   pauseAllQueues: handleUnaryCall<PauseAllQueuesRequest, PauseAllQueuesResponse>;
@@ -5166,8 +5167,9 @@ export interface QueueServiceServer extends UntypedServiceImplementation {
    */
   purgeQueue: handleUnaryCall<PurgeQueueRequest, PurgeQueueResponse>;
   /**
-   * Limits the number of unfinished jobs of a function. Submissions above the limit are rejected with LIMIT_REACHED (limit
-   * `queue-jobs-max`). Existing jobs stay. Errors: INVALID_FIELD, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
+   * Limits the number of unfinished jobs and unacknowledged failures of a function. Submissions above the limit are rejected with
+   * LIMIT_REACHED (limit `queue-jobs-max`). Existing jobs stay.
+   * Errors: INVALID_FIELD, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
    */
   setQueueLimits: handleUnaryCall<SetQueueLimitsRequest, SetQueueLimitsResponse>;
   /**
@@ -5205,8 +5207,8 @@ export interface QueueServiceServer extends UntypedServiceImplementation {
    */
   listKeys: handleUnaryCall<ListKeysRequest, ListKeysResponse>;
   /**
-   * Deletes a queue with its counters, limits and ended jobs. The function must have no worker session and no
-   * unfinished job, otherwise the call fails with WRONG_STATE. The ended jobs are removed in steps after the
+   * Deletes a queue with its counters, limits and ended jobs. The function must have no worker session, unfinished job or
+   * unacknowledged failure, otherwise the call fails with WRONG_STATE. The ended jobs are removed in steps after the
    * response. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   dropQueue: handleUnaryCall<DropQueueRequest, DropQueueResponse>;
@@ -5267,7 +5269,7 @@ export interface QueueServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: PauseQueueResponse) => void,
   ): ClientUnaryCall;
-  /** Resumes a paused queue. Errors: as for PauseQueue. */
+  /** Resumes a paused queue. Errors: as for PauseQueue, and WRONG_STATE between PauseAllQueues and ResumeAllQueues. */
   resumeQueue(
     request: ResumeQueueRequest,
     callback: (error: ServiceError | null, response: ResumeQueueResponse) => void,
@@ -5284,7 +5286,7 @@ export interface QueueServiceClient extends Client {
     callback: (error: ServiceError | null, response: ResumeQueueResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Pauses the queues of a namespace that are not paused. A queue that is created later is not paused. Needs the permission for
+   * Pauses the queues of a namespace that are not paused, and each one that is created until ResumeAllQueues. Needs the permission for
    * all functions of the namespace. Requires feature level 10. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   pauseAllQueues(
@@ -5360,8 +5362,9 @@ export interface QueueServiceClient extends Client {
     callback: (error: ServiceError | null, response: PurgeQueueResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Limits the number of unfinished jobs of a function. Submissions above the limit are rejected with LIMIT_REACHED (limit
-   * `queue-jobs-max`). Existing jobs stay. Errors: INVALID_FIELD, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
+   * Limits the number of unfinished jobs and unacknowledged failures of a function. Submissions above the limit are rejected with
+   * LIMIT_REACHED (limit `queue-jobs-max`). Existing jobs stay.
+   * Errors: INVALID_FIELD, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
    */
   setQueueLimits(
     request: SetQueueLimitsRequest,
@@ -5511,8 +5514,8 @@ export interface QueueServiceClient extends Client {
     callback: (error: ServiceError | null, response: ListKeysResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Deletes a queue with its counters, limits and ended jobs. The function must have no worker session and no
-   * unfinished job, otherwise the call fails with WRONG_STATE. The ended jobs are removed in steps after the
+   * Deletes a queue with its counters, limits and ended jobs. The function must have no worker session, unfinished job or
+   * unacknowledged failure, otherwise the call fails with WRONG_STATE. The ended jobs are removed in steps after the
    * response. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   dropQueue(

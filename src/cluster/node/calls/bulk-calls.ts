@@ -1,7 +1,9 @@
 import type { Clock } from '../../../shared/base/time/clock.js';
 import { changeJobs } from '../../state/commands/change-jobs.js';
 import { moveJobs } from '../../state/commands/move-jobs.js';
+import { GearmeshError } from '../../state/errors.js';
 import type { JobFilter } from '../../state/inspect/job-filter.js';
+import type { Core } from '../../state/interface.js';
 import { plainSignature } from '../../state/jobs/error-signature.js';
 import { SINCE } from '../../state/levels.js';
 import { type BulkPosition, type BulkRequest, type BulkStep, DEFERRED_MAX } from '../contract/bulk.js';
@@ -54,6 +56,7 @@ async function takeStep(running: () => Running, request: BulkRequest, call: Call
   const { action, dryRun, reason, graceMs, to = '' } = request;
   const isMove = action === 'move';
   if (isMove) needsLevel(running(), SINCE.movedJobs, 'a move of jobs');
+  if (isMove) checkOrderedMove(core, request.filter, to);
   const before = position ?? start(request.asOf ?? { lastJob: core.lastJob, index: core.appliedIndex });
   const onlyBackoff = action === 'retry' && request.filter.states.includes('scheduled');
   if (onlyBackoff) needsLevel(running(), SINCE.retryInBackoff, 'a retry of jobs in backoff');
@@ -75,8 +78,11 @@ async function takeStep(running: () => Running, request: BulkRequest, call: Call
     newestFirst: isCancel,
   });
   const scanned = { ...before, after: found.next, isDone: found.next === 0 };
+  const narrowed = { ...filter, onlyMovable: isMove && dryRun, onlyRepeatable: action === 'retry' };
+  const chosen =
+    narrowed.onlyMovable || narrowed.onlyRepeatable ? core.matchingJobs(narrowed, found.seqs) : found.seqs;
   if (dryRun) {
-    const { length } = isMove ? core.matchingJobs({ ...filter, onlyMovable: true }, found.seqs) : found.seqs;
+    const { length } = chosen;
     return {
       ...scanned,
       changed: before.changed + length,
@@ -88,9 +94,9 @@ async function takeStep(running: () => Running, request: BulkRequest, call: Call
     isCancel && !scanned.isDone && before.deferred.length + found.seqs.length <= DEFERRED_MAX;
   const [stillDeferred, due] = sparesHolders ? [before.deferred, []] : [[], before.deferred];
   // The position comes from the caller, so its jobs must pass the filter, which includes the permissions.
-  const seqs = [...core.matchingJobs(filter, due), ...found.seqs];
-  const skipped = before.skipped + due.length + found.seqs.length - seqs.length;
-  if (seqs.length === 0) return { ...scanned, deferred: stillDeferred, skipped };
+  const seqs = [...core.matchingJobs(filter, due), ...chosen];
+  if (seqs.length === 0)
+    return { ...scanned, deferred: stillDeferred, skipped: before.skipped + due.length + found.seqs.length };
 
   const { states, errorCode = '' } = filter;
   // For the other actions, `revisionMax` already excludes a job with a new error.
@@ -113,17 +119,29 @@ async function takeStep(running: () => Running, request: BulkRequest, call: Call
     repeatable: false,
     result: ({ value, seq: unreached }): BulkStep => {
       const spared = sparesHolders ? core.matchingJobs(filter, seqs) : [];
-      const reached = unreached === 0 ? seqs.length : seqs.indexOf(unreached);
+      // The next step examines the jobs from `unreached` on again.
+      const examined = due.length + (unreached === 0 ? found.seqs.length : found.seqs.indexOf(unreached));
       return {
         ...scanned,
         ...(unreached === 0 ? {} : { after: unreached - 1, isDone: false }),
         deferred: [...stillDeferred, ...spared],
         changed: before.changed + value,
-        skipped: skipped + reached - value - spared.length,
+        skipped: before.skipped + examined - value - spared.length,
         revision: value === 0 ? before.revision : core.appliedIndex,
       };
     },
   });
+}
+
+/** The state machine would skip each job with a key, and could not name the reason. */
+function checkOrderedMove(core: Core, { namespace, function: from }: JobFilter, to: string): void {
+  const queue = core.queue(namespace, from);
+  if (!queue?.flow?.ordered) return;
+  const remedy = !core.queue(namespace, to)?.flow?.ordered
+    ? `make ${to} ordered too`
+    : !queue.paused && `pause ${from}`;
+  const message = `the keys of ${from} are ordered, and a move must keep their order: first ${remedy}`;
+  if (remedy) throw new GearmeshError('WRONG_STATE', { message });
 }
 
 function start(asOf: BulkPosition['asOf']): BulkPosition {

@@ -1,7 +1,8 @@
+import { counted } from '../../../shared/base/text/phrases.js';
 import type { ReportedOutcome } from '../../state/encoding/batch-outcome.js';
 import { GearmeshError } from '../../state/errors.js';
 import { type Limit, limitReached, tooLarge } from '../../state/limits.js';
-import type { Refusal, Settings } from '../../state/types.js';
+import type { CommandResult, Refusal, Settings } from '../../state/types.js';
 
 /** Returns the error for a command that the state machine rejected. */
 export function refusalError(refusal: Refusal, limit: string, limitValue: number): GearmeshError {
@@ -28,11 +29,16 @@ export function levelTooLow(feature: string, needed: number, level: number, reme
  * Rewrites the error of a call on a queue so that its message names the function. Errors other than NOT_FOUND and WRONG_STATE
  * stay unchanged.
  */
-export function queueError(error: GearmeshError, fn: string): GearmeshError {
+export function queueError(error: GearmeshError, fn: string, answer?: CommandResult): GearmeshError {
   const { code, outcome } = error;
   if (code === 'NOT_FOUND') return new GearmeshError(code, { message: `function ${fn} not found`, outcome });
   if (code !== 'WRONG_STATE') return error;
-  const message = `the function ${fn} has workers or unfinished jobs: stop its workers and purge its jobs first, and let the parents of its jobs end`;
+  const message =
+    answer?.limit === 'namespace'
+      ? `all queues of the namespace are paused, so ${fn} stays paused: run "gearmesh queues resume --all", after pausing by name the queues that must not start`
+      : answer?.limit === 'failures'
+        ? `the function ${fn} has ${counted(answer.value, 'unacknowledged failed job')}: retry, acknowledge or delete its failed jobs first`
+        : `the function ${fn} has workers or unfinished jobs: stop its workers and purge its jobs first, and let the parents of its jobs end`;
   return new GearmeshError(code, { message, outcome });
 }
 

@@ -1,5 +1,6 @@
-import { noteBackup, noteFollow, resumeRestored } from '../../state/commands/backups.js';
+import { noteBackup, noteFollow } from '../../state/commands/backups.js';
 import type { FieldsOf } from '../../state/commands/declare.js';
+import { resumeRestored } from '../../state/commands/pauses.js';
 import { onCluster } from './operation.js';
 
 export const BACKUP_OPERATIONS = {

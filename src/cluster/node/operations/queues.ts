@@ -1,10 +1,9 @@
 import type { Scope } from '../../state/access/types.js';
 import type { FieldsOf } from '../../state/commands/declare.js';
 import { keyFlow, queueFlow } from '../../state/commands/flow.js';
+import { pause, pauseAll } from '../../state/commands/pauses.js';
 import {
   declareDefaults,
-  pause,
-  pauseAll,
   purge,
   queueCreate,
   queueDefaults,
@@ -31,7 +30,7 @@ function onQueue<Request extends Scope, Result = unknown>(
       const plan = row.plan(request, node);
       const target = { namespace, function: fn, ...plan.target };
       const needsMemory = plan.needsMemory || !node.core.hasFunction(namespace, fn);
-      return { ...plan, target, needsMemory, explain: (error) => queueError(error, fn) };
+      return { ...plan, target, needsMemory, explain: (error, answer) => queueError(error, fn, answer) };
     },
   };
 }

@@ -31,6 +31,7 @@ import { optionsDigest, repetitionDigest } from '../repeats/repetition.js';
 import type { State } from '../state.js';
 import { mixId, mixText } from '../tables/hash.js';
 import { joinForGroup, supersededBy } from '../unique/holders.js';
+import { overtake } from '../unique/rivals.js';
 import type { NoOption, SubmittedSpec } from './spec.js';
 import { answerSubmission, REPLACED, type Verdict } from './verdict.js';
 
@@ -159,7 +160,10 @@ export function createJob(
     extras.retry = endless ? null : retryToStore(state, spec.retry);
     extras.startDeadlineWall = spec.startDeadlineWall;
     if (payloadBlob !== null) extras.payloadBlob = takeBlob(state, payloadBlob);
-    if (spec.uniqueKey !== '') state.uniqueKeys.add(mixText(spec.uniqueKey, fn.id), seq);
+    if (spec.uniqueKey !== '') {
+      state.uniqueKeys.add(mixText(spec.uniqueKey, fn.id), seq);
+      overtake(state, fn, spec.uniqueKey, seq);
+    }
   }
   state.ids.add(mixId(spec.a, spec.b, spec.c, spec.d), seq);
   fn.counts[QUEUED] = fn.counts[QUEUED]! + 1;

@@ -1,7 +1,6 @@
 import { count } from '../encoding/format.js';
 import { record } from '../encoding/record-format.js';
 import { SINCE } from '../levels.js';
-import { reopen } from '../matching/match.js';
 import { declare } from './declare.js';
 import { answer } from './result.js';
 
@@ -27,23 +26,5 @@ export const noteFollow = declare({
     state.lastFollowWall = wall === 0 ? 0 : Math.max(state.lastFollowWall, Math.min(wall, state.wall));
     state.lastBackupWall = wall === 0 ? 0 : Math.max(state.lastBackupWall, state.lastFollowWall);
     answer(state, {});
-  },
-});
-
-/** Resumes the queues that a restore has paused. Answer: `value` is their number. */
-export const resumeRestored = declare({
-  number: 66,
-  level: SINCE.backupTimes,
-  fields: record({}),
-  answers: 1,
-  apply(state) {
-    const paused = state.functions.all().filter((fn) => fn.pausedByRestore);
-    answer(state, { value: paused.length });
-    for (const fn of paused) {
-      state.pages.touch(fn.page);
-      fn.paused = false;
-      fn.pausedByRestore = false;
-      reopen(state, fn);
-    }
   },
 });

@@ -7,6 +7,7 @@ import { broadErrorTest } from '../jobs/error-signature.js';
 import { RUNNING } from '../jobs/fields.js';
 import type { JobPage } from '../jobs/page.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
+import { needsOwnRetry } from '../jobs/repeat.js';
 import { changeWaiting } from '../jobs/update.js';
 import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
@@ -68,7 +69,8 @@ export const changeJobs = declare({
         if (purgeEarly(state, job.fn, seq)) continue;
         changeWaiting(state, job, job.priority, 0, undefined);
       } else {
-        if (isLeftByParent(state, job)) continue;
+        if (isLeftByParent(state, job) || (state.level >= SINCE.overtakenJobs && needsOwnRetry(job)))
+          continue;
         const refusal = retryRefusal(state, job);
         if (refusal?.refusal === 'LIMIT_REACHED') {
           result = value === 0 ? refusal : { seq };

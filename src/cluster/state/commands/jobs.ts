@@ -164,7 +164,8 @@ export function queueAgain(state: State, job: JobRecord, isByHand = true): void 
   recallReactions();
   clearRunner(state, job);
   if (before !== null) {
-    if (before.hasDefaultRetention) job.setOwnRetention(-1);
+    if (before.hasDefaultRetention || before.resultRetentionMs >= 0)
+      job.setOwnRetention(before.resultRetentionMs);
     job.page.setExtras(job.row, extrasAfterRetry(state, before));
     if (uniqueKey !== '') state.uniqueKeys.add(mixText(uniqueKey, fn.id), seq);
   }

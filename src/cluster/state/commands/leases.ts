@@ -3,13 +3,14 @@ import { record } from '../encoding/record-format.js';
 import { FUNCTION_SPECS } from '../encoding/shared-formats.js';
 import { loseLease, loseUnacknowledged, returnUnstarted, revokeLease } from '../jobs/attempts.js';
 import { setTimer } from '../jobs/due.js';
-import { acknowledge, assign, runTimeoutOf, start } from '../jobs/leases.js';
+import { acknowledge, runTimeoutOf, start } from '../jobs/leases.js';
 import { findRecord, recordOf } from '../jobs/record.js';
 import { SINCE } from '../levels.js';
 import { emptyAhead, fillAhead } from '../matching/ahead.js';
 import { matchLater, stopPoll, updateAvailability } from '../matching/availability.js';
 import type { Session } from '../matching/class.js';
 import { joinClass, removeIfDone } from '../matching/classes.js';
+import { assignOrFail } from '../matching/match.js';
 import type { State } from '../state.js';
 import { close } from '../workers/sessions-end.js';
 import { declare } from './declare.js';
@@ -114,7 +115,7 @@ export const passReserved = declare({
       session !== null && session.available > 0 && !session.isPoll && session.cls.limits === null;
     if (isFree && job.fn.flow === null && !job.fn.isClosed && session.cls.functions.includes(job.fn)) {
       session.startsAtOnce = true;
-      assign(state, session, job);
+      assignOrFail(state, session, job);
       session.startsAtOnce = false;
     } else returnUnstarted(state, job, isAhead);
     removeIfDone(state, holder);

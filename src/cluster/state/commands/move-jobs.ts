@@ -3,7 +3,7 @@ import { record } from '../encoding/record-format.js';
 import { isKeyInUse, keysFull } from '../flow/job-steps.js';
 import { costOf } from '../flow/shared.js';
 import type { FunctionState } from '../functions.js';
-import { isMovable, moveJob } from '../jobs/move.js';
+import { isMovable, keepsOrder, moveJob } from '../jobs/move.js';
 import type { JobPage } from '../jobs/page.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import { SINCE } from '../levels.js';
@@ -19,7 +19,8 @@ import { QUEUE_LIMIT } from './verdict.js';
 
 /**
  * One step of a bulk move from the function `fn` to the function `to`. A job stays if it is not movable, if its unique key is in
- * use at `to`, or if it costs more than the shared limit of `to` ever admits. The answer is that of `changeJobs`.
+ * use at `to`, if it costs more than the shared limit of `to` ever admits, or for the order of its key. The answer is that of
+ * `changeJobs`.
  */
 export const moveJobs = declare({
   number: 109,
@@ -36,7 +37,7 @@ export const moveJobs = declare({
     for (const seq of seqs) {
       const job = findRecord(state, seq);
       if (job === null || job.fn !== from || from === to || !isMovable(state, job)) continue;
-      if (purgeEarly(state, from, seq) || !fits(state, job, to)) continue;
+      if (purgeEarly(state, from, seq) || !fits(state, job, to) || !keepsOrder(state, job, to)) continue;
       const refusal = roomRefusal(state, job, to);
       if (refusal !== null) {
         result = value === 0 ? refusal : { seq };

@@ -1,5 +1,5 @@
 import { combined, hasOrderedBackoffs, isSet } from '../defaults.js';
-import { bool, list, oneOf, optional, text, u32 } from '../encoding/format.js';
+import { list, oneOf, optional, text, u32 } from '../encoding/format.js';
 import { record } from '../encoding/record-format.js';
 import { QUEUE_DEFAULTS } from '../encoding/shared-formats.js';
 import { leaveShared } from '../flow/shared.js';
@@ -9,7 +9,6 @@ import { type FunctionState, JOBS_MAX } from '../functions.js';
 import { STATES } from '../inspect/job-filter.js';
 import { EXPIRED, QUEUED, RUNNING, SCHEDULED, SUCCEEDED } from '../jobs/fields.js';
 import { SINCE } from '../levels.js';
-import { reopen } from '../matching/match.js';
 import type { State } from '../state.js';
 import { groupsRead } from '../steps/children.js';
 import { dropPurges } from '../sweeps/purge.js';
@@ -33,48 +32,6 @@ export const queueCreate = declare({
   answers: 1,
   apply(state, { namespace, fn: name }) {
     if (findOrCreate(state, namespace, name) !== null) answer(state, {});
-  },
-});
-
-/**
- * Pauses or resumes a queue. A paused queue accepts jobs but assigns none. A function can be paused before its first job. This
- * pause replaces that of a restore or of `pauseAll`, so their commands do not end it.
- */
-export const pause = declare({
-  number: 18,
-  level: 1,
-  fields: record(QUEUE, { paused: bool }),
-  answers: 1,
-  apply(state, { namespace, fn: name, paused }) {
-    const fn = findOrCreate(state, namespace, name);
-    if (fn === null) return;
-    answer(state, { value: fn.counts[QUEUED]! });
-    if (fn.paused === paused && !fn.pausedByRestore && !fn.pausedWithAll) return;
-    state.pages.touch(fn.page);
-    fn.paused = paused;
-    fn.pausedByRestore = false;
-    fn.pausedWithAll = false;
-    reopen(state, fn);
-  },
-});
-
-/** Pauses the queues of a namespace that are not paused, or resumes those that it has paused. Answer: `value` is their number. */
-export const pauseAll = declare({
-  number: 110,
-  level: SINCE.pauseAll,
-  fields: record({ namespace: text, paused: bool }),
-  answers: 1,
-  apply(state, { namespace, paused }) {
-    const changed = state.functions
-      .all()
-      .filter((fn) => fn.namespace === namespace && (paused ? !fn.paused : fn.pausedWithAll));
-    answer(state, { value: changed.length });
-    for (const fn of changed) {
-      state.pages.touch(fn.page);
-      fn.paused = paused;
-      fn.pausedWithAll = paused;
-      reopen(state, fn);
-    }
   },
 });
 
@@ -186,8 +143,8 @@ function addPurges(state: State, fn: FunctionState, mask: number, jobs: number):
 
 /**
  * Removes a function. Its name, totals and limits are removed at once, its ended jobs by a sweep. The function counts against
- * `functionsMax` until its last job is removed. The command is refused if the function has live jobs, or if a session supports
- * the function. That includes detached sessions, because their workers may return. Answer: `value` is the number of ended jobs.
+ * `functionsMax` until its last job is removed. The command is refused if the function has live jobs or unacknowledged failures, or
+ * if a session supports it. That includes detached sessions, because their workers may return. Answer: `value` is the number of ended jobs.
  */
 export const queueDrop = declare({
   number: 28,
@@ -202,6 +159,10 @@ export const queueDrop = declare({
     }
     if (fn.live > 0 || fn.classes.length > 0) {
       refuse(state, 'WRONG_STATE');
+      return;
+    }
+    if (state.level >= SINCE.failuresStay && fn.unacknowledged > 0) {
+      answer(state, { refusal: 'WRONG_STATE', limit: 'failures', value: fn.unacknowledged });
       return;
     }
     let value = 0;

@@ -11,6 +11,7 @@ import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
 import { decideJoining } from '../unique/holders.js';
 import { acceptSubmission, isLate, submitterWaits } from './accept.js';
+import { checkFailures } from './failure-room.js';
 import { SubmittedSpec } from './spec.js';
 import { checkSubmission, countedJobs, functionsFull, isKnownId, jobsMaxFor, queueFull } from './submit.js';
 import {
@@ -153,8 +154,9 @@ function checkAll(state: State, namespace: string, items: readonly Item[]): bool
             refuseByLimit(verdict, QUEUE_LIMIT, jobsMaxFor(fn, spec));
           } else if (hasNewKey && keysFull(state, namespace, newKeys.size - 1)) {
             refuseByLimit(verdict, 'keysMax', settings.keysMax);
-          } else if (blob !== null) {
-            blobBytes += blob.size;
+          } else {
+            checkFailures(state, fn, spec, verdict, before, blobBytes);
+            blobBytes += blob?.size ?? 0;
           }
         } else if (verdict.refusal === null && !state.dedupe.makeRoom(state.wall, settings, entries)) {
           refuseByLimit(verdict, 'dedupeEntriesMax', settings.dedupeEntriesMax);

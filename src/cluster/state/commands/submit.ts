@@ -19,6 +19,7 @@ import { type JobId, mixId } from '../tables/hash.js';
 import type { PriorityRank, Refusal } from '../types.js';
 import { decideJoining, needsOutsider } from '../unique/holders.js';
 import { acceptSubmission, submitterWaits } from './accept.js';
+import { checkFailures } from './failure-room.js';
 import { SubmittedSpec } from './spec.js';
 import {
   answerSubmission,
@@ -165,6 +166,7 @@ export function checkRoom(
       const limit = spec.relations && relationsLimit(state, namespace, fn, spec, into.follows);
       if (limit !== null) refuseByLimit(into, limit, settings[limit]);
       else checkBlob(state, spec, into);
+      if (into.refusal === null) checkFailures(state, fn, spec, into);
     }
   }
 }

@@ -1,3 +1,4 @@
+import type { FailureLimit } from '../limits.js';
 import type { State } from '../state.js';
 import type { Disposition, Objection, Refusal, Settings } from '../types.js';
 import type { Joining } from '../unique/holders.js';
@@ -11,7 +12,7 @@ export const QUEUE_LIMIT = 'queueJobsMax';
 /** Decision about a submission. `seq` is the existing or newly created job; 0: none. */
 export interface Verdict extends Joining {
   refusal: Refusal | null;
-  limit: keyof Settings | typeof QUEUE_LIMIT | 'sharedCostMax' | Objection | '';
+  limit: keyof Settings | typeof QUEUE_LIMIT | FailureLimit | 'sharedCostMax' | Objection | '';
   limitValue: number;
 }
 

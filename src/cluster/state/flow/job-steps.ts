@@ -1,7 +1,7 @@
 import type { FunctionState } from '../functions.js';
 import type { Ties } from '../groups/format.js';
 import { removeMember } from '../groups/members.js';
-import { FAILED, FIRST_COHORT, FIRST_KEY, JOBS_PER_PAGE } from '../jobs/fields.js';
+import { FAILED, FIRST_COHORT, FIRST_KEY, JOBS_PER_PAGE, SUCCEEDED } from '../jobs/fields.js';
 import type { JobRecord } from '../jobs/record.js';
 import { SINCE } from '../levels.js';
 import { exceeds } from '../reserves.js';
@@ -78,6 +78,10 @@ export function joinLane(state: State, job: JobRecord): void {
   if (job.key !== null) {
     const entry = flow.add(key, priority, job.order, job.seq);
     job.laneEntry = entry;
+    if (notesOrder(state, flow) && job.seq > key.newestInLine) {
+      state.keys.rows.touch(key);
+      key.newestInLine = job.seq;
+    }
     if (entry !== key.lockEntry && entry !== state.lanes.head(listOf(key.id, priority))) return;
   } else if (fn.head(priority, state.jobs) !== job.seq) {
     return;
@@ -85,6 +89,10 @@ export function joinLane(state: State, job: JobRecord): void {
   const hadTurn = key.priority === priority;
   reviewKey(state, fn, key);
   if (hadTurn) announceKey(state, fn, key);
+}
+
+function notesOrder({ level }: State, { settings }: Flow): boolean {
+  return settings.ordered && level >= SINCE.overtakenJobs;
 }
 
 /** Removes a job from its lane. For a job without a key, the caller must have removed it from the lists of its function. */
@@ -193,7 +201,7 @@ function continueRun(flow: Flow, key: Key, seq: number): void {
   flow.runKey = continues ? key.id : 0;
 }
 
-/** Call it when a job with this key has entered its end state. */
+/** Call it when a job with this key has entered its end state, or leaves for another function. */
 export function endInKey(state: State, job: JobRecord, key: Key): void {
   const { fn } = job;
   const hasLock = key.lock === job.seq;
@@ -202,6 +210,11 @@ export function endInKey(state: State, job: JobRecord, key: Key): void {
     key.hasFailed = true;
   } else if (hasLock) {
     unlock(state, key);
+  }
+  if (notesOrder(state, fn.flow!)) {
+    state.keys.rows.touch(key);
+    if (job.state <= SUCCEEDED) key.newestGone = Math.max(key.newestGone, job.seq);
+    if (key.waiting + key.leases === 0 && (key.lock === 0 || key.hasFailed)) key.newestInLine = 0;
   }
   if (--key.live === 0 || hasLock) reviewKey(state, fn, key);
 }

@@ -20,6 +20,8 @@ export const KEY = record(
     pausedUntilUs: unless(0, f64),
     lock: unless(0, f64),
     hasFailed: bit,
+    newestGone: unless(0, f64),
+    newestInLine: unless(0, f64),
   }),
 );
 
@@ -39,6 +41,10 @@ export class Key extends Gate {
   lock = 0;
   /** True if that job has failed and keeps the lock because of `stopAfterFailure`. */
   hasFailed = false;
+  /** In an ordered key, the highest seq of the jobs that have succeeded, or have moved to another function. */
+  newestGone = 0;
+  /** In an ordered key, the highest seq of the jobs that have joined the lane since it was last idle. */
+  newestInLine = 0;
 
   // Derived.
   /** Entry in `Lanes` of the job with the lock, and the priority of that job. The entry is 0 unless the job waits in the lane. */
@@ -72,6 +78,11 @@ export class Key extends Gate {
     return this.limit !== null || this.weight !== 1 || this.pausedUntilUs !== 0;
   }
 
+  /** True if the job `seq` would run after a newer one if it joined the lane now. */
+  hasOvertaken(seq: number): boolean {
+    return Math.max(this.newestGone, this.newestInLine) > seq;
+  }
+
   override hash(into: Hash64): void {
     into.u32(this.nameHash);
     super.hash(into);
@@ -81,6 +92,10 @@ export class Key extends Gate {
     into.whole(this.pausedUntilUs);
     into.whole(this.lock);
     into.u32(this.hasFailed ? 1 : 0);
+    if (this.newestGone + this.newestInLine !== 0) {
+      into.whole(this.newestGone);
+      into.whole(this.newestInLine);
+    }
     if (this.limit === null) return;
     into.u32(this.limit.runningMax);
     into.u32(this.limit.startsMax);

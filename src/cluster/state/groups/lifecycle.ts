@@ -206,12 +206,20 @@ export function fireGroups(state: State): void {
   const { groups } = state;
   while (groups.timers.due <= state.elapsedUs && state.stepsLeft > 0) {
     const group = groups.get(groups.timers.key)!;
-    if (group.hasEnded) {
+    const isHeld = (name: string): boolean =>
+      state.functions.find(group.namespace, name)?.keepsEnded === true;
+    if (group.hasEnded && !group.functions.some(isHeld)) {
       deleteGroup(state, group);
       continue;
     }
     state.stepsLeft--;
     groups.rows.touch(group);
+    if (group.hasEnded) {
+      // A restore holds its members, so its retention begins again.
+      group.activeUs = state.elapsedUs;
+      reviewGroup(state, group);
+      continue;
+    }
     group.isAbandoned = true;
     recount(state, group, null, 'faults');
     closeGroup(state, group);

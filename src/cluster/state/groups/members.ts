@@ -29,6 +29,7 @@ export function groupsAwaiting(state: State, job: JobRecord): Group[] {
  * long, because a chain of failures would otherwise keep all its jobs.
  */
 export function mustKeep(state: State, job: JobRecord): boolean {
+  if (job.fn.keepsEnded) return true;
   const predecessor = state.predecessors.get(job.seq);
   if (predecessor !== undefined && (job.state === SUCCEEDED ? predecessor.unsucceeded : predecessor.live) > 0)
     return true;

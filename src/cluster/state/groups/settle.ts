@@ -121,7 +121,7 @@ function stopGroup(state: State, group: Group): void {
   reviewGroup(state, group);
 }
 
-/** Lets the members of deleted groups expire. Returns false if the steps ran out. */
+/** Lets the jobs expire that need not be kept any more. Returns false if the steps ran out. */
 export function releaseKept(state: State, sweep: Sweep): boolean {
   return visitMembers(state, sweep, sweep.subject, (job) => job.isKept && reviewKept(state, job));
 }

@@ -7,8 +7,9 @@ import { endingOf } from '../groups/conditions.js';
 import type { Ties } from '../groups/format.js';
 import { errorTest } from '../jobs/error-signature.js';
 import { FAILED, JOBS_PER_PAGE, PAYLOAD, RESULT, SCHEDULED } from '../jobs/fields.js';
-import { isMovable } from '../jobs/move.js';
+import { isBehindStayer, isMovable } from '../jobs/move.js';
 import { findRecord, type JobRecord, recordIn } from '../jobs/record.js';
+import { needsOwnRetry } from '../jobs/repeat.js';
 import type { State } from '../state.js';
 import { JOB_STATES, type JobState } from '../types.js';
 
@@ -30,8 +31,10 @@ export interface JobFilter {
   readonly unacknowledged?: boolean;
   /** Of the scheduled jobs, selects only those in backoff. */
   readonly onlyBackoff?: boolean;
-  /** Selects only the jobs that `isMovable` accepts. */
+  /** Selects only the jobs that `isMovable` accepts, and that no other job keeps in their key. */
   readonly onlyMovable?: boolean;
+  /** Leaves out the jobs for which `needsOwnRetry` holds. */
+  readonly onlyRepeatable?: boolean;
   /** Selects the jobs that a group counts as failed: also expired and cancelled ones, but no skipped ones. */
   readonly countsAsFailed?: boolean;
   readonly metadata?: readonly (readonly [name: string, value: string])[];
@@ -113,7 +116,9 @@ export class Matcher {
       (this.#filter.unacknowledged !== true || job.isUnacknowledged) &&
       (this.#filter.countsAsFailed !== true || endingOf(job) === 'failed') &&
       (this.#filter.onlyBackoff !== true || job.state !== SCHEDULED || job.isInBackoff) &&
-      (this.#filter.onlyMovable !== true || isMovable(this.#state, job)) &&
+      (this.#filter.onlyMovable !== true ||
+        (isMovable(this.#state, job) && !isBehindStayer(this.#state, job))) &&
+      (this.#filter.onlyRepeatable !== true || !needsOwnRetry(job)) &&
       this.#hasOwner(job) &&
       this.#isInTime(job) &&
       this.#hasTexts(job)

@@ -3,6 +3,7 @@ import { demandOf } from '../flow/demand.js';
 import { flowView } from '../flow/views.js';
 import type { FunctionState } from '../functions.js';
 import type { QueueName, QueuePage, QueueQuery } from '../interface.js';
+import { failedRetentionOf } from '../jobs/ended.js';
 import { JOBS_PER_PAGE, RUNNING, SCHEDULED, SUCCEEDED } from '../jobs/fields.js';
 import { recordOf } from '../jobs/record.js';
 import type { State } from '../state.js';
@@ -23,7 +24,8 @@ export function queueView(state: State, fn: FunctionState): QueueView {
 
 function detailsOf(state: State, fn: FunctionState): QueueDetails | null {
   const flow = flowView(state, fn);
-  const { defaults, declaredDefaults, pausedByRestore, jobsWithSteps } = fn;
+  const { declaredDefaults, pausedByRestore, jobsWithSteps } = fn;
+  const defaults = fn.defaults && { ...fn.defaults, failedRetentionMs: failedRetentionOf(state, fn) };
   const resultEviction = resultEvictionOf(state, fn);
   if (!(flow || defaults || resultEviction || pausedByRestore || jobsWithSteps !== 0)) return null;
   const maxAttempts = defaults?.retryForMs && attemptsInForce(null, defaults, state.settings);

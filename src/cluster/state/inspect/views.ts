@@ -83,7 +83,8 @@ export function jobView(state: State, seq: number, withBodies = true): Complete<
     retry: retryOf(state, job),
     atMostOnce: isAtMostOnce(job) || undefined,
     startDeadlineWall: extras?.startDeadlineWall ?? 0,
-    retentionMs: job.ownRetentionMs,
+    retentionMs:
+      (job.extras?.resultRetentionMs ?? -1) < 0 ? job.ownRetentionMs : job.extras!.resultRetentionMs,
     attempts: hasAttempt ? [...history, lastAttempt(state, job, log)] : history,
     earlierAttempts,
     log: hasAttempt ? log : (log ?? history.at(-1)?.log),

@@ -55,6 +55,12 @@ const INTERRUPTED: JobError = {
   details: NO_BYTES,
 };
 
+const BEGUN: JobError = {
+  code: INTERRUPTED.code,
+  message: 'an attempt began before the job became at most once: check its effects before a retry',
+  details: NO_BYTES,
+};
+
 export const TIMED_OUT = lostLease('TIMEOUT', 'the run timeout passed', 0);
 
 /**
@@ -129,7 +135,13 @@ export function needsCleanUp(job: JobRecord): boolean {
 export function beginCleanUp(state: State, job: JobRecord): void {
   storeEntries(state, job, [...entriesOf(job), toEntry({ kind: 'cancel' }, state.wall)]);
   changeHead(state, job, { isCancelled: true, awaited: null });
-  Object.assign(job.extras!, { cancelDueUs: 0, startDeadlineWall: 0, droppable: false, error: null });
+  Object.assign(job.extras!, {
+    cancelDueUs: 0,
+    startDeadlineWall: 0,
+    droppable: false,
+    error: null,
+    wasInterrupted: false,
+  });
   for (const group of groupOf(state, job)?.path ?? []) group.retrying?.delete(job.seq);
   job.flags &= ~FLAG_CANCEL;
   job.attempt = 0;
@@ -157,6 +169,8 @@ export function requeueReleased(state: State, job: JobRecord, keepsPlace = false
     failAttempt(state, job, INTERRUPTED, false, 0);
     return;
   }
+  if (!keepsPlace && !isUnstarted && state.level >= SINCE.noSecondStart)
+    job.ensureExtras().wasInterrupted = true;
   uncountStart(state, job.fn);
   if (!undoAttempt(state, job)) return;
   if (!keepsPlace) waitAgain(state, job, 0, 'queued');
@@ -184,6 +198,12 @@ function undoAttempt(state: State, job: JobRecord): boolean {
   job.ensureExtras().error ??= NOT_STARTED;
   end(state, job, EXPIRED);
   return false;
+}
+
+/** Fails a waiting job for which `mustNotStart` holds. It must be in no list. */
+export function refuseSecondStart(state: State, job: JobRecord): void {
+  job.ensureExtras().error = BEGUN;
+  end(state, job, FAILED);
 }
 
 export function endBetweenAttempts(state: State, job: JobRecord, code: string, message: string): void {

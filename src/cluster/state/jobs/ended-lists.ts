@@ -1,7 +1,8 @@
 import { endingOf, listSkipped } from '../groups/conditions.js';
 import type { State } from '../state.js';
+import { indexNewest } from '../unique/rivals.js';
 import { clearTimer, setTimer } from './due.js';
-import { CANCELLED, FAILED, FLAG_KEPT, FLAG_MOVED, FLAG_SPARED } from './fields.js';
+import { CANCELLED, FAILED, FLAG_KEPT, FLAG_MOVED, FLAG_SPARED, SUCCEEDED } from './fields.js';
 import type { JobRecord } from './record.js';
 import type { JobList } from './table.js';
 
@@ -50,6 +51,7 @@ export function countEnded(state: State, job: JobRecord, jobs: 1 | -1): void {
 /** Appends an ended job to the lists of ended jobs. Jobs must be added in ascending `JobRecord.order`. */
 export function listEnded(state: State, job: JobRecord): void {
   if (job.state === FAILED) state.failureGroups.add(job);
+  if (job.state !== SUCCEEDED) indexNewest(state, job, 'add');
   state.outages.add(job);
   if (job.ties !== null) listSkipped(state, job, true);
   if (job.isKept) {
@@ -64,6 +66,7 @@ export function listEnded(state: State, job: JobRecord): void {
 /** Removes an ended job from the lists of ended jobs. */
 export function unlistEnded(state: State, job: JobRecord): void {
   if (job.state === FAILED) state.failureGroups.remove(job);
+  if (job.state !== SUCCEEDED) indexNewest(state, job, 'remove');
   clearTimer(state, job);
   if (job.ties !== null) listSkipped(state, job, false);
   if (job.isKept) {

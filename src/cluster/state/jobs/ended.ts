@@ -1,9 +1,9 @@
 import { releaseBlobs } from '../blobs/blob-claims.js';
 import { endInKey, releaseOwner } from '../flow/job-steps.js';
-import { TOTAL } from '../functions.js';
+import { type FunctionState, TOTAL } from '../functions.js';
 import { awaitedEnding, endingOf, isUnmet, noteEnding, outcomeWord } from '../groups/conditions.js';
 import { noteGuestEnding, removeGuest } from '../groups/guests.js';
-import { endMember, mustKeep } from '../groups/members.js';
+import { endMember, mustKeep, reviewKept } from '../groups/members.js';
 import { SINCE } from '../levels.js';
 import { repetitionDigestOfJob } from '../repeats/repetition.js';
 import type { State } from '../state.js';
@@ -11,6 +11,7 @@ import { endSteps, lingerForChildren, removeSteps } from '../steps/ending.js';
 import { settleUnread } from '../steps/unread.js';
 import { mixId, mixText } from '../tables/hash.js';
 import { FOLLOWED_RETENTION_MS_MIN, type QueueDefaults } from '../types.js';
+import { takeStanding } from '../unique/rivals.js';
 import { setTimer } from './due.js';
 import { awaitsRepair, countEnded, listEnded, unlistEnded } from './ended-lists.js';
 import { firstCounted, groupOverCount } from './eviction-order.js';
@@ -57,7 +58,8 @@ export function end(state: State, job: JobRecord, next: number): void {
   );
   if (job.cohort !== null) state.cohorts.setLive(job.cohort, job.seq, false);
   if (job.key !== null) endInKey(state, job, job.key);
-  if (job.fn.defaults !== null) takeDefaultRetention(job, job.fn.defaults);
+  if (next !== SUCCEEDED) noteUnsuccessful(state, job);
+  if (job.fn.defaults !== null) takeDefaultRetention(state, job, job.fn.defaults);
   if (extras !== null && job.hasSteps) lingerForChildren(state, job);
   if (job.ties !== null) {
     endMember(state, job);
@@ -69,6 +71,7 @@ export function end(state: State, job: JobRecord, next: number): void {
     noteGuestEnding(state, job.seq, endingOf(job));
     if (mustKeep(state, job)) job.flags |= FLAG_KEPT;
   }
+  if (job.fn.keepsEnded) job.flags |= FLAG_KEPT;
   if (extras !== null && job.hasSteps) endSteps(state, job);
   listEnded(state, job);
   state.effects.job(job.seq, 'ended');
@@ -82,9 +85,26 @@ export function end(state: State, job: JobRecord, next: number): void {
   if (group !== null) evictOverCount(state, group);
 }
 
+function noteUnsuccessful(state: State, job: JobRecord): void {
+  if (state.level >= SINCE.overtakenJobs) takeStanding(state, job);
+  const own = job.ownRetentionMs;
+  if (state.level < SINCE.failuresKeepRetention || own < 0 || !awaitsRepair(job)) return;
+  if (own >= (failedRetentionOf(state, job.fn) ?? state.settings.failedRetentionMs)) return;
+  job.ensureExtras().resultRetentionMs = own;
+  job.setOwnRetention(-1);
+}
+
+/** The default of a function for its failed jobs. A definition declares its retention of results there, so that can only be longer. */
+export function failedRetentionOf(state: State, fn: FunctionState): number | undefined {
+  const ms = fn.defaults?.failedRetentionMs;
+  if (state.level < SINCE.failuresKeepRetention || fn.defaultsByHand?.failedRetentionMs !== undefined)
+    return ms;
+  return ms !== undefined && ms >= state.settings.failedRetentionMs ? ms : undefined;
+}
+
 /** Gives an ended job the retention of its function. It then has a timer, because the lists of ended jobs have one retention each. */
-function takeDefaultRetention(job: JobRecord, defaults: QueueDefaults): void {
-  const ms = awaitsRepair(job) ? defaults.failedRetentionMs : defaults.retentionMs;
+function takeDefaultRetention(state: State, job: JobRecord, defaults: QueueDefaults): void {
+  const ms = awaitsRepair(job) ? failedRetentionOf(state, job.fn) : defaults.retentionMs;
   if (ms === undefined || job.ownRetentionMs >= 0) return;
   job.setOwnRetention((job.flags & FLAG_FOREGROUND) === 0 ? ms : Math.max(ms, FOLLOWED_RETENTION_MS_MIN));
   if (job.state !== SUCCEEDED) job.ensureExtras().hasDefaultRetention = true;
@@ -147,6 +167,15 @@ function firstEnded(state: State): number {
 function earlierEnd(state: State, a: number, b: number): number {
   if (a === 0 || b === 0) return a + b;
   return recordOf(state, a).order < recordOf(state, b).order ? a : b;
+}
+
+/** Deletes a job at the end of its retention, unless a restore holds its function. */
+export function expireEnded(state: State, seq: number): void {
+  if (state.restoredWall !== 0) {
+    const job = recordOf(state, seq);
+    if (job.fn.keepsEnded && reviewKept(state, job)) return;
+  }
+  deleteEnded(state, seq);
 }
 
 /** Deletes an ended job and reports it to its watchers. */

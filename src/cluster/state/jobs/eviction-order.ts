@@ -7,8 +7,9 @@ import { type Group, type RetainedJobs, SettledJobs } from './retained.js';
  * Chooses the ended jobs that are deleted when `retainedJobsMax` or `retainedBytesMax` is exceeded. A large group loses its oldest job,
  * so that a busy function does not evict the results of the others.
  *
- * A job that needs attention may be the only record of work that was not done. Such jobs are therefore evicted only if they alone exceed
- * a limit. The other jobs keep half of the limit in any case, so that callers can still read results.
+ * A job that needs attention may be the only record of work that was not done. These limits therefore neither count nor delete it:
+ * see `failure-room.ts`. Below `SINCE.failuresStay`, such jobs are evicted if they alone exceed a limit, and the other jobs keep a part
+ * of that limit.
  */
 
 /** Time after the end of a job in which its caller is expected to fetch the result. */
@@ -34,12 +35,16 @@ export function firstEndedWall(state: State, group: Group): number {
 
 /** Number of ended jobs that count for `retainedJobsMax`. */
 export function endedCount(state: State): number {
-  return state.endedDefault.size + state.endedFailed.size + state.endedCustom.size - state.retained.spared;
+  const { spared, byJobs } = state.retained;
+  const uncounted = spared + (state.level < SINCE.failuresStay ? 0 : byJobs.attention.total);
+  return state.endedDefault.size + state.endedFailed.size + state.endedCustom.size - uncounted;
 }
 
 /** Size of the ended jobs that counts for `retainedBytesMax`. */
 export function endedBytes({ level, retained }: State): number {
-  return retained.byBytes.total - (level < SINCE.attentionEvictedLast ? 0 : retained.files.total);
+  const { byBytes, files } = retained;
+  if (level >= SINCE.failuresStay) return byBytes.others.total + byBytes.settled.total;
+  return byBytes.total - (level < SINCE.attentionEvictedLast ? 0 : files.total);
 }
 
 /** The group that must lose a job now because of `retainedJobsMax`; null: none. */
@@ -80,7 +85,7 @@ function partsOf(
   const { failed, others, attention, settled } = measure;
   const isOlder = level < SINCE.attentionEvictedLast;
   const last = isOlder ? failed : attention;
-  const guarded = last.total > max ? last.largest(functions) : null;
+  const guarded = level < SINCE.failuresStay && last.total > max ? last.largest(functions) : null;
   const rest = others.total + (isOlder ? 0 : settled.total);
   if (rest <= max / (isOlder ? 10 : 2)) return { guarded, rest, largest: null };
   return {
@@ -90,10 +95,11 @@ function partsOf(
   };
 }
 
-/** Size of the blobs that give way to new ones: those of jobs that need attention, beyond `retainedBytesMax`. */
+/** Size of the blobs that give way to new ones: those of jobs that need attention, beyond `retainedBytesMax`. Only at level 10. */
 export function spareBlobBytes({ level, settings, retained }: State): number {
   const max = settings.retainedBytesMax;
-  return level < SINCE.attentionEvictedLast || max === 0 ? 0 : Math.max(0, retained.files.total - max);
+  const givesWay = level >= SINCE.attentionEvictedLast && level < SINCE.failuresStay && max !== 0;
+  return givesWay ? Math.max(0, retained.files.total - max) : 0;
 }
 
 /** The group that must lose a job now because new blobs need the room of its spare ones; null: none. */

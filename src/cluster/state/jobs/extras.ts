@@ -1,5 +1,5 @@
 import { BLOB_REF } from '../blobs/blob-refs.js';
-import { converted, f64, list, optional, text, u32 } from '../encoding/format.js';
+import { converted, f64, list, oneOf, optional, text, u32 } from '../encoding/format.js';
 import { bit, type Fields, flags, record, unless } from '../encoding/record-format.js';
 import { STORED_RETRY } from '../encoding/shared-formats.js';
 import type { BlobRef, JobError, RetryPolicy } from '../types.js';
@@ -45,6 +45,12 @@ export interface Extras {
   hasStoppedKey: boolean;
   /** True if the retention in the row of this ended job is the default of its function. */
   hasDefaultRetention: boolean;
+  /** The own retention of a job whose failure is kept longer, ms; -1: none. A retry puts it back into the row. */
+  resultRetentionMs: number;
+  /** True if an attempt was taken back although its work may have begun. */
+  wasInterrupted: boolean;
+  /** For a job with a unique key that has ended without success: see `unique/rivals.ts`. */
+  standing: 'newest' | 'overtaken' | null;
   /** `repetitionDigestOfJob` from before the first update of the payload or priority; null: there was none. */
   submissionDigest: number | null;
   cancelReason: string;
@@ -88,6 +94,9 @@ export function newExtras(): Extras {
     isFailureAcknowledged: false,
     hasStoppedKey: false,
     hasDefaultRetention: false,
+    resultRetentionMs: -1,
+    wasInterrupted: false,
+    standing: null,
     submissionDigest: null,
     cancelReason: '',
     cancelDueUs: 0,
@@ -165,5 +174,8 @@ export const EXTRAS: Fields<Extras> = record(
     ),
     hasOnceWorker: bit,
     hasStoppedKey: bit,
+    resultRetentionMs: unless(-1, f64),
+    wasInterrupted: bit,
+    standing: unless(null, oneOf('standing', ['newest', 'overtaken'] as const)),
   }),
 );

@@ -49,7 +49,7 @@ function countHash({ hashes }: Group, signature: string, change: 1 | -1): void {
 
 /**
  * Counts the failed jobs by function and error signature. All jobs of a function with one signature are in the same group. Derived
- * from the records and node-local: apply never reads it.
+ * from the records and node-local: apply reads only `FunctionState.unacknowledged`.
  */
 export class FailureGroups {
   readonly #byFunction = new Map<FunctionState, Map<string, Group>>();

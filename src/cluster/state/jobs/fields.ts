@@ -103,7 +103,7 @@ export const FLAG_SPARED = 1024;
 export const FLAG_AHEAD = 1024;
 /** The scheduled job waits for the decision of its cohort. It is in `Cohort.blocked`, whose links are those of M_FN_PREV. */
 export const FLAG_BLOCKED = 2048;
-/** The ended job is stored for its group or its successors. Neither its retention nor the limits on ended jobs apply. */
+/** The ended job is stored for its group, its successors or a restore. Neither its retention nor the limits on ended jobs apply. */
 export const FLAG_KEPT = 4096;
 /** The ended job has changed its list, so it may follow jobs that have ended later. Shares its bit with FLAG_BLOCKED. */
 export const FLAG_MOVED = 2048;

@@ -25,7 +25,6 @@ import { isAtMostOnce } from './retry-policy.js';
  * because a worker gets a reserved job before its start is in the log.
  */
 export function assign(state: State, session: Session, job: JobRecord): void {
-  if (session.cls.isAtMostOnce(job.fn)) job.ensureExtras().hasOnceWorker = true;
   // A shared limit counts no reservations.
   if (session.reserves && !job.fn.flow?.shared && !session.startsAtOnce && !isAtMostOnce(job)) {
     reserve(state, session, job);

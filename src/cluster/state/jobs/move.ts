@@ -1,11 +1,16 @@
 import { IMPORT_KEY_PREFIX } from '../../../shared/base/text/import-key.js';
 import { endInKey, releaseOwner, takeOwner } from '../flow/job-steps.js';
+import { listOf } from '../flow/lanes.js';
+import { reviewKey } from '../flow/review.js';
 import type { FunctionState } from '../functions.js';
 import { FROM_ACCEPTANCE } from '../groups/format.js';
 import { countJob } from '../groups/members.js';
+import { SINCE } from '../levels.js';
 import { repetitionDigestOfJob } from '../repeats/repetition.js';
 import type { State } from '../state.js';
 import { mixText } from '../tables/hash.js';
+import type { PriorityRank } from '../types.js';
+import { overtake } from '../unique/rivals.js';
 import { QUEUED, U_FIELDS, U_OWNER } from './fields.js';
 import { unqueue } from './lifecycle.js';
 import { queue, schedule } from './queueing.js';
@@ -29,11 +34,35 @@ export function isMovable(state: State, job: JobRecord): boolean {
   );
 }
 
-/** Gives a movable job to another function. It keeps its record, and goes to the end of the queue. Invalidates the cursor `job`. */
+/** True if the job that locks the ordered key of this one cannot move. */
+export function isBehindStayer(state: State, { key }: JobRecord): boolean {
+  return key !== null && key.lock !== 0 && !isMovable(state, recordOf(state, key.lock));
+}
+
+/**
+ * False if the move would let a job of an ordered key overtake another one. A key moves from its first job on, so that the rest waits
+ * in the paused queue. A delayed job has no place yet.
+ */
+export function keepsOrder(state: State, job: JobRecord, to: FunctionState): boolean {
+  const { key, fn, seq } = job;
+  if (key === null || !fn.flow!.settings.ordered || state.level < SINCE.overtakenJobs) return true;
+  if (!fn.paused || to.flow?.settings.ordered !== true || (key.lock !== 0 && key.lock !== seq)) return false;
+  if (key.lock === 0 && job.state !== QUEUED) return true;
+  const target = state.keys.find(to.id, key.text);
+  if (target?.hasOvertaken(seq)) return false;
+  if (key.lock === seq) return target === null || target.lock + target.waiting + target.leases === 0;
+  return job.laneEntry === state.lanes.head(listOf(key.id, fn.flow!.firstPriority(key) as PriorityRank));
+}
+
+/**
+ * Gives a movable job to another function. It keeps its record and the lock of its key, and goes to the end of the queue.
+ * Invalidates the cursor `job`.
+ */
 export function moveJob(state: State, job: JobRecord, to: FunctionState): void {
   const { seq, fn: from, key, page, state: was } = job;
   const uniqueKey = job.extras?.uniqueKey ?? '';
   for (const touched of [page, from.page, to.page]) state.pages.touch(touched);
+  const keepsLock = key?.lock === seq && state.level >= SINCE.overtakenJobs;
   const submissionDigest = repetitionDigestOfJob(state, job);
   unqueue(state, job);
   if (job.ties !== null) countJob(state, job, 'live', -1);
@@ -45,10 +74,16 @@ export function moveJob(state: State, job: JobRecord, to: FunctionState): void {
   if (uniqueKey !== '') {
     state.uniqueKeys.remove(mixText(uniqueKey, from.id), seq);
     state.uniqueKeys.add(mixText(uniqueKey, to.id), seq);
+    overtake(state, to, uniqueKey, seq);
   }
   const moved = recordOf(state, seq);
   moved.ensureExtras().submissionDigest = submissionDigest;
   refreshDigest(state, moved);
+  if (keepsLock) {
+    state.keys.rows.touch(moved.key!);
+    moved.key!.lock = seq;
+    reviewKey(state, to, moved.key!);
+  }
   if (was === QUEUED) queue(state, moved);
   else schedule(state, moved);
 }

@@ -12,7 +12,7 @@ import { end } from './ended.js';
 import { CANCELLED, type EXPIRED, FLAG_BLOCKED, QUEUED, SCHEDULED } from './fields.js';
 import { unassign } from './leases.js';
 import { enterState, NOT_STARTED, rank, unqueue } from './lifecycle.js';
-import { type JobRecord, recordOf } from './record.js';
+import { findRecord, type JobRecord, recordOf } from './record.js';
 
 /* Jobs that wait (see lifecycle.ts for all states of a job): scheduled ones for their time, queued ones for a session. */
 
@@ -40,7 +40,7 @@ export function queueAt(state: State, job: JobRecord, dueWall: number): void {
   job.runAtWall = isLater ? dueWall : 0;
   if (isLater) schedule(state, job);
   else queue(state, job);
-  if (job.state === QUEUED) state.effects.job(job.seq, 'queued');
+  if (findRecord(state, job.seq)?.state === QUEUED) state.effects.job(job.seq, 'queued');
 }
 
 /**

@@ -48,6 +48,12 @@ export class RetainedJobs {
     this.#changeSettled(fn, job, jobs);
   }
 
+  /** Size of the jobs of a function that need attention: of their blobs, and of all else. */
+  attentionBytes({ id }: FunctionState, part: 'blobs' | 'inline'): number {
+    const ranking = part === 'blobs' ? this.files : this.byBytes.attention;
+    return ranking.amountOf(id * END_STATES + FAILED - SUCCEEDED);
+  }
+
   #add(part: 'failed' | 'others' | 'attention' | 'settled', key: number, jobs: 1 | -1, bytes: number): void {
     this.byJobs[part].add(key, jobs);
     if (bytes !== 0) this.byBytes[part].add(key, jobs * bytes);
@@ -130,6 +136,10 @@ class Ranking<G extends Group> {
     if (rank === rankOf(before)) return;
     if (before > 0) this.#heap.remove(this.#handles[key]!);
     if (after > 0) this.#handles[key] = this.#heap.add(rank, key);
+  }
+
+  amountOf(key: number): number {
+    return this.#amounts[key] ?? 0;
   }
 
   /** Null if there is no group. */

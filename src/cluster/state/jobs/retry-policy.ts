@@ -44,6 +44,16 @@ export function isAtMostOnce({ extras, fn }: JobRecord): boolean {
   return extras?.hasOnceWorker === true && !outranksWorker(own);
 }
 
+/** True if the work of a job that is not running may have begun since its submission or its latest retry by hand. */
+export function hasBegun(job: JobRecord): boolean {
+  return job.attempt > 0 || job.extras?.wasInterrupted === true;
+}
+
+/** True for a waiting job that has become at most once after an attempt. */
+export function mustNotStart(state: State, job: JobRecord): boolean {
+  return hasBegun(job) && state.level >= SINCE.noSecondStart && isAtMostOnce(job);
+}
+
 function outranksWorker(own: RetryPolicy | null): boolean {
   return isChosen(own, 'maxAttempts') || ((own?.fallbacks ?? 0) & REPEATABLE) !== 0;
 }

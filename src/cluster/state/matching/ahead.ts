@@ -3,7 +3,7 @@ import { FLAG_AHEAD } from '../jobs/fields.js';
 import { reserve } from '../jobs/leases.js';
 import { unqueue } from '../jobs/lifecycle.js';
 import { recordOf } from '../jobs/record.js';
-import { isAtMostOnce } from '../jobs/retry-policy.js';
+import { isAtMostOnce, mustNotStart } from '../jobs/retry-policy.js';
 import type { State } from '../state.js';
 import { matchLater, nextFunction, updateAvailability } from './availability.js';
 import type { Session } from './class.js';
@@ -69,9 +69,13 @@ export function mayFillAhead(state: State, id: number): boolean {
   return fn !== null && fn.flow === null && fn.best() !== -1;
 }
 
-/** False if the job must return to its queue: the queue was paused or has got limits, or a job of a higher priority may be waiting. */
+/**
+ * False if the job must return to its queue: the queue was paused or has got limits or become at most once, or a job of a higher
+ * priority may be waiting.
+ */
 export function mayStartAhead(state: State, seq: number): boolean {
   const job = recordOf(state, seq);
   const { cls } = state.sessions.get(job.session)!;
+  if (mustNotStart(state, job)) return false;
   return !job.fn.isClosed && job.fn.flow === null && cls.firstPriority >= job.priority;
 }

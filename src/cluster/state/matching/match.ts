@@ -2,9 +2,11 @@ import { HOLD } from '../flow/gate.js';
 import { chooseJob } from '../flow/job-steps.js';
 import { admits, nextMember } from '../flow/shared.js';
 import type { FunctionState } from '../functions.js';
+import { refuseSecondStart } from '../jobs/attempts.js';
 import { assign } from '../jobs/leases.js';
 import { unqueue } from '../jobs/lifecycle.js';
 import { type JobRecord, recordOf } from '../jobs/record.js';
+import { mustNotStart } from '../jobs/retry-policy.js';
 import type { State } from '../state.js';
 import { addSweep, SWEEP } from '../sweeps/sweep.js';
 import type { PriorityRank } from '../types.js';
@@ -14,14 +16,22 @@ import type { Session } from './class.js';
 
 /**
  * Assigns a job, which must be in no list. Among the waiting sessions that support its function, the one that has waited longest
- * gets the job. Returns false if no such session waits.
+ * gets the job. Returns false if no such session waits. Otherwise the cursor `job` may be invalid afterwards.
  */
 export function offer(state: State, job: JobRecord): boolean {
   const session = waitingSession(state, job.fn);
   if (session === null) return false;
-  assign(state, session, job);
-  if (session.isPoll) stopPoll(state, session);
+  if (assignOrFail(state, session, job) && session.isPoll) stopPoll(state, session);
   return true;
+}
+
+/** Returns false if the job has failed instead, because it must not start twice. */
+export function assignOrFail(state: State, session: Session, job: JobRecord): boolean {
+  if (session.cls.isAtMostOnce(job.fn)) job.ensureExtras().hasOnceWorker = true;
+  const mayStart = !mustNotStart(state, job);
+  if (mayStart) assign(state, session, job);
+  else refuseSecondStart(state, job);
+  return mayStart;
 }
 
 function waitingSession(state: State, fn: FunctionState): Session | null {
@@ -160,5 +170,5 @@ function isOfferedBy({ cls }: Session): (fn: FunctionState) => boolean {
 function assignWaiting(state: State, session: Session, job: JobRecord): void {
   state.pages.touch(job.page);
   unqueue(state, job);
-  assign(state, session, job);
+  assignOrFail(state, session, job);
 }

@@ -33,7 +33,7 @@ export const SWEEP = {
   unclaimed: 9,
   /** Reviews the keys of a function after a change of its limits. subject: function; cursor: id of the last examined key. */
   reviewKeys: 10,
-  /** Lets the kept members of deleted groups expire. subject: seq of the last member; cursor: last examined seq. */
+  /** Lets the kept jobs of deleted groups and resumed functions expire. subject: seq of the last such job; cursor: last examined seq. */
   releaseKept: 11,
 } as const;
 

@@ -33,7 +33,7 @@ export interface BulkOptions extends CallOptions {
 export interface BulkResult {
   /** Number of changed jobs. In a dry run: of selected jobs. */
   readonly changed: number;
-  /** Number of selected jobs that no longer matched, or whose unique key was in use. */
+  /** Number of selected jobs that no longer matched, or to which the change does not apply. */
   readonly skipped: number;
   /** False if the answer of a step was lost, for example with its node. `changed` may then be too low. */
   readonly isExact: boolean;

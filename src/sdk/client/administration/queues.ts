@@ -107,14 +107,14 @@ export class Queues {
     return unary(this.#calls, QueueServiceService.pauseQueue, request, options, 'repeatable');
   }
 
-  /** Resumes a paused queue. */
+  /** Resumes a paused queue. Rejects with WRONG_STATE between `pauseAll` and `resumeAll`. */
   resume(fn: string | JobDefinition, options: CallOptions = {}): Promise<Change> {
     warnOfUnknown('queues.resume', options, CALL_OPTIONS);
     const request = { namespace: this.#namespace, function: functionName(fn) };
     return unary(this.#calls, QueueServiceService.resumeQueue, request, options, 'repeatable');
   }
 
-  /** Pauses the queues of the namespace that exist and are not paused (feature level 10). Resolves as `resumeRestored` does. */
+  /** Pauses the queues of the namespace that are not paused, and each new one until `resumeAll`. Resolves as `resumeRestored` does. */
   pauseAll(
     options: CallOptions = {},
   ): Promise<Change & { readonly queues: number; readonly isExact: boolean }> {

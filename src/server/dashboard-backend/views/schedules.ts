@@ -1,4 +1,5 @@
 import { SINCE } from '../../../cluster/state/levels.js';
+import { skipReason } from '../../../cluster/state/limits.js';
 import type { ScheduleView } from '../../../cluster/state/types.js';
 import { formatCalendar } from '../../../shared/base/time/calendar.js';
 import { timingText } from '../../../shared/base/time/cron-timing.js';
@@ -70,7 +71,7 @@ function scheduleRow({ core, board, audience }: ViewContext, schedule: ScheduleV
     fired,
     missed,
     skipped: skipped + overlapped,
-    skippedBy: skippedBy || (overlapped > 0 ? 'an unfinished earlier job' : ''),
+    skippedBy: skipReason(skippedBy) || (overlapped > 0 ? 'an unfinished earlier job' : ''),
     actions: [
       ...audience.offer('runSchedules', schedule, ...controls),
       ...audience.offer('cancel', schedule, 'delete-schedule'),

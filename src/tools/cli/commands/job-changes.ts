@@ -1,3 +1,4 @@
+import { WHY_NOT_RETRIED } from '../../../cluster/node/contract/bulk.js';
 import { BULK_STATES, type BulkAction, bulkStatesOf } from '../../../cluster/state/types.js';
 import { hasNewCondition } from '../../../sdk/client/administration/job-filter.js';
 import type {
@@ -42,16 +43,20 @@ const TEXTS: Record<BulkAction | 'move', { readonly done: string; readonly whySk
   cancel: { done: 'cancelled or asked to stop', whySkipped: 'state changed in the meantime' },
   retry: {
     done: 'queued again',
-    whySkipped:
-      'unique key in use, condition not met, undo started, parent has continued, or state changed in the meantime',
+    whySkipped: WHY_NOT_RETRIED,
   },
   delete: { done: 'deleted', whySkipped: 'parent unfinished, or retried or deleted in the meantime' },
   acknowledge: { done: 'acknowledged', whySkipped: 'acknowledged, retried or deleted in the meantime' },
   move: {
     done: 'moved',
     whySkipped:
-      'taken by a worker, unique key in use, cost above the shared limit, or with steps, a group, conditions, successors, a schedule or a window',
+      'taken by a worker, unique key in use, cost above the shared limit, kept back by the order of its key, or with steps, a group, conditions, successors, a schedule or a window',
   },
+};
+
+const HINTS = {
+  retry: '"gearmesh jobs list" shows them. Check each one, and retry it by its id or acknowledge it',
+  move: '"gearmesh jobs list" shows them. Repeat the move when they can be moved, or let them run at the old function',
 };
 
 export function cancelCommand(context: CliContext): CliCommand {
@@ -87,11 +92,15 @@ export function cancelCommand(context: CliContext): CliCommand {
     });
 }
 
+const RETRY_NOTES = `Without an id, the command skips an at-most-once job that has started, and a job that a newer one of its ordered key or
+unique key has overtaken. Check such a job, and retry it by its id or acknowledge it. Exit code 7: jobs were skipped.`;
+
 export function retryCommand(context: CliContext): CliCommand {
   return changeCommand(
     'retry',
-    'Retry jobs that failed, were cancelled or expired. With --state scheduled, end the backoff of jobs.',
+    'Retry failed jobs, or cancelled and expired ones by their id or --state. With --state scheduled, end the backoff of jobs.',
   )
+    .note(RETRY_NOTES)
     .example('gearmesh jobs retry 01JZ0000000000000000000000', 'Retry a job')
     .example('gearmesh jobs retry --function reverse --state failed', 'Retry all failed jobs of a function')
     .example(
@@ -148,6 +157,9 @@ export function moveCommand(context: CliContext): CliCommand {
     'Give the scheduled and queued jobs of a function to another one. The jobs keep their ids.',
   ).option('--to <NAME>', 'New function of the jobs. Required, like --function.');
   return addClusterFlags(addFilterFlags(move, ['scheduled', 'queued']))
+    .note(
+      'If the keys of the function are ordered, pause it first, and make the new one ordered too. Exit code 7: jobs were skipped.',
+    )
     .option('--dry-run', 'Print the number of selected jobs, and change nothing.')
     .example('gearmesh jobs move --function mail.sned --to mail.send', 'Correct the function of waiting jobs')
     .action((flags: ChangeFlags & { readonly to?: string }) => {
@@ -238,7 +250,8 @@ async function change(
     } else if (flags.dryRun) {
       const { state, unacknowledged } = await client.get(id, { signal });
       const { name } = action;
-      const changed = Number(name === 'acknowledge' ? unacknowledged : BULK_STATES[name].includes(state));
+      const applies = bulkStatesOf(name).includes(state) && (name !== 'retry' || state !== 'scheduled');
+      const changed = Number(name === 'acknowledge' ? unacknowledged : applies);
       printTotals(context, flags, action, { changed, skipped: 0, isExact: true, revision: '' });
     } else {
       const { revision } = await action.one(client, id, signal);
@@ -321,12 +334,19 @@ function printTotals(
       dry_run: dryRun,
       jobs_remain: remains,
     });
-    return;
+  } else {
+    const { done, whySkipped } = TEXTS[name];
+    const others = skipped === 0 ? '' : `; ${skipped} skipped (${whySkipped})`;
+    print(
+      context,
+      `${isExact ? '' : 'at least '}${counted(changed, 'job')} ${dryRun ? 'would be ' : ''}${done}${others}`,
+    );
   }
-  const { done, whySkipped } = TEXTS[name];
-  const others = skipped === 0 ? '' : `; ${skipped} skipped (${whySkipped})`;
-  print(
-    context,
-    `${isExact ? '' : 'at least '}${counted(changed, 'job')} ${dryRun ? 'would be ' : ''}${done}${others}`,
-  );
+  // The jobs that the other actions skip have ended or are gone, which is what those actions are for.
+  if (skipped > 0 && !dryRun && (name === 'retry' || name === 'move'))
+    throw new CliError(
+      'CONFLICT',
+      `${counted(skipped, 'job was', 'jobs were')} not ${TEXTS[name].done}`,
+      HINTS[name],
+    );
 }

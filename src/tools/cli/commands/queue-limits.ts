@@ -44,7 +44,7 @@ export function limitCommand(context: CliContext): CliCommand {
     .option('--no-stop-after-failure', 'Turn --stop-after-failure off.')
     .option(
       '--jobs-max <N>',
-      'Reject submissions of all priorities while this many jobs are unfinished.',
+      'Reject submissions of all priorities while this many jobs are unfinished, or failed and unacknowledged.',
       countLimit,
     );
   return addClusterFlags(addCreateFlag(limit))

@@ -143,7 +143,10 @@ interface PauseFlags extends CreateFlags {
 function pauseCommand(context: CliContext): CliCommand {
   const pause = command('pause', 'Pause a queue: no more jobs of the function start. Running jobs continue.')
     .argument('[function]', 'Function of the queue. Required without --all.')
-    .option('--all', 'Pause all queues of the namespace. Queues that are created later are not paused.');
+    .option(
+      '--all',
+      'Pause all queues of the namespace, and each new one until "gearmesh queues resume --all".',
+    );
   return addClusterFlags(addCreateFlag(pause))
     .example('gearmesh queues pause reverse', 'Pause the queue of "reverse"')
     .action((fn: string | undefined, flags: PauseFlags) => {
@@ -184,7 +187,7 @@ function setSeveral(
 ): Promise<void> {
   return withClient(context, flags, async (client) => {
     const { queues, revision, isExact } = await client.queues[name]({ signal: context.signal });
-    const done = name === 'pauseAll' ? 'paused; queues that are created later are not paused' : 'resumed';
+    const done = name === 'pauseAll' ? 'paused' : 'resumed';
     if (flags.json) printJson(context, { queues, revision, exact: isExact });
     else print(context, `${isExact ? '' : 'at least '}${counted(queues, 'queue')} ${done}`);
   });
@@ -258,7 +261,7 @@ const DROP_NOTES = 'If the function is used again, it gets a new queue without l
 
 function dropCommand(context: CliContext): CliCommand {
   const summary =
-    'Delete a queue with its ended jobs, counters, limits and defaults. The queue must have no workers and no unfinished jobs.';
+    'Delete a queue with its ended jobs, counters, limits and defaults. The queue must have no workers, unfinished jobs or unacknowledged failures.';
   return addClusterFlags(command('drop', summary).argument('<function>', 'Function of the queue.'))
     .note(DROP_NOTES)
     .example(

@@ -37,7 +37,11 @@ export function addOptionFlags(command: CliCommand): CliCommand {
       'Never start the job twice: it has one attempt, and fails if that is interrupted.',
     )
     .option('--run-timeout <DURATION>', 'Longest duration of an attempt.', duration)
-    .option('--keep <DURATION>', 'How long the job and its result are kept after the job ends.', duration)
+    .option(
+      '--keep <DURATION>',
+      'How long the job and its result are kept after the job ends. It never shortens the retention of a failure.',
+      duration,
+    )
     .option('--content-type <TYPE>', 'Media type of the payload.')
     .option(
       '-m, --meta <KEY=VALUE>',

@@ -92,7 +92,8 @@ function fieldsOf(job: JobInfo, formats: Formats): Record<string, string> {
     priority: job.priority,
     retries: retryText(job.retry),
     'run timeout': runTimeoutMs && showMs(runTimeoutMs),
-    'kept for': resultRetentionMs !== undefined && showMs(resultRetentionMs),
+    // A failure may be kept longer than the result.
+    'kept for': state !== 'failed' && resultRetentionMs !== undefined && showMs(resultRetentionMs),
     foreground: job.foreground && 'yes',
     metadata: Object.keys(job.metadata).length > 0 && JSON.stringify(job.metadata),
     traceparent: job.traceparent,

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { CommandBuffer } from '../../../../src/cluster/node/proposals/command-buffer.js';
 import { ProposalQueue } from '../../../../src/cluster/node/proposals/proposal-queue.js';
 import { waiters } from '../../../../src/cluster/state/commands/jobs.js';
-import { pause } from '../../../../src/cluster/state/commands/queues.js';
+import { pause } from '../../../../src/cluster/state/commands/pauses.js';
 import { createBatchBuilder } from '../../../../src/cluster/state/encoding/batch-builder.js';
 import { NO_EFFECTS } from '../../../../src/cluster/state/index.js';
 import { SILENT_LOG } from '../../../../src/shared/base/log.js';

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { type Proposal, ProposalQueue } from '../../../../src/cluster/node/proposals/proposal-queue.js';
 import { LocalEffects } from '../../../../src/cluster/node/serving/local-effects.js';
-import { pause } from '../../../../src/cluster/state/commands/queues.js';
+import { pause } from '../../../../src/cluster/state/commands/pauses.js';
 import { createBatchBuilder } from '../../../../src/cluster/state/encoding/batch-builder.js';
 import type { GearmeshError } from '../../../../src/cluster/state/errors.js';
 import { NO_EFFECTS } from '../../../../src/cluster/state/index.js';

@@ -21,7 +21,7 @@ type Fields = Partial<Parameters<typeof changeJobs>[0]>;
 
 function change(f: CoreFixture, action: BulkAction, seqs: number[], fields: Fields = {}): RecordedEffects {
   const conditions = {
-    states: BULK_STATES[action],
+    states: action === 'retry' ? (['failed', 'cancelled'] as const) : BULK_STATES[action],
     revisionMax: f.core.appliedIndex,
     errorCode: '',
     errorSignature: '',

@@ -180,10 +180,11 @@ export class CoreChecker {
     ).toBeLessThanOrEqual(this.#endedMax(jobs) + (this.#core.nextDue().hasWork ? 100 : 0));
   }
 
-  /** Failed jobs may fill the limit, and leave half of it to the others. */
+  /** Unacknowledged failures do not count. Below that level, failed jobs may fill the limit, and leave half of it to the others. */
   #endedMax(jobs: readonly JobView[]): number {
     const max = this.#core.settings.retainedJobsMax;
     if (this.#core.level < SINCE.failedEvictedLast) return max;
+    if (this.#core.level >= SINCE.failuresStay) return max + jobs.filter((job) => job.unacknowledged).length;
     return Math.max(max, Math.min(max, jobs.filter(({ state }) => state === 'failed').length) + max / 2);
   }
 

@@ -1,10 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { CleanUp } from '../../../../src/cluster/node/engine/clean-up.js';
 import { queueFlow } from '../../../../src/cluster/state/commands/flow.js';
-import { acknowledgeJob } from '../../../../src/cluster/state/commands/jobs.js';
+import { acknowledgeJob, retry } from '../../../../src/cluster/state/commands/jobs.js';
 import type { Settings } from '../../../../src/cluster/state/index.js';
 import { missingJob } from '../../../../src/cluster/state/jobs/evictions.js';
 import { SINCE } from '../../../../src/cluster/state/levels.js';
+import { limitReached } from '../../../../src/cluster/state/limits.js';
+import { restored } from './failure-fixture.js';
 import { blob, CoreFixture, complete, fail } from './fixture.js';
 
 const MINUTE = 60_000;
@@ -23,11 +25,11 @@ function run(f: CoreFixture, name: string, count: number, end: 'succeed' | 'fail
   const session = f.open(1_000, [name]);
   const seqs = Array.from({ length: count }, () => {
     const seq = f.submit({ function: name, payload: Buffer.alloc(bytes) });
-    f.outcome(session, end === 'fail' ? fail(seq, f.token(seq)) : complete(seq, f.token(seq), ''));
+    if (seq !== 0) f.outcome(session, end === 'fail' ? fail(seq, f.token(seq)) : complete(seq, f.token(seq), ''));
     return seq;
   });
   f.do((b) => b.sessionClose(session, 1));
-  return seqs;
+  return seqs.filter(Boolean);
 }
 
 function acknowledge(f: CoreFixture, seqs: readonly number[]): void {
@@ -141,6 +143,92 @@ describe('only jobs that need attention are protected', () => {
   });
 });
 
+describe('an unacknowledged failure stays for its whole retention', () => {
+  const refusalOf = (f: CoreFixture, spec = {}): string => f.trySubmit({ function: 'mail', ...spec }).limit;
+
+  it('above both limits, and takes no room from results', () => {
+    const f = cluster({ retainedJobsMax: 100, retainedBytesMax: 100_000 }, SINCE.failuresStay);
+    const results = run(f, 'report', 100, 'succeed', 900);
+    const failed = ['mail', 'invoice', 'sms'].flatMap((name) => run(f, name, 90, 'fail', 900));
+    f.advance(DAY - 1);
+    for (const one of [restored(f), f]) {
+      expect([kept(one, failed, results), counted(one)]).toEqual([[270, 100], []]);
+      one.advance(6 * DAY);
+      expect(kept(one, failed)).toEqual([270]);
+      one.advance(1);
+      expect(kept(one, failed)).toEqual([0]);
+    }
+  });
+
+  it('also across the raise of the level, and until it is acknowledged', () => {
+    const f = cluster({ retainedJobsMax: 10 }, LEVEL);
+    const failed = run(f, 'mail', 10, 'fail');
+    f.do((b) => b.level(SINCE.failuresStay));
+    failed.push(...run(f, 'mail', 20, 'fail'));
+    expect(kept(f, failed)).toEqual([30]);
+    acknowledge(f, failed.slice(0, 15));
+    f.ticks();
+    expect(kept(f, failed, failed.slice(5))).toEqual([25, 25]);
+  });
+
+  it.each([
+    ['limits.jobs-per-function-max', { jobsPerFunctionMax: 5, jobsMax: 5 }, 0],
+    ['queue-jobs-max', {}, 5],
+    ['limits.retained-bytes-max', { retainedBytesMax: 5_000 }, 0],
+  ])('and counts for %s of its own function only', (name, settings, queueMax) => {
+    const f = cluster(settings, SINCE.failuresStay);
+    f.do((b) => b.queueLimits('default', 'mail', [queueMax, queueMax, queueMax]));
+    const failed = run(f, 'mail', 5, 'fail', 1_000);
+    for (const one of [restored(f), f]) {
+      const error = limitReached(refusalOf(one) as never, 5);
+      expect(error.metadata.limit).toBe(name);
+      expect(error.message).toContain('retry, acknowledge or delete them');
+      expect(refusalOf(one, { function: 'other' })).toBe('');
+      const again = one.do((b) =>
+        retry({ namespace: 'default', id: one.core.job(failed[0]!)!.id }).encode(b),
+      );
+      expect(again.results.get(0)!.refusal).toBeNull();
+      acknowledge(one, [failed[1]!]);
+      expect(refusalOf(one)).toBe('');
+    }
+  });
+
+  it('and counts for a submission of several jobs', () => {
+    const f = cluster({ jobsPerFunctionMax: 5 }, SINCE.failuresStay);
+    run(f, 'mail', 3, 'fail');
+    const limits = (count: number): string[] => {
+      const specs = Array.from({ length: count }, () => f.spec({ function: 'mail' }));
+      return [...f.do((b) => b.submitAll('default', specs)).submissions.values()].map(({ limit }) => limit);
+    };
+    expect(limits(3).at(-1)).toBe('jobsPerFunctionMax+failures');
+    expect(limits(2)).toEqual(['', '']);
+  });
+
+  it('with its file, which leaves room for the files of other functions', () => {
+    const f = cluster({ retainedBytesMax: 2_500_000, blobsTotalBytesMax: 10_000_000 }, SINCE.failuresStay);
+    const session = f.open(1_000, ['mail']);
+    const failed = Array.from({ length: 10 }, (_, i) => {
+      const seq = f.submit({ function: 'mail', payloadBlob: blob(i) });
+      if (seq !== 0) f.outcome(session, fail(seq, f.token(seq)));
+      return seq;
+    }).filter(Boolean);
+    const others = Array.from({ length: 10 }, (_, i) => f.submit({ payloadBlob: blob(10 + i) })).filter(
+      Boolean,
+    );
+    f.advance(DAY);
+    expect([failed.length, ...kept(f, failed, others), refusalOf(f)]).toEqual([5, 5, 5, '']);
+  });
+
+  it('and keeps its queue from being dropped', () => {
+    const f = cluster({}, SINCE.failuresStay);
+    const failed = run(f, 'mail', 2, 'fail');
+    const drop = () => f.do((b) => b.queueDrop('default', 'mail')).results.get(0);
+    expect(drop()).toMatchObject({ refusal: 'WRONG_STATE', limit: 'failures', value: 2 });
+    acknowledge(f, failed);
+    expect(drop()).toMatchObject({ refusal: null, value: 2 });
+  });
+});
+
 it('a job that needs attention keeps its file until a new file needs the room', () => {
   const f = cluster({ retainedBytesMax: 2_500_000, blobsTotalBytesMax: 10_000_000 }, LEVEL);
   const session = f.open(1_000, ['resize']);
@@ -215,22 +303,25 @@ it('old results are evicted before fresh ones, except those of a small function'
   expect(kept(f, nightly, old, [...burst, ...more])).toEqual([2, 9, 289]);
 });
 
-it.each([SINCE.failedEvictedLast, LEVEL])('a restored replica evicts the same jobs at level %i', (level) => {
-  const f = cluster({ retainedJobsMax: 30, retainedBytesMax: 9_000 }, level);
-  const work = (one: CoreFixture): void => {
-    for (let i = 0; i < 30; i++) {
-      const seqs = run(one, `f${i % 7}`, 1 + (i % 5), i % 3 === 0 ? 'fail' : 'succeed', 40 * i);
-      if (i % 9 === 0) acknowledge(one, seqs.slice(1).reverse());
-      one.advance(11_000);
-    }
-  };
-  work(f);
-  const copy = f.replica();
-  expect(copy.core.evictions).toEqual(f.core.evictions);
-  for (const one of [f, copy]) work(one);
-  expect(counted(f).length).toBeGreaterThan(2);
-  expect(copy.core.stateHash()).toBe(f.core.stateHash());
-});
+it.each([SINCE.failedEvictedLast, LEVEL, SINCE.failuresStay])(
+  'a restored replica evicts the same jobs at level %i',
+  (level) => {
+    const f = cluster({ retainedJobsMax: 30, retainedBytesMax: 9_000 }, level);
+    const work = (one: CoreFixture): void => {
+      for (let i = 0; i < 30; i++) {
+        const seqs = run(one, `f${i % 7}`, 1 + (i % 5), i % 3 === 0 ? 'fail' : 'succeed', 40 * i);
+        if (i % 9 === 0) acknowledge(one, seqs.slice(1).reverse());
+        one.advance(11_000);
+      }
+    };
+    work(f);
+    const copy = f.replica();
+    expect(copy.core.evictions).toEqual(f.core.evictions);
+    for (const one of [f, copy]) work(one);
+    expect(counted(f).length).toBeGreaterThan(level < SINCE.failuresStay ? 2 : 1);
+    expect(copy.core.stateHash()).toBe(f.core.stateHash());
+  },
+);
 
 it('NOT_FOUND names a limit for a week after its latest eviction', () => {
   const f = cluster({ retainedJobsMax: 2 });

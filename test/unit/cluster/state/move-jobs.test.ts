@@ -1,13 +1,14 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { moveJobs } from '../../../../src/cluster/state/commands/move-jobs.js';
-import { pause, pauseAll, queueLimits } from '../../../../src/cluster/state/commands/queues.js';
+import { pause, pauseAll } from '../../../../src/cluster/state/commands/pauses.js';
+import { queueLimits } from '../../../../src/cluster/state/commands/queues.js';
 import { SINCE } from '../../../../src/cluster/state/levels.js';
 import type { Relations, Settings } from '../../../../src/cluster/state/types.js';
 import { IMPORT_KEY_PREFIX } from '../../../../src/shared/base/text/import-key.js';
 import { flowViolations } from '../../../simulator/flow-invariants.js';
 import { atRepairLevel, failure, restored, run } from './failure-fixture.js';
 import { asFunction, type CoreFixture } from './fixture.js';
-import { idOf, settle, submitKeys, take } from './flow-fixture.js';
+import { assigned, idOf, settle, submitKeys, take } from './flow-fixture.js';
 
 const namespace = 'default';
 const NO_RELATIONS: Relations = { groupId: '', after: [], unique: null, readable: null, writable: null };
@@ -111,5 +112,85 @@ it('rule: pause of all queues - its end leaves the other pauses', () => {
     expect(paused(one)).toEqual(['before', 'f', 'later']);
     expect(run(one, pauseAll({ namespace, paused: false })).value).toBe(1);
     expect(paused(one)).toEqual(['before', 'later']);
+  }
+});
+
+describe('a move keeps the order of a key', () => {
+  function ordered(flow = {}): CoreFixture {
+    const f = fixture({ initialBackoffMs: 60_000 });
+    f.do((b) => {
+      b.level(SINCE.overtakenJobs);
+      for (const fn of ['f', 'g']) b.queueFlow(namespace, fn, { ordered: true, ...flow });
+    });
+    return f;
+  }
+
+  function pauseAndMove(f: CoreFixture, ...seqs: number[]): string {
+    run(f, pause({ namespace, fn: 'f', paused: true }));
+    move(f, ...seqs);
+    for (const one of [restored(f), f]) expect(flowViolations(one.core)).toEqual([]);
+    return functionsOf(f);
+  }
+
+  it('whose first job is in backoff', () => {
+    const f = ordered();
+    submitKeys(f, 'aaa');
+    take(f, 1);
+    settle(f, 1, failure('down', undefined, true));
+    expect(pauseAndMove(f, 1, 2, 3)).toBe('ggg');
+    for (const one of [restored(f), f]) {
+      expect(one.core.heldTokens(one.open(9, [asFunction('g')]))).toEqual([]);
+      expect([assigned(one.advance(60_000)), settle(one, 1), settle(one, 2)]).toEqual([[1], [2], [3]]);
+    }
+  });
+
+  it.each([false, true])('or leaves it behind its first job, which runs or has failed (%s)', (hasFailed) => {
+    const f = ordered({ stopAfterFailure: true });
+    submitKeys(f, 'aab-');
+    take(f, 1);
+    if (hasFailed) settle(f, 1, failure('down'));
+    expect(pauseAndMove(f, 1, 2, 3, 4)).toBe('ffgg');
+  });
+
+  it('or leaves it behind a job that cannot move, or that was not selected', () => {
+    const f = ordered();
+    for (const spec of [{}, windowed('event'), {}]) f.submit({ key: 'a', ...spec });
+    submitKeys(f, 'bb');
+    expect(pauseAndMove(f, 1, 2, 3, 5)).toBe('gffff');
+  });
+
+  it('or leaves it behind, if the new function has a newer event', () => {
+    const f = ordered();
+    submitKeys(f, 'ab');
+    f.submit({ function: 'g', key: 'a' });
+    expect(pauseAndMove(f, 1, 2)).toBe('fgg');
+  });
+
+  it('or leaves it behind, if the old queue runs or the new one has no order', () => {
+    const f = ordered();
+    submitKeys(f, 'a-');
+    move(f, 1, 2);
+    f.do((b) => b.queueFlow(namespace, 'g', { ordered: false }));
+    expect(pauseAndMove(f, 1)).toBe('fg');
+  });
+});
+
+it('nothing of a paused namespace starts until all its queues are resumed', () => {
+  const f = fixture();
+  f.do((b) => b.level(SINCE.pausedNamespaces));
+  f.schedule({}, { function: 'nightly' });
+  run(f, pauseAll({ namespace, paused: true }));
+  for (const one of [restored(f), f]) {
+    one.advance(60_000);
+    one.submit({ function: 'new' });
+    const session = one.open(9, ['nightly', 'new']);
+    expect(run(one, pause({ namespace, fn: 'new', paused: false })).refusal).toBe('WRONG_STATE');
+    expect(one.core.heldTokens(session)).toEqual([]);
+    one.trySubmit({}, 'other');
+    expect(one.core.heldTokens(one.open(9, ['f'], true, 'other'))).toHaveLength(1);
+    expect(run(one, pauseAll({ namespace, paused: false })).value).toBe(3);
+    expect(one.core.heldTokens(session)).toHaveLength(2);
+    one.submit({ function: 'later' });
+    expect(one.core.queue(namespace, 'later')!.paused).toBe(false);
   }
 });

@@ -4,7 +4,8 @@ import type { Command } from '../../../../src/cluster/state/commands/declare.js'
 import { keyFlow, queueFlow } from '../../../../src/cluster/state/commands/flow.js';
 import { leaseRequest } from '../../../../src/cluster/state/commands/leases.js';
 import { moveJobs } from '../../../../src/cluster/state/commands/move-jobs.js';
-import { declareDefaults, pause, queueDefaults } from '../../../../src/cluster/state/commands/queues.js';
+import { pause } from '../../../../src/cluster/state/commands/pauses.js';
+import { declareDefaults, queueDefaults } from '../../../../src/cluster/state/commands/queues.js';
 import { sessionFunctions } from '../../../../src/cluster/state/commands/sessions.js';
 import { sharedLimitSet } from '../../../../src/cluster/state/commands/shared-limits.js';
 import { SUPPORTED_LEVEL } from '../../../../src/cluster/state/levels.js';

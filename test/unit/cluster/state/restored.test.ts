@@ -1,6 +1,7 @@
 /** Goal: the state of a backup becomes a cluster that repeats no number, and starts no job until an operator allows it. */
 import { describe, expect, it } from 'vitest';
-import { noteBackup, noteFollow, resumeRestored } from '../../../../src/cluster/state/commands/backups.js';
+import { noteBackup, noteFollow } from '../../../../src/cluster/state/commands/backups.js';
+import { pauseAll, resumeRestored } from '../../../../src/cluster/state/commands/pauses.js';
 import {
   encodeEntry,
   entryWall,
@@ -272,4 +273,50 @@ it('an open group keeps the rest of its idle timeout after a restore', () => {
 
 it('the time of an entry is read without applying it', () => {
   expect([encodeEntry(1, 2, []), Buffer.alloc(0)].map(entryWall)).toEqual([2, null]);
+});
+
+describe('no retention runs while a restore holds a queue', () => {
+  function withEndedJobs(): { f: CoreFixture; seqs: number[] } {
+    const before = atNewestLevel();
+    const session = before.open(9, ['f', 'g', 'paused']);
+    createGroup(before, 'order');
+    const seqs = [{}, { retentionMs: HOUR }, { function: 'g' }, { function: 'paused' }].map((spec) =>
+      before.submit(spec),
+    );
+    seqs.push(member(before, 'order'));
+    for (const seq of seqs) before.outcome(session, complete(seq, before.token(seq)));
+    onGroup(before, 'close', 'order');
+    seqs.push(before.submit({ function: 'h', retentionMs: 0, startDeadlineWall: before.wall + HOUR }));
+    before.do((b) => b.pause('default', 'paused', true));
+    const f = restored(before, before.wall + 10 * DAY);
+    f.advance(DAY);
+    return { f, seqs };
+  }
+
+  const stored = (f: CoreFixture, seqs: number[]): number[] =>
+    seqs.map((seq) => Number(f.state(seq) !== 'gone'));
+
+  it('for its jobs and groups, until it is resumed', () => {
+    const { f, seqs } = withEndedJobs();
+    expect([stored(f, seqs), groupState(f, 'order')]).toEqual([[1, 1, 1, 1, 1, 1], 'succeeded']);
+    const copy = f.replica();
+    for (const one of [copy, f]) {
+      one.do((b) => b.pause('default', 'g', false));
+      one.ticks();
+      expect(stored(one, seqs)).toEqual([1, 1, 0, 1, 1, 1]);
+      resume(one);
+      one.advance(DAY);
+      expect([stored(one, seqs), one.core.counts().groups.succeeded]).toEqual([[0, 0, 0, 0, 0, 0], 0]);
+    }
+    expect(copy.core.stateHash()).toBe(f.core.stateHash());
+  });
+
+  it('and its end starts nothing in a paused namespace', () => {
+    const { f } = withEndedJobs();
+    const setAll = (paused: boolean) => f.do((b) => pauseAll({ namespace: 'default', paused }).encode(b));
+    setAll(true);
+    expect([resume(f), f.core.queue('default', 'f')!.paused]).toEqual([0, true]);
+    setAll(false);
+    expect(['f', 'paused'].map((name) => f.core.queue('default', name)!.paused)).toEqual([false, true]);
+  });
 });

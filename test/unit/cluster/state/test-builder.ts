@@ -4,6 +4,7 @@ import type { Command, FieldsOf } from '../../../../src/cluster/state/commands/d
 import * as flow from '../../../../src/cluster/state/commands/flow.js';
 import * as jobs from '../../../../src/cluster/state/commands/jobs.js';
 import * as leases from '../../../../src/cluster/state/commands/leases.js';
+import { pause } from '../../../../src/cluster/state/commands/pauses.js';
 import * as queues from '../../../../src/cluster/state/commands/queues.js';
 import { scheduleAct } from '../../../../src/cluster/state/commands/schedule-act.js';
 import { scheduleApply } from '../../../../src/cluster/state/commands/schedule-apply.js';
@@ -52,7 +53,7 @@ const SHORT_FORMS = {
   delete: (namespace: string, id: string) => jobs.deleteJob({ namespace, id }),
   waiters: (changes: ReadonlyMap<number, number>) =>
     jobs.waiters(Array.from(changes, ([seq, change]) => ({ seq, change }))),
-  pause: (namespace: string, fn: string, paused: boolean) => queues.pause({ namespace, fn, paused }),
+  pause: (namespace: string, fn: string, paused: boolean) => pause({ namespace, fn, paused }),
   purge: (namespace: string, fn: string, states: readonly JobState[]) =>
     queues.purge({ namespace, fn, states }),
   queueLimits: (namespace: string, fn: string, jobsMax: readonly [number, number, number]) =>

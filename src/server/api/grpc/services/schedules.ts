@@ -13,7 +13,7 @@ import {
 } from '../../../../../proto/gen/gearmesh/v1/schedule.js';
 import { inDoubt } from '../../../../cluster/node/operations/in-doubt.js';
 import { GearmeshError } from '../../../../cluster/state/errors.js';
-import { type Limit, limitName } from '../../../../cluster/state/limits.js';
+import { skipReason } from '../../../../cluster/state/limits.js';
 import type { JobSpec, ScheduleView } from '../../../../cluster/state/types.js';
 import { gearmanHandle } from '../../../../shared/base/gearman-handle.js';
 import {
@@ -225,9 +225,4 @@ function toSchedule(schedule: ScheduleView, view: ViewKind, cluster: string): Sc
     set: schedule.set,
     name: schedule.name,
   };
-}
-
-/** `skippedBy` is the internal name of a limit, or an error code. Returns the public name of the limit, or the code. */
-function skipReason(skippedBy: string): string {
-  return /^[a-z]/.test(skippedBy) ? limitName(skippedBy as Limit) : skippedBy;
 }

@@ -1,9 +1,11 @@
-import type { ChangeJobsRequest, JobAction } from '../../../../../proto/gen/gearmesh/v1/job.js';
+import { type ChangeJobsRequest, JobAction } from '../../../../../proto/gen/gearmesh/v1/job.js';
+import { WHY_NOT_RETRIED } from '../../../../cluster/node/contract/bulk.js';
 import { GearmeshError } from '../../../../cluster/state/errors.js';
+import { counted } from '../../../../shared/base/text/phrases.js';
 import { changeJobs } from '../../common/calls/change-jobs.js';
 import { admitSteps, type Handler } from './call.js';
 import { FILTER_OPTIONS, readSelection } from './filter.js';
-import { json } from './responses.js';
+import { errorBody, json } from './responses.js';
 
 export const BULK_OPTIONS = [...FILTER_OPTIONS, 'dry-run', 'as-of', 'page', 'wait'];
 
@@ -40,6 +42,14 @@ export function bulk(action: JobAction): Handler {
       if (pageToken !== '' && (!options.has('wait') || hasTime() || pageToken.length > TOKEN_LENGTH_MAX))
         continue;
       const totals = { changed, skipped, as_of: asOf, revision, next: next(pageToken) };
+      if (action === JobAction.RETRY && pageToken === '' && skipped > 0 && !request.dryRun) {
+        const message = `${counted(changed, 'job')} queued again, and ${skipped} skipped: ${WHY_NOT_RETRIED}`;
+        const error = new GearmeshError('WRONG_STATE', {
+          message,
+          outcome: changed > 0 ? 'UNKNOWN' : 'NOT_APPLIED',
+        });
+        return json(409, { ...errorBody(error), ...totals });
+      }
       return json(pageToken === '' ? 200 : 202, totals);
     }
   };
