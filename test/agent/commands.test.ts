@@ -104,6 +104,9 @@ describe.skipIf(lacks())('commands (tested only as root)', () => {
     expect(status).toMatchObject({
       ...{ Uid: fourTimes(id('-u', user)), Gid: fourTimes(id('-g', user)), NoNewPrivs: '1', Umask: '0022' },
       ...{ CapInh: NONE, CapPrm: NONE, CapEff: NONE, CapBnd: NONE, CapAmb: NONE, SigBlk: NONE },
+    });
+    expect(statusFields(await at.text(user, 'cat /proc/$PPID/status'))).toMatchObject({
+      ...{ Uid: status.Uid, CapBnd: NONE, NoNewPrivs: '1' },
       PPid: String(host.pid),
     });
     expect(status.Groups!.split(' ').sort()).toEqual(id('-G', user).split(' ').sort());
@@ -231,9 +234,19 @@ describe.skipIf(lacks())('commands (tested only as root)', () => {
     expect(await at.failure(name, script)).toMatchObject({ errorCode, attempt, errorMessage });
   });
 
-  it('does not let a real-time signal cut a result short', async () => {
-    const script = 'printf first; for n in $(seq 34 64); do kill -$n $$; done; printf " second"';
-    expect(await at.text('daemon', `exec sh -c '${script}'`)).toBe('first second');
+  it.each([
+    ['kill -32 $$', 'EXIT_160'],
+    ['exec env --default-signal sh -c "kill -40 \\$\\$"', 'EXIT_168'],
+    ['kill -40 0', 'EXIT_160'],
+  ])('fails if a real-time signal cuts a result short: %s', async (script, errorCode) => {
+    expect(await at.failure('daemon', `printf first; ${script}`)).toMatchObject({ errorCode });
+  });
+
+  it('succeeds only after the background processes have ended', async () => {
+    const late = '(sleep 0.3; echo child; setsid sh -c "sleep 0.3; echo daemon" &) & echo parent';
+    expect(await at.text('daemon', late)).toBe('parent\nchild\ndaemon\n');
+    expect(await at.text('daemon', 'trap "" TERM; kill 0; echo survived')).toBe('survived\n');
+    expect(await at.failure('timed', 'sleep 300 &')).toMatchObject({ errorCode: 'TIMEOUT' });
   });
 
   it.each(['bin', 'logs-by-work'])('stores standard error as the log, and no stack: %s', async (name) => {
@@ -368,7 +381,11 @@ describe.skipIf(lacks())('commands (tested only as root)', () => {
       .filter((name) => name.startsWith('loader.'))
       .map((name) => join(host.shared, name));
     expect(traces.map((path) => String(statSync(path).uid))).toEqual([id('-u', 'bin')]);
-    expect(readFileSync(traces[0]!, 'utf8')).not.toContain('setpriv');
+    // Only the `setpriv` after the shell, which has no privileges, has seen the variables.
+    expect(readFileSync(traces[0]!, 'utf8').match(/(?<=transferring control: .*)[^/\n]+$/gm)).toEqual([
+      'setpriv',
+      'true',
+    ]);
   });
 
   it('rule: temporary folder emptied as its user - files that the user cannot delete stay', async () => {
@@ -414,13 +431,13 @@ describe.skipIf(lacks())('commands (tested only as root)', () => {
     expect(await pauseBy('crlf')).toMatch(/interpreter .*Unix line ends/);
   });
 
-  it.concurrent('rule: exit then kill then read - a job ends although its command leaves processes with its pipes', async () => {
+  it.concurrent('rule: exit then kill then read - a job fails although its command leaves processes with its pipes', async () => {
     for (const pause of [':', ':', ':', 'sleep 1.1']) {
-      const text = await at.text(
+      const { errorMessage } = await at.failure(
         'daemon',
-        `sleep 300 & echo $!; env -i sleep 300 & echo $!; (setsid sleep 300 & echo $!); ${pause}`,
+        `sleep 300 & echo $!; env -i sleep 300 & echo $!; (setsid sleep 300 & echo $!); ${pause}; exit 65`,
       );
-      expect(text.trim().split('\n').map(isAlive)).toEqual([false, false, false]);
+      expect(errorMessage.trim().split('\n').map(isAlive)).toEqual([false, false, false]);
     }
     // Without a cgroup, the launcher cannot find a process that has left its parent, its session and its environment.
     const hidden = await at.text(

@@ -136,22 +136,19 @@ describe.skipIf(lacks())('the file (tested only as root)', () => {
     ['/usr/bin/flock, /tmp/lock, -c, "a > /dev/null"', ''],
     ['/usr/bin/find, /tmp, -exec, ls, ";"', ''],
     ['/bin/echo, 200x200>, <b>, $1, a&b', ''],
-  ])('causes a warning for the syntax of a shell, and for nothing else: %s', async (words, found) => {
-    const { configuration } = await loadConfiguration(host.write('agent.yaml', running(words)), []);
-    const named = configuration!.warnings.map((text) => /:3: .* gets "(.*)" as an argument/.exec(text)?.[1]);
-    expect(named).toEqual(found === '' ? [] : [found]);
+  ])('is refused for the syntax of a shell, and for nothing else: %s', async (words, found) => {
+    const text = await problems(running(words));
+    expect(/:3: .* would get "(.*)" as an argument/.exec(text)?.[1] ?? text).toBe(found);
   });
 
-  it('is checked by "agent check", which prints the warnings', async () => {
+  it('fails "agent check" for the syntax of a shell in a function or a program', async () => {
     host.write(
       'agent.yaml',
       running('/bin/echo, ">>", /var/log/a') + program('copies: 1').replace('cat', 'cat, 2>&1'),
     );
     expect(await host.cli('check', '--config', host.file)).toMatchObject({
-      code: 0,
-      stderr: expect.stringMatching(
-        /^warning: \S+:3: .* gets ">>" as an argument.*\nwarning: \S+:8: .* gets "2>&1" as/m,
-      ),
+      code: 2,
+      stderr: expect.stringMatching(/:3: .* get ">>" as an argument.*\n.*:8: .* get "2>&1" as/),
     });
   });
 
@@ -207,9 +204,7 @@ describe.skipIf(lacks())('the file (tested only as root)', () => {
         umask: '027',
       });
     }
-    expect(await problems(Buffer.from(text, 'latin1'))).toContain(
-      'agent.yaml is not valid text: save it as UTF-8',
-    );
+    expect(await problems(Buffer.from(text, 'latin1'))).toContain('is not valid text: save it as UTF-8');
   });
 
   it.each([

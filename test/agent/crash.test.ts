@@ -156,8 +156,8 @@ describe.skipIf(lacks())('stops and crashes (tested only as root)', () => {
 
   it('loses no job and leaves no process under load when the agent process, the launcher and a node are killed', async () => {
     // Each process holds a shared lock on the file "all", so the lock shows processes that have recorded nothing yet.
-    const spread = 'exec 8<all; flock -s 8; sleep 300 & (setsid sleep 300 &)';
-    const command = `exec 9>>$GEARMESH_JOB_ID; flock -n 9 || exit 65; ${spread}; sleep 0.02; cat`;
+    const spread = 'exec 8<all; flock -s 8; sleep 300 & a=$!; b=$(setsid sleep 300 >/dev/null & echo $!)';
+    const command = `exec 9>>$GEARMESH_JOB_ID; flock -n 9 || exit 65; ${spread}; sleep 0.02; cat; kill $a $b`;
     const loop = `${spread}; echo ready >&3; while read -r job; do p=$(head -c 6); printf 'done 6\\n%s' $p >&3; done`;
     const entries = {
       ...Object.fromEntries(['nobody', 'daemon', 'bin'].map((as) => [as, sh(command, { as, 'at-once': 2 })])),

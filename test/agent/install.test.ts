@@ -128,7 +128,7 @@ describe.skipIf(lacks('php', 'ruby', 'python3', 'convert', 'tini', 'systemd-anal
       ) as string[];
       const host = at.host().configure({
         boxed: sh(
-          'touch "$TMPDIR/f"; (setsid sleep 300 & echo "Left: $!"); sleep 0.1; cat /proc/self/status',
+          'touch "$TMPDIR/f"; (setsid sleep 300 & echo "Left: $!"); sleep 0.1; cat /proc/self/status; exit 65',
         ),
       });
       host.program = [
@@ -139,7 +139,7 @@ describe.skipIf(lacks('php', 'ruby', 'python3', 'convert', 'tini', 'systemd-anal
       ];
       host.environment = { ...environment, TINI_SUBREAPER: '1' };
       await host.start();
-      const status = statusFields(await at.text('boxed'));
+      const status = statusFields((await at.failure('boxed', '')).errorMessage);
       expect(status).toMatchObject({
         Uid: expect.stringMatching(/^[1-9]/),
         CapEff: '0000000000000000',

@@ -68,7 +68,9 @@ describe.skipIf(lacks())('the output and the processes of commands (tested only 
         log: '',
       });
       expect((await attemptOf(name, 'echo result; sleep 0 | cat')).log).toBe('');
-      expect((await attemptOf(name, 'sleep 300 &')).log).toContain('the command left processes behind');
+      expect((await attemptOf(name, 'sleep 300 & exit 1')).log).toContain(
+        'the command left processes behind',
+      );
     }
     await eventually(() => /log-agent \w+\| SQLSTATE refused/.test(host.log));
     await eventually(() => /log-agent \w+\| warning: .* were killed: (sh|sleep) \(\d+\)/.test(host.log));

@@ -1,10 +1,12 @@
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { PassThrough, type Readable, type Writable } from 'node:stream';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import type { JobContext } from '../../sdk/worker/index.js';
-import { IGNORE_REAL_TIME_SIGNALS } from '../agent/launcher/real-time-signals.js';
+import { findLeftovers } from '../agent/launcher/leftovers.js';
+import { type Exit, observedExit, observing } from '../agent/launcher/real-time-signals.js';
 import { ErrorOutput } from '../agent/process/error-output.js';
 import { InputAnswers, requestedInput } from '../agent/process/input-answers.js';
 import { JobLines } from '../agent/process/job-lines.js';
@@ -24,10 +26,7 @@ export interface CommandRun {
   readonly job: Pick<JobContext, 'inputs'>;
 }
 
-export interface CommandResult {
-  /** Exit code; null if a signal ended the command. */
-  readonly code: number | null;
-  readonly signal: NodeJS.Signals | null;
+export interface CommandResult extends Exit {
   /** The part of standard error that names the failure. */
   readonly errorTail: string;
 }
@@ -42,27 +41,37 @@ export interface RunningCommand {
 }
 
 const SHELL = '/bin/sh';
-/** Interval between checks whether a process group has ended after SIGTERM. */
+/** Interval between checks whether a process group has ended. */
 const CHECK_INTERVAL_MS = 50;
+const BACKGROUND_CHECK_MS = 200;
+/** Time after which the log of the job explains why it has not ended. */
+const NOTE_AFTER_MS = 5_000;
 const runningGroups = new Set<number>();
 
 /**
- * Runs a command. The run ends when the command exits. Processes that it leaves in its process group are then terminated. The run
- * of a terminated command ends with its whole group, because its job may start again at once. The pipes stay open until the group
- * has ended: SIGPIPE would kill a process that prints while it handles SIGTERM.
+ * Runs a command. After exit code 0, the run lasts until its process group has ended and its outputs are closed. After a failure,
+ * the rest of the group is terminated. The run of a terminated command ends with its whole group, because its job may start again at
+ * once. The pipes stay open until the group has ended: SIGPIPE would kill a process that prints while it handles SIGTERM.
  */
 export function runCommand(run: CommandRun): RunningCommand {
   // In a separate process group, the command does not receive Ctrl-C from the terminal, so the worker can let it finish. Signals to
   // the group also reach the children of the command.
-  const child = spawn(...startLine(run), {
+  const isObserved = process.platform === 'linux' && existsSync(SHELL);
+  const { command, args, environment } = isObserved ? throughShell(run) : run;
+  const child = spawn(command, args, {
     stdio: ['pipe', 'pipe', 'pipe', 'pipe'],
     detached: true,
-    env: run.environment as NodeJS.ProcessEnv,
+    env: environment as NodeJS.ProcessEnv,
   });
   let terminated: Promise<void> | undefined;
+  const ending = new AbortController();
   const end = (): void => {
     terminated ??= terminateGroup(child.pid, run.killGraceMs);
+    ending.abort();
   };
+  const closed = Promise.all(
+    [child.stdout, child.stderr].map((pipe) => new Promise((resolve) => pipe.once('close', resolve))),
+  );
   if (child.pid !== undefined) runningGroups.add(child.pid);
   const output = new PassThrough();
   child.stdout.pipe(output).once('close', () => discard(child.stdout));
@@ -86,9 +95,15 @@ export function runCommand(run: CommandRun): RunningCommand {
       reject(error);
     });
     child.once('exit', async (code, signal) => {
+      let exit = isObserved ? observedExit({ code, signal }) : { code, signal };
+      if (exit.code === 0 && !ending.signal.aborted) {
+        await untilDone(child.pid!, closed, ending.signal, run.log);
+        // The termination may have ended a part of the work.
+        if (ending.signal.aborted) exit = { code: null, signal: 'SIGTERM' };
+      }
       run.signal.removeEventListener('abort', end);
       const awaited = terminated;
-      const hasLeftovers = awaited === undefined && signalGroup(child.pid!, 0);
+      const hasLeftovers = awaited === undefined && exit.code !== 0 && signalGroup(child.pid!, 0);
       end();
       child.stdin.destroy();
       await awaited;
@@ -103,7 +118,7 @@ export function runCommand(run: CommandRun): RunningCommand {
       output.end();
       // Without its complete input, the command has failed regardless of its exit code.
       if (broken !== null) reject(broken.error);
-      else resolve({ code, signal, errorTail: errors.message });
+      else resolve({ ...exit, errorTail: errors.message });
     });
   });
   result.catch(() => {}); // the caller awaits it after the output
@@ -131,12 +146,48 @@ function serveInputs(control: Socket, { job, log }: CommandRun, failed: (error: 
   return requests;
 }
 
-/** Returns the program and its arguments. On Linux, `sh` prepares the signals and replaces itself with the command. */
-function startLine({ command, args, environment }: CommandRun): [string, readonly string[]] {
-  // Some shells drop variables with other names, such as "discovery.type".
-  const keepsEnvironment = Object.keys(environment).every((name) => /^[A-Za-z_]\w*$/.test(name));
-  if (process.platform !== 'linux' || !keepsEnvironment || !existsSync(SHELL)) return [command, args];
-  return [SHELL, ['-c', `${IGNORE_REAL_TIME_SIGNALS} 2>/dev/null; exec "$@"`, 'sh', command, ...args]];
+/** Returns the start of a shell that observes the end of the command. */
+function throughShell({
+  command,
+  args,
+  environment,
+}: CommandRun): Pick<CommandRun, 'command' | 'args' | 'environment'> {
+  // Some shells drop variables with names such as "discovery.type". These pass the shell as values, and `env` sets them again.
+  const carriers = Object.entries(environment)
+    .filter(([name, value]) => value !== undefined && !/^[A-Za-z_]\w*$/.test(name))
+    .map(([name, value], at) => [`gearmesh_${at}`, `${name}=${value}`] as const);
+  const names = carriers.map(([name]) => name);
+  const restore = `set -- /usr/bin/env -- ${names.map((name) => `"$${name}"`).join(' ')} "$@"; unset ${names.join(' ')}; `;
+  const script = `exec 4>&2${observing(`${names.length > 0 ? restore : ''}exec "$@"`)}`;
+  return {
+    command: SHELL,
+    args: ['-c', script, 'sh', command, ...args],
+    environment: { ...environment, ...Object.fromEntries(carriers) },
+  };
+}
+
+/** Resolves when the background processes of an exited command have ended and closed its outputs, or when `signal` aborts. */
+async function untilDone(
+  pid: number,
+  closed: Promise<unknown>,
+  signal: AbortSignal,
+  log: CommandRun['log'],
+): Promise<void> {
+  const note = setTimeout(
+    log,
+    NOTE_AFTER_MS,
+    'the command has exited; the job waits for its background processes',
+  );
+  await Promise.race([closed, once(signal, 'abort')]);
+  while (!signal.aborted && (await isWorking(pid))) await sleep(BACKGROUND_CHECK_MS);
+  clearTimeout(note);
+}
+
+/** In a container without an init process, ended processes stay in their group as zombies. */
+async function isWorking(group: number): Promise<boolean> {
+  if (!signalGroup(group, 0)) return false;
+  if (process.platform !== 'linux') return true;
+  return (await findLeftovers({ markers: [], uids: [], sessions: [group] })).length > 0;
 }
 
 /**

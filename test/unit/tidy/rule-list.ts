@@ -15,7 +15,7 @@ export const RULES: Readonly<Record<string, string>> = {
   'exit code checked before it is attributed':
     'Exit code 126 or 127 counts as a fault of the host only if the user cannot execute the program or its interpreter',
   'exit then kill then read':
-    'After a command exits, its other processes are killed, and its pipes are read for at most 2 s. A background process cannot keep a job open',
+    'After a command fails, its other processes are killed, and its pipes are read for at most 2 s. A job succeeds only after they have ended',
   'start from the main thread':
     "The kernel sends the signal of `--pdeathsig` when the thread that started the process ends, so only the launcher's main thread starts commands",
   'kill before the handover':

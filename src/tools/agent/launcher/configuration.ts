@@ -61,7 +61,7 @@ export async function loadConfiguration(
   if (missing !== undefined) return { problems: [missing] };
   try {
     forgetAccounts();
-    const { text, owner: uid } = readProtected(path);
+    const { text, owner: uid } = readProtected(path, 'the file');
     if (!IS_ROOT && uid !== 0 && uid !== OWN_UID)
       throw new Error('the file must belong to root or to the user of the agent');
     const file = new YamlFile(path, text);

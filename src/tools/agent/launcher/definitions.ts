@@ -87,10 +87,24 @@ export async function define(
   if (command === undefined) return undefined;
   const { account, ...checked } = command;
   if (account.uid === 0) await checkField(file, at('run'), () => requireRootsFiles(entry.run));
-  const definition = { ...checked, entry, plan: planOf(reading, name, entry, account) };
+  const definition = {
+    ...checked,
+    entry,
+    plan: planOf(reading, name, entry, account),
+    ...(!entry.keep && { successCodes: successCodesOf(entry) }),
+  };
   const obstacle = file.problems.length > problemsBefore ? null : await startProblem(definition, account);
   if (obstacle !== null) reading.obstacles.push(file.describe(at('run'), obstacle));
   return definition;
+}
+
+function successCodesOf({ exits = {} }: FunctionEntry): number[] {
+  return [
+    0,
+    ...Object.keys(exits)
+      .filter((code) => exits[code]!.action === 'succeed')
+      .map(Number),
+  ];
 }
 
 /** Checks the keys that functions and programs share. */
@@ -105,9 +119,9 @@ export async function defineCommand(
     file.report(at('run'), `expected the absolute path of the program, not "${entry.run[0]}"`);
   const position = shellSyntaxPosition(entry.run);
   if (position >= 0) {
-    const text = `the program gets ${JSON.stringify(entry.run[position])} as an argument, because no shell reads "run"`;
+    const text = `the program would get ${JSON.stringify(entry.run[position])} as an argument, because no shell reads "run"`;
     const advice = 'write [/bin/sh, -c, "COMMAND LINE"]';
-    reading.warnings.push(file.describe(at('run', String(position)), `${text}: ${advice}`));
+    file.report(at('run', String(position)), `${text}: ${advice}`);
   }
   const account = await checkField(file, at('as'), () => {
     if (entry.as === undefined && owner.uid === 0) {
@@ -208,6 +222,7 @@ function planOf(
     atOnce: range.max,
     range,
     timeoutMs: entry.timeout,
+    startWithinMs: entry['start-within'],
     stopAfterMs: entry['stop-after'] ?? content['stop-after'] ?? STOP_AFTER_MS,
     killAfterMs: entry['kill-after'] ?? content['kill-after'] ?? KILL_AFTER_MS,
     contentType: entry['content-type'] ?? 'application/octet-stream',

@@ -205,6 +205,10 @@ const FUNCTION = section(
       duration(1),
       'Longest duration of an attempt on this host. A shorter run timeout of the job still applies.',
     ],
+    'start-within': [
+      duration(1),
+      'Longest wait of a job of a schedule for its first attempt. A later job does not run, and fails with the code MISSED.',
+    ],
     exits: [
       mapOf(exitCode, exitRule),
       'Effect of each exit code: succeed, fail, release, retry, or retry with a duration.',

@@ -42,6 +42,7 @@ export interface FunctionPlan {
   readonly atOnce: number;
   readonly range: Range;
   readonly timeoutMs?: number;
+  readonly startWithinMs?: number;
   readonly stopAfterMs: number;
   readonly killAfterMs: number;
   readonly contentType: string;

@@ -14,10 +14,11 @@ import {
   type Traces,
   untilGone,
 } from './leftovers.js';
-import { messageOf } from './log.js';
+import { log, messageOf } from './log.js';
 import type { AgentSettings, PipeName, RunEnd } from './messages.js';
 import { ParameterError, withParameters } from './parameters.js';
 import { withPipes } from './pipes.js';
+import { observedExit } from './real-time-signals.js';
 import type { RuntimeDirectory } from './runtime-directory.js';
 import {
   type Definition,
@@ -138,12 +139,12 @@ export class Run {
     const [program, ...args] = startLine(definition, account, command);
     const began = performance.now();
     // This must be the main thread: the kernel sends the signal of --pdeathsig when the forking thread ends.
-    const start = (output: number | 'pipe', log: number | 'pipe'): ChildProcess =>
+    const start = (output: number | 'pipe', errors: number | 'pipe'): ChildProcess =>
       spawn(program!, args, {
         cwd: '/',
         env: { PATH: SYSTEM_PATH, [MARKER_VARIABLE]: this.#marker },
         detached: true,
-        stdio: ['pipe', output, 'pipe', 'pipe', log],
+        stdio: ['pipe', output, 'pipe', 'pipe', errors],
       });
     const { emulate } = definition.entry;
     const [child, ...pipes] =
@@ -156,16 +157,22 @@ export class Run {
     leaders.add(pid);
     const starting = this.#start(child, pipes, environment);
     void starting.then((failure) => failure === null && this.#options.started?.(pid));
-    const [code, signal] = (await once(child, 'exit')) as [number | null, string | null];
+    await once(child, 'exit');
     leaders.delete(pid);
+    const { successCodes } = definition;
+    const exit = { code: child.exitCode, signal: child.signalCode };
+    let { code, signal } = successCodes === undefined ? exit : observedExit(exit);
     let traces: Traces = {
       markers: [this.#marker],
       uids: [account.uid],
       sessions: [pid],
       isForeign: (session) => leaders.has(session),
     };
-    if (emulate === 'cron') traces = await this.#awaitOthers(traces);
+    const succeeds = code !== null && successCodes?.includes(code) === true;
+    if (succeeds || emulate === 'cron') traces = await this.#awaitOthers(traces, searchStart(pid, began));
     const isByItself = this.#killAt === Infinity;
+    // The stop may have ended a part of the work.
+    if (succeeds && !isByItself) [code, signal] = [null, 'SIGTERM'];
     const others = await this.#endOthers(pid, traces, began);
     const failure = await starting;
     if (failure !== null)
@@ -200,7 +207,10 @@ export class Run {
     for (const socket of sockets) socket.on('error', () => {});
     try {
       directory.recordProcess(this.#marker, child.pid!);
-      this.#cgroup?.enter(child.pid!, definition.entry.limits ?? {});
+      const { limits = {} } = definition.entry;
+      // The shell that waits for the command does not count.
+      const processes = limits.processes && limits.processes + Number(definition.successCodes !== undefined);
+      this.#cgroup?.enter(child.pid!, { ...limits, processes });
     } catch (error) {
       this.#signal('SIGKILL');
       return messageOf(error);
@@ -216,11 +226,17 @@ export class Run {
   }
 
   /** Waits until the background processes have ended, or the run is stopped. Returns the traces that are still valid. */
-  async #awaitOthers(first: Traces): Promise<Traces> {
+  async #awaitOthers(first: Traces, after: number | undefined): Promise<Traces> {
+    const { definition, job } = this.#options;
     let traces = first;
-    while (this.#killAt === Infinity) {
-      const pids = this.#cgroup?.pids ?? (await findLeftovers(traces));
+    for (let round = 0; this.#killAt === Infinity; round++) {
+      const pids = this.#cgroup?.pids ?? (await findLeftovers(round === 0 ? { ...traces, after } : traces));
       if (pids.length === 0) break;
+      if (round === 0 && job !== undefined) {
+        const names = new Map<number, string>();
+        addNames(names, pids);
+        log(`${definition.plan.name} ${job.id} waits for background processes: ${describeProcesses(names)}`);
+      }
       const sessions = pids.map(sessionOf);
       // The kernel may reuse the number of an empty session or group.
       if (!sessions.includes(undefined))
@@ -252,10 +268,7 @@ export class Run {
     const gone =
       cgroup !== null
         ? untilGone(() => cgroup.kill())
-        : killLeftovers(
-            { ...traces, after: performance.now() - began < SHORT_RUN_MS ? pid : undefined },
-            names,
-          );
+        : killLeftovers({ ...traces, after: searchStart(pid, began) }, names);
     if (hasOthers) this.#signal('SIGKILL');
     this.#group = undefined;
     await gone;
@@ -284,6 +297,11 @@ export class Run {
       [MARKER_VARIABLE]: this.#marker,
     };
   }
+}
+
+/** Returns `Traces.after` for a run with this first process and start time. */
+function searchStart(pid: number, began: number): number | undefined {
+  return performance.now() - began < SHORT_RUN_MS ? pid : undefined;
 }
 
 function describeProcesses(names: ReadonlyMap<number, string>): string {

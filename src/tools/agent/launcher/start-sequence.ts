@@ -1,11 +1,11 @@
-/** The programs through which a command starts. Each replaces itself with the next, so all have one process id. */
+/** The programs through which a command starts. Each replaces itself with the next; only the command of a single job is a child of the last. */
 
 import { type Account, asUser } from './accounts.js';
 import type { CommandEntry, Limits } from './file-format.js';
 import { scriptFileOf } from './interpreters.js';
 import { messageOf } from './log.js';
 import type { FunctionPlan } from './messages.js';
-import { IGNORE_REAL_TIME_SIGNALS } from './real-time-signals.js';
+import { IGNORE_REAL_TIME_SIGNALS, observing } from './real-time-signals.js';
 import { outputOf, SYSTEM_PATH, tool } from './tools.js';
 
 /** A function or program whose entry has passed all checks. */
@@ -22,6 +22,8 @@ export interface Definition<
     readonly stopSignal: NodeJS.Signals;
     readonly stopsGroup: boolean;
   };
+  /** Only for a command that runs one job: the exit codes with which the job succeeds. */
+  readonly successCodes?: readonly number[];
   /** Number of the user at the time of the checks. */
   readonly uid: number;
   /** Numbers of `groups`. */
@@ -63,7 +65,6 @@ if [ ! -f "$1" ] || [ ! -x "$1" ]; then printf 'cannot execute %s' "$1" >&2; exi
  * starts; descriptor 4 then takes its place. If the launcher ends before the last line of the environment, nothing is started.
  */
 const START = `
-${IGNORE_REAL_TIME_SIGNALS}
 printf '\\001' >&2
 gearmesh_entry=PATH
 while :; do
@@ -79,8 +80,8 @@ ${ENTER}
 if [ -n "$gearmesh_log" ]; then exec >>"$gearmesh_log"; fi
 if [ -n "$gearmesh_errors" ]; then exec 4>>"$gearmesh_errors"; fi
 if [ -n "$gearmesh_input" ]; then exec <"$gearmesh_input"; fi
-printf '\\002' >&2
-exec "$@" 2>&4 4>&-`;
+printf '\\002' >&2`;
+const START_COPY = `${IGNORE_REAL_TIME_SIGNALS}${START}\nexec "$@" 2>&4 4>&-`;
 
 /** Checks what `START` checks, and also the interpreter of a script. The last argument is the PATH of the command. */
 const PROBE = `${ENTER}
@@ -106,7 +107,12 @@ export function environmentText(variables: Readonly<Record<string, string>>): st
 }
 
 export function startLine(definition: Definition, account: Account, command: readonly string[]): string[] {
-  return [...scriptLine(definition, account, START), ...command];
+  // A child does not inherit the signal for the end of the parent.
+  const script =
+    definition.successCodes === undefined
+      ? START_COPY
+      : START + observing(`exec ${tool('setpriv')} --pdeathsig=KILL -- "$@"`);
+  return [...scriptLine(definition, account, script), ...command];
 }
 
 /** Returns why the user cannot start the program; null if no obstacle is found. The program does not run. */

@@ -66,8 +66,8 @@ function isOnReadOnlyMount(path: string): boolean {
   }
 }
 
-/** Reads a configuration file. Owner and text come from one descriptor. Throws if other users could have written the file. */
-export function readProtected(path: string): { readonly text: string; readonly owner: number } {
+/** Reads a configuration file. Owner and text come from one descriptor. Throws if other users could have written the file. `name`: as for `decodeText`. */
+export function readProtected(path: string, name = path): { readonly text: string; readonly owner: number } {
   const descriptor = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOCTTY);
   try {
     const opened = fstatSync(descriptor);
@@ -77,7 +77,7 @@ export function readProtected(path: string): { readonly text: string; readonly o
     if (checked.ino !== opened.ino || checked.dev !== opened.dev) {
       throw new Error('the file was replaced while it was read: try again');
     }
-    return { text: decodeText(readFileSync(descriptor), path), owner: opened.uid };
+    return { text: decodeText(readFileSync(descriptor), name), owner: opened.uid };
   } finally {
     closeSync(descriptor);
   }

@@ -75,6 +75,16 @@ export class Attempt {
     return (this.#inputs?.pending ?? 0) > 0;
   }
 
+  /** Returns the error for a job of a schedule that has waited too long. Backoffs and snoozes do not count. */
+  missed({ startWithinMs = Infinity }: FunctionPlan): Error | undefined {
+    const { scheduleId, createdAt, snoozes } = this.job;
+    if (scheduleId === '' || createdAt === undefined || this.facts.attempt > 1 || snoozes > 0)
+      return undefined;
+    if (Date.now() - createdAt.getTime() <= startWithinMs) return undefined;
+    const message = `the job has waited longer than start-within (${startWithinMs} ms), and did not run; to run it now: gearmesh schedules trigger ${scheduleId}`;
+    return errorOf({ code: 'MISSED', message, isFinal: true });
+  }
+
   /** Binds the attempt to a process, starts its timeout and writes the payload. */
   begin(run: Launched, plan: FunctionPlan): void {
     this.#active = { run, plan };

@@ -116,8 +116,10 @@ export class HostedFunction {
 
   #dispatch(): void {
     for (const [attempt, settle] of this.#waiting) {
+      const missed = attempt.missed(this.plan);
       if (this.#offered === 0)
         settle(unstarted(new ReleaseJob(`the function is ${this.#state()} on this host`)));
+      else if (missed !== undefined) settle(missed);
       else {
         const copy = this.#pool?.free();
         if (this.#running >= this.plan.atOnce || (this.#pool !== undefined && copy === undefined)) return;

@@ -48,8 +48,9 @@ is empty.
     otherwise      the attempt fails, and the job is retried according to its retry policy; this includes
                    exit code 75 (EX_TEMPFAIL) and commands that are ended by a signal
 
-On Linux, commands ignore the real-time signals 34 to 64, because Node.js reports an end by such a signal as exit code 0. This
-requires /bin/sh, and an environment whose names consist of letters, digits and "_".
+After exit code 0, the job lasts until the background processes of the command have ended, and its standard output and error are
+closed. Their exit codes do not count, unless the command waits for them. To leave a daemon running, start it with setsid and redirect
+its output. After a failure of the command, its background processes are stopped.
 
 The command has these environment variables: GEARMESH_JOB_ID, GEARMESH_FUNCTION, GEARMESH_NAMESPACE, GEARMESH_ATTEMPT and
 GEARMESH_LEASE_TOKEN. The lease token is a number that increases with each lease in the cluster: other systems can use it to reject
@@ -67,7 +68,6 @@ trying: it continues when its credential file is replaced or its role is granted
 
 If the job is cancelled, exceeds its run timeout or loses its lease, the command and its children get SIGTERM, and SIGKILL after
 --kill-grace. The command keeps its slot until it has ended.
-Processes that the command leaves running when it exits are stopped in the same way; the job does not wait for them.
 On Ctrl-C or SIGTERM the worker accepts no new jobs and waits up to --stop-after for the running ones. It then stops the
 remaining commands. Their jobs return to their queues when their processes have ended. A second signal stops the worker immediately.`;
 

@@ -91,17 +91,37 @@ const isAlive = (pid: number): boolean => {
   }
 };
 
-/** Options of a shell command that exits and leaves a process behind, which keeps all pipes open. */
+/** Options of a shell command that fails and leaves a process behind, which keeps all pipes open. */
 const leaving = (prefix: string, more: Partial<CommandRun> = {}): CommandRun =>
   options('', {
     command: '/bin/sh',
-    args: ['-c', `${prefix} sleep 300 <&0 & echo $! >&2; head -c 3000000 /dev/zero; echo done`],
+    args: ['-c', `${prefix} sleep 300 <&0 & echo $! >&2; head -c 3000000 /dev/zero; echo done; exit 1`],
     ...more,
   });
 
-test('a run ends when the command exits, and its background processes are terminated', async () => {
+const shell = (script: string, more: Partial<CommandRun> = {}): CommandRun =>
+  options('', { command: '/bin/sh', args: ['-c', script], ...more });
+
+test('a successful run includes the work and the output of its background processes', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'gearmesh-run-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const silent = await run(shell(`(sleep 0.3; : >${directory}/done) >/dev/null 2>&1 &`));
+  expect([silent.code, existsSync(join(directory, 'done'))]).toEqual([0, true]);
+  const detached = await run(shell('setsid sh -c "sleep 0.3; echo late" & echo early'));
+  expect([detached.code, String(detached.output)]).toEqual([0, 'early\nlate\n']);
+});
+
+test('a run that is terminated during its background work has failed', async () => {
+  const command = runCommand(
+    shell('(while kill -0 $PPID 2>/dev/null; do sleep 0.01; done; sleep 0.2; echo; sleep 300) &'),
+  );
+  for await (const _ of command.output) command.end();
+  expect(await command.result).toMatchObject({ code: null, signal: 'SIGTERM' });
+});
+
+test('a run ends when the command fails, and its background processes are terminated', async () => {
   const result = await run(leaving(''));
-  expect(result.code).toBe(0);
+  expect(result.code).toBe(1);
   expect(result.output).toHaveLength(3_000_005);
   expect(result.output.subarray(-5).toString()).toBe('done\n');
   await expect.poll(() => isAlive(Number(result.errorTail)), { timeout: 10_000 }).toBe(false);
@@ -114,7 +134,7 @@ test('a background process that ignores SIGTERM is killed after the grace period
 
 test.each([
   ['the command is terminated', 'wait', 'ready\ntidy'],
-  ['the command has exited', 'until [ -e ready ]; do sleep 0.01; done', 'ready'],
+  ['the command has exited', 'until [ -e ready ]; do sleep 0.01; done; exit 1', 'ready'],
   ['the output is no longer read', 'echo more; wait', 'ready\ntidy'],
 ])('a child can print while it handles SIGTERM after %s', async (reason, rest, errorTail) => {
   const directory = mkdtempSync(join(tmpdir(), 'gearmesh-run-'));
@@ -137,7 +157,7 @@ test.each([
   expect((await command.result).errorTail).toBe(errorTail);
 });
 
-test('a run does not wait for processes outside of its process group or for stalled input', async () => {
+test('a failed run does not wait for processes outside of its process group or for stalled input', async () => {
   async function* stalled(): AsyncGenerator<Uint8Array, void, undefined> {
     yield Buffer.from('first');
     await new Promise(() => {});
@@ -178,18 +198,27 @@ test('a command whose input fails is terminated, and the run rejects with the er
   await expect(running).rejects.toThrow('the payload is gone');
 });
 
-test('a command that does not exist fails, with or without the shell', async () => {
-  const missing = node('', { command: '/nowhere/at-all', environment: { 'a.b': 'c' } });
-  await expect(missing).rejects.toMatchObject({ code: 'ENOENT' });
+test('a command that does not exist fails', async () => {
   const { code } = await node('', { command: '/nowhere/at-all', environment: {} }).catch((error) => error);
   expect(code).toBe(process.platform === 'linux' ? 127 : 'ENOENT');
 });
 
-test.runIf(process.platform === 'linux')(
-  'a real-time signal cannot turn a partial output into a result',
-  async () => {
-    const args = ['-c', 'printf a; kill -40 $$; printf b'];
-    const { code, output } = await node('', { command: 'sh', args, environment: { PATH: process.env.PATH } });
-    expect({ code, output: String(output) }).toEqual({ code: 0, output: 'ab' });
-  },
-);
+test('a command gets variables with any name, and no others', async () => {
+  const environment = { 'a.b': '$(c) "d"\ne', '-f': '', G: 'h' };
+  const { output } = await node('console.log(JSON.stringify(process.env))', { environment });
+  expect(JSON.parse(String(output))).toMatchObject(environment);
+  expect(String(output)).not.toContain('gearmesh_');
+});
+
+test.runIf(process.platform === 'linux').each([
+  ['kill -32 $$', 160, null],
+  ['kill -40 $$', 168, null],
+  ['kill -40 0', 160, null],
+  ['kill -SEGV $$', 139, 'SIGSEGV'],
+  ['exit 160', 160, null],
+  ['exit 128', 128, null],
+  ['trap "" TERM; kill 0', 0, null],
+])('the end of "%s" is the code %i and the signal %s', async (script, code, signal) => {
+  const result = await run(shell(script, { environment: { 'a.b': 'c' } }));
+  expect(result).toMatchObject({ code, signal, errorTail: '' });
+});
