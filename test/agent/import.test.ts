@@ -47,11 +47,7 @@ describe.skipIf(lacks('php'))('imports (tested only as root, with PHP)', () => {
       '0 0 1 1 * (sleep 0.1; echo late) &',
       '@reboot echo {copy} "$A" >>booted',
     ];
-    const { code, stderr } = await run(
-      host,
-      ['crontab', '-', '--user', 'daemon', '--paused'],
-      lines.join('\r\n'),
-    );
+    const { code, stderr } = await run(host, ['crontab', '-', '--user', 'daemon'], lines.join('\r\n'));
     expect(code, stderr).toBe(0);
     await host.start();
     const schedules = await schedulesOf('cron/lines/user-daemon');
@@ -129,12 +125,62 @@ describe.skipIf(lacks('php'))('imports (tested only as root, with PHP)', () => {
     expect(await schedulesOf('cron/again/tab')).toEqual([]);
   });
 
+  it('starts no line that cron reads, and replaces no earlier flag by a default', async () => {
+    const host = named('twice');
+    mkdirSync(join(host.folder, 'cron.d'));
+    const refusal = (text: string) => ({ code: 7, stderr: expect.stringContaining(text) });
+    const live = host.write('cron.d/tab', '@yearly bin true');
+    expect(await run(host, ['crontab', live])).toMatchObject(refusal(`cron still reads ${live}:1`));
+    if (existsSync('/etc/crontab')) {
+      const copy = await run(host, ['crontab', '-', '--system'], readFileSync('/etc/crontab', 'utf8'));
+      expect(copy).toMatchObject(refusal('cron still reads /etc/crontab:'));
+    }
+    expect(await schedulesOf('cron/twice/tab')).toEqual([]);
+
+    const words = ['crontab', host.write('tab', '@yearly bin true'), '--system'];
+    const timing = async () => (await schedulesOf('cron/twice/tab'))[0]!.timing;
+    await run(host, [...words, '--zone', 'Europe/Lisbon']);
+    expect(await run(host, words)).toMatchObject(refusal('keep that with --zone Europe/Lisbon'));
+    expect(await timing()).toMatchObject({ timeZone: 'Europe/Lisbon', overlap: 'allow' });
+    await run(host, [...words, '--zone', 'Asia/Tokyo', '--overlap', 'skip']);
+    expect(await run(host, words)).toMatchObject(refusal('keep that with --overlap skip'));
+    expect(await timing()).toMatchObject({ timeZone: 'Asia/Tokyo', overlap: 'skip' });
+  });
+
+  it('does not run a job of a schedule that has waited too long', async () => {
+    const job = { name: 'a', function: 'missed', cron: '@yearly', paused: true, retry: { maxAttempts: 1 } };
+    const { ids } = await at.client.schedules.apply('missed', [{ ...job, resultRetentionMs: 60_000 }]);
+    const { jobId } = await at.client.schedules.trigger(ids.a!);
+    await at
+      .host()
+      .configure({ missed: sh('echo ran', { 'start-within': '1ms' }) })
+      .start();
+    await eventually(async () => (await at.client.get(jobId)).error?.code === 'MISSED');
+    expect(await at.client.get(jobId)).toMatchObject({ state: 'failed', attempt: 1 });
+    expect(await at.text('missed')).toBe('ran\n');
+  });
+
+  it.each([
+    ['a variable of the importing process', 'environment=A="%(ENV_TZ)s"', 0o644, 0o755, 0o600],
+    ['a private main file', '', 0o600, 0o755, 0o600],
+    ['a private folder', '', 0o644, 0o700, 0o600],
+    ['public files', '', 0o644, 0o755, 0o644],
+  ])("gives the agent's file the right mode for %s", async (_, line, mainMode, folderMode, mode) => {
+    const host = named('modes');
+    mkdirSync(join(host.folder, 'conf'));
+    chmodSync(join(host.folder, 'conf'), folderMode);
+    host.write('conf/a.conf', `[program:a]\ncommand=/bin/true\n${line}`);
+    const main = host.write('main', '[supervisord]\nenvironment=B=b\n[include]\nfiles=conf/*.conf', mainMode);
+    expect((await run(host, ['supervisord', main])).code).toBe(0);
+    expect(statSync(host.file).mode & 0o777).toBe(mode);
+  });
+
   it('names the entries of deleted files, and removes them with --prune', async () => {
     const host = named('pruned');
     mkdirSync(join(host.folder, 'cron.d'));
     const main = host.write('main', '[include]\nfiles=*.conf');
     for (const [path, words] of [
-      [host.write('cron.d/gone', '@yearly bin true'), ['crontab', join(host.folder, 'cron.d')]],
+      [host.write('cron.d/gone', '@yearly bin true'), ['crontab', join(host.folder, 'cron.d'), '--paused']],
       [host.write('a.conf', '[program:gone]\ncommand=/bin/true'), ['supervisord', main]],
     ] as const) {
       await run(host, words);

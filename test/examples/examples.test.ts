@@ -399,7 +399,7 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   },
   'gearmesh import gearmand --from 10.0.0.9:4730 --follow': { before: fillGearmand, until: /4 imported/ },
   'gearmesh import crontab /etc/crontab /etc/cron.d --dry-run': {},
-  'crontab -l -u www-data | gearmesh import crontab - --user www-data': {},
+  'crontab -l -u www-data | gearmesh import crontab - --user www-data --paused': {},
   'gearmesh import supervisord /etc/supervisor/supervisord.conf --dry-run': {},
   'gearmesh bench --jobs 10000': {
     stdout: new RegExp(`${10_000 / BENCH_DIVISOR} jobs accepted[\\s\\S]*p50`),

@@ -4,10 +4,11 @@ import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import type { Zone } from '../../../shared/base/time/zone.js';
 import { ICU_ZONE_DATA, sampleZone } from '../../../shared/base/time/zone-data.js';
+import { decodeText } from '../../../shared/common/decode-text.js';
 import type { DeclaredSchedule } from '../../../shared/model/schedules/schedule-types.js';
 import { variablesIn } from '../launcher/environment-file.js';
 import { ifPossible } from '../launcher/tools.js';
-import { sharesGap } from './cron-times.js';
+import { sharesGap, shortestInterval } from './cron-times.js';
 import type { CronLine } from './crontab.js';
 import { asFunctionText, asProgramText, mapValues } from './literal-text.js';
 import { type Entry, type Findings, Rejection } from './types.js';
@@ -34,7 +35,7 @@ const KEEP_MS = 7 * 86_400_000;
 const OVERLAPPING_MAX = 10;
 /** Words that say little about the purpose of a command line. */
 const PLAIN_WORDS =
-  /^(cd|test|if|then|else|fi|exec|command|env|nice|ionice|flock|timeout|nohup|sudo|chronic|sleep|null|(ba)?sh|(php|python|perl|ruby|node)[\d.]*)$/;
+  /^(cd|test|export|if|then|else|fi|exec|command|env|nice|ionice|flock|timeout|nohup|sudo|chronic|sleep|null|(ba)?sh|(php|python|perl|ruby|node)[\d.]*)$/;
 const DIFFERENCES: readonly (readonly [pattern: RegExp, text: string])[] = [
   [
     /(?<![&>|<\\])&(?![&>]|\s*$)(\s|\))|\b(setsid|screen|tmux|start-stop-daemon)\s/,
@@ -86,6 +87,7 @@ export function cronEntries(
             run: run.map(asProgramText),
             ...values,
             environment: mapValues(values.environment, asProgramText),
+            autostart: options.isPaused ? false : undefined,
             restart: 'never',
             'ready-after': 0,
           },
@@ -100,10 +102,6 @@ export function cronEntries(
         note(
           'when the clocks go forward, the skipped times of this line share one job. cron runs each of them',
         );
-      if (options.overlap === 'skip' && /^\*(\/1)? /.test(times))
-        note(
-          'unlike cron, a minute gets no job while the previous one still runs, even in the background: "--overlap allow" changes that',
-        );
       return {
         ...entry,
         section: 'functions',
@@ -111,7 +109,11 @@ export function cronEntries(
           run: run.map(asFunctionText),
           ...values,
           'content-type': 'text/plain',
-          'at-once': options.overlap === 'allow' ? OVERLAPPING_MAX : undefined,
+          ...(options.overlap === 'allow' && {
+            'at-once': OVERLAPPING_MAX,
+            // After an outage of the host, the jobs of all its missed times would start together.
+            'start-within': `${shortestInterval(times)}m`,
+          }),
         },
         schedule: {
           name,
@@ -138,28 +140,45 @@ function runOf({ command, input, variables }: CronLine): string[] {
   return input === '' ? run : ['/bin/sh', '-c', 'printf %s "$0" | "$@"', input, ...run];
 }
 
+/** A word of a shell, with its quotes and substitutions. */
+const WORD = /(?:'[^']*'?|"(?:\\.|[^"\\])*"?|\$\([^)]*\)?|\$\{[^}]*\}?|`[^`]*`?|\\.|[^\s;&|(){}>])+/;
+/** A redirection, a command that only prepares another one, or a word, which is the first group. */
+const TOKEN = new RegExp(
+  String.raw`\d?>+ *\S+|(?:\[|test|cd|command -v)(?: +${WORD.source})+|(${WORD.source})`,
+  'gs',
+);
+
+/**
+ * Returns the name of the program of a command line, or "command". Names are public, so it never comes from the value of a variable
+ * or from an argument of that program: both can be passwords.
+ */
+function programOf(command: string): string {
+  for (const [, word] of command.matchAll(TOKEN)) {
+    if (word === undefined) continue;
+    const name = basename(word.replace(/^(["'])(\/\S*)\1$/, '$2'));
+    if (/^(\w+=|-|\d+[smhd]?$|!$)/.test(word) || PLAIN_WORDS.test(name) || name.endsWith('.lock')) continue;
+    return /^[A-Za-z_][\w.-]*$/.test(name) && !/[ '"`]/.test(word.slice(1, -1)) ? name : 'command';
+  }
+  return 'command';
+}
+
 /** The name does not depend on the position or the times of the line, so a schedule never starts the command of another line. */
 function nameOf({ user, command, input }: CronLine): string {
-  const words = command
-    .replace(/\d?>+ *\S+| -[er] '[^']*'|(\[|\btest |\bcd |\bcommand -v )[^;&|]*/g, ' ')
-    .split(/[\s;&|(){}"'`]+/)
-    .map((word) => basename(word));
-  const word = words.find(
-    (one) => /^[A-Za-z_][\w.-]*$/.test(one) && !PLAIN_WORDS.test(one) && !one.endsWith('.lock'),
-  );
   const digest = createHash('sha256')
     .update(JSON.stringify([user, command, input]))
     .digest('hex');
-  return `${(word ?? 'command').replace(/\.\w+$/, '').slice(0, 40)}-${digest.slice(0, 4)}`;
+  return `${programOf(command)
+    .replace(/\.\w+$/, '')
+    .slice(0, 40)}-${digest.slice(0, 4)}`;
 }
 
 /** Returns what PAM adds to the environment of cron's commands, and the default of `PATH`. */
 function hostVariables(findings: Findings): { file: string | undefined; variables: Record<string, string> } {
   const read = (path: string): Record<string, string> => {
     try {
-      return variablesIn(ifPossible(() => readFileSync(path, 'utf8')) ?? '', path);
+      return variablesIn(decodeText(ifPossible(() => readFileSync(path)) ?? Buffer.of(), path), path);
     } catch (error) {
-      findings.note(
+      findings.reject(
         { file: path, line: 1 },
         `the commands do not get these variables: ${(error as Error).message}`,
       );

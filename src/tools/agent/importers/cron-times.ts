@@ -75,3 +75,13 @@ export function sharesGap(expression: string, { changes, offsets }: Zone, nowWal
     return wall > nowWall && wall < nowWall + YEAR_MS && countMatches(cron, before, after + 1) > 1;
   });
 }
+
+/** Returns the minutes between the two closest times of an expression, whatever its days. At most one day. */
+export function shortestInterval(expression: string): number {
+  const cron = parseCron(expression.replace(/^(\S+ \S+) .*/, '$1 * * *').replace(/^@(?!hourly).*/, '@daily'))
+    .cron!;
+  const minutes = Array.from({ length: 2 * 24 * 60 }, (_, minute) => minute).filter(
+    (minute) => countMatches(cron, minute * 60, minute * 60 + 60) > 0,
+  );
+  return Math.min(...minutes.slice(1).map((minute, at) => minute - minutes[at]!));
+}

@@ -18,6 +18,9 @@ const CRONTAB_NOTES = `Run this command on the host of the crontab. Each command
 become a schedule in the cluster. A failed job is not retried. The crontab is not changed. Importing it again updates its functions
 and schedules, and removes those whose lines are gone. docs/using/from-cron.md has the details.
 
+While cron still reads a line, the import needs --paused. It also refuses to replace the --zone or --overlap of an earlier import by
+a default. The exit code is 7 in both cases.
+
 Without --endpoint, GEARMESH_ENDPOINT and --namespace, the values in the file of the agent apply. A dry run needs no cluster.
 
 ${FINDINGS}`;
@@ -49,10 +52,8 @@ export function crontabCommand(context: CliContext): CliCommand {
     .addOption(
       new Option(
         '--overlap <POLICY>',
-        'Policy for a time at which the previous job of its line waits or runs.',
-      )
-        .choices(['skip', 'allow', 'replace'])
-        .default('skip'),
+        'Policy for a time at which the previous job of its line waits or runs. Default: allow, as in cron.',
+      ).choices(['allow', 'skip', 'replace']),
     )
     .option(...CONFIG)
     .option(
@@ -67,8 +68,8 @@ export function crontabCommand(context: CliContext): CliCommand {
       'Show what the crontabs of the system become',
     )
     .example(
-      'crontab -l -u www-data | gearmesh import crontab - --user www-data',
-      'Import the crontab of a user',
+      'crontab -l -u www-data | gearmesh import crontab - --user www-data --paused',
+      'Import the crontab of a user, without starting its schedules',
     )
     .action(async (paths: string[], flags: CrontabFlags) => {
       const { importCrontab } = await import('../imports/import-crontab.js');

@@ -1,17 +1,19 @@
 import { readdirSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { basename, dirname, join, resolve } from 'node:path';
+import { basename, dirname, join } from 'node:path';
+import type { Client } from '../../../sdk/client/index.js';
 import { ICU_ZONE_DATA } from '../../../shared/base/time/zone-data.js';
 import { type AgentFile, originOf, STANDARD_INPUT } from '../../agent/importers/agent-file.js';
 import { type CronEntry, cronEntries } from '../../agent/importers/cron-entries.js';
-import { readCrontab } from '../../agent/importers/crontab.js';
+import { type CronLine, readCrontab } from '../../agent/importers/crontab.js';
+import { ACTIVE_NAME, kindOf, liveTwinOf } from '../../agent/importers/live-crontabs.js';
 import { Findings } from '../../agent/importers/types.js';
 import { CliError } from '../cli-error.js';
 import { type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { DEFAULT_ENDPOINT, endpointList } from '../cluster/connection.js';
 import { type CliContext, printNotice } from '../context.js';
 import { readTextOrInput } from '../read-payload.js';
-import { FILE_MIB_MAX, type HostImportFlags, openAgentFile, runImport } from './import-run.js';
+import { FILE_MIB_MAX, type HostImportFlags, isPrivate, openAgentFile, runImport } from './import-run.js';
 
 export interface CrontabFlags extends ClusterFlags, HostImportFlags {
   readonly user?: string;
@@ -20,7 +22,7 @@ export interface CrontabFlags extends ClusterFlags, HostImportFlags {
   readonly zone?: string;
   readonly anyHost?: boolean;
   readonly paused?: boolean;
-  readonly overlap: 'allow' | 'skip' | 'replace';
+  readonly overlap?: 'allow' | 'skip' | 'replace';
 }
 
 interface Source {
@@ -30,10 +32,6 @@ interface Source {
   /** Part of the names of its functions. */
   readonly name: string;
 }
-
-const SPOOL = /^\/var\/spool\/cron(\/crontabs|\/tabs)?$|^\/etc\/crontabs$/;
-/** cron ignores other names in /etc/cron.d, such as backups of editors and of dpkg. */
-const ACTIVE_NAME = /^[\w-]+$/;
 
 export async function importCrontab(
   context: CliContext,
@@ -48,6 +46,8 @@ export async function importCrontab(
   const prefix = flags.anyHost ? 'cron' : `cron/${file.setting('name')[0] ?? hostname()}`;
   const sets = new Map<string, CronEntry[]>();
   const emptied: string[] = [];
+  const linesOf = new Map<string, CronLine[]>();
+  const overlap = flags.overlap ?? 'allow';
   for (const source of sources) {
     const set = `${prefix}/${source.name}`;
     requireOwnSet(set, source, sets.has(set), file, flags);
@@ -59,10 +59,12 @@ export async function importCrontab(
     );
     const { rejected } = findings;
     const lines = readCrontab(source.file, text, source.user, findings);
+    if (!flags.paused && !flags.dryRun) requireNotLive(source, lines);
+    linesOf.set(set, lines);
     const options = {
       set,
       timeZone,
-      overlap: flags.overlap,
+      overlap,
       isPaused: flags.paused === true,
       nowWall: Date.now(),
     };
@@ -85,11 +87,14 @@ export async function importCrontab(
   orphans.push(
     ...file.present.filter(({ name, origin }) => origin !== undefined && emptied.includes(dirname(name))),
   );
-  const start = flags.paused ? 'To start the schedules, import again without --paused. Then move' : 'Move';
+  const start = flags.paused
+    ? '\nTo start the schedules, take the crontab away from cron, and import it again without --paused.'
+    : '';
   await runImport(context, flags, {
     file,
     orphans,
     findings,
+    isPrivate: sources.some(({ file }) => isPrivate(file)),
     entries: [...sets.values()].flat(),
     removedFor: (entries) =>
       file.present.filter(
@@ -118,14 +123,56 @@ export async function importCrontab(
           }
           return changed;
         };
+        for (const set of setsOf(entries))
+          await requireSameChoices(context, client, set, linesOf.get(set) ?? [], flags, {
+            timeZone,
+            overlap,
+          });
         await apply(true);
         write();
         return apply(false);
       }),
-    nextStep: `Unlike in cron, each exit code other than 0 is recorded as a failed job. It is not retried.\nRun "gearmesh agent update", or start the agent.\n${start} the crontab out of the folders of cron, or its lines run twice. Keep it whole: another import removes the lines that it lacks.`,
+    nextStep: `Unlike in cron, each exit code other than 0 is recorded as a failed job. It is not retried.\nRun "gearmesh agent update", or start the agent.${start}\nKeep the crontab whole: another import removes the lines that it lacks.`,
   });
   if (!file.exists && !flags.dryRun && [flags.tlsCa, context.environment.GEARMESH_TLS_CA].some(Boolean))
     printNotice(context, `add tls-ca and a credential with the role worker to ${file.path}`);
+}
+
+function requireNotLive({ file }: Source, lines: readonly CronLine[]): void {
+  const live = file !== STANDARD_INPUT && kindOf(file) !== undefined ? lines[0] : liveTwinOf(lines);
+  if (live === undefined) return;
+  throw new CliError(
+    'CONFLICT',
+    `cron still reads ${live.place.file}:${live.place.line}, so the line would run twice; nothing was changed`,
+    'import with --paused, or move the crontab out of the folders of cron first',
+  );
+}
+
+/** Throws if the default of an omitted flag would change the schedules of an earlier import. */
+async function requireSameChoices(
+  { signal }: CliContext,
+  client: Client,
+  set: string,
+  lines: readonly CronLine[],
+  flags: CrontabFlags,
+  defaults: { readonly timeZone: string; readonly overlap: string },
+): Promise<void> {
+  const zones = lines.map(({ variables }) => variables.CRON_TZ || defaults.timeZone);
+  const usesDefault = lines.some(({ variables }) => !variables.CRON_TZ);
+  const refuse = (flag: string, present: string, other: string): never => {
+    throw new CliError(
+      'CONFLICT',
+      `the schedules of ${set} have --${flag} ${present}; nothing was changed`,
+      `keep that with --${flag} ${present}, or change it with --${flag} ${other}`,
+    );
+  };
+  for await (const { timing } of client.schedules.list({ set, signal })) {
+    const { timeZone = 'UTC', overlap = 'allow' } = timing ?? {};
+    const isKnown = zones.some((zone) => zone.toLowerCase() === timeZone.toLowerCase());
+    if (flags.zone === undefined && usesDefault && !isKnown) refuse('zone', timeZone, defaults.timeZone);
+    if (flags.overlap === undefined && overlap !== defaults.overlap)
+      refuse('overlap', overlap, defaults.overlap);
+  }
 }
 
 /** The schedules must be where the agent takes its jobs. */
@@ -176,16 +223,16 @@ function filesOf(path: string): string[] {
 
 /** The format is never guessed from the content: `backup`, `mail` and `sync` are both users and programs. */
 function sourceOf(path: string, flags: CrontabFlags, findings: Findings): Source | undefined {
-  const [folder, name] = [dirname(resolve(path)), basename(path)];
+  const [name, kind] = [basename(path), path === '-' ? undefined : kindOf(path)];
   const file = path === '-' ? STANDARD_INPUT : path === STANDARD_INPUT ? `./${path}` : path;
-  const isDropIn = path !== '-' && basename(folder) === 'cron.d';
+  const isDropIn = kind === 'drop-in';
   if (isDropIn && !ACTIVE_NAME.test(name)) {
     if (!name.startsWith('.'))
       findings.note({ file, line: 1 }, 'skipped: cron ignores a file with such a name');
     return undefined;
   }
-  const isSystem = flags.system || isDropIn || resolve(path).endsWith('/etc/crontab');
-  const isSpool = path !== '-' && SPOOL.test(folder);
+  const isSystem = flags.system || isDropIn || kind === 'system';
+  const isSpool = kind === 'spool';
   if (isSystem && flags.user !== undefined)
     throw new CliError('USAGE', `each line of ${file} names its user`, 'remove --user');
   const user = isSystem ? undefined : (flags.user ?? (isSpool ? name : undefined));

@@ -1,7 +1,7 @@
 /** The steps that `import crontab` and `import supervisord` share. */
-import { existsSync, statSync } from 'node:fs';
+import { existsSync, realpathSync, statSync } from 'node:fs';
 import { userInfo } from 'node:os';
-import { resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import {
   AgentFile,
   AgentFileError,
@@ -12,6 +12,7 @@ import {
 import type { Entry, Findings } from '../../agent/importers/types.js';
 import { IS_ROOT } from '../../agent/launcher/accounts.js';
 import { DEFAULT_FILE } from '../../agent/launcher/places.js';
+import { ifPossible } from '../../agent/launcher/tools.js';
 import { CliError } from '../cli-error.js';
 import { type CliContext, print, printNotice } from '../context.js';
 import { counted } from '../output/plural.js';
@@ -27,6 +28,8 @@ export interface HostImport<E extends Entry> {
   readonly file: AgentFile;
   readonly entries: readonly E[];
   readonly findings: Findings;
+  /** True if the entries contain text that not every user of the host can read. */
+  readonly isPrivate: boolean;
   /** Entries of deleted or emptied files. They stay without `--prune`, because deleting a file is also the last step of a move. */
   readonly orphans: readonly Present[];
   /** Returns the entries of earlier imports that these entries make obsolete. */
@@ -92,13 +95,11 @@ export async function runImport<E extends Entry>(
   const { text, changes } = file.merge(entries, removedFor(entries));
   const write = (): void => {
     try {
-      if (
-        file.write(
-          text,
-          entries.some(({ place }) => isPrivate(place.file)),
-        )
-      )
-        printNotice(context, `only its owner can read ${file.path} now, because an imported file is private`);
+      if (file.write(text, job.isPrivate))
+        printNotice(
+          context,
+          `only its owner can read ${file.path} now, because the imported values are private`,
+        );
     } catch (error) {
       throw new CliError(
         'FAILED',
@@ -125,9 +126,13 @@ export async function runImport<E extends Entry>(
     throw new CliError('FAILED', `${counted(findings.rejected, 'line')} cannot be imported: see above`);
 }
 
-/** Commands and variables often contain passwords. */
-function isPrivate(file: string): boolean {
-  return file === STANDARD_INPUT || (statSync(file).mode & 0o004) === 0;
+/** True unless every user can read the file. Commands and variables often contain passwords. */
+export function isPrivate(file: string): boolean {
+  const path = file === STANDARD_INPUT ? undefined : ifPossible(() => realpathSync(file));
+  if (path === undefined || (statSync(path).mode & 0o004) === 0) return true;
+  for (let folder = dirname(path); folder !== '/'; folder = dirname(folder))
+    if ((statSync(folder).mode & 0o001) === 0) return true;
+  return false;
 }
 
 function usageError(error: unknown): unknown {

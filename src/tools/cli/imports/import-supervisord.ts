@@ -6,7 +6,14 @@ import { Findings } from '../../agent/importers/types.js';
 import type { CliContext } from '../context.js';
 import { counted } from '../output/plural.js';
 import { readTextFile } from '../text-file.js';
-import { FILE_MIB_MAX, type HostImportFlags, openAgentFile, ownUser, runImport } from './import-run.js';
+import {
+  FILE_MIB_MAX,
+  type HostImportFlags,
+  isPrivate,
+  openAgentFile,
+  ownUser,
+  runImport,
+} from './import-run.js';
 
 export async function importPrograms(
   context: CliContext,
@@ -15,7 +22,13 @@ export async function importPrograms(
 ): Promise<void> {
   const file = openAgentFile(flags);
   const findings = new Findings();
-  const read = (path: string): string => readTextFile('file', path, FILE_MIB_MAX);
+  let hasPrivateText = false;
+  const read = (path: string): string => {
+    const text = readTextFile('file', path, FILE_MIB_MAX);
+    // A value is taken from the environment to keep it out of files.
+    hasPrivateText ||= isPrivate(path) || text.includes('%(ENV_');
+    return text;
+  };
   const host = { name: hostname(), user: ownUser(), environment: context.environment, read };
   const { entries, files, names } = importSupervisord(paths, host, findings);
   const origins = files.map(originOf);
@@ -28,6 +41,7 @@ export async function importPrograms(
     file,
     findings,
     orphans,
+    isPrivate: hasPrivateText,
     entries: entries.filter(({ name, place }) => {
       const other = file.present.find((present) => present.name === name && !own.includes(present));
       if (other !== undefined)

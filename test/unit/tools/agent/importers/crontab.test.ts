@@ -59,6 +59,33 @@ describe('a line', () => {
     expect(names('# new\n5 4 * * * job b\n@daily job a')).toEqual([b, a]);
   });
 
+  it.each([
+    ["PGPASSWORD='s3cret' pg_dump shop", 'pg_dump'],
+    ['A="s3 cret" B=s3/cret /usr/bin/env C=s3\\ cret /opt/dump.sh', 'dump'],
+    ["export A='s3;cret'; cd /srv && nice -n 5 php artisan s3cret", 'artisan'],
+    ['A=$(echo s3cret) flock -n /run/a.lock timeout 5m "/opt/job"', 'job'],
+    ['$MYSQL -p s3cret', 'command'],
+    ['./2fa s3cret', 'command'],
+    ["sh -c 'login a/s3cret'", 'command'],
+  ])('%s has no password in its name', (line, name) => {
+    expect(read(`@daily ${line}`).entries[0]!.name).toMatch(new RegExp(`^cron/h/t/${name}-[\\da-f]{4}$`));
+  });
+
+  it.each([
+    ['* * * * *', '1m'],
+    ['*/25 * * * *', '10m'],
+    ['0 1,23 * * mon', '120m'],
+    ['@hourly', '60m'],
+    ['@monthly', '1440m'],
+  ])('a job of %s may start up to %s late', (times, wait) => {
+    const { values } = read(`${times} a`, 'ann', { overlap: 'allow' }).entries[0]!;
+    expect(values['start-within']).toBe(wait);
+  });
+
+  it('does not start @reboot while the import is paused', () => {
+    expect(read('@reboot a', 'ann', { isPaused: true }).entries[0]!.values.autostart).toBe(false);
+  });
+
   it('has the variables above it', () => {
     const text = `A = b c  \nB=" x"\nC='"q"'\nD=b # c\nE=a"b"\nF=""\nLOGNAME=x\nSHELL=/bin/bash\n@daily a\nA=2\n@daily b`;
     const { lines, entries } = read(text);
@@ -92,7 +119,6 @@ describe('a line', () => {
     ['*/90 1 * * * a', 'only the first value'],
     ['0,30 2 * * * a', 'share one job'],
     ['0 2,3 * * * a', 'share one job'],
-    ['* * * * * a', '--overlap allow'],
     ['@reboot a', 'at each start of the agent'],
     ['@daily date +%F', 'standard input'],
     ['@daily a & b', 'background'],
