@@ -376,6 +376,27 @@ describe('names with special characters', () => {
     expect(reasons).toMatchObject([{ code: 'NO_WORKER' }, { code: 'PLACE' }]);
   });
 
+  it('cannot imitate a line of the output', async () => {
+    const forged = 'a\nFORGED';
+    const id = await named('schedules create --every 1h', 'forger', forged);
+    const jobId = await named('submit --attempts 2 --backoff 1ms', 'forger', forged);
+    const watching = attempt(`jobs watch ${jobId} --namespace=${namespace}`);
+    const worker = new Worker({ endpoints: cluster.endpoints, namespace });
+    worker.handle('forger', async (_, ctx) => {
+      ctx.progress(1, 2, forged);
+      throw new Error(forged);
+    });
+    await worker.start();
+    const outputs = [await watching];
+    await worker.stop();
+    for (const line of [`schedules get ${id}`, `jobs get ${jobId}`, 'jobs failures'])
+      outputs.push(await attempt(`${line} --namespace=${namespace}`));
+    for (const { out, err } of outputs) {
+      expect(out + err).toContain('FORGED');
+      expect(out + err).not.toMatch(/^FORGED/m);
+    }
+  });
+
   it('reach the terminal escaped, and JSON exactly', async () => {
     const jobId = await named('submit --key=\u202e --meta=a=\u001b\u202e', fn, '\u001b');
     await named('schedules create --every 1h', fn, 'x');

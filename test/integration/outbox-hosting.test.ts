@@ -88,13 +88,13 @@ describe.skipIf(NO_PGBOUNCER)('the outbox in a hosted database', () => {
   it('works, and keeps its lock, with a role that may have one connection', async () => {
     await db.query(`${schemaSql('single')} CREATE USER single PASSWORD '${POSTGRES_PASSWORD}' CONNECTION LIMIT 1;
       GRANT SELECT, UPDATE, DELETE ON single TO single`);
-    const relay = relayOf(`${postgres.url.replace('//app', '//single')}?sslsni=0`, 'single');
+    const relay = relayOf(postgres.url.replace('//app', '//single'), 'single');
     await relay.printed('active');
     await db.query("INSERT INTO single (function) VALUES ('single'), ('single')");
     await hasRows('single', 0);
     await relayOf(postgres.url, 'single').printed('standby');
     const { code, stderr } = await relay.stop();
-    expect(stderr).toMatch(/sslsni.*one connection/s);
+    expect(stderr).toContain('one connection');
     expect([code, stderr.includes('error'), await jobsOf('single')]).toEqual([0, false, 2]);
   });
 
@@ -183,13 +183,6 @@ describe.skipIf(NO_PGBOUNCER)('the outbox in a hosted database', () => {
       ...['read-write', 'read-only', 'primary', 'standby', 'prefer-standby'].flatMap((target) =>
         [both(), postgres.url].map((url) => `${url}?target_session_attrs=${target}`),
       ),
-      ...['sslmode=prefer', ...strict].flatMap((mode) => [
-        `${named('db.test')}${mode}&sslrootcert=${other}.absent`,
-        ...['sslcert', 'sslkey', 'sslcrl'].map(
-          (name) => `${named('db.test')}${mode}&sslrootcert=${ca.certFile}&${name}=${other}.absent`,
-        ),
-      ]),
-      `${postgres.url}?sslmode=require&sslcrl=${other}/absent`,
       `${postgres.url}?sslmode=require&sslcert=${other}&sslkey=${other}.absent`,
       `${replica.url}?sslmode=allow`,
       `${postgres.url}?ssl_max_protocol_version=TLSv1.2&options=-c%20search_path%3Dshop`,

@@ -36,9 +36,13 @@ export function printStyled(context: CliContext, line: string): void {
   context.stdout.write(`${line}\n`);
 }
 
-/** Writes a message for people to standard error. Scripts read only standard output. */
-export function printNotice(context: CliContext, line: string): void {
-  context.stderr.write(`${printableLines(line)}\n`);
+/**
+ * Writes a message for people to standard error; scripts read only standard output. The message may contain text from users, so
+ * its further lines are marked, and those of `details` are indented.
+ */
+export function printNotice(context: CliContext, message: string, details = ''): void {
+  const text = message.trimEnd().replace(/\r?\n/g, '\n  | ');
+  context.stderr.write(`${printableLines(details === '' ? text : `${text}\n${indented(details)}`)}\n`);
 }
 
 /** Writes a line of JSON to standard output. */
@@ -77,13 +81,13 @@ export function table(head: readonly string[], rows: readonly (readonly Cell[])[
     .join('\n');
 }
 
-/** Formats an object with one line per field. Leaves out fields that are null or ''. */
+/** Formats an object with one line per field, with control characters escaped. Leaves out fields that are null or ''. */
 export function fieldsText(shape: object): string {
   const fields = Object.entries(shape).filter(([, value]) => value !== null && value !== '');
   const width = Math.max(...fields.map(([key]) => key.length));
   return fields
-    .map(
-      ([key, value]) => `${key.padEnd(width)}  ${typeof value === 'object' ? JSON.stringify(value) : value}`,
+    .map(([key, value]) =>
+      printable(`${key.padEnd(width)}  ${typeof value === 'object' ? JSON.stringify(value) : value}`),
     )
     .join('\n');
 }

@@ -17,7 +17,8 @@ In a checkout, run \`npm ci\` and then \`npx gearmesh\`. Every command lists its
 
 Scripts can rely on the exit codes below and on the JSON of \`--json\`, to which later versions may add fields. Standard output
 contains only the result of a command. Messages for people go to standard error. In text, characters that control a terminal or
-the direction of writing appear as escape sequences such as \`\\u202e\`.
+the direction of writing appear as escape sequences such as \`\\u202e\`. So does a line feed in a field; in a message, each further line
+begins with \`|\`.
 
 A command exits with code 2, and changes nothing, if:
 

@@ -4,7 +4,7 @@ import { contentJson, errorJson } from '../../shared/model/json-shapes.js';
 import { CliError } from './cli-error.js';
 import { type ClusterFlags, cliError, nextCommand } from './cluster/cluster-client.js';
 import type { CliContext } from './context.js';
-import { indented, printJson, printNotice } from './context.js';
+import { printJson, printNotice } from './context.js';
 import { ContentPrinter } from './output/terminal.js';
 
 /** Signals that end the wait for a job. */
@@ -56,7 +56,7 @@ export async function followJob(
     if (!(error instanceof JobEndedError)) throw error;
     if (flags.json) printJson(context, endedJson(error, chunks));
     if (flags.json || error.workerStack === '') throw error;
-    throw new CliError(cliError(error).exit, `${error.message}\n${indented(error.workerStack)}`);
+    throw new CliError(cliError(error).exit, error.message, error.workerStack);
   });
   if (!flags.json) return printer.end(result.stream());
   printJson(context, {

@@ -80,8 +80,7 @@ function report(error: unknown, context: CliContext): number {
     return EXIT_CODES.USAGE.code;
   }
   if (error instanceof CliError) {
-    printNotice(context, `gearmesh: ${error.message}`);
-    if (error.hint !== '') printNotice(context, `  ${error.hint}`);
+    printNotice(context, `gearmesh: ${error.message}`, error.hint);
     return EXIT_CODES[error.exit].code;
   }
   if (context.signal.aborted && error instanceof Error && error.name === 'AbortError') {

@@ -1,17 +1,14 @@
 import { readLimitedText } from '../../server/config/read-file.js';
-import { printable } from '../../shared/common/printable.js';
 import { type Parameters, parseUrl } from '../outbox/url.js';
 import { CliError } from './cli-error.js';
-import { type CliContext, printNotice } from './context.js';
+import type { CliContext } from './context.js';
 import { fileProblem } from './text-file.js';
 
 /** Reads the URL of the outbox's database. Throws CliError, which shows neither the URL nor a path that could be one. */
-export function outboxUrl(context: CliContext, urlFile: string | undefined, warns = true): Parameters {
+export function outboxUrl(context: CliContext, urlFile: string | undefined): Parameters {
   const [source, url] = find(context, urlFile);
   try {
-    return parseUrl(url.trim(), context.environment, (text) => {
-      if (warns) printNotice(context, printable(`warning: ${source}: ${text}`));
-    });
+    return parseUrl(url.trim(), context.environment);
   } catch (error) {
     throw new CliError('USAGE', `${source}: ${(error as Error).message}`);
   }

@@ -14,7 +14,7 @@ export function reportSessions(context: CliContext, worker: Worker): void {
     const { exit, message, hint } = cliError(error);
     if (!hasOpened && (exit === 'PERMISSION' || error instanceof TlsMismatchError)) return true;
     if (message !== lastRefusal)
-      printNotice(context, `gearmesh: ${message}\n  ${hint}\n  the worker keeps trying`);
+      printNotice(context, `gearmesh: ${message}`, `${hint}\nthe worker keeps trying`);
     lastRefusal = message;
     return true;
   };

@@ -3,20 +3,19 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ConnectionOptions, SecureVersion } from 'node:tls';
 import type pg from 'pg';
-import { isMissing, needsRoot, type Parameters } from './url.js';
+import type { Parameters } from './url.js';
 
-/** Returns the options of TLS; false for none. Throws Error if a file cannot be read. As in libpq, most may be missing. */
+/** Returns the options of TLS; false for none. Throws Error if a file cannot be read. Only the default files may be missing. */
 export function tlsOptions(parameters: Parameters): ConnectionOptions | false {
   const { sslmode: mode, sslrootcert, sslcertmode } = parameters;
   if (mode === 'disable') return false;
-  const read = (name: string, standard: string, isRequired = false): Buffer | undefined => {
+  const read = (name: string, standard: string): Buffer | undefined => {
     const path = parameters[name] ?? join(process.env.HOME ?? '/', '.postgresql', standard);
-    const isRead = parameters[name] === undefined ? existsSync(path) : isRequired || !isMissing(path);
-    return isRead ? readFileSync(path) : undefined;
+    return parameters[name] !== undefined || existsSync(path) ? readFileSync(path) : undefined;
   };
-  // libpq checks less for "allow", but release 0.3.0 checks the name.
+  // libpq checks less for "allow".
   const checksName = mode === 'verify-full' || mode === 'allow';
-  const ca = sslrootcert === 'system' ? undefined : read('sslrootcert', 'root.crt', needsRoot(mode));
+  const ca = sslrootcert === 'system' ? undefined : read('sslrootcert', 'root.crt');
   const crl = read('sslcrl', 'root.crl');
   const rejectUnauthorized = checksName || ca !== undefined;
   if (!rejectUnauthorized && (mode === 'verify-ca' || (crl && parameters.sslcrl !== undefined)))
@@ -28,7 +27,7 @@ export function tlsOptions(parameters: Parameters): ConnectionOptions | false {
     rejectUnauthorized,
     minVersion: parameters.ssl_min_protocol_version as SecureVersion | undefined,
     maxVersion: parameters.ssl_max_protocol_version as SecureVersion | undefined,
-    ...(cert && { cert, key: read('sslkey', 'postgresql.key', true), passphrase: parameters.sslpassword }),
+    ...(cert && { cert, key: read('sslkey', 'postgresql.key'), passphrase: parameters.sslpassword }),
     ...(!checksName && { checkServerIdentity: () => undefined }),
   };
 }

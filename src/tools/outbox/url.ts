@@ -1,5 +1,5 @@
 /** Reads the URL of a database as libpq does. No error contains a value of the URL. */
-import { statSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 
 /** Connection parameters by their names in libpq. `host`, `hostaddr` and `port` are lists with commas. */
 export type Parameters = Readonly<Record<string, string | undefined>>;
@@ -51,95 +51,45 @@ const SSL_MODES = new Map([
   ['0', 'disable'],
 ]);
 
-/** The effect of a missing file. */
-const WITHOUT: Parameters = {
-  sslrootcert: 'the certificate of the server is not checked',
-  sslcert: 'no client certificate is sent',
-  sslcrl: 'revocations are not checked',
-};
-
-/** Values with which a parameter asks for a protection. */
-const DEMAND = /^(require|strict|verify|true|1$)/i;
-
-/**
- * Throws Error for an invalid URL. A parameter that cannot be honoured is ignored with a warning, as URLs are shared with other drivers.
- * If it asks for a protection, the user must choose `sslmode`, because the default protects nothing.
- */
-export function parseUrl(url: string, environment: Parameters, warn = (_: string): void => {}): Parameters {
-  const given = split(url, warn);
+/** Throws Error for an invalid URL, for a parameter that cannot be honoured, and for a missing file. */
+export function parseUrl(url: string, environment: Parameters): Parameters {
+  const given = split(url);
   const all = { ...given };
-  const demands: string[] = [];
-  const ignore = (name: string, problem = 'is not supported'): void => {
-    const text = `${name in given ? `the parameter ${name.slice(0, 40)}` : variableOf(name)} ${problem}`;
-    if (SECURITY.test(name) && DEMAND.test(all[name]!)) demands.push(text);
-    else warn(`${text}; it is ignored`);
-    all[name] = undefined;
+  const reject = (name: string, problem = 'is not supported: remove it'): never => {
+    throw new Error(`${name in given ? `the parameter ${name.slice(0, 40)}` : variableOf(name)} ${problem}`);
   };
   for (const name of Object.keys(given)) {
     const isKnown = name === 'ssl' ? SSL_MODES.has(given.ssl!) : Object.hasOwn(KNOWN, name);
-    if (!isKnown && SECURITY.test(name)) ignore(name);
-  }
-  // Release 0.3.0 checks the certificate for each unknown mode.
-  if (given.sslmode !== undefined && !KNOWN.sslmode!.includes(given.sslmode)) {
-    warn('the parameter sslmode has an unknown value; verify-full applies');
-    all.sslmode = 'verify-full';
+    if (!isKnown && SECURITY.test(name))
+      reject(name, 'is not supported: remove it, and choose the protection with sslmode');
   }
   for (const [name, values] of Object.entries(KNOWN)) {
     all[name] ??= environment[variableOf(name)] || undefined;
-    if (name === 'sslmode' && all[name] === 'no-verify') continue;
+    if (name === 'sslmode' && !(name in given) && all[name] === 'no-verify') continue;
     if (all[name] !== undefined && values?.includes(all[name]) === false)
-      ignore(name, values.length === 0 ? undefined : `is none of ${values.join(', ')}`);
+      reject(name, values.length === 0 ? undefined : `is none of ${values.join(', ')}`);
   }
   if (given.sslmode === undefined) all.sslmode = impliedMode(given, all.ssl, all);
   if (!/^-?\d{1,6}$/.test(all.connect_timeout ?? '0'))
-    ignore('connect_timeout', 'is not a number of seconds');
+    reject('connect_timeout', 'is not a number of seconds');
   if (all.requiressl === '1' && /^(disable|allow|prefer)$/.test(all.sslmode!))
-    ignore('requiressl', 'contradicts sslmode');
-  if (all.sslrootcert === 'system' && all.sslmode !== 'verify-full') {
-    if ('sslrootcert' in given) throw new Error('sslrootcert=system needs sslmode=verify-full');
-    ignore('sslrootcert', 'names the CAs of the system, which needs sslmode=verify-full');
-  }
-  for (const name of all.sslmode === 'disable' ? [] : ['sslrootcert', 'sslcert', 'sslcrl']) {
-    if (all[name] === undefined || all[name] === 'system' || !isMissing(all[name])) continue;
-    // Each connection looks for the file again.
-    if (name !== 'sslrootcert' || !needsRoot(all.sslmode))
-      warn(
-        `the file of ${name}, from the ${name in given ? 'URL' : 'environment'}, is missing; ${WITHOUT[name]} until it exists`,
-      );
-    // libpq does not need the file in this mode, and release 0.3.0 uses the CAs of Node.js.
-    else if (!(name in given) && !/^verify/.test(given.sslmode ?? environment.PGSSLMODE ?? ''))
-      ignore(name, 'names no file');
-  }
-  for (const text of demands) {
-    if (given.sslmode === undefined && all.sslmode === 'prefer')
-      throw new Error(`${text}: choose the protection with sslmode, such as sslmode=verify-full`);
-    warn(`${text}; only sslmode=${all.sslmode} applies`);
+    reject('requiressl', 'contradicts sslmode: remove one of them');
+  if (all.sslrootcert === 'system' && all.sslmode !== 'verify-full')
+    reject('sslrootcert', 'names the CAs of the system, which needs sslmode=verify-full');
+  for (const name of all.sslmode === 'disable' ? [] : ['sslrootcert', 'sslcert', 'sslkey', 'sslcrl']) {
+    if (all[name] !== undefined && all[name] !== 'system' && !existsSync(all[name]))
+      reject(name, 'names a file that is missing or not accessible: correct the path, or remove it');
   }
   checkMethods(all.require_auth);
   serversOf(all);
   return all;
 }
 
-/** True if this mode always checks the certificate of the server. */
-export function needsRoot(mode: string | undefined): boolean {
-  return mode === 'verify-ca' || mode === 'verify-full' || mode === 'allow';
-}
-
-/** False for a file that exists, or may exist in a folder that cannot be read. */
-export function isMissing(path: string): boolean {
-  try {
-    statSync(path);
-    return false;
-  } catch (error) {
-    return /^(ENOENT|ENOTDIR)$/.test((error as NodeJS.ErrnoException).code ?? '');
-  }
-}
-
 function variableOf(name: string): string {
   return `PG${(name === 'connect_timeout' ? name : name.replaceAll('_', '')).toUpperCase()}`;
 }
 
-/** The mode of a URL without `sslmode`. Release 0.3.0 checks the certificate whenever something else asks for TLS. */
+/** The mode of a URL without `sslmode`. The certificate is checked whenever something else asks for TLS. */
 function impliedMode(given: Parameters, ssl: string | undefined, all: Parameters): string {
   if (given.sslrootcert || given.sslcert || given.sslkey) return 'verify-full';
   if (ssl !== undefined) return SSL_MODES.get(ssl)!;
@@ -190,7 +140,7 @@ export function serversOf({ host, hostaddr, port = '' }: Parameters): Server[] {
 }
 
 /** Returns the parameters that are in the URL and not empty. */
-function split(url: string, warn: (text: string) => void): Parameters {
+function split(url: string): Parameters {
   const [whole, user, password, list = '', dbname, query = ''] = SHAPE.exec(url) ?? [];
   const hosts = list.split(',').map((one) => HOST.exec(one));
   if (whole === undefined || hosts.includes(null)) throw new Error(EXPECTED);
@@ -200,8 +150,8 @@ function split(url: string, warn: (text: string) => void): Parameters {
     const [name, ...rest] = pair.split('=');
     // Programs that encode a form write a space as "+".
     pairs.push([decoded(name!), name === 'options' ? rest.join('=').replaceAll('+', ' ') : rest.join('=')]);
-    if (!rest.join('') && SECURITY.test(name!) && !/^ssl(root)?cert$|^sslkey$/.test(name!))
-      warn(`the parameter ${name!.slice(0, 40)} has no value; it is ignored`);
+    if (!rest.join('') && SECURITY.test(name!))
+      throw new Error(`the parameter ${name!.slice(0, 40)} has no value: give one, or remove it`);
   }
   return Object.fromEntries(pairs.flatMap(([name, value]) => (value ? [[name, decoded(value)]] : [])));
 }

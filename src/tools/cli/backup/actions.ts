@@ -39,8 +39,7 @@ const windowsJson = (windows: readonly Window[]) =>
   windows.map(({ from, until }) => ({ from: isoTime(from), until: isoTime(until) }));
 
 function reportDamage(context: CliContext, damage: readonly BackupError[]): void {
-  for (const { message, hint } of damage)
-    printNotice(context, `gearmesh: ${message}${hint && `\n  ${hint}`}`);
+  for (const { message, hint } of damage) printNotice(context, `gearmesh: ${message}`, hint);
   if (damage.length > 0) context.exitCode = EXIT_CODES.FAILED.code;
 }
 

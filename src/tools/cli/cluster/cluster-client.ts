@@ -175,7 +175,7 @@ export function cliError(thrown: GearmeshError): CliError {
   return new CliError(
     exit,
     message,
-    [...fields, securityHint(error) ?? hintFor(error)].filter((l) => l !== '').join('\n  '),
+    [...fields, securityHint(error) ?? hintFor(error)].filter((l) => l !== '').join('\n'),
   );
 }
 
@@ -189,7 +189,7 @@ function connectionFailure(error: GearmeshError): GearmeshError | null {
 function hintFor(error: GearmeshError): string {
   if (error.reason === 'CONNECTION_FAILED') {
     return (
-      'check that the node is running and that --endpoint names its gRPC port\n  ' +
+      'check that the node is running and that --endpoint names its gRPC port\n' +
       '"gearmesh dev" starts a local cluster; --timeout 30s waits for a cluster that is starting'
     );
   }

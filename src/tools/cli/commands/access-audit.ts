@@ -1,6 +1,7 @@
 import type { AuditRecord } from '../../../cluster/state/access/types.js';
 import { delay } from '../../../sdk/client/connection/backoff.js';
 import type { Client, GearmeshError } from '../../../sdk/client/index.js';
+import { EXIT_CODES } from '../../../shared/base/exit-codes.js';
 import { printable } from '../../../shared/common/printable.js';
 import { exportLine, verifyExport } from '../access/audit-export.js';
 import { CliError } from '../cli-error.js';
@@ -18,7 +19,8 @@ interface AuditFlags extends ClusterFlags {
 const FOLLOW_INTERVAL_MS = 1_000;
 
 const NOTES = `Each line shows number, time, outcome, caller, address, action and target of a change. The cluster stores only the newest
-records, so export them regularly. The command warns on standard error if requested records are no longer stored.
+records, so export them regularly. The exit code is 1 if records after --after, or between the printed ones, are no longer stored,
+and 3 if the log has not reached --after.
 With --json, one line for each record: {"number","time","principal","credential","address","action","target","outcome",
 "previous","hash"}.`;
 
@@ -49,10 +51,8 @@ async function printAudit(context: CliContext, client: Client, flags: AuditFlags
     for await (const info of client.access.listAudit({ after, signal })) {
       const record: AuditRecord = { ...info, wall: info.recordedAt.getTime() };
       if (record.number > after + 1) {
-        printNotice(
-          context,
-          `warning: the cluster no longer stores ${rangeText(after + 1, record.number - 1)}`,
-        );
+        printNotice(context, `the cluster no longer stores ${rangeText(after + 1, record.number - 1)}`);
+        if (after > 0 || flags.after !== undefined) context.exitCode = EXIT_CODES.FAILED.code;
       }
       print(context, flags.json ? exportLine(record) : recordText(record));
       after = record.number;
@@ -62,7 +62,7 @@ async function printAudit(context: CliContext, client: Client, flags: AuditFlags
   do {
     try {
       await printNew();
-      if (!hasAnswered && after === flags.after) await warnIfBeyondLog(context, client, after);
+      if (!hasAnswered && after === flags.after) await requireWithinLog(context, client, after);
       hasAnswered = true;
     } catch (error) {
       if (flags.follow && signal.aborted) return;
@@ -76,12 +76,17 @@ async function printAudit(context: CliContext, client: Client, flags: AuditFlags
 }
 
 /** An export that continues with a number from another cluster would skip records without a sign. */
-async function warnIfBeyondLog(context: CliContext, client: Client, after: number): Promise<void> {
+async function requireWithinLog(context: CliContext, client: Client, after: number): Promise<void> {
   if (after === 0) return;
   const { done } = await client.access
     .listAudit({ after: after - 1, pageSize: 1, signal: context.signal })
     .next();
-  if (done) printNotice(context, `warning: the audit log of this cluster has not reached record ${after}`);
+  if (done)
+    throw new CliError(
+      'NOT_FOUND',
+      `the audit log of this cluster has not reached record ${after}`,
+      'check --after and --endpoint',
+    );
 }
 
 function rangeText(first: number, last: number): string {

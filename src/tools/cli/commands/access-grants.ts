@@ -80,9 +80,7 @@ export function ungrantCommand(context: CliContext): CliCommand {
           (grant) => !present.some((other) => isDeepStrictEqual(grantJson(other), grantJson(grant))),
         );
         if (missing !== undefined) {
-          const hint = ['nothing was changed', ...present.map((grant) => grantText(grant, 'has'))].join(
-            '\n  ',
-          );
+          const hint = ['nothing was changed', ...present.map((grant) => grantText(grant, 'has'))].join('\n');
           throw new CliError('NOT_FOUND', grantText(missing, 'has no grant of'), hint);
         }
         let last: Withdrawal = { schedules: [], revision: '' };

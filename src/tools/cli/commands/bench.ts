@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { Client, GearmeshError } from '../../../sdk/client/index.js';
+import { EXIT_CODES } from '../../../shared/base/exit-codes.js';
 import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import type { CliCommand } from '../command.js';
@@ -130,7 +131,9 @@ async function cleanUp(
     }
   };
   await Promise.all(Array.from({ length: Math.min(inFlight, ids.length) }, loop));
-  if (left > 0) printNotice(context, `${counted(left, 'job')} could not be cancelled`);
+  if (left === 0) return;
+  printNotice(context, `gearmesh: ${counted(left, 'job')} could not be cancelled`);
+  context.exitCode = EXIT_CODES.FAILED.code;
 }
 
 function round(value: number): number {

@@ -66,7 +66,7 @@ async function demo(context: CliContext, flags: DemoFlags): Promise<void> {
     } finally {
       await cluster.stop();
     }
-    printNotice(context, '\nThe demo has ended. Its nodes are stopped and their data is deleted.');
+    printNotice(context, 'The demo has ended. Its nodes are stopped and their data is deleted.');
   } catch (error) {
     if (!context.signal.aborted) throw error;
     throw new CliError('INTERRUPTED', 'stopped');

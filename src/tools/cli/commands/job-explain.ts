@@ -64,7 +64,7 @@ export function explainCommand(context: CliContext): CliCommand {
           });
           return;
         }
-        print(context, `job ${job.id} (function ${job.function}): ${job.state}`);
+        print(context, `job ${job.id} (function ${printable(job.function)}): ${job.state}`);
         for (const { text } of reasons) print(context, `- ${printable(text)}`);
       }),
     );

@@ -78,7 +78,7 @@ function groupText(group: FailureGroup, { time, command }: Formats): string {
     jobs: `${group.jobs} (${unacknowledged} unacknowledged)`,
     first: time(group.firstAt),
     last: time(group.lastAt),
-    'latest error': latest === signature ? '' : printable(latest),
+    'latest error': latest === signature ? '' : latest,
     example: exampleJobId === '' ? '' : command({ name: 'jobs get', args: [exampleJobId] }),
     list: exampleJobId === '' || signature === '' ? command({ name: 'jobs list', flags: selection }) : '',
     retry: change('retry'),

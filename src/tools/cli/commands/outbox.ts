@@ -94,8 +94,8 @@ function relayCommand(context: CliContext): CliCommand {
 async function runRelay(context: CliContext, flags: RelayFlags): Promise<void> {
   const { signal } = context;
   const { table: name = OUTBOX_TABLE, poll: pollMs = POLL_MS, timeout: timeoutMs = TIMEOUT_MS } = flags;
-  const url = (): Parameters => outboxUrl(context, flags.urlFile, false);
-  outboxUrl(context, flags.urlFile);
+  const url = (): Parameters => outboxUrl(context, flags.urlFile);
+  url(); // rejects an invalid URL at the start
   if (timeoutMs === 0) throw new CliError('USAGE', '--timeout: expected a positive duration');
   const { Client } = await import('../../../sdk/client/index.js');
   const { Relay } = await import('../../outbox/relay.js');

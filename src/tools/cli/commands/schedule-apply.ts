@@ -1,5 +1,6 @@
 import type { AppliedSchedules, GearmeshError } from '../../../sdk/client/index.js';
 import { FILE_MIB_MAX, pathOfField } from '../../../server/schedule-file/declaration.js';
+import { printable } from '../../../shared/common/printable.js';
 import { appliedJson } from '../../../shared/model/json-shapes.js';
 import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
@@ -68,11 +69,13 @@ export function applyCommand(context: CliContext): CliCommand {
 
 function mistakes(exit: CliError['exit'], [first = '', ...others]: readonly string[]): CliError {
   const more = others.length > PROBLEMS_SHOWN ? [`and ${others.length - PROBLEMS_SHOWN} more`] : [];
-  return new CliError(exit, first, [...others.slice(0, PROBLEMS_SHOWN), ...more].join('\n  '));
+  return new CliError(exit, first, [...others.slice(0, PROBLEMS_SHOWN), ...more].join('\n'));
 }
 
 function reportText(set: string, dryRun: boolean, applied: AppliedSchedules): string {
   const lines = KINDS.flatMap((kind) => applied[kind].map((name) => `${kind.padEnd(9)}  ${name}`));
   const counts = KINDS.map((kind) => `${applied[kind].length} ${kind}`).join(', ');
-  return [...lines, `${set}: ${counts}${dryRun ? ' (dry run: nothing was applied)' : ''}`].join('\n');
+  return [...lines, `${set}: ${counts}${dryRun ? ' (dry run: nothing was applied)' : ''}`]
+    .map(printable)
+    .join('\n');
 }

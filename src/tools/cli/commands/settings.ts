@@ -107,7 +107,7 @@ function changesOf(args: readonly string[]): readonly Change[] {
     else changes.push({ one, value });
   }
   const [first, ...more] = problems;
-  if (first !== undefined) throw new CliError('USAGE', first, more.join('\n  '));
+  if (first !== undefined) throw new CliError('USAGE', first, more.join('\n'));
   return changes;
 }
 

@@ -34,7 +34,7 @@ limits both waits. The maximum size of a payload is the cluster setting limits.b
 
 Without --wait, the command prints the id of the job as soon as the job is on disk on a majority of the nodes. With --wait, it
 prints the data that the worker sends while the job runs, and then the result. A file or pipe gets their exact bytes; on a
-terminal, control characters are escaped. Ctrl-C and --timeout end the wait, not the job.
+terminal, control characters are escaped. If data was lost on its way, the exit code is 1. Ctrl-C and --timeout end the wait, not the job.
 
 With --json the command prints one line of JSON. Without --wait: {"job_id","disposition","state","revision"}. With --wait, if the
 job succeeded: {"job_id","state","attempt","content_type","result"}. With --wait, if the job failed, was cancelled or expired:
@@ -147,9 +147,11 @@ async function submitJob(
     }
     const limit = waitLimitOf(context, flags);
     const run = client.run(name, payload, { ...options, signal: limit.signal });
+    let hasGap = false;
     try {
       await followJob(context, flags, run, limit, (event) => {
         accepted = true;
+        hasGap ||= event.type === 'gap';
         const isWaiting = event.type === 'accepted' && event.state === 'queued' && !flags.json;
         if (isWaiting) void warnWithoutWorker(context, client, name);
       });
@@ -163,6 +165,8 @@ async function submitJob(
         'check that the nodes are running',
       );
     }
+    if (hasGap)
+      throw new CliError('FAILED', `job ${run.jobId} has succeeded, but the output lacks a part of its data`);
   };
   await withClient(context, flags, async (client) => {
     try {

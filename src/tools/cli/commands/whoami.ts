@@ -1,6 +1,5 @@
 import { ADMIN } from '../../../cluster/state/access/types.js';
 import type { CallerInfo } from '../../../sdk/client/index.js';
-import { printable } from '../../../shared/common/printable.js';
 import { callerJson } from '../../../shared/model/json-shapes.js';
 import { grantTable } from '../access/grants.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
@@ -33,9 +32,9 @@ export function whoamiCommand(context: CliContext, line: string): CliCommand {
 
 function callerText(context: CliContext, caller: CallerInfo): string {
   const fields = {
-    principal: printable(caller.principal),
-    groups: printable(caller.groups.join(', ')),
-    credential: printable(caller.credential) || 'none',
+    principal: caller.principal,
+    groups: caller.groups.join(', '),
+    credential: caller.credential || 'none',
     expires: timeText(context, caller.expiresAt),
     checks: caller.enforced ? 'all nodes reject unauthorised calls' : MODES[caller.mode],
   };

@@ -2,6 +2,7 @@
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { dirname, resolve } from 'node:path';
+import { printable } from '../../../shared/common/printable.js';
 import {
   AgentFile,
   AgentFileError,
@@ -117,7 +118,7 @@ export async function runImport<E extends Entry>(
     if (keys.length > 0) printNotice(context, `${name} has other values than before for ${keys.join(', ')}`);
     print(
       context,
-      `${shown.padEnd(9)}  ${name}${at < entries.length ? `  ${job.describe(entries[at]!)}` : ''}`,
+      `${shown.padEnd(9)}  ${printable(name)}${at < entries.length ? `  ${job.describe(entries[at]!)}` : ''}`,
     );
   }
   if (!isCheckable) printNotice(context, 'users, programs and files were not checked: that needs root');

@@ -4,7 +4,6 @@ import { stepState } from '../../../sdk/client/groups/group-picture.js';
 import type { AfterInfo, GroupInfo, JobInfo, StepInfo } from '../../../sdk/client/index.js';
 import type { Command } from '../../../shared/base/text/command-line.js';
 import { showMs } from '../../../shared/base/time/durations.js';
-import { printable } from '../../../shared/common/printable.js';
 import { fieldsText, table } from '../context.js';
 import { predecessorName, progressText } from './condition-text.js';
 import type { Formats } from './formats.js';
@@ -56,7 +55,7 @@ function fieldsOf(group: GroupInfo, { time }: Formats): Record<string, string> {
     ended: time(group.finishedAt),
     revision: group.revision,
   };
-  return Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, printable(value || '')]));
+  return Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, value || '']));
 }
 
 function picture(steps: readonly StepInfo[]): string {

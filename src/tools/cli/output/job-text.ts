@@ -103,7 +103,7 @@ function fieldsOf(job: JobInfo, formats: Formats): Record<string, string> {
     revision: job.revision,
   };
   return Object.fromEntries(
-    Object.entries(fields).map(([name, value]) => [name, value ? printable(String(value)) : '']),
+    Object.entries(fields).map(([name, value]) => [name, value ? String(value) : '']),
   );
 }
 

@@ -196,14 +196,17 @@ test('"audit --follow" prints each record once, and warns of a gap', async () =>
     return pages.shift() ?? [];
   };
   const { code, out, err } = await access('audit --after 2 --follow', stop.signal);
-  expect([code, out.match(/^\d+/gm), asked]).toEqual([0, ['3', '7'], [2, 3, 3, 7]]);
-  expect(err.match(/^warning.*/gm)).toEqual(['warning: the cluster no longer stores records 4 to 6']);
+  expect([code, out.match(/^\d+/gm), asked]).toEqual([1, ['3', '7'], [2, 3, 3, 7]]);
+  expect(err).toContain('the cluster no longer stores records 4 to 6');
 });
 
-test('"audit --after" warns of a number beyond the newest record', async () => {
+test('"audit --after" fails for a number beyond the newest record', async () => {
   node.access.listAudit = async (after) => (after < 5 ? [record(5)] : []);
-  expect((await access('audit --after 5')).err).not.toContain('warning');
-  expect((await access('audit --after 6')).err).toContain('has not reached record 6');
+  expect(await access('audit --after 5')).toMatchObject({ code: 0, err: '' });
+  expect(await access('audit --after 6')).toMatchObject({
+    code: 3,
+    err: expect.stringContaining('has not reached record 6'),
+  });
 });
 
 test.each(['audit', 'audit --json', 'grants', 'grants --json'])(

@@ -69,6 +69,6 @@ describe('gearmesh bench', () => {
     fixture.node.answers.cancelJob = async () => {
       throw new GearmeshError(cancelled().length === 3 ? 'INTERNAL' : 'NOT_FOUND', { message: 'gone' });
     };
-    expect(await bench([])).toMatchObject({ code: 0, err: '1 job could not be cancelled\n' });
+    expect(await bench([])).toMatchObject({ code: 1, err: 'gearmesh: 1 job could not be cancelled\n' });
   });
 });

@@ -271,6 +271,22 @@ describe('the JSON of a job', () => {
 });
 
 test.each([
+  [0, 0],
+  [1, 1],
+])('submit --wait whose data begins with the chunk %i exits with %i', async (first, code) => {
+  fixture.node.watchJob = async (_namespace, id, watcher: JobWatcher) => {
+    setImmediate(() => {
+      watcher.state('accepted', jobView({ id }));
+      if (first > 0) watcher.dataGap(1, 0, first - 1, 1);
+      watcher.data(1, first, [Buffer.from('part')], 1);
+      watcher.state('ended', jobView({ id, state: 'succeeded', attempt: 1, dataCount: first + 1 }));
+    });
+    return { close: () => {} };
+  };
+  expect(await gearmesh(['submit', 'f', 'x', ...at(), '--wait'])).toMatchObject({ code, out: 'part' });
+});
+
+test.each([
   ['with the relative time on a terminal', true, /succeeded at 2020-01-31T12:00:00\.000Z \(\d+ d ago\)$/m],
   ['as ISO 8601 in a pipe', false, /succeeded at 2020-01-31T12:00:00\.000Z$/m],
 ])('gearmesh jobs explain prints a time %s', async (_, isTTY, expected) => {

@@ -34,10 +34,9 @@ it.each([
     { PGPORT: '7' },
     { host: 'a,b', port: '7', password: 'a+b', options: '-c x=1' },
   ],
-  ['h?sslmode=require', { PGSERVICE: 'other', PGSSLROOTCERT: 'system' }, { sslrootcert: undefined }],
   ['h?ssl=true', {}, { sslmode: 'verify-full' }],
-  ['h?sslrootcert=ca', { PGSSLMODE: 'disable' }, { sslmode: 'verify-full' }],
-  ['h?sslmode=no-verify', {}, { sslmode: 'verify-full' }],
+  ['h?sslrootcert=package.json', { PGSSLMODE: 'disable' }, { sslmode: 'verify-full' }],
+  ['h?sslmode=disable&sslcert=absent', {}, { sslmode: 'disable' }],
   ['h', { PGSSLMODE: 'require' }, { sslmode: 'verify-full' }],
   ['h?requiressl=1', { PGCHANNELBINDING: 'require' }, { sslmode: 'require', channel_binding: 'require' }],
 ])('reads postgres://%s with %j', (rest, environment, expected) => {
@@ -45,30 +44,20 @@ it.each([
 });
 
 it.each([
-  ...[
-    'sslmode',
-    'sslaccept=accept_invalid_certs',
-    'requirepeer=postgres',
-    'sslcrldir=lists',
-    'service=shop',
-    'passfile=p',
-    'sslsni=0',
-    'connect_timeout=10s',
-    'target_session_attrs=master',
-  ].map((query) => [query, 'prefer']),
-  ['sslmode=verify_full', 'verify-full'],
-  ['sslaccept=strict&sslmode=require', 'require'],
-  ['ssl=require&sslmode=require', 'require'],
-  ['requiressl=1&sslmode=disable', 'disable'],
-])('warns of %s, and uses the mode %s', (query, sslmode) => {
-  const warnings: string[] = [];
-  expect(parseUrl(`postgres://h/d?${query}`, {}, (text) => void warnings.push(text))).toMatchObject({
-    sslmode,
-  });
-  expect(warnings).toEqual([expect.stringContaining(query.split('=')[0]!)]);
-});
-
-it.each([
+  'sslmode',
+  'sslrootcert=',
+  'sslaccept=accept_invalid_certs',
+  'requirepeer=postgres',
+  'sslcrldir=lists',
+  'service=shop',
+  'passfile=p',
+  'sslsni=0',
+  'connect_timeout=10s',
+  'target_session_attrs=master',
+  'sslmode=verify_full',
+  'sslaccept=strict&sslmode=require',
+  'ssl=require&sslmode=require',
+  'requiressl=1&sslmode=disable',
   'sslMode=require',
   'sslaccept=strict',
   'gssencmode=require',
@@ -80,32 +69,12 @@ it.each([
   expect(() => parseUrl(`postgres://h/d?${query}`, {})).toThrow(query.split('=')[0]);
 });
 
-it.each([
-  [
-    'h',
-    { PGSSLCERT: 'absent' },
-    'sslcert, from the environment, is missing; no client certificate is sent',
-    false,
-  ],
-  ['h', { PGSSLROOTCERT: 'absent' }, 'the certificate of the server is not checked', false],
-  ['h?sslmode=require&sslcrl=absent', {}, 'sslcrl, from the URL, is missing', false],
-  [
-    'h',
-    { PGSSLMODE: 'require', PGSSLROOTCERT: 'absent' },
-    'PGSSLROOTCERT names no file; it is ignored',
-    true,
-  ],
-])('continues without a missing file for postgres://%s with %j', (rest, environment, text, checksServer) => {
-  const warnings: string[] = [];
-  const parameters = parseUrl(`postgres://${rest}`, environment, (one) => void warnings.push(one));
-  expect(warnings).toEqual([expect.stringContaining(text)]);
-  expect(tlsOptions(parameters)).toMatchObject({ rejectUnauthorized: checksServer });
-});
-
-it.each([
-  ['h?sslrootcert=absent', {}],
-  ['h?sslmode=verify-ca', { PGSSLROOTCERT: 'absent' }],
-  ['h', { PGSSLMODE: 'verify-full', PGSSLROOTCERT: 'absent' }],
-])('needs the root certificate for postgres://%s with %j', (rest, environment) => {
-  expect(() => tlsOptions(parseUrl(`postgres://${rest}`, environment))).toThrow('ENOENT');
+it.each(['sslrootcert', 'sslcert', 'sslkey', 'sslcrl'])('needs the file of %s', (name) => {
+  const variable = `PG${name.toUpperCase()}`;
+  expect(() => parseUrl(`postgres://h?sslmode=require&${name}=absent`, {})).toThrow(`${name} names a file`);
+  expect(() => parseUrl('postgres://h', { [variable]: 'absent' })).toThrow(`${variable} names a file`);
+  // The file may disappear before the connection.
+  expect(() => tlsOptions({ sslmode: 'require', sslcert: 'package.json', [name]: 'absent' })).toThrow(
+    'ENOENT',
+  );
 });
