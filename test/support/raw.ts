@@ -10,6 +10,7 @@ import { type CompleteJobRequest, WorkerServiceClient } from '../../proto/gen/ge
 import { errorOfCall } from '../../src/sdk/client/connection/status.js';
 import { TlsSettings } from '../../src/sdk/client/connection/tls.js';
 import type { GearmeshError } from '../../src/sdk/client/index.js';
+import { BLOBS_HEADER, DOWNLOADS } from '../../src/shared/common/stream-protocol.js';
 import type { TestCredentials } from './http-get.js';
 
 /** Returns the arguments for the constructor of a gRPC client. */
@@ -19,8 +20,14 @@ export function channelOf(endpoint: string, { tls }: TestCredentials): Construct
   return [endpoint, transport.credentials, transport.options];
 }
 
-export function headersOf({ token }: TestCredentials): Metadata {
+interface Caller extends TestCredentials {
+  /** True if large content arrives as a reference to its blob. */
+  readonly downloads?: boolean;
+}
+
+export function headersOf({ token, downloads }: Caller): Metadata {
   const headers = new Metadata();
+  if (downloads) headers.set(BLOBS_HEADER, DOWNLOADS);
   if (token !== undefined) headers.set('authorization', `Bearer ${token}`);
   return headers;
 }
@@ -62,7 +69,7 @@ export async function rawCall<Q, A>(
   method: MethodDefinition<Q, A>,
   request: Q,
   deadlineMs: number,
-  caller: TestCredentials = {},
+  caller: Caller = {},
 ): Promise<A[]> {
   const client = new Client(...channelOf(endpoint, caller));
   const { path, requestSerialize, responseDeserialize, responseStream } = method;

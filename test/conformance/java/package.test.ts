@@ -16,7 +16,7 @@ import { NO_POSTGRES, Postgres } from '../../support/postgres.js';
 import { type RealCluster, until, WAIT_MS } from '../../support/real-cluster.js';
 import { ADMIN } from '../../support/releases/contents.js';
 import { compareApi, jdk, releasedJar } from '../../support/releases/java.js';
-import { prepareAdministered, RELEASES } from '../../support/releases/recorded.js';
+import { prepareAdministered, RELEASES, toRun } from '../../support/releases/recorded.js';
 import { releasesWithSdk } from '../../support/releases/sdk-sources.js';
 import { REQUIRED } from '../../support/required.js';
 import { ENTRY, ROOT } from '../../support/root.js';
@@ -266,7 +266,7 @@ describe.skipIf(isMissing)(`the Java library${isMissing ? ' (skipped: Maven is n
     ]);
   });
 
-  describe.each(releasesWithSdk('java'))('after release %s', (version) => {
+  describe.each(toRun(releasesWithSdk('java')))('after release %s', (version) => {
     let released: string;
     beforeAll(async () => {
       released = await releasedJar(version, join(folder, version));

@@ -1,9 +1,13 @@
 /** Work for the rules by which failed jobs are kept, evicted and retried in bulk. Each step ends with a recorded hash. */
 import { statfsSync } from 'node:fs';
+import { LeaseJobsRequest, WorkerServiceService } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { FETCH_MS } from '../../../src/cluster/state/jobs/eviction-order.js';
 import type { JobOptions } from '../../../src/sdk/client/index.js';
+import { RawGearman } from '../../support/gearman.js';
+import { rawCall } from '../../support/raw.js';
 import { type RealCluster, until, WAIT_MS } from '../../support/real-cluster.js';
 import { type Administrator, DAY_MS } from '../../support/releases/features.js';
+import { administrator } from '../../support/releases/recorded.js';
 import { attemptAt } from '../../support/releases/repairs.js';
 import { sleep } from './hash-log.js';
 
@@ -28,6 +32,36 @@ export async function useRetentions(admin: Administrator, hashed: Hashed): Promi
   await failed(admin, 'dropped-failure');
   await admin.client.queues.drop('dropped-failure');
   await hashed();
+}
+
+/** Fails a job of the Gearman port, and lets the leases of another job end until it gets a backoff. */
+export async function useBackoffs(cluster: RealCluster, hashed: Hashed): Promise<void> {
+  const admin = administrator(cluster, 'default');
+  const { client, endpoint } = admin;
+  const before = await client.cluster.getSettings();
+  await client.cluster.changeSettings({ initialBackoffMs: 3_600_000, maxBackoffMs: 3_600_000 });
+  const gearman = await RawGearman.open(cluster.nodes[0]!.gearman);
+  await gearman.send('SUBMIT_JOB_BG', 'tight', '', '').expect('JOB_CREATED');
+  gearman.end();
+  await (await attemptAt(admin, 'tight')).fail({ retryable: true });
+  await hashed();
+
+  const { jobId } = await client.submit('lost', '', { retry: { maxAttempts: 20 } });
+  const brief = { seconds: 1 };
+  const poll = LeaseJobsRequest.fromPartial({
+    workerName: 'vanishing',
+    functions: ['lost'],
+    maxJobs: 1,
+    wait: brief,
+    leaseDuration: brief,
+  });
+  await until(WAIT_MS, async () => {
+    await rawCall(endpoint, WorkerServiceService.leaseJobs, poll, WAIT_MS);
+    return (await client.get(jobId)).state === 'scheduled';
+  });
+  await hashed();
+  await client.cluster.changeSettings(before);
+  await client.close();
 }
 
 /** Retries in bulk jobs that were overtaken, cancelled, expired, or at most once. */

@@ -19,7 +19,7 @@ import { useRaces } from '../../support/releases/races.js';
 import { administrator, callerOf } from '../../support/releases/recorded.js';
 import { useRelations } from '../../support/releases/relations.js';
 import { useRepairs } from '../../support/releases/repairs.js';
-import { evictByCount, evictBySize, useBulkRetries, useRetentions } from './failures.js';
+import { evictByCount, evictBySize, useBackoffs, useBulkRetries, useRetentions } from './failures.js';
 import { sleep } from './hash-log.js';
 import { crowdMemory, ignoreAssignment } from './pressure.js';
 import { useReservations } from './reservations.js';
@@ -104,6 +104,7 @@ export async function rareWork(
   await paused.client.queues.resumeAll();
   await paused.client.close();
   for (const use of [useRetentions, useBulkRetries, evictByCount]) await use(admin, hashed);
+  await useBackoffs(cluster, hashed);
   await evictBySize(cluster, admin, hashed);
   await useReservations(cluster);
   await useUndelivered(cluster, hashed);

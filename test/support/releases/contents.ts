@@ -190,7 +190,7 @@ async function callOnce<Q, A>(
   method: Parameters<typeof rawCall<Q, A>>[1],
   request: Q,
 ): Promise<A> {
-  const [answer] = await rawCall(endpoint, method, request, CALL_MS, ADMIN);
+  const [answer] = await rawCall(endpoint, method, request, CALL_MS, { ...ADMIN, downloads: true });
   return answer!;
 }
 
