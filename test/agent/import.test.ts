@@ -219,8 +219,10 @@ describe.skipIf(lacks('php'))('imports (tested only as root, with PHP)', () => {
       { 'listen-metrics': metrics, programs: { ...programs, edited: { ...daemon, umask: '027' } } },
     );
     expect(await host.reload()).toContain('use a path that only root can change');
-    expect((await host.cli('update')).stdout).toMatch(
-      /^added fresh\nchanged edited\nremoved old\nrefused unsafe: .*\nrefused lost: .*\nupdated\n$/,
+    const update = await host.cli('update');
+    expect(update).toMatchObject({ code: 1, stderr: expect.stringContaining('does not run unsafe, lost') });
+    expect(update.stdout).toMatch(
+      /^added fresh\nchanged edited\nremoved old\nrefused unsafe: .*\nrefused lost: .*\n$/,
     );
     expect(await host.copies('daemon', 1)).toEqual(pids);
     expect(await host.copies('edited', 1)).not.toEqual(edited);

@@ -124,7 +124,7 @@ describe('submit', () => {
 
   it.each([
     ['--debounce 1s', '--debounce requires --unique'],
-    ['--unique= --throttle 1s', '--throttle requires --unique'],
+    ['--throttle 1s', '--throttle requires --unique'],
     ['-u k --debounce 30', 'a duration with a unit'],
     ['-u k --debounce 1s --delay 1s', '--debounce cannot be combined with --delay'],
     ['-u k --debounce 2s --debounce-max 1s', '--debounce-max is shorter than --debounce'],

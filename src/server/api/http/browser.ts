@@ -32,11 +32,6 @@ function isLocal({ socket, headers }: IncomingMessage): boolean {
   return LOCAL_PEERS.includes(socket.remoteAddress ?? '') && !FORWARDED.some((name) => name in headers);
 }
 
-/** A page can change these headers, but cannot remove the first. Programs that collect metrics send neither. */
-export function isFromBrowser({ headers }: IncomingMessage): boolean {
-  return 'accept-language' in headers || headers['user-agent']?.startsWith('Mozilla/') === true;
-}
-
 /** Null unless the text consists of a host and an optional port. */
 function parseHost(protocol: string, host = ''): URL | null {
   const url = `${protocol}//${host}`;

@@ -9,6 +9,7 @@ import type { Log } from '../../../shared/base/log.js';
 import type { Clock } from '../../../shared/base/time/clock.js';
 import { FREE_BYTES } from '../../../shared/base/transit/holder.js';
 import { Transit } from '../../../shared/base/transit/transit.js';
+import { isFromBrowser } from '../../../shared/base/wire/from-browser.js';
 import { listen } from '../../../shared/base/wire/listen.js';
 import {
   IdleConnections,
@@ -19,7 +20,7 @@ import { setReadAhead } from '../../../shared/base/wire/read-ahead.js';
 import type { PortTerminator } from '../../../shared/tls/types.js';
 import type { Gate } from '../../access/types.js';
 import { type Answer, textAnswer } from './answer.js';
-import { BrowserChecks, type HttpNames, isFromBrowser } from './browser.js';
+import { BrowserChecks, type HttpNames } from './browser.js';
 import { type LiveSocketParts, liveSockets } from './live-sockets.js';
 import { PAGE_FILES, PageFiles } from './page-files.js';
 import { Probes, type ReadinessObstacle, type Verdict } from './probes.js';

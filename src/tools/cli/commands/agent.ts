@@ -119,7 +119,7 @@ export function agentCommand(context: CliContext): CliCommand {
 }
 
 async function reload(context: CliContext, flags: LauncherFlags, request: ControlRequest): Promise<void> {
-  const { problems, effects } = await ask(context, flags, request);
+  const { problems, effects, status } = await ask(context, flags, request);
   const isUpdate = request.command === 'update';
   if (isUpdate && effects === undefined)
     throw new CliError('FAILED', 'the running agent is older than this command', 'restart the agent');
@@ -129,6 +129,13 @@ async function reload(context: CliContext, flags: LauncherFlags, request: Contro
     throw new CliError(
       'FAILED',
       `the ${request.command} failed${effects?.length ? ' in part: the listed changes are in effect' : ''}`,
+    );
+  const refused = 'name' in request && request.name !== undefined ? [] : (status.refused ?? []);
+  if (refused.length > 0)
+    throw new CliError(
+      'FAILED',
+      `the agent does not run ${refused.map(({ name }) => name).join(', ')}; the other changes are in effect`,
+      'correct the refused entries, or remove them',
     );
   print(context, isUpdate ? 'updated' : 'reloaded');
 }
