@@ -245,7 +245,7 @@ describe('a change that leaves jobs out does not succeed', () => {
     expect(await cli('jobs retry --function pay')).toMatchObject({
       code: 7,
       out: expect.stringContaining(`${half} jobs queued again; ${half} skipped (at most once`),
-      err: expect.stringContaining('retry it by its id'),
+      err: expect.stringContaining('or retry it by its id'),
     });
     const answer = await fetch(`http://${cluster.node('n1').http}/v1/bulk/retry?function=pay`, {
       method: 'POST',
@@ -256,6 +256,24 @@ describe('a change that leaves jobs out does not succeed', () => {
     ]);
     expect((await client.get(cancelled!)).state).toBe('cancelled');
     for (const id of [ids[0]!, cancelled!]) expect((await cli('jobs retry', id)).code).toBe(0);
+  });
+
+  it('jobs that have become at most once in their backoff are neither retried, nor moved to where they would be', async () => {
+    await serve('payout', () => Promise.reject(new Error('timeout after the charge')));
+    await submit('payout', 1, () => ({ retry: { initialBackoffMs: 3_600_000, maxBackoffMs: 3_600_000 } }));
+    await expect.poll(async () => (await client.queues.get('payout')).scheduled, POLL).toBe(1);
+    await cli('queues defaults payout --at-most-once');
+    expect(await client.retryMany({ function: 'payout', states: ['scheduled'] })).toMatchObject({
+      changed: 0,
+      skipped: 1,
+    });
+    const move = () => cli('jobs move --function payout --to payout.v2');
+    expect(await move()).toMatchObject({
+      code: 7,
+      err: expect.stringContaining('make payout.v2 at most once'),
+    });
+    await cli('queues defaults payout.v2 --at-most-once --create');
+    expect(await move()).toMatchObject({ code: 0, out: '1 job moved\n' });
   });
 
   it('a move of ordered keys names what it needs, and counts the jobs that stay', async () => {

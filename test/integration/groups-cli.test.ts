@@ -85,6 +85,25 @@ it.each<[string, (id: string, cleanUp?: false) => Promise<unknown>]>([
   },
 );
 
+it.each(['by its key', 'of one step'])(
+  'a cancellation %s lets the undo run, and only after the work that it reverses',
+  async (how) => {
+    const key = how.replaceAll(' ', '-');
+    const flow = client.workflow('order');
+    const charge = flow.job('charge', `${key}.pay`, '', { key });
+    const ship = flow.job('ship', `${key}.ship`, '', { key, after: charge });
+    const refund = flow.job('refund', `${key}.refund`, '', { key, after: { step: ship, on: 'undo' } });
+    await flow.start();
+    const lease = await http.lease(`${key}.pay`);
+    await cli(how === 'by its key' ? `jobs cancel --key ${key}` : `jobs cancel ${ship.id}`);
+    const states = () => Promise.all([ship, refund].map(async ({ id }) => (await client.get(id)).state));
+    expect(await states()).toEqual(['scheduled', 'scheduled']);
+    await http.call(lease.to('done'));
+    expect(await states()).toEqual(['cancelled', 'queued']);
+    expect(await cli(`jobs cancel --function ${key}.refund`)).toBe('1 job cancelled or asked to stop');
+  },
+);
+
 describe('submit', () => {
   it('debounces, and explains the wait for the running job and its end', async () => {
     const replaced = await riseOf('gearmesh_jobs_replaced_total');

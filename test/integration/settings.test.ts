@@ -45,6 +45,12 @@ it('a node exits if the cluster rejects a changed setting, and a removed one kee
   node.flags = [];
   node.start();
   expect(await settings()).toMatchObject({ maxAttempts: 4, initialBackoffMs: 1_000 });
+  // The outdated value returns, as after one start without the file.
+  await gearmesh(['cluster', 'settings', 'set', 'retry.max-attempts=6', '--endpoint', node.grpc]);
+  await node.end('SIGTERM');
+  node.flags = ['--retry-max-attempts', '4'];
+  node.start();
+  await node.logged([WARNING, 'retry.max-attempts = 4 (the cluster has 6)']);
 });
 
 it('a running worker uploads a result that exceeds a lowered limits.payload-bytes-max', async () => {

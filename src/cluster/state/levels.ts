@@ -187,6 +187,8 @@ const BEHAVIOURS = {
   overtakenJobs: 11,
   /** `pauseAll` also pauses the functions that are created later: `meta` has the paused namespaces. */
   pausedNamespaces: 11,
+  /** A cancelled step with an undo ends only when its turn has come, so that the undo does not overtake the work that it reverses. */
+  undoAwaitsTurn: 11,
 };
 
 /** The first level with each behaviour. `INTRODUCED` in settings.ts has the levels of the settings. */

@@ -48,7 +48,7 @@ address in brackets. [glossary.md](glossary.md) explains terms such as lease, se
 
 Settings marked *replicated* belong to the whole cluster and have the same value on every node. Flags, environment variables and
 the file set them when the cluster forms. Later, the latest change wins: \`gearmesh cluster settings set\`, or the start of a node whose
-configuration has a new or changed value since its previous start. The node exits if the cluster rejects that value. An unchanged or
+configuration has a value that is new, or differs from its last one. The node exits if the cluster rejects that value. An unchanged or
 removed value has no effect, nor has any value at the first start with a new or restored data directory.
 
 In Kubernetes, every pod of a StatefulSet can have the same arguments:

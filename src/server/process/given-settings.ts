@@ -7,12 +7,12 @@ import { differentSettings, type ServerConfig } from '../config/index.js';
 
 type Given = ServerConfig['givenSettings'];
 
-/** The replicated settings that the configuration had at the previous start. */
+/** The latest value that the configuration has had for each replicated setting. A start without the file therefore changes nothing. */
 const NOTE = 'given-settings';
 const RETRY_MS = 1_000;
 
 /**
- * Applies the values that have changed since the previous start. An unchanged value does not apply again, because the cluster may have
+ * Applies the values that have changed since the node last had them. An unchanged value does not apply again, because the cluster may have
  * got a newer one since. Without a note, as on a new disk, all values count as unchanged. Rejects if the cluster rejects the change.
  */
 export async function applyGivenSettings(
@@ -45,8 +45,9 @@ export async function applyGivenSettings(
       await new Promise<void>((resolve) => clock.setTimer(RETRY_MS, resolve));
     }
   }
-  if (JSON.stringify(previous) !== JSON.stringify(given))
-    await node.notes.writeNote(NOTE, given).catch(noteFailed);
+  const latest = { ...previous, ...given };
+  if (JSON.stringify(previous) !== JSON.stringify(latest))
+    await node.notes.writeNote(NOTE, latest).catch(noteFailed);
   const outdated = differentSettings(given, node.settings()).join(', ');
   if (outdated !== '')
     log.warn(

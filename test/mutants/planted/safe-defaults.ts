@@ -55,6 +55,14 @@ export const SAFE_DEFAULTS: readonly Mutant[] = [
     ['bulk retry of an old edit', 'all but the newest job', 'overtake(state, fn, spec.uniqueKey, seq);', ''],
     ['interruption is forgotten', 'when a worker with that', ' || job.extras?.wasInterrupted === true', ''],
   ]),
+  ...shownBy(`${STATE}/undo-order.test.ts`, [
+    [
+      'undo overtakes its work',
+      'the undo of a cancelled step',
+      'job.isBlocked && job.ties!.isStep && hasUndo(state, job)',
+      'false',
+    ],
+  ]),
   ...shownBy(`${STATE}/restored.test.ts`, [
     [
       'retention runs after a restore',

@@ -170,6 +170,12 @@ export class RelationClient {
     const undo = this.#spec({ groupId, after: after(split, 'undo') }, { delayMs: random.pick([0, 3_000]) });
     const clean = this.#spec({ groupId, after: [{ isGroup: true, id: inner, on: 'ended' }] });
     await this.#submit([pages, undo, clean, this.#spec({ groupId, after: after(clean, 'succeeded') })], true);
+    if (this.#context.hasLevel(SINCE.undoAwaitsTurn) && random.chance(300)) {
+      const ship = this.#spec({ groupId, after: after(split, 'succeeded') });
+      await this.#submit([ship, this.#spec({ groupId, after: after(ship, 'undo') })], true);
+      const request = { namespace, id: ship.id, reason: 'withdrawn', graceMs: 1_000 };
+      await this.#call((node, call) => node.change('cancelJob', request, call));
+    }
     await this.#change('closeGroup', inner);
     await this.#change(random.chance(300) ? 'windDownGroup' : 'closeGroup', groupId);
     await this.#retry([split.id, clean.id]);

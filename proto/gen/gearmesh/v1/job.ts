@@ -115,7 +115,7 @@ export enum JobOrder {
 export enum JobAction {
   /** UNSPECIFIED - Invalid. */
   UNSPECIFIED = 0,
-  /** CANCEL - As CancelJob. Selects scheduled, queued and running jobs. */
+  /** CANCEL - As CancelJob. Selects scheduled, queued and running jobs, but the clean-up of a group only if the filter names a function. */
   CANCEL = 1,
   /**
    * RETRY - As RetryJob, the oldest job first. Selects failed jobs; the filter can also name CANCELLED and EXPIRED. A job is skipped if it

@@ -56,7 +56,7 @@ async function takeStep(running: () => Running, request: BulkRequest, call: Call
   const { action, dryRun, reason, graceMs, to = '' } = request;
   const isMove = action === 'move';
   if (isMove) needsLevel(running(), SINCE.movedJobs, 'a move of jobs');
-  if (isMove) checkOrderedMove(core, request.filter, to);
+  if (isMove) checkMove(core, request.filter, to);
   const before = position ?? start(request.asOf ?? { lastJob: core.lastJob, index: core.appliedIndex });
   const onlyBackoff = action === 'retry' && request.filter.states.includes('scheduled');
   if (onlyBackoff) needsLevel(running(), SINCE.retryInBackoff, 'a retry of jobs in backoff');
@@ -68,6 +68,8 @@ async function takeStep(running: () => Running, request: BulkRequest, call: Call
     revisionMax,
     onlyBackoff,
     withGuests: action === 'retry',
+    // A refund must follow the cancellation of its order, unless the caller names its function.
+    withoutCleanUp: isCancel && request.filter.function === '',
     ...(action === 'acknowledge' && { unacknowledged: true }),
   };
   const found = core.selectJobs({
@@ -133,15 +135,18 @@ async function takeStep(running: () => Running, request: BulkRequest, call: Call
   });
 }
 
-/** The state machine would skip each job with a key, and could not name the reason. */
-function checkOrderedMove(core: Core, { namespace, function: from }: JobFilter, to: string): void {
-  const queue = core.queue(namespace, from);
-  if (!queue?.flow?.ordered) return;
-  const remedy = !core.queue(namespace, to)?.flow?.ordered
-    ? `make ${to} ordered too`
-    : !queue.paused && `pause ${from}`;
-  const message = `the keys of ${from} are ordered, and a move must keep their order: first ${remedy}`;
-  if (remedy) throw new GearmeshError('WRONG_STATE', { message });
+/** Throws if the move would take from the jobs a protection that their function gives them. */
+function checkMove(core: Core, { namespace, function: from }: JobFilter, to: string): void {
+  const [source, target] = [core.queue(namespace, from), core.queue(namespace, to)];
+  const refuse = (message: string): never => {
+    throw new GearmeshError('WRONG_STATE', { message });
+  };
+  if (source?.defaults?.atMostOnce && !target?.defaults?.atMostOnce)
+    refuse(`the jobs of ${from} are at most once, and must stay so: first make ${to} at most once too`);
+  if (!source?.flow?.ordered) return;
+  const problem = `the keys of ${from} are ordered, and a move must keep their order`;
+  if (!target?.flow?.ordered) refuse(`${problem}: first make ${to} ordered too`);
+  if (!source.paused) refuse(`${problem}: first pause ${from}`);
 }
 
 function start(asOf: BulkPosition['asOf']): BulkPosition {

@@ -1,6 +1,7 @@
 import { bool, count, list, oneOf, text } from '../encoding/format.js';
 import { record } from '../encoding/record-format.js';
 import { groupOf } from '../groups/members.js';
+import { defersCancellation } from '../groups/repair.js';
 import { STATES } from '../inspect/job-filter.js';
 import { acknowledgeFailure, deleteEnded } from '../jobs/ended.js';
 import { broadErrorTest } from '../jobs/error-signature.js';
@@ -15,12 +16,12 @@ import { isLeftByParent, isReadByParent } from '../steps/children.js';
 import { purgeEarly } from '../sweeps/purge.js';
 import { BULK_ACTIONS, type CommandResult } from '../types.js';
 import { declare } from './declare.js';
-import { cancelLive, queueAgain, retryRefusal } from './jobs.js';
+import { cancelForCaller, queueAgain, retryRefusal } from './jobs.js';
 import { answer } from './result.js';
 
-/** True if the end of this live job may let another one start: it has a lease or the lock of a key, or an older job awaits its group. */
-function holdsBack(state: State, job: JobRecord): boolean {
-  if (job.token !== 0 || job.key?.lock === job.seq) return true;
+/** True if the end of this live job may let another one start: it has a lease, an undo or the lock of a key, or an older job awaits its group. */
+function holdsBack(state: State, job: JobRecord, graceMs: number): boolean {
+  if (job.token !== 0 || job.key?.lock === job.seq || defersCancellation(state, job, graceMs)) return true;
   return groupOf(state, job)?.path.some(({ seq }) => state.predecessors.get(seq)?.live) === true;
 }
 
@@ -58,8 +59,8 @@ export const changeJobs = declare({
       if (job.revision > revisionMax || !hasError(job.extras?.error ?? null)) continue;
       if (action === 'cancel') {
         if (job.hasBegunCleanUp && cancel.graceMs > 0) continue;
-        if (job.state > RUNNING || (cancel.sparesHolders && holdsBack(state, job))) continue;
-        cancelLive(state, job, cancel.reason, cancel.graceMs);
+        if (job.state > RUNNING || (cancel.sparesHolders && holdsBack(state, job, cancel.graceMs))) continue;
+        cancelForCaller(state, job, cancel.reason, cancel.graceMs);
       } else if (action === 'delete') {
         if (job.state <= RUNNING || isReadByParent(state, job)) continue;
         deleteEnded(state, seq);

@@ -8,7 +8,7 @@ import { decideConditions, isSuperseded, isUnmet, noteEnding } from '../groups/c
 import { noteGuestEnding } from '../groups/guests.js';
 import { stopLingering } from '../groups/lifecycle.js';
 import { retryMember } from '../groups/members.js';
-import { isUndone, prepareRecall } from '../groups/repair.js';
+import { defersCancellation, isUndone, prepareRecall } from '../groups/repair.js';
 import { beginCleanUp, loseLease, needsCleanUp } from '../jobs/attempts.js';
 import { setTimer } from '../jobs/due.js';
 import { acknowledgeFailure, deleteEnded } from '../jobs/ended.js';
@@ -58,10 +58,21 @@ export const cancel = declare({
       refuse(state, 'WRONG_STATE');
     } else {
       answer(state, { seq, value: 1 });
-      cancelLive(state, job, reason, graceMs);
+      cancelForCaller(state, job, reason, graceMs);
     }
   },
 });
+
+export function cancelForCaller(state: State, job: JobRecord, reason: string, graceMs: number): void {
+  if (!defersCancellation(state, job, graceMs)) {
+    cancelLive(state, job, reason, graceMs);
+  } else if (!job.isCancelRequested) {
+    state.pages.touch(job.page);
+    job.ensureExtras().cancelReason = reason;
+    job.flags |= FLAG_CANCEL;
+    job.revision = state.index;
+  }
+}
 
 /** Cancels a job that has not ended. A job that is reserved ahead may have begun, so it is cancelled as a running job. */
 export function cancelLive(state: State, job: JobRecord, reason: string, graceMs: number): void {

@@ -80,14 +80,13 @@ export const resumeRestored = declare({
   answers: 1,
   apply(state) {
     const { pausedNamespaces } = state.functions;
-    const all = state.functions.all();
-    const paused = all.filter((fn) => fn.pausedByRestore);
+    const paused = state.functions.all().filter((fn) => fn.pausedByRestore);
     answer(state, { value: paused.filter((fn) => !pausedNamespaces.has(fn.namespace)).length });
-    for (const fn of all) releaseEnded(state, fn);
     for (const fn of paused) {
       state.pages.touch(fn.page);
       fn.paused = fn.pausedWithAll = pausedNamespaces.has(fn.namespace);
       fn.pausedByRestore = false;
+      if (!fn.paused) releaseEnded(state, fn);
       reopen(state, fn);
     }
   },

@@ -38,6 +38,12 @@ export function hasUndo(state: State, job: JobRecord): boolean {
   );
 }
 
+/** True if the cancellation of this job by a caller takes effect only after its predecessors. A grace period of 0 ends it at once. */
+export function defersCancellation(state: State, job: JobRecord, graceMs: number): boolean {
+  if (state.level < SINCE.undoAwaitsTurn || graceMs === 0) return false;
+  return job.isBlocked && job.ties!.isStep && hasUndo(state, job);
+}
+
 export function isUndone(state: State, job: JobRecord): boolean {
   for (const [cohort, failed] of reactions(state, job)) {
     if (!undoes(cohort, failed)) continue;

@@ -62,6 +62,8 @@ function settleJob(state: State, cohort: Cohort): void {
   if (purgeEarly(state, job.fn, job.seq)) return;
   if (isUnmet(decision)) {
     skip(state, job, decision);
+  } else if (job.isCancelRequested) {
+    endWaiting(state, job.seq, CANCELLED, job.extras!.cancelReason);
   } else if (job.isOverdue(state.wall)) {
     endWaiting(state, job.seq, EXPIRED, '');
   } else if (ties!.isTemplate) {

@@ -33,6 +33,8 @@ export interface JobFilter {
   readonly onlyBackoff?: boolean;
   /** Selects only the jobs that `isMovable` accepts, and that no other job keeps in their key. */
   readonly onlyMovable?: boolean;
+  /** Leaves out the members that clean up in their groups. */
+  readonly withoutCleanUp?: boolean;
   /** Leaves out the jobs for which `needsOwnRetry` holds. */
   readonly onlyRepeatable?: boolean;
   /** Selects the jobs that a group counts as failed: also expired and cancelled ones, but no skipped ones. */
@@ -119,6 +121,7 @@ export class Matcher {
       (this.#filter.onlyMovable !== true ||
         (isMovable(this.#state, job) && !isBehindStayer(this.#state, job))) &&
       (this.#filter.onlyRepeatable !== true || !needsOwnRetry(job)) &&
+      (this.#filter.withoutCleanUp !== true || !job.ties?.cleanUpDepth) &&
       this.#hasOwner(job) &&
       this.#isInTime(job) &&
       this.#hasTexts(job)

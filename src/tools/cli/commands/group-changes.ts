@@ -124,7 +124,10 @@ export function cancelCommand(context: CliContext): CliCommand {
             `cancel ${nameOf(group)}, with ${counted(group.counts.live, 'unfinished job')}`,
           );
         }
-        printGroup(context, flags, await client.groups.cancel(id, { signal, cleanUp: flags.cleanUp }));
+        const group = await client.groups.cancel(id, { signal, cleanUp: flags.cleanUp });
+        printGroup(context, flags, group);
+        if (group.state === 'closed')
+          printNotice(context, 'the group is cancelled, and ends with its unfinished jobs');
       }),
     );
 }

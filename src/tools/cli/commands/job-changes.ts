@@ -55,7 +55,8 @@ const TEXTS: Record<BulkAction | 'move', { readonly done: string; readonly whySk
 };
 
 const HINTS = {
-  retry: '"gearmesh jobs list" shows them. Check each one, and retry it by its id or acknowledge it',
+  retry:
+    '"gearmesh jobs list" shows them. Acknowledge each one, or retry it by its id if a second start or its older content does no harm',
   move: '"gearmesh jobs list" shows them. Repeat the move when they can be moved, or let them run at the old function',
 };
 
@@ -63,6 +64,9 @@ export function cancelCommand(context: CliContext): CliCommand {
   const summary =
     'Cancel jobs. Queued and scheduled jobs end immediately; the workers of running jobs are asked to stop.';
   return changeCommand('cancel', summary)
+    .note(
+      'Without an id or --function, the command does not select the clean-up of a workflow or group, such as a refund.',
+    )
     .allowEmpty('reason')
     .option('--reason <TEXT>', 'Reason for the cancellation, which the worker receives.')
     .option(
@@ -158,7 +162,7 @@ export function moveCommand(context: CliContext): CliCommand {
   ).option('--to <NAME>', 'New function of the jobs. Required, like --function.');
   return addClusterFlags(addFilterFlags(move, ['scheduled', 'queued']))
     .note(
-      'If the keys of the function are ordered, pause it first, and make the new one ordered too. Exit code 7: jobs were skipped.',
+      'If the function is at most once or ordered, the new one must be so too. Pause an ordered function first. Exit code 7: jobs were skipped.',
     )
     .option('--dry-run', 'Print the number of selected jobs, and change nothing.')
     .example('gearmesh jobs move --function mail.sned --to mail.send', 'Correct the function of waiting jobs')

@@ -125,7 +125,8 @@ export function defaultsCommand(context: CliContext): CliCommand {
         const own = queue.defaults;
         const { definitions, others } = retriesOf(own, cluster);
         const exception = ownRetriesText(await newestJobs(client, fn, signal), { definitions, others });
-        if (exception !== '') printNotice(context, `warning: ${exception}`);
+        // At most once overrides the retries of every job.
+        if (exception !== '' && !own.atMostOnce) printNotice(context, `warning: ${exception}`);
         if (own.atMostOnce && !flags.atMostOnce && (changes.maxAttempts || changes.retryForMs))
           printNotice(context, `warning: ${DECLARED_ONCE}`);
         else if (

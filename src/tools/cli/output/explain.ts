@@ -159,6 +159,10 @@ function ownReasons(job: JobInfo, { time, command }: Formats): Reason[] {
         return [{ code: 'SNOOZED', text }];
       }
       if (attempt === 0) return [{ code: 'NOT_DUE', text: `the job is scheduled for ${due}` }];
+      if (job.retry.atMostOnce) {
+        const text = `attempt ${attempt} failed${why}; the job has become at most once since, so it will fail instead of starting again`;
+        return [{ code: 'BACKOFF', text }];
+      }
       const { maxAttempts = 0 } = job.retry;
       // The limit was lowered during the backoff.
       const [limit, next] = attempt < maxAttempts ? [` of ${maxAttempts}`, 'next'] : ['', 'last'];

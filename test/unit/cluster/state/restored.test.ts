@@ -305,6 +305,9 @@ describe('no retention runs while a restore holds a queue', () => {
       one.ticks();
       expect(stored(one, seqs)).toEqual([1, 1, 0, 1, 1, 1]);
       resume(one);
+      one.ticks();
+      expect(stored(one, seqs)).toEqual([0, 0, 0, 1, 0, 0]);
+      one.do((b) => b.pause('default', 'paused', false));
       one.advance(DAY);
       expect([stored(one, seqs), one.core.counts().groups.succeeded]).toEqual([[0, 0, 0, 0, 0, 0], 0]);
     }
