@@ -76,7 +76,7 @@ it('shows a restricted caller only its functions, and nothing without a credenti
   const denied = await gearmesh(top, { environment });
   expect(denied.err).toContain('--http');
   expect(await gearmesh([...top, '--http', http])).toMatchObject({ code: denied.code, out: '' });
-  expect(await gearmesh([...top, '--http', http, '--tls-ca', 'system'], { environment })).toMatchObject({
+  expect(await gearmesh([...top.slice(0, -1), 'system', '--http', http], { environment })).toMatchObject({
     code: 4,
     err: expect.stringContaining('certificate'),
   });

@@ -55,6 +55,8 @@ describe.each(releasesWith('imports'))("the agent's file that release %s has imp
       file,
       '--dry-run',
       ...flags,
+      // The default of these releases.
+      ...(kind === 'crontab' ? ['--overlap', 'skip'] : []),
     ]);
     expect(code, err).toBe(0);
     const lacksKeys = version === '0.3.0';
