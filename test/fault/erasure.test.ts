@@ -178,7 +178,7 @@ it('a deadline repeats the erasure without a command, and without it nothing is 
 
   mkdirSync(join(node.directory, 'damaged-0123456789ab'));
   expect(await erase()).toMatchObject({
-    code: 0,
-    stderr: expect.stringContaining('n1 has the folder damaged-0123456789ab'),
+    code: 7,
+    stdout: expect.stringContaining('delete its folder damaged-0123456789ab'),
   });
 });

@@ -13,8 +13,9 @@ const NOTICE_MS = 3_000;
 
 const NOTES = `The nodes rewrite their files one after the other, and keep serving. Exit code 0: no node has the bytes of a job that was deleted
 before this command. Exit code 5: the time has passed, and the nodes that may still have such bytes are printed. They continue without the
-command, also after a restart. Backups, folders that were set aside, the audit log and some other places are not changed (docs/operating/personal-data.md). Needs
-feature level 10. With --json: {"erased","nodes":[{"name","erased","obstacle","set_aside"}]}.`;
+command, also after a restart. Exit code 7: a node has data that was set aside, which only you can delete. Backups, the audit log and
+some other places are not changed (docs/operating/personal-data.md). Needs feature level 10.
+With --json: {"erased","nodes":[{"name","erased","obstacle","set_aside"}]}.`;
 
 function obstacleOf({ reachable, condition, erasure }: NodeInfo): string {
   if (!reachable) return 'it is unreachable';
@@ -62,13 +63,12 @@ export function eraseCommand(context: CliContext): CliCommand {
           }
           for (const { name, set_aside } of nodes)
             for (const folder of set_aside)
-              printNotice(
-                context,
-                `warning: ${name} has the folder ${folder}, which was set aside and is not erased: delete it by hand`,
+              lines.push(
+                `${name} may still have deleted data: delete its folder ${folder}, and repeat the command`,
               );
-          if (flags.json) printJson(context, { erased: left.length === 0, nodes });
+          if (flags.json) printJson(context, { erased: lines.length === 0, nodes });
           else print(context, lines.join('\n') || `erased on ${nodes.map(({ name }) => name).join(', ')}`);
-          if (left.length > 0) context.exitCode = EXIT_CODES.TIMEOUT.code;
+          if (lines.length > 0) context.exitCode = EXIT_CODES[left.length > 0 ? 'TIMEOUT' : 'CONFLICT'].code;
           return;
         }
       }),
