@@ -204,7 +204,14 @@ describe('the commands jobs, queues, schedules and cluster', () => {
     expect(cancelled).toMatchObject({ code: 0, stdout: '2 jobs cancelled or asked to stop\n' });
     expect(await inState('cancelled')).toEqual(queued);
     expect(await inState('scheduled,queued')).toEqual([later, other]);
-    const retried = await gearmesh(['jobs', 'retry', '--function', 'many', '--json', ...at]);
+    const retried = await gearmesh([
+      'jobs',
+      'retry',
+      '--function=many',
+      '--state=cancelled',
+      '--json',
+      ...at,
+    ]);
     expect(JSON.parse(retried.stdout)).toMatchObject({ jobs: 2, missed: 0, revision: expect.any(String) });
     expect(await inState('cancelled')).toEqual([]);
     const none = await gearmesh(['jobs', 'retry', '--function', 'many', '--json', ...at]);

@@ -127,7 +127,9 @@ it('moves each job or leaves it, while workers take jobs and the command is kill
   await expect.poll(() => queueOf('correct'), POLL).toBeDefined();
   killed.child.kill('SIGKILL');
   const started = await work('mistyped', 'correct');
-  await cli(line);
+  // Workers may take some of the selected jobs first.
+  const { code, out } = await attempt(line);
+  expect(code).toBe(out.includes('skipped') ? 7 : 0);
   const succeeded = async (fn: string) => (await queueOf(fn))!.totals.succeeded;
   await expect
     .poll(async () => (await succeeded('mistyped')) + (await succeeded('correct')), POLL)

@@ -38,6 +38,10 @@ export const BULK_STATES: Record<BulkAction, readonly JobState[]> = {
   acknowledge: ['failed'],
 };
 
+/** The reasons for which a bulk retry skips a job. */
+export const WHY_NOT_RETRIED =
+  'at most once and already started, overtaken by a newer job of its key, unique key in use, condition not met, undo started, parent has continued, or state changed in the meantime';
+
 /** States that a filter can name. A retry of scheduled jobs ends their backoff. */
 export function bulkStatesOf(action: BulkAction): readonly JobState[] {
   return action === 'retry' ? ['failed', 'cancelled', 'expired', 'scheduled'] : BULK_STATES[action];

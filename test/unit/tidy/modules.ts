@@ -321,6 +321,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       'type state',
       'state/errors',
       'state/levels',
+      'state/limits',
       'state/types',
       'state/access/names',
       'state/access/types',

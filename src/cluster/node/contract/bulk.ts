@@ -11,10 +11,6 @@ export const BULK_PERMISSIONS: Record<BulkRequest['action'], Permission> = {
   move: 'operate',
 };
 
-/** The reasons for which a bulk retry skips a job. */
-export const WHY_NOT_RETRIED =
-  'at most once and already started, overtaken by a newer job of its key, unique key in use, condition not met, undo started, parent has continued, or state changed in the meantime';
-
 /** With this many deferred jobs, a step cancels them although other jobs may remain. It bounds the size of a position. */
 export const DEFERRED_MAX = 10_000;
 

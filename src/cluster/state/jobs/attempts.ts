@@ -55,12 +55,6 @@ const INTERRUPTED: JobError = {
   details: NO_BYTES,
 };
 
-const BEGUN: JobError = {
-  code: INTERRUPTED.code,
-  message: 'an attempt began before the job became at most once: check its effects before a retry',
-  details: NO_BYTES,
-};
-
 export const TIMED_OUT = lostLease('TIMEOUT', 'the run timeout passed', 0);
 
 /**
@@ -198,12 +192,6 @@ function undoAttempt(state: State, job: JobRecord): boolean {
   job.ensureExtras().error ??= NOT_STARTED;
   end(state, job, EXPIRED);
   return false;
-}
-
-/** Fails a waiting job for which `mustNotStart` holds. It must be in no list. */
-export function refuseSecondStart(state: State, job: JobRecord): void {
-  job.ensureExtras().error = BEGUN;
-  end(state, job, FAILED);
 }
 
 export function endBetweenAttempts(state: State, job: JobRecord, code: string, message: string): void {

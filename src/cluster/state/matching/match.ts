@@ -1,18 +1,26 @@
+import { NO_BYTES } from '../../../shared/base/bytes.js';
 import { HOLD } from '../flow/gate.js';
 import { chooseJob } from '../flow/job-steps.js';
 import { admits, nextMember } from '../flow/shared.js';
 import type { FunctionState } from '../functions.js';
-import { refuseSecondStart } from '../jobs/attempts.js';
+import { end } from '../jobs/ended.js';
+import { FAILED } from '../jobs/fields.js';
 import { assign } from '../jobs/leases.js';
 import { unqueue } from '../jobs/lifecycle.js';
 import { type JobRecord, recordOf } from '../jobs/record.js';
 import { mustNotStart } from '../jobs/retry-policy.js';
 import type { State } from '../state.js';
 import { addSweep, SWEEP } from '../sweeps/sweep.js';
-import type { PriorityRank } from '../types.js';
+import type { JobError, PriorityRank } from '../types.js';
 import { assignmentBytes } from './assignment-bytes.js';
 import { announceJob, nextFunction, stopPoll } from './availability.js';
 import type { Session } from './class.js';
+
+const BEGUN: JobError = {
+  code: 'INTERRUPTED',
+  message: 'an attempt began before the job became at most once: check its effects before a retry',
+  details: NO_BYTES,
+};
 
 /**
  * Assigns a job, which must be in no list. Among the waiting sessions that support its function, the one that has waited longest
@@ -30,7 +38,10 @@ export function assignOrFail(state: State, session: Session, job: JobRecord): bo
   if (session.cls.isAtMostOnce(job.fn)) job.ensureExtras().hasOnceWorker = true;
   const mayStart = !mustNotStart(state, job);
   if (mayStart) assign(state, session, job);
-  else refuseSecondStart(state, job);
+  else {
+    job.ensureExtras().error = BEGUN;
+    end(state, job, FAILED);
+  }
   return mayStart;
 }
 

@@ -2,7 +2,7 @@ import type { FunctionState } from '../functions.js';
 import { type JobRecord, recordOf } from '../jobs/record.js';
 import type { State } from '../state.js';
 import { mixText } from '../tables/hash.js';
-import { uniqueHolder } from './holders.js';
+import type { HashIndex } from '../tables/hash-index.js';
 
 /*
  * The content of a job is outdated once a newer job with its unique key was accepted, even if that job is deleted by now. Of the jobs
@@ -13,14 +13,14 @@ import { uniqueHolder } from './holders.js';
 export function takeStanding(state: State, job: JobRecord): void {
   const { fn, seq, extras } = job;
   if (extras === null || extras.uniqueKey === '') return;
-  const rival = Math.max(uniqueHolder(state, fn, extras.uniqueKey), newestOf(state, fn, extras.uniqueKey));
+  const hasNewer = (index: HashIndex): boolean => find(state, index, fn, extras.uniqueKey, seq) !== 0;
   overtake(state, fn, extras.uniqueKey, seq);
-  extras.standing = rival < seq ? 'newest' : 'overtaken';
+  extras.standing = hasNewer(state.uniqueKeys) || hasNewer(state.newestUnsuccessful) ? 'overtaken' : 'newest';
 }
 
 /** Call it when the job `by` with this unique key has entered the function. */
 export function overtake(state: State, fn: FunctionState, uniqueKey: string, by: number): void {
-  const seq = newestOf(state, fn, uniqueKey);
+  const seq = find(state, state.newestUnsuccessful, fn, uniqueKey);
   if (seq === 0 || seq > by) return;
   const job = recordOf(state, seq);
   state.pages.touch(job.page);
@@ -33,10 +33,11 @@ export function indexNewest(state: State, { fn, seq, extras }: JobRecord, change
   if (extras?.standing === 'newest') state.newestUnsuccessful[change](mixText(extras.uniqueKey, fn.id), seq);
 }
 
-/** 0: none. */
-function newestOf(state: State, fn: FunctionState, uniqueKey: string): number {
-  return state.newestUnsuccessful.find(mixText(uniqueKey, fn.id), uniqueKey, (key, seq) => {
+/** Seq of a job in the index with this unique key and a seq above `after`; 0: none. */
+function find(state: State, index: HashIndex, fn: FunctionState, uniqueKey: string, after = 0): number {
+  return index.find(mixText(uniqueKey, fn.id), uniqueKey, (key, seq) => {
+    if (seq <= after) return false;
     const job = recordOf(state, seq);
-    return job.fn === fn && job.extras!.uniqueKey === key;
+    return job.fn === fn && job.extras?.uniqueKey === key;
   });
 }

@@ -1,5 +1,4 @@
-import { WHY_NOT_RETRIED } from '../../../cluster/node/contract/bulk.js';
-import { BULK_STATES, type BulkAction, bulkStatesOf } from '../../../cluster/state/types.js';
+import { BULK_STATES, type BulkAction, bulkStatesOf, WHY_NOT_RETRIED } from '../../../cluster/state/types.js';
 import { hasNewCondition } from '../../../sdk/client/administration/job-filter.js';
 import type {
   BulkOptions,

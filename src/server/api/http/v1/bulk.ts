@@ -1,6 +1,6 @@
 import { type ChangeJobsRequest, JobAction } from '../../../../../proto/gen/gearmesh/v1/job.js';
-import { WHY_NOT_RETRIED } from '../../../../cluster/node/contract/bulk.js';
 import { GearmeshError } from '../../../../cluster/state/errors.js';
+import { WHY_NOT_RETRIED } from '../../../../cluster/state/types.js';
 import { counted } from '../../../../shared/base/text/phrases.js';
 import { changeJobs } from '../../common/calls/change-jobs.js';
 import { admitSteps, type Handler } from './call.js';
