@@ -40,6 +40,11 @@ export function mayBeAtMostOnce(history: JobHistory): boolean {
   );
 }
 
+/** Such a job fails with INTERRUPTED instead of starting again, even if its earlier attempt was not counted. */
+export function mayHaveBecomeOnce(history: JobHistory): boolean {
+  return mayBeAtMostOnce(history) && !isAtMostOnce(history);
+}
+
 /** The defaults that the function may have had while the job was live. */
 function defaultsOf(history: JobHistory): Defaults[] {
   if (history.defaults.length === 0) return [[null, null]];

@@ -75,6 +75,7 @@ export interface JobTraits {
   /** Smallest number of attempts after which the job may have failed. */
   readonly fewestAttempts: number;
   readonly atMostOnce?: boolean;
+  readonly mayHaveBecomeOnce?: boolean;
   readonly mayExpire: boolean;
   readonly mayBeAbandoned: boolean;
   /** True if a schedule created the job, so it can exist without a submission. */
@@ -172,6 +173,8 @@ export class JobModel implements Model<JobState, JobCall> {
     if (attempt > maxAttempts) return [];
     switch (state) {
       case 'failed': {
+        if (errorCode === 'INTERRUPTED' && this.#traits.mayHaveBecomeOnce)
+          return !from.cancelling && attempt >= leastAttempts(from, 'queued') ? [end] : [];
         const hasNoAttemptsLeft = mayBeAbandoned || attempt >= fewestAttempts;
         return !from.cancelling &&
           isLossCode(errorCode, this.#traits.atMostOnce) &&

@@ -1,4 +1,11 @@
-import { fewestAttemptsOf, maxAttemptsOf, mayBeAbandoned, mayBeAtMostOnce, mayBeGone } from '../ending.js';
+import {
+  fewestAttemptsOf,
+  maxAttemptsOf,
+  mayBeAbandoned,
+  mayBeAtMostOnce,
+  mayBeGone,
+  mayHaveBecomeOnce,
+} from '../ending.js';
 import type { Guarantees, HistoryEvent, SeenJob, Violation } from '../history.js';
 import {
   endOf,
@@ -29,6 +36,7 @@ export function notLinearizable(
   const model = new JobModel({
     maxAttempts,
     atMostOnce: mayBeAtMostOnce(history),
+    mayHaveBecomeOnce: mayHaveBecomeOnce(history),
     fewestAttempts: fewestAttemptsOf(history, guarantees),
     mayExpire: history.creators.some((one) => one.startDeadline !== 0),
     mayBeAbandoned: mayBeAbandoned(history),

@@ -1,4 +1,11 @@
-import { fewestAttemptsOf, isLossCode, maxAttemptsOf, mayBeAbandoned, mayBeAtMostOnce } from '../ending.js';
+import {
+  fewestAttemptsOf,
+  isLossCode,
+  maxAttemptsOf,
+  mayBeAbandoned,
+  mayBeAtMostOnce,
+  mayHaveBecomeOnce,
+} from '../ending.js';
 import type { Guarantees, Rule, SeenJob, Violation } from '../history.js';
 import {
   isFinalState,
@@ -125,6 +132,7 @@ function missingCauseOfFailure(
   guarantees: Guarantees,
 ): MissingCause | null {
   const hasNoAttemptsLeft = mayBeAbandoned(history) || seen.attempt >= fewestAttemptsOf(history, guarantees);
+  if (seen.errorCode === 'INTERRUPTED' && mayHaveBecomeOnce(history)) return null;
   if (isLossCode(seen.errorCode, mayBeAtMostOnce(history)) && hasNoAttemptsLeft) return null;
   const fails = history.settles.filter((one) => one.outcome === 'fail' && one.begin <= at);
   if (fails.some((one) => mayHaveApplied(one) && (hasNoAttemptsLeft || !one.retryable))) return null;

@@ -39,7 +39,7 @@ it('below feature level 5, jobs are cancelled and retried one by one at a node o
       expect(await cli(line)).toMatchObject({ code: 7, err: expect.stringContaining('feature level 5') });
     const list = await cli('jobs list --json --error OTHER');
     expect(list).toMatchObject(fn === 'n1' ? { out: '{"jobs":[],"more":false}\n' } : { code: 7, out: '' });
-    expect((await cli('jobs retry')).out).toBe('2 jobs queued again\n');
+    expect((await cli('jobs retry --state cancelled')).out).toBe('2 jobs queued again\n');
     await expectRefusedRepairs(fn);
     await expectRefusedRules(fn);
   }

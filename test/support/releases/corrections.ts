@@ -1,4 +1,5 @@
 import { FailJobRequest, WorkerServiceService } from '../../../proto/gen/gearmesh/v1/worker.js';
+import { SINCE } from '../../../src/cluster/state/levels.js';
 import type { GearmeshError } from '../../../src/sdk/client/index.js';
 import { JobIdGenerator } from '../../../src/sdk/client/submission/ulid.js';
 import { rawCall } from '../raw.js';
@@ -107,6 +108,8 @@ export async function survivesEviction(admin: Administrator): Promise<boolean> {
   await failNext(admin, 'evicted', {});
   const later = await submit();
   await failNext(admin, 'evicted', {});
+  if ((await client.cluster.get()).featureLevel >= SINCE.failuresStay)
+    for (const { jobId } of [stopping, later]) await client.acknowledge(jobId);
   await client.cluster.changeSettings({ retainedJobsMax: 0 });
   await until(CALL_MS, async () => !(await exists(later)));
   await client.cluster.changeSettings({ retainedJobsMax: 1_000 });
