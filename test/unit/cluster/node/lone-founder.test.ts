@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { checkOnlyReplica } from '../../../../src/cluster/node/cluster/lone-founder.js';
+import { checkOnlyReplica } from '../../../../src/cluster/node/known/lone-founder.js';
 
 it('lets a node without peers found a cluster only as the only replica of its StatefulSet', async () => {
   const check = (foundsAlone: boolean, replicas: number) =>

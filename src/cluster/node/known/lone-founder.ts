@@ -4,7 +4,7 @@
  */
 import { GearmeshError } from '../../state/errors.js';
 import type { NodeOptions } from '../contract/options.js';
-import type { Member } from '../known/members.js';
+import type { Member } from './members.js';
 
 type Options = Pick<NodeOptions, 'name' | 'foundsAlone' | 'scale'>;
 
