@@ -38,7 +38,7 @@ const FEATURES: readonly (readonly [number, (admin: Administrator) => Promise<un
   [9, useRefunds],
   [9, useTurns],
   [10, useDeclarations],
-  [10, useMoves],
+  [10, (admin) => admin.client.queues.pause('origin').then(() => useMoves(admin))],
   [10, usePauseAll],
 ];
 
