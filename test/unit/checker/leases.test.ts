@@ -3,6 +3,7 @@ import {
   accepts,
   change,
   complete,
+  defaults,
   fail,
   last,
   lease,
@@ -221,6 +222,13 @@ describe('attempts', () => {
   it('rejects a second lease of a job that must start at most once', () => {
     const once = submit('a', [0, 10], { maxAttempts: 1, atMostOnce: true });
     rejects('started-twice', [once, lease('a', 20, 1), lease('a', 40, 2)]);
+  });
+
+  it('accepts a failure without a further attempt only if the job has become at most once', () => {
+    const before = [submit('a', [0, 10]), lease('a', 20, 1), release('a', [30, 40], 1)];
+    const end = read('a', [70, 80], seen('a', 'failed', 0, { errorCode: 'INTERRUPTED' }));
+    accepts([...before, defaults('mail', [50, 60], { maxAttempts: 1, atMostOnce: true }), end]);
+    rejects('outcome-invented', [...before, end]);
   });
 
   const firstAttempt = [submit('a', [0, 10]), lease('a', 20, 1)];
