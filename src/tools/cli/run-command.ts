@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process';
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import type { Socket } from 'node:net';
@@ -59,14 +59,15 @@ export function runCommand(run: CommandRun): RunningCommand {
   const isObserved = process.platform === 'linux' && existsSync(SHELL);
   const { command, args, environment } = isObserved ? throughShell(run) : run;
   const child = spawn(command, args, {
-    stdio: ['pipe', 'pipe', 'pipe', 'pipe'],
+    stdio: ['pipe', 'pipe', 'pipe', 'pipe', isObserved ? 'pipe' : 'ignore'],
     detached: true,
     env: environment as NodeJS.ProcessEnv,
-  });
+  }) as ChildProcessWithoutNullStreams;
+  const forked = untilForked(child.stdio[4] as Socket | null);
   let terminated: Promise<void> | undefined;
   const ending = new AbortController();
   const end = (): void => {
-    terminated ??= terminateGroup(child.pid, run.killGraceMs);
+    terminated ??= forked.then(() => terminateGroup(child.pid, run.killGraceMs));
     ending.abort();
   };
   const closed = Promise.all(
@@ -158,12 +159,23 @@ function throughShell({
     .map(([name, value], at) => [`gearmesh_${at}`, `${name}=${value}`] as const);
   const names = carriers.map(([name]) => name);
   const restore = `set -- /usr/bin/env -- ${names.map((name) => `"$${name}"`).join(' ')} "$@"; unset ${names.join(' ')}; `;
-  const script = `exec 4>&2${observing(`${names.length > 0 ? restore : ''}exec "$@"`)}`;
+  const script = `exec 5>&4 4>&2${observing(`printf x >&5; exec 5>&-; ${names.length > 0 ? restore : ''}exec "$@"`)}`;
   return {
     command: SHELL,
     args: ['-c', script, 'sh', command, ...args],
     environment: { ...environment, ...Object.fromEntries(carriers) },
   };
+}
+
+/** A signal that arrives while the observing shell forks would reach only that shell. Its child therefore reports its start. */
+function untilForked(report: Socket | null): Promise<unknown> {
+  if (!report) return Promise.resolve();
+  return new Promise((resolve) =>
+    report
+      .once('data', () => report.destroy())
+      .on('error', () => {})
+      .once('close', resolve),
+  );
 }
 
 /** Resolves when the background processes of an exited command have ended and closed its outputs, or when `signal` aborts. */
