@@ -71,7 +71,7 @@ export function machineTraces(sources: readonly Source[]): Finding[] {
     .flatMap((s) => matches(s, s.text, MACHINE, (m) => `"${m}" belongs to a single machine: remove it`));
 }
 
-const KINDS = new Set(['Added', 'Changed', 'Deprecated', 'Removed', 'Fixed', 'Security']);
+const KINDS = new Set(['Upgrade steps', 'Added', 'Changed', 'Deprecated', 'Removed', 'Fixed', 'Security']);
 
 /**
  * Checks the form of https://keepachangelog.com: Unreleased first, then dated releases, newest first, with the known kinds
