@@ -244,12 +244,24 @@ export function differences(recorded: unknown, found: unknown, path = ''): strin
     // From feature level 10 on, the jobs of the Gearman port have the backoff of the cluster instead of none.
     const keys = recorded.maxBackoff === '0 s 0 ns' ? ['maxAttempts'] : Object.keys(recorded);
     const inner = keys.flatMap((key) =>
-      differences(recorded[key], found[key], path === '' ? key : `${path}.${key}`),
+      differences(expected(recorded, found, key), found[key], path === '' ? key : `${path}.${key}`),
     );
     return inner.slice(0, 20);
   }
   if (recorded === found || /^queues\[\d+\]\.workers$/.test(path)) return [];
   return [`${path}: ${JSON.stringify(found)} instead of ${JSON.stringify(recorded)}`];
+}
+
+/** From feature level 11 on, a declared retention below the 7 days of the cluster is stored, but not in force for failures. */
+function expected(recorded: Record<string, unknown>, found: Record<string, unknown>, key: string): unknown {
+  const { defaults, declaredDefaults } = recorded;
+  if (key !== 'defaults' || !isRecord(defaults) || !isRecord(declaredDefaults)) return recorded[key];
+  const { failedRetention } = declaredDefaults;
+  const isShort = Number.parseInt(String(failedRetention), 10) < 7 * 86_400;
+  const isLifted = isRecord(found.defaults) && found.defaults.failedRetention === null;
+  return isShort && isLifted && defaults.failedRetention === failedRetention
+    ? { ...defaults, failedRetention: null }
+    : defaults;
 }
 
 /** Returns the fields that are equal in two readings. Fields that differ depend on the time of the reading. */
