@@ -97,11 +97,10 @@ export function runCommand(run: CommandRun): RunningCommand {
     });
     child.once('exit', async (code, signal) => {
       let exit = isObserved ? observedExit({ code, signal }) : { code, signal };
-      if (exit.code === 0 && !ending.signal.aborted) {
+      if (exit.code === 0 && !ending.signal.aborted)
         await untilDone(child.pid!, closed, ending.signal, run.log);
-        // The termination may have ended a part of the work.
-        if (ending.signal.aborted) exit = { code: null, signal: 'SIGTERM' };
-      }
+      // The termination may have ended a part of the work.
+      if (exit.code === 0 && ending.signal.aborted) exit = { code: null, signal: 'SIGTERM' };
       run.signal.removeEventListener('abort', end);
       const awaited = terminated;
       const hasLeftovers = awaited === undefined && exit.code !== 0 && signalGroup(child.pid!, 0);

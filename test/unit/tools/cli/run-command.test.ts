@@ -81,6 +81,15 @@ test('children of the command are terminated with it', async () => {
   expect(await running).toMatchObject({ signal: 'SIGTERM' });
 });
 
+test('a command that exits with 0 because it is terminated has not succeeded', async () => {
+  const stop = new AbortController();
+  const args = ['-c', 'trap "echo half; exit 0" TERM; echo ready >&2; sleep 30 & wait'];
+  const ended = await run(
+    options('', { command: '/bin/sh', args, signal: stop.signal, log: () => stop.abort() }),
+  );
+  expect(ended).toMatchObject({ code: null, signal: 'SIGTERM' });
+});
+
 const isAlive = (pid: number): boolean => {
   try {
     return process.kill(pid, 0);
