@@ -351,10 +351,13 @@ it('fails after it has left out a payload file that the cluster has lost, and ke
   const [client, node] = [clientOf(cluster), cluster.node('n1')];
   await client.submit('mail', randomBytes(LARGE_BYTES));
   await submitMany(client, 'deep', 10_000, (i) => String(i).repeat(300));
-  await node.end('SIGTERM');
-  rmSync(join(node.directory, 'blobs'), { recursive: true });
-  await cluster.launch();
+  const intoOlder = ['create', '--to', at('older'), '--endpoint', node.grpc];
+  expect(await backup(intoOlder)).toMatchObject({ code: 0 });
+  for (const name of filesIn(join(node.directory, 'blobs'))) rmSync(join(node.directory, 'blobs', name));
   const failed = { code: 1, err: expect.stringContaining('that its source had lost: 1') };
+  expect(await backup(intoOlder)).toMatchObject(failed);
+  const pruned = await backup(['prune', at('older'), '--keep', '1ms']);
+  expect(pruned).toMatchObject({ ...failed, out: expect.stringContaining('0 bases') });
   const created = await backup(['create', '--to', at('deep'), '--endpoint', node.grpc, '--json']);
   expect(created).toMatchObject(failed);
   expect(JSON.parse(created.out)).toMatchObject({ jobs: 10_001, lost_blobs: 1 });

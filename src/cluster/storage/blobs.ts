@@ -17,7 +17,7 @@ import {
 } from './blob-format.js';
 import { type Disk, type DiskFile, SYNC_BYTES } from './disk.js';
 import { TEMPORARY } from './durable-file.js';
-import { diskError, StorageError } from './errors.js';
+import { diskError, StorageError, systemCode } from './errors.js';
 
 /** Number of files whose size a start checks at the same time. */
 const CHECKS_AT_ONCE = 8;
@@ -335,6 +335,7 @@ class BlobFiles implements BlobStore {
       await file?.close().catch(() => {});
       // The blob was removed while it was being opened.
       if (!this.#sizes.has(id)) return null;
+      if (systemCode(error) === 'ENOENT') throw new StorageError('DAMAGED', `${path} is missing`);
       throw diskError(`reading ${path}`, error);
     }
   }

@@ -32,8 +32,7 @@ limits:
   jobs-max: 5000000
 \`\`\`
 
-A node does not start with an invalid value. The error names the setting, the value, its source and the expected values. An
-unknown key in the file is an error too; an unknown \`GEARMESH_…\` variable only causes a warning.
+A node does not start with an invalid value. The error names the setting, the value, its source and the expected values.
 \`gearmesh server --check\` prints the same errors and warnings without starting a node. It also reads and checks the files with
 certificates, keys and tokens, so run it as the user of the node. It opens no port, and does not contact an OIDC issuer.
 

@@ -1,7 +1,7 @@
 import { type Archive, noBackup } from './archive.js';
 import { type Base, type Catalog, readCatalog } from './catalog.js';
 import { Chain } from './chain.js';
-import { Damage, orDamage } from './errors.js';
+import { Damage, lostBlobsOf, orDamage } from './errors.js';
 import { baseOfFile, indexOfLogBlob, LOG, LOG_BLOBS, manifestName, UNFINISHED } from './names.js';
 import type { StoredFile } from './store.js';
 
@@ -40,6 +40,9 @@ export async function prune(archive: Archive, since: number, isDryRun: boolean):
   };
   const newest = await newestIntact(bases);
   if (newest === undefined) throw damage()[0] ?? losses[0]?.error ?? noBackup(store);
+  // An older base may have the last copy of a payload.
+  for (const id of newest.lostBlobs)
+    await newestIntact(bases.filter(({ lostBlobs }) => !lostBlobs.includes(id)));
   // A running `follow` continues the newest base that was read from the cluster.
   await newestIntact(
     bases.filter((base) => !base.isOffline),
@@ -94,7 +97,11 @@ export async function prune(archive: Archive, since: number, isDryRun: boolean):
     files: files.length,
     bytes: files.reduce((sum, file) => sum + file.bytes, 0),
     kept: kept.filter((base) => !(checked.get(base) instanceof Damage)),
-    damage: [...damage(), ...keptUnknown.map(({ error }) => error)],
+    damage: [
+      ...damage(),
+      ...lostBlobsOf(newest, newest.lostBlobs.length),
+      ...keptUnknown.map(({ error }) => error),
+    ],
   };
 }
 
