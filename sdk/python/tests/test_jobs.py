@@ -407,7 +407,9 @@ def test_groups_and_inputs(app):
         with app.group() as stopped:
             late = square.using(group=stopped, delay=3600).submit(1)
             square.using(group=stopped, after=After(late, on="undo")).submit(2)
-        assert stopped.cancel(clean_up=False).live == 0
+        stopped.cancel(clean_up=False)
+        *_, last = stopped.watch(WAIT)
+        assert (last.state, last.succeeded) == ("cancelled", 0)
     with pytest.raises(KeyError), app.group("half") as group:
         member = square.using(group=group).submit(1)
         raise KeyError
