@@ -11,13 +11,18 @@ import { RealCluster, WAIT_MS } from '../support/real-cluster.js';
 
 const KIB = 1 << 10;
 const MIB = 1 << 20;
+/**
+ * A client renews its window after each half of it, and each time up to one frame of 16 KiB late. The excess makes sure that two
+ * downloads end shortly after the eighth renewal, and not shortly before it.
+ */
+const RESULT_BYTES = 8 * MIB + 64 * KIB;
 
 let cluster: RealCluster;
 let worker: Worker;
 beforeAll(async () => {
   cluster = await RealCluster.start({ nodes: 1 });
   worker = new Worker({ endpoints: cluster.endpoints });
-  worker.handle('large', () => randomBytes(8 * MIB));
+  worker.handle('large', () => randomBytes(RESULT_BYTES));
   await worker.start();
 });
 afterAll(async () => {
@@ -62,7 +67,7 @@ it('a client receives 512 KiB of a result in one round trip', async () => {
 
 it('a backup on a line that has proved quick receives 4 MiB in one round trip', async () => {
   await largeResult(cluster.endpoints);
-  const line = await startLine(16 * MIB + 64 * KIB);
+  const line = await startLine(2 * RESULT_BYTES + 64 * KIB);
   const { signal } = new AbortController();
   const source = new ClusterSource({ connection: line, timeoutMs: WAIT_MS, signal });
   onTestFinished(() => source.close());
@@ -70,9 +75,10 @@ it('a backup on a line that has proved quick receives 4 MiB in one round trip', 
   for await (const part of source.state()) blobs.push(...part.blobs);
   for (let i = 0; i < 2; i++) for await (const _ of source.blob(refOf(blobs[0]!)));
   const chunks = source.blob(refOf(blobs[0]!));
-  for (let bytes = 0; bytes < 3.8 * MIB; ) bytes += (await chunks.next()).value.length;
+  // The excess has used a part of the window, and the last message of 128 KiB is incomplete.
+  for (let bytes = 0; bytes < 4 * MIB - 256 * KIB; ) bytes += (await chunks.next()).value.length;
   await chunks.return(null);
-  await line.received().toBeLessThan(20.1 * MIB);
+  await line.received().toBeLessThan(2 * RESULT_BYTES + 4.1 * MIB);
 });
 
 it('each paused download holds less than 4 MiB, and does not block the other calls', async () => {
@@ -83,6 +89,6 @@ it('each paused download holds less than 4 MiB, and does not block the other cal
   // The paused downloads get as many turns as this one.
   let read = 0;
   for await (const chunk of (await client.run('large', '').result).stream()) read += chunk.length;
-  expect(read).toBe(8 * MIB);
+  expect(read).toBe(RESULT_BYTES);
   await line.received().toBeLessThan(read + paused * 4 * MIB);
 });
