@@ -223,6 +223,6 @@ it('a group needs the permission for the functions of all its members', async ()
   const { after } = await page.view({ view: 'job', job: waiting });
   expect(after.map(({ name }) => name)).toEqual(['own.mixed', null, null]);
   const own = { view: 'group', namespace, group: 'mixed/own' } as const;
-  expect((await page.view(own)).actions).toEqual(['cancel-group']);
+  expect((await page.view(own)).actions).toEqual(['wind-down-group']);
   expect((await (await open('viewer')).view(own)).actions).toEqual([]);
 });

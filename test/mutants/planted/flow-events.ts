@@ -36,7 +36,7 @@ export const FLOW_EVENTS: readonly Mutant[] = [
     'spares the job that locks its key',
     'bulk cancel frees a key early',
     'a bulk cancellation starts none of the jobs that it selects',
-    { text: 'if (job.token !== 0 || job.key?.lock === job.seq)', replacement: 'if (job.token !== 0)' },
+    { text: ' || job.key?.lock === job.seq || defersCancellation(', replacement: ' || defersCancellation(' },
   ),
   shownBy(
     BULK,
