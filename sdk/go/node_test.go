@@ -345,7 +345,8 @@ func testGroups(t *testing.T, p place) {
 	late = must(count.Submit(ctx, p.client, 1, gearmesh.InGroup(stopped.ID), gearmesh.Delay(time.Hour)))
 	must(count.Submit(ctx, p.client, 2, gearmesh.InGroup(stopped.ID), gearmesh.After(gearmesh.OnUndo, late.ID), gearmesh.Delay(time.Hour)))
 	equal(t, must(p.client.CancelGroupAndCleanUp(ctx, stopped.ID)).State, gearmesh.GroupClosed)
-	equal(t, must(p.client.CancelGroupWithoutCleanUp(ctx, stopped.ID)).State, gearmesh.GroupCancelled)
+	must(p.client.CancelGroupWithoutCleanUp(ctx, stopped.ID))
+	equal(t, must(p.client.WaitGroup(ctx, stopped.ID)).State, gearmesh.GroupCancelled)
 }
 
 func testSchedules(t *testing.T, p place) {

@@ -32,6 +32,7 @@ import { Transit } from '../../src/shared/base/transit/transit.js';
 import { OFFER } from '../../src/shared/common/stream-protocol.js';
 import { toDuration } from '../../src/shared/model/jobs/convert.js';
 import { freePorts } from '../support/ports.js';
+import { headersOf } from '../support/raw.js';
 import { failCall, type RawCall, ScriptedStream, tokenOf } from './scripted-stream.js';
 import type { Trial } from './trial.js';
 
@@ -295,7 +296,12 @@ export class ScriptedNodes {
 
   #pass(node: number, method: MethodName, near: RawCall): void {
     const definition = METHODS[method] as MethodDefinition<unknown, unknown>;
-    const far = this.#real.makeBidiStreamRequest(definition.path, unchanged, unchanged);
+    const far = this.#real.makeBidiStreamRequest(
+      definition.path,
+      unchanged,
+      unchanged,
+      headersOf({ downloads: true }),
+    );
     let isEnded = false;
     const end = (how: () => void): void => {
       if (isEnded) return;

@@ -5,6 +5,7 @@ import { Worker } from '../../../src/sdk/worker/index.js';
 import type { RealCluster } from '../../support/real-cluster.js';
 import { type Adapter, base64 } from '../adapter-process.js';
 import type { Scenario, Scene } from '../scene.js';
+import { Working } from './working.js';
 
 /** Valid as bytes and as JSON. */
 const INPUT = Buffer.from('"input"');
@@ -13,8 +14,9 @@ const FAILURE = { how: 'throw', message: 'down' } as const;
 async function submitByHttp(scene: Scene, cluster: RealCluster, name: string): Promise<string> {
   const url = `http://${cluster.nodes[0]!.http}/v1/submit/${name}?namespace=${scene.namespace}`;
   const response = await fetch(url, { method: 'POST', body: INPUT });
-  expect(response.ok).toBe(true);
-  return ((await response.json()) as { id: string }).id;
+  const text = await response.text();
+  expect(response.ok, text).toBe(true);
+  return (JSON.parse(text) as { id: string }).id;
 }
 
 function ended(scene: Scene, client: Client, id: string): Promise<JobInfo> {
@@ -32,6 +34,15 @@ function failAll(adapter: Adapter): void {
 
 export const DEFINITIONS: Record<string, Scenario> = {
   async 'second-start'(scene) {
+    // Only nodes up to release 0.8.0 assign such a job.
+    const w = await Working.start(scene, { functions: ['once'] });
+    const token = w.stream.assign({ function: 'once', payload: INPUT, attempt: 2, mayRepeat: false });
+    await scene.rule(async () => {
+      await scene.until('the start or the end', () => w.adapter.find('job') ?? w.nodes.outcomes(token)[0]);
+      expect(w.adapter.all('job')).toEqual([]);
+      expect(w.nodes.outcomes(token)).toMatchObject([{ error: { code: 'INTERRUPTED' }, retryable: false }]);
+    });
+
     const cluster = await scene.cluster();
     const client = await scene.client(cluster);
     const start = async (): Promise<Adapter> => {
@@ -41,11 +52,12 @@ export const DEFINITIONS: Record<string, Scenario> = {
     };
     const expectFailure = (adapter: Adapter, id: string, starts: number, more: object = {}): Promise<void> =>
       scene.rule(async () => {
-        expect(await ended(scene, client, id)).toMatchObject({ state: 'failed', attempt: starts, ...more });
-        expect(adapter.all('job', { id })).toHaveLength(starts);
+        const job = await ended(scene, client, id);
+        expect(job).toMatchObject({ state: 'failed', attempt: starts, ...more });
+        expect(adapter.all('job', { id }), JSON.stringify(job.error)).toHaveLength(starts);
       });
 
-    // A worker without the definition leaves a second attempt, as an older node does.
+    // A worker without the definition leaves a second attempt.
     const begun = await submitByHttp(scene, cluster, 'once');
     const other = new Worker({
       endpoints: cluster.endpoints,
@@ -59,7 +71,7 @@ export const DEFINITIONS: Record<string, Scenario> = {
     await client.update(begun, { delayMs: 0 });
     const adapter = await start();
     failAll(adapter);
-    await expectFailure(adapter, begun, 0, { attempt: 2, error: { code: 'INTERRUPTED' } });
+    await expectFailure(adapter, begun, 0, { attempt: 1, error: { code: 'INTERRUPTED' } });
 
     const failing = await submitByHttp(scene, cluster, 'once');
     await expectFailure(adapter, failing, 1);
