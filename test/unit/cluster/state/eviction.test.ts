@@ -25,7 +25,8 @@ function run(f: CoreFixture, name: string, count: number, end: 'succeed' | 'fail
   const session = f.open(1_000, [name]);
   const seqs = Array.from({ length: count }, () => {
     const seq = f.submit({ function: name, payload: Buffer.alloc(bytes) });
-    if (seq !== 0) f.outcome(session, end === 'fail' ? fail(seq, f.token(seq)) : complete(seq, f.token(seq), ''));
+    if (seq !== 0)
+      f.outcome(session, end === 'fail' ? fail(seq, f.token(seq)) : complete(seq, f.token(seq), ''));
     return seq;
   });
   f.do((b) => b.sessionClose(session, 1));
