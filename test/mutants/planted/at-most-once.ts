@@ -7,7 +7,10 @@ export const AT_MOST_ONCE: readonly Mutant[] = [
     name: 'an interrupted job starts again',
     rule: 'a job that must never start twice fails when it is interrupted',
     foundBy: 'started-twice',
-    edits: [{ text: 'isAtMostOnce(job) && !keepsPlace && !isUnstarted', replacement: 'false' }],
+    edits: [
+      { text: 'isAtMostOnce(job) && !keepsPlace && !isUnstarted', replacement: 'false' },
+      { text: 'job.extras?.wasInterrupted === true', replacement: 'false' },
+    ],
   },
   ...shownBy('test/unit/cluster/state/function-policy.test.ts', [
     [
