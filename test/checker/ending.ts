@@ -35,8 +35,14 @@ export function isAtMostOnce(history: JobHistory): boolean {
 export function mayBeAtMostOnce(history: JobHistory): boolean {
   if (history.hasUnknownSpec || isAtMostOnce(history)) return true;
   if (defaultsOf(history).some(isOnce)) return true;
-  return (
-    !history.creators.every(hasOwnAttempts) && history.defaults.some(({ source }) => source === 'worker')
+  return history.creators.some((creator) => workersOf(history, creator).some((one) => one.atMostOnce));
+}
+
+/** The options of workers that can decide the attempts of a submission. Only a policy that is at most once overrides its own. */
+function workersOf(history: JobHistory, creator: Creator): DefaultsChange[] {
+  return history.defaults.filter(
+    ({ source, atMostOnce, maxAttempts }) =>
+      source === 'worker' && (!hasOwnAttempts(creator) || (atMostOnce === true && maxAttempts === 1)),
   );
 }
 
@@ -69,16 +75,16 @@ function attemptLimitsOf(history: JobHistory, guarantees: Guarantees): number[] 
     if (first) return first.hasRetryFor ? [2, Number.POSITIVE_INFINITY] : [first.maxAttempts!];
     return defaults[1] ? [DEFINITION_ATTEMPTS, guarantees.maxAttempts] : [fallback || guarantees.maxAttempts];
   };
-  const ofWorkers = history.defaults.some(({ source }) => source === 'worker') ? [1] : [];
   return history.creators.flatMap((creator) => {
     if (creator.atMostOnce) return [1];
     const isOwn = hasOwnAttempts(creator);
-    const limits = defaultsOf(history).flatMap((one) =>
-      isOwn && !isOnce(one) && one[1]?.maxAttempts !== creator.maxAttempts
-        ? [creator.maxAttempts]
-        : limitsWith(one, creator.maxAttempts),
-    );
-    return isOwn ? limits : [...ofWorkers, ...limits];
+    const limits = defaultsOf(history).flatMap((one) => {
+      if (!isOwn || isOnce(one)) return limitsWith(one, creator.maxAttempts);
+      // Below feature level 11, attempts that equal the declared ones count as unset.
+      const isImplied = one[1]?.maxAttempts === creator.maxAttempts;
+      return [creator.maxAttempts, ...(isImplied ? limitsWith(one, creator.maxAttempts) : [])];
+    });
+    return [...workersOf(history, creator).map((one) => one.maxAttempts ?? 1), ...limits];
   });
 }
 

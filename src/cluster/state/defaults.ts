@@ -1,6 +1,6 @@
 /*
- * A function has two sets of defaults. A deployment declares the options of its definition, and an operator sets values by hand, for
- * example during an outage. The latter take precedence, so that the next start of a program does not undo them.
+ * A job has up to three sets of defaults. The first that has a value applies: those that an operator has set by hand, for example
+ * during an outage, the policy of the job's worker, and those that were declared for its function.
  */
 import { DEFAULT_NAMES, type DefaultName, type QueueDefaults } from './failure-types.js';
 
@@ -28,6 +28,15 @@ export function defaultsInForce(
   const isByHand = (name: DefaultName): boolean =>
     isSet(byHand, name) && !(name === 'maxAttempts' && declared.atMostOnce);
   return { ...combined((name) => (isByHand(name) ? byHand : declared)), isDeclared: true };
+}
+
+/** The defaults of a job whose worker has this policy. */
+export function withPolicy(
+  { defaults, defaultsByHand }: { defaults: QueueDefaults | null; defaultsByHand: QueueDefaults | null },
+  policy: QueueDefaults,
+): QueueDefaults {
+  if (defaults === null) return policy;
+  return combined((name) => (isSet(policy, name) && !isSet(defaultsByHand, name) ? policy : defaults));
 }
 
 /** The names of the declared values that differ from those in force. */

@@ -189,6 +189,8 @@ const BEHAVIOURS = {
   pausedNamespaces: 11,
   /** A cancelled step with an undo ends only when its turn has come, so that the undo does not overtake the work that it reverses. */
   undoAwaitsTurn: 11,
+  /** `FunctionSpec.policy`, which jobs store. A value of a submission holds even if it equals the declared one. */
+  workerPolicies: 11,
 };
 
 /** The first level with each behaviour. `INTRODUCED` in settings.ts has the levels of the settings. */

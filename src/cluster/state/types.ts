@@ -132,6 +132,8 @@ export interface FunctionSpec {
   readonly steps?: true;
   /** True if the jobs that the session gets must never start twice. Needs `SINCE.declaredDefaults`. */
   readonly atMostOnce?: true;
+  /** Defaults for the jobs that the session gets. Its `atMostOnce` overrides their own attempts. Needs `SINCE.workerPolicies`. */
+  readonly policy?: QueueDefaults;
 }
 
 /** Result of an attempt, as reported by its worker. */
@@ -197,8 +199,6 @@ export interface AssignedJob {
   readonly maxAttempts: number;
   /** Bits of `UNSET` for the options that neither the submission nor the function sets. */
   readonly unsetOptions?: number | undefined;
-  /** False if a worker that is at most once must not start a later attempt. */
-  readonly mayRepeat?: boolean | undefined;
   /** Run timeout of the running attempt: the worker's if it has set one, else the job's. 0: none. */
   readonly runTimeoutMs: number;
   readonly attempt: number;

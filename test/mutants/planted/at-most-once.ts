@@ -12,6 +12,12 @@ export const AT_MOST_ONCE: readonly Mutant[] = [
       { text: 'job.extras?.wasInterrupted === true', replacement: 'false' },
     ],
   },
+  {
+    name: 'the policy of a worker is not stored',
+    rule: 'a job takes the policy of its worker',
+    foundBy: 'worker-policy',
+    edits: [{ text: 'job.ensureExtras().workerPolicy = policy;', replacement: 'void policy;' }],
+  },
   ...shownBy('test/unit/cluster/state/function-policy.test.ts', [
     [
       'a worker cannot declare at-most-once',
@@ -19,6 +25,25 @@ export const AT_MOST_ONCE: readonly Mutant[] = [
       'extras?.hasOnceWorker === true &&',
       'false &&',
     ],
+    [
+      'attempts of a submission override at-most-once',
+      'that is at most once overrides',
+      'extras.workerPolicy?.atMostOnce === true || ',
+      '',
+    ],
+    [
+      'a later worker undoes at-most-once',
+      'that is at most once overrides',
+      ' && before?.atMostOnce !== true',
+      '',
+    ],
+    [
+      'workers with different policies share one',
+      'is that of the worker',
+      'JSON.stringify(spec.policy)',
+      '0',
+    ],
+    ['a policy overrides the operator', 'yields to the submission', ' && !isSet(defaultsByHand, name)', ''],
     [
       'jobs of such a worker are reserved ahead',
       'a worker gets no job ahead',

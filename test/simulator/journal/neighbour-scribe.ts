@@ -8,7 +8,7 @@ export interface NeighbourReports {
   evicted(job: string, isFailed: boolean): void;
   /** A worker with a running job got one of a function of which it held none. */
   shared(): void;
-  violated(rule: 'eviction' | 'function-turns' | 'second-start', text: string): void;
+  violated(rule: 'eviction' | 'function-turns' | 'second-start' | 'worker-policy', text: string): void;
 }
 
 /** Checks that the jobs of one function take neither all slots of a worker, nor the room of failed jobs, and that none starts against its policy. */
@@ -62,6 +62,12 @@ export class NeighbourScribe implements Scribe<never> {
     // Leases of a lower level are noted too, because they outlast the raise.
     if (core.level < SINCE.absentFunctionFirst) return;
     const { namespace, resumable, reserves, functions } = core.session(session)!;
+    const policy = functions.find((one) => one.name === name)?.policy;
+    if ((policy?.atMostOnce && !atMostOnce) || (policy?.runTimeoutMs && !core.assignedJob(seq)!.runTimeoutMs))
+      this.reports.violated(
+        'worker-policy',
+        `${id} lacks the policy ${JSON.stringify(policy)} of its worker`,
+      );
     const held = new Set(leases.filter((one) => one.session === session).map((one) => one.name));
     if (!resumable || reserves || core.isAhead(seq) || core.queue(namespace, name)!.flow !== undefined)
       return;

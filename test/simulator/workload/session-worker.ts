@@ -5,7 +5,7 @@ import type {
   WorkerSession,
 } from '../../../src/cluster/node/index.js';
 import { SINCE } from '../../../src/cluster/state/levels.js';
-import type { FunctionSpec } from '../../../src/cluster/state/types.js';
+import type { FunctionSpec, QueueDefaults } from '../../../src/cluster/state/types.js';
 import type { SimNode } from '../cluster.js';
 import type { SeededRandom } from '../random.js';
 import {
@@ -21,6 +21,12 @@ import { ignoreReply, type WorkloadContext } from './context.js';
 import { Reporter, withStack } from './reporter.js';
 import { ALL_FUNCTIONS, NAMESPACE, RESERVED_FUNCTIONS } from './specs.js';
 import { upload } from './upload.js';
+
+const POLICIES: readonly QueueDefaults[] = [
+  { maxAttempts: 1, atMostOnce: true },
+  { maxAttempts: 1, runTimeoutMs: 900 },
+  { maxAttempts: 7, initialBackoffMs: 30, maxBackoffMs: 500, runTimeoutMs: 1_200 },
+];
 
 /** A few jobs take this many times as long as ordinary jobs. */
 const LONG_FACTOR = 25;
@@ -177,15 +183,16 @@ export class SessionWorker {
       name,
       concurrency: random.chance(200) ? 2 : 0,
       runTimeoutMs: random.chance(100) ? 1_000 : 0,
-      ...(name === RESERVED_FUNCTIONS[0] && this.#declaresOnce(name) && { atMostOnce: true as const }),
+      ...(name === RESERVED_FUNCTIONS[0] && this.#definitionOf(name)),
     }));
   }
 
   /** Rare, because the checker then knows less about the attempts of the function. */
-  #declaresOnce(fn: string): boolean {
+  #definitionOf(fn: string): Pick<FunctionSpec, 'atMostOnce' | 'policy'> {
     const context = this.#context;
-    if (!context.repairs || !context.hasLevel(SINCE.declaredDefaults) || !this.#random.chance(50))
-      return false;
+    if (!context.repairs || !context.hasLevel(SINCE.declaredDefaults) || !this.#random.chance(50)) return {};
+    const policy = context.hasLevel(SINCE.workerPolicies) ? this.#random.pick(POLICIES) : undefined;
+    const atMostOnce = policy === undefined || policy.atMostOnce === true;
     const call = { by: `${this.#name} ${context.world.now}`, node: '', begin: context.world.now, end: null };
     context.record({
       type: 'defaults',
@@ -194,9 +201,10 @@ export class SessionWorker {
       error: '',
       function: fn,
       source: 'worker',
-      atMostOnce: true,
+      ...policy,
+      atMostOnce,
     });
-    return true;
+    return { ...(atMostOnce && { atMostOnce }), ...(policy && { policy }) };
   }
 
   #changeFunctions(connection: WorkerConnection, session: WorkerSession): void {

@@ -253,8 +253,8 @@ export interface RetryPolicy {
     | number
     | undefined;
   /**
-   * In a submission: true if the job may start twice, although its worker offers the function with `at_most_once`. Ignored below
-   * feature level 10. Absent in responses.
+   * In a submission: true if the job may start twice, although its worker offers the function with `at_most_once`. Has an effect only
+   * at feature level 10. Absent in responses.
    */
   repeatable?: boolean | undefined;
 }

@@ -34,6 +34,7 @@ import {
   JournalRoom,
   Priority,
   Progress,
+  RetryPolicy,
 } from "./common.js";
 
 import { fromBuffer } from "../../from-buffer.js";
@@ -186,10 +187,32 @@ export interface WorkerFunction {
     | boolean
     | undefined;
   /**
-   * True if a job must not start twice. A job that this worker gets then becomes ATTEMPTS_AT_MOST_ONCE, unless its submission has
-   * chosen its attempts or is `repeatable`. Ignored below feature level 10, so also reject a job whose `Assignment.may_repeat` is false.
+   * True if a job must not start twice. Each job that this worker gets then becomes ATTEMPTS_AT_MOST_ONCE. Below feature level 11, a
+   * submission with its own attempts prevents that, so also reject a job whose `Assignment.attempt` is above 1.
    */
-  atMostOnce?: boolean | undefined;
+  atMostOnce?:
+    | boolean
+    | undefined;
+  /** Options of the handler's definition. Ignored below feature level 11, and `Assignment.unset_options` then shows what a job lacks. */
+  policy?: WorkerPolicy | undefined;
+}
+
+/** Options that a job takes from the worker that receives it, unless its submission or SetQueueDefaults has set them. */
+export interface WorkerPolicy {
+  /** Absent fields set nothing. `fallbacks` and `repeatable` are ignored. */
+  retry:
+    | RetryPolicy
+    | undefined;
+  /** As in JobSpec. */
+  runTimeout:
+    | Duration
+    | undefined;
+  /** As in JobSpec. */
+  resultRetention:
+    | Duration
+    | undefined;
+  /** In LeaseJobsRequest: name of the function. */
+  function: string;
 }
 
 /** Session to continue, as described in its latest `welcome`. */
@@ -440,16 +463,13 @@ export interface Assignment {
     | LeaseStatus
     | undefined;
   /**
-   * The options that neither the submission nor the defaults of the function set: the sum of the bits of `RetryPolicy.fallbacks`, 32
+   * The options that no submission, default of the function or WorkerPolicy sets: the sum of the bits of `RetryPolicy.fallbacks`, 32
    * for the run timeout and 64 for the retention. Nodes up to release 0.7.0 send none.
    */
   unsetOptions?:
     | number
     | undefined;
-  /**
-   * False if a function that is offered with `at_most_once` must not start this job. Absent in a first attempt, and from nodes up to
-   * release 0.7.0.
-   */
+  /** False if `attempt` is above 1, else absent. */
   mayRepeat?: boolean | undefined;
 }
 
@@ -615,6 +635,8 @@ export interface LeaseJobsRequest {
     | undefined;
   /** Those of `functions` for which `WorkerFunction.at_most_once` holds. */
   atMostOnce: string[];
+  /** `WorkerFunction.policy` for some of `functions`. */
+  policies: WorkerPolicy[];
 }
 
 /** Response message for LeaseJobs. */
@@ -1369,7 +1391,14 @@ export const WorkerHello: MessageFns<WorkerHello> = {
 };
 
 function createBaseWorkerFunction(): WorkerFunction {
-  return { name: "", concurrency: 0, runTimeout: undefined, steps: undefined, atMostOnce: undefined };
+  return {
+    name: "",
+    concurrency: 0,
+    runTimeout: undefined,
+    steps: undefined,
+    atMostOnce: undefined,
+    policy: undefined,
+  };
 }
 
 export const WorkerFunction: MessageFns<WorkerFunction> = {
@@ -1388,6 +1417,9 @@ export const WorkerFunction: MessageFns<WorkerFunction> = {
     }
     if (message.atMostOnce !== undefined) {
       writer.uint32(40).bool(message.atMostOnce);
+    }
+    if (message.policy !== undefined) {
+      WorkerPolicy.encode(message.policy, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -1445,6 +1477,14 @@ export const WorkerFunction: MessageFns<WorkerFunction> = {
             message.atMostOnce = reader.bool();
             continue;
           }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.policy = WorkerPolicy.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1469,6 +1509,106 @@ export const WorkerFunction: MessageFns<WorkerFunction> = {
       : undefined;
     message.steps = object.steps ?? undefined;
     message.atMostOnce = object.atMostOnce ?? undefined;
+    message.policy = (object.policy !== undefined && object.policy !== null)
+      ? WorkerPolicy.fromPartial(object.policy)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseWorkerPolicy(): WorkerPolicy {
+  return { retry: undefined, runTimeout: undefined, resultRetention: undefined, function: "" };
+}
+
+export const WorkerPolicy: MessageFns<WorkerPolicy> = {
+  encode(message: WorkerPolicy, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.retry !== undefined) {
+      RetryPolicy.encode(message.retry, writer.uint32(10).fork()).join();
+    }
+    if (message.runTimeout !== undefined) {
+      Duration.encode(message.runTimeout, writer.uint32(18).fork()).join();
+    }
+    if (message.resultRetention !== undefined) {
+      Duration.encode(message.resultRetention, writer.uint32(26).fork()).join();
+    }
+    if (message.function !== "") {
+      writer.uint32(34).string(message.function);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): WorkerPolicy {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseWorkerPolicy();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.retry = RetryPolicy.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.runTimeout = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.resultRetention = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.function = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<WorkerPolicy>): WorkerPolicy {
+    return WorkerPolicy.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<WorkerPolicy>): WorkerPolicy {
+    const message = createBaseWorkerPolicy();
+    message.retry = (object.retry !== undefined && object.retry !== null)
+      ? RetryPolicy.fromPartial(object.retry)
+      : undefined;
+    message.runTimeout = (object.runTimeout !== undefined && object.runTimeout !== null)
+      ? Duration.fromPartial(object.runTimeout)
+      : undefined;
+    message.resultRetention = (object.resultRetention !== undefined && object.resultRetention !== null)
+      ? Duration.fromPartial(object.resultRetention)
+      : undefined;
+    message.function = object.function ?? "";
     return message;
   },
 };
@@ -3814,6 +3954,7 @@ function createBaseLeaseJobsRequest(): LeaseJobsRequest {
     maxBytes: 0,
     steps: undefined,
     atMostOnce: [],
+    policies: [],
   };
 }
 
@@ -3848,6 +3989,9 @@ export const LeaseJobsRequest: MessageFns<LeaseJobsRequest> = {
     }
     for (const v of message.atMostOnce) {
       writer.uint32(82).string(v!);
+    }
+    for (const v of message.policies) {
+      WorkerPolicy.encode(v!, writer.uint32(90).fork()).join();
     }
     return writer;
   },
@@ -3945,6 +4089,14 @@ export const LeaseJobsRequest: MessageFns<LeaseJobsRequest> = {
             message.atMostOnce.push(reader.string(true));
             continue;
           }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.policies.push(WorkerPolicy.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3974,6 +4126,7 @@ export const LeaseJobsRequest: MessageFns<LeaseJobsRequest> = {
     message.maxBytes = object.maxBytes ?? 0;
     message.steps = object.steps ?? undefined;
     message.atMostOnce = object.atMostOnce?.map((e) => e) || [];
+    message.policies = object.policies?.map((e) => WorkerPolicy.fromPartial(e)) || [];
     return message;
   },
 };

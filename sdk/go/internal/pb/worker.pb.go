@@ -362,6 +362,7 @@ type WorkerFunction struct {
 	RunTimeout    *durationpb.Duration   `protobuf:"bytes,3,opt,name=run_timeout,json=runTimeout,proto3" json:"run_timeout,omitempty"`
 	Steps         *bool                  `protobuf:"varint,4,opt,name=steps,proto3,oneof" json:"steps,omitempty"`
 	AtMostOnce    *bool                  `protobuf:"varint,5,opt,name=at_most_once,json=atMostOnce,proto3,oneof" json:"at_most_once,omitempty"`
+	Policy        *WorkerPolicy          `protobuf:"bytes,6,opt,name=policy,proto3,oneof" json:"policy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -431,6 +432,81 @@ func (x *WorkerFunction) GetAtMostOnce() bool {
 	return false
 }
 
+func (x *WorkerFunction) GetPolicy() *WorkerPolicy {
+	if x != nil {
+		return x.Policy
+	}
+	return nil
+}
+
+type WorkerPolicy struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Retry           *RetryPolicy           `protobuf:"bytes,1,opt,name=retry,proto3" json:"retry,omitempty"`
+	RunTimeout      *durationpb.Duration   `protobuf:"bytes,2,opt,name=run_timeout,json=runTimeout,proto3" json:"run_timeout,omitempty"`
+	ResultRetention *durationpb.Duration   `protobuf:"bytes,3,opt,name=result_retention,json=resultRetention,proto3" json:"result_retention,omitempty"`
+	Function        string                 `protobuf:"bytes,4,opt,name=function,proto3" json:"function,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *WorkerPolicy) Reset() {
+	*x = WorkerPolicy{}
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkerPolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkerPolicy) ProtoMessage() {}
+
+func (x *WorkerPolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkerPolicy.ProtoReflect.Descriptor instead.
+func (*WorkerPolicy) Descriptor() ([]byte, []int) {
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *WorkerPolicy) GetRetry() *RetryPolicy {
+	if x != nil {
+		return x.Retry
+	}
+	return nil
+}
+
+func (x *WorkerPolicy) GetRunTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.RunTimeout
+	}
+	return nil
+}
+
+func (x *WorkerPolicy) GetResultRetention() *durationpb.Duration {
+	if x != nil {
+		return x.ResultRetention
+	}
+	return nil
+}
+
+func (x *WorkerPolicy) GetFunction() string {
+	if x != nil {
+		return x.Function
+	}
+	return ""
+}
+
 type ResumeSession struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	SessionId     uint64                 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
@@ -442,7 +518,7 @@ type ResumeSession struct {
 
 func (x *ResumeSession) Reset() {
 	*x = ResumeSession{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[3]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -454,7 +530,7 @@ func (x *ResumeSession) String() string {
 func (*ResumeSession) ProtoMessage() {}
 
 func (x *ResumeSession) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[3]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -467,7 +543,7 @@ func (x *ResumeSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeSession.ProtoReflect.Descriptor instead.
 func (*ResumeSession) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{3}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ResumeSession) GetSessionId() uint64 {
@@ -501,7 +577,7 @@ type LeaseProgress struct {
 
 func (x *LeaseProgress) Reset() {
 	*x = LeaseProgress{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[4]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -513,7 +589,7 @@ func (x *LeaseProgress) String() string {
 func (*LeaseProgress) ProtoMessage() {}
 
 func (x *LeaseProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[4]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -526,7 +602,7 @@ func (x *LeaseProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseProgress.ProtoReflect.Descriptor instead.
 func (*LeaseProgress) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{4}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *LeaseProgress) GetLeaseToken() uint64 {
@@ -554,7 +630,7 @@ type LeaseData struct {
 
 func (x *LeaseData) Reset() {
 	*x = LeaseData{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[5]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -566,7 +642,7 @@ func (x *LeaseData) String() string {
 func (*LeaseData) ProtoMessage() {}
 
 func (x *LeaseData) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[5]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -579,7 +655,7 @@ func (x *LeaseData) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseData.ProtoReflect.Descriptor instead.
 func (*LeaseData) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{5}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *LeaseData) GetLeaseToken() uint64 {
@@ -626,7 +702,7 @@ type JobOutcome struct {
 
 func (x *JobOutcome) Reset() {
 	*x = JobOutcome{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[6]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -638,7 +714,7 @@ func (x *JobOutcome) String() string {
 func (*JobOutcome) ProtoMessage() {}
 
 func (x *JobOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[6]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -651,7 +727,7 @@ func (x *JobOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobOutcome.ProtoReflect.Descriptor instead.
 func (*JobOutcome) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{6}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *JobOutcome) GetLeaseToken() uint64 {
@@ -768,7 +844,7 @@ type FunctionsChanged struct {
 
 func (x *FunctionsChanged) Reset() {
 	*x = FunctionsChanged{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[7]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -780,7 +856,7 @@ func (x *FunctionsChanged) String() string {
 func (*FunctionsChanged) ProtoMessage() {}
 
 func (x *FunctionsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[7]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -793,7 +869,7 @@ func (x *FunctionsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FunctionsChanged.ProtoReflect.Descriptor instead.
 func (*FunctionsChanged) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{7}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FunctionsChanged) GetFunctions() []*WorkerFunction {
@@ -812,7 +888,7 @@ type Goodbye struct {
 
 func (x *Goodbye) Reset() {
 	*x = Goodbye{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[8]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -824,7 +900,7 @@ func (x *Goodbye) String() string {
 func (*Goodbye) ProtoMessage() {}
 
 func (x *Goodbye) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[8]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -837,7 +913,7 @@ func (x *Goodbye) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Goodbye.ProtoReflect.Descriptor instead.
 func (*Goodbye) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{8}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Goodbye) GetReason() string {
@@ -862,7 +938,7 @@ type ServeFrame struct {
 
 func (x *ServeFrame) Reset() {
 	*x = ServeFrame{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[9]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -874,7 +950,7 @@ func (x *ServeFrame) String() string {
 func (*ServeFrame) ProtoMessage() {}
 
 func (x *ServeFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[9]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -887,7 +963,7 @@ func (x *ServeFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServeFrame.ProtoReflect.Descriptor instead.
 func (*ServeFrame) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{9}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ServeFrame) GetWelcome() *Welcome {
@@ -955,7 +1031,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[10]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -967,7 +1043,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[10]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -980,7 +1056,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{10}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Welcome) GetSessionId() uint64 {
@@ -1053,7 +1129,7 @@ type WorkerLimits struct {
 
 func (x *WorkerLimits) Reset() {
 	*x = WorkerLimits{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[11]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1065,7 +1141,7 @@ func (x *WorkerLimits) String() string {
 func (*WorkerLimits) ProtoMessage() {}
 
 func (x *WorkerLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[11]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1078,7 +1154,7 @@ func (x *WorkerLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerLimits.ProtoReflect.Descriptor instead.
 func (*WorkerLimits) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{11}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WorkerLimits) GetPayloadBytesMax() uint64 {
@@ -1156,7 +1232,7 @@ type Assignment struct {
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[12]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1168,7 +1244,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[12]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1181,7 +1257,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{12}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Assignment) GetLeaseToken() uint64 {
@@ -1370,7 +1446,7 @@ type LeaseStatus struct {
 
 func (x *LeaseStatus) Reset() {
 	*x = LeaseStatus{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[13]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1382,7 +1458,7 @@ func (x *LeaseStatus) String() string {
 func (*LeaseStatus) ProtoMessage() {}
 
 func (x *LeaseStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[13]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1395,7 +1471,7 @@ func (x *LeaseStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseStatus.ProtoReflect.Descriptor instead.
 func (*LeaseStatus) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{13}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *LeaseStatus) GetCancelRequested() bool {
@@ -1431,7 +1507,7 @@ type ListInputsRequest struct {
 
 func (x *ListInputsRequest) Reset() {
 	*x = ListInputsRequest{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[14]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1443,7 +1519,7 @@ func (x *ListInputsRequest) String() string {
 func (*ListInputsRequest) ProtoMessage() {}
 
 func (x *ListInputsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[14]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1456,7 +1532,7 @@ func (x *ListInputsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInputsRequest.ProtoReflect.Descriptor instead.
 func (*ListInputsRequest) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{14}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListInputsRequest) GetLeaseToken() uint64 {
@@ -1497,7 +1573,7 @@ type ListInputsResponse struct {
 
 func (x *ListInputsResponse) Reset() {
 	*x = ListInputsResponse{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[15]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1509,7 +1585,7 @@ func (x *ListInputsResponse) String() string {
 func (*ListInputsResponse) ProtoMessage() {}
 
 func (x *ListInputsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[15]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1522,7 +1598,7 @@ func (x *ListInputsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInputsResponse.ProtoReflect.Descriptor instead.
 func (*ListInputsResponse) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{15}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListInputsResponse) GetInputs() []*Input {
@@ -1556,7 +1632,7 @@ type Input struct {
 
 func (x *Input) Reset() {
 	*x = Input{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[16]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1568,7 +1644,7 @@ func (x *Input) String() string {
 func (*Input) ProtoMessage() {}
 
 func (x *Input) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[16]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1581,7 +1657,7 @@ func (x *Input) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Input.ProtoReflect.Descriptor instead.
 func (*Input) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{16}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Input) GetJobId() string {
@@ -1659,7 +1735,7 @@ type OutcomeResult struct {
 
 func (x *OutcomeResult) Reset() {
 	*x = OutcomeResult{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[17]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1671,7 +1747,7 @@ func (x *OutcomeResult) String() string {
 func (*OutcomeResult) ProtoMessage() {}
 
 func (x *OutcomeResult) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[17]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1684,7 +1760,7 @@ func (x *OutcomeResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeResult.ProtoReflect.Descriptor instead.
 func (*OutcomeResult) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{17}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *OutcomeResult) GetLeaseToken() uint64 {
@@ -1725,7 +1801,7 @@ type LeaseLost struct {
 
 func (x *LeaseLost) Reset() {
 	*x = LeaseLost{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[18]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1737,7 +1813,7 @@ func (x *LeaseLost) String() string {
 func (*LeaseLost) ProtoMessage() {}
 
 func (x *LeaseLost) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[18]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1750,7 +1826,7 @@ func (x *LeaseLost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseLost.ProtoReflect.Descriptor instead.
 func (*LeaseLost) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{18}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *LeaseLost) GetLeaseToken() uint64 {
@@ -1778,7 +1854,7 @@ type CancelRequest struct {
 
 func (x *CancelRequest) Reset() {
 	*x = CancelRequest{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[19]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1790,7 +1866,7 @@ func (x *CancelRequest) String() string {
 func (*CancelRequest) ProtoMessage() {}
 
 func (x *CancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[19]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1803,7 +1879,7 @@ func (x *CancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRequest.ProtoReflect.Descriptor instead.
 func (*CancelRequest) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{19}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CancelRequest) GetLeaseToken() uint64 {
@@ -1836,7 +1912,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[20]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1848,7 +1924,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[20]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1861,7 +1937,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{20}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Drain) GetReason() string {
@@ -1881,7 +1957,7 @@ type Redirect struct {
 
 func (x *Redirect) Reset() {
 	*x = Redirect{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[21]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1893,7 +1969,7 @@ func (x *Redirect) String() string {
 func (*Redirect) ProtoMessage() {}
 
 func (x *Redirect) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[21]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1906,7 +1982,7 @@ func (x *Redirect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Redirect.ProtoReflect.Descriptor instead.
 func (*Redirect) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{21}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Redirect) GetEndpoints() []string {
@@ -1934,7 +2010,7 @@ type SaveCheckpointRequest struct {
 
 func (x *SaveCheckpointRequest) Reset() {
 	*x = SaveCheckpointRequest{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[22]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1946,7 +2022,7 @@ func (x *SaveCheckpointRequest) String() string {
 func (*SaveCheckpointRequest) ProtoMessage() {}
 
 func (x *SaveCheckpointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[22]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1959,7 +2035,7 @@ func (x *SaveCheckpointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveCheckpointRequest.ProtoReflect.Descriptor instead.
 func (*SaveCheckpointRequest) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{22}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SaveCheckpointRequest) GetLeaseToken() uint64 {
@@ -1993,7 +2069,7 @@ type SaveCheckpointResponse struct {
 
 func (x *SaveCheckpointResponse) Reset() {
 	*x = SaveCheckpointResponse{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[23]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2005,7 +2081,7 @@ func (x *SaveCheckpointResponse) String() string {
 func (*SaveCheckpointResponse) ProtoMessage() {}
 
 func (x *SaveCheckpointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[23]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2018,7 +2094,7 @@ func (x *SaveCheckpointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveCheckpointResponse.ProtoReflect.Descriptor instead.
 func (*SaveCheckpointResponse) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{23}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SaveCheckpointResponse) GetRevision() string {
@@ -2046,7 +2122,7 @@ type AppendLogRequest struct {
 
 func (x *AppendLogRequest) Reset() {
 	*x = AppendLogRequest{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[24]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2058,7 +2134,7 @@ func (x *AppendLogRequest) String() string {
 func (*AppendLogRequest) ProtoMessage() {}
 
 func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[24]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2071,7 +2147,7 @@ func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogRequest.ProtoReflect.Descriptor instead.
 func (*AppendLogRequest) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{24}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AppendLogRequest) GetLeaseToken() uint64 {
@@ -2104,7 +2180,7 @@ type Suspension struct {
 
 func (x *Suspension) Reset() {
 	*x = Suspension{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[25]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2116,7 +2192,7 @@ func (x *Suspension) String() string {
 func (*Suspension) ProtoMessage() {}
 
 func (x *Suspension) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[25]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2129,7 +2205,7 @@ func (x *Suspension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspension.ProtoReflect.Descriptor instead.
 func (*Suspension) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{25}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Suspension) GetSteps() []string {
@@ -2148,7 +2224,7 @@ type RecordStepsRequest struct {
 
 func (x *RecordStepsRequest) Reset() {
 	*x = RecordStepsRequest{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[26]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2160,7 +2236,7 @@ func (x *RecordStepsRequest) String() string {
 func (*RecordStepsRequest) ProtoMessage() {}
 
 func (x *RecordStepsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[26]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2173,7 +2249,7 @@ func (x *RecordStepsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordStepsRequest.ProtoReflect.Descriptor instead.
 func (*RecordStepsRequest) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{26}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RecordStepsRequest) GetSteps() []*StepRecord {
@@ -2206,7 +2282,7 @@ type StepRecord struct {
 
 func (x *StepRecord) Reset() {
 	*x = StepRecord{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[27]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2218,7 +2294,7 @@ func (x *StepRecord) String() string {
 func (*StepRecord) ProtoMessage() {}
 
 func (x *StepRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[27]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2231,7 +2307,7 @@ func (x *StepRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepRecord.ProtoReflect.Descriptor instead.
 func (*StepRecord) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{27}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *StepRecord) GetLeaseToken() uint64 {
@@ -2349,7 +2425,7 @@ type Restart struct {
 
 func (x *Restart) Reset() {
 	*x = Restart{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[28]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2361,7 +2437,7 @@ func (x *Restart) String() string {
 func (*Restart) ProtoMessage() {}
 
 func (x *Restart) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[28]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2374,7 +2450,7 @@ func (x *Restart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restart.ProtoReflect.Descriptor instead.
 func (*Restart) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{28}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Restart) GetPayload() []byte {
@@ -2400,7 +2476,7 @@ type RecordStepsResponse struct {
 
 func (x *RecordStepsResponse) Reset() {
 	*x = RecordStepsResponse{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[29]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2412,7 +2488,7 @@ func (x *RecordStepsResponse) String() string {
 func (*RecordStepsResponse) ProtoMessage() {}
 
 func (x *RecordStepsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[29]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2425,7 +2501,7 @@ func (x *RecordStepsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordStepsResponse.ProtoReflect.Descriptor instead.
 func (*RecordStepsResponse) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{29}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RecordStepsResponse) GetResults() []*StepResult {
@@ -2450,7 +2526,7 @@ type StepResult struct {
 
 func (x *StepResult) Reset() {
 	*x = StepResult{}
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[30]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2462,7 +2538,7 @@ func (x *StepResult) String() string {
 func (*StepResult) ProtoMessage() {}
 
 func (x *StepResult) ProtoReflect() protoreflect.Message {
-	mi := &file_gearmesh_sdk_worker_proto_msgTypes[30]
+	mi := &file_gearmesh_sdk_worker_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2475,7 +2551,7 @@ func (x *StepResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepResult.ProtoReflect.Descriptor instead.
 func (*StepResult) Descriptor() ([]byte, []int) {
-	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{30}
+	return file_gearmesh_sdk_worker_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *StepResult) GetEntry() *JournalEntry {
@@ -2556,7 +2632,7 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"sdkVersion\x123\n" +
 	"\x06resume\x18\x06 \x01(\v2\x1b.gearmesh.sdk.ResumeSessionR\x06resume\x12H\n" +
 	"\x12heartbeat_interval\x18\a \x01(\v2\x19.google.protobuf.DurationR\x11heartbeatInterval\x12\x1c\n" +
-	"\tephemeral\x18\b \x01(\bR\tephemeral\"\xdf\x01\n" +
+	"\tephemeral\x18\b \x01(\bR\tephemeral\"\xa3\x02\n" +
 	"\x0eWorkerFunction\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vconcurrency\x18\x02 \x01(\rR\vconcurrency\x12:\n" +
@@ -2564,9 +2640,17 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"runTimeout\x12\x19\n" +
 	"\x05steps\x18\x04 \x01(\bH\x00R\x05steps\x88\x01\x01\x12%\n" +
 	"\fat_most_once\x18\x05 \x01(\bH\x01R\n" +
-	"atMostOnce\x88\x01\x01B\b\n" +
+	"atMostOnce\x88\x01\x01\x127\n" +
+	"\x06policy\x18\x06 \x01(\v2\x1a.gearmesh.sdk.WorkerPolicyH\x02R\x06policy\x88\x01\x01B\b\n" +
 	"\x06_stepsB\x0f\n" +
-	"\r_at_most_once\"g\n" +
+	"\r_at_most_onceB\t\n" +
+	"\a_policy\"\xdd\x01\n" +
+	"\fWorkerPolicy\x12/\n" +
+	"\x05retry\x18\x01 \x01(\v2\x19.gearmesh.sdk.RetryPolicyR\x05retry\x12:\n" +
+	"\vrun_timeout\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"runTimeout\x12D\n" +
+	"\x10result_retention\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x0fresultRetention\x12\x1a\n" +
+	"\bfunction\x18\x04 \x01(\tR\bfunction\"g\n" +
 	"\rResumeSession\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x16\n" +
@@ -2847,137 +2931,143 @@ func file_gearmesh_sdk_worker_proto_rawDescGZIP() []byte {
 }
 
 var file_gearmesh_sdk_worker_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_gearmesh_sdk_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_gearmesh_sdk_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_gearmesh_sdk_worker_proto_goTypes = []any{
 	(OutcomeKind)(0),               // 0: gearmesh.sdk.OutcomeKind
 	(LeaseLostReason)(0),           // 1: gearmesh.sdk.LeaseLostReason
 	(*WorkFrame)(nil),              // 2: gearmesh.sdk.WorkFrame
 	(*WorkerHello)(nil),            // 3: gearmesh.sdk.WorkerHello
 	(*WorkerFunction)(nil),         // 4: gearmesh.sdk.WorkerFunction
-	(*ResumeSession)(nil),          // 5: gearmesh.sdk.ResumeSession
-	(*LeaseProgress)(nil),          // 6: gearmesh.sdk.LeaseProgress
-	(*LeaseData)(nil),              // 7: gearmesh.sdk.LeaseData
-	(*JobOutcome)(nil),             // 8: gearmesh.sdk.JobOutcome
-	(*FunctionsChanged)(nil),       // 9: gearmesh.sdk.FunctionsChanged
-	(*Goodbye)(nil),                // 10: gearmesh.sdk.Goodbye
-	(*ServeFrame)(nil),             // 11: gearmesh.sdk.ServeFrame
-	(*Welcome)(nil),                // 12: gearmesh.sdk.Welcome
-	(*WorkerLimits)(nil),           // 13: gearmesh.sdk.WorkerLimits
-	(*Assignment)(nil),             // 14: gearmesh.sdk.Assignment
-	(*LeaseStatus)(nil),            // 15: gearmesh.sdk.LeaseStatus
-	(*ListInputsRequest)(nil),      // 16: gearmesh.sdk.ListInputsRequest
-	(*ListInputsResponse)(nil),     // 17: gearmesh.sdk.ListInputsResponse
-	(*Input)(nil),                  // 18: gearmesh.sdk.Input
-	(*OutcomeResult)(nil),          // 19: gearmesh.sdk.OutcomeResult
-	(*LeaseLost)(nil),              // 20: gearmesh.sdk.LeaseLost
-	(*CancelRequest)(nil),          // 21: gearmesh.sdk.CancelRequest
-	(*Drain)(nil),                  // 22: gearmesh.sdk.Drain
-	(*Redirect)(nil),               // 23: gearmesh.sdk.Redirect
-	(*SaveCheckpointRequest)(nil),  // 24: gearmesh.sdk.SaveCheckpointRequest
-	(*SaveCheckpointResponse)(nil), // 25: gearmesh.sdk.SaveCheckpointResponse
-	(*AppendLogRequest)(nil),       // 26: gearmesh.sdk.AppendLogRequest
-	(*Suspension)(nil),             // 27: gearmesh.sdk.Suspension
-	(*RecordStepsRequest)(nil),     // 28: gearmesh.sdk.RecordStepsRequest
-	(*StepRecord)(nil),             // 29: gearmesh.sdk.StepRecord
-	(*Restart)(nil),                // 30: gearmesh.sdk.Restart
-	(*RecordStepsResponse)(nil),    // 31: gearmesh.sdk.RecordStepsResponse
-	(*StepResult)(nil),             // 32: gearmesh.sdk.StepResult
-	nil,                            // 33: gearmesh.sdk.Assignment.MetadataEntry
-	nil,                            // 34: gearmesh.sdk.Input.MetadataEntry
-	(*durationpb.Duration)(nil),    // 35: google.protobuf.Duration
-	(*Progress)(nil),               // 36: gearmesh.sdk.Progress
-	(*JobError)(nil),               // 37: gearmesh.sdk.JobError
-	(*Blob)(nil),                   // 38: gearmesh.sdk.Blob
-	(*timestamppb.Timestamp)(nil),  // 39: google.protobuf.Timestamp
-	(Priority)(0),                  // 40: gearmesh.sdk.Priority
-	(*Checkpoint)(nil),             // 41: gearmesh.sdk.Checkpoint
-	(*Journal)(nil),                // 42: gearmesh.sdk.Journal
-	(JobState)(0),                  // 43: gearmesh.sdk.JobState
-	(*Status)(nil),                 // 44: gearmesh.sdk.Status
-	(EntryKind)(0),                 // 45: gearmesh.sdk.EntryKind
-	(*JournalEntry)(nil),           // 46: gearmesh.sdk.JournalEntry
-	(*JournalRoom)(nil),            // 47: gearmesh.sdk.JournalRoom
+	(*WorkerPolicy)(nil),           // 5: gearmesh.sdk.WorkerPolicy
+	(*ResumeSession)(nil),          // 6: gearmesh.sdk.ResumeSession
+	(*LeaseProgress)(nil),          // 7: gearmesh.sdk.LeaseProgress
+	(*LeaseData)(nil),              // 8: gearmesh.sdk.LeaseData
+	(*JobOutcome)(nil),             // 9: gearmesh.sdk.JobOutcome
+	(*FunctionsChanged)(nil),       // 10: gearmesh.sdk.FunctionsChanged
+	(*Goodbye)(nil),                // 11: gearmesh.sdk.Goodbye
+	(*ServeFrame)(nil),             // 12: gearmesh.sdk.ServeFrame
+	(*Welcome)(nil),                // 13: gearmesh.sdk.Welcome
+	(*WorkerLimits)(nil),           // 14: gearmesh.sdk.WorkerLimits
+	(*Assignment)(nil),             // 15: gearmesh.sdk.Assignment
+	(*LeaseStatus)(nil),            // 16: gearmesh.sdk.LeaseStatus
+	(*ListInputsRequest)(nil),      // 17: gearmesh.sdk.ListInputsRequest
+	(*ListInputsResponse)(nil),     // 18: gearmesh.sdk.ListInputsResponse
+	(*Input)(nil),                  // 19: gearmesh.sdk.Input
+	(*OutcomeResult)(nil),          // 20: gearmesh.sdk.OutcomeResult
+	(*LeaseLost)(nil),              // 21: gearmesh.sdk.LeaseLost
+	(*CancelRequest)(nil),          // 22: gearmesh.sdk.CancelRequest
+	(*Drain)(nil),                  // 23: gearmesh.sdk.Drain
+	(*Redirect)(nil),               // 24: gearmesh.sdk.Redirect
+	(*SaveCheckpointRequest)(nil),  // 25: gearmesh.sdk.SaveCheckpointRequest
+	(*SaveCheckpointResponse)(nil), // 26: gearmesh.sdk.SaveCheckpointResponse
+	(*AppendLogRequest)(nil),       // 27: gearmesh.sdk.AppendLogRequest
+	(*Suspension)(nil),             // 28: gearmesh.sdk.Suspension
+	(*RecordStepsRequest)(nil),     // 29: gearmesh.sdk.RecordStepsRequest
+	(*StepRecord)(nil),             // 30: gearmesh.sdk.StepRecord
+	(*Restart)(nil),                // 31: gearmesh.sdk.Restart
+	(*RecordStepsResponse)(nil),    // 32: gearmesh.sdk.RecordStepsResponse
+	(*StepResult)(nil),             // 33: gearmesh.sdk.StepResult
+	nil,                            // 34: gearmesh.sdk.Assignment.MetadataEntry
+	nil,                            // 35: gearmesh.sdk.Input.MetadataEntry
+	(*durationpb.Duration)(nil),    // 36: google.protobuf.Duration
+	(*RetryPolicy)(nil),            // 37: gearmesh.sdk.RetryPolicy
+	(*Progress)(nil),               // 38: gearmesh.sdk.Progress
+	(*JobError)(nil),               // 39: gearmesh.sdk.JobError
+	(*Blob)(nil),                   // 40: gearmesh.sdk.Blob
+	(*timestamppb.Timestamp)(nil),  // 41: google.protobuf.Timestamp
+	(Priority)(0),                  // 42: gearmesh.sdk.Priority
+	(*Checkpoint)(nil),             // 43: gearmesh.sdk.Checkpoint
+	(*Journal)(nil),                // 44: gearmesh.sdk.Journal
+	(JobState)(0),                  // 45: gearmesh.sdk.JobState
+	(*Status)(nil),                 // 46: gearmesh.sdk.Status
+	(EntryKind)(0),                 // 47: gearmesh.sdk.EntryKind
+	(*JournalEntry)(nil),           // 48: gearmesh.sdk.JournalEntry
+	(*JournalRoom)(nil),            // 49: gearmesh.sdk.JournalRoom
 }
 var file_gearmesh_sdk_worker_proto_depIdxs = []int32{
 	3,  // 0: gearmesh.sdk.WorkFrame.hello:type_name -> gearmesh.sdk.WorkerHello
-	6,  // 1: gearmesh.sdk.WorkFrame.progress:type_name -> gearmesh.sdk.LeaseProgress
-	7,  // 2: gearmesh.sdk.WorkFrame.data:type_name -> gearmesh.sdk.LeaseData
-	8,  // 3: gearmesh.sdk.WorkFrame.outcomes:type_name -> gearmesh.sdk.JobOutcome
-	9,  // 4: gearmesh.sdk.WorkFrame.functions_changed:type_name -> gearmesh.sdk.FunctionsChanged
-	10, // 5: gearmesh.sdk.WorkFrame.goodbye:type_name -> gearmesh.sdk.Goodbye
-	26, // 6: gearmesh.sdk.WorkFrame.logs:type_name -> gearmesh.sdk.AppendLogRequest
+	7,  // 1: gearmesh.sdk.WorkFrame.progress:type_name -> gearmesh.sdk.LeaseProgress
+	8,  // 2: gearmesh.sdk.WorkFrame.data:type_name -> gearmesh.sdk.LeaseData
+	9,  // 3: gearmesh.sdk.WorkFrame.outcomes:type_name -> gearmesh.sdk.JobOutcome
+	10, // 4: gearmesh.sdk.WorkFrame.functions_changed:type_name -> gearmesh.sdk.FunctionsChanged
+	11, // 5: gearmesh.sdk.WorkFrame.goodbye:type_name -> gearmesh.sdk.Goodbye
+	27, // 6: gearmesh.sdk.WorkFrame.logs:type_name -> gearmesh.sdk.AppendLogRequest
 	4,  // 7: gearmesh.sdk.WorkerHello.functions:type_name -> gearmesh.sdk.WorkerFunction
-	5,  // 8: gearmesh.sdk.WorkerHello.resume:type_name -> gearmesh.sdk.ResumeSession
-	35, // 9: gearmesh.sdk.WorkerHello.heartbeat_interval:type_name -> google.protobuf.Duration
-	35, // 10: gearmesh.sdk.WorkerFunction.run_timeout:type_name -> google.protobuf.Duration
-	36, // 11: gearmesh.sdk.LeaseProgress.progress:type_name -> gearmesh.sdk.Progress
-	0,  // 12: gearmesh.sdk.JobOutcome.kind:type_name -> gearmesh.sdk.OutcomeKind
-	37, // 13: gearmesh.sdk.JobOutcome.error:type_name -> gearmesh.sdk.JobError
-	35, // 14: gearmesh.sdk.JobOutcome.retry_after:type_name -> google.protobuf.Duration
-	38, // 15: gearmesh.sdk.JobOutcome.result_blob:type_name -> gearmesh.sdk.Blob
-	35, // 16: gearmesh.sdk.JobOutcome.pause_key:type_name -> google.protobuf.Duration
-	35, // 17: gearmesh.sdk.JobOutcome.pause_limit:type_name -> google.protobuf.Duration
-	27, // 18: gearmesh.sdk.JobOutcome.suspension:type_name -> gearmesh.sdk.Suspension
-	4,  // 19: gearmesh.sdk.FunctionsChanged.functions:type_name -> gearmesh.sdk.WorkerFunction
-	12, // 20: gearmesh.sdk.ServeFrame.welcome:type_name -> gearmesh.sdk.Welcome
-	14, // 21: gearmesh.sdk.ServeFrame.assignments:type_name -> gearmesh.sdk.Assignment
-	19, // 22: gearmesh.sdk.ServeFrame.outcome_results:type_name -> gearmesh.sdk.OutcomeResult
-	20, // 23: gearmesh.sdk.ServeFrame.leases_lost:type_name -> gearmesh.sdk.LeaseLost
-	21, // 24: gearmesh.sdk.ServeFrame.cancels:type_name -> gearmesh.sdk.CancelRequest
-	22, // 25: gearmesh.sdk.ServeFrame.drain:type_name -> gearmesh.sdk.Drain
-	23, // 26: gearmesh.sdk.ServeFrame.redirect:type_name -> gearmesh.sdk.Redirect
-	35, // 27: gearmesh.sdk.Welcome.heartbeat_interval:type_name -> google.protobuf.Duration
-	35, // 28: gearmesh.sdk.Welcome.session_grace:type_name -> google.protobuf.Duration
-	13, // 29: gearmesh.sdk.Welcome.limits:type_name -> gearmesh.sdk.WorkerLimits
-	39, // 30: gearmesh.sdk.Welcome.server_time:type_name -> google.protobuf.Timestamp
-	33, // 31: gearmesh.sdk.Assignment.metadata:type_name -> gearmesh.sdk.Assignment.MetadataEntry
-	39, // 32: gearmesh.sdk.Assignment.deadline:type_name -> google.protobuf.Timestamp
-	40, // 33: gearmesh.sdk.Assignment.priority:type_name -> gearmesh.sdk.Priority
-	39, // 34: gearmesh.sdk.Assignment.created_at:type_name -> google.protobuf.Timestamp
-	38, // 35: gearmesh.sdk.Assignment.payload_blob:type_name -> gearmesh.sdk.Blob
-	39, // 36: gearmesh.sdk.Assignment.nominal_at:type_name -> google.protobuf.Timestamp
-	41, // 37: gearmesh.sdk.Assignment.checkpoint:type_name -> gearmesh.sdk.Checkpoint
-	42, // 38: gearmesh.sdk.Assignment.journal:type_name -> gearmesh.sdk.Journal
-	15, // 39: gearmesh.sdk.Assignment.lease:type_name -> gearmesh.sdk.LeaseStatus
-	39, // 40: gearmesh.sdk.LeaseStatus.deadline:type_name -> google.protobuf.Timestamp
-	35, // 41: gearmesh.sdk.LeaseStatus.remaining:type_name -> google.protobuf.Duration
-	27, // 42: gearmesh.sdk.ListInputsRequest.calls:type_name -> gearmesh.sdk.Suspension
-	18, // 43: gearmesh.sdk.ListInputsResponse.inputs:type_name -> gearmesh.sdk.Input
-	43, // 44: gearmesh.sdk.Input.state:type_name -> gearmesh.sdk.JobState
-	34, // 45: gearmesh.sdk.Input.metadata:type_name -> gearmesh.sdk.Input.MetadataEntry
-	38, // 46: gearmesh.sdk.Input.result_blob:type_name -> gearmesh.sdk.Blob
-	37, // 47: gearmesh.sdk.Input.error:type_name -> gearmesh.sdk.JobError
-	44, // 48: gearmesh.sdk.OutcomeResult.error:type_name -> gearmesh.sdk.Status
-	1,  // 49: gearmesh.sdk.LeaseLost.reason:type_name -> gearmesh.sdk.LeaseLostReason
-	35, // 50: gearmesh.sdk.CancelRequest.grace:type_name -> google.protobuf.Duration
-	41, // 51: gearmesh.sdk.SaveCheckpointRequest.checkpoint:type_name -> gearmesh.sdk.Checkpoint
-	15, // 52: gearmesh.sdk.SaveCheckpointResponse.lease:type_name -> gearmesh.sdk.LeaseStatus
-	29, // 53: gearmesh.sdk.RecordStepsRequest.steps:type_name -> gearmesh.sdk.StepRecord
-	45, // 54: gearmesh.sdk.StepRecord.kind:type_name -> gearmesh.sdk.EntryKind
-	35, // 55: gearmesh.sdk.StepRecord.duration:type_name -> google.protobuf.Duration
-	35, // 56: gearmesh.sdk.StepRecord.timeout:type_name -> google.protobuf.Duration
-	27, // 57: gearmesh.sdk.StepRecord.awaited:type_name -> gearmesh.sdk.Suspension
-	30, // 58: gearmesh.sdk.StepRecord.restart:type_name -> gearmesh.sdk.Restart
-	27, // 59: gearmesh.sdk.StepRecord.lost:type_name -> gearmesh.sdk.Suspension
-	32, // 60: gearmesh.sdk.RecordStepsResponse.results:type_name -> gearmesh.sdk.StepResult
-	46, // 61: gearmesh.sdk.StepResult.entry:type_name -> gearmesh.sdk.JournalEntry
-	44, // 62: gearmesh.sdk.StepResult.error:type_name -> gearmesh.sdk.Status
-	47, // 63: gearmesh.sdk.StepResult.room:type_name -> gearmesh.sdk.JournalRoom
-	42, // 64: gearmesh.sdk.StepResult.ended:type_name -> gearmesh.sdk.Journal
-	15, // 65: gearmesh.sdk.StepResult.lease:type_name -> gearmesh.sdk.LeaseStatus
-	2,  // 66: gearmesh.sdk.WorkerService.Work:input_type -> gearmesh.sdk.WorkFrame
-	24, // 67: gearmesh.sdk.WorkerService.SaveCheckpoint:input_type -> gearmesh.sdk.SaveCheckpointRequest
-	28, // 68: gearmesh.sdk.WorkerService.RecordSteps:input_type -> gearmesh.sdk.RecordStepsRequest
-	16, // 69: gearmesh.sdk.WorkerService.ListInputs:input_type -> gearmesh.sdk.ListInputsRequest
-	11, // 70: gearmesh.sdk.WorkerService.Work:output_type -> gearmesh.sdk.ServeFrame
-	25, // 71: gearmesh.sdk.WorkerService.SaveCheckpoint:output_type -> gearmesh.sdk.SaveCheckpointResponse
-	31, // 72: gearmesh.sdk.WorkerService.RecordSteps:output_type -> gearmesh.sdk.RecordStepsResponse
-	17, // 73: gearmesh.sdk.WorkerService.ListInputs:output_type -> gearmesh.sdk.ListInputsResponse
-	70, // [70:74] is the sub-list for method output_type
-	66, // [66:70] is the sub-list for method input_type
-	66, // [66:66] is the sub-list for extension type_name
-	66, // [66:66] is the sub-list for extension extendee
-	0,  // [0:66] is the sub-list for field type_name
+	6,  // 8: gearmesh.sdk.WorkerHello.resume:type_name -> gearmesh.sdk.ResumeSession
+	36, // 9: gearmesh.sdk.WorkerHello.heartbeat_interval:type_name -> google.protobuf.Duration
+	36, // 10: gearmesh.sdk.WorkerFunction.run_timeout:type_name -> google.protobuf.Duration
+	5,  // 11: gearmesh.sdk.WorkerFunction.policy:type_name -> gearmesh.sdk.WorkerPolicy
+	37, // 12: gearmesh.sdk.WorkerPolicy.retry:type_name -> gearmesh.sdk.RetryPolicy
+	36, // 13: gearmesh.sdk.WorkerPolicy.run_timeout:type_name -> google.protobuf.Duration
+	36, // 14: gearmesh.sdk.WorkerPolicy.result_retention:type_name -> google.protobuf.Duration
+	38, // 15: gearmesh.sdk.LeaseProgress.progress:type_name -> gearmesh.sdk.Progress
+	0,  // 16: gearmesh.sdk.JobOutcome.kind:type_name -> gearmesh.sdk.OutcomeKind
+	39, // 17: gearmesh.sdk.JobOutcome.error:type_name -> gearmesh.sdk.JobError
+	36, // 18: gearmesh.sdk.JobOutcome.retry_after:type_name -> google.protobuf.Duration
+	40, // 19: gearmesh.sdk.JobOutcome.result_blob:type_name -> gearmesh.sdk.Blob
+	36, // 20: gearmesh.sdk.JobOutcome.pause_key:type_name -> google.protobuf.Duration
+	36, // 21: gearmesh.sdk.JobOutcome.pause_limit:type_name -> google.protobuf.Duration
+	28, // 22: gearmesh.sdk.JobOutcome.suspension:type_name -> gearmesh.sdk.Suspension
+	4,  // 23: gearmesh.sdk.FunctionsChanged.functions:type_name -> gearmesh.sdk.WorkerFunction
+	13, // 24: gearmesh.sdk.ServeFrame.welcome:type_name -> gearmesh.sdk.Welcome
+	15, // 25: gearmesh.sdk.ServeFrame.assignments:type_name -> gearmesh.sdk.Assignment
+	20, // 26: gearmesh.sdk.ServeFrame.outcome_results:type_name -> gearmesh.sdk.OutcomeResult
+	21, // 27: gearmesh.sdk.ServeFrame.leases_lost:type_name -> gearmesh.sdk.LeaseLost
+	22, // 28: gearmesh.sdk.ServeFrame.cancels:type_name -> gearmesh.sdk.CancelRequest
+	23, // 29: gearmesh.sdk.ServeFrame.drain:type_name -> gearmesh.sdk.Drain
+	24, // 30: gearmesh.sdk.ServeFrame.redirect:type_name -> gearmesh.sdk.Redirect
+	36, // 31: gearmesh.sdk.Welcome.heartbeat_interval:type_name -> google.protobuf.Duration
+	36, // 32: gearmesh.sdk.Welcome.session_grace:type_name -> google.protobuf.Duration
+	14, // 33: gearmesh.sdk.Welcome.limits:type_name -> gearmesh.sdk.WorkerLimits
+	41, // 34: gearmesh.sdk.Welcome.server_time:type_name -> google.protobuf.Timestamp
+	34, // 35: gearmesh.sdk.Assignment.metadata:type_name -> gearmesh.sdk.Assignment.MetadataEntry
+	41, // 36: gearmesh.sdk.Assignment.deadline:type_name -> google.protobuf.Timestamp
+	42, // 37: gearmesh.sdk.Assignment.priority:type_name -> gearmesh.sdk.Priority
+	41, // 38: gearmesh.sdk.Assignment.created_at:type_name -> google.protobuf.Timestamp
+	40, // 39: gearmesh.sdk.Assignment.payload_blob:type_name -> gearmesh.sdk.Blob
+	41, // 40: gearmesh.sdk.Assignment.nominal_at:type_name -> google.protobuf.Timestamp
+	43, // 41: gearmesh.sdk.Assignment.checkpoint:type_name -> gearmesh.sdk.Checkpoint
+	44, // 42: gearmesh.sdk.Assignment.journal:type_name -> gearmesh.sdk.Journal
+	16, // 43: gearmesh.sdk.Assignment.lease:type_name -> gearmesh.sdk.LeaseStatus
+	41, // 44: gearmesh.sdk.LeaseStatus.deadline:type_name -> google.protobuf.Timestamp
+	36, // 45: gearmesh.sdk.LeaseStatus.remaining:type_name -> google.protobuf.Duration
+	28, // 46: gearmesh.sdk.ListInputsRequest.calls:type_name -> gearmesh.sdk.Suspension
+	19, // 47: gearmesh.sdk.ListInputsResponse.inputs:type_name -> gearmesh.sdk.Input
+	45, // 48: gearmesh.sdk.Input.state:type_name -> gearmesh.sdk.JobState
+	35, // 49: gearmesh.sdk.Input.metadata:type_name -> gearmesh.sdk.Input.MetadataEntry
+	40, // 50: gearmesh.sdk.Input.result_blob:type_name -> gearmesh.sdk.Blob
+	39, // 51: gearmesh.sdk.Input.error:type_name -> gearmesh.sdk.JobError
+	46, // 52: gearmesh.sdk.OutcomeResult.error:type_name -> gearmesh.sdk.Status
+	1,  // 53: gearmesh.sdk.LeaseLost.reason:type_name -> gearmesh.sdk.LeaseLostReason
+	36, // 54: gearmesh.sdk.CancelRequest.grace:type_name -> google.protobuf.Duration
+	43, // 55: gearmesh.sdk.SaveCheckpointRequest.checkpoint:type_name -> gearmesh.sdk.Checkpoint
+	16, // 56: gearmesh.sdk.SaveCheckpointResponse.lease:type_name -> gearmesh.sdk.LeaseStatus
+	30, // 57: gearmesh.sdk.RecordStepsRequest.steps:type_name -> gearmesh.sdk.StepRecord
+	47, // 58: gearmesh.sdk.StepRecord.kind:type_name -> gearmesh.sdk.EntryKind
+	36, // 59: gearmesh.sdk.StepRecord.duration:type_name -> google.protobuf.Duration
+	36, // 60: gearmesh.sdk.StepRecord.timeout:type_name -> google.protobuf.Duration
+	28, // 61: gearmesh.sdk.StepRecord.awaited:type_name -> gearmesh.sdk.Suspension
+	31, // 62: gearmesh.sdk.StepRecord.restart:type_name -> gearmesh.sdk.Restart
+	28, // 63: gearmesh.sdk.StepRecord.lost:type_name -> gearmesh.sdk.Suspension
+	33, // 64: gearmesh.sdk.RecordStepsResponse.results:type_name -> gearmesh.sdk.StepResult
+	48, // 65: gearmesh.sdk.StepResult.entry:type_name -> gearmesh.sdk.JournalEntry
+	46, // 66: gearmesh.sdk.StepResult.error:type_name -> gearmesh.sdk.Status
+	49, // 67: gearmesh.sdk.StepResult.room:type_name -> gearmesh.sdk.JournalRoom
+	44, // 68: gearmesh.sdk.StepResult.ended:type_name -> gearmesh.sdk.Journal
+	16, // 69: gearmesh.sdk.StepResult.lease:type_name -> gearmesh.sdk.LeaseStatus
+	2,  // 70: gearmesh.sdk.WorkerService.Work:input_type -> gearmesh.sdk.WorkFrame
+	25, // 71: gearmesh.sdk.WorkerService.SaveCheckpoint:input_type -> gearmesh.sdk.SaveCheckpointRequest
+	29, // 72: gearmesh.sdk.WorkerService.RecordSteps:input_type -> gearmesh.sdk.RecordStepsRequest
+	17, // 73: gearmesh.sdk.WorkerService.ListInputs:input_type -> gearmesh.sdk.ListInputsRequest
+	12, // 74: gearmesh.sdk.WorkerService.Work:output_type -> gearmesh.sdk.ServeFrame
+	26, // 75: gearmesh.sdk.WorkerService.SaveCheckpoint:output_type -> gearmesh.sdk.SaveCheckpointResponse
+	32, // 76: gearmesh.sdk.WorkerService.RecordSteps:output_type -> gearmesh.sdk.RecordStepsResponse
+	18, // 77: gearmesh.sdk.WorkerService.ListInputs:output_type -> gearmesh.sdk.ListInputsResponse
+	74, // [74:78] is the sub-list for method output_type
+	70, // [70:74] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_gearmesh_sdk_worker_proto_init() }
@@ -2989,22 +3079,22 @@ func file_gearmesh_sdk_worker_proto_init() {
 	file_gearmesh_sdk_status_proto_init()
 	file_gearmesh_sdk_worker_proto_msgTypes[0].OneofWrappers = []any{}
 	file_gearmesh_sdk_worker_proto_msgTypes[2].OneofWrappers = []any{}
-	file_gearmesh_sdk_worker_proto_msgTypes[6].OneofWrappers = []any{}
-	file_gearmesh_sdk_worker_proto_msgTypes[11].OneofWrappers = []any{}
+	file_gearmesh_sdk_worker_proto_msgTypes[7].OneofWrappers = []any{}
 	file_gearmesh_sdk_worker_proto_msgTypes[12].OneofWrappers = []any{}
-	file_gearmesh_sdk_worker_proto_msgTypes[14].OneofWrappers = []any{}
-	file_gearmesh_sdk_worker_proto_msgTypes[17].OneofWrappers = []any{}
-	file_gearmesh_sdk_worker_proto_msgTypes[23].OneofWrappers = []any{}
+	file_gearmesh_sdk_worker_proto_msgTypes[13].OneofWrappers = []any{}
+	file_gearmesh_sdk_worker_proto_msgTypes[15].OneofWrappers = []any{}
+	file_gearmesh_sdk_worker_proto_msgTypes[18].OneofWrappers = []any{}
 	file_gearmesh_sdk_worker_proto_msgTypes[24].OneofWrappers = []any{}
-	file_gearmesh_sdk_worker_proto_msgTypes[27].OneofWrappers = []any{}
-	file_gearmesh_sdk_worker_proto_msgTypes[30].OneofWrappers = []any{}
+	file_gearmesh_sdk_worker_proto_msgTypes[25].OneofWrappers = []any{}
+	file_gearmesh_sdk_worker_proto_msgTypes[28].OneofWrappers = []any{}
+	file_gearmesh_sdk_worker_proto_msgTypes[31].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gearmesh_sdk_worker_proto_rawDesc), len(file_gearmesh_sdk_worker_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   33,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

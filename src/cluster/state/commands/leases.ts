@@ -192,7 +192,7 @@ export const postponeLeases = declare({
       if (job === null || job.isReserved) continue;
       const session = state.sessions.get(job.session)!;
       state.pages.touch(job.page);
-      if (job.dueUs !== 0) job.dueUs = Math.max(job.dueUs, after(runTimeoutOf(session, job)));
+      if (job.dueUs !== 0) job.dueUs = Math.max(job.dueUs, after(runTimeoutOf(state, session, job)));
       if (session.isPoll) job.leaseEndUs = Math.max(job.leaseEndUs, after(session.durationMs));
       setTimer(state, job);
     }

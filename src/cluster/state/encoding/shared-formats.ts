@@ -26,29 +26,6 @@ export const ID: Format<JobId, string> = {
   read: ID_WORDS.read,
 };
 
-/** Bits of the stored concurrency, which no release allows above a million. */
-const HAS_STEPS = 2 ** 31;
-const IS_AT_MOST_ONCE = 2 ** 30;
-
-export const FUNCTION_SPECS: Format<FunctionSpec[], readonly FunctionSpec[]> = list(
-  converted(
-    record({ name: text, concurrency: u32, runTimeoutMs: count }),
-    (spec: FunctionSpec) => ({
-      ...spec,
-      concurrency: spec.concurrency + (spec.steps ? HAS_STEPS : 0) + (spec.atMostOnce ? IS_AT_MOST_ONCE : 0),
-    }),
-    (spec): FunctionSpec =>
-      spec.concurrency < IS_AT_MOST_ONCE
-        ? spec
-        : {
-            ...spec,
-            concurrency: spec.concurrency % IS_AT_MOST_ONCE,
-            ...((spec.concurrency & HAS_STEPS) !== 0 && { steps: true }),
-            ...((spec.concurrency & IS_AT_MOST_ONCE) !== 0 && { atMostOnce: true }),
-          },
-  ),
-);
-
 export const CALENDAR: Format<Calendar> = record({
   minutesLow: u32,
   minutesHigh: u32,
@@ -107,3 +84,33 @@ export const QUEUE_DEFAULTS: Format<QueueDefaults> = converted(
       : { ...stored, maxAttempts: undefined, retryForMs: maxAttempts - RETRY_FOR };
   },
 );
+
+/** Bits of the stored concurrency, which no release allows above a million. */
+const HAS_STEPS = 2 ** 31;
+const IS_AT_MOST_ONCE = 2 ** 30;
+const HAS_POLICY = 2 ** 29;
+
+const FUNCTION_HEAD = record({ name: text, concurrency: u32, runTimeoutMs: count });
+
+export const FUNCTION_SPECS: Format<FunctionSpec[], readonly FunctionSpec[]> = list<
+  FunctionSpec,
+  FunctionSpec
+>({
+  write(out, { name, concurrency, runTimeoutMs, steps, atMostOnce, policy }) {
+    const bits = (steps ? HAS_STEPS : 0) + (atMostOnce ? IS_AT_MOST_ONCE : 0) + (policy ? HAS_POLICY : 0);
+    FUNCTION_HEAD.write(out, { name, concurrency: concurrency + bits, runTimeoutMs });
+    if (policy) QUEUE_DEFAULTS.write(out, policy);
+  },
+  read(reader) {
+    const head = FUNCTION_HEAD.read(reader);
+    const bits = head.concurrency;
+    if (bits < HAS_POLICY) return head;
+    return {
+      ...head,
+      concurrency: bits % HAS_POLICY,
+      ...((bits & HAS_STEPS) !== 0 && { steps: true }),
+      ...((bits & IS_AT_MOST_ONCE) !== 0 && { atMostOnce: true }),
+      ...((bits & HAS_POLICY) !== 0 && { policy: QUEUE_DEFAULTS.read(reader) }),
+    };
+  },
+});

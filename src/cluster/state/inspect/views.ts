@@ -12,7 +12,7 @@ import { attemptsIn } from '../jobs/history.js';
 import { runTimeoutOf } from '../jobs/leases.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import { checkpointOf } from '../jobs/reports.js';
-import { isAtMostOnce, maxAttemptsOf, mayRepeat, retryOf, unsetOptionsOf } from '../jobs/retry-policy.js';
+import { isAtMostOnce, maxAttemptsOf, retryOf, unsetOptionsOf } from '../jobs/retry-policy.js';
 import { waiterCount } from '../jobs/waiters.js';
 import type { Session } from '../matching/class.js';
 import { ALIAS, Dedupe } from '../repeats/dedupe.js';
@@ -60,7 +60,6 @@ export function jobView(state: State, seq: number, withBodies = true): Complete<
     uniqueKey: assigned.uniqueKey,
     maxAttempts: assigned.maxAttempts,
     unsetOptions: assigned.unsetOptions,
-    mayRepeat: assigned.mayRepeat,
     runTimeoutMs: job.runTimeoutMs,
     attempt: assigned.attempt,
     token: assigned.token,
@@ -134,7 +133,6 @@ export function assignedJob(state: State, seq: number, withPayload = true): Comp
     uniqueKey: extras?.uniqueKey ?? '',
     maxAttempts: maxAttemptsOf(state, job),
     unsetOptions: unsetOptionsOf(job),
-    mayRepeat: mayRepeat(state, job),
     runTimeoutMs: assignedTimeoutMs(state, job),
     attempt: job.attempt,
     token: job.token,
@@ -184,7 +182,7 @@ function isBeingCancelled(job: JobRecord): boolean {
 }
 
 function assignedTimeoutMs(state: State, job: JobRecord): number {
-  if (job.isAhead) return runTimeoutOf(state.sessions.get(job.session)!, job);
+  if (job.isAhead) return runTimeoutOf(state, state.sessions.get(job.session)!, job);
   return job.state === RUNNING && job.dueUs !== 0 ? (job.dueUs - job.startedUs) / 1000 : job.runTimeoutMs;
 }
 

@@ -21,6 +21,7 @@ import { CANCELLED, FAILED, FLAG_FOREGROUND, FLAG_KEPT, FLAG_SPARED, SUCCEEDED }
 import { addToTotal, clearRunner, enterState } from './lifecycle.js';
 import { type JobRecord, recordOf } from './record.js';
 import { type Group, SettledJobs } from './retained.js';
+import { defaultsOf } from './retry-policy.js';
 
 /*
  * Ended jobs (see lifecycle.ts for all states of a job): they are kept for their retention, or deleted earlier when a limit
@@ -59,7 +60,8 @@ export function end(state: State, job: JobRecord, next: number): void {
   if (job.cohort !== null) state.cohorts.setLive(job.cohort, job.seq, false);
   if (job.key !== null) endInKey(state, job, job.key);
   if (next !== SUCCEEDED) noteUnsuccessful(state, job);
-  if (job.fn.defaults !== null) takeDefaultRetention(state, job, job.fn.defaults);
+  const defaults = defaultsOf(job);
+  if (defaults !== null) takeDefaultRetention(state, job, defaults);
   if (extras !== null && job.hasSteps) lingerForChildren(state, job);
   if (job.ties !== null) {
     endMember(state, job);
@@ -89,14 +91,18 @@ function noteUnsuccessful(state: State, job: JobRecord): void {
   if (state.level >= SINCE.overtakenJobs) takeStanding(state, job);
   const own = job.ownRetentionMs;
   if (state.level < SINCE.failuresKeepRetention || own < 0 || !awaitsRepair(job)) return;
-  if (own >= (failedRetentionOf(state, job.fn) ?? state.settings.failedRetentionMs)) return;
+  if (own >= (failedRetentionOf(state, job.fn, defaultsOf(job)) ?? state.settings.failedRetentionMs)) return;
   job.ensureExtras().resultRetentionMs = own;
   job.setOwnRetention(-1);
 }
 
-/** The default of a function for its failed jobs. A definition declares its retention of results there, so that can only be longer. */
-export function failedRetentionOf(state: State, fn: FunctionState): number | undefined {
-  const ms = fn.defaults?.failedRetentionMs;
+/** The default of a function for its failed jobs. A definition gives its retention of results there, so that can only be longer. */
+export function failedRetentionOf(
+  state: State,
+  fn: FunctionState,
+  defaults = fn.defaults,
+): number | undefined {
+  const ms = defaults?.failedRetentionMs;
   if (state.level < SINCE.failuresKeepRetention || fn.defaultsByHand?.failedRetentionMs !== undefined)
     return ms;
   return ms !== undefined && ms >= state.settings.failedRetentionMs ? ms : undefined;
@@ -104,7 +110,7 @@ export function failedRetentionOf(state: State, fn: FunctionState): number | und
 
 /** Gives an ended job the retention of its function. It then has a timer, because the lists of ended jobs have one retention each. */
 function takeDefaultRetention(state: State, job: JobRecord, defaults: QueueDefaults): void {
-  const ms = awaitsRepair(job) ? failedRetentionOf(state, job.fn) : defaults.retentionMs;
+  const ms = awaitsRepair(job) ? failedRetentionOf(state, job.fn, defaults) : defaults.retentionMs;
   if (ms === undefined || job.ownRetentionMs >= 0) return;
   job.setOwnRetention((job.flags & FLAG_FOREGROUND) === 0 ? ms : Math.max(ms, FOLLOWED_RETENTION_MS_MIN));
   if (job.state !== SUCCEEDED) job.ensureExtras().hasDefaultRetention = true;

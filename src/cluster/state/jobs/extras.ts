@@ -1,8 +1,8 @@
 import { BLOB_REF } from '../blobs/blob-refs.js';
 import { converted, f64, list, oneOf, optional, text, u32 } from '../encoding/format.js';
 import { bit, type Fields, flags, record, unless } from '../encoding/record-format.js';
-import { STORED_RETRY } from '../encoding/shared-formats.js';
-import type { BlobRef, JobError, RetryPolicy } from '../types.js';
+import { QUEUE_DEFAULTS, STORED_RETRY } from '../encoding/shared-formats.js';
+import type { BlobRef, JobError, QueueDefaults, RetryPolicy } from '../types.js';
 import { attemptsIn, ERROR, HISTORY, type History } from './history.js';
 
 /** Fields of a job that most jobs do not use. The objects in these fields are replaced, never modified. */
@@ -40,6 +40,8 @@ export interface Extras {
   snoozes: number;
   /** True if a worker with `FunctionSpec.atMostOnce` has received the job. */
   hasOnceWorker: boolean;
+  /** `FunctionSpec.policy` of the latest worker that has received the job, or of the first that was at most once. */
+  workerPolicy: QueueDefaults | null;
   isFailureAcknowledged: boolean;
   /** True if the acknowledged job stopped its key when its turn for eviction came. It then needs attention again. */
   hasStoppedKey: boolean;
@@ -91,6 +93,7 @@ export function newExtras(): Extras {
     journal: null,
     snoozes: 0,
     hasOnceWorker: false,
+    workerPolicy: null,
     isFailureAcknowledged: false,
     hasStoppedKey: false,
     hasDefaultRetention: false,
@@ -177,5 +180,6 @@ export const EXTRAS: Fields<Extras> = record(
     resultRetentionMs: unless(-1, f64),
     wasInterrupted: bit,
     standing: unless(null, oneOf('standing', ['newest', 'overtaken'] as const)),
+    workerPolicy: unless(null, QUEUE_DEFAULTS),
   }),
 );

@@ -9,7 +9,7 @@ import { clearTimer, setTimer } from './due.js';
 import { FLAG_ACKED, FLAG_AHEAD, RUNNING } from './fields.js';
 import { addToTotal, enterState, rank, unrank } from './lifecycle.js';
 import { type JobRecord, recordOf } from './record.js';
-import { isAtMostOnce } from './retry-policy.js';
+import { defaultsOf, impliedDefaults, isAtMostOnce } from './retry-policy.js';
 
 /*
  * Sessions get jobs under a lease (see lifecycle.ts for all states of a job). Usually the lease starts an attempt at once.
@@ -114,17 +114,16 @@ function startAttempt(state: State, session: Session, job: JobRecord): void {
     extras.checkpoint &&= { id: extras.checkpoint.id, number: 0 };
     extras.journal &&= { ...extras.journal, awaited: null };
   }
-  const timeoutMs = runTimeoutOf(session, job);
+  const timeoutMs = runTimeoutOf(state, session, job);
   job.dueUs = timeoutMs > 0 ? state.elapsedUs + timeoutMs * 1000 : 0;
   job.leaseEndUs = 0;
 }
 
 /** Run timeout of an attempt in this session, milliseconds; 0: none. */
-export function runTimeoutOf({ cls }: Session, job: JobRecord): number {
+export function runTimeoutOf(state: State, { cls }: Session, job: JobRecord): number {
   const ofWorker = cls.runTimeouts?.[cls.indexOf(job.fn)] ?? 0;
-  const { defaults, declaredDefaults } = job.fn;
-  const own = job.runTimeoutMs === declaredDefaults?.runTimeoutMs ? 0 : job.runTimeoutMs;
-  return ofWorker || own || (defaults?.runTimeoutMs ?? 0);
+  const own = job.runTimeoutMs === impliedDefaults(state, job)?.runTimeoutMs ? 0 : job.runTimeoutMs;
+  return ofWorker || own || (defaultsOf(job)?.runTimeoutMs ?? 0);
 }
 
 /** Ends the lease of a running or reserved job and returns its session. The job keeps its state and is in no list. */

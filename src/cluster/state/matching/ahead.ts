@@ -3,7 +3,7 @@ import { FLAG_AHEAD } from '../jobs/fields.js';
 import { reserve } from '../jobs/leases.js';
 import { unqueue } from '../jobs/lifecycle.js';
 import { recordOf } from '../jobs/record.js';
-import { isAtMostOnce, mustNotStart } from '../jobs/retry-policy.js';
+import { isAtMostOnce, mustNotStart, takePolicy } from '../jobs/retry-policy.js';
 import type { State } from '../state.js';
 import { matchLater, nextFunction, updateAvailability } from './availability.js';
 import type { Session } from './class.js';
@@ -37,6 +37,7 @@ export function fillAhead(state: State, session: Session, count: number): void {
     state.pages.touch(job.page);
     unqueue(state, job);
     job.flags |= FLAG_AHEAD;
+    takePolicy(session, job);
     reserve(state, session, job);
   }
 }

@@ -2,7 +2,7 @@ import { NO_BYTES } from '../../../shared/base/bytes.js';
 import type { JobTable } from '../jobs/table.js';
 import { JobList } from '../jobs/table.js';
 import type { ListPage } from '../tables/list-pages.js';
-import type { FunctionSpec, PriorityRank } from '../types.js';
+import type { FunctionSpec, PriorityRank, QueueDefaults } from '../types.js';
 
 /** The part of a function that session classes use. */
 export interface OfferedFunction {
@@ -51,8 +51,8 @@ export class SessionClass {
   /** Number of running and reserved jobs of each function, indexed like `functions`. Null if no function has a limit. */
   readonly running: Uint32Array | null;
   readonly #locals: Map<number, number> | null;
-  /** Ids of the functions with `FunctionSpec.atMostOnce`; null: none. */
-  readonly #once: Set<number> | null;
+  /** The specs that have `atMostOnce` or a policy, by the id of their function; null: none. */
+  readonly #defined: Map<number, FunctionSpec> | null;
 
   constructor(
     readonly key: string,
@@ -71,12 +71,18 @@ export class SessionClass {
     this.running = limits === null ? null : new Uint32Array(count);
     this.#locals =
       limits === null && runTimeouts === null ? null : new Map(functions.map((fn, local) => [fn.id, local]));
-    const once = functions.filter((_, local) => specs[local]!.atMostOnce);
-    this.#once = once.length === 0 ? null : new Set(once.map(({ id }) => id));
+    const defined = functions
+      .map(({ id }, local) => [id, specs[local]!] as const)
+      .filter(([, spec]) => spec.atMostOnce || spec.policy);
+    this.#defined = defined.length === 0 ? null : new Map(defined);
   }
 
   isAtMostOnce(fn: OfferedFunction): boolean {
-    return this.#once?.has(fn.id) === true;
+    return this.#defined?.get(fn.id)?.atMostOnce === true;
+  }
+
+  policyOf(fn: OfferedFunction): QueueDefaults | null {
+    return this.#defined?.get(fn.id)?.policy ?? null;
   }
 
   /** Index of the function within this class; -1 if it is not in the class, or if the class has neither limits nor timeouts. */

@@ -43,6 +43,7 @@ export function joinClass(state: State, session: Session, specs: readonly Functi
   let key = members.map(({ fn, spec }) => (timed ? `${fn.id}:${spec.runTimeoutMs}` : fn.id)).join();
   for (const { fn, spec } of members) if (spec.steps) key += `+${fn.id}`;
   for (const { fn, spec } of members) if (spec.atMostOnce) key += `!${fn.id}`;
+  for (const { fn, spec } of members) if (spec.policy) key += `=${fn.id}${JSON.stringify(spec.policy)}`;
   if (limited) key += `/${session.id}/${session.epoch}`;
   key = `${session.namespace}\u0000${key}`;
   let cls = state.classes.get(key);

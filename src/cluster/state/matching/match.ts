@@ -8,7 +8,7 @@ import { FAILED } from '../jobs/fields.js';
 import { assign } from '../jobs/leases.js';
 import { unqueue } from '../jobs/lifecycle.js';
 import { type JobRecord, recordOf } from '../jobs/record.js';
-import { mustNotStart } from '../jobs/retry-policy.js';
+import { mustNotStart, takePolicy } from '../jobs/retry-policy.js';
 import type { State } from '../state.js';
 import { addSweep, SWEEP } from '../sweeps/sweep.js';
 import type { JobError, PriorityRank } from '../types.js';
@@ -35,7 +35,7 @@ export function offer(state: State, job: JobRecord): boolean {
 
 /** Returns false if the job has failed instead, because it must not start twice. */
 export function assignOrFail(state: State, session: Session, job: JobRecord): boolean {
-  if (session.cls.isAtMostOnce(job.fn)) job.ensureExtras().hasOnceWorker = true;
+  takePolicy(session, job);
   const mayStart = !mustNotStart(state, job);
   if (mayStart) assign(state, session, job);
   else {

@@ -188,7 +188,6 @@ type LeftOut =
   | 'retry'
   | 'atMostOnce'
   | 'unsetOptions'
-  | 'mayRepeat'
   | 'runTimeoutMs'
   | 'retentionMs'
   | 'lastToken'

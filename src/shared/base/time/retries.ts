@@ -74,8 +74,8 @@ export function isChosen(own: SubmittedRetry | null, name: keyof RetryValues): b
 }
 
 /**
- * Replaces the values that the submitter did not choose. A value that equals the declared one comes from the definition, and counts as
- * not chosen, so that an operator's default applies to the jobs of all submitters.
+ * Replaces the values that the submitter did not choose. In log entries below feature level 11, a value that equals the `declared` one
+ * counts as not chosen.
  */
 export function withFallback(
   own: SubmittedRetry | null,

@@ -11,6 +11,7 @@ import {
   ENDLESS_RETRY,
   type JobSpec,
   type QueueDefaults,
+  UNSTARTED_REASON,
 } from '../../../../src/cluster/state/types.js';
 import {
   attemptsSpanning,
@@ -19,7 +20,7 @@ import {
   waitedBefore,
 } from '../../../../src/shared/base/time/retries.js';
 import { SeededRandom } from '../../../simulator/random.js';
-import { CoreFixture, fail, release } from './fixture.js';
+import { CoreFixture, complete, fail, release } from './fixture.js';
 
 const QUEUE = { namespace: 'default', fn: 'f' };
 const BACKOFF = {
@@ -88,8 +89,11 @@ describe('declared defaults', () => {
     expect([attempts(), f.core.queue('default', 'f')!.defaults!.runTimeoutMs]).toEqual([[8, 2], undefined]);
   });
 
-  it('let an operator change the jobs that carry the declared values', () => {
-    const f = cluster();
+  it.each([
+    [SINCE.declaredDefaults, [9, 900]],
+    [SINCE.workerPolicies, [3, 500]],
+  ])('at level %i, give %j to a job that repeats the declared values', (level, expected) => {
+    const f = cluster(level);
     declare(f, { maxAttempts: 3, runTimeoutMs: 500 });
     set(f, { maxAttempts: 9, runTimeoutMs: 900 });
     f.open(10);
@@ -97,7 +101,7 @@ describe('declared defaults', () => {
       (n) => f.core.job(f.submit({ retry: { ...BACKOFF, maxAttempts: n }, runTimeoutMs: 200 + n * 100 }))!,
     );
     expect(jobs.map(({ maxAttempts, seq }) => [maxAttempts, f.core.assignedJob(seq)!.runTimeoutMs])).toEqual([
-      [9, 900],
+      expected,
       [4, 600],
     ]);
   });
@@ -131,7 +135,7 @@ describe('a worker', () => {
     const own = f.submit({ retry: { ...BACKOFF, maxAttempts: 2 } });
     f = f.replica();
     const seq = f.submit(SUBMITTERS[kind!]);
-    expect(f.core.job(seq)).toMatchObject({ maxAttempts: 1, atMostOnce: true, mayRepeat: false });
+    expect(f.core.job(seq)).toMatchObject({ maxAttempts: 1, atMostOnce: true });
     f = f.replica();
     for (const one of [own, seq]) if (f.state(one) === 'running') ENDINGS[end!]!(f, session, one);
     expect([f.state(seq), f.state(own) === 'failed']).toEqual(['failed', false]);
@@ -146,6 +150,87 @@ describe('a worker', () => {
       return f.core.isAhead(seq);
     });
     expect(ahead).toEqual([false, true]);
+  });
+});
+
+describe('the policy of a worker', () => {
+  const POLICY = { maxAttempts: 2, initialBackoffMs: 70, runTimeoutMs: 500 };
+  const offer = (policy: QueueDefaults) => [{ name: 'f', concurrency: 0, runTimeoutMs: 0, policy }];
+  const inForce = (f: CoreFixture, seq: number) => {
+    const { maxAttempts, runTimeoutMs } = f.core.assignedJob(seq)!;
+    return [maxAttempts, f.core.job(seq)!.retry.initialBackoffMs, runTimeoutMs];
+  };
+
+  it.each(Object.keys(SUBMITTERS))('fills a job by %s, also after a snapshot', (kind) => {
+    let f = cluster(SINCE.workerPolicies);
+    const session = f.open(10, offer(POLICY));
+    f = f.replica();
+    const seq = f.submit(SUBMITTERS[kind]);
+    f = f.replica();
+    expect(inForce(f, seq)).toEqual([2, 70, 500]);
+    expect(f.core.job(seq)!.unsetOptions! & (UNSET.maxAttempts | UNSET.runTimeoutMs)).toBe(0);
+    f.outcome(session, fail(seq, f.token(seq)));
+    expect(pauseOf(f, seq)).toBe(70);
+    f.advance(70);
+    f.outcome(session, fail(seq, f.token(seq)));
+    expect(f.state(seq)).toBe('failed');
+  });
+
+  it('yields to the submission and to an operator, but not to a declaration', () => {
+    const f = cluster(SINCE.workerPolicies);
+    f.open(10, offer(POLICY));
+    declare(f, { maxAttempts: 8, initialBackoffMs: 80, runTimeoutMs: 800 });
+    expect(inForce(f, f.submit())).toEqual([2, 70, 500]);
+    set(f, { maxAttempts: 9, runTimeoutMs: 900 });
+    expect(inForce(f, f.submit())).toEqual([9, 70, 900]);
+    const own = f.submit({ retry: { ...BACKOFF, maxAttempts: 4 }, runTimeoutMs: 400 });
+    expect(inForce(f, own)).toEqual([4, 1_000, 400]);
+  });
+
+  it('is that of the worker of each attempt', () => {
+    const f = cluster(SINCE.workerPolicies);
+    const sessions = [offer(POLICY), offer({ maxAttempts: 3 }), ['f']].map((one) => f.open(1, one));
+    const seq = f.submit();
+    const seen = sessions.map((session) => {
+      const values = inForce(f, seq);
+      f.outcome(session, release(seq, f.token(seq)));
+      return values;
+    });
+    expect(seen).toEqual([
+      [2, 70, 500],
+      [3, 1_000, 0],
+      [5, 1_000, 0],
+    ]);
+  });
+
+  it('holds for a job that is reserved ahead', () => {
+    const f = cluster(SINCE.workerPolicies);
+    const session = f.open(0, offer(POLICY));
+    const seq = f.submit();
+    f.do((b) => reserveAhead({ session, epoch: 1, count: 5 }).encode(b));
+    expect([f.core.isAhead(seq), ...inForce(f, seq)]).toEqual([true, 2, 70, 500]);
+  });
+
+  it('shortens the retention of a result, and not that of a failure', () => {
+    const f = cluster(SINCE.workerPolicies);
+    const session = f.open(10, offer({ retentionMs: 100, failedRetentionMs: 100 }));
+    const [good, bad] = [f.submit(), f.submit()];
+    f.outcome(session, complete(good, f.token(good)));
+    f.outcome(session, fail(bad, f.token(bad), { retryable: false }));
+    f.advance(200);
+    expect([f.core.job(good), f.state(bad)]).toEqual([null, 'failed']);
+  });
+
+  it('that is at most once overrides the attempts of a submission, also for a later worker', () => {
+    const f = cluster(SINCE.workerPolicies);
+    set(f, { maxAttempts: 9 });
+    const once = f.open(1, [{ ...ONCE, policy: { maxAttempts: 1, atMostOnce: true } }]);
+    const other = f.open(1, offer(POLICY));
+    const seq = f.submit({ retry: { ...BACKOFF, maxAttempts: 3 } });
+    f.outcome(once, { kind: 'release', seq, token: f.token(seq), reason: UNSTARTED_REASON });
+    expect(f.core.job(seq)!.session).toBe(other);
+    f.outcome(other, fail(seq, f.token(seq)));
+    expect(f.core.job(seq)).toMatchObject({ state: 'failed', attempt: 1, atMostOnce: true });
   });
 });
 

@@ -88,18 +88,32 @@ class WorkerHello(_message.Message):
     def __init__(self, namespace: _Optional[str] = ..., worker_name: _Optional[str] = ..., functions: _Optional[_Iterable[_Union[WorkerFunction, _Mapping]]] = ..., sdk_name: _Optional[str] = ..., sdk_version: _Optional[str] = ..., resume: _Optional[_Union[ResumeSession, _Mapping]] = ..., heartbeat_interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., ephemeral: bool = ...) -> None: ...
 
 class WorkerFunction(_message.Message):
-    __slots__ = ("name", "concurrency", "run_timeout", "steps", "at_most_once")
+    __slots__ = ("name", "concurrency", "run_timeout", "steps", "at_most_once", "policy")
     NAME_FIELD_NUMBER: _ClassVar[int]
     CONCURRENCY_FIELD_NUMBER: _ClassVar[int]
     RUN_TIMEOUT_FIELD_NUMBER: _ClassVar[int]
     STEPS_FIELD_NUMBER: _ClassVar[int]
     AT_MOST_ONCE_FIELD_NUMBER: _ClassVar[int]
+    POLICY_FIELD_NUMBER: _ClassVar[int]
     name: str
     concurrency: int
     run_timeout: _duration_pb2.Duration
     steps: bool
     at_most_once: bool
-    def __init__(self, name: _Optional[str] = ..., concurrency: _Optional[int] = ..., run_timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., steps: bool = ..., at_most_once: bool = ...) -> None: ...
+    policy: WorkerPolicy
+    def __init__(self, name: _Optional[str] = ..., concurrency: _Optional[int] = ..., run_timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., steps: bool = ..., at_most_once: bool = ..., policy: _Optional[_Union[WorkerPolicy, _Mapping]] = ...) -> None: ...
+
+class WorkerPolicy(_message.Message):
+    __slots__ = ("retry", "run_timeout", "result_retention", "function")
+    RETRY_FIELD_NUMBER: _ClassVar[int]
+    RUN_TIMEOUT_FIELD_NUMBER: _ClassVar[int]
+    RESULT_RETENTION_FIELD_NUMBER: _ClassVar[int]
+    FUNCTION_FIELD_NUMBER: _ClassVar[int]
+    retry: _common_pb2.RetryPolicy
+    run_timeout: _duration_pb2.Duration
+    result_retention: _duration_pb2.Duration
+    function: str
+    def __init__(self, retry: _Optional[_Union[_common_pb2.RetryPolicy, _Mapping]] = ..., run_timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., result_retention: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., function: _Optional[str] = ...) -> None: ...
 
 class ResumeSession(_message.Message):
     __slots__ = ("session_id", "secret", "held_tokens")
@@ -394,7 +408,7 @@ class Redirect(_message.Message):
     def __init__(self, endpoints: _Optional[_Iterable[str]] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class LeaseJobsRequest(_message.Message):
-    __slots__ = ("namespace", "worker_name", "functions", "max_jobs", "wait", "lease_duration", "request_id", "max_bytes", "steps", "at_most_once")
+    __slots__ = ("namespace", "worker_name", "functions", "max_jobs", "wait", "lease_duration", "request_id", "max_bytes", "steps", "at_most_once", "policies")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     WORKER_NAME_FIELD_NUMBER: _ClassVar[int]
     FUNCTIONS_FIELD_NUMBER: _ClassVar[int]
@@ -405,6 +419,7 @@ class LeaseJobsRequest(_message.Message):
     MAX_BYTES_FIELD_NUMBER: _ClassVar[int]
     STEPS_FIELD_NUMBER: _ClassVar[int]
     AT_MOST_ONCE_FIELD_NUMBER: _ClassVar[int]
+    POLICIES_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     worker_name: str
     functions: _containers.RepeatedScalarFieldContainer[str]
@@ -415,7 +430,8 @@ class LeaseJobsRequest(_message.Message):
     max_bytes: int
     steps: bool
     at_most_once: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, namespace: _Optional[str] = ..., worker_name: _Optional[str] = ..., functions: _Optional[_Iterable[str]] = ..., max_jobs: _Optional[int] = ..., wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., request_id: _Optional[str] = ..., max_bytes: _Optional[int] = ..., steps: bool = ..., at_most_once: _Optional[_Iterable[str]] = ...) -> None: ...
+    policies: _containers.RepeatedCompositeFieldContainer[WorkerPolicy]
+    def __init__(self, namespace: _Optional[str] = ..., worker_name: _Optional[str] = ..., functions: _Optional[_Iterable[str]] = ..., max_jobs: _Optional[int] = ..., wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., request_id: _Optional[str] = ..., max_bytes: _Optional[int] = ..., steps: bool = ..., at_most_once: _Optional[_Iterable[str]] = ..., policies: _Optional[_Iterable[_Union[WorkerPolicy, _Mapping]]] = ...) -> None: ...
 
 class LeaseJobsResponse(_message.Message):
     __slots__ = ("assignments", "server_time", "revision")

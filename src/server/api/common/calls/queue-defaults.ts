@@ -28,7 +28,7 @@ const FIELDS: Readonly<Record<DefaultName, string>> = {
   failedRetentionMs: 'failed_retention',
 };
 
-function checkAttempts(checker: Checker, given: Partial<ProtoDefaults>): QueueDefaults {
+function checkAttempts(checker: Checker, given: Partial<ProtoDefaults>, field: string): QueueDefaults {
   const { maxAttempts, retryFor } = given;
   if (given.atMostOnce || maxAttempts === AT_MOST_ONCE) {
     if (retryFor !== undefined) checker.add('retry_for', 'cannot be combined with at_most_once');
@@ -36,22 +36,27 @@ function checkAttempts(checker: Checker, given: Partial<ProtoDefaults>): QueueDe
   }
   if (retryFor !== undefined)
     return { retryForMs: checker.duration('retry_for', retryFor, 1, DURATION_MS_MAX, 0) };
-  return maxAttempts === undefined
-    ? {}
-    : { maxAttempts: checker.count('max_attempts', maxAttempts, 1, ATTEMPTS_MAX) };
+  return maxAttempts === undefined ? {} : { maxAttempts: checker.count(field, maxAttempts, 1, ATTEMPTS_MAX) };
 }
 
-function checkDefaults(checker: Checker, given: Partial<ProtoDefaults>): QueueDefaults {
+/** `fields` has the names for errors. */
+export function checkDefaults(
+  checker: Checker,
+  given: Partial<ProtoDefaults>,
+  fields = FIELDS,
+): QueueDefaults {
   const { multiplier, jitter } = given;
   const duration = (name: DefaultName, value: Duration | undefined, min: number): number | undefined =>
-    value && checker.duration(FIELDS[name], value, min, DURATION_MS_MAX, 0);
+    value && checker.duration(fields[name], value, min, DURATION_MS_MAX, 0);
   return {
-    ...checkAttempts(checker, given),
+    ...checkAttempts(checker, given, fields.maxAttempts),
     initialBackoffMs: duration('initialBackoffMs', given.initialBackoff, 1),
     maxBackoffMs: duration('maxBackoffMs', given.maxBackoff, 1),
     multiplierPermille:
-      multiplier === undefined ? undefined : checker.permille('multiplier', multiplier, 1, MULTIPLIER_MAX),
-    jitterPermille: jitter === undefined ? undefined : checker.permille('jitter', jitter, 0, 1),
+      multiplier === undefined
+        ? undefined
+        : checker.permille(fields.multiplierPermille, multiplier, 1, MULTIPLIER_MAX),
+    jitterPermille: jitter === undefined ? undefined : checker.permille(fields.jitterPermille, jitter, 0, 1),
     runTimeoutMs: duration('runTimeoutMs', given.runTimeout, 1),
     retentionMs: duration('retentionMs', given.retention, 0),
     failedRetentionMs: duration('failedRetentionMs', given.failedRetention, 0),

@@ -10,23 +10,39 @@ import {
 } from '../../../../../proto/gen/gearmesh/v1/worker.js';
 import type { NodeApi, SessionOutcome } from '../../../../cluster/node/contract/interface.js';
 import type { RequestOf } from '../../../../cluster/node/operations/table.js';
+import { hasOrderedBackoffs } from '../../../../cluster/state/defaults.js';
 import { GearmeshError } from '../../../../cluster/state/errors.js';
 import { SINCE } from '../../../../cluster/state/levels.js';
 import { limitReached } from '../../../../cluster/state/limits.js';
 import {
+  AT_MOST_ONCE,
   CHECKPOINT_BYTES_MAX,
+  type DefaultName,
   type FunctionSpec,
   type JobError,
   KEY_PAUSE_MS_MAX,
   LOG_BYTES_MAX,
+  type QueueDefaults,
   type Settings,
   STACK_BYTES_MAX,
 } from '../../../../cluster/state/types.js';
 import { characterStart, cutBytes, cutText } from '../../../../shared/common/cut-text.js';
 import { checkAwaited } from '../calls/journal.js';
+import { checkDefaults } from '../calls/queue-defaults.js';
 import { DURATION_MS_MAX, NAME_BYTES_MAX, TEXT_BYTES_MAX } from '../limits.js';
 import type { Checker } from './validate.js';
 import { blobTooLarge, checkBlob, payloadTooLarge } from './validate-payload.js';
+
+const POLICY_FIELDS: Readonly<Record<DefaultName, string>> = {
+  maxAttempts: 'policy.retry.max_attempts',
+  initialBackoffMs: 'policy.retry.initial_backoff',
+  maxBackoffMs: 'policy.retry.max_backoff',
+  multiplierPermille: 'policy.retry.multiplier',
+  jitterPermille: 'policy.retry.jitter',
+  runTimeoutMs: 'policy.run_timeout',
+  retentionMs: 'policy.result_retention',
+  failedRetentionMs: 'policy.result_retention',
+};
 
 export function checkFunctions(
   checker: Checker,
@@ -49,7 +65,9 @@ export function checkFunctions(
       if (api.phase !== 'ready') throw new GearmeshError('NO_LEADER');
       checker.add('steps', `needs feature level ${SINCE.durableSteps}: upgrade the cluster`);
     }
+    const policy = checkPolicy(checker, fn, api);
     return {
+      ...(policy && { policy }),
       ...(fn.steps && { steps: true as const }),
       ...(fn.atMostOnce && api.featureLevel() >= SINCE.declaredDefaults && { atMostOnce: true as const }),
       name: checker.name('name', fn.name),
@@ -59,6 +77,32 @@ export function checkFunctions(
   });
   checker.within('');
   return specs;
+}
+
+/** Undefined if the function has no options, or if the feature level cannot store them. */
+function checkPolicy(checker: Checker, fn: WorkerFunction, api: NodeApi): QueueDefaults | undefined {
+  const { retry, runTimeout, resultRetention } = fn.policy ?? {};
+  if (!(fn.atMostOnce || retry || runTimeout || resultRetention)) return undefined;
+  if (retry?.maxAttempts === AT_MOST_ONCE)
+    checker.add('policy.retry.max_attempts', 'is invalid: set at_most_once');
+  const policy = checkDefaults(
+    checker,
+    {
+      ...retry,
+      atMostOnce: fn.atMostOnce,
+      maxAttempts: retry?.maxAttempts || undefined,
+      multiplier: retry?.multiplier || undefined,
+      runTimeout,
+      retention: resultRetention,
+      failedRetention: resultRetention,
+    },
+    POLICY_FIELDS,
+  );
+  if (!hasOrderedBackoffs(policy)) checker.add(POLICY_FIELDS.maxBackoffMs, 'is shorter than initial_backoff');
+  if (api.featureLevel() >= SINCE.workerPolicies) return policy;
+  // A node that has not caught up may have missed a raise of the level.
+  if (api.phase !== 'ready') throw new GearmeshError('NO_LEADER');
+  return undefined;
 }
 
 /** A report is cut, not rejected, so that the failure is never lost because of its length. */

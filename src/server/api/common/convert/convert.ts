@@ -150,15 +150,7 @@ export function toChosenRetry(retry: RetryPolicy | null): ProtoRetry | undefined
 }
 
 /** Fields of a job that only the server uses, and fields that `Job` has in another form. */
-type Internal =
-  | 'replay'
-  | 'lastToken'
-  | 'createdUs'
-  | 'startedUs'
-  | 'session'
-  | 'waiters'
-  | 'unsetOptions'
-  | 'mayRepeat';
+type Internal = 'replay' | 'lastToken' | 'createdUs' | 'startedUs' | 'session' | 'waiters' | 'unsetOptions';
 type Reshaped = 'seq' | 'token' | 'maxAttempts' | 'retentionMs';
 
 export function toJob(
@@ -306,7 +298,7 @@ export function toAssignment(
     groupId: job.groupId ?? '',
     lease,
     unsetOptions: job.unsetOptions || undefined,
-    mayRepeat: job.attempt > 1 ? job.mayRepeat : undefined,
+    mayRepeat: job.attempt > 1 ? false : undefined,
   };
 }
 

@@ -97,15 +97,19 @@ function checkLease(deps: Deps, checker: Checker, at: string, request: LeaseJobs
   const worker = checker.name(`${at}worker_name`, request.workerName);
   if (request.functions.length === 0) checker.add(`${at}functions`, 'is required');
   const once = new Set(request.atMostOnce);
+  const policies = new Map(request.policies.map((policy) => [policy.function, policy]));
   const wanted = request.functions.map((name) => ({
     name,
     concurrency: 0,
     runTimeout: undefined,
     steps: request.steps,
     atMostOnce: once.has(name),
+    policy: policies.get(name),
   }));
   if (wanted.filter(({ atMostOnce }) => atMostOnce).length < once.size)
     checker.add(`${at}at_most_once`, 'must be among functions');
+  if (wanted.filter(({ policy }) => policy).length < request.policies.length)
+    checker.add(`${at}policies`, 'must name different members of functions');
   const functions = checkFunctions(checker, `${at}functions`, wanted, deps.api);
   const maxJobs = checker.count(`${at}max_jobs`, request.maxJobs, 0, LEASES_MAX) || 1;
   const maxBytes =

@@ -115,15 +115,7 @@ type Reshaped =
   | 'payload'
   | 'payloadBlob'
   | 'contentType';
-type LeftOut =
-  | 'journal'
-  | 'replay'
-  | 'namespace'
-  | 'priority'
-  | 'uniqueKey'
-  | 'createdWall'
-  | 'unsetOptions'
-  | 'mayRepeat';
+type LeftOut = 'journal' | 'replay' | 'namespace' | 'priority' | 'uniqueKey' | 'createdWall' | 'unsetOptions';
 
 export function assignmentHeaders({ job, token, attempt, deadlineWall }: Assignment): Headers {
   const meta = job.metadata.map((pair) => pair.map(encodeURIComponent).join('=')).join('&');
