@@ -15,18 +15,22 @@ export type Request =
       at_most_once?: true;
       cost?: number;
       fork?: true;
+      misspelt?: true;
     }
   | { do: 'run'; function: string; payload: string }
   | { do: 'signal'; id: string; name: string; text: string }
   | { do: 'call'; input: Greeting }
-  | { do: 'declare' }
+  | { do: 'batch'; function: string; count: number }
+  | { do: 'list'; function: string; key: string }
+  | { do: 'lossy'; function: string }
+  | { do: 'outbox'; url: string }
   | { do: 'stuck' };
 
 /** An element of the input of the durable function. */
 export type Planned =
   | { kind: 'run' | 'fail'; name: string }
   | { kind: 'sleep' | 'wait'; name: string; ms: number }
-  | { kind: 'map'; name: string; inputs: number[] };
+  | { kind: 'map'; name: string; inputs: number[]; drift?: true };
 
 export type Wrap = 'cause' | 'group';
 

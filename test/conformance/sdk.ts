@@ -7,6 +7,16 @@ export interface Program {
   readonly environment?: Readonly<Record<string, string>>;
 }
 
+/** Rules that the language or the types of an SDK can make needless. */
+type Skippable =
+  | 'fork'
+  | 'functions'
+  | 'hanging-job'
+  | 'stuck-slots'
+  | 'unknown-option'
+  | 'assigned-payload'
+  | 'no-transaction';
+
 /** An SDK under test. README.md describes its adapter. */
 export interface Sdk {
   /** First word of the titles of its tests. Up to a hyphen, it is the `language` in the output of the typed function. */
@@ -18,7 +28,7 @@ export interface Sdk {
   /** Builds the adapter from the sources below `root`, which is the checkout or a copy. `out` is an empty folder. */
   build(root: string, out: string): Promise<Program>;
   /** Scenarios that do not apply to the SDK, with the reason. */
-  readonly skips?: Readonly<Partial<Record<'fork' | 'functions' | 'hanging-job' | 'stuck-slots', string>>>;
+  readonly skips?: Readonly<Partial<Record<Skippable, string>>>;
   /** For an SDK without the `Work` stream: the scenarios that apply to it. Absent: all. */
   readonly only?: readonly string[];
   /** Edits that break a rule, by the name of the rule. */

@@ -1,5 +1,6 @@
 /** Goal: each SDK follows each rule for clients and workers, and runs the jobs of the other SDKs. */
 import { afterAll, describe, expect, it } from 'vitest';
+import { NO_POSTGRES } from '../support/postgres.js';
 import { byTier } from '../support/tier.js';
 import { Builds, MISSING, TESTED } from './builds.js';
 import { RealNodes } from './real-nodes.js';
@@ -31,8 +32,9 @@ for (const sdk of MISSING) it.skip(`${sdk.name}: its tools are not installed`);
 
 describe.concurrent('conformance:', () => {
   for (const [rule, scenario] of Object.entries(SCENARIOS)) {
+    const skip = rule === 'no-transaction' && NO_POSTGRES;
     for (const sdk of TESTED.filter(({ skips = {}, only }) => !(rule in skips) && only === undefined))
-      it(`${sdk.name} ${rule}`, { tags: sdk.tags }, async () => play(scenario, await stageOf(sdk)));
+      it(`${sdk.name} ${rule}`, { tags: sdk.tags, skip }, async () => play(scenario, await stageOf(sdk)));
   }
 
   for (const sdk of TESTED)

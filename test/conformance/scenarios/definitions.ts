@@ -1,9 +1,9 @@
-/** Scenarios in which a job is submitted by name, and so lacks the options of its handler's definition. */
+/** Scenarios in which what surrounds a handler decides its outcome: its definition, and middleware. */
 import { expect } from 'vitest';
 import type { Client, JobInfo } from '../../../src/sdk/client/index.js';
 import { Worker } from '../../../src/sdk/worker/index.js';
 import type { RealCluster } from '../../support/real-cluster.js';
-import { type Adapter, base64 } from '../adapter-process.js';
+import type { Adapter } from '../adapter-process.js';
 import type { Scenario, Scene } from '../scene.js';
 import { Working } from './working.js';
 
@@ -11,22 +11,27 @@ import { Working } from './working.js';
 const INPUT = Buffer.from('"input"');
 const FAILURE = { how: 'throw', message: 'down' } as const;
 
-async function submitByHttp(scene: Scene, cluster: RealCluster, name: string): Promise<string> {
+export async function submitByHttp(
+  scene: Scene,
+  cluster: RealCluster,
+  name: string,
+  body = INPUT,
+): Promise<string> {
   const url = `http://${cluster.nodes[0]!.http}/v1/submit/${name}?namespace=${scene.namespace}`;
-  const response = await fetch(url, { method: 'POST', body: INPUT });
+  const response = await fetch(url, { method: 'POST', body });
   const text = await response.text();
   expect(response.ok, text).toBe(true);
   return (JSON.parse(text) as { id: string }).id;
 }
 
-function ended(scene: Scene, client: Client, id: string): Promise<JobInfo> {
+export function ended(scene: Scene, client: Client, id: string): Promise<JobInfo> {
   return scene.until(`the end of job ${id}`, async () => {
     const job = await client.get(id);
     return ['succeeded', 'failed'].includes(job.state) && job;
   });
 }
 
-function failAll(adapter: Adapter): void {
+export function failAll(adapter: Adapter): void {
   adapter.onEvent = (event) => {
     if (event.is === 'job') adapter.step(event.token, FAILURE);
   };
@@ -34,9 +39,9 @@ function failAll(adapter: Adapter): void {
 
 export const DEFINITIONS: Record<string, Scenario> = {
   async 'second-start'(scene) {
-    // Only nodes up to release 0.8.0 assign such a job.
+    // Only a cluster below feature level 11 assigns such a job.
     const w = await Working.start(scene, { functions: ['once'] });
-    const token = w.stream.assign({ function: 'once', payload: INPUT, attempt: 2, mayRepeat: false });
+    const token = w.stream.assign({ function: 'once', payload: INPUT, attempt: 2 });
     await scene.rule(async () => {
       await scene.until('the start or the end', () => w.adapter.find('job') ?? w.nodes.outcomes(token)[0]);
       expect(w.adapter.all('job')).toEqual([]);
@@ -78,7 +83,7 @@ export const DEFINITIONS: Record<string, Scenario> = {
     await client.retry(failing);
     await expectFailure(adapter, failing, 2, { attempt: 1 });
     const retry = { maxAttempts: 3, initialBackoffMs: 1 };
-    await expectFailure(adapter, (await client.submit('once', INPUT, { retry })).jobId, 3);
+    await expectFailure(adapter, (await client.submit('once', INPUT, { retry })).jobId, 1);
 
     adapter.onEvent = (event) => {
       if (event.is === 'aborted') adapter.step(event.token, FAILURE);
@@ -97,62 +102,44 @@ export const DEFINITIONS: Record<string, Scenario> = {
     await expectFailure(victim, killed, 1, { attempt: expect.any(Number) });
   },
 
-  async 'declared-defaults'(scene) {
+  async 'swallowed-error'(scene) {
     const cluster = await scene.real.plain();
     const client = await scene.client();
-    const start = async (): Promise<Adapter> => {
-      const adapter = await scene.adapter({ GEARMESH_ENDPOINT: cluster.endpoints[0]! });
-      adapter.onEvent = (event) => {
-        if (event.is === 'job') adapter.finish(event.token);
-      };
-      adapter.work(1, { functions: ['defined'] });
-      return adapter;
-    };
+    const adapter = await scene.adapter({ GEARMESH_ENDPOINT: cluster.endpoints[0]! });
+    failAll(adapter);
+    adapter.work(1, { functions: ['guarded'] });
+    const { jobId } = await client.submit('guarded', INPUT, {
+      retry: { maxAttempts: 2, initialBackoffMs: 1 },
+    });
+    await scene.rule(async () =>
+      expect(await ended(scene, client, jobId)).toMatchObject({
+        state: 'failed',
+        attempt: 2,
+        error: { message: expect.stringContaining(FAILURE.message) },
+      }),
+    );
+  },
+
+  async 'worker-policy'(scene) {
+    const cluster = await scene.real.plain();
+    const client = await scene.client();
+    const adapter = await scene.adapter({ GEARMESH_ENDPOINT: cluster.endpoints[0]! });
+    failAll(adapter);
+    adapter.work(1, { functions: ['defined'] });
     const byName = async (): Promise<JobInfo> =>
       ended(scene, client, await submitByHttp(scene, cluster, 'defined'));
-    const logged = (adapter: Adapter, text: RegExp): string[] =>
-      adapter.stderr.filter((line) => text.test(line));
-    const [stored, own] = [/store them for all submitters/i, /pass them in each submission/i];
-
-    const first = await start();
-    expect(await first.ask({ do: 'run', function: 'defined', payload: base64(INPUT) })).toMatchObject({
-      is: 'done',
-    });
-    await ended(scene, client, (await first.submit({ function: 'defined' })).id!);
-    const { id } = await byName();
-    await byName();
-    await client.queues.setDefaults('defined', { maxAttempts: 9 });
-    expect(await first.ask({ do: 'declare' })).toMatchObject({ is: 'done' });
+    const logged = (text: RegExp): string[] => adapter.stderr.filter((line) => text.test(line));
     await scene.rule(async () => {
-      // This warning follows the others in the same stream.
-      await scene.until('a warning', () => logged(first, /set by hand.*max_attempts/)[0]);
-      expect(logged(first, stored)).toEqual([expect.stringContaining(id)]);
-      expect(logged(first, stored)[0]).toMatch(/attempts.*initial.*max.*timeout.*retention/i);
-      expect(logged(first, own)).toEqual([expect.stringContaining(id)]);
-      expect(logged(first, own)[0]).toMatch(/priority, unique/i);
-    });
-    first.send({ do: 'stop' });
-    await first.event('stopped');
-
-    await client.queues.setDefaults('defined', { maxAttempts: null });
-    const second = await start();
-    failAll(second);
-    await scene.rule(async () => {
-      const declared = async (name: string): Promise<unknown> =>
-        (await client.queues.get(name)).declaredDefaults;
-      expect(await declared('defined')).toEqual({
-        maxAttempts: 3,
-        initialBackoffMs: 10,
-        maxBackoffMs: 20,
-        runTimeoutMs: 600_000,
-        retentionMs: 3_600_000,
-        failedRetentionMs: 3_600_000,
-      });
-      expect(await declared('once')).toMatchObject({ atMostOnce: true });
-      expect(await declared('greet')).toEqual({});
-      expect(await byName()).toMatchObject({ state: 'failed', attempt: 3 });
-      await scene.until('the later warning', () => logged(second, own)[0]);
-      expect(logged(second, stored)).toEqual([]);
+      const { id, ...job } = await byName();
+      const retry = { maxAttempts: 3, initialBackoffMs: 10, maxBackoffMs: 20 };
+      expect(job).toMatchObject({ state: 'failed', attempt: 3, retry });
+      await client.queues.setDefaults('defined', { maxAttempts: 2 });
+      expect(await byName()).toMatchObject({ state: 'failed', attempt: 2 });
+      const own = /priority, unique.*pass them in each submission/i;
+      await scene.until('a warning', () => logged(own)[0]);
+      expect(logged(own)).toEqual([expect.stringContaining(id)]);
+      // A run timeout or a retention that the worker had not sent would cause this warning.
+      expect(logged(/feature level 11/)).toEqual([]);
     });
   },
 };

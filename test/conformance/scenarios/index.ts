@@ -7,11 +7,13 @@ import { FAULTS } from './faults.js';
 import { FITNESS } from './fitness.js';
 import { HANDLERS } from './handlers.js';
 import { HANGING } from './hanging.js';
+import { INTENT } from './intent.js';
 import { MOVES } from './moves.js';
 import { OUTCOMES } from './outcomes.js';
 import { PAYLOADS } from './payloads.js';
 import { SESSION } from './session.js';
 import { STEPS } from './steps.js';
+import { VALUES } from './values.js';
 
 /** The scenarios by the names of their rules. Those that wait longest begin first. */
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
@@ -28,4 +30,6 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   ...STEPS,
   ...CLIENT,
   ...PAYLOADS,
+  ...INTENT,
+  ...VALUES,
 };

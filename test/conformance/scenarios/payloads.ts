@@ -70,7 +70,7 @@ export const PAYLOADS: Record<string, Scenario> = {
     };
     expect(await (await run(JSON.stringify(input))).json()).toEqual(output);
     await scene.rule(async () => {
-      for (const text of ['{"name":', '{"name":"a","numbers":"none"}', '{"name":"unencodable","numbers":[]}'])
+      for (const text of ['{"name":', '{"name":"a","numbers":"none"}'])
         expect(await run(text).catch((error) => error), text).toMatchObject({
           reason: 'JOB_FAILED',
           attempt: 1,

@@ -7,6 +7,8 @@ import { NonRetryableError } from '../../../src/sdk/worker/index.js';
 import { ulidFromBytes } from '../../../src/shared/common/ulid.js';
 import type { Planned } from '../protocol.js';
 import type { Scenario, Scene } from '../scene.js';
+import { ended } from './definitions.js';
+import { atRealNode } from './intent.js';
 import { Working } from './working.js';
 
 const { RUN, SLEEP, WAIT, SIGNAL } = EntryKind;
@@ -101,6 +103,21 @@ export const STEPS: Record<string, Scenario> = {
       expect(await outcomeOf(wait('charge'))).toMatchObject(mistake('STEP_CHANGED'));
       expect(w.adapter.all('ran')).toEqual([]);
     });
+  },
+
+  async 'changed-child'(scene) {
+    await scene.serve('child', (job) => job.json<number>());
+    const [adapter, client] = [await atRealNode(scene), await scene.client()];
+    adapter.work(1, { functions: ['durable'] });
+    for (const inputs of [[10], [100, 200]]) {
+      // The sleep causes a replay even if the children end within the first attempt.
+      const plan: Planned[] = [
+        { kind: 'map', name: 'invoices', inputs, drift: true },
+        { kind: 'sleep', name: 'pause', ms: 50 },
+      ];
+      const job = await ended(scene, client, (await client.submit('durable', plan)).jobId);
+      await scene.rule(() => expect(job).toMatchObject({ state: 'failed', error: { code: 'STEP_CHANGED' } }));
+    }
   },
 
   async children(scene) {

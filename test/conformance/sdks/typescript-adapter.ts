@@ -3,7 +3,13 @@ import { EventEmitter, on } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import * as v from 'valibot';
-import { Client, defineJob, type GearmeshError, JobEndedError } from '../../../src/sdk/client/index.js';
+import {
+  Client,
+  defineJob,
+  type GearmeshError,
+  JobEndedError,
+  type SubmitMiddleware,
+} from '../../../src/sdk/client/index.js';
 import {
   type Handler,
   NonRetryableError,
@@ -14,7 +20,8 @@ import {
 } from '../../../src/sdk/worker/index.js';
 import type { Command, Event, Planned, Request, Step, Wrap } from '../protocol.js';
 
-const greet = defineJob('greet', { input: v.object({ name: v.string(), numbers: v.array(v.number()) }) });
+const numbers = v.array(v.union([v.number(), v.bigint()]));
+const greet = defineJob('greet', { input: v.object({ name: v.string(), numbers }) });
 const once = defineJob<string, void>('once', { retry: { atMostOnce: true } });
 const defined = defineJob<string, void>('defined', {
   retry: { maxAttempts: 3, initialBackoffMs: 10, maxBackoffMs: 20 },
@@ -32,6 +39,9 @@ const base64 = (content: Uint8Array): string => Buffer.from(content).toString('b
 /** The name of an event is a lease token. */
 const steps = new EventEmitter();
 const timeoutMs = Number(process.env.ADAPTER_TIMEOUT_MS) || undefined;
+const named = process.env.ADAPTER_ENDPOINT ? { endpoints: [process.env.ADAPTER_ENDPOINT] } : {};
+/** Number of the steps with `drift` so far. */
+let drifts = 0;
 let client: Client | undefined;
 let worker: Worker;
 let stopMs: number;
@@ -100,7 +110,14 @@ async function take(step: Steps, planned: Planned): Promise<unknown> {
   const { kind, name } = planned;
   if (kind === 'sleep') return step.sleep(name, planned.ms);
   if (kind === 'wait') return (await step.wait(name, { timeoutMs: planned.ms })).value;
-  if (kind === 'map') return step.map(name, defineJob<number, number>('child'), planned.inputs);
+  if (kind === 'map') {
+    const drift = planned.drift ? drifts++ : 0;
+    return step.map(
+      name,
+      defineJob<number, number>('child'),
+      planned.inputs.map((input) => input + drift),
+    );
+  }
   return step.run(name, ({ id }) => {
     print({ is: 'ran', name });
     if (kind === 'fail') throw new NonRetryableError('refused', { code: 'REFUSED' });
@@ -122,19 +139,41 @@ function offer(name: string): void {
   else
     worker.handle(greet, ({ input: { name, numbers } }) => ({
       text: `Hello ${name}`,
-      sum: name === 'unencodable' ? 1n : numbers.reduce((sum, number) => sum + number, 0),
+      sum:
+        name === 'unencodable'
+          ? Number.NaN
+          : numbers.reduce((sum: bigint, number) => sum + BigInt(number), 0n),
       language: 'typescript',
     }));
 }
 
+const seal: SubmitMiddleware = (job, next) => {
+  Object.assign(job, { payload: Buffer.from('sealed') });
+  return next();
+};
+
 async function answer(request: Request): Promise<object> {
   if (request.do === 'stuck') return { output: worker.stuck };
-  client ??= new Client({ timeoutMs });
+  client ??= new Client({ ...named, timeoutMs });
+  if (request.do === 'batch')
+    return client.submitMany(Array(request.count).fill({ function: request.function })).then(() => ({}));
+  if (request.do === 'lossy') return client.submit(request.function, { tags: new Set(['a']) });
+  if (request.do === 'list') {
+    let output = 0;
+    for await (const _ of client.list({ function: request.function, key: request.key })) output++;
+    return { output };
+  }
+  if (request.do === 'outbox') {
+    const { Pool } = (await import('pg')).default;
+    const pool = new Pool({ connectionString: request.url }).on('error', () => {});
+    return client.submitInTransaction(pool as never, 'f').then(() => ({}));
+  }
   const signal = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs);
   if (request.do === 'call') return { output: await client.run(greet, request.input, { signal }).result };
   if (request.do === 'signal')
     return { id: (await client.signal(request.id, request.name, request.text)).jobId };
-  if (request.do === 'declare') return client.queues.declareDefaults([greet, once, defined]).then(() => ({}));
+  // Middleware changes the path of all submissions, so the other scenarios run without it.
+  if (request.function === 'sealed') client.use(seal);
   const definition = withOptions(request.function);
   if (definition && request.do === 'run') return client.run(definition, 'input').result.then(() => ({}));
   if (definition) return { id: (await client.submit(definition, 'input')).jobId };
@@ -150,6 +189,7 @@ async function answer(request: Request): Promise<object> {
         cost: request.cost,
         debounce,
         retry,
+        ...(request.misspelt && { delai: 1 }),
       })
     ).jobId,
   };
@@ -158,7 +198,9 @@ async function answer(request: Request): Promise<object> {
 async function execute(command: Command): Promise<void> {
   switch (command.do) {
     case 'work':
-      worker = new Worker({ concurrency: command.concurrency });
+      worker = new Worker({ ...named, concurrency: command.concurrency });
+      if (command.functions.some((name) => name === 'guarded' || name === 'durable'))
+        worker.use((_job, _ctx, next) => next().catch(() => {}));
       stopMs = command.stop_ms;
       for (const name of command.functions) offer(name);
       return worker.start();

@@ -78,8 +78,8 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   replay: [inWorker('steps/steps', 'sent ?? value', 'value')],
   children: [inWorker('steps/children', '0, 6)', '1, 6)')],
   'not-started': [inWorker('worker', 'running.isCalled ? why : NOT_STARTED', 'NOT_STARTED')],
-  'second-start': [inWorker('definition-check', 'mayRepeat !== false', 'true')],
-  'declared-defaults': [inClient('administration/changes', 'failedRetentionMs: resultRetentionMs,')],
+  'second-start': [inWorker('definition-check', 'attempt <= 1', 'true')],
+  'worker-policy': [inWorker('functions', 'policy: definition && policyOf(definition),')],
   'at-most-once': [
     ['src/shared/model/jobs/convert.ts', 'atMostOnce ? Attempts.AT_MOST_ONCE', 'atMostOnce ? 1'],
   ],
