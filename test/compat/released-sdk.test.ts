@@ -3,7 +3,7 @@
  * package with its exports and declarations.
  */
 import { execFile } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ADMIN } from '../support/releases/contents.js';
@@ -20,6 +20,13 @@ const PROJECT = {
 const NEED_CLUSTER = ['0.1.0', '0.2.0'];
 
 let project: string;
+
+/** Follows the upgrade steps of the changelog. */
+function upgraded(program: string): string {
+  return program
+    .replace(/^.*\.(declareDefaults|declaredDefaults)\b.*\n/gm, '')
+    .replace(/strictValues: true,?/g, '');
+}
 
 /** Runs Node.js with these arguments, and returns its output. Rejects with the output unless the exit code is 0. */
 function run(args: readonly string[], environment: Readonly<Record<string, string>> = {}): Promise<string> {
@@ -40,7 +47,10 @@ beforeAll(async () => {
   writeFileSync(join(project, 'package.json'), '{"type":"module"}');
   writeFileSync(join(project, 'tsconfig.json'), JSON.stringify(PROJECT));
   for (const version of releases())
-    cpSync(join(RELEASES, version, 'sdk/program.ts'), join(project, `${version}.ts`));
+    writeFileSync(
+      join(project, `${version}.ts`),
+      upgraded(readFileSync(join(RELEASES, version, 'sdk/program.ts'), 'utf8')),
+    );
   await run([join(ROOT, 'node_modules/typescript/bin/tsc'), '-p', project]);
 });
 

@@ -3,6 +3,8 @@ import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
 import { type Client, defineJob } from '../../src/sdk/client/index.js';
 import { Worker } from '../../src/sdk/worker/index.js';
 import { gearmesh } from '../support/cli.js';
+import { declareDefaults } from '../support/declare-defaults.js';
+import { GrpcCaller } from '../support/grpc-caller.js';
 import { PlainHttp } from '../support/plain-http.js';
 import { RealCluster, until } from '../support/real-cluster.js';
 
@@ -37,21 +39,38 @@ async function started(at: RealCluster, handle: (worker: Worker) => unknown): Pr
   return worker;
 }
 
-it('a worker warns once of options that are not in force, and not after their declaration', async () => {
+it('a job that is submitted by name takes the options of the definition of its worker', async () => {
   const options = { retry: { maxAttempts: 7, jitter: 0 }, runTimeoutMs: 60_000, resultRetentionMs: 90_000 };
-  const [plain, declared] = [defineJob('plain', options), defineJob('declared', options)];
-  await client.queues.declareDefaults([declared]);
-  await started(cluster, (worker) => worker.handle(plain, () => 1).handle(declared, () => 1));
-  await client.run(plain).result;
-  await client.run(plain, undefined, { retry: { maxAttempts: 2 } }).result;
-  await http.call('POST run/declared');
+  const plain = defineJob('plain', options);
+  const handle = (worker: Worker) =>
+    worker.handle(plain, (_, ctx) => [ctx.maxAttempts, ctx.deadline !== undefined]);
+  await started(cluster, handle);
+  expect((await http.call('POST run/plain')).json).toEqual([7, true]);
+  expect((await http.call('POST run/plain?attempts=2')).json).toEqual([2, true]);
   expect(warnings()).toEqual([]);
-  for (let i = 0; i < 2; i++) await http.call('POST run/plain');
+
+  await started(older, handle);
+  for (let i = 0; i < 2; i++) await new PlainHttp(`http://${older.node('n1').http}`).call('POST run/plain');
   expect(warnings()).toEqual([
     expect.stringMatching(
-      /^plain: .*: retry.maxAttempts, retry.jitter, runTimeoutMs, resultRetentionMs\. .*declareDefaults/,
+      /^plain: .*: retry.maxAttempts, retry.jitter, runTimeoutMs, resultRetentionMs\. .*feature level 11/,
     ),
   ]);
+});
+
+it('an invalid policy names its field, for a stream and for a lease', async () => {
+  const wrong = defineJob('wrong', { retry: { multiplier: 5_000 } });
+  await expect(started(cluster, (worker) => worker.handle(wrong, () => 1))).rejects.toThrow(
+    'functions[0].policy.retry.multiplier',
+  );
+  const caller = new GrpcCaller(cluster.endpoints[0]!);
+  cluster.onRemove(() => caller.close());
+  const lease = (policy: { function: string; retry?: { maxAttempts: number } }) =>
+    caller.call('WorkerService/LeaseJobs', { workerName: 'w', functions: ['leased'], policies: [policy] });
+  await expect(lease({ function: 'other' })).rejects.toThrow('policies');
+  const { jobId } = await client.submit('leased');
+  await lease({ function: 'leased', retry: { maxAttempts: 11 } });
+  expect((await client.get(jobId)).retry.maxAttempts).toBe(11);
 });
 
 it('a worker warns of a priority and a unique key that only a submission can set', async () => {
@@ -63,39 +82,25 @@ it('a worker warns of a priority and a unique key that only a submission can set
   expect(warnings()).toEqual([expect.stringContaining(': priority, unique key. Pass them')]);
 });
 
-it('a call that turns at-most-once off keeps its retries, unless the function is declared', async () => {
+it('no call turns off the at-most-once of a handler', async () => {
   const charge = defineJob('refund', { retry: { atMostOnce: true, initialBackoffMs: 1 } });
   await started(cluster, (worker) =>
-    worker.handle(charge, (_, { attempt }) => (attempt < 2 ? Promise.reject(new Error('503')) : attempt)),
+    worker.handle(charge, (_, { attempt }) => Promise.reject(new Error(`start ${attempt}`))),
   );
-  const options = { retry: { atMostOnce: false } };
-  expect(await client.run(charge, undefined, options).result).toBe(2);
-  const { jobId } = await client.submit(charge, undefined, options);
-  expect((await client.get(jobId)).retry.maxAttempts).toBe(36);
-  await client.queues.setDefaults('refund', { maxAttempts: 2 });
-  const later = await client.submit(charge, undefined, { ...options, delayMs: 60_000 });
-  expect((await client.get(later.jobId)).retry.maxAttempts).toBe(2);
-  await client.queues.declareDefaults([charge]);
-  await expect(client.run(charge, undefined, options).result).rejects.toThrow('503');
+  for (const retry of [{ atMostOnce: false }, { atMostOnce: false, maxAttempts: 3 }])
+    await expect(client.run(charge, undefined, { retry }).result).rejects.toThrow('start 1');
 });
 
-it('a definition may spell out that it is not at most once', async () => {
-  await client.queues.declareDefaults([
-    defineJob('plain', { retry: { atMostOnce: false }, runTimeoutMs: 5_000 }),
-  ]);
-  expect((await client.queues.get('plain')).declaredDefaults).toEqual({ runTimeoutMs: 5_000 });
-});
-
-it('a deployment keeps what an operator has set, and the operator can return to the definition', async () => {
-  const sync = defineJob('sync', { retry: { maxAttempts: 3 }, runTimeoutMs: 5_000 });
-  await client.queues.declareDefaults([sync]);
+it('a declaration keeps what an operator has set, and the operator can remove both', async () => {
+  const declare = () =>
+    declareDefaults(cluster.endpoints[0]!, 'sync', { maxAttempts: 3, runTimeoutMs: 5_000 });
+  await declare();
   const { stdout } = await cli(cluster, 'queues', 'defaults', 'sync', '--retry-for', '2d');
   expect(stdout).toMatch(/^attempts +585 +function +60\n[\s\S]*^run-timeout +5s +definition\n/m);
   expect(stdout).toMatch(
     /Background jobs have 60 attempts, .* about 2d.*\nForeground jobs have 585 attempts, .* about 2d/,
   );
-  await client.queues.declareDefaults([sync]);
-  expect(warnings()).toEqual([expect.stringContaining('override max_attempts of its definition')]);
+  expect((await declare())[0]!.overridden).toEqual(['max_attempts']);
   const id = await http.submit('sync');
   expect((await client.get(id)).retry.maxAttempts).toBe(60);
   await cli(cluster, 'queues', 'defaults', 'sync', '--reset');
@@ -129,7 +134,7 @@ it('below feature level 10, the newer defaults are rejected, --retry-for stores 
   older.onRemove(() => old.close());
   const charge = defineJob('charge', { retry: { atMostOnce: true } });
   for (const call of [
-    old.queues.declareDefaults([charge]),
+    old.queues.undeclareDefaults(charge),
     old.queues.setDefaults('charge', { atMostOnce: true }),
   ])
     await expect(call).rejects.toMatchObject({
@@ -146,7 +151,10 @@ it('below feature level 10, the newer defaults are rejected, --retry-for stores 
     worker.handle(charge, () => Promise.reject(new Error(`start ${++starts}`))),
   );
   await expect(old.run('charge').result).rejects.toThrow(/must not start twice/);
-  await expect(old.run('charge', '', { retry: { maxAttempts: 2 } }).result).rejects.toThrow(/start 3/);
+  await expect(old.run('charge', '', { retry: { maxAttempts: 2 } }).result).rejects.toThrow(
+    /must not start twice/,
+  );
+  expect(starts).toBe(2);
 });
 
 it('after an eviction, a repeated idempotency key and the queue name the limit', async () => {

@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { afterAll, beforeAll, it } from 'vitest';
 import { type Client, defineJob, type JobDefinition, type JobInfo } from '../../src/sdk/client/index.js';
 import { ReleaseJob, Worker } from '../../src/sdk/worker/index.js';
+import { declareDefaults } from '../support/declare-defaults.js';
 import { RawGearman } from '../support/gearman.js';
 import { GrpcCaller } from '../support/grpc-caller.js';
 import { PlainHttp } from '../support/plain-http.js';
@@ -19,6 +20,7 @@ const STARTS: Record<Ending, number> = { error: 4, timeout: 3, loss: 7, release:
 const POLICIES = {
   none: { retry: undefined, isDeclared: false, attempts: undefined },
   declared: { retry: { maxAttempts: 8, initialBackoffMs: 50 }, isDeclared: true, attempts: 8 },
+  'in the worker': { retry: { maxAttempts: 8, initialBackoffMs: 50 }, isDeclared: false, attempts: 8 },
   'declared once': { retry: { atMostOnce: true }, isDeclared: true, attempts: 1 },
   'once in the worker': { retry: { atMostOnce: true }, isDeclared: false, attempts: 1 },
 };
@@ -162,7 +164,7 @@ async function observe(policy: keyof typeof POLICIES, submitter: string, worker:
   const name = [policy, submitter, worker, ending].join('.').replaceAll(' ', '-');
   const { retry, isDeclared } = POLICIES[policy];
   const definition = defineJob<undefined, void>(name, { retry });
-  if (isDeclared) await client.queues.declareDefaults([definition]);
+  if (isDeclared) await declareDefaults(cluster.endpoints[0]!, name, retry!);
   if (ending === 'timeout') await client.queues.setDefaults(name, { runTimeoutMs: 1_000 });
   await SUBMITTERS[submitter]!(definition);
   const read = async (): Promise<JobInfo> => {
@@ -192,7 +194,7 @@ function leastBackoffMs({ retry }: JobInfo, attempt: number): number {
 
 const ROWS = Object.keys(POLICIES).flatMap((policy) =>
   Object.entries(WORKERS)
-    .filter(([, { knowsOptions }]) => knowsOptions || policy !== 'once in the worker')
+    .filter(([, { knowsOptions }]) => knowsOptions || !policy.endsWith('in the worker'))
     .map(([worker]) => [policy as keyof typeof POLICIES, worker] as const),
 );
 

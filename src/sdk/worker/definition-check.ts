@@ -1,14 +1,29 @@
-/** A job that was submitted by name lacks the options of the definition that its handler has. */
-import type { Assignment } from '../../../proto/gen/gearmesh/v1/worker.js';
-import { fromPriority } from '../../shared/model/jobs/convert.js';
+/** A job that was submitted by name lacks the options of its handler's definition, so the worker sends them to the cluster. */
+import type { Assignment, WorkerPolicy } from '../../../proto/gen/gearmesh/v1/worker.js';
+import { fromPriority, toDuration, toRetry } from '../../shared/model/jobs/convert.js';
 import type { JobDefinition } from '../../shared/model/jobs/definition.js';
 import { warnOnce } from '../../shared/model/warnings.js';
 import { NonRetryableError } from './errors.js';
 import type { Handler } from './types.js';
 
-/** Returns a handler that fails the job if this would be its second start, else undefined. The cluster usually prevents that itself. */
-export function secondStart({ retry }: JobDefinition, { mayRepeat }: Assignment): Handler | undefined {
-  if (!retry?.atMostOnce || mayRepeat !== false) return undefined;
+/** Undefined if the definition has no option that a job can take from its worker. */
+export function policyOf({
+  retry,
+  runTimeoutMs,
+  resultRetentionMs,
+}: JobDefinition): WorkerPolicy | undefined {
+  if (retry === undefined && !runTimeoutMs && resultRetentionMs === undefined) return undefined;
+  return {
+    function: '',
+    retry: toRetry(retry && { ...retry, atMostOnce: false }),
+    runTimeout: toDuration(runTimeoutMs || undefined),
+    resultRetention: toDuration(resultRetentionMs),
+  };
+}
+
+/** Returns a handler that fails the job if this would be its second start, else undefined. From feature level 11 on, the cluster prevents that. */
+export function secondStart({ retry }: JobDefinition, { attempt }: Assignment): Handler | undefined {
+  if (!retry?.atMostOnce || attempt <= 1) return undefined;
   return () => {
     const message =
       'the handler must not start twice, and an earlier attempt has begun: check its effects before a retry';
@@ -37,7 +52,7 @@ export function warnOfUnsetOptions(definition: JobDefinition, assignment: Assign
   ].filter(Boolean);
   const lacks = `${name}: job ${jobId} was submitted without these options of its definition`;
   if (storable.length > 0) {
-    const cure = 'Store them for all submitters with client.queues.declareDefaults([definition])';
+    const cure = 'Upgrade the cluster to feature level 11, and then restart this worker';
     warnOnce(`${lacks}: ${storable.join(', ')}. ${cure}`, 'GEARMESH_DEFAULTS', `defaults of ${name}`);
   }
   if (own.length > 0) {

@@ -7,7 +7,7 @@ import { warnOnce } from '../../shared/model/warnings.js';
 import { positive } from '../client/client.js';
 import { isAccessError } from '../client/connection/status.js';
 import { handlerOf } from './defined-handler.js';
-import { secondStart, warnOfUnsetOptions } from './definition-check.js';
+import { policyOf, secondStart, warnOfUnsetOptions } from './definition-check.js';
 import { type HandlerMiddleware, withMiddleware } from './middleware.js';
 import { Abandoned } from './steps/abandoned.js';
 import { RejectionGuard } from './steps/rejection-guard.js';
@@ -118,6 +118,7 @@ export class Functions {
       name,
       steps,
       atMostOnce: definition?.retry?.atMostOnce || undefined,
+      policy: definition && policyOf(definition),
       concurrency: Math.ceil(options.concurrency ?? 0),
       runTimeout: toDuration(options.runTimeoutMs),
     }));

@@ -312,9 +312,9 @@ export interface QueueInfo {
   readonly sharedLimit?: SharedLimitInfo | undefined;
   /** Number of keys in use. */
   readonly keys: number;
-  /** Those in force, from `queues.setDefaults` and `queues.declareDefaults`. */
+  /** Those of `queues.setDefaults` and of a declaration, without the options of any worker. */
   readonly defaults: QueueDefaults;
-  /** The options that `queues.declareDefaults` has stored. Absent: there is no declaration. */
+  /** What release 0.8.0 or the RPC DeclareQueueDefaults has declared. Absent: there is no declaration. */
   readonly declaredDefaults?: QueueDefaults;
   /** Present while results are evicted before the end of their retention: how long they last, and the limit or `memory` as the cause. */
   readonly resultEviction?: { readonly keptForMs: number; readonly cause: string };

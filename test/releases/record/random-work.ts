@@ -10,7 +10,6 @@ import {
 import { SINCE } from '../../../src/cluster/state/levels.js';
 import {
   type Client,
-  defineJob,
   GearmeshError,
   type JobInput,
   type JobOptions,
@@ -18,6 +17,7 @@ import {
   type Timing,
 } from '../../../src/sdk/client/index.js';
 import type { SeededRandom } from '../../simulator/random.js';
+import { declareDefaults } from '../../support/declare-defaults.js';
 import { RawGearman } from '../../support/gearman.js';
 import { rawCall } from '../../support/raw.js';
 import type { RealCluster } from '../../support/real-cluster.js';
@@ -283,7 +283,11 @@ export class RandomWork {
     const retry = random.pick([{ atMostOnce: true }, { maxAttempts: 3 }]);
     return random.pick<() => Promise<unknown>>([
       () => this.#client.moveMany({ function: fn }, this.#function()),
-      () => queues.declareDefaults([defineJob(fn, { retry, resultRetentionMs: random.below(3_000) })]),
+      () =>
+        declareDefaults(random.pick(this.#cluster.endpoints), fn, {
+          ...retry,
+          retentionMs: random.below(3_000),
+        }),
       () => queues.undeclareDefaults(fn),
       () => queues.pauseAll().then(() => queues.resumeAll()),
       () => this.#timedSchedule('replace'),

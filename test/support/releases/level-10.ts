@@ -1,17 +1,16 @@
 /** Calls that use the declarations, moves and pauses of level 10. The resulting state does not change within the next hour. */
-import { defineJob } from '../../../src/sdk/client/index.js';
 import { IMPORT_KEY_PREFIX } from '../../../src/shared/base/text/import-key.js';
+import { declareDefaults } from '../declare-defaults.js';
 import { type Administrator, DAY, DAY_MS } from './features.js';
 import { attemptAt } from './repairs.js';
 
 /** Declares defaults, and makes a function at most once while one of its jobs is in backoff. */
 export async function useDeclarations(admin: Administrator): Promise<void> {
-  const { client } = admin;
-  const declared = defineJob('declared', {
-    retry: { maxAttempts: 7, initialBackoffMs: DAY_MS, maxBackoffMs: 2 * DAY_MS },
-    resultRetentionMs: 3 * DAY_MS,
-  });
-  await client.queues.declareDefaults([declared, defineJob('undeclared', { runTimeoutMs: DAY_MS })]);
+  const { client, endpoint, namespace } = admin;
+  const backoff = { initialBackoffMs: DAY_MS, maxBackoffMs: 2 * DAY_MS };
+  const retention = { retentionMs: 3 * DAY_MS, failedRetentionMs: 3 * DAY_MS };
+  await declareDefaults(endpoint, 'declared', { maxAttempts: 7, ...backoff, ...retention }, namespace);
+  await declareDefaults(endpoint, 'undeclared', { runTimeoutMs: DAY_MS }, namespace);
   await client.queues.undeclareDefaults('undeclared');
   await client.queues.setDefaults('undeclared', { retryForMs: DAY_MS });
   await client.submit('undeclared', 'repeatable', { retry: { atMostOnce: false } });

@@ -2,7 +2,6 @@
 import type { UpdateJobRequest } from '../../../../proto/gen/gearmesh/v1/job.js';
 import type { SetQueueDefaultsRequest } from '../../../../proto/gen/gearmesh/v1/queue.js';
 import { toCount, toDuration, toPriority, toTimestamp } from '../../../shared/model/jobs/convert.js';
-import type { JobDefinition } from '../../../shared/model/jobs/definition.js';
 import { type Known, rejectUnknown } from '../../../shared/model/known-options.js';
 import { isStream, ownPayload } from '../../../shared/model/payload.js';
 import type { DefaultsChanges, JobChanges, QueueDefaults } from '../../../shared/model/types.js';
@@ -90,23 +89,4 @@ export function toDefaults(changes: DefaultsChanges): Pick<SetQueueDefaultsReque
     },
     clear: DEFAULT_NAMES.filter(isRemoved).map((name) => DEFAULT_FIELDS[name]),
   };
-}
-
-/** The options of a definition that the cluster can store. As in a submission, 0 stands for an absent value, except for two. */
-export function toDeclared({
-  retry = {},
-  runTimeoutMs,
-  resultRetentionMs,
-}: JobDefinition): SetQueueDefaultsRequest['defaults'] {
-  return toDefaults({
-    maxAttempts: retry.maxAttempts || undefined,
-    atMostOnce: retry.atMostOnce || undefined,
-    initialBackoffMs: retry.initialBackoffMs || undefined,
-    maxBackoffMs: retry.maxBackoffMs || undefined,
-    multiplier: retry.multiplier || undefined,
-    jitter: retry.jitter,
-    runTimeoutMs: runTimeoutMs || undefined,
-    retentionMs: resultRetentionMs,
-    failedRetentionMs: resultRetentionMs,
-  }).defaults;
 }

@@ -1,6 +1,4 @@
 import {
-  type DeclareQueueDefaultsRequest,
-  type DeclareQueueDefaultsResponse,
   KeyOrder,
   QueueServiceService,
   type Key as WireKey,
@@ -16,7 +14,7 @@ import {
   toDuration,
   toState,
 } from '../../../shared/model/jobs/convert.js';
-import { functionName, isDefinition, type JobDefinition } from '../../../shared/model/jobs/definition.js';
+import { functionName, type JobDefinition } from '../../../shared/model/jobs/definition.js';
 import { fromLimit, fromQueue } from '../../../shared/model/jobs/queue-convert.js';
 import {
   CALL_OPTIONS,
@@ -34,11 +32,10 @@ import type {
   QueueInfo,
   ReadOptions,
 } from '../../../shared/model/types.js';
-import { warnOnce } from '../../../shared/model/warnings.js';
 import { type Calls, countingUnary, unary } from '../connection/calls.js';
 import { olderNodeError, unaryOfLevel4, unaryOfLevel5, unaryOfLevel10 } from '../connection/feature-level.js';
 import { allItems, pages, toRead } from '../connection/reads.js';
-import { toDeclared, toDefaults } from './changes.js';
+import { toDefaults } from './changes.js';
 
 export interface ListQueuesOptions extends ReadOptions {
   /** True: queues of all namespaces. Default: those of the client's namespace. */
@@ -271,52 +268,13 @@ export class Queues {
     );
   }
 
-  /**
-   * Stores the retries, the run timeout and the retention of definitions as the defaults of their functions. A job that is submitted
-   * by name, from any language, is then retried as if it had been submitted with its definition. Call it at each deployment: it
-   * replaces the previous declaration. Values from `setDefaults` stay in force, and cause a warning. Priorities, keys and
-   * metadata belong to each submission, and are not stored. Needs the role `operator` and feature level 10.
-   *
-   * @example
-   * await client.queues.declareDefaults([sendMail, chargeCard]);
-   */
-  async declareDefaults(definitions: readonly JobDefinition[], options: CallOptions = {}): Promise<void> {
-    const declared = converted(() => {
-      if (!Array.isArray(definitions) || !definitions.every(isDefinition))
-        throw new TypeError('definitions: expected an array of results of defineJob');
-      return definitions.map((definition) => [definition.name, toDeclared(definition)] as const);
-    });
-    for (const [fn, defaults] of declared) {
-      const { overridden } = await this.#declare(fn, defaults, options);
-      if (overridden.length === 0) continue;
-      const cure = `remove them with "gearmesh queues defaults ${fn} --reset"`;
-      warnOnce(
-        `${fn}: defaults that were set by hand override ${overridden.join(', ')} of its definition: ${cure}`,
-        'GEARMESH_DEFAULTS',
-      );
-    }
-  }
-
-  /** Removes what `declareDefaults` has stored for a function. Needs feature level 10. */
+  /** Removes the defaults that release 0.8.0 or the RPC DeclareQueueDefaults has declared for a function. */
   async undeclareDefaults(fn: string | JobDefinition, options: CallOptions = {}): Promise<Change> {
-    const { revision } = await this.#declare(functionName(fn), undefined, options);
-    return { revision };
-  }
-
-  #declare(
-    fn: string,
-    defaults: DeclareQueueDefaultsRequest['defaults'],
-    options: CallOptions,
-  ): Promise<DeclareQueueDefaultsResponse> {
     converted(() => rejectUnknown('options', options, CALL_OPTIONS));
-    const request = { namespace: this.#namespace, function: fn, defaults };
-    return unaryOfLevel10(
-      this.#calls,
-      QueueServiceService.declareQueueDefaults,
-      request,
-      options,
-      'repeatable',
-    );
+    const request = { namespace: this.#namespace, function: functionName(fn), defaults: undefined };
+    const method = QueueServiceService.declareQueueDefaults;
+    const { revision } = await unaryOfLevel10(this.#calls, method, request, options, 'repeatable');
+    return { revision };
   }
 
   /**

@@ -397,7 +397,7 @@ function jobIdOf(group: GroupInfo, step: Declared, index: number): string {
   return ulidFromBytes(bytes);
 }
 
-/** Digest of the steps, without the trace context, which differs for each start, and without `repeatable`, which release 0.7.0 lacks. */
+/** Digest of the steps, without the trace context, which differs for each start. */
 function fingerprintOf(steps: readonly Declared[]): string {
   const hash = createHash('sha256');
   for (const one of steps) {
@@ -405,8 +405,7 @@ function fingerprintOf(steps: readonly Declared[]): string {
     const specs = template === null || isEmpty(one) ? one.specs : [template];
     hash.update(JSON.stringify([name, groupId, specs.length, after.map(({ step, on }) => [step.name, on])]));
     for (const spec of specs) {
-      const retry = spec.retry && { ...spec.retry, repeatable: undefined };
-      const bytes = JobSpec.encode({ ...spec, retry, traceparent: '' }).finish();
+      const bytes = JobSpec.encode({ ...spec, traceparent: '' }).finish();
       hash.update(`${bytes.length}:`).update(bytes);
     }
   }

@@ -149,7 +149,7 @@ export function toPriority(priority: Priority | undefined): WirePriority {
   return wire;
 }
 
-function toRetry(retry: ReturnType<typeof retryOf>): WireRetry | undefined {
+export function toRetry(retry: ReturnType<typeof retryOf>): WireRetry | undefined {
   if (retry === undefined) return undefined;
   const { maxAttempts = 0, atMostOnce = false } = retry;
   if (maxAttempts !== maxAttempts >>> 0 || maxAttempts === Attempts.AT_MOST_ONCE)
@@ -164,7 +164,6 @@ function toRetry(retry: ReturnType<typeof retryOf>): WireRetry | undefined {
     multiplier: retry.multiplier ?? 0,
     jitter: retry.jitter,
     fallbacks: retry.fallbacks || undefined,
-    repeatable: retry.atMostOnce === false || undefined,
   };
 }
 
