@@ -43,7 +43,7 @@ describe.skipIf(NO_CHROMIUM)('a night without the mail server', () => {
         retry: { maxAttempts: 2, initialBackoffMs: 1 },
       };
     });
-    lastLetter = ((await shop.client.submitMany(letters)).at(-1) as { jobId: string }).jobId;
+    lastLetter = (await shop.client.submitMany(letters)).at(-1)!.jobId;
     await until(WAIT_MS, async () => (await shop.client.queues.get('mail')).kept.failed === letters.length);
   });
 

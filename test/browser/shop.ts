@@ -104,10 +104,7 @@ export class Shop {
       { function: 'invoice', payload: { order } },
       ...[160, 640, 1_280].map((width) => ({ function: 'resize', payload: { width } })),
     ]);
-    return (await this.client.submitMany(jobs)).map((result) => {
-      if (result instanceof Error) throw result;
-      return result.jobId;
-    });
+    return (await this.client.submitMany(jobs)).map(({ jobId }) => jobId);
   }
 
   /** From now on `mail` fails, and `import` has jobs but no worker. */

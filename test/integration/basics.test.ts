@@ -178,9 +178,13 @@ describe('submitting a job', () => {
     const results = await n2.submitMany(good, { allOrNothing: true });
     expect(results.map((one) => one.disposition)).toEqual(['created', 'same-id', 'created']);
     expect((await n3.queues.get('atomic')).waiting.normal).toBe(3);
-    const each = await n1.submitMany(bad);
-    expect(each[0]).toMatchObject({ disposition: 'created' });
-    expect(each[1]).toMatchObject({ reason: 'ID_REUSED' });
+    expect(await refusal(n1.submitMany(bad))).toMatchObject({
+      name: 'BatchError',
+      reason: 'ID_REUSED',
+      outcome: 'UNKNOWN',
+      message: expect.stringContaining('1 of 2 jobs could not be submitted'),
+      results: [{ disposition: 'created' }, { reason: 'ID_REUSED' }],
+    });
   });
 
   it('lets a job expire that did not start by its deadline', async () => {
@@ -232,10 +236,7 @@ describe('running a job', () => {
     );
     const specs = Array.from({ length: jobs }, () => ({ function: 'large-results', payload, ...KEPT }));
     const results = await n1.submitMany(specs);
-    for (const result of results) {
-      if (result instanceof Error) throw result;
-      expect((await reached(result.jobId, 'succeeded')).resultSize).toBe(100_000);
-    }
+    for (const { jobId } of results) expect((await reached(jobId, 'succeeded')).resultSize).toBe(100_000);
     expect((await n3.queues.get('large-results')).totals).toMatchObject({ started: jobs, leasesLost: 0 });
   });
 
@@ -517,7 +518,7 @@ describe('limits', () => {
 
   it('guarantee 8: refuse further jobs with the name of the limit until there is room again', async () => {
     const jobs = Array.from({ length: JOBS_PER_FUNCTION }, (_, i) => ({ function: 'full', payload: `${i}` }));
-    expect((await n1.submitMany(jobs)).every((one) => !(one instanceof Error))).toBe(true);
+    await n1.submitMany(jobs);
     const refused = await refusal(n2.submit('full', 'one too many'));
     expect(refused).toMatchObject({
       code: 'RESOURCE_EXHAUSTED',

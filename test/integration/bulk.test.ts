@@ -130,7 +130,7 @@ describe('the filter', () => {
 
   it.each<[object, object, string]>([
     [{}, {}, 'filter: must have a condition'],
-    [{ function: '' }, {}, 'filter.function: must not be empty'],
+    [{ function: '' }, {}, 'filter.function has no value'],
     [{ function: undefined, states: ['failed'] }, {}, 'filter.function has no value'],
     [{ function: 'mail', key: null }, {}, 'filter.key has no value'],
     [{ function: 'mail', states: [] }, {}, 'filter.states has no value'],

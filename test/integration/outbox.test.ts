@@ -1,4 +1,4 @@
-import type pg from 'pg';
+import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { z } from 'zod';
 import { type Client, decodeText, defineJob, type JobInfo } from '../../src/sdk/client/index.js';
@@ -148,6 +148,25 @@ describe.skipIf(NO_POSTGRES)('the outbox', () => {
     const recording = new RecordingClient();
     await recording.submitInTransaction({ query: async () => {} }, 'mail', { to: 'ada' }, { key: 'acme' });
     expect(recording.submitted('mail')).toMatchObject([{ input: { to: 'ada' }, key: 'acme' }]);
+  });
+
+  it('refuses a pool, a connection without a transaction, and a transaction that ends during the call', async () => {
+    const table = 'untouched';
+    await db.query(schemaSql(table));
+    const pool = new pg.Pool({ connectionString: postgres.url });
+    onTestFinished(() => pool.end());
+    const ending = {
+      query: (text: string, values: unknown[]) => db.query(text, values).finally(() => db.query('ROLLBACK')),
+    };
+    const refused = { reason: 'INVALID_FIELD', message: expect.stringContaining('has no open transaction') };
+    for (const connection of [pool, db, ending]) {
+      if (connection === ending) await db.query('BEGIN');
+      await expect(client.submitInTransaction(connection, 'f', 1, { table })).rejects.toMatchObject(refused);
+      await expect(client.groups.closeInTransaction(connection, 'g', { table })).rejects.toMatchObject(
+        refused,
+      );
+    }
+    expect(await query(`SELECT FROM ${table}`)).toEqual([]);
   });
 
   it('rejects an invalid job before its insertion', async () => {
@@ -331,12 +350,14 @@ describe.skipIf(NO_POSTGRES)('the outbox', () => {
       (await client.groups.create({ id: "o'\\$1" })).id,
     ];
     await client.submit('member', 0, { groupId: direct });
+    await db.query('BEGIN');
     for (const groupId of [direct, relayed])
       await client.submitInTransaction(db, 'member', 1, { table, groupId });
     await query("INSERT INTO members (function, options) VALUES ('member', $1)", [
       { groupId: relayed, delay: 1 },
     ]);
     await client.groups.closeInTransaction(db, relayed, { table });
+    await db.query('COMMIT');
     await expect(client.groups.close(direct, { timeoutMs: 50 })).rejects.toThrow(
       'not arrived from the outbox: 1',
     );
@@ -355,9 +376,11 @@ describe.skipIf(NO_POSTGRES)('the outbox', () => {
     const row = { table: 'duplicates', key: 'acme' };
     await db.query(schemaSql(row.table));
     const { id: groupId } = await client.groups.create();
+    await db.query('BEGIN');
     await client.submitInTransaction(db, 'invoice', 1, { ...row, uniqueKey: 'u' });
     await client.submitInTransaction(db, 'invoice', 2, { ...row, uniqueKey: 'u', groupId });
     await client.submitInTransaction(db, 'invoice', 3, row);
+    await db.query('COMMIT');
     relayOf(row.table);
     await holds(0, row.table);
     expect(await payloadsOf('invoice')).toEqual([1, 3]);

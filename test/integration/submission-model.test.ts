@@ -2,6 +2,7 @@
  * Goal: the submissions of a client keep their promises in any mix of calls, payload sizes, schemas, middleware, conditions, aborts and
  * broken connections. A seed determines the calls and the faults, but not their timing, so a failure may need several runs.
  */
+
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -15,6 +16,7 @@ import {
   type JobOptions,
 } from '../../src/sdk/client/index.js';
 import { JobIdGenerator } from '../../src/sdk/client/submission/ulid.js';
+import { answersOf } from '../../src/shared/model/errors.js';
 import { SeededRandom } from '../simulator/random.js';
 import { type Link, startLink } from '../support/link.js';
 import { RealCluster, WAIT_MS } from '../support/real-cluster.js';
@@ -158,7 +160,9 @@ class Caller {
   async #send(method: Call['method'], jobs: readonly Job[], call: CallOptions): Promise<(string | Error)[]> {
     const inputs = jobs.map(inputOf);
     if (method === 'list' || method === 'allOrNothing') {
-      const results = await this.#client.submitMany(inputs, { ...call, allOrNothing: method !== 'list' });
+      const results = await answersOf(
+        this.#client.submitMany(inputs, { ...call, allOrNothing: method !== 'list' }),
+      );
       return results.map((result) => (result instanceof Error ? result : result.jobId));
     }
     const { function: fn, payload, ...options } = inputs[0]!;

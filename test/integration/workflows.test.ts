@@ -8,6 +8,7 @@ import type { Client, GearmeshError, JobOptions } from '../../src/sdk/client/ind
 import { Submissions } from '../../src/sdk/client/submission/submissions.js';
 import { type Handler, NonRetryableError, Worker } from '../../src/sdk/worker/index.js';
 import { ULID_BYTES, ulidFromBytes } from '../../src/shared/common/ulid.js';
+import { answersOf } from '../../src/shared/model/errors.js';
 import { Gate } from '../support/gate.js';
 import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 
@@ -297,7 +298,7 @@ describe('workflows', () => {
     await until(WAIT_MS, async () => {
       const bytes = randomBytes(ULID_BYTES);
       bytes.writeUIntBE(createdAt.getTime(), 0, 6);
-      const [result] = await client.submitMany([{ function: 'probe', id: ulidFromBytes(bytes) }]);
+      const [result] = await answersOf(client.submitMany([{ function: 'probe', id: ulidFromBytes(bytes) }]));
       return (result as GearmeshError).reason === 'ID_TOO_OLD';
     });
     const { flow, last } = declare(client, 'late');

@@ -20,10 +20,7 @@ export async function submitMany(
       payload: payloadOf(ids.length + i),
       delayMs,
     }));
-    for (const result of await client.submitMany(jobs)) {
-      if (result instanceof Error) throw result;
-      ids.push(result.jobId);
-    }
+    for (const result of await client.submitMany(jobs)) ids.push(result.jobId);
   }
   return ids;
 }

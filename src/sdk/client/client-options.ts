@@ -52,4 +52,4 @@ export const LIST_OPTIONS: Known<ListOptions> = {
   order: ['oldest-first', 'newest-first'],
   pageSize: true,
 };
-export const FAILURES_OPTIONS: Known<FailuresOptions> = { ...READ_OPTIONS, function: true };
+export const FAILURES_OPTIONS: Known<FailuresOptions> = { ...READ_OPTIONS, function: 'condition' };

@@ -1,13 +1,12 @@
 import { JobAction, JobServiceService } from '../../../proto/gen/gearmesh/v1/job.js';
-import type { GearmeshError } from '../../shared/model/errors.js';
 import { converted, fromFailures, fromJob, toDuration } from '../../shared/model/jobs/convert.js';
 import type { JobDefinition, PayloadAnd, WithInput } from '../../shared/model/jobs/definition.js';
 import {
   CALL_OPTIONS,
   CANCEL_OPTIONS,
+  checkOptions,
   READ_OPTIONS,
   rejectUnknown,
-  warnOfUnknown,
 } from '../../shared/model/known-options.js';
 import type { PayloadInput, PayloadStream } from '../../shared/model/payload.js';
 import type { SendOrStartResult, SignalResult } from '../../shared/model/step-types.js';
@@ -89,7 +88,7 @@ const CONNECT_TIMEOUT_MS = 1_000;
  * Client of a Gearmesh cluster. One instance serves a whole program. It keeps its connections open until `close()`.
  *
  * Failed calls reject with a `GearmeshError`. Submissions are retried at the other endpoints with the same job id
- * until `timeoutMs` has passed, so that a retry never creates a second job.
+ * until `timeoutMs` has passed, so that a retry never creates a second job. Each call rejects an unknown option with INVALID_FIELD.
  *
  * @example
  * const client = new Client({ endpoints: ['n1:7730', 'n2:7730', 'n3:7730'] });
@@ -129,11 +128,11 @@ export class Client {
    * Connects at the first call. Without `endpoints`, the client reads the environment variables of the command line, each unless its
    * option is given: `GEARMESH_ENDPOINT` (default `127.0.0.1:7730`), `GEARMESH_NAMESPACE`, `GEARMESH_TOKEN` or `GEARMESH_TOKEN_FILE`
    * for `token`, and `GEARMESH_TLS_CA`, `GEARMESH_CLIENT_CERT` and `GEARMESH_CLIENT_KEY` for `tls`. It reads the files again for each
-   * new connection. With `endpoints`, it reads none of these variables. Throws TypeError for an invalid variable.
+   * new connection. With `endpoints`, it reads only `GEARMESH_NAMESPACE`. Throws TypeError for an invalid variable or an unknown option.
    */
   constructor(given: Partial<ClientOptions> = {}) {
     const options = withEnvironment(given);
-    warnOfUnknown('new Client', options, CLIENT_OPTIONS);
+    rejectUnknown('options', options, CLIENT_OPTIONS);
     const endpoints = endpointList(options.endpoints);
     this.namespace = options.namespace ?? '';
     this.#strictValues = options.strictValues ?? false;
@@ -233,26 +232,26 @@ export class Client {
   }
 
   /**
-   * Submits many jobs. Results are in the order of `jobs`. Without `allOrNothing`, the array holds a `GearmeshError` for
-   * each job that was rejected. With `allOrNothing`, the promise rejects unless all jobs are accepted. The promise also
-   * rejects if the signal aborts the call before all jobs are accepted. If a job cannot be encoded or does not fit its definition, it
-   * rejects with INVALID_FIELD, and no job is sent.
+   * Submits many jobs, and resolves with their results in the order of `jobs`. If any job is not accepted, it rejects with a
+   * `BatchError`, whose `results` show which jobs exist. With `allOrNothing`, or if the signal aborts the call, the error has no
+   * such list. If a job cannot be encoded or does not fit its definition, it rejects with
+   * INVALID_FIELD, and no job is sent.
    */
-  submitMany<const Fns extends readonly (string | JobDefinition)[], Atomic extends boolean = false>(
+  submitMany<const Fns extends readonly (string | JobDefinition)[]>(
     jobs: { readonly [Index in keyof Fns]: JobInput<Fns[Index]> & WithInput<Fns[Index]> },
-    options?: SubmitManyOptions & { readonly allOrNothing?: Atomic },
-  ): Promise<([Atomic] extends [true] ? SubmitResult : SubmitResult | GearmeshError)[]>;
+    options?: SubmitManyOptions,
+  ): Promise<SubmitResult[]>;
   submitMany(
     jobs: readonly JobInput<string | JobDefinition>[],
     options: SubmitManyOptions = {},
-  ): Promise<(SubmitResult | GearmeshError)[]> {
+  ): Promise<SubmitResult[]> {
     return this.#pipeline.submitMany(jobs, options);
   }
 
   /**
    * Inserts a job into the outbox, a table of PostgreSQL. The job exists if and only if the transaction of `connection` commits;
    * `gearmesh outbox relay` then submits it. The call runs the middleware, but does not contact the cluster. Rejects with
-   * INVALID_FIELD before the insertion, or with the error of the connection.
+   * INVALID_FIELD and inserts nothing if the job is invalid or `connection` is in no transaction, or with the error of the connection.
    *
    * @example
    * await db.query('BEGIN');
@@ -309,7 +308,7 @@ export class Client {
    * Throws GearmeshError if the client is closed.
    */
   watch(jobId: string, options: WatchOptions = {}): Run {
-    warnOfUnknown('client.watch', options, READ_OPTIONS);
+    checkOptions(options, READ_OPTIONS);
     return this.#submissions.watch(jobId, options);
   }
 
@@ -323,28 +322,31 @@ export class Client {
     part: 'payload' | 'result',
     options: CallOptions = {},
   ): AsyncGenerator<Uint8Array, void, undefined> {
-    warnOfUnknown('client.download', options, CALL_OPTIONS);
+    checkOptions(options, CALL_OPTIONS);
     return this.#large.stream(jobId, part, options);
   }
 
   /** Returns a job. Rejects with NOT_FOUND. */
   async get(jobId: string, options: GetOptions = {}): Promise<JobInfo> {
-    warnOfUnknown('client.get', options, GET_OPTIONS);
+    checkOptions(options, GET_OPTIONS);
     const request = { namespace: this.namespace, jobId, view: toView(options), ...toRead(options) };
     return fromJob(await getJob(this.#calls, request, options));
   }
 
-  /** Iterates over jobs, oldest first by default. Pages are fetched on demand; `timeoutMs` applies to each page. */
+  /**
+   * Iterates over jobs, oldest first by default. Pages are fetched on demand; `timeoutMs` applies to each page.
+   * A condition without a value, such as `key: undefined`, is rejected with INVALID_FIELD.
+   */
   list(options: ListOptions = {}): AsyncGenerator<JobInfo, void, undefined> {
     return listJobs(this.#calls, this.namespace, options);
   }
 
   /**
    * Cancels a job. A waiting job ends at once; the worker of a running job is notified and has `graceMs` to finish. Rejects
-   * with WRONG_STATE if the job has succeeded, failed or expired. Throws RangeError if `graceMs` is not a number.
+   * with WRONG_STATE if the job has succeeded, failed or expired. Rejects with RangeError if `graceMs` is not a number.
    */
-  cancel(jobId: string, options: CancelOptions = {}): Promise<Change> {
-    warnOfUnknown('client.cancel', options, CANCEL_OPTIONS);
+  async cancel(jobId: string, options: CancelOptions = {}): Promise<Change> {
+    checkOptions(options, CANCEL_OPTIONS);
     const { reason = '', graceMs } = options;
     const request = { namespace: this.namespace, jobId, reason, grace: toDuration(graceMs) };
     return unary(this.#calls, JobServiceService.cancelJob, request, options, 'repeatable');
@@ -355,8 +357,8 @@ export class Client {
    * jobs, and if an unfinished job has the same unique key. Jobs that were skipped because of it wait again. The call is not
    * retried when its outcome is unknown.
    */
-  retry(jobId: string, options: CallOptions = {}): Promise<Change> {
-    warnOfUnknown('client.retry', options, CALL_OPTIONS);
+  async retry(jobId: string, options: CallOptions = {}): Promise<Change> {
+    checkOptions(options, CALL_OPTIONS);
     const request = { namespace: this.namespace, jobId };
     return unary(this.#calls, JobServiceService.retryJob, request, options, 'once');
   }
@@ -386,8 +388,8 @@ export class Client {
   }
 
   /** Deletes an ended job and its result. Rejects with WRONG_STATE if the job has not ended. */
-  delete(jobId: string, options: CallOptions = {}): Promise<Change> {
-    warnOfUnknown('client.delete', options, CALL_OPTIONS);
+  async delete(jobId: string, options: CallOptions = {}): Promise<Change> {
+    checkOptions(options, CALL_OPTIONS);
     const request = { namespace: this.namespace, jobId };
     return unary(this.#calls, JobServiceService.deleteJob, request, options, 'consuming');
   }
@@ -409,14 +411,14 @@ export class Client {
 
   /** Marks a failed job as dealt with, so that it no longer counts as a problem. Rejects with WRONG_STATE for other jobs. */
   async acknowledge(jobId: string, options: CallOptions = {}): Promise<Change> {
-    converted(() => rejectUnknown('options', options, CALL_OPTIONS));
+    checkOptions(options, CALL_OPTIONS);
     const request = { namespace: this.namespace, jobId };
     return unaryOfLevel5(this.#calls, JobServiceService.acknowledgeJob, request, options, 'repeatable');
   }
 
   /** Returns the failed jobs in groups by function and error signature. */
   async failures(options: FailuresOptions = {}): Promise<Failures> {
-    converted(() => rejectUnknown('options', options, FAILURES_OPTIONS));
+    checkOptions(options, FAILURES_OPTIONS);
     const request = { namespace: this.namespace, function: options.function ?? '', ...toRead(options) };
     return fromFailures(
       await unaryOfLevel5(this.#calls, JobServiceService.listFailures, request, options, 'read'),

@@ -22,6 +22,7 @@
 export type * from '../../shared/model/access-types.js';
 export {
   AbortedError,
+  BatchError,
   type FieldViolation,
   GearmeshError,
   JobCancelledError,

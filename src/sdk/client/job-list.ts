@@ -1,6 +1,6 @@
 import { JobOrder, JobServiceService, ListJobsRequest } from '../../../proto/gen/gearmesh/v1/job.js';
 import { converted, fromJob } from '../../shared/model/jobs/convert.js';
-import { warnOfUnknown } from '../../shared/model/known-options.js';
+import { checkOptions } from '../../shared/model/known-options.js';
 import type { JobInfo } from '../../shared/model/types.js';
 import { hasNewCondition, toFilter } from './administration/job-filter.js';
 import { LIST_OPTIONS, type ListOptions } from './client-options.js';
@@ -14,16 +14,8 @@ export async function* listJobs(
   namespace: string,
   options: ListOptions,
 ): AsyncGenerator<JobInfo, void, undefined> {
-  warnOfUnknown('client.list', options, LIST_OPTIONS);
-  const { function: fn, uniqueKey, key, scheduleId } = options;
-  // For these conditions, '' means any value.
-  const released = {
-    function: fn || undefined,
-    uniqueKey: uniqueKey || undefined,
-    key: key || undefined,
-    scheduleId: scheduleId || undefined,
-  };
-  const filter = converted(() => toFilter({ ...options, ...released }));
+  checkOptions(options, LIST_OPTIONS);
+  const filter = converted(() => toFilter(options));
   const needsFilter = hasNewCondition(options);
   const request = ListJobsRequest.create({
     ...(needsFilter ? { filter } : filter),

@@ -14,7 +14,7 @@ export interface TestNode {
   readonly endpoint: string;
   /** Address of the dashboard and the HTTP API, e.g. `http://127.0.0.1:41234`. */
   readonly url: string;
-  /** Client of the namespace `default`, which is closed with the node. */
+  /** Client of this node, which is closed with it. Like any client and worker, it uses the namespace in `GEARMESH_NAMESPACE`. */
   readonly client: Client;
   /** Returns a new worker of this node, which is stopped with the node. Register its handlers, then call its `start`. */
   worker(options?: Omit<WorkerOptions, 'endpoints'>): Worker;
@@ -37,7 +37,7 @@ export interface TestNode {
 
 /**
  * Starts a real cluster of one node in a child process, on free ports of 127.0.0.1 and with a temporary folder. It has no TLS, no
- * access control and no Gearman port, and ignores the `GEARMESH_` variables. The node ends with this process at the latest.
+ * access control and no Gearman port, and takes no settings from `GEARMESH_` variables. The node ends with this process at the latest.
  * Rejects with the log of the node if it does not start. The SDK needs real timers, so do not fake them meanwhile.
  *
  * @example
@@ -55,7 +55,7 @@ export async function startNode(
   rejectUnknown('options', options, { flags: true });
   const node = await NodeProcess.start(options.flags ?? []);
   const endpoints = node.grpc;
-  const client = new Client({ endpoints, namespace: '' });
+  const client = new Client({ endpoints });
   const workers: Worker[] = [];
   /** The drain has its own clients, because a test may close `client`. */
   const clients = new Map<string, Client>();
@@ -79,7 +79,7 @@ export async function startNode(
     url: `http://${node.http}`,
     client,
     worker(workerOptions = {}) {
-      const worker = new Worker({ ...workerOptions, endpoints, namespace: workerOptions.namespace ?? '' });
+      const worker = new Worker({ ...workerOptions, endpoints });
       workers.push(worker);
       return worker;
     },

@@ -1,4 +1,4 @@
-import { warnOfUnknown } from '../../shared/model/known-options.js';
+import { rejectUnknown } from '../../shared/model/known-options.js';
 import { isError, property } from './values.js';
 
 /** Thrown by a handler if a retry would fail too. The job fails without further attempts. */
@@ -11,7 +11,7 @@ export class NonRetryableError extends Error {
 
   constructor(message: string, options: { code?: string; details?: Uint8Array; cause?: unknown } = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
-    warnOfUnknown('new NonRetryableError', options, { code: true, details: true, cause: true });
+    rejectUnknown('options', options, { code: true, details: true, cause: true });
     this.code = options.code ?? 'NON_RETRYABLE';
     this.details = options.details;
   }
@@ -38,7 +38,7 @@ export class RetryAfter extends Error {
     options: { code?: string; pauseKey?: boolean; pauseLimit?: boolean; cause?: unknown } = {},
   ) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
-    warnOfUnknown('new RetryAfter', options, { code: true, pauseKey: true, pauseLimit: true, cause: true });
+    rejectUnknown('options', options, { code: true, pauseKey: true, pauseLimit: true, cause: true });
     this.code = options.code ?? 'RETRY_AFTER';
     this.delayMs = checkedDelay(delayMs);
     this.pauseKey = options.pauseKey ?? false;
@@ -65,7 +65,7 @@ export class Snooze extends Error {
 
   constructor(delayMs: number, options: { pauseKey?: boolean; pauseLimit?: boolean } = {}) {
     super(`snooze for ${checkedDelay(delayMs)} ms`);
-    warnOfUnknown('new Snooze', options, { pauseKey: true, pauseLimit: true });
+    rejectUnknown('options', options, { pauseKey: true, pauseLimit: true });
     this.delayMs = delayMs;
     this.pauseKey = options.pauseKey ?? false;
     this.pauseLimit = options.pauseLimit ?? false;

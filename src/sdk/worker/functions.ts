@@ -2,7 +2,7 @@ import type { Assignment, WorkerFunction } from '../../../proto/gen/gearmesh/v1/
 import { GearmeshError } from '../../shared/model/errors.js';
 import { toDuration } from '../../shared/model/jobs/convert.js';
 import { functionName, isDefinition, type JobDefinition } from '../../shared/model/jobs/definition.js';
-import { type Known, rejectUnknown, warnOfUnknown } from '../../shared/model/known-options.js';
+import { type Known, rejectUnknown } from '../../shared/model/known-options.js';
 import { warnOnce } from '../../shared/model/warnings.js';
 import { positive } from '../client/client.js';
 import { isAccessError } from '../client/connection/status.js';
@@ -81,8 +81,7 @@ export class Functions {
     if (typeof fn !== 'string') throw new TypeError('the name of a function must be a string');
     if (typeof handler !== 'function') throw new TypeError(`the handler of '${fn}' must be a function`);
     const known = (steps ? DURABLE_OPTIONS : OPTIONS) as Known<DurableOptions>;
-    if (isDefinition(given)) rejectUnknown('options', options, known);
-    else warnOfUnknown('worker.handle', options, known);
+    rejectUnknown('options', options, known);
     const { concurrency, runTimeoutMs } = options;
     if (concurrency !== undefined) positive('concurrency', concurrency);
     if (runTimeoutMs !== undefined && runTimeoutMs !== 0) positive('runTimeoutMs', runTimeoutMs);

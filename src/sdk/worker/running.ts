@@ -4,7 +4,7 @@ import { isTransferred } from '../../shared/common/free-bytes.js';
 import { GearmeshError } from '../../shared/model/errors.js';
 import { toDuration } from '../../shared/model/jobs/convert.js';
 import type { JobDefinition } from '../../shared/model/jobs/definition.js';
-import { warnOfUnknown } from '../../shared/model/known-options.js';
+import { rejectUnknown } from '../../shared/model/known-options.js';
 import {
   bytesOf,
   type EncodedPayload,
@@ -250,7 +250,7 @@ export class Running implements JobContext {
   }
 
   later(options: LaterOptions): RetryAfter {
-    warnOfUnknown('ctx.later', options, {
+    rejectUnknown('options', options, {
       afterMs: true,
       pauseKey: true,
       pauseLimit: true,

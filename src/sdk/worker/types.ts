@@ -14,7 +14,7 @@ export interface WorkerOptions extends SecurityOptions {
   readonly endpoints: string | readonly string[];
   /** Number of jobs that run at the same time, over all functions. A fraction is rounded down, but not below 1. Default 1. */
   readonly concurrency?: number;
-  /** Namespace of the functions. Default `default`. */
+  /** Namespace of the functions. Default: `GEARMESH_NAMESPACE`, or `default`. */
   readonly namespace?: string;
   /** Name of the worker in the history of jobs. Default: host name and process id. */
   readonly name?: string;

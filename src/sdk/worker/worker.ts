@@ -9,7 +9,7 @@ import type {
 import { closedError, type GearmeshError } from '../../shared/model/errors.js';
 import { timestampMs } from '../../shared/model/jobs/convert.js';
 import type { JobDefinition } from '../../shared/model/jobs/definition.js';
-import { rejectUnknown, warnOfUnknown } from '../../shared/model/known-options.js';
+import { rejectUnknown } from '../../shared/model/known-options.js';
 import type { PayloadInput, PayloadStream } from '../../shared/model/payload.js';
 import { Cursor, type EndpointPool } from '../client/connection/endpoints.js';
 import { withEnvironment } from '../client/connection/environment.js';
@@ -97,11 +97,11 @@ export class Worker extends EventEmitter<WorkerEvents> {
   readonly #waiter = new Waiter();
   readonly #reporter: Reporter;
 
-  /** Without `endpoints`, the worker reads the same environment variables as `new Client()`. With `endpoints`, it reads none of them. */
+  /** Without `endpoints`, the worker reads the same environment variables as `new Client()`. With `endpoints`, it reads only `GEARMESH_NAMESPACE`. */
   constructor(given: Partial<WorkerOptions> = {}) {
     super();
     const options = withEnvironment(given);
-    warnOfUnknown('new Worker', options, WORKER_OPTIONS);
+    rejectUnknown('options', options, WORKER_OPTIONS);
     this.#identity = identityOf(options);
     this.name = this.#identity.workerName;
     this.#concurrency = wholeConcurrency(options.concurrency ?? 1);
@@ -272,7 +272,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
    * after a few more seconds if no node answers.
    */
   stop(options: StopOptions = {}): Promise<void> {
-    warnOfUnknown('worker.stop', options, { timeoutMs: true });
+    rejectUnknown('options', options, { timeoutMs: true });
     this.#stopping ??= this.#stop(options.timeoutMs ?? STOP_TIMEOUT_MS);
     this.#onStop?.();
     return this.#stopping;

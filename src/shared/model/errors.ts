@@ -1,3 +1,5 @@
+import type { SubmitResult } from './types.js';
+
 /** Why a call failed: a reason that the server sent (see docs/reference/errors.md), or a reason of the SDK itself. */
 export type Reason =
   | 'INVALID_FIELD'
@@ -143,6 +145,34 @@ function copyOf(error: GearmeshError, change: GearmeshErrorOptions): GearmeshErr
   Object.setPrototypeOf(copy, Object.getPrototypeOf(error));
   Object.defineProperties(copy, Object.getOwnPropertyDescriptors(error));
   return Object.assign(copy, change) as GearmeshError;
+}
+
+/**
+ * At least one job of `submitMany` was not accepted. `reason` is that of the first such job. `outcome` is `NOT_APPLIED` only if the
+ * call has created no job.
+ */
+export class BatchError extends GearmeshError {
+  override name = 'BatchError';
+  /** Result or error of each job, in the order of the call. The accepted jobs exist, so submit only the others again. */
+  readonly results: readonly (SubmitResult | GearmeshError)[];
+
+  /** @internal */
+  constructor(cause: GearmeshError, results: BatchError['results']) {
+    const count = results.filter((result) => result instanceof GearmeshError).length;
+    const message = `${count} of ${results.length} jobs could not be submitted; "results" has the answer for each job: ${cause.message}`;
+    super(cause.code, cause.reason, message, { ...cause, cause });
+    this.results = results;
+    // Otherwise the log of this error would print all jobs.
+    Object.defineProperty(this, 'results', { enumerable: false });
+  }
+}
+
+/** Resolves with the result or error of each job of a `submitMany`. Rejects with any other error of the call. */
+export function answersOf(batch: Promise<readonly SubmitResult[]>): Promise<BatchError['results']> {
+  return batch.catch((error: unknown) => {
+    if (error instanceof BatchError) return error.results;
+    throw error;
+  });
 }
 
 /** The call was aborted by its AbortSignal. `cause` is the reason of the signal. */

@@ -1,16 +1,18 @@
 /** Finds options that a call does not have. JavaScript has no compiler for that, and an ignored `delay` runs a job at once. */
+import { isDate } from 'node:util/types';
 import { suggestion } from '../common/similar.js';
+import { GearmeshError } from './errors.js';
 import type { JobRules } from './rule-types.js';
 import type { SecurityOptions } from './security-options.js';
 import type { CallOptions, CancelOptions, JobOptions, ReadOptions, RetryPolicy } from './types.js';
-import { warnOnce } from './warnings.js';
 
 /**
  * All fields of an object of options; the compiler reports a missing one. `true` permits any value, an array lists the permitted
- * texts, and an object lists the fields of a nested object.
+ * texts, and an object lists the fields of a nested object. A `condition` narrows a selection: it may be absent, but not empty,
+ * because a variable without a value would select everything.
  */
 export type Known<Options> = {
-  readonly [Name in keyof Required<Options>]: true | KnownValue<NonNullable<Options[Name]>>;
+  readonly [Name in keyof Required<Options>]: true | 'condition' | KnownValue<NonNullable<Options[Name]>>;
 };
 type KnownValue<Value> = [Value] extends [string] ? readonly Value[] : Flat<Value>;
 type Flat<Options> = { readonly [Name in keyof Required<Options>]: true };
@@ -99,50 +101,57 @@ const ADVICE: Readonly<Record<string, string>> = {
   opts: 'put the options next to function and payload',
 };
 
-type Fields = { readonly [name: string]: true | readonly unknown[] | Fields };
+type Fields = { readonly [name: string]: true | 'condition' | readonly unknown[] | Fields };
 
-/**
- * Emits a process warning for each unknown option, once for each call and name. For released calls, which must keep accepting
- * such options.
- */
-export function warnOfUnknown<Options>(call: string, options: Options, known: Known<NoInfer<Options>>): void {
-  for (const problem of problemsOf('', options, known as Fields, false) ?? NONE)
-    warnOnce(`${call} ignores ${problem}`, 'GEARMESH_UNKNOWN_OPTION');
-}
-
-/** Throws TypeError for an unknown field, even if its value is undefined. `name` is that of the argument. */
+/** Throws TypeError for an unknown field, even if its value is undefined, and for an empty condition. `name` is that of the argument. */
 export function rejectUnknown<Options>(name: string, options: Options, known: Known<NoInfer<Options>>): void {
-  const problems = problemsOf(name, options, known as Fields, true);
-  if (problems !== null) throw new TypeError(problems[0]);
+  const problem = problemOf(name, options, known as Fields);
+  if (problem !== null) throw new TypeError(problem);
 }
 
-const NONE: readonly string[] = [];
+/** As `rejectUnknown`, for a call of the client. Throws INVALID_FIELD. */
+export function checkOptions<Options>(
+  options: Options,
+  known: Known<NoInfer<Options>>,
+  name = 'options',
+): void {
+  const problem = problemOf(name, options, known as Fields);
+  if (problem !== null) throw new GearmeshError('INVALID_ARGUMENT', 'INVALID_FIELD', problem);
+}
 
-/** Returns a text for each unknown field or value; null if there is none. */
-function problemsOf(path: string, options: unknown, known: Fields, isStrict: boolean): string[] | null {
+/** Describes the first wrong field; null if there is none. */
+function problemOf(path: string, options: unknown, known: Fields): string | null {
   if (typeof options !== 'object' || options === null)
-    return [`${path || 'its options'}: expected an object with any of ${Object.keys(known).join(', ')}`];
-  let problems: string[] | null = null;
+    return `${path}: expected an object with any of ${Object.keys(known).join(', ')}`;
   for (const name of Object.keys(options)) {
     const rule = Object.hasOwn(known, name) ? known[name] : undefined;
     if (rule === true) continue;
     const value = (options as Record<string, unknown>)[name];
-    if ((value === undefined || value === null) && (rule !== undefined || !isStrict)) continue;
-    const field = path === '' ? name : `${path}.${name}`;
-    let found: string[] | null = null;
-    if (rule === undefined) found = [`${field}: unknown field${hint(name, known)}`];
-    else if (!Array.isArray(rule)) found = problemsOf(field, value, rule as Fields, isStrict);
-    else if (!rule.includes(value)) found = [`${field}: expected ${rule.join(' or ')}`];
-    if (found !== null) problems = [...(problems ?? NONE), ...found];
+    const field = `${path}.${name}`;
+    if (rule === undefined) return `${field}: unknown field${hint(name, known)}`;
+    if (rule === 'condition') {
+      if (isEmpty(value)) return `${field} has no value: omit it to select any value`;
+    } else if (value !== undefined && value !== null) {
+      if (Array.isArray(rule) && !rule.includes(value)) return `${field}: expected ${rule.join(' or ')}`;
+      const problem = Array.isArray(rule) ? null : problemOf(field, value, rule as Fields);
+      if (problem !== null) return problem;
+    }
   }
-  return problems;
+  return null;
+}
+
+function isEmpty(value: unknown): boolean {
+  if (value === undefined || value === null || value === '') return true;
+  return typeof value === 'object' && !isDate(value) && Object.keys(value).length === 0;
 }
 
 /** Returns the end of the message about an unknown name: the option that was probably meant, or else all options. */
 function hint(wrong: string, known: Fields): string {
   const names = Object.keys(known);
   const nested = Object.entries(known).flatMap(([name, rule]) =>
-    rule === true || Array.isArray(rule) ? [] : Object.keys(rule).map((inner) => `${name}.${inner}`),
+    typeof rule !== 'object' || Array.isArray(rule)
+      ? []
+      : Object.keys(rule).map((inner) => `${name}.${inner}`),
   );
   const meant = [...names, ...nested].find((path) => {
     const name = path.slice(path.indexOf('.') + 1);

@@ -104,7 +104,7 @@ export interface ClientOptions extends SecurityOptions {
    * a node. The constructor throws TypeError for an invalid address.
    */
   readonly endpoints: string | readonly string[];
-  /** Namespace of all calls. Default `default`. */
+  /** Namespace of all calls. Default: `GEARMESH_NAMESPACE`, or `default`. */
   readonly namespace?: string;
   /**
    * Number of HTTP/2 connections for submissions. With more than one, only jobs with a `key` or an option of `JobRules` keep their

@@ -3,7 +3,7 @@ import type { Client, JobInput } from '../../sdk/client/client.js';
 import { isRetryable } from '../../sdk/client/connection/status.js';
 import { INLINE_BYTES } from '../../sdk/client/submission/large.js';
 import { CLOSE_GROUP } from '../../sdk/client/submission/outbox.js';
-import { GearmeshError } from '../../shared/model/errors.js';
+import { answersOf, GearmeshError } from '../../shared/model/errors.js';
 import { jobIdOf, parseOptions, type Row, toJob } from './row.js';
 import { DUPLICATE_MEMBER, type Refusal, type Table } from './table.js';
 
@@ -168,7 +168,7 @@ class FunctionDelivery {
   /** Submits jobs that are independent of each other. */
   async #submitEach(items: readonly Item[]): Promise<void> {
     if (items.length === 0) return;
-    const results = await this.#host.client.submitMany(items.map(({ job }) => job));
+    const results = await answersOf(this.#host.client.submitMany(items.map(({ job }) => job)));
     const stale: Item[] = [];
     let outage: GearmeshError | null = null;
     for (const [i, item] of items.entries()) {
@@ -234,7 +234,7 @@ class FunctionDelivery {
       id: jobIdOf({ seconds, nonce: randomUUID() }),
     }));
     if ((await this.#errorOfList(probe))?.reason !== 'ID_TOO_OLD') return null;
-    const results = await this.#host.client.submitMany(old.map(({ job }) => job));
+    const results = await answersOf(this.#host.client.submitMany(old.map(({ job }) => job)));
     const known = new Set(old.filter((_, i) => !(results[i] instanceof GearmeshError)));
     for (const item of known) this.#accept(item);
     const stale = old.filter((item, i) => isStale(item, results[i] as GearmeshError));

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../../../src/sdk/client/index.js';
-import { expectAccepted, FUNCTION } from '../bench-cluster.js';
+import { FUNCTION } from '../bench-cluster.js';
 import type { Context } from '../context.js';
 import { kernelCounters, perJob } from '../counts.js';
 import { peakBytes, percentile, sorted } from '../gauge.js';
@@ -88,7 +88,7 @@ async function submit(client: Client, jobs: number, dueWall: (i: number) => numb
       payload: payloads[(from + i) % payloads.length]!,
       runAt: new Date(dueWall(from + i)),
     }));
-    expectAccepted(await client.submitMany(batch));
+    await client.submitMany(batch);
   }
 }
 

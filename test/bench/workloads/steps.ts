@@ -3,7 +3,7 @@ import { Worker } from '../../../src/sdk/worker/index.js';
 import { ENGINE_FLAGS } from '../../../src/server/process/engine-flags.js';
 import { NO_POSTGRES, Postgres } from '../../support/postgres.js';
 import { otherWaits } from '../applications/due.js';
-import { expectAccepted, FUNCTION, IN_FLIGHT, payload, serversCpuUs } from '../bench-cluster.js';
+import { FUNCTION, IN_FLIGHT, payload, serversCpuUs } from '../bench-cluster.js';
 import { startCluster } from '../clusters.js';
 import type { Context } from '../context.js';
 import { peakBytes, percentile } from '../gauge.js';
@@ -170,7 +170,7 @@ export async function sleepers({ report, options }: Context): Promise<void> {
     const without = await p99();
     const batch = Array.from({ length: BATCH }, () => ({ function: FUNCTION, payload }));
     for (let submitted = 0; submitted - woken < options.scale; submitted += BATCH) {
-      expectAccepted(await client.submitMany(batch));
+      await client.submitMany(batch);
       while ((await client.queues.get(FUNCTION)).waiting.normal > 2 * BATCH) await sleep(POLL_MS);
     }
     while ((await client.queues.get(FUNCTION)).running > IN_FLIGHT) await sleep(POLL_MS);

@@ -6,6 +6,7 @@ import {
   type SubmitResult,
 } from '../../../src/sdk/client/index.js';
 import { JobIdGenerator } from '../../../src/sdk/client/submission/ulid.js';
+import { answersOf } from '../../../src/shared/model/errors.js';
 import type { SeededRandom } from '../../simulator/random.js';
 import { type CredentialSource, sdkOptions } from '../security.js';
 import { Stoppable } from '../stoppable.js';
@@ -174,10 +175,10 @@ export class LoadClient {
         payload,
         ...options,
       }));
-      const results: (SubmitResult | Error)[] = await (allOrNothing
-        ? this.#client.submitMany(jobs, { allOrNothing })
-        : this.#client.submitMany(jobs)
-      ).catch((error: unknown) => left.map(() => error as Error));
+      const results = await answersOf(this.#client.submitMany(jobs, { allOrNothing })).then(
+        (answers): (SubmitResult | Error)[] => [...answers],
+        (error: unknown) => left.map(() => error as Error),
+      );
       this.#recordSubmission(left, begin, results, allOrNothing);
       left = left.filter((_, i) => isUnknown(results[i]));
       if (left.length > 0) await this.#waitBeforeRetry();

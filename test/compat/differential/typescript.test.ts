@@ -109,10 +109,10 @@ it('a worker with strictValues fails a job as release 0.4.0 did', async () => {
 });
 
 it('inserts a row of the outbox whose key is a cut text, as release 0.3.0 did', async () => {
-  const query = vi.fn(async () => {});
+  const query = vi.fn(async (_text: string, _values: unknown[]) => {});
   for (const version of ['0.3.0', PRESENT]) {
     const client = new (sdks.get(version)!.client.Client)({ endpoints: cluster.endpoints });
     await client.submitInTransaction({ query }, 'f', 1, { key: '😀'.slice(1) }).finally(() => client.close());
   }
-  expect(query.mock.calls).toEqual([query.mock.calls[0], query.mock.calls[0]]);
+  expect(query.mock.lastCall![1]).toEqual(query.mock.calls[0]![1]);
 });

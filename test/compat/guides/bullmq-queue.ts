@@ -1,5 +1,7 @@
 /** The sections "What differs" and "Queue" of the guide. */
+
 import { defineJob, GearmeshError } from '../../../src/sdk/client/index.js';
+import { answersOf } from '../../../src/shared/model/errors.js';
 import {
   type BullComparison,
   type BullSide,
@@ -157,15 +159,17 @@ export const QUEUE: readonly BullComparison[] = [
     },
   },
   {
-    rows: { '`add`, `addBulk`': 'resolves even if it rejects a job' },
+    rows: { '`add`, `addBulk`': 'stores the valid jobs' },
     theirs: 'rejects',
     ours: ['accepted', 'error'],
     bullmq: (b) =>
       outcomeOf(b.queue.addBulk([{}, { jobId: '0' }].map((opts) => ({ name: 'job', data: 'a', opts })))),
     gearmesh: async (g) =>
-      (await g.client.submitMany([{ function: g.name }, { function: g.name, key: 'k'.repeat(5_000) }])).map(
-        (one) => (one instanceof GearmeshError ? 'error' : 'accepted'),
-      ),
+      (
+        await answersOf(
+          g.client.submitMany([{ function: g.name }, { function: g.name, key: 'k'.repeat(5_000) }]),
+        )
+      ).map((one) => (one instanceof GearmeshError ? 'error' : 'accepted')),
   },
   {
     rows: { '`getJob`, `getJobState`, `getJobLogs`': 'rejects with `NOT_FOUND`' },

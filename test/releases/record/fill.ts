@@ -102,7 +102,7 @@ export async function fill(cluster: RealCluster): Promise<Filled> {
 export async function lengthenLog(client: Client): Promise<void> {
   const { metadata, payload } = PADDING;
   const jobs = Array.from({ length: PADDING_JOBS }, () => ({ function: 'padding', payload, metadata }));
-  for (const result of await client.submitMany(jobs)) if (result instanceof Error) throw result;
+  await client.submitMany(jobs);
   await client.queues.purge('padding');
 }
 

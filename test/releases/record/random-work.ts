@@ -16,6 +16,7 @@ import {
   type Limit,
   type Timing,
 } from '../../../src/sdk/client/index.js';
+import { answersOf } from '../../../src/shared/model/errors.js';
 import type { SeededRandom } from '../../simulator/random.js';
 import { declareDefaults } from '../../support/declare-defaults.js';
 import { RawGearman } from '../../support/gearman.js';
@@ -201,9 +202,7 @@ export class RandomWork {
       payload: 'in a batch',
       ...this.#options(),
     }));
-    const results = allOrNothing
-      ? await this.#client.submitMany(jobs, { allOrNothing })
-      : await this.#client.submitMany(jobs);
+    const results = await answersOf(this.#client.submitMany(jobs, { allOrNothing }));
     for (const result of results) if (!(result instanceof Error)) this.#jobs.push(result.jobId);
   }
 

@@ -29,6 +29,7 @@ export async function insertRows(
 ): Promise<void> {
   const inHours = (hours: number): Date => new Date(Date.parse(recordedAt) + hours * HOUR_MS);
   const client = new sdk.Client({ endpoints: '127.0.0.1:7730' });
+  await db.query('BEGIN');
   await client.submitInTransaction(db, 'empty');
   await client.submitInTransaction(db, 'json', { größe: [1.5, null, "it's"] }, { runAt: inHours(5) });
   await client.submitInTransaction(db, 'text', 'text', { delayMs: 9 * HOUR_MS, groupId: GROUP });
@@ -58,6 +59,7 @@ export async function insertRows(
     await client.submitInTransaction(db, 'costly', 'x', { cost: 40, retry: { atMostOnce: true } });
     await client.groups.closeInTransaction(db, GROUP);
   }
+  await db.query('COMMIT');
   await client.close();
 }
 

@@ -21,18 +21,13 @@ import type {
   Withdrawal,
 } from '../../../shared/model/access-types.js';
 import { fromTimestamp, toDuration } from '../../../shared/model/jobs/convert.js';
-import {
-  CALL_OPTIONS,
-  type Known,
-  READ_OPTIONS,
-  warnOfUnknown,
-} from '../../../shared/model/known-options.js';
+import { CALL_OPTIONS, checkOptions, type Known, READ_OPTIONS } from '../../../shared/model/known-options.js';
 import type { CallOptions, Change, ReadOptions } from '../../../shared/model/types.js';
 import { type Calls, unary } from '../connection/calls.js';
 import { allItems, toRead } from '../connection/reads.js';
 
 const PAGE_SIZE = 1_000;
-const GRANT: Known<Grant> = { principal: true, role: true, namespace: true, function: true };
+const GRANT: Known<Grant> = { principal: true, role: true, namespace: 'condition', function: 'condition' };
 
 const ROLES: readonly (readonly [Role, WireRole])[] = [
   ['viewer', WireRole.VIEWER],
@@ -71,14 +66,14 @@ export class Access {
    * the token then exists, rotate it to get a secret.
    */
   async createToken(name: string, options: CreateTokenOptions = {}): Promise<IssuedToken> {
-    warnOfUnknown('access.createToken', options, { ...CALL_OPTIONS, lifetimeMs: true });
+    checkOptions(options, { ...CALL_OPTIONS, lifetimeMs: true });
     const request = { name, lifetime: toDuration(options.lifetimeMs) };
     return fromIssued(await unary(this.#calls, AccessServiceService.createToken, request, options, 'once'));
   }
 
   /** Gives a token a new secret. The token keeps its grants. Rejects with NOT_FOUND. Not retried when the outcome is unknown. */
   async rotateToken(name: string, options: RotateTokenOptions = {}): Promise<IssuedToken> {
-    warnOfUnknown('access.rotateToken', options, { ...CALL_OPTIONS, lifetimeMs: true, overlapMs: true });
+    checkOptions(options, { ...CALL_OPTIONS, lifetimeMs: true, overlapMs: true });
     const request = {
       name,
       lifetime: toDuration(options.lifetimeMs),
@@ -88,14 +83,14 @@ export class Access {
   }
 
   /** Deletes a token and its grants, and ends its open streams. Rejects with NOT_FOUND. */
-  revokeToken(name: string, options: CallOptions = {}): Promise<Withdrawal> {
-    warnOfUnknown('access.revokeToken', options, CALL_OPTIONS);
+  async revokeToken(name: string, options: CallOptions = {}): Promise<Withdrawal> {
+    checkOptions(options, CALL_OPTIONS);
     return unary(this.#calls, AccessServiceService.revokeToken, { name }, options, 'consuming');
   }
 
   /** Returns all tokens, ascending by name. */
   async listTokens(options: ReadOptions = {}): Promise<TokenInfo[]> {
-    warnOfUnknown('access.listTokens', options, READ_OPTIONS);
+    checkOptions(options, READ_OPTIONS);
     const request = { ...toRead(options), pageSize: PAGE_SIZE };
     return allItems(
       (pageToken) =>
@@ -105,24 +100,24 @@ export class Access {
   }
 
   /** Adds a grant. `added` is false if it existed. Rejects with NOT_FOUND if the principal is an unknown token. */
-  grant(grant: Grant, options: CallOptions = {}): Promise<Change & { readonly added: boolean }> {
-    warnOfUnknown('access.grant', grant, GRANT);
-    warnOfUnknown('access.grant', options, CALL_OPTIONS);
+  async grant(grant: Grant, options: CallOptions = {}): Promise<Change & { readonly added: boolean }> {
+    checkOptions(grant, GRANT, 'grant');
+    checkOptions(options, CALL_OPTIONS);
     const request = { grant: this.#toGrant(grant) };
     return unary(this.#calls, AccessServiceService.grant, request, options, 'repeatable');
   }
 
   /** Removes the grant with exactly these patterns, and ends the streams that depend on it. Rejects with NOT_FOUND. */
-  ungrant(grant: Grant | GrantInfo, options: CallOptions = {}): Promise<Withdrawal> {
-    warnOfUnknown('access.ungrant', grant, GRANT);
-    warnOfUnknown('access.ungrant', options, CALL_OPTIONS);
+  async ungrant(grant: Grant | GrantInfo, options: CallOptions = {}): Promise<Withdrawal> {
+    checkOptions(grant, GRANT, 'grant');
+    checkOptions(options, CALL_OPTIONS);
     const request = { grant: this.#toGrant(grant) };
     return unary(this.#calls, AccessServiceService.ungrant, request, options, 'consuming');
   }
 
   /** Returns the grants of all namespaces, ascending by principal, role, namespace and function. */
   async listGrants(options: ListGrantsOptions = {}): Promise<GrantInfo[]> {
-    warnOfUnknown('access.listGrants', options, { ...READ_OPTIONS, principal: true });
+    checkOptions(options, { ...READ_OPTIONS, principal: 'condition' });
     const request = { ...toRead(options), pageSize: PAGE_SIZE, principal: options.principal ?? '' };
     return allItems(
       (pageToken) =>
@@ -132,14 +127,14 @@ export class Access {
   }
 
   /** Sets whether nodes that run with `--insecure` reject unauthorised calls too. */
-  setEnforced(enforced: boolean, options: CallOptions = {}): Promise<Change> {
-    warnOfUnknown('access.setEnforced', options, CALL_OPTIONS);
+  async setEnforced(enforced: boolean, options: CallOptions = {}): Promise<Change> {
+    checkOptions(options, CALL_OPTIONS);
     return unary(this.#calls, AccessServiceService.setEnforced, { enforced }, options, 'repeatable');
   }
 
   /** Returns the identity and the grants of this client. Needs no role. */
   async whoAmI(options: CallOptions = {}): Promise<CallerInfo> {
-    warnOfUnknown('access.whoAmI', options, CALL_OPTIONS);
+    checkOptions(options, CALL_OPTIONS);
     const caller = await unary(this.#calls, AccessServiceService.whoAmI, {}, options, 'read');
     return {
       ...caller,
@@ -151,7 +146,7 @@ export class Access {
 
   /** Iterates over the stored audit records, oldest first. Pages are fetched on demand; `timeoutMs` applies to each page. */
   async *listAudit(options: ListAuditOptions = {}): AsyncGenerator<AuditRecord, void, undefined> {
-    warnOfUnknown('access.listAudit', options, { ...READ_OPTIONS, after: true, pageSize: true });
+    checkOptions(options, { ...READ_OPTIONS, after: true, pageSize: true });
     let { after = 0 } = options;
     for (;;) {
       const request = { ...toRead(options), pageSize: options.pageSize ?? PAGE_SIZE, after };

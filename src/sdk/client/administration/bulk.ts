@@ -96,16 +96,6 @@ function toRequest(
     options,
     action === JobAction.CANCEL ? BULK_CANCEL_OPTIONS : BULK_OPTIONS,
   );
-  // A variable without a value must not widen the selection.
-  for (const [name, value] of Object.entries(filter)) {
-    const isEmpty =
-      typeof value === 'object' && !(value instanceof Date) && Object.keys(value ?? {}).length === 0;
-    if (value === undefined || isEmpty)
-      throw new TypeError(`filter.${name} has no value: omit it to select any value`);
-  }
-  // It would select all jobs, not the acknowledged ones.
-  if ((filter.unacknowledged ?? true) !== true)
-    throw new TypeError('filter.unacknowledged: expected true, or omit it');
   const { dryRun = false, asOf = '', reason = '', graceMs } = options;
   if (typeof dryRun !== 'boolean') throw new TypeError('options.dryRun: expected true or false');
   return { namespace, action, filter: toFilter(filter), reason, grace: toDuration(graceMs), dryRun, asOf };

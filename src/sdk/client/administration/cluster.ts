@@ -5,7 +5,7 @@ import {
 } from '../../../../proto/gen/gearmesh/v1/cluster.js';
 import { AbortedError, GearmeshError, timedOut } from '../../../shared/model/errors.js';
 import { fromCluster, fromTimestamp } from '../../../shared/model/jobs/convert.js';
-import { CALL_OPTIONS, READ_OPTIONS, warnOfUnknown } from '../../../shared/model/known-options.js';
+import { CALL_OPTIONS, checkOptions, READ_OPTIONS } from '../../../shared/model/known-options.js';
 import type { CallOptions, ClusterInfo, ReadOptions, RecoveryInfo } from '../../../shared/model/types.js';
 import { type Calls, callOnce, serverStream, unary } from '../connection/calls.js';
 import { Delivery } from '../connection/delivery.js';
@@ -55,7 +55,7 @@ export class Cluster {
 
   /** Returns the state of the cluster as seen by one node. With `consistency: 'eventual'` this works without a leader. */
   async get(options: ReadOptions = {}): Promise<ClusterInfo> {
-    warnOfUnknown('cluster.get', options, READ_OPTIONS);
+    checkOptions(options, READ_OPTIONS);
     const request = toRead(options);
     return fromCluster(await unary(this.#calls, ClusterServiceService.getCluster, request, options, 'read'));
   }
@@ -64,17 +64,17 @@ export class Cluster {
    * Transfers leadership to another node. If `node` is '', the leader chooses its successor. Not retried when the outcome is
    * unknown.
    */
-  transferLeadership(
+  async transferLeadership(
     node = '',
     options: CallOptions = {},
   ): Promise<{ readonly leader: string; readonly term: number; readonly revision: string }> {
-    warnOfUnknown('cluster.transferLeadership', options, CALL_OPTIONS);
+    checkOptions(options, CALL_OPTIONS);
     return unary(this.#calls, ClusterServiceService.transferLeadership, { node }, options, 'once');
   }
 
   /** Returns the settings that all nodes share. Nodes of an older version omit the settings that they do not support. */
   async getSettings(options: ReadOptions = {}): Promise<ClusterSettings> {
-    warnOfUnknown('cluster.getSettings', options, READ_OPTIONS);
+    checkOptions(options, READ_OPTIONS);
     const request = toRead(options);
     const method = ClusterServiceService.getSettings;
     const { settings } = await unary(this.#calls, method, request, options, 'read');
@@ -83,13 +83,13 @@ export class Cluster {
 
   /**
    * Changes the given settings on all nodes. Rejects with INVALID_FIELD if a value is invalid, and with WRONG_STATE
-   * if a setting needs a higher feature level; then nothing is changed. Throws RangeError for an unknown setting.
+   * if a setting needs a higher feature level; then nothing is changed. Rejects with RangeError for an unknown setting.
    */
-  changeSettings(
+  async changeSettings(
     changes: ClusterSettings,
     options: CallOptions = {},
   ): Promise<{ readonly revision: string }> {
-    warnOfUnknown('cluster.changeSettings', options, CALL_OPTIONS);
+    checkOptions(options, CALL_OPTIONS);
     const request = { settings: toSettings(changes) };
     return unary(this.#calls, ClusterServiceService.changeSettings, request, options, 'repeatable');
   }
@@ -99,10 +99,10 @@ export class Cluster {
    * undone: older versions can no longer read the data. Rejects with WRONG_STATE if a member does not support the
    * next level.
    */
-  raiseFeatureLevel(
+  async raiseFeatureLevel(
     options: CallOptions = {},
   ): Promise<{ readonly featureLevel: number; readonly revision: string }> {
-    warnOfUnknown('cluster.raiseFeatureLevel', options, CALL_OPTIONS);
+    checkOptions(options, CALL_OPTIONS);
     return unary(this.#calls, ClusterServiceService.raiseFeatureLevel, {}, options, 'repeatable');
   }
 
@@ -110,8 +110,8 @@ export class Cluster {
    * Makes each node remove the bytes of the jobs that were deleted before this call from its files. Resolves at once: a node of `get`
    * is done when the `index` of its `erasure` has reached the returned one. Needs feature level 10.
    */
-  requestErasure(options: CallOptions = {}): Promise<{ readonly index: number }> {
-    warnOfUnknown('cluster.requestErasure', options, CALL_OPTIONS);
+  async requestErasure(options: CallOptions = {}): Promise<{ readonly index: number }> {
+    checkOptions(options, CALL_OPTIONS);
     return unaryOfLevel10(this.#calls, ClusterServiceService.requestErasure, {}, options, 'repeatable');
   }
 
@@ -120,7 +120,7 @@ export class Cluster {
    * nothing unless `confirm` is true. Any node accepts the call. Not retried.
    */
   async recover(node: string, options: RecoverOptions = {}): Promise<RecoveryInfo> {
-    warnOfUnknown('cluster.recover', options, { ...CALL_OPTIONS, confirm: true, tokens: true });
+    checkOptions(options, { ...CALL_OPTIONS, confirm: true, tokens: ['keep', 'drop'] });
     const { signal, timeoutMs, confirm = false, tokens } = options;
     const [keepTokens, dropTokens] = [tokens === 'keep', tokens === 'drop'];
     const method = ClusterServiceService.recoverNode;
@@ -146,7 +146,7 @@ export class Cluster {
    * change. Not retried.
    */
   replace(node: string, options: ReplaceOptions = {}): Promise<{ readonly revision: string }> {
-    return this.#changeNodes('replace', ClusterServiceService.replaceNode, { node }, options);
+    return this.#changeNodes(ClusterServiceService.replaceNode, { node }, options);
   }
 
   /**
@@ -154,26 +154,25 @@ export class Cluster {
    * odd. Not retried.
    */
   add(nodes: readonly string[], options: ReplaceOptions = {}): Promise<{ readonly revision: string }> {
-    return this.#changeNodes('add', ClusterServiceService.addNodes, { nodes: [...nodes] }, options);
+    return this.#changeNodes(ClusterServiceService.addNodes, { nodes: [...nodes] }, options);
   }
 
   /** Removes nodes. Resolves when they have handed over their work. Rejects with WRONG_STATE if no majority would remain. Not retried. */
   remove(nodes: readonly string[], options: ReplaceOptions = {}): Promise<{ readonly revision: string }> {
-    return this.#changeNodes('remove', ClusterServiceService.removeNodes, { nodes: [...nodes] }, options);
+    return this.#changeNodes(ClusterServiceService.removeNodes, { nodes: [...nodes] }, options);
   }
 
   /** Makes a learner a voter, even if the number of voters becomes even. Not retried. */
   promote(node: string, options: ReplaceOptions = {}): Promise<{ readonly revision: string }> {
-    return this.#changeNodes('promote', ClusterServiceService.promoteNode, { node }, options);
+    return this.#changeNodes(ClusterServiceService.promoteNode, { node }, options);
   }
 
   async #changeNodes<Request>(
-    name: string,
     method: MethodDefinition<Request, ReplaceNodeProgress>,
     request: Request,
     options: ReplaceOptions,
   ): Promise<{ readonly revision: string }> {
-    warnOfUnknown(`cluster.${name}`, options, { ...CALL_OPTIONS, onProgress: true });
+    checkOptions(options, { ...CALL_OPTIONS, onProgress: true });
     const { cursor, timeoutMs } = this.#calls;
     const until = performance.now() + (options.timeoutMs ?? timeoutMs);
     await cursor.pool.updateCredentials();

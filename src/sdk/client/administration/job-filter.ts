@@ -5,7 +5,7 @@ import { requiredText } from '../../../shared/model/jobs/job-rules.js';
 import type { Known } from '../../../shared/model/known-options.js';
 import type { JobState } from '../../../shared/model/types.js';
 
-/** Selects the jobs that meet all conditions. */
+/** Selects the jobs that meet all conditions. A condition without a value, such as `undefined`, `''` or `[]`, is rejected: omit it. */
 export interface JobFilter {
   readonly function?: string;
   /** The job has one of these states. */
@@ -31,18 +31,18 @@ export interface JobFilter {
 }
 
 export const JOB_FILTER: Known<JobFilter> = {
-  function: true,
-  states: true,
-  uniqueKey: true,
-  key: true,
-  scheduleId: true,
-  groupId: true,
-  errorCode: true,
-  errorSignature: true,
-  metadata: true,
-  since: true,
-  until: true,
-  unacknowledged: true,
+  function: 'condition',
+  states: 'condition',
+  uniqueKey: 'condition',
+  key: 'condition',
+  scheduleId: 'condition',
+  groupId: 'condition',
+  errorCode: 'condition',
+  errorSignature: 'condition',
+  metadata: 'condition',
+  since: 'condition',
+  until: 'condition',
+  unacknowledged: 'condition',
 };
 
 /** True if the filter has a condition that nodes of releases 0.1.0 and 0.2.0 do not have. */
@@ -66,6 +66,9 @@ export function toFilter(filter: JobFilter): Complete<WireFilter> {
   const isRecord = Object.prototype.toString.call(metadata) === '[object Object]';
   if (!isRecord || Object.values(metadata).some((value) => typeof value !== 'string'))
     throw new TypeError('metadata: expected an object whose values are strings');
+  // It would select all jobs, not the acknowledged ones.
+  if ((filter.unacknowledged ?? true) !== true)
+    throw new TypeError('unacknowledged: expected true, or omit it');
   return {
     function: filter.function,
     states: (filter.states ?? []).map(toState),

@@ -4,6 +4,7 @@ import { functionName, type JobDefinition } from '../../../shared/model/jobs/def
 import { requiredText } from '../../../shared/model/jobs/job-rules.js';
 import {
   CALL_OPTIONS,
+  checkOptions,
   type Known,
   READ_OPTIONS,
   rejectUnknown,
@@ -80,7 +81,7 @@ export class Limits {
 
   /** Returns the limits of the namespace, each with those of its functions that the caller may see. */
   async list(options: ReadOptions = {}): Promise<(SharedLimitInfo & { readonly functions: string[] })[]> {
-    converted(() => rejectUnknown('options', options, READ_OPTIONS));
+    checkOptions(options, READ_OPTIONS);
     const limits = new Map<string, SharedLimitInfo & { functions: string[] }>();
     for (const { function: fn, sharedLimit: limit } of await new Queues(this.#calls, this.#namespace).list(
       options,

@@ -18,10 +18,10 @@ import { functionName, type JobDefinition } from '../../../shared/model/jobs/def
 import { fromLimit, fromQueue } from '../../../shared/model/jobs/queue-convert.js';
 import {
   CALL_OPTIONS,
+  checkOptions,
   type Known,
   READ_OPTIONS,
   rejectUnknown,
-  warnOfUnknown,
 } from '../../../shared/model/known-options.js';
 import type { FlowLimits, JobsMax, KeyChanges, KeyInfo, Limit } from '../../../shared/model/limit-types.js';
 import type {
@@ -73,7 +73,7 @@ export class Queues {
 
   /** Returns all queues, sorted by namespace and function. */
   async list(options: ListQueuesOptions = {}): Promise<QueueInfo[]> {
-    warnOfUnknown('queues.list', options, { ...READ_OPTIONS, allNamespaces: true });
+    checkOptions(options, { ...READ_OPTIONS, allNamespaces: true });
     const request = {
       namespace: options.allNamespaces ? '' : this.#namespace,
       allNamespaces: options.allNamespaces ?? false,
@@ -92,30 +92,30 @@ export class Queues {
    * dropped.
    */
   async get(fn: string | JobDefinition, options: ReadOptions = {}): Promise<QueueInfo> {
-    warnOfUnknown('queues.get', options, READ_OPTIONS);
+    checkOptions(options, READ_OPTIONS);
     const request = { namespace: this.#namespace, function: functionName(fn), ...toRead(options) };
     return fromQueue(await unary(this.#calls, QueueServiceService.getQueue, request, options, 'read'));
   }
 
   /** Pauses a queue: no further jobs are started. Running jobs continue, and new jobs are accepted. */
-  pause(fn: string | JobDefinition, options: CallOptions = {}): Promise<Change> {
-    warnOfUnknown('queues.pause', options, CALL_OPTIONS);
+  async pause(fn: string | JobDefinition, options: CallOptions = {}): Promise<Change> {
+    checkOptions(options, CALL_OPTIONS);
     const request = { namespace: this.#namespace, function: functionName(fn) };
     return unary(this.#calls, QueueServiceService.pauseQueue, request, options, 'repeatable');
   }
 
   /** Resumes a paused queue. Rejects with WRONG_STATE between `pauseAll` and `resumeAll`. */
-  resume(fn: string | JobDefinition, options: CallOptions = {}): Promise<Change> {
-    warnOfUnknown('queues.resume', options, CALL_OPTIONS);
+  async resume(fn: string | JobDefinition, options: CallOptions = {}): Promise<Change> {
+    checkOptions(options, CALL_OPTIONS);
     const request = { namespace: this.#namespace, function: functionName(fn) };
     return unary(this.#calls, QueueServiceService.resumeQueue, request, options, 'repeatable');
   }
 
   /** Pauses the queues of the namespace that are not paused, and each new one until `resumeAll`. Resolves as `resumeRestored` does. */
-  pauseAll(
+  async pauseAll(
     options: CallOptions = {},
   ): Promise<Change & { readonly queues: number; readonly isExact: boolean }> {
-    warnOfUnknown('queues.pauseAll', options, CALL_OPTIONS);
+    checkOptions(options, CALL_OPTIONS);
     return countingUnary(
       this.#calls,
       QueueServiceService.pauseAllQueues,
@@ -125,10 +125,10 @@ export class Queues {
   }
 
   /** Resumes the queues that `pauseAll` has paused. A queue that `pause` has paused stays paused. */
-  resumeAll(
+  async resumeAll(
     options: CallOptions = {},
   ): Promise<Change & { readonly queues: number; readonly isExact: boolean }> {
-    warnOfUnknown('queues.resumeAll', options, CALL_OPTIONS);
+    checkOptions(options, CALL_OPTIONS);
     return countingUnary(
       this.#calls,
       QueueServiceService.resumeAllQueues,
@@ -141,24 +141,26 @@ export class Queues {
    * Resumes the queues that a restore from a backup has paused, in all namespaces, and resolves with their number. A queue that
    * `pause` has paused stays paused. Needs the role `admin`. `isExact` is as for `purge`.
    */
-  resumeRestored(
+  async resumeRestored(
     options: CallOptions = {},
   ): Promise<Change & { readonly queues: number; readonly isExact: boolean }> {
-    warnOfUnknown('queues.resumeRestored', options, CALL_OPTIONS);
+    checkOptions(options, CALL_OPTIONS);
     return countingUnary(this.#calls, QueueServiceService.resumeRestored, {}, options);
   }
 
   /**
    * Deletes the jobs in the given states; the state `running` is not allowed. Resolves with the number of deleted jobs. Large
    * queues are emptied in the background. If the call was retried after a lost connection, `isExact` is false: the number covers
-   * only the jobs that the last try found. Throws RangeError for an unknown state.
+   * only the jobs that the last try found. Rejects with RangeError for an unknown state.
    */
-  purge(
+  async purge(
     fn: string | JobDefinition,
     states: readonly JobState[] = ['scheduled', 'queued'],
     options: CallOptions = {},
   ): Promise<Change & { readonly jobs: number; readonly isExact: boolean }> {
-    warnOfUnknown('queues.purge', options, CALL_OPTIONS);
+    checkOptions(options, CALL_OPTIONS);
+    if (states.length === 0)
+      throw invalidValue(new RangeError('states: name at least one state, or omit the list'));
     const request = { namespace: this.#namespace, function: functionName(fn), states: states.map(toState) };
     return countingUnary(this.#calls, QueueServiceService.purgeQueue, request, options);
   }
@@ -175,22 +177,17 @@ export class Queues {
     limits: FlowLimits & JobsMax,
     options: CallOptions = {},
   ): Promise<Change> {
-    warnOfUnknown('queues.limit', options, CALL_OPTIONS);
+    checkOptions(options, CALL_OPTIONS);
+    checkOptions(limits, LIMITS, 'limits');
     const names = (fields: object): boolean => Object.keys(fields).some((field) => field in limits);
     const namesJobsMax = names(JOBS_MAX) || Object.keys(limits).length === 0;
-    if (namesJobsMax && !names(FLOW)) {
-      warnOfUnknown('queues.limit', limits, LIMITS);
-      return this.#limitJobs(fn, limits, options);
-    }
-    const flow = converted(() => {
-      rejectUnknown('limits', limits, LIMITS);
-      return {
-        all: toLimit('all', limits.all),
-        perKey: toLimit('perKey', limits.perKey),
-        ordered: toSwitch('ordered', limits.ordered),
-        stopAfterFailure: toSwitch('stopAfterFailure', limits.stopAfterFailure),
-      };
-    });
+    if (namesJobsMax && !names(FLOW)) return this.#limitJobs(fn, limits, options);
+    const flow = converted(() => ({
+      all: toLimit('all', limits.all),
+      perKey: toLimit('perKey', limits.perKey),
+      ordered: toSwitch('ordered', limits.ordered),
+      stopAfterFailure: toSwitch('stopAfterFailure', limits.stopAfterFailure),
+    }));
     const request = { namespace: this.#namespace, function: functionName(fn), flow };
     const jobsMax = { ...limits };
     const change = await unaryOfLevel4(
@@ -218,7 +215,7 @@ export class Queues {
     changes: KeyChanges,
     options: CallOptions = {},
   ): Promise<Change> {
-    warnOfUnknown('queues.limitKey', options, CALL_OPTIONS);
+    checkOptions(options, CALL_OPTIONS);
     const request = converted(() => {
       rejectUnknown('changes', changes, { limit: true, weight: true, pauseMs: true });
       return {
@@ -270,7 +267,7 @@ export class Queues {
 
   /** Removes the defaults that release 0.8.0 or the RPC DeclareQueueDefaults has declared for a function. */
   async undeclareDefaults(fn: string | JobDefinition, options: CallOptions = {}): Promise<Change> {
-    converted(() => rejectUnknown('options', options, CALL_OPTIONS));
+    checkOptions(options, CALL_OPTIONS);
     const request = { namespace: this.#namespace, function: functionName(fn), defaults: undefined };
     const method = QueueServiceService.declareQueueDefaults;
     const { revision } = await unaryOfLevel10(this.#calls, method, request, options, 'repeatable');
@@ -282,13 +279,13 @@ export class Queues {
    * with NOT_FOUND if the function has no queue.
    */
   keys(fn: string | JobDefinition, options: ListKeysOptions = {}): AsyncGenerator<KeyInfo, void, undefined> {
-    warnOfUnknown('queues.keys', options, { ...READ_OPTIONS, order: true, pageSize: true });
+    checkOptions(options, { ...READ_OPTIONS, order: true, pageSize: true });
     return this.#keys(fn, '', options);
   }
 
   /** Returns one key, with default values if it is not in use. Rejects with NOT_FOUND if the function has no queue. */
   async getKey(fn: string | JobDefinition, key: string, options: ReadOptions = {}): Promise<KeyInfo> {
-    warnOfUnknown('queues.getKey', options, READ_OPTIONS);
+    checkOptions(options, READ_OPTIONS);
     if (!key) throw invalidValue(new RangeError('key: must not be empty'));
     return (await this.#keys(fn, key, options).next()).value as KeyInfo;
   }
@@ -348,8 +345,11 @@ export class Queues {
    * WRONG_STATE if the function has a worker or an unfinished job. If the call was retried after a lost connection,
    * it may reject with NOT_FOUND although the queue was deleted.
    */
-  drop(fn: string | JobDefinition, options: CallOptions = {}): Promise<Change & { readonly jobs: number }> {
-    warnOfUnknown('queues.drop', options, CALL_OPTIONS);
+  async drop(
+    fn: string | JobDefinition,
+    options: CallOptions = {},
+  ): Promise<Change & { readonly jobs: number }> {
+    checkOptions(options, CALL_OPTIONS);
     const request = { namespace: this.#namespace, function: functionName(fn) };
     return unary(this.#calls, QueueServiceService.dropQueue, request, options, 'consuming');
   }

@@ -4,7 +4,7 @@ import { converted } from '../../../shared/model/jobs/convert.js';
 import { functionName, type JobDefinition } from '../../../shared/model/jobs/definition.js';
 import { requiredText } from '../../../shared/model/jobs/job-rules.js';
 import { writeJson } from '../../../shared/model/jobs/schema.js';
-import { CALL_OPTIONS, rejectUnknown } from '../../../shared/model/known-options.js';
+import { CALL_OPTIONS, checkOptions, rejectUnknown } from '../../../shared/model/known-options.js';
 import type { SendOrStartResult, SignalResult } from '../../../shared/model/step-types.js';
 import type { CallOptions } from '../../../shared/model/types.js';
 import type { Calls } from '../connection/calls.js';
@@ -54,7 +54,7 @@ export async function sendSignal(
   options: CallOptions,
   isStrict: boolean,
 ): Promise<SignalResult> {
-  converted(() => rejectUnknown('options', options, CALL_OPTIONS));
+  checkOptions(options, CALL_OPTIONS);
   return unaryOfLevel6(
     calls,
     JobServiceService.signalJob,

@@ -3,7 +3,6 @@ import { readFileSync } from 'node:fs';
 import { decodeText } from '../../../shared/common/decode-text.js';
 import type { SecurityOptions } from '../../../shared/model/security-options.js';
 import type { ClientOptions } from '../../../shared/model/types.js';
-import { warnOnce } from '../../../shared/model/warnings.js';
 import { addressProblem, isLoopback } from './addresses.js';
 import { type GivenFile, tlsInFiles, tokenInFile, tokenInText } from './credential-files.js';
 
@@ -13,7 +12,7 @@ type Environment = Readonly<Record<string, string | undefined>>;
 const DEFAULT_ENDPOINT = '127.0.0.1:7730';
 
 /**
- * Completes options that have no `endpoints`. Other options are returned unchanged: the credentials in the environment may belong to
+ * Completes the options. Those with `endpoints` get only the namespace: the credentials in the environment may belong to
  * another cluster. Throws TypeError with the name of an invalid variable.
  */
 export function withEnvironment<Options extends Partial<Connection>>(
@@ -22,17 +21,11 @@ export function withEnvironment<Options extends Partial<Connection>>(
 ): Options & Connection {
   if (typeof options !== 'object' || options === null)
     throw new TypeError("options: expected an object, e.g. { endpoints: '127.0.0.1:7730' }");
+  const namespace = options.namespace ?? environment.GEARMESH_NAMESPACE;
   if ('endpoints' in options) {
     if (options.endpoints === undefined)
       throw new TypeError('endpoints: is undefined; omit the option to use GEARMESH_ENDPOINT');
-    const ignored = environment.GEARMESH_NAMESPACE;
-    if (options.namespace === undefined && ignored && ignored !== 'default')
-      warnOnce(
-        `GEARMESH_NAMESPACE=${ignored} is ignored because the code passes endpoints, so the namespace is "default": ` +
-          'pass namespace too, or replace endpoints by GEARMESH_ENDPOINT',
-        'GEARMESH_NAMESPACE_IGNORED',
-      );
-    return options as Options & Connection;
+    return { ...options, namespace } as Options & Connection;
   }
   const endpoints = endpointsOf(environment);
   const tls = options.tls ?? (options.credentials === undefined ? tlsOf(environment) : undefined);
@@ -44,13 +37,7 @@ export function withEnvironment<Options extends Partial<Connection>>(
     throw new TypeError(
       `a token is not sent to ${remote} without TLS: set GEARMESH_TLS_CA to a file or to "system"`,
     );
-  return {
-    ...options,
-    endpoints,
-    tls,
-    token,
-    namespace: options.namespace ?? environment.GEARMESH_NAMESPACE,
-  };
+  return { ...options, endpoints, tls, token, namespace };
 }
 
 function endpointsOf({ GEARMESH_ENDPOINT = '' }: Environment): string[] {

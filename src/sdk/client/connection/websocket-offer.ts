@@ -1,7 +1,7 @@
 /** Decides whether the streams of a connection may use WebSockets. */
 import type { Socket } from 'node:net';
 import { OFFER } from '../../../shared/common/stream-protocol.js';
-import { TRANSPORTS, warnOfUnknown } from '../../../shared/model/known-options.js';
+import { TRANSPORTS } from '../../../shared/model/known-options.js';
 import type { ClientOptions } from '../../../shared/model/types.js';
 import { sessionOf } from './http2-session.js';
 
@@ -14,11 +14,10 @@ const HONOURED = new Set([
 ]);
 
 function defaultTransport(): ClientOptions['transport'] {
-  const GEARMESH_TRANSPORT = (process.env.GEARMESH_TRANSPORT?.trim().toLowerCase() || 'auto') as
-    | 'auto'
-    | 'grpc';
-  warnOfUnknown('the SDK', { GEARMESH_TRANSPORT }, { GEARMESH_TRANSPORT: TRANSPORTS });
-  return GEARMESH_TRANSPORT;
+  const name = process.env.GEARMESH_TRANSPORT?.trim().toLowerCase() || 'auto';
+  const transport = TRANSPORTS.find((known) => known === name);
+  if (transport === undefined) throw new TypeError(`GEARMESH_TRANSPORT: expected ${TRANSPORTS.join(' or ')}`);
+  return transport;
 }
 
 /** Credentials of grpc-js can add headers. Bun and Deno have their own implementations of WebSockets or of their handshake. */

@@ -43,9 +43,9 @@ const GROUP_OPTIONS: Known<GroupOptions> = {
 };
 const LIST_OPTIONS: Known<ListGroupsOptions> = {
   ...READ_OPTIONS,
-  states: true,
-  name: true,
-  parentId: true,
+  states: 'condition',
+  name: 'condition',
+  parentId: 'condition',
   pageSize: true,
 };
 /** Range of the pause between two reads of `watch`, milliseconds. */

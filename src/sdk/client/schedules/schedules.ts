@@ -10,23 +10,17 @@ import {
   toCount,
   toTimestamp,
 } from '../../../shared/model/jobs/convert.js';
-import {
-  isDefinition,
-  type JobDefinition,
-  type PayloadAnd,
-  type WithInput,
-} from '../../../shared/model/jobs/definition.js';
+import type { JobDefinition, PayloadAnd, WithInput } from '../../../shared/model/jobs/definition.js';
 import { rejectRules } from '../../../shared/model/jobs/job-rules.js';
 import { templateOf } from '../../../shared/model/jobs/prepare.js';
 import {
   CALL_OPTIONS,
+  checkOptions,
   type Known,
   READ_OPTIONS,
-  RETRY_OPTIONS,
   rejectUnknown,
   TEMPLATE_OPTIONS,
   VIEWS,
-  warnOfUnknown,
 } from '../../../shared/model/known-options.js';
 import type { PayloadInput } from '../../../shared/model/payload.js';
 import {
@@ -174,9 +168,8 @@ export class Schedules {
     converted(() => rejectRules(options));
     const timing = isTiming(times) ? converted(() => toTiming(times)) : undefined;
     if (timing !== undefined) converted(() => rejectTimingFields(options));
-    if (isDefinition(fn)) converted(() => rejectUnknown('options', options, CREATE_OPTIONS));
-    else warnOfUnknown('schedules.create', options, CREATE_OPTIONS);
-    if (!isTiming(times)) warnOfUnknown('schedules.create', times, CALENDAR);
+    checkOptions(options, CREATE_OPTIONS);
+    if (!isTiming(times)) checkOptions(times, CALENDAR, 'calendar');
     const calendar = toCalendar(isTiming(times) ? CALENDAR_OF_TIMING : times);
     const job = await templateOf(fn, payload, rest, 'schedule', this.#strictValues);
     if (timing !== undefined || paused || job.key !== undefined)
@@ -196,9 +189,8 @@ export class Schedules {
    * await client.schedules.update(scheduleId, { timing: { cron: '0 3 * * MON-FRI' } });
    */
   async update(scheduleId: string, changes: ScheduleChanges, options: CallOptions = {}): Promise<Change> {
-    warnOfUnknown('schedules.update', options, CALL_OPTIONS);
+    checkOptions(options, CALL_OPTIONS);
     const own = converted(() => ownChanges(changes, this.#strictValues));
-    warnOfUnknown('schedules.update', { retry: own.job?.retry }, { retry: RETRY_OPTIONS });
     const read = (): Promise<WireSchedule> => this.#read(scheduleId, { ...options, view: 'full' });
     let schedule = await read();
     for (let tries = 1; ; tries++) {
@@ -219,14 +211,14 @@ export class Schedules {
   }
 
   /** Stops the submissions of a schedule, and ends its backfills. Jobs that exist are not affected. */
-  pause(scheduleId: string, options: CallOptions = {}): Promise<Change> {
-    warnOfUnknown('schedules.pause', options, CALL_OPTIONS);
+  async pause(scheduleId: string, options: CallOptions = {}): Promise<Change> {
+    checkOptions(options, CALL_OPTIONS);
     return this.#change(ScheduleServiceService.pauseSchedule, { scheduleId }, options);
   }
 
   /** Continues a paused schedule with its next time. Times during the pause get no job; `backfill` can create those. */
-  resume(scheduleId: string, options: CallOptions = {}): Promise<Change> {
-    warnOfUnknown('schedules.resume', options, CALL_OPTIONS);
+  async resume(scheduleId: string, options: CallOptions = {}): Promise<Change> {
+    checkOptions(options, CALL_OPTIONS);
     return this.#change(ScheduleServiceService.resumeSchedule, { scheduleId }, options);
   }
 
@@ -235,7 +227,7 @@ export class Schedules {
    * schedule has not ended.
    */
   async trigger(scheduleId: string, options: ScheduleRunOptions = {}): Promise<TriggerResult> {
-    warnOfUnknown('schedules.trigger', options, RUN_OPTIONS);
+    checkOptions(options, RUN_OPTIONS);
     const made = await this.#change(ScheduleServiceService.triggerSchedule, { scheduleId }, options);
     return { ...made, disposition: fromDisposition(made.disposition) };
   }
@@ -249,8 +241,8 @@ export class Schedules {
     period: { readonly from: Date; readonly to?: Date },
     options: ScheduleRunOptions = {},
   ): Promise<Change & { readonly count: number }> {
-    warnOfUnknown('schedules.backfill', period, { from: true, to: true });
-    warnOfUnknown('schedules.backfill', options, RUN_OPTIONS);
+    checkOptions(period, { from: true, to: true }, 'period');
+    checkOptions(options, RUN_OPTIONS);
     const bounds = converted(() => ({
       startAt: toTimestamp('from', period.from),
       endAt: toTimestamp('to', period.to),
@@ -260,7 +252,7 @@ export class Schedules {
 
   /** Returns the next times of a timing, or of the schedule with the given id. Changes nothing. */
   async preview(of: Timing | string, options: PreviewOptions = {}): Promise<ScheduleTime[]> {
-    warnOfUnknown('schedules.preview', options, { ...CALL_OPTIONS, after: true, count: true });
+    checkOptions(options, { ...CALL_OPTIONS, after: true, count: true });
     const request = converted(() => ({
       namespace: this.#namespace,
       scheduleId: typeof of === 'string' ? of : '',
@@ -280,10 +272,10 @@ export class Schedules {
 
   /** Iterates over schedules, oldest first. Pages are fetched on demand; `timeoutMs` applies to each page. */
   async *list(options: ListSchedulesOptions = {}): AsyncGenerator<ScheduleInfo, void, undefined> {
-    warnOfUnknown('schedules.list', options, {
+    checkOptions(options, {
       ...GET_OPTIONS,
       allNamespaces: true,
-      set: true,
+      set: 'condition',
       pageSize: true,
     });
     const { set = '' } = options;
@@ -304,13 +296,13 @@ export class Schedules {
 
   /** Returns a schedule. Rejects with NOT_FOUND. */
   async get(scheduleId: string, options: GetScheduleOptions = {}): Promise<ScheduleInfo> {
-    warnOfUnknown('schedules.get', options, GET_OPTIONS);
+    checkOptions(options, GET_OPTIONS);
     return fromSchedule(await this.#read(scheduleId, options));
   }
 
   /** Deletes a schedule. Jobs that it has submitted are not affected. Rejects with NOT_FOUND. */
-  delete(scheduleId: string, options: CallOptions = {}): Promise<Change> {
-    warnOfUnknown('schedules.delete', options, CALL_OPTIONS);
+  async delete(scheduleId: string, options: CallOptions = {}): Promise<Change> {
+    checkOptions(options, CALL_OPTIONS);
     const request = { namespace: this.#namespace, scheduleId };
     return unary(this.#calls, ScheduleServiceService.deleteSchedule, request, options, 'consuming');
   }

@@ -2,9 +2,11 @@ import type { JobSpec } from '../../../../proto/gen/gearmesh/v1/job.js';
 import { exposeBytes } from '../../../shared/common/free-bytes.js';
 import { GearmeshError } from '../../../shared/model/errors.js';
 import { converted, copyMetadata } from '../../../shared/model/jobs/convert.js';
-import { warnOnce } from '../../../shared/model/warnings.js';
 
-/** A job on its way to the cluster, as middleware sees it. Middleware may change `metadata` and `traceparent` before `next`. */
+/**
+ * A job on its way to the cluster, as middleware sees it. Middleware may change `metadata` and `traceparent` before `next`. After any
+ * other assignment, the submission fails with INVALID_FIELD.
+ */
 export interface Submission {
   /** Namespace of the client, e.g. `default`. */
   readonly namespace: string;
@@ -53,11 +55,11 @@ export async function throughChain<A extends Answer>(
   const pass = async (spec: JobSpec, index: number): Promise<void> => {
     const { function: fn, payload, contentType, key = '', traceparent } = spec;
     exposeBytes(payload);
-    const metadata = { ...spec.metadata };
-    const job: Submission = { namespace, function: fn, payload, contentType, key, metadata, traceparent };
+    const fixed = { namespace, function: fn, payload, contentType, key };
+    const job: Submission = { ...fixed, metadata: { ...spec.metadata }, traceparent };
     const arrive = async (): Promise<{ readonly jobId: string }> => {
       if (ready[index] !== undefined) throw new TypeError('a middleware has called next twice');
-      ready[index] = converted(() => changed(spec, job));
+      ready[index] = converted(() => changed(spec, fixed, job));
       if (--missing === 0) resolve(send(ready));
       const answer: Answer = (await sent)[index]!;
       if (answer instanceof GearmeshError) throw answer;
@@ -91,13 +93,12 @@ export async function throughChain<A extends Answer>(
   return sent;
 }
 
-function changed(spec: JobSpec, job: Submission): JobSpec {
-  const { metadata, traceparent } = job;
-  for (const field of ['payload', 'contentType', 'function', 'key'] as const)
-    if (job[field] !== (spec[field] ?? ''))
-      warnOnce(
-        `a middleware has assigned job.${field}, which is ignored: it can change only metadata and traceparent. Pass the new value to submit or run`,
-        'GEARMESH_ASSIGNMENT_IGNORED',
+function changed(spec: JobSpec, fixed: Readonly<Record<string, unknown>>, job: Submission): JobSpec {
+  const { metadata, traceparent, ...others } = job;
+  for (const [field, value] of Object.entries(others))
+    if (value !== fixed[field])
+      throw new TypeError(
+        `a middleware has assigned job.${field}, but can change only metadata and traceparent: pass the new value to submit or run`,
       );
   if (typeof traceparent !== 'string') throw new TypeError('traceparent: expected a string');
   return { ...spec, metadata: copyMetadata(metadata), traceparent };

@@ -1,6 +1,6 @@
 /** Writes a job into the table of the outbox. `src/tools/outbox` creates and reads that table. */
 import type { JobSpec } from '../../../../proto/gen/gearmesh/v1/job.js';
-import { converted } from '../../../shared/model/jobs/convert.js';
+import { converted, invalidValue } from '../../../shared/model/jobs/convert.js';
 import { JOB_OPTIONS, type Known } from '../../../shared/model/known-options.js';
 import { decodeText, JSON_TYPE } from '../../../shared/model/payload.js';
 import type { JobOptions } from '../../../shared/model/types.js';
@@ -9,8 +9,12 @@ import { checkLimits, checkName, ROW_BYTES_MAX } from './row-limits.js';
 export const OUTBOX_TABLE = 'gearmesh_outbox';
 /** The options, as `jsonb` prints them, of a row that is no job. It closes the group whose id is in the column `function`. */
 export const CLOSE_GROUP = '{"closeGroup": true}';
+const NO_TRANSACTION =
+  'connection: has no open transaction; pass the connection that has run BEGIN, not a pool';
+/** SQLSTATE of a failed cast. */
+const INVALID_TEXT = '22P02';
 
-/** Connection to PostgreSQL, such as a client of `pg`. All values are strings or null. */
+/** Connection to PostgreSQL with an open transaction, such as a client of `pg` after `BEGIN`. All values are strings or null. */
 export interface SqlConnection {
   query(text: string, values: (string | null)[]): PromiseLike<unknown>;
 }
@@ -89,11 +93,23 @@ export function checkConnection(connection: SqlConnection): void {
     throw new TypeError('connection: expected an object with the method query(text, values)');
 }
 
-function insert(connection: SqlConnection, table: string, values: (string | null)[]): PromiseLike<unknown> {
-  // The values are declared as text, because some drivers would encode a parameter of the type json once more.
-  return connection.query(
-    `INSERT INTO ${table} (function, key, payload, payload_bytes, options) ` +
-      "VALUES ($1::text, $2::text, $3::text::json, decode($4::text, 'base64'), $5::text::jsonb)",
-    values,
-  );
+/**
+ * The first statement sets a variable that ends with its transaction. Without that variable, the insertion fails by casting
+ * `NO_TRANSACTION`. PostgreSQL thus refuses a pool of any library, and a transaction that has ended between the two statements.
+ */
+async function insert(connection: SqlConnection, table: string, values: (string | null)[]): Promise<void> {
+  await connection.query("SELECT set_config('gearmesh.in_transaction', 'on', true)", []);
+  try {
+    // The values are declared as text, because some drivers would encode a parameter of the type json once more.
+    await connection.query(
+      `INSERT INTO ${table} (function, key, payload, payload_bytes, options) ` +
+        "SELECT $1::text, $2::text, $3::text::json, decode($4::text, 'base64'), $5::text::jsonb " +
+        `WHERE coalesce(nullif(current_setting('gearmesh.in_transaction', true), ''), '${NO_TRANSACTION}')::boolean`,
+      values,
+    );
+  } catch (error) {
+    const { code, message } = Object(error);
+    const isOutside = code === INVALID_TEXT && String(message).includes(NO_TRANSACTION);
+    throw isOutside ? invalidValue(new TypeError(NO_TRANSACTION)) : error;
+  }
 }

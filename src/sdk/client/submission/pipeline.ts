@@ -1,5 +1,5 @@
 import type { JobSpec } from '../../../../proto/gen/gearmesh/v1/job.js';
-import { closedError, GearmeshError } from '../../../shared/model/errors.js';
+import { BatchError, closedError, GearmeshError } from '../../../shared/model/errors.js';
 import { converted, invalidValue, toSpec } from '../../../shared/model/jobs/convert.js';
 import {
   functionName,
@@ -12,10 +12,10 @@ import { prepare } from '../../../shared/model/jobs/prepare.js';
 import { andThen, type Eventual, located, mapAll, readJson } from '../../../shared/model/jobs/schema.js';
 import {
   CALL_OPTIONS,
+  checkOptions,
   JOB_OPTIONS,
   type Known,
   rejectUnknown,
-  warnOfUnknown,
 } from '../../../shared/model/known-options.js';
 import {
   bytesOf,
@@ -41,7 +41,7 @@ import {
 import { Places } from './places.js';
 import type { Run } from './run.js';
 import type { RunStart } from './run-types.js';
-import type { Submissions, SubmitManyOptions } from './submissions.js';
+import { firstRefusal, type Submissions, type SubmitManyOptions } from './submissions.js';
 import type { JobIdGenerator } from './ulid.js';
 
 /** A job for `submitMany`. */
@@ -107,7 +107,7 @@ export class SubmitPipeline {
     const { outlet } = this.#host;
     let spec: Eventual<JobSpec>;
     try {
-      this.#checkOptions('client.submit', fn, options);
+      checkOptions(options, SUBMIT_OPTIONS);
       spec = this.#spec(options.id ?? this.#host.ids.next(), fn, payload, options, 'submit');
     } catch (error) {
       return Promise.reject(this.#rejected(error, options));
@@ -119,15 +119,10 @@ export class SubmitPipeline {
     return this.#stageOne(outlineOf(fn, own), spec, stream, own, send);
   }
 
-  async submitMany(
-    jobs: readonly AnyJob[],
-    options: SubmitManyOptions,
-  ): Promise<(SubmitResult | GearmeshError)[]> {
+  async submitMany(jobs: readonly AnyJob[], options: SubmitManyOptions): Promise<SubmitResult[]> {
     let specs: Eventual<JobSpec[]>;
     try {
-      if (jobs.some((job) => isDefinition(job.function)))
-        rejectUnknown('options', options, SUBMIT_MANY_OPTIONS);
-      else warnOfUnknown('client.submitMany', options, SUBMIT_MANY_OPTIONS);
+      checkOptions(options, SUBMIT_MANY_OPTIONS);
       if (jobs.length === 0) return [];
       specs = mapAll(jobs, (job, index) => this.#listedSpec(job, index));
     } catch (error) {
@@ -135,10 +130,13 @@ export class SubmitPipeline {
     }
     const hasOwnId = jobs.map((job) => job.id === undefined);
     const outlines = () => jobs.map((job) => outlineOf(job.function, job));
-    return this.#submitList(outlines, specs, options, (index) => hasOwnId[index]!);
+    const results = await this.#submitList(outlines, specs, options, (index) => hasOwnId[index]!);
+    const refused = firstRefusal(results);
+    if (refused !== null) throw new BatchError(refused, results);
+    return results as SubmitResult[];
   }
 
-  /** As `submitMany`, for at least one converted job. The ids of the jobs are final. */
+  /** Submits at least one converted job, whose id is final. Resolves with the result or error of each job. */
   submitSpecs(specs: readonly JobSpec[], options: CallOptions): Promise<(SubmitResult | GearmeshError)[]> {
     const outlines = () => specs.map((spec) => ({ ...spec, hasAfter: spec.after.length > 0 }));
     return this.#submitList(outlines, specs, options, () => false);
@@ -150,7 +148,7 @@ export class SubmitPipeline {
     let spec: Eventual<JobSpec>;
     try {
       if (this.#closed) throw closedError('NOT_APPLIED');
-      this.#checkOptions('client.run', fn, options);
+      checkOptions(options, SUBMIT_OPTIONS);
       jobId = options.id ?? ids.next();
       spec = this.#spec(jobId, fn, payload, options, 'run');
     } catch (error) {
@@ -220,11 +218,6 @@ export class SubmitPipeline {
     await this.#host.outlet.close();
   }
 
-  #checkOptions(call: string, fn: string | JobDefinition, options: SubmitOptions): void {
-    if (isDefinition(fn)) rejectUnknown('options', options, SUBMIT_OPTIONS);
-    else warnOfUnknown(call, options, SUBMIT_OPTIONS);
-  }
-
   #spec(
     id: string,
     fn: string | JobDefinition,
@@ -240,13 +233,12 @@ export class SubmitPipeline {
 
   #listedSpec(job: AnyJob, index: number): Eventual<JobSpec> {
     const id = job.id ?? this.#host.ids.next();
+    rejectUnknown(`jobs[${index}]`, job, JOB_INPUT);
     if (!isDefinition(job.function)) {
-      warnOfUnknown('client.submitMany', job, JOB_INPUT);
       if (toStream(job.payload) !== null)
         throw new TypeError(`jobs[${index}].payload: a stream needs submit or run`);
       return specOf(id, job.function, job.payload as PayloadInput, job, this.#host.strictValues);
     }
-    rejectUnknown(`jobs[${index}]`, job, JOB_INPUT);
     return located(`jobs[${index}]`, () => this.#spec(id, job.function, job.payload, job, 'submit'));
   }
 

@@ -110,7 +110,7 @@ export class Submissions {
     });
   }
 
-  /** As `Client.submitMany`, for at least one converted job. `isOwnId` tells whether the SDK may replace the id of a job. */
+  /** Submits at least one job, and resolves with the result or error of each. `isOwnId` tells whether the SDK may replace the id of a job. */
   async submitSpecs(
     specs: readonly JobSpec[],
     options: SubmitManyOptions,
@@ -342,7 +342,7 @@ function observeSignal(job: PendingJob): void {
 }
 
 /** Returns the error of a call that fails as a whole. Its outcome covers all jobs. */
-function firstRefusal(results: readonly (SubmitResult | GearmeshError)[]): GearmeshError | null {
+export function firstRefusal(results: readonly (SubmitResult | GearmeshError)[]): GearmeshError | null {
   let refused: GearmeshError | null = null;
   for (const result of results) {
     if (!(result instanceof GearmeshError)) continue;

@@ -5,7 +5,7 @@ import {
   type StepResult,
   WorkerServiceService,
 } from '../../../../proto/gen/gearmesh/v1/worker.js';
-import { GearmeshError } from '../../../shared/model/errors.js';
+import { answersOf, GearmeshError } from '../../../shared/model/errors.js';
 import { Client } from '../../client/client.js';
 import { errorOfStatus } from '../../client/connection/status.js';
 import { loadValues } from '../../client/payloads/step-values.js';
@@ -88,10 +88,8 @@ export class StepCalls {
     const { name, concurrency, blockedMsMax, printFailures, resume, ...connection } = this.#options;
     this.#client ??= new Client(connection);
     for (let from = 0; from < jobs.length; from += CHILDREN_MAX) {
-      const results = await this.#client.submitMany(jobs.slice(from, from + CHILDREN_MAX), {
-        signal,
-        timeoutMs: STALL_MS,
-      });
+      const batch = jobs.slice(from, from + CHILDREN_MAX);
+      const results = await answersOf(this.#client.submitMany(batch, { signal, timeoutMs: STALL_MS }));
       // The child of an earlier attempt stays, even if a deploy has changed its payload.
       for (const result of results)
         if (result instanceof GearmeshError && result.reason !== 'ID_REUSED') throw result;

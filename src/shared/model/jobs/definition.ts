@@ -89,7 +89,7 @@ const OPTIONS: Known<Omit<JobDefinition, 'name' | '~types'>> = {
 
 /**
  * Defines a job once, for its callers and its workers. Pass the definition instead of the name of the function to `client.submit`,
- * `run` and `submitMany`, to schedules and workflows, and to `worker.handle`. These calls then reject unknown options. The calls of
+ * `run` and `submitMany`, to schedules and workflows, and to `worker.handle`. The calls of
  * `client.queues` also accept a definition.
  *
  * Input and result travel as JSON, so programs in other languages can use the same function. Their types come from the schemas, or

@@ -57,7 +57,7 @@ const JOB_CHANGES: Known<ScheduleChanges['job'] & object> = {
   metadata: true,
   priority: true,
   key: true,
-  retry: true,
+  retry: RETRY_OPTIONS,
   runTimeoutMs: true,
   resultRetentionMs: true,
   traceparent: true,

@@ -170,7 +170,7 @@ function settingsOf(reading: Reading, { uid, gid }: Account): AgentSettings {
   return {
     endpoints,
     gearman: gearmanSettings(reading, endpoints, hasTls),
-    namespace: content.namespace ?? 'default',
+    namespace: content.namespace ?? (process.env.GEARMESH_NAMESPACE || 'default'),
     name: content.name ?? hostname(),
     metrics: content['listen-metrics'],
     user: { uid, gid },

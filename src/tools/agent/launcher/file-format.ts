@@ -326,7 +326,7 @@ export const AGENT_FILE = section(
       shortOrLong(endpoints, listOf(endpoints, '[n1:7730, n2:7730]')),
       'gRPC addresses of the nodes. Default 127.0.0.1:7730.',
     ],
-    namespace: [name, 'Namespace of the functions. Default "default".'],
+    namespace: [name, 'Namespace of the functions. Default: GEARMESH_NAMESPACE, or "default".'],
     name: [name, 'Name of this worker in the history of jobs. Default: the host name.'],
     user: [
       account,

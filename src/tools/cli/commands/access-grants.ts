@@ -15,6 +15,7 @@ import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson } from '../context.js';
+import { givenOf } from '../flags/filter-flags.js';
 
 const GRANT_NOTES = `The roles permit the following for the functions that the patterns match:
 
@@ -104,7 +105,7 @@ export function grantsCommand(context: CliContext): CliCommand {
     .example('gearmesh access grants group:support --json', 'Print JSON: {"grants":[…]}')
     .action((principal: string | undefined, flags: ClusterFlags) =>
       withClient(context, flags, async (client) => {
-        const grants = await client.access.listGrants({ principal, signal: context.signal });
+        const grants = await client.access.listGrants({ ...givenOf({ principal }), signal: context.signal });
         if (flags.json) printJson(context, { grants: grants.map(grantJson) });
         else print(context, grantTable(grants));
       }),

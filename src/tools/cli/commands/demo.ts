@@ -143,10 +143,7 @@ async function killLeader(
       context,
       `  accepted in ${(performance.now() - begin).toFixed(0)} ms, each on disk on at least two nodes`,
     );
-    ids = accepted.map((r) => {
-      if (r instanceof Error) throw r;
-      return r.jobId;
-    });
+    ids = accepted.map(({ jobId }) => jobId);
   } finally {
     await otherClient.close();
   }

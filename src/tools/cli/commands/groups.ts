@@ -8,6 +8,7 @@ import { addClusterFlags, type ClusterFlags, nextCommand, withClient } from '../
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson, printNotice, table } from '../context.js';
 import { firstOf } from '../first-of.js';
+import { givenOf } from '../flags/filter-flags.js';
 import { someOf, wholeNumber } from '../flags/values.js';
 import { progressText } from '../output/condition-text.js';
 import { formatsOf } from '../output/formats.js';
@@ -64,9 +65,7 @@ function listCommand(context: CliContext): CliCommand {
       withClient(context, flags, async (client) => {
         const { state: states, name, parent: parentId, limit } = flags;
         const query = {
-          states,
-          name,
-          parentId,
+          ...givenOf({ states, name, parentId }),
           pageSize: Math.min(limit + 1, 1_000),
           signal: context.signal,
         };

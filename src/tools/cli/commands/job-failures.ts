@@ -7,6 +7,7 @@ import { failuresJson } from '../../../shared/model/json-shapes.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, fieldsText, indented, print, printJson, printNotice } from '../context.js';
+import { givenOf } from '../flags/filter-flags.js';
 import { wholeNumber } from '../flags/values.js';
 import { type Formats, formatsOf } from '../output/formats.js';
 import { errorLine } from '../output/job-text.js';
@@ -38,7 +39,10 @@ export function failuresCommand(context: CliContext): CliCommand {
     .example('gearmesh jobs failures', 'Show what has failed, and how to repair it')
     .action((flags: FailuresFlags) =>
       withClient(context, flags, async (client) => {
-        const found = await client.failures({ function: flags.function, signal: context.signal });
+        const found = await client.failures({
+          ...givenOf({ function: flags.function }),
+          signal: context.signal,
+        });
         // A mistyped name must not look like a function without failures.
         if (flags.function !== undefined && found.groups.length === 0)
           await client.queues.get(flags.function, { signal: context.signal });

@@ -8,6 +8,7 @@ import { command } from '../command.js';
 import type { CliContext } from '../context.js';
 import { fieldsText, print, printJson, printNotice, table } from '../context.js';
 import { firstOf } from '../first-of.js';
+import { givenOf } from '../flags/filter-flags.js';
 import { wholeNumber } from '../flags/values.js';
 import { applyCommand } from './schedule-apply.js';
 import { scheduleChangeCommands } from './schedule-changes.js';
@@ -50,7 +51,12 @@ function listCommand(context: CliContext): CliCommand {
     .action((flags: ListFlags) =>
       withClient(context, flags, async (client) => {
         const { allNamespaces = false, set, limit } = flags;
-        const query = { allNamespaces, set, pageSize: Math.min(limit + 1, 1_000), signal: context.signal };
+        const query = {
+          allNamespaces,
+          ...givenOf({ set }),
+          pageSize: Math.min(limit + 1, 1_000),
+          signal: context.signal,
+        };
         const found = await firstOf(client.schedules.list(query), limit + 1);
         const more = found.splice(limit).length > 0;
         if (flags.json) {

@@ -87,5 +87,11 @@ export function filterOf(flags: FilterFlags): JobFilter {
     until: flags.until,
     unacknowledged: flags.unacknowledged,
   };
-  return Object.fromEntries(Object.entries(filter).filter(([, value]) => value !== undefined));
+  return givenOf(filter);
+}
+
+/** Omits the conditions whose flags are absent, because the SDK rejects a condition without a value. */
+export function givenOf<Conditions extends object>(conditions: Conditions): Partial<Conditions> {
+  const given = Object.entries(conditions).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(given) as Partial<Conditions>;
 }

@@ -2,6 +2,7 @@ import { addAbortSignal, type Readable } from 'node:stream';
 import type { Client, GearmeshError, JobInput, SubmitResult } from '../../../sdk/client/index.js';
 import { EXIT_CODES } from '../../../shared/base/exit-codes.js';
 import { IMPORT_KEY_PREFIX } from '../../../shared/base/text/import-key.js';
+import { answersOf } from '../../../shared/model/errors.js';
 import { CliError } from '../cli-error.js';
 import { type ClusterFlags, cliError, withClient } from '../cluster/cluster-client.js';
 import { type CliContext, print, printJson, printNotice } from '../context.js';
@@ -149,12 +150,10 @@ class Import {
   /** Never rejects. */
   async #submit(client: Client, entries: readonly Entry[]): Promise<void> {
     const counts = this.#counts;
-    const results = await client
-      .submitMany(
-        entries.map(({ job }) => job),
-        { signal: this.context.signal },
-      )
-      .catch((error: GearmeshError) => entries.map((): SubmitResult | GearmeshError => error));
+    const jobs = entries.map(({ job }) => job);
+    const results = await answersOf(client.submitMany(jobs, { signal: this.context.signal })).catch(
+      (error: GearmeshError) => entries.map((): SubmitResult | GearmeshError => error),
+    );
     for (const [i, result] of results.entries()) {
       const { number, job } = entries[i]!;
       if (!(result instanceof Error)) {

@@ -5,7 +5,6 @@ import { z } from 'zod';
 import {
   type Client,
   defineJob,
-  type GearmeshError,
   type JobDefinition,
   type JobInput,
   type JobResult,
@@ -90,11 +89,7 @@ const mixed = [
   { function: sweep },
   { function: 'f', payload: 1 },
 ] as const;
-expectTypeOf(client.submitMany(mixed)).toEqualTypeOf<Promise<(SubmitResult | GearmeshError)[]>>();
-expectTypeOf(client.submitMany(mixed, { allOrNothing: true })).toEqualTypeOf<Promise<SubmitResult[]>>();
-expectTypeOf(client.submitMany(mixed, { allOrNothing: order.id > 0 })).toEqualTypeOf<
-  Promise<(SubmitResult | GearmeshError)[]>
->();
+expectTypeOf(client.submitMany(mixed)).toEqualTypeOf<Promise<SubmitResult[]>>();
 client.submitMany([order].map((payload) => ({ function: ship, payload })));
 client.submitMany([
   ...[order].map((payload) => ({ function: ship, payload })),

@@ -1,4 +1,5 @@
 /** Goal: a definition sends checked JSON with its defaults, and schemas and middleware never change the order of submissions. */
+
 import { Readable } from 'node:stream';
 import { status } from '@grpc/grpc-js';
 import * as v from 'valibot';
@@ -8,6 +9,7 @@ import { Group, ListGroupsResponse } from '../../../../proto/gen/gearmesh/v1/gro
 import type { JobSpec } from '../../../../proto/gen/gearmesh/v1/job.js';
 import { ListKeysResponse } from '../../../../proto/gen/gearmesh/v1/queue.js';
 import { Client, decodeText, defineJob, GearmeshError } from '../../../../src/sdk/client/index.js';
+import { answersOf } from '../../../../src/shared/model/errors.js';
 import { Gate } from '../../../support/gate.js';
 import { accepted, created, refusal, ScriptedNode } from './scripted-node.js';
 
@@ -254,7 +256,7 @@ describe('middleware', () => {
     ]);
     await client.submit('g', 'other');
     gate.open();
-    const [a, b] = await many;
+    const [a, b] = await answersOf(many);
     expect(b).toBeInstanceOf(GearmeshError);
     expect(payloads()).toEqual(['other', 'slow', 'a', 'b']);
     expect(sent.map((job) => job.metadata)).toEqual(Array(4).fill({ by: 'outer inner' }));
@@ -265,6 +267,19 @@ describe('middleware', () => {
     ]);
     await expect(client.submit('full')).rejects.toMatchObject({ reason: 'WRONG_STATE' });
   });
+
+  test.each(['payload', 'contentType', 'function', 'key', 'namespace', 'priority'])(
+    'that assigns %s fails the submission',
+    async (field) => {
+      client.use((job, next) => {
+        if (job.function === 'secret') Reflect.set(job, field, Buffer.from('sealed'));
+        return next();
+      });
+      await expect(client.submit('secret', 'plain')).rejects.toThrow(`has assigned job.${field}`);
+      await client.submit('f', 'allowed');
+      expect(payloads()).toEqual(['allowed']);
+    },
+  );
 
   test('that throws or forgets next prevents the submission', async () => {
     const forbidden = new Error('forbidden');

@@ -5,11 +5,10 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { withEnvironment } from '../../../../src/sdk/client/connection/environment.js';
 import { Client } from '../../../../src/sdk/client/index.js';
-import { RecordingClient } from '../../../../src/sdk/testing/index.js';
 import { Worker } from '../../../../src/sdk/worker/index.js';
 import { ScriptedNode } from './scripted-node.js';
 
-test('endpoints, namespace and token come from the environment, unless endpoints are given', async () => {
+test('endpoints, namespace and token come from the environment; with endpoints, only the namespace does', async () => {
   const node = await ScriptedNode.start();
   node.unary.set('deleteJob', ({ namespace }: { namespace: string }) => ({ revision: namespace }));
   vi.stubEnv('GEARMESH_ENDPOINT', ` ${node.address},`)
@@ -28,7 +27,7 @@ test('endpoints, namespace and token come from the environment, unless endpoints
   });
   const namespaces: string[] = [];
   for (const client of clients) namespaces.push((await client.delete('id')).revision);
-  expect(namespaces).toEqual(['shop', 'own', '']);
+  expect(namespaces).toEqual(['shop', 'own', 'shop']);
   worker.start().catch(() => {});
   expect((await (await node.works.next()).frames.next()).hello?.namespace).toBe('shop');
   expect(node.headers).toEqual(['Bearer secret', 'Bearer mine', '', 'Bearer secret']);
@@ -66,20 +65,12 @@ test('endpoints that are undefined by mistake do not select another cluster', ()
   expect(() => new Client({ endpoints: undefined })).toThrow('omit the option');
 });
 
-test('an ignored GEARMESH_NAMESPACE causes one warning', () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  onTestFinished(() => {
-    warn.mockRestore();
-    vi.unstubAllEnvs();
-  });
-  const endpoints = 'n1.invalid:7730';
-  withEnvironment({ endpoints }, { GEARMESH_NAMESPACE: 'default' });
-  vi.stubEnv('GEARMESH_NAMESPACE', 'staging');
-  new Worker();
-  new Worker({ endpoints, namespace: 'own' });
-  new RecordingClient();
-  expect(warn).not.toHaveBeenCalled();
-  new Worker({ endpoints });
-  expect(new Client({ endpoints }).namespace).toBe('');
-  expect(warn.mock.calls.map(([text]) => text)).toEqual([expect.stringContaining('=staging is ignored')]);
+test('the namespace is the option, or else the variable, also if the code names the endpoints', () => {
+  const [endpoints, staging] = [
+    '127.0.0.1:7730',
+    { GEARMESH_NAMESPACE: 'staging', GEARMESH_TOKEN: 'secret' },
+  ];
+  expect(withEnvironment({ endpoints }, staging)).toEqual({ endpoints, namespace: 'staging' });
+  expect(withEnvironment({ endpoints, namespace: 'own' }, staging).namespace).toBe('own');
+  expect(withEnvironment({ endpoints }, {}).namespace).toBeUndefined();
 });

@@ -1,8 +1,10 @@
 /** Submissions: batching, order, and retries after a failover. */
+
 import { status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { SubmitFrameResult } from '../../../../proto/gen/gearmesh/v1/job.js';
 import { AbortedError, Client, GearmeshError } from '../../../../src/sdk/client/index.js';
+import { answersOf } from '../../../../src/shared/model/errors.js';
 import { useSteadyTime } from '../../../support/steady-time.js';
 import { accepted, created, noLeader, refusal, ScriptedNode } from './scripted-node.js';
 
@@ -250,8 +252,8 @@ describe('errors', () => {
     expect(fullError.retryAfterMs).toBe(250);
   });
 
-  test('submitMany returns errors by position', async () => {
-    const all = client.submitMany([{ function: 'f' }, { function: 'g' }]);
+  test('the error of submitMany has the answers by position', async () => {
+    const all = answersOf(client.submitMany([{ function: 'f' }, { function: 'g' }]));
     const stream = await a.submits.next();
     const frame = await stream.frames.next();
     const error = refusal(status.FAILED_PRECONDITION, 'ID_REUSED');
@@ -304,7 +306,9 @@ describe('errors', () => {
     const [one, two] = ['01ARZ3NDEKTSV4RRFFQ69G5FAV', '01ARZ3NDEKTSV4RRFFQ69G5FAW'];
     const abort = new AbortController();
     const late = client.submit('f', 'x', { timeoutMs: 300 });
-    const many = client.submitMany([{ function: 'f', id: one }, { function: 'f' }], { timeoutMs: 300 });
+    const many = answersOf(
+      client.submitMany([{ function: 'f', id: one }, { function: 'f' }], { timeoutMs: 300 }),
+    );
     const stopped = rejection(client.submit('f', 'x', { id: two, signal: abort.signal }));
     const { jobs } = await (await a.submits.next()).frames.next();
     abort.abort();

@@ -176,10 +176,9 @@ test('a redirected worker keeps its stream during the handshake of its next WebS
   expect([next.streams, proxy.connections()]).toEqual([{ grpc: 0, websocket: 1 }, 2]);
 });
 
-test('a misspelt variable causes a warning', async () => {
+test('a misspelt variable is rejected', () => {
   vi.stubEnv('GEARMESH_TRANSPORT', 'grcp');
-  clientOf((await start()).address);
-  expect(String(await once(process, 'warning'))).toMatch('ignores GEARMESH_TRANSPORT: expected auto or grpc');
+  expect(() => clientOf('127.0.0.1:1')).toThrow('GEARMESH_TRANSPORT: expected auto or grpc');
 });
 
 test('a WebSocket uses TLS, and verifies the certificate of its own node', async () => {
