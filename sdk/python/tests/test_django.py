@@ -6,10 +6,12 @@ import sys
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 
 import django
 import pytest
+from asgiref.sync import async_to_sync
 from conftest import WAIT, until
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management import CommandError, call_command
@@ -58,6 +60,11 @@ def test_results(tasks, start):
     assert result.enqueued_at <= result.started_at <= result.finished_at
     assert finished(tasks.shout.enqueue("hey")).return_value == "HEY"
     assert [finished(tasks.query.enqueue()).return_value for _ in range(2)] == [False, False]
+
+    result = finished(tasks.price.enqueue())
+    assert (result.status, result.attempts, result.errors) == ("SUCCESSFUL", 1, [])
+    with pytest.raises(gearmesh.InvalidPayload, match=r"has succeeded: .*total: Decimal would arrive as str"):
+        _ = result.return_value
 
     result = finished(tasks.flaky.enqueue())
     assert (result.return_value, result.attempts) == (2, 2)
@@ -199,28 +206,42 @@ def test_a_step_cannot_be_inside_a_transaction(tasks, app):
     assert report.steps == ["around"] and '"within": it is inside a transaction' in str(report.error)
 
 
-@pytest.mark.filterwarnings("error:the job of")
-def test_a_typed_function_warns_of_ignored_settings(tasks):
-    with configured(OUTBOX="default"), get_app() as app:
-        typed = app.declare("typed")
-        typed.submit()
-        with transaction.atomic(), pytest.warns(RuntimeWarning, match="submit_in_transaction") as seen:
-            typed.submit()
-        assert seen[0].filename == __file__
+def test_a_typed_function_does_not_bypass_the_outbox(tasks, app, database):
+    with configured(OUTBOX="default"), get_app() as own:
+        typed = own.declare("typed", unique="u")
+        calls = [typed.submit, partial(typed.run, timeout=0), partial(typed.submit_many, [1])]
+        calls += [async_to_sync(typed.asubmit), partial(typed.send_or_start, "m", 1)]
+        for call in calls:
+            with transaction.atomic(), pytest.raises(RuntimeError, match="submit_in_transaction"):
+                call()
+        for outside in connection, connection.connection:
+            with pytest.raises(ValueError, match="in no transaction"):
+                typed.submit_in_transaction(outside)
+        assert [*app.jobs()] == []
+        with transaction.atomic():
+            transaction.on_commit(typed.submit)
+        assert len([*app.jobs()]) == 1
+        with record(own) as recording, transaction.atomic():
+            assert tasks.add.enqueue(1, 2).id == recording.jobs[0].id
+
+
+def test_another_backend_reaches_no_cluster(tasks, app):
+    typed = get_app().declare("typed")
+    job = typed.submit()
     with configured(f"{exceptions.__package__}.backends.immediate.ImmediateBackend"):
-        with pytest.raises(RuntimeWarning, match="not to ImmediateBackend"):
+        for call in typed.submit, job.cancel, partial(job.signal, "go"), gearmesh.Worker(get_app()).start:
+            with pytest.raises(RuntimeError, match="ImmediateBackend"):
+                call()
+        with record(get_app()) as recording:
             typed.submit()
-        with record(app):
-            typed.submit()
+        assert len(recording.jobs) == 1
+    assert [one.state for one in app.jobs()] == ["queued"]
 
 
 def test_wrong_arguments_are_named(tasks):
     with pytest.raises(TypeError, match=r"argument y of store\.tasks\.add"):
         tasks.add.enqueue(1, y=datetime.now())
-    with (
-        configured(STRICT_VALUES=True),
-        pytest.raises(gearmesh.InvalidPayload, match=r"kwargs\.y: JSON has no nan"),
-    ):
+    with pytest.raises(gearmesh.InvalidPayload, match=r"kwargs\.y: JSON has no nan"):
         tasks.add.enqueue(1, y=float("nan"))
     schedules = {"sum": {"task": "store.tasks.add", "args": [1], "every": 60}}
     with configured(SCHEDULES=schedules), pytest.raises(CommandError, match=r"\['sum'\]: missing .* 'y'"):
@@ -275,6 +296,8 @@ def test_a_task_with_a_new_argument_waits_for_a_new_worker(tasks, start):
 def test_wrong_settings_are_explained(tasks, start):
     with pytest.raises(ImproperlyConfigured, match=r"TASKS\['other'\].*ENDPOINT: unknown option"):
         Backend("other", {"OPTIONS": {"ENDPOINT": "n1:7730"}})
+    with pytest.raises(ImproperlyConfigured, match="OUTBOX: unknown option"):
+        Backend("other", {"OUTBOX": "default"})
     with pytest.raises(ImproperlyConfigured, match="did you mean attempts"):
         Backend("other", {"OPTIONS": {"JOB_OPTIONS": {"atempts": 2}}})
     worker = work(start, "--queue", "quick")

@@ -7,6 +7,7 @@ import re
 import socket
 import sys
 import threading
+import traceback
 from concurrent import futures
 from contextlib import closing
 from dataclasses import dataclass
@@ -30,7 +31,7 @@ from gearmesh._worker.runner import Runner
 from gearmesh._worker.send_queue import Lease
 from gearmesh._worker.session import Session
 from gearmesh.opentelemetry import instrument
-from gearmesh.testing import local_node
+from gearmesh.testing import local_node, run_handler
 from gearmesh.v1.common_pb2 import JournalEntry
 from gearmesh.v1.job_pb2 import JobEvent
 from gearmesh.v1.worker_pb2 import Assignment, Input, WorkerHello
@@ -158,7 +159,8 @@ def test_a_cluster_with_lower_limits():
     flags = ["--limits-payload-bytes-max", "16384", "--limits-blob-bytes-max", "1048576"]
     with local_node(app, command=GEARMESH, flags=flags), Worker(app):
         assert double.submit(b"a" * 20_000).result(WAIT) == double.run(b"a" * 20_000, timeout=WAIT)
-        assert failure_of(double.submit(b"a" * 600_000)).code == "PAYLOAD_TOO_LARGE"
+        with pytest.raises(gearmesh.InvalidPayload, match="has succeeded: cannot upload the result"):
+            double.run(b"a" * 600_000, timeout=WAIT)
         with pytest.raises(gearmesh.GearmeshError) as raised:
             double.submit(b"a" * 1_100_000)
         assert raised.value.reason == "PAYLOAD_TOO_LARGE"
@@ -232,32 +234,52 @@ def test_errors_quote_no_payload_that_is_not_json(app, payload, caplog):
     assert not re.search("s3cret|0xfe", f"{[(one.message, one.stack) for one in stored]} {caplog.text}")
 
 
-def test_middleware_cannot_assign_a_payload(app):
+@pytest.mark.parametrize("field", ["payload", "input", "namespace", "function", "key"])
+def test_middleware_cannot_assign_what_would_be_ignored(app, field):
     @app.around_submit
     def replace(job):
-        job.payload = b"other"
+        setattr(job, field, "other")
         yield
 
-    with pytest.raises(AttributeError, match="payload"):
+    @app.around_handler
+    def decrypt(ctx):
+        setattr(ctx, field, "other")
+        yield
+
+    with pytest.raises(AttributeError, match=field):
         app.declare("f").submit(1)
+    assert isinstance(run_handler(app.function("g")(lambda: None)).error, AttributeError)
+
+
+def test_the_readers_of_a_result_that_cannot_travel_get_the_error(app):
+    send = app.function("send")(lambda: {"peer": object()})
+    follow = app.function("follow", attempts=1)(lambda ctx: [one.result for one in ctx.inputs()])
+    with Worker(app):
+        job, raw = send.submit(), app.declare("send", None, bytes)
+        for read in (job.result, app.job(job.id).result, raw.job(job.id).result, send.run):
+            with pytest.raises(
+                gearmesh.InvalidPayload, match=r"has succeeded: .*peer: this object"
+            ) as raised:
+                read(timeout=WAIT)
+            assert (raised.value.reason, raised.value.in_doubt) == ("INVALID_RESULT", False)
+        assert "has succeeded" in failure_of(follow.using(after=job).submit()).message
+    assert (job.info().state, job.info().attempt) == ("succeeded", 1)
 
 
 def test_errors_that_a_retry_would_repeat(app):
     @app.function("send")
     def send(mail: Mail) -> int:
-        if mail.to == "nobody":
-            raise gearmesh.PermanentError("no such user", code="NO_USER", details=b"x")
-        return mail.to
+        raise gearmesh.PermanentError("no such user", code="NO_USER", details=b"x")
 
     with Worker(app):
-        jobs = [app.declare("send").submit({"to": 5}), send.submit(Mail("nobody")), send.submit(Mail("ada"))]
-        invalid, permanent, result = map(failure_of, jobs)
+        jobs = [app.declare("send").submit({"to": 5}), send.submit(Mail("nobody"))]
+        invalid, permanent = map(failure_of, jobs)
     assert (invalid.code, invalid.message) == (
         "INVALID_INPUT",
         "the input of send: to: Input should be a valid string",
     )
-    assert (permanent.code, permanent.details, result.code) == ("NO_USER", b"x", "INVALID_RESULT")
-    assert [job.info().attempt for job in jobs] == [1, 1, 1]
+    assert (permanent.code, permanent.details) == ("NO_USER", b"x")
+    assert [job.info().attempt for job in jobs] == [1, 1]
 
 
 def test_events_of_a_job(app):
@@ -291,6 +313,7 @@ def test_a_wait_has_a_time_limit(app):
         with pytest.raises(TimeoutError) as late:
             wait(0.2)
         assert late.value.in_doubt == submits
+        assert submits or "did not answer" not in "".join(traceback.format_exception(late.value))
     job.cancel("not needed")
     with pytest.raises(gearmesh.JobFailed, match="was cancelled") as raised:
         job.result(WAIT)

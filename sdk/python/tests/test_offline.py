@@ -19,12 +19,13 @@ from conftest import ROOT
 
 import gearmesh
 from gearmesh import Backoff, Context, Debounce, Progress, Unique
+from gearmesh._listing import Filter
 from gearmesh._settings import is_loopback, resolve
 from gearmesh._status import connection_lost, error_of_call
 from gearmesh._transport import Tries
 from gearmesh._values import cut, ulids
 from gearmesh._worker.send_queue import JobLog
-from gearmesh.testing import arun_handler, record, run_handler
+from gearmesh.testing import arun_handler, record, run_handler, run_steps
 
 
 @dataclass
@@ -173,21 +174,63 @@ def test_a_token_file_of_windows(tmp_path):
         assert settings.credentials().token == "secret"
 
 
-def test_an_ignored_namespace_is_logged_once(caplog):
-    for endpoints, namespace, variable in [
-        (None, None, "a"),
-        ("n1:1", "own", "b"),
-        ("n1:1", None, "default"),
-    ]:
-        resolve(endpoints, namespace, None, None, 1, {"GEARMESH_NAMESPACE": variable})
-    for _ in range(2):
-        resolve("n1:1", None, None, None, 1, {"GEARMESH_NAMESPACE": "staging"})
-    assert [message.split()[0] for message in caplog.messages] == ["GEARMESH_NAMESPACE=staging"]
+def test_explicit_endpoints_take_only_the_namespace_from_the_environment():
+    variables = {"GEARMESH_TOKEN": "t", "GEARMESH_NAMESPACE": "staging"}
+    settings = resolve("n1:7730", None, None, None, 1, variables)
+    assert (settings.token, settings.namespace) == (None, "staging")
+    assert resolve("n1:7730", "own", None, None, 1, variables).namespace == "own"
 
 
-def test_explicit_endpoints_ignore_the_environment():
-    settings = resolve("n1:7730", None, None, None, 1, {"GEARMESH_TOKEN": "t", "GEARMESH_NAMESPACE": "n"})
-    assert (settings.token, settings.namespace) == (None, "")
+def test_each_call_names_an_unknown_option(app):
+    declared, one, several = (
+        app.declare("d"),
+        app.function("o")(lambda x: x),
+        app.function("s")(lambda x, y: x),
+    )
+    calls = [gearmesh.App, gearmesh.TLS, app.group, partial(app.function, "f"), partial(app.set_limit, "l")]
+    calls += [partial(gearmesh.Worker, app), partial(app.apply_schedules, "s", {}), app.job("j").result]
+    calls += [lambda **given: next(app.jobs(**given)), app.job("j").cancel, app.group("g").cancel, one.using]
+    for function, input in (declared, [1]), (one, [1]), (several, [1, 2]):
+        calls += [partial(call, *input) for call in (function.submit, function.run, function.schedule)]
+        calls += [partial(function.submit_in_transaction, None, *input), partial(function.submit_many, [])]
+    for call in (*calls, partial(run_handler, one, 1), partial(run_steps, one, 1)):
+        with pytest.raises(TypeError, match="delai"):
+            call(delai=5)
+
+
+@pytest.mark.parametrize("empty", [None, "", [], {}, {"tenant": ""}, {"tenant": None}])
+def test_an_empty_condition_lists_nothing(app, empty):
+    for name in Filter.__annotations__:
+        with pytest.raises((TypeError, ValueError), match=name):
+            next(app.jobs(**{name: empty}))
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_middleware_cannot_turn_an_error_or_a_wait_into_a_success(app, is_async):
+    @app.around_handler
+    def swallow(ctx):
+        with suppress(BaseException):
+            yield
+
+    def throw(error):
+        raise error
+
+    async def athrow(error):
+        raise error
+
+    for error, outcome in (
+        (OSError(), "failed"),
+        (gearmesh.Snooze(1), "snoozed"),
+        (gearmesh.Release(), "released"),
+    ):
+        report = run_handler(app.function(outcome)(partial(athrow if is_async else throw, error)))
+        assert (report.outcome, report.error) == (outcome, error)
+
+    @app.function("order")
+    def order(step: gearmesh.Steps):
+        return step.wait("approval", 600).value
+
+    assert run_steps(order, signals={"approval": "yes"}, signal_delays={"approval": 60}).result == "yes"
 
 
 def test_only_loopback_addresses_are_local():

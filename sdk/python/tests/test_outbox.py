@@ -49,6 +49,30 @@ def test_only_committed_rows_become_jobs(app, database, relay):
     assert payloads == [b'{"library":%d,"end":"commit"}' % n for n in range(4)]
 
 
+def test_a_connection_without_a_transaction_is_rejected(app, database):
+    note, address = app.declare("note"), database.partition(":")[2]
+    engine = sqlalchemy.create_engine(f"postgresql+psycopg:{address}", isolation_level="AUTOCOMMIT")
+
+    async def with_asyncio():
+        pool = create_async_engine(f"postgresql+asyncpg:{address}", isolation_level="AUTOCOMMIT")
+        direct = await psycopg.AsyncConnection.connect(database, autocommit=True)
+        async with direct, AsyncSession(pool) as session:
+            for connection in direct, session:
+                with pytest.raises(ValueError, match="in no transaction"):
+                    await note.asubmit_in_transaction(connection)
+        await pool.dispose()
+
+    asyncio.run(with_asyncio())
+    with psycopg.connect(database, autocommit=True) as direct, Session(engine) as session:
+        for connection in direct, direct.cursor(), session:
+            for write in note.submit_in_transaction, app.group().close_in_transaction:
+                with pytest.raises(ValueError, match="in no transaction"):
+                    write(connection)
+        with direct.transaction(force_rollback=True):
+            note.submit_in_transaction(direct)
+        assert direct.execute("SELECT * FROM gearmesh_outbox").fetchall() == []
+
+
 def test_unset_fields_pass_the_outbox_and_a_schedule(app, database, relay):
     class Invoice(pydantic.BaseModel):
         vat: int = 19

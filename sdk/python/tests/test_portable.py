@@ -1,7 +1,6 @@
-"""What Go and Java send arrives, or causes a warning that names the portable type."""
+"""What Go and Java send arrives, or is rejected with the portable type."""
 
 import json
-import warnings
 from dataclasses import dataclass, field, make_dataclass
 from datetime import timedelta
 from typing import Annotated, Any
@@ -11,6 +10,10 @@ import pytest
 
 import gearmesh
 from gearmesh._codec import JSON, Codec
+from gearmesh._steps.parallel import AsyncReplay
+from gearmesh.testing import run_handler
+from gearmesh.v1.common_pb2 import ENTRY_KIND_RUN
+from gearmesh.v1.worker_pb2 import Assignment
 
 DATA = bytes.fromhex("fbfffe01")
 
@@ -33,80 +36,68 @@ def test_bytes_reject_other_text() -> None:
         read(Codec(box(gearmesh.Bytes)), "no Base64!")
 
 
-def test_a_model_keeps_its_values(caplog: pytest.LogCaptureFixture) -> None:
+def test_a_model_keeps_its_values() -> None:
     class File(pydantic.BaseModel):
         data: gearmesh.Bytes
         size: gearmesh.BigInt
 
     file = File(data=DATA, size=2**70)
-    data, _, received = Codec(File, exact=True).convey(file, "the input", strict=True)
+    data, _, received = Codec(File, exact=True).convey(file, "the input")
     assert json.loads(data) == {"data": "+//+AQ==", "size": str(2**70)}
-    assert (received.data, received.size, caplog.text) == (DATA, 2**70, "")
+    assert (received.data, received.size) == (DATA, 2**70)
 
 
 @pytest.mark.parametrize(
-    ("kind", "sent", "arrives", "advice"),
+    ("kind", "sent", "message"),
     [
-        (bytes, "+//+AQ==", b"+//+AQ==", "gearmesh.Bytes"),
-        (list[bytes], ["aGk="], [b"aGk="], "gearmesh.Bytes"),
-        (timedelta, 5_000_000_000, timedelta(seconds=5e9), "milliseconds"),
-        (bytes, "plain text", b"plain text", None),
-        (pydantic.Base64Bytes, "+//+AQ==", DATA, None),
-        (timedelta, 5, timedelta(seconds=5), None),
-        (timedelta, "P400D", timedelta(400), None),
-        (timedelta, "PT5000000S", timedelta(seconds=5e6), None),
+        (bytes, "+//+AQ==", "value: .*gearmesh.Bytes"),
+        (list[bytes], ["no Base64"] * 500 + ["aGk="], "value.500: .*gearmesh.Bytes"),
+        (timedelta, 5_000_000_000, "value: a number has no unit"),
+        (dict[str, timedelta | None], {"a": None, "b": 1.5}, "value.b: a number has no unit"),
     ],
 )
-def test_a_misleading_value_warns_once(
-    kind: Any, sent: Any, arrives: Any, advice: str | None, caplog: pytest.LogCaptureFixture
-) -> None:
-    codec = Codec(box(kind))
-    assert [read(codec, sent, f"the result of job {n}") for n in range(2)] == [arrives, arrives]
-    assert [advice in message for message in caplog.messages] == ([True] if advice else [])
+def test_a_value_with_two_meanings_is_rejected(kind: Any, sent: Any, message: str) -> None:
+    with pytest.raises(gearmesh.InvalidPayload, match=message):
+        read(Codec(box(kind)), sent)
 
 
-def test_the_url_alphabet_warns_its_sender(caplog: pytest.LogCaptureFixture) -> None:
-    class File(pydantic.BaseModel, ser_json_bytes="base64", val_json_bytes="base64"):
+@pytest.mark.parametrize(
+    ("kind", "sent", "arrives"),
+    [
+        (bytes, "plain text", b"plain text"),
+        (pydantic.Base64Bytes, "+//+AQ==", DATA),
+        (tuple[str, pydantic.Base64Bytes], ["test", "dGVzdA=="], ("test", b"test")),
+        (timedelta, 0, timedelta()),
+        (tuple[int, timedelta], [5, "PT5S"], (5, timedelta(seconds=5))),
+        (
+            Annotated[timedelta, pydantic.BeforeValidator(lambda n: timedelta(seconds=n))],
+            5,
+            timedelta(seconds=5),
+        ),
+    ],
+)
+def test_a_value_with_one_meaning_arrives(kind: Any, sent: Any, arrives: Any) -> None:
+    assert read(Codec(box(kind)), sent) == arrives
+
+
+def test_bytes_of_python_arrive_although_they_look_like_base64() -> None:
+    class File(pydantic.BaseModel):
         data: bytes
+        name: str = ""
 
-    assert Codec(File).encode(File(data=DATA), "the input")[0] == b'{"data":"-__-AQ=="}'
-    assert "data: Go and Java reject the URL alphabet" in caplog.text
+    def echo(file: File) -> File:
+        return file
 
-
-def test_the_check_reads_few_parts_of_a_large_value(caplog: pytest.LogCaptureFixture) -> None:
-    reads = []
-
-    class Row(dict[str, int]):
-        def items(self) -> Any:
-            reads.append(self)
-            return super().items()
-
-    class Big(pydantic.BaseModel):
-        rows: list[list[Annotated[dict[str, int], pydantic.AfterValidator(Row)]]]
-        ttl: timedelta
-
-    data = json.dumps({"rows": [[{"a": 1}] * 100] * 100, "ttl": 5_000_000_000}).encode()
-    Codec(Big).decode(data, JSON, "the input")
-    assert 0 < len(reads) < 200
-    assert "ttl: a timedelta reads" in caplog.text
+    function = gearmesh.App().function("f", exclude_unset=True)(echo)
+    assert run_handler(function, File(data=b"test")).result.data == b"test"
 
 
-def test_the_check_uses_no_deprecated_field(caplog: pytest.LogCaptureFixture) -> None:
-    class Old(pydantic.BaseModel):
-        ttl: timedelta = pydantic.Field(deprecated=True)
-
-    with warnings.catch_warnings(action="error"):
-        Codec(Old).decode(b'{"ttl":5000000000}', JSON, "the input")
-    assert "ttl: a timedelta reads" in caplog.text
-
-
-def test_no_error_leaves_the_check() -> None:
-    class Closed(dict[str, bytes]):
-        def items(self) -> Any:
-            raise RuntimeError
-
-    kind = Annotated[dict[str, bytes], pydantic.AfterValidator(Closed)]
-    assert read(Codec(box(kind)), {"a": "b"}) == {"a": b"b"}
+def test_stored_steps_and_checkpoints_keep_bytes_that_look_like_base64() -> None:
+    job = Assignment(checkpoint={"value": b'["test"]', "content_type": JSON})
+    job.journal.entries.add(kind=ENTRY_KIND_RUN, name="scan", value=b'["test"]')
+    ctx = gearmesh.Context(job, None, None)
+    assert gearmesh.Steps(AsyncReplay(ctx), None).run("scan", list, type=list[bytes]) == [b"test"]
+    assert ctx.load_checkpoint(list[bytes]) == [b"test"]
 
 
 @dataclass

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import os
+import re
 import threading
 from dataclasses import dataclass
 from datetime import date, timedelta
@@ -25,7 +26,7 @@ class Charge:
 
 
 def durable(handler, **options):
-    return gearmesh.App(strict_values=True).function("f", **options)(handler)
+    return gearmesh.App().function("f", **options)(handler)
 
 
 def refuse():
@@ -150,9 +151,6 @@ async def raced(step):
         "occurs twice": lambda step: [step.run("x", list) for _ in range(2)],
         'inside the step "a"': lambda step: step.run("a", lambda: step.sleep("x", 1)),
         'inside the step "b"': lambda step: step.arun("b", lambda: step.asleep("x", 1)),
-        "date would arrive as str.*the option type": lambda step: step.run("x", lambda: date.today()),
-        "not JSON": lambda step: step.run("x", lambda: b"1"),
-        "use step.call": lambda step: step.run("x", lambda: "x" * 1_100_000),
         "expected a function": lambda step: step.run("x", 3),
         "needs arun": lambda step: step.run("x", asyncio.sleep, 0),
         "timeout: expected": lambda step: step.wait("x", None),
@@ -195,9 +193,58 @@ def test_a_replay_finds_the_child_of_each_input():
 
         return run_steps(durable(handler), children={child: lambda n: -n}).result
 
-    assert (results([3, 1, 2, 1]), results([6, 7, 8, 9])) == ([-3, -1, -2, -1], [-1, -1, -2, -3])
-    with pytest.raises(StepError, match="other inputs"):
-        results([1, 1, 2, 9])
+    assert results([3, 1, 2, 1]) == [-3, -1, -2, -1]
+    for later in [1, 1, 2, 9], [6, 7, 8, 9]:
+        with pytest.raises(StepError, match="other inputs"):
+            results(later)
+
+
+@pytest.mark.parametrize(("later", "code"), [([8, 0], None), ([0, 9], "STEP_CHANGED")])
+def test_a_call_notices_another_input_but_not_the_order_of_a_set(later, code):
+    first, total = [{0, 8}], gearmesh.App().declare("total", set[int], int)
+    assert [*first[0]] != [*set(later)]
+
+    def handler(step: Steps):
+        with contextlib.suppress(Exception):
+            return step.call("sum", total, first.pop() if first else set(later))
+
+    assert getattr(run_steps(durable(handler), children={total: sum}).error, "code", None) == code
+
+
+@pytest.mark.parametrize(
+    "message, take",
+    {
+        "date would arrive as str.*the option type": lambda step, act: step.run("x", act, date.min),
+        "not JSON": lambda step, act: step.run("x", act, b"1"),
+        "use step.call": lambda step, act: step.run("x", act, "x" * 1_100_000),
+        "has succeeded": lambda step, act: step.call("x", child, 1),
+    }.items(),
+)
+def test_a_value_that_cannot_travel_is_neither_undone_nor_repeated(message, take):
+    ran = []
+
+    def act(value):
+        ran.append("work")
+        return value
+
+    def handler(step: Steps):
+        try:
+            take(step, act)
+        except Exception:
+            ran.append("undo")
+
+    report = run_steps(durable(handler), children={child: lambda _: act(object())})
+    assert (report.error.code, report.retryable, ran) == ("INVALID_RESULT", False, ["work"])
+    assert re.search(message, str(report.error))
+
+
+def test_a_step_that_wants_no_value_continues():
+    send = gearmesh.App().declare("send", None, None)
+
+    def handler(step: Steps):
+        return [step.call("child", send), step.run("action", object, type=type(None))]
+
+    assert run_steps(durable(handler), children={send: lambda _: object()}).result == [None, None]
 
 
 @pytest.mark.parametrize("together", [asyncio.gather, in_group])

@@ -1,5 +1,6 @@
-"""A value arrives as it was sent, or in its usual JSON form. A loss is reported with its field."""
+"""A value arrives as it was sent, or is rejected with its field."""
 
+import asyncio
 import dataclasses
 import enum
 import io
@@ -22,7 +23,7 @@ from pydantic import BaseModel, Field, SecretStr
 
 import gearmesh
 from gearmesh._codec import Codec
-from gearmesh.testing import run_handler, run_steps
+from gearmesh.testing import record, run_handler
 
 FIRST = int(os.environ.get("TEST_SEED") or os.environ.get("TEST_LONG") or 0)
 Colour = enum.Enum("Colour", "RED BLUE")
@@ -95,12 +96,12 @@ def test_random_values(risky):
             was_intact = False
         codec = Codec(kind, exact=(exact := risky or seed % 2 == 0), is_result=not exact)
         try:
-            data, content_type = codec.encode(value, "it", strict=True)
+            data, content_type = codec.encode(value, "it")
         except gearmesh.InvalidPayload as error:
             assert risky and not was_intact and "hunter2" not in str(error), (seed, kind, value)
             continue
         assert shape(codec.decode(data, content_type, "it")) == shape(value), seed
-        assert b"hunter2" not in data and (not was_intact or data == released), seed
+        assert b"hunter2" not in data and (not was_intact or data.rstrip() == released), seed
 
 
 class Login(BaseModel):
@@ -142,11 +143,20 @@ class Fee:
         self.cents *= 100
 
 
-def echo(kind, strict=False):
+class Purge(BaseModel):
+    table: str
+    _is_trial: bool = False
+
+    def trial(self):
+        self._is_trial = True
+        return self
+
+
+def echo(kind):
     def handler(value: kind) -> kind:
         return value
 
-    return gearmesh.App(strict_values=strict).function("f")(handler)
+    return gearmesh.App().function("f")(handler)
 
 
 @pytest.mark.parametrize(
@@ -165,17 +175,13 @@ def echo(kind, strict=False):
         (dict, {"file": io.StringIO("a")}, "file: a file cannot be sent"),
         (dict, {"peer": object()}, "peer: this object cannot be written"),
         (dict[str, bytes], {"image": b"\xff"}, "image: binary data"),
+        (Any, Decimal("0.10"), "Decimal would arrive as str"),
+        (Purge, Purge(table="users").trial(), "_is_trial: a private attribute would be lost"),
     ],
 )
-def test_a_strict_rejection_names_the_field(kind, value, message):
+def test_a_rejection_names_the_field(kind, value, message):
     with pytest.raises(gearmesh.InvalidPayload, match=re.escape(f"the input of f: {message}")):
-        run_handler(echo(kind, strict=True), value)
-
-
-@pytest.fixture
-def warned(caplog, monkeypatch):
-    monkeypatch.setattr("gearmesh._codec._warned", set())
-    return lambda subject: [text.partition(": ")[2] for text in caplog.messages if text.startswith(subject)]
+        run_handler(echo(kind), value)
 
 
 class Invoice(BaseModel):
@@ -192,52 +198,65 @@ class Visit(BaseModel):
     cached: str = Field("", exclude=True)
 
 
+class Receipt(BaseModel):
+    price: Price
+    scan: gearmesh.Bytes
+
+
 @pytest.mark.parametrize(
-    ("kind", "value", "arrived", "path"),
+    ("kind", "value", "arrived"),
     [
-        (dict, {1: UUID(int=0), "at": {date.min}}, {"1": str(UUID(int=0)), "at": ["0001-01-01"]}, None),
-        (dict, {"rows": iter([1])}, {"rows": [1]}, None),
-        (Visit, Visit(score=1.2, cached="x"), Visit(score=1), None),
-        (tuple[Invoice, Any], (Invoice(), Invoice()), (Invoice(), {"vat": 19}), None),
-        (tuple[float, Any], (math.inf, date.min), (math.inf, "0001-01-01"), None),
-        (Invoice, Reduced(), Invoice(vat=7), "why"),
-        (dict, {"mean": [math.nan]}, {"mean": [None]}, "mean.0"),
-        (Price, Price(cents=1), Price(cents=100), "cents"),
+        (dict, {1: UUID(int=0), "at": {date.min}}, {"1": str(UUID(int=0)), "at": ["0001-01-01"]}),
+        (dict, {"rows": iter([1])}, {"rows": [1]}),
+        (Visit, Visit(score=1.2, cached="x"), Visit(score=1)),
+        (tuple[float, Any], (math.inf, date.min), (math.inf, "0001-01-01")),
     ],
 )
-def test_a_conversion_is_accepted_and_a_loss_is_logged(kind, value, arrived, path, warned):
-    assert Codec(kind, exact=True).convey(value, "it")[2] == arrived
-    assert [text.partition(":")[0] for text in warned("it")] == [path] * bool(path)
+def test_a_declared_function_sends_json_forms_for_the_types_of_its_handler(kind, value, arrived):
+    assert Codec(kind).convey(value, "it")[2] == arrived
 
 
 @pytest.mark.parametrize(
     ("kind", "value", "message"),
     [
-        (Login, Login(token="abc"), "token: a secret"),
-        (Any, [date.min, Login(token="abc")], "1.token: a secret"),
+        (Login, Login(token="hunter2"), "token: a secret"),
+        (Any, [date.min, Login(token="hunter2")], "1.token: a secret"),
         (list[Charge | Refund], [Refund(1)], "0: Refund would arrive as Charge"),
-        (dict, {"ids": {1: "a", "1": "b"}}, "ids: two keys"),
+        (dict, {"ids": {1: "a", "1": "b"}}, "ids.1: this key of the type int would be lost"),
+        (Invoice, Reduced(), "Reduced would arrive as Invoice"),
+        (dict, {"mean": [math.nan]}, "mean.0: JSON has no nan"),
+        (dict, {"scan": b"hunter2"}, "scan: bytes would arrive as text"),
+        (Receipt, Receipt(price=Price(cents=1), scan=b""), "price.cents: the value would arrive changed"),
+        (Annotated[int, Field(gt=0)], -1, "Input should be greater than 0"),
+        (list[int], ["hunter2"], "0: Input should be a valid integer"),
+        (None, "hunter2", "expected None"),
     ],
 )
-def test_lost_content_rejects_an_input_but_no_result(kind, value, message, warned):
-    with pytest.raises(gearmesh.InvalidPayload, match=re.escape(f"the input of f: {message}")):
-        run_handler(echo(kind), value)
-    function = gearmesh.App().declare("f", None, kind)
+def test_lost_content_rejects_an_input_and_the_reader_of_a_result(kind, value, message):
+    app = gearmesh.App()
+    with record(app), pytest.raises(gearmesh.InvalidPayload, match=re.escape(f"the input of f: {message}")):
+        app.declare("f", kind).submit(value)
+    function = app.declare("f", None, kind)
     function.handle(lambda: value)
-    assert [run_handler(function).outcome for _ in range(2)] == ["succeeded"] * 2
-    assert sum(text.startswith(message) for text in warned("the result of f")) == 1
+    report = run_handler(function)
+    assert (report.outcome, report.error) == ("succeeded", None)
+    if kind is not None:
+        with pytest.raises(gearmesh.InvalidPayload, match=f"has succeeded: .*{re.escape(message)}") as raised:
+            _ = report.result
+        assert raised.value.reason == "INVALID_RESULT" and "hunter2" not in str(raised.value)
 
 
-def test_an_untyped_step_returns_its_json_form(warned):
-    def handler(step: gearmesh.Steps):
-        return repr(step.run("day", lambda: {"at": date.min}))
+def test_a_handler_that_returns_its_work_has_not_done_it():
+    async def forgets():
+        return work
 
-    assert run_steps(gearmesh.App().function("f")(handler)).result == "{'at': '0001-01-01'}"
-    assert warned("the result of a step")[0].startswith('step "day": at: date would arrive as str')
+    work = asyncio.sleep(0)
+    report = run_handler(gearmesh.App().function("f")(forgets))
+    work.close()
+    assert (report.outcome, report.retryable, report.error.code) == ("failed", False, "INVALID_RESULT")
 
 
-@pytest.mark.parametrize("notes", [{}, {"at": date.min}])
-def test_a_deploy_changes_neither_a_value_nor_what_is_unset(notes):
+def test_a_deploy_changes_neither_a_value_nor_what_is_unset():
     class Common(BaseModel, extra="forbid", strict=True, frozen=True):
         notes: dict
         invalid: str = None
@@ -251,7 +270,7 @@ def test_a_deploy_changes_neither_a_value_nor_what_is_unset(notes):
     class After(Common):
         vat: int = Field(7, alias="VAT")
 
-    data, media = Codec(dict[int, list[Before]], exact=True).encode({1: [Before(notes=notes)]}, "it")
+    data, media = Codec(dict[int, list[Before]], exact=True).encode({1: [Before(notes={})]}, "it")
     assert json.loads(data)["1"][0].keys() == {"notes", "inner", "VAT", "removed"}
     [got] = Codec(dict[int, list[After]], exact=True).decode(data, media, "it")[1]
     assert (got.vat, got.token.get_secret_value()) == (19, "abc")
@@ -319,15 +338,15 @@ def test_omitted_fields_stay_omitted_for_the_handler():
     assert Codec(Patch).encode(patch, "it")[0].decode() == patch.model_dump_json(by_alias=True)
 
 
-def test_a_strict_untyped_result_is_plain_json_unless_data_would_be_lost():
+def test_an_untyped_result_must_be_plain_json():
     def result_of(value):
-        return run_handler(gearmesh.App(strict_values=True).function("f")(lambda: value)).result
+        return run_handler(gearmesh.App().function("f")(lambda: value)).result
 
-    assert result_of({1: [date(2030, 1, 2), Charge(3), {4}]}) == {"1": ["2030-01-02", {"order": 3}, [4]]}
+    assert result_of({"a": (1, 2**70)}) == {"a": [1, 2**70]}
     circle = []
     circle.append(circle)
-    for lossy in ([math.inf], Login(token="abc"), {1: "a", "1": "b"}, circle):
-        with pytest.raises(gearmesh.PermanentError, match="the result of f"):
+    for lossy in ([math.inf], Login(token="abc"), {1: "a", "1": "b"}, circle, Decimal(1), Charge(3)):
+        with pytest.raises(gearmesh.InvalidPayload, match="the result of f"):
             result_of(lossy)
 
 
@@ -339,11 +358,11 @@ def test_a_result_may_have_the_form_that_its_type_asks_for():
     view = View(day=date(2030, 1, 2), password="abc")
     assert Codec(View, is_result=True).encode(view, "it")[0] == b'{"day":"02.01."}'
     with pytest.raises(gearmesh.InvalidPayload, match="password"):
-        Codec(View, exact=True).encode(view, "it", strict=True)
+        Codec(View, exact=True).encode(view, "it")
 
 
 def test_checkpoints():
-    @gearmesh.App(strict_values=True).function("f")
+    @gearmesh.App().function("f")
     def visit(day: date, ctx) -> set[date]:
         seen = (ctx.load_checkpoint(set[date]) or set()) | {day}
         with pytest.raises(gearmesh.InvalidPayload, match="the checkpoint: set would arrive as list"):

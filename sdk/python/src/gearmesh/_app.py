@@ -73,10 +73,9 @@ class Decorator(Protocol):
 class App(Client):
     """Functions, and the cluster that runs them. Connects at its first use in each process.
 
-    Without `endpoints`, it reads the same environment variables as the command `gearmesh`. `token` may be a
-    function, which is called again when the token expires. `timeout` limits the time for which a call
-    searches for a node that answers. `outbox_table` is the table for `submit_in_transaction`.
-    `strict_values` rejects each value that would not arrive equal, such as a date in a plain dict.
+    It reads the same environment variables as the command `gearmesh`; with `endpoints`, only the namespace.
+    `token` may be a function, which is called again when the token expires. `timeout` limits the time for
+    which a call searches for a node that answers. `outbox_table` is for `submit_in_transaction`.
     """
 
     def __init__(
@@ -88,15 +87,11 @@ class App(Client):
         tls: TLS | None = None,
         timeout: Seconds = 30,
         outbox_table: str = TABLE,
-        strict_values: bool = False,
     ) -> None:
         super().__init__(partial(resolve, endpoints, namespace, token, tls, seconds("timeout", timeout)))
         if endpoints is not None:
             self._settings()
         self._outbox_table = table_name("outbox_table", outbox_table)
-        if not isinstance(strict_values, bool):
-            raise TypeError(f"strict_values: expected True or False, not {strict_values!r}")
-        self._strict_values = strict_values
         self._handlers = Handlers()
 
     def function(self, name: str, *, concurrency: int | None = None, **options: Unpack[Options]) -> Decorator:
@@ -281,7 +276,6 @@ class App(Client):
     ) -> Function[Any, Any]:
         if concurrency is not None:
             definition.concurrency = whole("concurrency", concurrency, 1, 1_000_000)
-        definition.strict_values = self._strict_values
         return Function(self, self._handlers, definition, merged({}, options))
 
 

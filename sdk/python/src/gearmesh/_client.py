@@ -16,7 +16,6 @@ class Client:
     def __init__(self, settings: Callable[[], Settings]) -> None:
         self._settings = settings
         self._outbox_table = TABLE
-        self._strict_values = False
         #: Ids of the latest groups that got members through the outbox. A group can have several `Group` objects.
         self._outbox_groups: deque[str] = deque(maxlen=1_000)
         self._submit_middleware: list[Middleware] = []
@@ -31,6 +30,9 @@ class Client:
 
     def _before_submit(self, function: str) -> None:
         """Precedes each submission that does not use the outbox."""
+
+    async def _abefore_submit(self, function: str) -> None:
+        pass
 
     def _submitter(self) -> Submitter:
         """Uses no lock, which a fork could copy while it is held. A surplus transport has no channels."""

@@ -2,10 +2,10 @@
 
 import contextlib
 import json
-import logging
 import math
+import re
 from collections.abc import Container, Iterator
-from dataclasses import dataclass
+from dataclasses import replace
 from functools import cache, cached_property, lru_cache
 from types import UnionType
 from typing import Any, NamedTuple, Union, get_args, get_origin
@@ -14,19 +14,18 @@ import pydantic
 import pydantic_core
 
 from gearmesh import _unset
-from gearmesh._compare import Comparison, Loss, leaves, losses, unwritable
+from gearmesh._compare import Comparison, leaves, unwritable
 from gearmesh._errors import InvalidPayload
-from gearmesh._portable import advice_on_null, misleading
+from gearmesh._portable import advice_on_null, ambiguity
 from gearmesh._schema import Schema
+from gearmesh._values import cut
 
 JSON = "application/json"
+#: Media type of a result that could not travel. Its bytes are a sentence with the cause.
+INVALID_RESULT = "application/vnd.gearmesh.invalid-result"
 _BYTES = "application/octet-stream"
 _BINARY = (bytes, bytearray, memoryview)
 _LISTED_MAX = 5
-_WARNINGS_MAX = 1_000
-
-#: Subjects and problems that this process has logged.
-_warned: set[tuple[str, str]] = set()
 
 
 class _Form(NamedTuple):
@@ -46,18 +45,6 @@ _FORMS = (
 )
 
 
-@dataclass(slots=True)
-class _Draft:
-    """A value in one form, and what its receiver would get."""
-
-    form: _Form
-    data: bytes
-    received: Any
-    #: What `strict_values` rejects.
-    change: str | None
-    losses: list[Loss]
-
-
 class Codec:
     """Bytes pass through, `None` is an empty payload, and other values are JSON.
 
@@ -65,84 +52,78 @@ class Codec:
     """
 
     def __init__(self, annotation: Any, *, exact: bool = False, is_result: bool = False) -> None:
+        self.is_none = annotation is None or annotation is type(None)
         self._is_result = is_result
         self._is_exact = exact
+        #: True if the serializers and exclusions of the type state what the receiver should get.
+        self._may_shape = is_result or not exact
         self._may_be_bytes = get_origin(annotation) in (Union, UnionType) and bytes in get_args(annotation)
         self._type = annotation
-        self._is_none = annotation is None or annotation is type(None)
         self._adapter: pydantic.TypeAdapter[Any] = pydantic.TypeAdapter(annotation)
-        #: The misleading encodings that were logged.
-        self._logged: set[str] = set()
 
-    def encode(
-        self, value: Any, subject: str, strict: bool = False, room: float = math.inf
-    ) -> tuple[bytes, str]:
+    def encode(self, value: Any, subject: str, room: float = math.inf) -> tuple[bytes, str]:
         """Returns the bytes and their media type. Above `room` bytes, unset fields lose their values."""
-        data, content_type, _ = self.convey(value, subject, strict)
+        data, content_type, _ = self.convey(value, subject)
         if len(data) > room and content_type == JSON:
             data = _unset.without_unset(data)
         return data, content_type
 
-    def json(self, value: Any, subject: str, strict: bool = False, room: float = math.inf) -> bytes:
+    def json(self, value: Any, subject: str, room: float = math.inf) -> bytes:
         """Like `encode`, for a place that has no media type."""
-        data, content_type = self.encode(value, subject, strict, room)
+        data, content_type = self.encode(value, subject, room)
         if content_type == _BYTES:
             raise InvalidPayload(f"{subject}: bytes without their type are not JSON", "INVALID_FIELD")
         return data
 
-    def convey(self, value: Any, subject: str, strict: bool = False) -> tuple[bytes, str, Any]:
+    def result(self, value: Any, subject: str) -> tuple[bytes, str]:
+        """Like `encode`, for finished work: the reader gets the error."""
+        try:
+            return self.encode(value, subject)
+        except InvalidPayload as error:
+            return invalid_result(str(error))
+        except Exception as error:
+            return invalid_result(f"{subject}: a validator or serializer has raised {type(error).__name__}")
+
+    def convey(self, value: Any, subject: str) -> tuple[bytes, str, Any]:
         """Returns the bytes, their media type and the decoded value. `subject` names the value in messages.
 
-        Raises InvalidPayload if content would be gone, except from a result. With `strict`, for any change.
+        Raises InvalidPayload if the value would arrive changed.
         """
-        if value is None and (self._is_none or self._type is Any):
+        if value is None and (self.is_none or self._type is Any):
             return b"", "", None
         if isinstance(value, _BINARY) and (self._type is bytes or self._type is Any):
             return (data := bytes(value)), _BYTES, data
-        if self._is_none or self._type is bytes:
-            expected = "None" if self._is_none else "bytes"
+        if self.is_none or self._type is bytes:
+            expected = "None" if self.is_none else "bytes"
             raise InvalidPayload(
                 f"{subject}: expected {expected}, not {type(value).__name__}", "INVALID_FIELD"
             )
-        may_pass = self._may_be_bytes and isinstance(value, _BINARY)
-        drafts: list[_Draft] = []
-        rejection = None
+        rejections: list[Exception] = []
         for form in _FORMS:
             try:
-                draft = self._draft(value, form, self._dump(value, form, subject), subject)
+                data = self._dump(value, form, subject)
+                received = self._received(value, form, data, subject)
             except Exception as error:
                 # A validator can raise anything for a form that it does not expect.
-                rejection = rejection or error
+                rejections.append(error)
             else:
-                if draft.change is None:
-                    draft = self._with_defaults(value, draft, subject)
-                    self._log_misleading(draft.received, draft.data, subject)
-                    return draft.data, JSON, draft.received
-                rejection = rejection or InvalidPayload(f"{subject}: {draft.change}", "INVALID_FIELD")
-                if all(draft.data != other.data for other in drafts):
-                    drafts.append(draft)
-                if not (strict or may_pass or draft.losses or self._schema.has_models):
-                    break
-            if may_pass:
+                if self._tracks_unset(form):
+                    data, received = self._with_defaults(value, form, data, received)
+                return data + _unset.OWN * bool(self._ambiguity(received, data)), JSON, received
+            if self._may_be_bytes and isinstance(value, _BINARY):
                 return (data := bytes(value)), _BYTES, data
             # The first form has consumed each iterator.
             if form is _FORMS[0] and any(isinstance(leaf, Iterator) for _, leaf in leaves(value)):
                 break
-        if rejection and (strict or not drafts):
-            raise rejection
-        draft = min((self._with_defaults(value, one, subject) for one in drafts), key=lambda d: len(d.losses))
-        self._report(draft, subject)
-        self._log_misleading(draft.received, draft.data, subject)
-        return draft.data, JSON, draft.received
+        raise rejections[0]
 
     @cached_property
-    def _schema(self) -> Schema:
+    def schema(self) -> Schema:
         return Schema(dict(self._adapter.core_schema))
 
     @cached_property
     def _comparison(self) -> Comparison:
-        is_open, schema = not self._is_exact, self._schema
-        return Comparison(is_open and schema.has_untyped, is_open, is_open and schema.has_serializers)
+        return Comparison(not self._is_exact and self.schema.has_untyped, self._may_shape, False)
 
     def _write(self, value: Any, form: _Form, exclude: Any = None) -> bytes:
         options: dict[str, Any] = {"by_alias": form.by_alias, "round_trip": True, "warnings": "error"}
@@ -153,7 +134,7 @@ class Codec:
         return pydantic_core.to_json(_with_floats(json.loads(data), original), inf_nan_mode="strings")
 
     def _tracks_unset(self, form: _Form) -> bool:
-        return form.keeps_unset and self._is_exact and self._schema.has_models
+        return form.keeps_unset and not self._may_shape and self.schema.has_models
 
     def _dump(self, value: Any, form: _Form, subject: str) -> bytes:
         """Leaves out the unset fields."""
@@ -161,81 +142,74 @@ class Codec:
             return self._write(value, form, self._tracks_unset(form) and _unset.omitted(value))
         except (ValueError, TypeError, RecursionError) as error:
             problem = unwritable(value)
-            detail = f"cannot be written as JSON: {' '.join(str(error).split())}"
+            cause = re.sub("input_value=.*input_type", "input_type", " ".join(str(error).split()))
         if problem is None:
             # Unlike the serializer, the validator names the field.
             with contextlib.suppress(pydantic_core.PydanticSerializationError, RecursionError):
                 data = self._adapter.dump_json(value, by_alias=True, warnings=False)
                 problem = self._comparison.change(value, self._decode(data, JSON, subject))
-        raise InvalidPayload(f"{subject}: {problem or detail}", "INVALID_FIELD")
-
-    def _draft(self, value: Any, form: _Form, data: bytes, subject: str) -> _Draft:
-        try:
-            received = got = self._decode(data, JSON, subject, takes_unset=True)
-            comparison = self._comparison
-        except Exception:
-            if not self._is_result:
-                raise
-            # The work is done, and a reader with another type can use its result. One with this type gets the error.
-            received, got, comparison = value, json.loads(data), Comparison(True, True, True)
-        change = comparison.change(value, got)
-        return _Draft(
-            form, data, received, change, [*losses(value, got, self._schema.unions)] if change else []
+        raise InvalidPayload(
+            f"{subject}: {problem or f'cannot be written as JSON: {cause}'}", "INVALID_FIELD"
         )
 
-    def _with_defaults(self, value: Any, sparse: _Draft, subject: str) -> _Draft:
+    def _received(self, value: Any, form: _Form, data: bytes, subject: str) -> Any:
+        """Returns what the receiver would get. Raises InvalidPayload if that is not the value."""
+        is_shaped = self._may_shape and self.schema.is_shaped
+        try:
+            received = self._decode(data, JSON, subject, takes_unset=True)
+        except Exception:
+            if not (self._is_result and is_shaped):
+                raise
+            # The result has the form that its type asks for, which only a reader with another type can use.
+            received, change = value, Comparison(True, True, True).change(value, json.loads(data))
+        else:
+            change = self._comparison.change(value, received)
+            # A serializer writes the same again. A validator that changes its own output does not.
+            if change and is_shaped and self._write(received, form) == data:
+                change = replace(self._comparison, allows_formatted=True).change(value, received)
+        if change:
+            raise InvalidPayload(f"{subject}: {change}", "INVALID_FIELD")
+        return received
+
+    def _with_defaults(self, value: Any, form: _Form, sparse: bytes, received: Any) -> tuple[bytes, Any]:
         """Adds the values of unset fields, because the receiver may have other defaults.
 
         Pydantic does not validate defaults. One that would not arrive, as in `name: str = None`, stays out.
         """
-        if not self._tracks_unset(sparse.form) or not (fields := dict.fromkeys(_unset.unset_fields(value))):
-            return sparse
-        unset, lost = [*_unset.unset_fields(sparse.received)], {loss.path for loss in sparse.losses}
+        if not (fields := dict.fromkeys(_unset.unset_fields(value))):
+            return sparse, received
+        unset = [*_unset.unset_fields(received)]
 
-        def including(sent: Container[_unset.Field] | None) -> _Draft | None:
+        def including(sent: Container[_unset.Field] | None) -> tuple[bytes, Any] | None:
             # A validator can raise anything for a default that it has never seen.
             with contextlib.suppress(Exception):
-                full = self._write(value, sparse.form, sent is not None and _unset.omitted(value, sent))
-                draft = self._draft(value, sparse.form, _unset.marked(full, sparse.data), subject)
-                is_intact = (sparse.change or not draft.change) and lost >= {one.path for one in draft.losses}
+                full = self._write(value, form, sent is not None and _unset.omitted(value, sent))
+                got = self._received(value, form, data := _unset.marked(full, sparse), "")
                 # `decode` forgives an invalid default, but the workers of earlier releases do not.
-                self._decode(full, JSON, subject)
-                if is_intact and unset == [*_unset.unset_fields(draft.received)]:
-                    return draft
+                self._decode(full, JSON, "")
+                if unset == [*_unset.unset_fields(got)]:
+                    return data, got
             return None
 
-        return including(None) or including({one for one in fields if including({one})}) or sparse
+        return including(None) or including({one for one in fields if including({one})}) or (sparse, received)
 
-    def _report(self, draft: _Draft, subject: str) -> None:
-        is_formatted = False
-        if any(loss.kind == "changed" for loss in draft.losses):
-            # A serializer writes the same again. A validator that changes its own output does not.
-            with contextlib.suppress(Exception):
-                is_formatted = self._write(draft.received, draft.form) == _unset.without_marks(draft.data)
-        for loss in sorted(draft.losses, key=lambda loss: loss.kind != "gone"):
-            if loss.kind == "gone" and not self._is_result:
-                raise InvalidPayload(f"{subject}: {loss}", "INVALID_FIELD")
-            if loss.kind != "changed" or not is_formatted:
-                warn(subject, str(loss), loss.problem)
+    def _ambiguity(self, value: Any, data: bytes) -> str | None:
+        if not self.schema.may_mislead or not data:
+            return None
+        return ambiguity(value, data, lambda: self._adapter.dump_json(value, warnings=False))
 
-    def _log_misleading(self, value: Any, data: bytes, subject: str) -> None:
-        """Logs each problem once for this type. The subject of a result differs for each job."""
-        if not self._schema.may_mislead or not data:
-            return
-        # A warning must never fail a job, whatever the classes of the value do.
-        with contextlib.suppress(Exception):
-            for path, problem in misleading(value, data):
-                if problem not in self._logged:
-                    self._logged.add(problem)
-                    field = f"{path.removeprefix('.')}: " if path else ""
-                    logging.getLogger("gearmesh.values").warning("%s: %s%s", subject, field, problem)
-
-    def decode(self, data: bytes, content_type: str, subject: str) -> Any:
-        """Reads what any language has sent."""
+    def decode(self, data: bytes, content_type: str, subject: str, *, is_own: bool = False) -> Any:
+        """Reads what any language has sent, or with `is_own` what this handler has stored."""
+        if content_type == INVALID_RESULT and not self.is_none:
+            cause = data.decode(errors="replace")
+            raise InvalidPayload(
+                f"{subject} cannot be read, but the job has succeeded: {cause}", "INVALID_RESULT"
+            )
         if self._type is bytes or (self._may_be_bytes and content_type == _BYTES):
             return data
         value = self._decode(data, content_type, subject, is_foreign=True)
-        self._log_misleading(value, data, subject)
+        if not (is_own or data.endswith(_unset.OWN)) and (problem := self._ambiguity(value, data)):
+            raise InvalidPayload(f"{subject}: {problem}", "INVALID_FIELD")
         return value
 
     def _decode(
@@ -251,7 +225,7 @@ class Codec:
 
         `is_foreign` states that another language may have written the data.
         """
-        if self._is_none:
+        if self.is_none:
             return None
         try:
             if self._type is Any or self._type is str:
@@ -259,7 +233,7 @@ class Codec:
                 if media != JSON and not media.endswith("+json"):
                     is_text = self._type is str or media.startswith("text/")
                     return data.decode() if is_text else data if data or media else None
-            is_marked = self._schema.has_models and _unset.MARK in data
+            is_marked = self.schema.has_models and _unset.MARK in data
             return self._validate_marked(data, takes_unset) if is_marked else self._validate(data)
         except pydantic.ValidationError as error:
             # A deploy may have removed or retyped a field that the sender has not set.
@@ -278,9 +252,9 @@ class Codec:
             raise InvalidPayload(f"{subject}: invalid UTF-8 at byte {error.start}", "INVALID_FIELD") from None
 
     def _validate(self, data: bytes) -> Any:
-        if self._schema.has_write_aliases:
+        if self.schema.has_write_aliases:
             with contextlib.suppress(ValueError):
-                self._schema.restore_names(parsed := pydantic_core.from_json(data))
+                self.schema.restore_names(parsed := pydantic_core.from_json(data))
                 data = pydantic_core.to_json(parsed)
         return self._adapter.validator.validate_json(data or b"null", by_alias=True, by_name=True)
 
@@ -298,11 +272,9 @@ class Codec:
         return value
 
 
-def warn(subject: str, text: str, problem: str = "") -> None:
-    """Logs each problem of a subject once. With `warnings`, a filter could turn it into a failure."""
-    if (subject, problem) not in _warned and len(_warned) < _WARNINGS_MAX:
-        _warned.add((subject, problem))
-        logging.getLogger("gearmesh.values").warning("%s was accepted with a change: %s", subject, text)
+def invalid_result(cause: str) -> tuple[bytes, str]:
+    """Returns the bytes and the media type that replace a result. `cause` must not quote the value."""
+    return cut(cause, 4 << 10).encode(), INVALID_RESULT
 
 
 def _with_floats(written: Any, original: Any) -> Any:

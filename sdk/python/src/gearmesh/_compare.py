@@ -4,10 +4,10 @@ import dataclasses
 import io
 import math
 from collections import deque
-from collections.abc import Iterator, Mapping, Sequence, Set
+from collections.abc import Iterator, Mapping, Set
 from datetime import datetime, time
 from enum import Enum
-from typing import Any, Literal
+from typing import Any
 
 import pydantic
 import pydantic_core
@@ -17,7 +17,6 @@ _PLAIN = (str, int, float, bool, list, dict, type(None))
 _SEQUENCES = (list, tuple, deque)
 _CHANGED = "the value would arrive changed; check the validators, serializers and exclusions of the field"
 _SECRET = "a secret is not stored; pass its name, or reveal it with a serializer of the field"
-_MASKS = ("**********", b"**********")
 _DEPTH_MAX = 100
 
 
@@ -53,18 +52,18 @@ def unwritable(value: Any) -> str | None:
             pydantic_core.to_json(leaf)
         except ValueError:
             if isinstance(leaf, bytes | bytearray):
-                return _at(path, "binary data cannot be written as JSON; give it the type gearmesh.Bytes")
-            return _at(path, f"this {type(leaf).__name__} cannot be written as JSON")
+                return at(path, "binary data cannot be written as JSON; give it the type gearmesh.Bytes")
+            return at(path, f"this {type(leaf).__name__} cannot be written as JSON")
     return None
 
 
 @dataclasses.dataclass(frozen=True)
 class Comparison:
-    """The checks of `strict_values`."""
+    """Decides whether a value arrives unchanged."""
 
     #: True if a value may arrive in its JSON form, such as a date as text.
     allows_plain: bool
-    #: True if a field with `exclude=True` may be lost.
+    #: True if a private attribute, or a field with `exclude=True`, may be lost.
     allows_excluded: bool
     #: True if a value may arrive as another of its type, such as a rounded number.
     allows_formatted: bool
@@ -83,10 +82,10 @@ class Comparison:
             problem = _leaf_change(sent, got, is_plain, in_model)
             if problem == _CHANGED and self.allows_formatted:
                 return None
-            return problem and _at(path, problem)
+            return problem and at(path, problem)
         is_alike = any(isinstance(sent, kind) and isinstance(got, kind) for kind in (Mapping, _SEQUENCES))
         if not (is_alike or is_plain or _class(sent) is _class(got)):
-            return _at(path, _other_type(sent, got))
+            return at(path, _other_type(sent, got))
         if is_alike and len(ours) == len(theirs) and is_plain and ours.keys() != theirs.keys():
             theirs = dict(zip(ours, theirs.values(), strict=True))
         fields = getattr(type(sent), "__pydantic_fields__", {})
@@ -101,58 +100,15 @@ class Comparison:
                     continue
             if key not in theirs:
                 kind = "entry" if isinstance(key, str) else f"key of the type {type(key).__name__}"
-                return _at(f"{path}.{name}", f"this {kind} would be lost; declare it in the type")
+                return at(f"{path}.{name}", f"this {kind} would be lost; declare it in the type")
             is_validated = in_model or (not is_plain and (bool(fields) or _is_computed(sent, name)))
             if problem := self.change(part, theirs[key], f"{path}.{name}", is_validated):
                 return problem
+        private = {} if self.allows_excluded or is_plain else getattr(sent, "__pydantic_private__", None)
+        for name, part in (private or {}).items():
+            if self.change(part, getattr(got, name, None), in_model=True):
+                return at(f"{path}.{name}", "a private attribute would be lost; make it a field")
         return None
-
-
-@dataclasses.dataclass(frozen=True)
-class Loss:
-    #: "gone": the receiver would act on false content. "changed": possibly the wish of a serializer.
-    kind: Literal["gone", "dropped", "changed"]
-    path: str
-    problem: str
-
-    def __str__(self) -> str:
-        return _at(self.path, self.problem)
-
-
-def losses(sent: Any, got: Any, unions: Sequence[Set[Any]], path: str = "") -> Iterator[Loss]:
-    """Yields the differences between a value and its decoded JSON that are more than a usual conversion."""
-    if _is_equal(sent, got):
-        return
-    sent, got = (one.root if isinstance(one, pydantic.RootModel) else one for one in (sent, got))
-    ours, theirs = (parts(list(one) if isinstance(one, Set) else one) for one in (sent, got))
-    if isinstance(sent, _SECRETS):
-        if (got.get_secret_value() if isinstance(got, _SECRETS) else got) in _MASKS:
-            yield Loss("gone", path, _SECRET)
-    elif ours is None or theirs is None:
-        if problem := _leaf_change(sent, got, False, True):
-            if isinstance(sent, float) and not math.isfinite(sent):
-                yield Loss("dropped", path, problem)
-            elif problem == _CHANGED or got is None:
-                yield Loss("changed", path, _CHANGED)
-    elif type(sent) is not type(got) and any({type(sent), type(got)} <= union for union in unions):
-        yield Loss("gone", path, _other_type(sent, got))
-    else:
-        if isinstance(sent, Mapping) and isinstance(got, Mapping) and ours.keys() != theirs.keys():
-            if len(ours) == len(theirs):
-                theirs = dict(zip(ours, theirs.values(), strict=True))
-            elif len(pydantic_core.to_jsonable_python(dict.fromkeys(ours), fallback=repr)) < len(ours):
-                yield Loss("gone", path, "two keys would become the same string; use keys of one type")
-        fields = getattr(type(sent), "__pydantic_fields__", {})
-        for name, part in ours.items():
-            if (field := fields.get(name)) is not None and field.exclude:
-                continue
-            key = name if name in theirs or field is None else field.serialization_alias
-            if key in theirs:
-                yield from losses(part, theirs[key], unions, f"{path}.{name}")
-            elif field is not None and isinstance(got, Mapping):
-                yield Loss("changed", f"{path}.{name}", _CHANGED)
-            else:
-                yield Loss("dropped", f"{path}.{name}", "this entry would be lost; declare it in the type")
 
 
 def _is_equal(sent: Any, got: Any) -> bool:
@@ -173,6 +129,8 @@ def _leaf_change(sent: Any, got: Any, is_plain: bool, in_model: bool) -> str | N
         return None if is_kept else f"JSON has no {sent}; declare the type float"
     if isinstance(sent, io.IOBase):
         return "a file cannot be sent; pass its bytes or its path"
+    if is_plain and isinstance(sent, bytes | bytearray) and got == sent.decode(errors="replace") != "":
+        return "bytes would arrive as text; use a field of a model with the type gearmesh.Bytes"
     if is_plain or (isinstance(sent, Iterator | list | tuple | Set) and isinstance(got, Iterator)):
         return None
     if isinstance(sent, datetime | time) and isinstance(got, datetime | time):
@@ -206,5 +164,5 @@ def _other_type(sent: Any, got: Any) -> str:
     return f"{type(sent).__name__} would arrive as {type(got).__name__}; {advice}"
 
 
-def _at(path: str, problem: str) -> str:
+def at(path: str, problem: str) -> str:
     return f"{path[1:]}: {problem}" if path else problem

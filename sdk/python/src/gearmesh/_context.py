@@ -64,7 +64,7 @@ class Input(Generic[T]):
 
     @property
     def result(self) -> T:
-        """Raises GearmeshError unless the job has succeeded."""
+        """Raises GearmeshError unless the job has succeeded, and INVALID_RESULT if it could not be sent."""
         if self.state != "succeeded":
             raise GearmeshError(f"job {self.job_id} has no result: its state is {self.state}", "WRONG_STATE")
         return cast(T, self._codec.decode(*self._content, f"the result of job {self.job_id}"))
@@ -91,7 +91,6 @@ class Context:
         "_event",
         "_lost",
         "_saves",
-        "_strict_values",
         "_task",
     )
 
@@ -111,7 +110,6 @@ class Context:
         #: Set when the lease is lost or in doubt, also after another interruption. Created at first use.
         self._lost: _LastTry | None = None
         self._saves = 0
-        self._strict_values = False
         self._task: Any = None
 
     @property
@@ -203,7 +201,8 @@ class Context:
         saved = self._assignment.checkpoint
         if not saved.value and not saved.content_type:
             return None
-        return cast(T, exactly(cast(Any, type)).decode(saved.value, saved.content_type, "the checkpoint"))
+        codec = exactly(cast(Any, type))
+        return cast(T, codec.decode(saved.value, saved.content_type, "the checkpoint", is_own=True))
 
     def check(self) -> None:
         """Raises Interrupted if the handler should end. Call it in long loops."""
@@ -241,11 +240,9 @@ class Context:
     def save_checkpoint(self, value: Any, type: Any = Any) -> None:
         """Stores up to 64 KiB for the next attempts. Raises Interrupted if the lease has ended.
 
-        Without its `type`, here and in `load_checkpoint`, a value returns as bytes or plain JSON data.
+        Without its `type`, here and in `load_checkpoint`, a value must be bytes or plain JSON data.
         """
-        data, content_type = exactly(type).encode(
-            value, "the checkpoint", self._strict_values, _CHECKPOINT_BYTES
-        )
+        data, content_type = exactly(type).encode(value, "the checkpoint", _CHECKPOINT_BYTES)
         if len(data) > _CHECKPOINT_BYTES:
             message = f"the checkpoint has {len(data)} bytes; the limit is {_CHECKPOINT_BYTES}"
             raise InvalidPayload(message, "PAYLOAD_TOO_LARGE")

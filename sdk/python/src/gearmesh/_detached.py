@@ -20,15 +20,12 @@ class _Discard:
 class Detached(Context):
     """The only attempt of a job that no cluster knows. Progress, logs and checkpoints have no effect."""
 
-    def __init__(
-        self, function: str, job_id: str = "", inputs: Sequence[Input] = (), strict_values: bool = False
-    ) -> None:
+    def __init__(self, function: str, job_id: str = "", inputs: Sequence[Input] = ()) -> None:
         job_id = job_id or ulids(time.time(), 1)[0]
         job = Assignment(job_id=job_id, namespace="default", function=function, attempt=1, max_attempts=1)
         job.created_at.GetCurrentTime()
         super().__init__(job, _Discard(), cast(Any, None))
         self._inputs = inputs
-        self._strict_values = strict_values
 
     def _call(self, method: str, request: Message, response: type[M]) -> M:
         return cast(M, ListInputsResponse(inputs=self._inputs)) if method == "ListInputs" else response()

@@ -37,7 +37,10 @@ class TimedOut(GearmeshError, TimeoutError):
 
 
 class InvalidPayload(GearmeshError, ValueError):
-    """An input, result or checkpoint does not match its type."""
+    """An input, result or checkpoint does not match its type, or would arrive changed.
+
+    With the reason INVALID_RESULT, the job has succeeded, but its worker could not send the result.
+    """
 
 
 class BatchError(GearmeshError):

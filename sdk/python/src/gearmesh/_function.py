@@ -88,10 +88,7 @@ class Function(Generic[In, Out]):
         handler = definition.handler
         if handler is None:
             raise TypeError(f"{self.name} has no handler in this program: use submit or run")
-        signature, ctx = (
-            definition.signature,
-            current.get() or Detached(self.name, strict_values=definition.strict_values),
-        )
+        signature, ctx = definition.signature, current.get() or Detached(self.name)
         if signature.steps and not any(isinstance(one, Steps) for one in (*args, *kwargs.values())):
             raise TypeError(f"{self.name} has steps: use submit, run or gearmesh.testing.run_steps")
         is_given = signature.context in kwargs or any(isinstance(one, Context) for one in args)
@@ -144,17 +141,17 @@ class Function(Generic[In, Out]):
     def submit_in_transaction(self, connection: Any, input: In = _NONE, /) -> None:
         """Inserts the job into the outbox, so that it exists only if the transaction commits.
 
-        `connection` belongs to psycopg, SQLAlchemy or Django. Makes no call to the cluster.
+        `connection` belongs to psycopg, SQLAlchemy or Django, and must be in a transaction.
         """
         with self._outbox_row(input) as row:
             if row is not None:
-                _outbox.insert(connection, self._client._outbox_table, row, is_async=False)
+                _outbox.insert(connection, self._client._outbox_table, row)
 
     @takes_arguments(leading=1)
     async def asubmit_in_transaction(self, connection: Any, input: In = _NONE, /) -> None:
         with self._outbox_row(input) as row:
             if row is not None:
-                await _outbox.insert(connection, self._client._outbox_table, row, is_async=True)
+                await _outbox.ainsert(connection, self._client._outbox_table, row)
 
     @takes_arguments("timeout")
     def run(self, input: In = _NONE, /, *, timeout: Seconds | None = None) -> Out:
@@ -163,6 +160,7 @@ class Function(Generic[In, Out]):
 
     @takes_arguments("timeout")
     async def arun(self, input: In = _NONE, /, *, timeout: Seconds | None = None) -> Out:
+        await self._client._abefore_submit(self.name)
         spec, deadline, stop = self._spec(input, foreground=True), deadline_of(timeout), Stop()
         return await in_thread(lambda: self._run(spec, deadline, stop), stop)
 
@@ -200,6 +198,7 @@ class Function(Generic[In, Out]):
     async def asend_or_start(
         self, name: str, value: Any, input: In = _NONE, /, *, id: str | None = None
     ) -> Job[Out]:
+        await self._client._abefore_submit(self.name)
         return await in_thread(lambda: self._send_or_start(name, value, input, id))
 
     @takes_arguments("paused", *Timing.__annotations__)
@@ -212,7 +211,7 @@ class Function(Generic[In, Out]):
         return input
 
     def _spec(self, input: In, *, foreground: bool = False) -> JobSpec:
-        payload, content_type, received = self._definition.encode(input, self._definition.strict_values)
+        payload, content_type, received = self._definition.encode(input)
         return self._template.spec(received, payload, content_type, foreground=foreground)
 
     def _submissions(self, inputs: Iterable[In]) -> list[Submission]:
@@ -239,7 +238,7 @@ class Function(Generic[In, Out]):
         return jobs
 
     async def _asubmit(self, inputs: Iterable[In], atomic: bool) -> list[Submission]:
-        self._client._before_submit(self.name)
+        await self._client._abefore_submit(self.name)
         jobs, submitter = self._submissions(inputs), self._client._submitter()
         with wrapped(jobs, self._client._submit_middleware):
             if atomic:
@@ -267,7 +266,7 @@ class Function(Generic[In, Out]):
             return cast(Out, result_of(submitter.transport, events, self._result_codec))
         except GearmeshError as error:
             # The job exists, so a repetition without its id would run it a second time.
-            error.in_doubt = not isinstance(error, JobFailed)
+            error.in_doubt = not isinstance(error, JobFailed) and error.reason != "INVALID_RESULT"
             error.metadata.setdefault("job_id", job.job_id)
             raise
 

@@ -62,12 +62,12 @@ class Group:
     def close_in_transaction(self, connection: Any) -> None:
         """Lets the relay close the group, after it has submitted the members that are in the outbox."""
         if not self._client._submitter().is_recorder:
-            _outbox.insert(connection, self._client._outbox_table, closing_row(self.id), is_async=False)
+            _outbox.insert(connection, self._client._outbox_table, closing_row(self.id))
         self._is_closed_by_outbox = True
 
     async def aclose_in_transaction(self, connection: Any) -> None:
         if not self._client._submitter().is_recorder:
-            await _outbox.insert(connection, self._client._outbox_table, closing_row(self.id), is_async=True)
+            await _outbox.ainsert(connection, self._client._outbox_table, closing_row(self.id))
         self._is_closed_by_outbox = True
 
     def cancel(self, *, clean_up: bool = True) -> GroupInfo:

@@ -46,7 +46,6 @@ class Definition:
         self.result_subject = f"the result of {name}"
         self.is_async = False
         self.has_several = False
-        self.strict_values = False
         #: Most jobs of this function at a time in one worker. 0: no limit.
         self.concurrency = 0
         self._default: Any = _NO_DEFAULT
@@ -71,7 +70,6 @@ class Definition:
     def call(self, ctx: Context) -> Any:
         """Calls the handler with the input of a job."""
         assert self.handler is not None
-        ctx._strict_values = self.strict_values
         job, only, arguments = ctx._assignment, self.signature.only, {}
         try:
             if only is not None:
@@ -96,12 +94,10 @@ class Definition:
                 return self._default
         return self.input.decode(payload, content_type, self.input_subject)
 
-    def encode(self, input: Any, strict: bool) -> tuple[bytes, str, Any]:
+    def encode(self, input: Any) -> tuple[bytes, str, Any]:
         """Returns the payload, its media type, and the input as the handler will receive it."""
         if self.has_several:
-            payload, content_type, received = self.input.convey(
-                self._bound(input), self.input_subject, strict
-            )
+            payload, content_type, received = self.input.convey(self._bound(input), self.input_subject)
             defaults = {p.name: p.default for p in self.signature.inputs.parameters.values()}
             return payload, content_type, defaults | received
         if type(input) is Arguments:
@@ -112,15 +108,15 @@ class Definition:
             else:
                 # A default outside the type, such as a sentinel, is left to the worker.
                 with contextlib.suppress(InvalidPayload):
-                    return self.encode(self._default, strict=True)
+                    return self.encode(self._default)
                 return b"", "", self._default
-        payload, content_type, received = self.input.convey(input, self.input_subject, strict)
+        payload, content_type, received = self.input.convey(input, self.input_subject)
         if not content_type and self._default is not None and self._default is not _NO_DEFAULT:
             return b"null", JSON, None
         return payload, content_type, received
 
     def _encode_arguments(self, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> tuple[bytes, str, Any]:
-        return self.encode(Arguments(args, kwargs), self.strict_values)
+        return self.encode(Arguments(args, kwargs))
 
     def _bound(self, given: Any) -> dict[str, Any]:
         if isinstance(given, tuple | Mapping):
@@ -128,7 +124,10 @@ class Definition:
         if not isinstance(given, Arguments):
             raise TypeError(f"{self.input_subject}: expected a tuple or a dict of arguments")
         if self.handler is None:
-            raise TypeError(f"{self.name} takes one input by position; pass several values as a dict")
+            unknown = "".join(f"{name}: unknown option; " for name in given.kwargs)
+            raise TypeError(
+                f"{unknown}{self.name} takes one input by position; pass several values as a dict"
+            )
         try:
             return self.signature.inputs.bind(*given.args, **given.kwargs).arguments
         except TypeError as error:
@@ -137,16 +136,18 @@ class Definition:
     # The types are resolved at first use, because annotations can name classes that are defined later.
     @cached_property
     def input(self) -> Codec:
-        is_exact = self._input_type is FROM_HANDLER
-        return self._codec(self._input_type, Signature.input_type, self.input_subject, exact=is_exact)
+        return self._codec(self._input_type, Signature.input_type, self.input_subject)
 
     @cached_property
     def result(self) -> Codec:
         return self._codec(self._result_type, Signature.result_type, self.result_subject, is_result=True)
 
-    def _codec(self, declared: Any, read: Callable[[Signature], Any], subject: str, **kind: bool) -> Codec:
+    def _codec(
+        self, declared: Any, read: Callable[[Signature], Any], subject: str, is_result: bool = False
+    ) -> Codec:
         try:
-            return Codec(read(self.signature) if declared is FROM_HANDLER else declared, **kind)
+            exact = declared is FROM_HANDLER
+            return Codec(read(self.signature) if exact else declared, exact=exact, is_result=is_result)
         except (NameError, pydantic.PydanticUserError) as error:
             reason = str(error).partition(". ")[0]
             raise TypeError(f"{subject} needs a type that can be written as JSON: {reason}") from error

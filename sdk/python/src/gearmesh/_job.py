@@ -147,7 +147,7 @@ class Job(Generic[Out]):
         return f"<Job {self.id}>"
 
     def result(self, timeout: Seconds | None = None) -> Out:
-        """Waits for the end of the job. Raises JobFailed, or TimedOut after `timeout`."""
+        """Waits for the end of the job. Raises JobFailed, INVALID_RESULT, or TimedOut after `timeout`."""
         return self._result(deadline_of(timeout), Stop())
 
     async def aresult(self, timeout: Seconds | None = None) -> Out:
@@ -239,7 +239,7 @@ class _Once(Tries):
 
 
 def _signal(client: Client, name: str, value: Any, **target: str) -> job_pb2.SignalJobRequest:
-    data = untyped().json(value, f"the signal {name}", client._strict_values)
+    data = untyped().json(value, f"the signal {name}")
     namespace = client._transport().settings.namespace
     return job_pb2.SignalJobRequest(namespace=namespace, name=text("name", name), value=data, **target)
 
@@ -333,7 +333,9 @@ def time_left(deadline: float | None, job_id: str) -> float | None:
         return None
     left = deadline - time.monotonic()
     if left <= 0:
-        raise TimedOut(f"job {job_id} has not ended in time", "TIMED_OUT", metadata={"job_id": job_id})
+        raise TimedOut(
+            f"job {job_id} has not ended in time", "TIMED_OUT", metadata={"job_id": job_id}
+        ) from None
     return left
 
 

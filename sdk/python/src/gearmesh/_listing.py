@@ -12,7 +12,7 @@ from gearmesh.v1 import job_pb2
 
 
 class Filter(TypedDict, total=False):
-    """Conditions that a job must all meet. `None` is an error, so that it cannot widen a selection."""
+    """Conditions that a job must all meet. An empty one is an error, so that it cannot widen a selection."""
 
     function: str
     state: State | Sequence[State]
@@ -32,11 +32,17 @@ def _states(field: str, value: Any) -> list[int]:
     return [choice(field, name, numbers) for name in names]
 
 
+def _metadata(field: str, value: Any) -> dict[str, str]:
+    if not (entries := strings(field, value)):
+        raise ValueError(f"{field}: expected at least one entry; omit the filter to list all jobs")
+    return {text(field, name): text(f"{field}.{name}", one) for name, one in entries.items()}
+
+
 _CONVERSIONS: dict[str, Any] = dict.fromkeys(Filter.__annotations__, text) | {
     "state": _states,
     "key": key_text,
     "unique_key": key_text,
-    "metadata": strings,
+    "metadata": _metadata,
     "since": timestamp,
     "until": timestamp,
 }

@@ -1,8 +1,10 @@
-"""Inserts a row of the outbox through a connection of the application, with one statement."""
+"""Inserts a row of the outbox through a connection of the application."""
 
+import contextlib
 import importlib
 import inspect
 import re
+from collections.abc import Iterator
 from typing import Any
 
 from gearmesh._outbox_row import Row
@@ -23,9 +25,39 @@ def table_name(field: str, name: object) -> str:
     raise ValueError(f'{field}: expected NAME or SCHEMA.NAME of a-z, 0-9 and "_", not {name!r}')
 
 
-def insert(connection: Any, table: str, row: Row, *, is_async: bool) -> Any:
+def insert(connection: Any, table: str, row: Row) -> None:
+    with _statements(table, row) as statements:
+        for sql, values in statements:
+            _execute(connection, sql, values, is_async=False)
+
+
+async def ainsert(connection: Any, table: str, row: Row) -> None:
+    with _statements(table, row) as statements:
+        for sql, values in statements:
+            await _execute(connection, sql, values, is_async=True)
+
+
+@contextlib.contextmanager
+def _statements(table: str, row: Row) -> Iterator[list[tuple[str, Row]]]:
+    """PostgreSQL rejects LOCK outside a transaction, with any driver. The INSERT takes the same lock."""
+    try:
+        yield [
+            (f"LOCK TABLE {table} IN ROW EXCLUSIVE MODE", {}),
+            (f"INSERT INTO {table} ({COLUMNS}) VALUES ({VALUES})", row),
+        ]
+    except Exception as error:
+        # Django and SQLAlchemy wrap the error of the driver.
+        codes = [
+            getattr(one, name, "") for one in (error, error.__cause__) for name in ("sqlstate", "pgcode")
+        ]
+        if "25P01" not in codes:
+            raise
+        text = "connection: it is in no transaction, so no rollback could remove the job: begin one, or use submit"
+        raise ValueError(text) from None
+
+
+def _execute(connection: Any, sql: str, row: Row, *, is_async: bool) -> Any:
     """Returns an awaitable if `is_async`. Engines and pools are rejected: they have no transaction."""
-    sql = f"INSERT INTO {table} ({COLUMNS}) VALUES ({VALUES})"
     packages = {kind.__module__.partition(".")[0] for kind in type(connection).__mro__}
     execute = getattr(connection, "execute", None)
     is_modern = bool(packages & {"sqlalchemy", "psycopg"}) and execute is not None

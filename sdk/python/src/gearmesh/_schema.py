@@ -15,19 +15,16 @@ class Schema:
         self._definitions = {node["ref"]: node for node in nodes if "ref" in node}
         self.has_models = any(node["type"] == "model" for node in nodes)
         self.has_untyped = any(node["type"] == "any" for node in nodes)
-        #: True if a part has a JSON form that other languages can mean otherwise.
-        self.may_mislead = any(node["type"] in ("bytes", "timedelta") for node in nodes)
-        #: True if the application has chosen the JSON form of a part.
-        self.has_serializers = any(map(_has_own_serializer, nodes))
+        self.has_sets = any(node["type"] in ("set", "frozenset") for node in nodes)
+        own = [node["schema"] for node in nodes if node["type"] in ("function-before", "function-wrap")]
+        #: True if Pydantic reads a part whose JSON form other languages can mean otherwise.
+        self.may_mislead = any(
+            node["type"] in ("bytes", "timedelta") and not any(node is one for one in own) for node in nodes
+        )
+        #: True if the application has chosen the JSON form of a part, or has excluded one.
+        self.is_shaped = any(_has_own_serializer(node) or node.get("serialization_exclude") for node in nodes)
         #: True if a field is written under a name that Pydantic does not read.
         self.has_write_aliases = any(map(_write_alias, nodes))
-        #: The classes of each union that has no discriminator.
-        self.unions = [{*map(self._class_of, node["choices"])} for node in nodes if node["type"] == "union"]
-
-    def _class_of(self, choice: Any) -> Any:
-        node = choice[0] if isinstance(choice, tuple) else choice
-        inner = self._definitions.get(node.get("schema_ref")) or node.get("schema")
-        return node.get("cls") or (inner and self._class_of(inner))
 
     def restore_names(self, data: Any, node: Node | None = None) -> None:
         """Replaces those aliases in parsed JSON by the names of their fields."""

@@ -2,12 +2,11 @@
 
 import codecs
 import ipaddress
-import logging
 import os
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import cache, partial
+from functools import partial
 from pathlib import Path
 
 PathLike = str | os.PathLike[str]
@@ -68,7 +67,7 @@ def resolve(
     timeout: float,
     environment: Mapping[str, str] = os.environ,
 ) -> Settings:
-    """With `endpoints`, ignores the environment, whose credentials may belong to another cluster."""
+    """With `endpoints`, ignores the credentials in the environment, which may belong to another cluster."""
     if tls is not None and not isinstance(tls, TLS):
         raise TypeError("tls: expected gearmesh.TLS(ca=...)")
     if endpoints is None:
@@ -77,11 +76,6 @@ def resolve(
     else:
         variables = {}
         listed = _endpoints("endpoints", endpoints)
-        if not namespace and (ignored := environment.get("GEARMESH_NAMESPACE", "").strip()) not in (
-            "",
-            "default",
-        ):
-            _warn_once_of(ignored)
     # Nodes prefer a token to a certificate, so a token from the environment would override the argument.
     if token is None and (tls is None or tls.cert is None):
         if "GEARMESH_TOKEN" in variables:
@@ -97,17 +91,8 @@ def resolve(
     remote = next((endpoint for endpoint in listed if not is_loopback(endpoint)), None)
     if token is not None and tls is None and remote is not None:
         raise ValueError(f"a token is not sent to {remote} without TLS: set GEARMESH_TLS_CA, or pass tls")
-    namespace = namespace or variables.get("GEARMESH_NAMESPACE", "")
+    namespace = namespace or environment.get("GEARMESH_NAMESPACE", "").strip()
     return Settings(listed, namespace, token, tls, timeout, sources)
-
-
-@cache
-def _warn_once_of(namespace: str) -> None:
-    logging.getLogger("gearmesh").warning(
-        'GEARMESH_NAMESPACE=%s is ignored because the code passes endpoints, so the namespace is "default": '
-        "pass namespace too, or replace endpoints by GEARMESH_ENDPOINT",
-        namespace,
-    )
 
 
 def is_loopback(endpoint: str) -> bool:

@@ -28,11 +28,14 @@ _IDLE_SECONDS = 5
 
 
 class Submission:
-    """A job before its acceptance. Middleware may change `metadata` and `traceparent` before it yields."""
+    """A job before its acceptance. Middleware may change `metadata` and `traceparent` before it yields.
+
+    An assignment of anything else, such as a payload, raises AttributeError.
+    """
 
     __slots__ = (
         "job_id",
-        "namespace",
+        "_namespace",
         "_spec",
         "_disposition",
         "_error",
@@ -46,7 +49,7 @@ class Submission:
     def __init__(self, namespace: str, spec: job_pb2.JobSpec) -> None:
         #: Empty until the cluster has accepted the job.
         self.job_id = ""
-        self.namespace = namespace or "default"
+        self._namespace = namespace or "default"
         self._spec = spec
         self._disposition: Disposition | None = None
         self._error: GearmeshError | None = None
@@ -59,6 +62,10 @@ class Submission:
         self._renewals = 0 if spec.id else 2
         #: Untried payloads with which an earlier release may have submitted this id. None: not computed.
         self._earlier: list[bytes] | None = None
+
+    @property
+    def namespace(self) -> str:
+        return self._namespace
 
     @property
     def function(self) -> str:

@@ -14,6 +14,8 @@ from pydantic_core import from_json, to_json
 from gearmesh._compare import parts
 
 MARK = b'"\t :'
+#: Ends the JSON if its `bytes` are text that looks like the Base64 of another language.
+OWN = b"\t \t"
 #: Ends the name of a marked member in parsed JSON.
 _SUFFIX = "\0unset"
 _WRITTEN_SUFFIX = to_json(_SUFFIX)[1:] + b":"
@@ -91,7 +93,7 @@ def without_unset(data: bytes, names: Container[object] | None = None) -> bytes:
     if MARK in data:
         # Binary data can contain the mark too.
         with contextlib.suppress(ValueError):
-            return _written(strip(_parsed(data)))
+            return _written(strip(_parsed(data))) + OWN * data.endswith(OWN)
     return data
 
 

@@ -9,9 +9,8 @@ from concurrent import futures
 from typing import Any
 
 from gearmesh._annotations import annotated, resolved
-from gearmesh._codec import JSON, Codec, exactly, in_json, warn
-from gearmesh._compare import Comparison
-from gearmesh._errors import InvalidPayload, control_of, described
+from gearmesh._codec import JSON, Codec, exactly, in_json
+from gearmesh._errors import InvalidPayload, StepError, control_of, described
 from gearmesh._steps.order import Done, Resumption
 from gearmesh._steps.racers import current_racers, has_lost
 from gearmesh._steps.replay import Replay, inside
@@ -104,7 +103,7 @@ class Action:
         self._step.duration.FromMilliseconds(round((time.monotonic() - self._started) * 1000))
 
     def _read(self, value: bytes) -> Done:
-        return Done(self._codec.decode(value, JSON, "the stored result"))
+        return Done(self._codec.decode(value, JSON, "the stored result", is_own=True))
 
     def _store(self, result: Any) -> Resumption:
         # An action that returns such an exception has forgotten `raise`.
@@ -113,22 +112,21 @@ class Action:
         # An action that has noticed an interruption may have done only a part of its work.
         if self._replay.ctx._is_aware:
             self._replay.ctx.check()
-        ctx = self._replay.ctx
-        subject = f"the result of a step of {ctx.function}"
+        name, kept = self._step.name, None if self._codec.is_none else result
         try:
-            value = self._step.value = self._codec.json(
-                result, subject, ctx._strict_values, _DEFAULTS_BYTES_MAX
+            value = self._step.value = self._codec.json(kept, "its result", _DEFAULTS_BYTES_MAX)
+        except Exception as error:
+            # The work is done, so the job fails for good, and the handler cannot catch this.
+            cause = (
+                error
+                if isinstance(error, InvalidPayload)
+                else f"a validator has raised {type(error).__name__}"
             )
-        except InvalidPayload as error:
-            raise ValueError(f"{error} ({_ADVICE})") from None
+            raise StepError(name, "INVALID_RESULT", f"{cause} ({_ADVICE})") from None
         if len(value) > _VALUE_BYTES_MAX:
-            raise ValueError(
-                f"the result has {len(value)} bytes, and a step may have {_VALUE_BYTES_MAX}: use step.call"
-            )
+            text = f"its result has {len(value)} bytes, and a step may have {_VALUE_BYTES_MAX}: use step.call"
+            raise StepError(name, "INVALID_RESULT", text)
         done = self._read(value)
-        # The handler continues with the stored form, while type checkers see the type of the action.
-        if change := Comparison(False, False, False).change(result, done.value):
-            warn(subject, f'step "{self._step.name}": {change} ({_ADVICE})')
         self._replay.journal.record_and_ask(self._step)
         return done
 
@@ -145,7 +143,7 @@ class Action:
 
 
 def _codec_of(action: Any) -> Codec:
-    """Without a usable annotation, the result becomes plain JSON data."""
+    """Without a usable annotation, the result must be plain JSON data."""
     try:
         kind = action if isinstance(action, type) else inspect.signature(action).return_annotation
         return exactly(in_json(resolved(annotated(action), kind)))

@@ -2,17 +2,21 @@
 
 import copy
 import hashlib
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Set
 from typing import Any, Protocol, TypeVar
 
+import pydantic
+from pydantic_core import to_json
+
 from gearmesh._client import Client
+from gearmesh._compare import parts
 from gearmesh._context import Context, Input, Producer
 from gearmesh._errors import Failure, StepError
 from gearmesh._options import Options
 from gearmesh._steps.order import Done, Resumption
 from gearmesh._steps.replay import Replay
 from gearmesh._submit import Submission, wrapped
-from gearmesh._unset import without_unset
+from gearmesh._unset import OWN, without_unset
 from gearmesh._values import base32, optional_duration
 from gearmesh.v1.common_pb2 import ENTRY_KIND_CALL, ENTRY_STATE_ENDED, ENTRY_STATE_OPEN, JournalEntry
 from gearmesh.v1.job_pb2 import JobSpec
@@ -21,8 +25,8 @@ from gearmesh.v1.worker_pb2 import StepRecord
 In = TypeVar("In", contravariant=True)
 Out = TypeVar("Out", covariant=True)
 
-#: Key in the metadata of a child for a hash of its input.
-_HASH = "input-hash"
+#: Keys in the metadata of a child for the hashes of its input. The second ignores the order of sets.
+_HASH, _SET_HASH = "input-hash", "set-hash"
 _MISSING = Failure("NOT_FOUND", "it was deleted, or its group ended before its submission")
 
 
@@ -31,6 +35,7 @@ class Child(Producer[Out], Protocol[In, Out]):
 
     _client: Client
     _options: Options
+    _definition: Any
 
     def _input(self, *args: Any, **kwargs: Any) -> Any: ...
     def _spec(self, input: In) -> JobSpec: ...
@@ -50,13 +55,12 @@ class Children:
     ) -> None:
         self._replay, self._name, self._function, self._timeout = replay, name, function, timeout
         self._specs: list[JobSpec] = []
-        self._count, self._error = -1, None
+        self._error = None
         try:
             _check(function)
             if isinstance(given := read(), str | bytes | set | frozenset | Mapping):
                 raise TypeError(f"inputs: expected a list, not a {type(given).__name__}")
-            self._count = len(inputs := list(given))
-            self._specs = [function._spec(one) for one in inputs]
+            self._specs = [function._spec(one) for one in given]
         except Exception as error:
             self._error = error
         for spec in self._specs if inherit else ():
@@ -69,13 +73,11 @@ class Children:
         return Done(resumption.value[0]) if isinstance(resumption, Done) else resumption
 
     def many(self) -> Resumption:
-        replay, name, count = self._replay, self._name, self._count
-        entry = replay.journal.entries.get(name)
-        # An invalid input is rejected before the step is recorded. That of a submitted child has changed.
-        if self._error and not (entry and entry.state != ENTRY_STATE_OPEN and count == 1):
+        if self._error:
             raise self._error
+        replay, name, count = self._replay, self._name, len(self._specs)
         timeout = optional_duration("timeout", self._timeout)
-        entry = entry or replay.journal.record(
+        entry = replay.journal.entries.get(name) or replay.journal.record(
             StepRecord(kind=ENTRY_KIND_CALL, name=name, value=b"%d" % count, timeout=timeout)
         )
         if int(entry.value) != count:
@@ -108,7 +110,7 @@ def _child_id(entry: JournalEntry, index: int) -> str:
 def _submit(ctx: Context, entry: JournalEntry, function: Child[Any, Any], specs: list[JobSpec]) -> None:
     for index, spec in enumerate(specs):
         spec.id, spec.group_id, spec.metadata["index"] = _child_id(entry, index), entry.group_id, str(index)
-        spec.metadata[_HASH] = _hash(spec)
+        spec.metadata.update(_hashes(function, spec))
     jobs = [Submission(ctx.namespace, spec) for spec in specs]
     with wrapped(jobs, function._client._submit_middleware):
         for job in jobs:
@@ -116,27 +118,39 @@ def _submit(ctx: Context, entry: JournalEntry, function: Child[Any, Any], specs:
         ctx._fill(entry.group_id, jobs)
 
 
-def _hash(spec: JobSpec) -> str:
+def _hashes(function: Child[Any, Any], spec: JobSpec) -> dict[str, str]:
     """Ignores unset fields, so that neither a release nor a changed default makes it another input."""
-    return hashlib.sha256(without_unset(spec.payload)).hexdigest()[:16]
+    forms = {_HASH: without_unset(spec.payload).removesuffix(OWN)}
+    # Each process has its own order for a set of strings.
+    if function._definition.input.schema.has_sets:
+        forms[_SET_HASH] = _in_order(function._definition.decode(spec.payload, spec.content_type))
+    return {key: hashlib.sha256(form).hexdigest()[:16] for key, form in forms.items()}
 
 
-def _places(replay: Replay, name: str, before: list[str | None], now: list[str]) -> Iterable[int]:
-    """For each input, the index of its child. If all have changed, as by a deploy, each keeps its child."""
-    unused: dict[str | None, list[int]] = {}
-    for index, digest in enumerate(before):
-        unused.setdefault(digest, []).append(index)
-    places = [unused[digest].pop(0) if unused.get(digest) else -1 for digest in now]
-    if all(place < 0 for place in places):
-        # Release 0.4.0 stored no hash for a single child.
-        if any(before):
-            text = "its input has changed, and it returns the result for the earlier input"
-            replay.notify(name, f"{text}: compute the input in a step")
-        return range(len(before))
-    if -1 in places:
-        text = "some of its children have other inputs: compute the inputs in a step"
-        raise StepError(name, "STEP_CHANGED", text)
-    return places
+def _in_order(value: Any) -> bytes:
+    if isinstance(value, Set):
+        return b"{%b}" % b",".join(sorted(map(_in_order, value)))
+    if (inner := parts(value)) is None:
+        return to_json(value, bytes_mode="hex", serialize_unknown=True)
+    given = value.model_fields_set if isinstance(value, pydantic.BaseModel) else inner
+    return b"[%b]" % b",".join(
+        b"%b:%b" % (_in_order(k), _in_order(v)) for k, v in inner.items() if k in given
+    )
+
+
+def _places(name: str, before: list[Mapping[str, str]], now: list[dict[str, str]]) -> Iterable[int]:
+    """For each input, the index of its child. Raises STEP_CHANGED if an input has none."""
+    for key in now[0] if now else (_HASH,):
+        # The child is gone, or an earlier release has not stored this hash.
+        if not all(key in hashes for hashes in before):
+            return range(len(before))
+        unused: dict[str, list[int]] = {}
+        for index, hashes in enumerate(before):
+            unused.setdefault(hashes[key], []).append(index)
+        places = [unused[one[key]].pop(0) if unused.get(one[key]) else -1 for one in now]
+        if -1 not in places:
+            return places
+    raise StepError(name, "STEP_CHANGED", "its children have other inputs: compute the inputs in a step")
 
 
 def _results(
@@ -153,6 +167,8 @@ def _results(
     # A child runs again, or the node lags behind.
     if any(child.state in ("scheduled", "queued", "running") for child in children.values()):
         return None
+    before: list[Mapping[str, str]] = [members[id].metadata if id in members else {} for id in ids]
+    places = _places(entry.name, before, [_hashes(function, spec) for spec in specs])
     for index, id in enumerate(ids):
         if (child := children.get(id)) is None or child.state != "succeeded":
             failure = (child.failure if child else None) or _MISSING
@@ -164,6 +180,4 @@ def _results(
                 failure = Failure("TIMEOUT", "the timeout of the step has passed")
             message = f"job {id} (index {index}) has no result: {failure.message}"
             return replay.failed(StepRecord(kind=ENTRY_KIND_CALL, name=entry.name), failure.code, message)
-    before = [members[id].metadata.get(_HASH) for id in ids]
-    now = [_hash(spec) for spec in specs]
-    return Done([children[ids[place]].result for place in _places(replay, entry.name, before, now)])
+    return Done([children[ids[place]].result for place in places])

@@ -326,7 +326,9 @@ class Replay:
         is_final = isinstance(error, TypeError | ValueError)
         if isinstance(error, GearmeshError):
             is_final = error.reason in _FINAL and error.retry_after is None
-        if is_final:
+        if isinstance(error, GearmeshError) and error.reason == "INVALID_RESULT":
+            error = StepError(name, error.reason, str(error))
+        elif is_final:
             error = StepError(name, "INVALID_STEP", str(error).replace(f'step "{name}": ', ""))
         self.stop(error, "" if isinstance(error, StepError) else name)
 

@@ -9,12 +9,13 @@ import math
 import threading
 import time
 from collections import deque
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Generator, Iterator, Sequence
 from functools import partial
 from typing import Any, Protocol
 
+from gearmesh._codec import INVALID_RESULT
 from gearmesh._context import Context, Host, current
-from gearmesh._errors import OF_WORKER, Interrupted, InvalidPayload, PermanentError, control_of
+from gearmesh._errors import OF_WORKER, Interrupted, PermanentError, control_of
 from gearmesh._handler import Definition, Handlers
 from gearmesh._threads import spawn
 from gearmesh._transport import Transport
@@ -171,7 +172,6 @@ class Runner:
         current.set(ctx)
         try:
             if self.middleware:
-                outcome = None
                 with self._wrapped(ctx):
                     outcome = self._call(ctx)
             else:
@@ -208,7 +208,6 @@ class Runner:
             return self._finish(ctx, _unstarted(ctx))
         definition = self._definitions[ctx._assignment.function]
         current.set(ctx)
-        outcome = None
         try:
             with self._wrapped(ctx):
                 call = definition.call(ctx)
@@ -219,25 +218,25 @@ class Runner:
         self._finish(ctx, outcome)
 
     def _wrapped(self, ctx: Context) -> contextlib.ExitStack:
+        """Middleware can replace the exception of a handler, but cannot suppress it."""
         with contextlib.ExitStack() as entered:
             for middleware in self.middleware:
-                entered.enter_context(middleware(ctx))
+                (manager := middleware(ctx)).__enter__()
+                entered.push(partial(_leave, manager))
             return entered.pop_all()
 
-    def _finish(self, ctx: Context, outcome: JobOutcome | None) -> None:
-        """`outcome` is None if middleware has suppressed an exception."""
-        job = ctx._assignment
-        del self._contexts[job.lease_token]
+    def _finish(self, ctx: Context, outcome: JobOutcome) -> None:
+        del self._contexts[ctx.lease_token]
         ctx._task = None
-        if outcome is None and ctx._ending is not None:
-            outcome = outcomes.raised(job, ctx._ending, ctx._ending)
-        elif outcome is None:
-            outcome = JobOutcome(lease_token=job.lease_token, job_id=job.job_id, kind=OUTCOME_KIND_COMPLETE)
         if ctx.cost is not None:
             # The work is done, so an unusable cost only leaves the estimate in place.
             with contextlib.suppress(Exception):
                 outcome.cost = math.ceil(min(ctx.cost, 2**32 - 1))
         self._host.finish(outcome)
+
+
+def _leave(manager: contextlib.AbstractContextManager[object], *exception: Any) -> None:
+    manager.__exit__(*exception)
 
 
 def _unstarted(ctx: Context) -> JobOutcome:
@@ -251,12 +250,10 @@ def _completed(ctx: Context, definition: Definition, result: object) -> JobOutco
     if isinstance(result, Exception) and control_of(result)[0]:
         raise result
     ctx._check_return()
-    try:
-        data, content_type, _ = definition.result.convey(
-            result, definition.result_subject, definition.strict_values
-        )
-    except InvalidPayload as error:
-        raise PermanentError(str(error), code="INVALID_RESULT") from None
+    data, content_type = definition.result.result(result, definition.result_subject)
+    if content_type == INVALID_RESULT and isinstance(result, Coroutine | Generator | AsyncGenerator):
+        text = f"the handler has returned a {type(result).__name__}, whose work may be unfinished: await it, or return a list"
+        raise PermanentError(text, code="INVALID_RESULT")
     job = ctx._assignment
     return JobOutcome(
         lease_token=job.lease_token,

@@ -7,6 +7,7 @@ import time
 from collections import Counter
 from collections.abc import Iterable, Mapping
 
+from gearmesh._codec import invalid_result
 from gearmesh._errors import GearmeshError, Interrupted, InvalidPayload
 from gearmesh._handler import Definition
 from gearmesh._payloads import INLINE_BYTES, download, upload
@@ -41,10 +42,8 @@ _STUCK_SECONDS = 10.0
 _STUCK = "job %s of %s is stuck, and keeps a slot: end a handler that is interrupted"
 #: Number of handlers that one job may have in any case. The second one lets a job succeed whose first handler hangs.
 _HANDLERS_PER_JOB = 2
-#: Time after the latest loss of a job's handlers from which it gets the last slot. It may still succeed.
-_PATIENCE_SECONDS = 600.0
-_SNOOZE_SECONDS_MIN = 1.0
-_SNOOZE_SECONDS_MAX = 30.0
+#: Delay of a job that would take the last slot.
+_SNOOZE_SECONDS = 60
 _REFUSAL = "the handlers of {} earlier attempts still run on this worker, so it starts no further one"
 _SECOND_START = (
     "the handler must not start twice, and an earlier attempt has begun: check its effects before a retry"
@@ -319,16 +318,12 @@ class Session:
         job = lease.job
         if self._lost[job.job_id] < max(_HANDLERS_PER_JOB, self._slots - 1):
             return None
-        losses = [one.lost_at for one in self.running.values() if one.job.job_id == job.job_id]
-        waited = time.monotonic() - max(at for at in losses if at is not None)
-        if waited >= _PATIENCE_SECONDS:
-            return None
         message = _REFUSAL.format(self._lost[job.job_id])
         log.warning("job %s of %s is snoozed: %s", job.job_id, job.function, message)
         # A snooze has no reason, but `jobs explain` shows the last line of the log.
         lease.log = JobLog()
         lease.log.add(f"{message}\n".encode())
-        return outcomes.snoozed(job, min(_SNOOZE_SECONDS_MAX, max(_SNOOZE_SECONDS_MIN, waited / 2)))
+        return outcomes.snoozed(job, _SNOOZE_SECONDS)
 
     def _end(self, lease: Lease, outcome: JobOutcome | None) -> None:
         """Frees the slot. The outcome counts only while the lease is live."""
@@ -425,6 +420,9 @@ class Session:
             outcome.MergeFrom(outcomes.failed(job, "SNOOZE_UNSUPPORTED", _SNOOZE_UNSUPPORTED, retryable=True))
         elif outcome.HasField("pause_key"):
             outcome.ClearField("pause_key")
+        elif outcome.kind == worker_pb2.OUTCOME_KIND_COMPLETE and error.reason == "PAYLOAD_TOO_LARGE":
+            outcome.ClearField("result_blob")
+            outcome.result, outcome.result_content_type = invalid_result(str(error))
         elif outcome.error.details:
             outcome.error.details = b""
         else:
@@ -463,10 +461,12 @@ class Session:
         try:
             outcome.result_blob.CopyFrom(upload(self._transport, lease.result, tries))
         except GearmeshError as error:
-            retryable = error.reason != "PAYLOAD_TOO_LARGE"
-            outcome = outcomes.failed(
-                lease.job, error.reason, f"cannot upload the result: {error}", retryable=retryable
-            )
+            text = f"cannot upload the result: {error}"
+            if error.reason == "PAYLOAD_TOO_LARGE":
+                outcome.ClearField("result_blob")
+                outcome.result, outcome.result_content_type = invalid_result(text)
+            else:
+                outcome = outcomes.failed(lease.job, error.reason, text, retryable=True)
         with self.lock:
             lease.transfer = None
             self._end(lease, outcome)

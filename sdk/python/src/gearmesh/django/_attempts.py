@@ -18,14 +18,15 @@ from asgiref.sync import async_to_sync
 from django.db import close_old_connections, connections, reset_queries
 from django.utils import timezone
 
-from gearmesh import Context, GearmeshError, InvalidPayload, PermanentError
+from gearmesh import Context, GearmeshError, InvalidPayload
+from gearmesh._codec import INVALID_RESULT
 from gearmesh._job import read_job
 from gearmesh._newer import leave_to_newer_worker
 from gearmesh._values import to_datetime
 from gearmesh.django._api import Task, TaskContext, TaskResult, TaskResultStatus, normalize_json, signals
 from gearmesh.django._backend import Backend
 from gearmesh.django._outbox import RESULT_ID
-from gearmesh.django._results import as_enqueued, history, new_result, task_error, update
+from gearmesh.django._results import as_enqueued, history, new_result, return_value, task_error, update
 from gearmesh.django._tasks import Call
 from gearmesh.v1 import common_pb2, worker_pb2
 from gearmesh.v1.worker_pb2 import Assignment, JobOutcome
@@ -96,6 +97,8 @@ class Attempts:
         result = attempt.result
         if outcome is not None and outcome.kind == worker_pb2.OUTCOME_KIND_COMPLETE:
             update(result, status=TaskResultStatus.SUCCESSFUL)
+            if outcome.result_content_type == INVALID_RESULT:
+                attempt.value = return_value(outcome.result, INVALID_RESULT)
         elif (stored := self._stored(job.job_id)) is not None:
             # Another worker may have ended the job since. Only a lost answer can hide a success of this one.
             may_have_succeeded = outcome is None and attempt.has_returned
@@ -170,7 +173,8 @@ async def _interruptible(ctx: Context, call: Any) -> Any:
 
 
 def _as_json(value: Any) -> Any:
+    """Leaves a value that Django rejects to the codec, which names its path."""
     try:
         return normalize_json(value)
-    except (TypeError, ValueError) as error:
-        raise PermanentError(f"the return value is not JSON: {error}", code="INVALID_RESULT") from error
+    except (TypeError, ValueError, RecursionError):
+        return value

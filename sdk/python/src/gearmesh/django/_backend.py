@@ -3,7 +3,6 @@
 # The classes of Django are generic only for type checkers.
 from __future__ import annotations
 
-import warnings
 from typing import Any
 
 from asgiref.sync import sync_to_async
@@ -13,12 +12,14 @@ from django.db import connections
 from django.utils import timezone
 
 from gearmesh import App, Function, GearmeshError, Options
-from gearmesh._codec import exactly, untyped
+from gearmesh._codec import exactly
 from gearmesh._job import read_job
 from gearmesh._options import Template, merged
 from gearmesh._outbox_row import ULID
 from gearmesh._payloads import download
+from gearmesh._settings import Settings
 from gearmesh._steps.replay import transaction_checks
+from gearmesh._submit import Submitter
 from gearmesh.django import _outbox
 from gearmesh.django._api import (
     BaseTaskBackend,
@@ -30,11 +31,21 @@ from gearmesh.django._api import (
     signals,
     task_backends,
 )
-from gearmesh.django._results import PRIORITY, RUN_AFTER, P, R, as_enqueued, history, new_result, update
+from gearmesh.django._results import (
+    PRIORITY,
+    RUN_AFTER,
+    P,
+    R,
+    as_enqueued,
+    history,
+    new_result,
+    return_value,
+    update,
+)
 from gearmesh.django._tasks import Call, find, function_name
 from gearmesh.v1 import common_pb2, payloads_pb2
 
-_APP_OPTIONS = ("ENDPOINTS", "NAMESPACE", "TOKEN", "TLS", "TIMEOUT", "OUTBOX_TABLE", "STRICT_VALUES")
+_APP_OPTIONS = ("ENDPOINTS", "NAMESPACE", "TOKEN", "TLS", "TIMEOUT", "OUTBOX_TABLE")
 _OPTIONS = (*_APP_OPTIONS, "MODULES", "JOB_OPTIONS", "TASK_OPTIONS", "OUTBOX", "SCHEDULES")
 
 
@@ -49,25 +60,45 @@ transaction_checks.append(
 
 
 class _App(App):
-    """Warns where a typed function ignores a setting that applies to tasks."""
+    """Rejects a call that would bypass the backend or the outbox of its entry of TASKS."""
 
     def __init__(self, alias: str, options: dict[str, Any]) -> None:
         super().__init__(**{name.lower(): options[name] for name in _APP_OPTIONS if name in options})
-        self._alias = alias
-        #: `record` and `local_node` replace the settings.
-        self._configured = self._settings
+        self._alias, self._outbox, self._resolve = alias, options.get("OUTBOX"), self._settings
+        self._settings = self._checked_settings
+
+    def _checked_settings(self) -> Settings:
+        self._check_backend()
+        return self._resolve()
+
+    def _submitter(self) -> Submitter:
+        # `record` and `local_node` replace the settings.
+        if self._settings == self._checked_settings:
+            self._check_backend()
+        return super()._submitter()
+
+    def _check_backend(self) -> None:
+        if self._alias in task_backends and not isinstance(backend := task_backends[self._alias], Backend):
+            raise RuntimeError(
+                f"TASKS[{self._alias!r}] has the backend {type(backend).__name__}, so get_app() calls no "
+                "cluster: use gearmesh.testing.record or local_node, or a gearmesh.App of your own"
+            )
 
     def _before_submit(self, function: str) -> None:
-        if self._settings is not self._configured or self._alias not in task_backends:
+        if self._outbox is None:
             return
-        backend = task_backends[self._alias]
-        if not isinstance(backend, Backend):
-            text = f"goes to the cluster, not to {type(backend).__name__}: use gearmesh.testing.record"
-        elif backend._shared.outbox and _is_atomic(connections[backend._shared.outbox]):
-            text = "runs even if the transaction rolls back: use submit_in_transaction"
-        else:
-            return
-        warnings.warn(f"the job of {function} {text}", RuntimeWarning, stacklevel=5)
+        database = connections[self._outbox]
+        is_manual = database.connection is not None and not (database.autocommit or database.in_atomic_block)
+        if is_manual or _is_atomic(database):
+            raise RuntimeError(
+                f"the job of {function} would run even if the transaction rolls back: use "
+                "submit_in_transaction(connection, ...), or submit it outside the transaction"
+            )
+
+    async def _abefore_submit(self, function: str) -> None:
+        # The transaction around `async_to_sync` belongs to the thread of its caller.
+        if self._outbox is not None:
+            await sync_to_async(self._before_submit)(function)
 
 
 class _Shared:
@@ -116,6 +147,10 @@ class Backend(BaseTaskBackend):
 
     def __init__(self, alias: str, params: dict[str, Any]) -> None:
         super().__init__(alias, params)
+        if unknown := params.keys() - {"BACKEND", "QUEUES", "OPTIONS"}:
+            raise ImproperlyConfigured(
+                f"TASKS[{alias!r}]: {min(unknown)}: unknown option; expected BACKEND, QUEUES, OPTIONS"
+            )
         if alias not in _shared or _shared[alias].options != self.options:
             try:
                 _shared[alias] = _Shared(alias, self.options)
@@ -160,8 +195,7 @@ class Backend(BaseTaskBackend):
         result = new_result(task, result_id, Call.decode(payload), **history(job))
         if result.status == TaskResultStatus.SUCCESSFUL:
             data = self._content(job, job.result, job.result_blob, payloads_pb2.PAYLOAD_PART_RESULT)
-            value = untyped().decode(data, job.result_content_type, "the return value")
-            update(result, _return_value=value)
+            update(result, _return_value=return_value(data, job.result_content_type))
         return result
 
     def _job(self, result_id: str) -> common_pb2.Job | None:
@@ -192,7 +226,7 @@ class Backend(BaseTaskBackend):
         if name not in shared.functions:
             options = shared.task_options.get(task.module_path, shared.job_options)
             function = self.app.declare(name, Call, Any, **options)
-            function._definition.input = exactly(Call)
+            function._definition.input, function._definition.result = exactly(Call), exactly(Any)
             shared.functions[name] = function
         return shared.functions[name]
 

@@ -9,6 +9,7 @@ from django.db import connections
 
 from gearmesh import Function
 from gearmesh._outbox import COLUMNS, VALUES
+from gearmesh._submit import wrapped
 from gearmesh._values import base32
 from gearmesh.django._tasks import Call
 from gearmesh.v1 import common_pb2
@@ -20,7 +21,10 @@ RESULT_ID = "django.id"
 def insert(database: str, function: Function[Call, Any], call: Call) -> str:
     """Returns the id that the relay derives from the time and the nonce of the row (src/tools/outbox/row.ts)."""
     if function._client._submitter().is_recorder:
-        return function.submit(call).id
+        [job] = function._submissions([call])
+        with wrapped([job], function._client._submit_middleware):
+            function._client._submitter().submit([job])
+        return job.job_id
     connection = connections[database]
     if connection.vendor != "postgresql":
         raise ImproperlyConfigured(f"OUTBOX: the database {database!r} must be PostgreSQL")

@@ -11,6 +11,8 @@ from typing import Any, ParamSpec, TypeVar
 from django.conf import settings
 from django.utils import timezone
 
+from gearmesh import InvalidPayload
+from gearmesh._codec import untyped
 from gearmesh._job import STATES
 from gearmesh._values import to_datetime
 from gearmesh.django._api import Task, TaskError, TaskResult, TaskResultStatus
@@ -32,10 +34,30 @@ _STATUSES: dict[str, Any] = {
 }
 
 
+class _Result(TaskResult):  # type: ignore[type-arg]
+    """The result of a task whose return value may have been impossible to send."""
+
+    __slots__ = ()
+
+    @property
+    def return_value(self) -> Any:
+        if isinstance(value := super().return_value, InvalidPayload):
+            raise value
+        return value
+
+
+def return_value(data: bytes, content_type: str) -> Any:
+    """Returns the value, or the error that its reader gets."""
+    try:
+        return untyped().decode(data, content_type, "the return value")
+    except InvalidPayload as error:
+        return error
+
+
 def new_result(task: Task[P, R], id: str, call: Call, **known: Any) -> TaskResult[P, R]:
     fields: dict[str, Any] = {"status": TaskResultStatus.READY, "errors": [], "worker_ids": []}
     fields |= dict.fromkeys(("enqueued_at", "started_at", "last_attempted_at", "finished_at"))
-    result = TaskResult(task=task, id=id, args=call.args, kwargs=call.kwargs, backend=task.backend, **fields)
+    result = _Result(task=task, id=id, args=call.args, kwargs=call.kwargs, backend=task.backend, **fields)
     update(result, **known)
     return result
 

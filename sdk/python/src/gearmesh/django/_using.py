@@ -11,7 +11,7 @@ from typing import Any, Generic, cast
 from asgiref.sync import sync_to_async
 
 from gearmesh import After, Context, Options
-from gearmesh._codec import untyped
+from gearmesh._codec import exactly
 from gearmesh._context import current
 from gearmesh._detached import Detached
 from gearmesh._options import Template, merged
@@ -92,7 +92,7 @@ def _input(result: TaskResult[..., Any]) -> worker_pb2.Input:
     wire = worker_pb2.Input(job_id=result.id, function=function_name(result.task.queue_name, result.task))
     if result.status == TaskResultStatus.SUCCESSFUL:
         wire.state = common_pb2.JOB_STATE_SUCCEEDED
-        wire.result, wire.result_content_type = untyped().encode(result.return_value, "the return value")
+        wire.result, wire.result_content_type = exactly(Any).result(result.return_value, "the return value")
     elif result.errors:
         wire.state = common_pb2.JOB_STATE_FAILED
         wire.error.code = result.errors[-1].exception_class_path.rpartition(".")[2]

@@ -11,7 +11,7 @@ from typing import Any, Generic, Literal, TypedDict, TypeVar, Unpack, cast
 
 from gearmesh._codec import untyped
 from gearmesh._context import Context
-from gearmesh._errors import Interrupted, InterruptionReason
+from gearmesh._errors import Interrupted, InterruptionReason, InvalidPayload
 from gearmesh._function import _NONE, Function, takes_arguments
 from gearmesh._job import Progress
 from gearmesh._values import ulids
@@ -61,9 +61,11 @@ class Report(Generic[Out]):
 
     @property
     def result(self) -> Out:
-        """The result as a caller would receive it. Raises the exception of the handler."""
+        """The result as a caller would receive it. Raises the exception of the handler, or INVALID_RESULT."""
         if self.error is not None:
             raise self.error
+        if isinstance(self._result, InvalidPayload):
+            raise self._result
         return cast(Out, self._result)
 
 
@@ -138,11 +140,14 @@ class _Attempt:
         self.report.outcome, self.report.retryable = _OUTCOMES[outcome.kind], outcome.retryable
         if self.report.error is None:
             codec, subject = self._definition.result, self._definition.result_subject
-            self.report._result = codec.decode(outcome.result, outcome.result_content_type, subject)
+            try:
+                self.report._result = codec.decode(outcome.result, outcome.result_content_type, subject)
+            except InvalidPayload as error:
+                self.report._result = error
 
 
 def _input(function: Function[Any, Any], result: Any) -> worker_pb2.Input:
-    data, content_type = function._definition.result.encode(result, function._definition.result_subject)
+    data, content_type = function._definition.result.result(result, function._definition.result_subject)
     return worker_pb2.Input(
         job_id=ulids(time.time(), 1)[0],
         function=function.name,

@@ -3,6 +3,7 @@ import logging
 import os
 import sys
 import time
+from decimal import Decimal
 
 from api import signals, task
 from asgiref.sync import sync_to_async
@@ -45,6 +46,11 @@ def flaky(context):
 @task
 def divide(x, y):
     return x / y
+
+
+@task
+def price():
+    return {"total": Decimal("0.10")}
 
 
 @task
