@@ -6,8 +6,11 @@ file, so that it may be in another process.
 
 import asyncio
 import base64
+import contextlib
 import ctypes
 import fcntl
+import importlib.util
+import itertools
 import json
 import os
 import shutil
@@ -22,7 +25,8 @@ from pathlib import Path
 import gearmesh
 
 TIMEOUT = int(os.environ.get("ADAPTER_TIMEOUT_MS", "0")) / 1000 or None
-app = gearmesh.App(timeout=TIMEOUT or 90)
+app = gearmesh.App(os.environ.get("ADAPTER_ENDPOINT") or None, timeout=TIMEOUT or 90)
+drifts = itertools.count()
 printing = threading.Lock()
 
 
@@ -30,6 +34,11 @@ printing = threading.Lock()
 class Visitor:
     name: str
     numbers: list[int]
+
+
+@dataclass
+class Member(Visitor):
+    tenant: str
 
 
 @dataclass
@@ -54,6 +63,18 @@ DEFINITIONS = {
         unique=lambda _: "u",
     ),
 }
+
+
+@app.around_submit
+def seal(job):
+    if job.function == "sealed":
+        job.payload = b"sealed"
+    yield
+
+
+def swallow(ctx):
+    with contextlib.suppress(BaseException if ctx.function in ("guarded", "durable") else ()):
+        yield
 
 
 def raw(name, **options):
@@ -201,7 +222,8 @@ def act(kind, name, id):
 def take(step, planned, run, sleep, wait, map):
     kind, name = planned["kind"], planned["name"]
     if kind == "map":
-        return map(name, app.declare("child", int, int), planned["inputs"])
+        drift = next(drifts) if planned.get("drift") else 0
+        return map(name, app.declare("child", int, int), [input + drift for input in planned["inputs"]])
     if kind in ("sleep", "wait"):
         return (sleep if kind == "sleep" else wait)(name, planned["ms"] / 1000)
     return run(name, act, kind, name, step.id(name))
@@ -228,6 +250,8 @@ async def durable_on_loop(plan, step: gearmesh.Steps):
 
 
 def load(mode, functions):
+    if {"guarded", "durable"} & {*functions}:
+        app.around_handler(swallow)
     for name in {*functions, "g"}:
         if name == "greet":
             greet.handle(greeting)
@@ -254,6 +278,8 @@ class Adapter:
         debounce = gearmesh.Debounce(command["debounce"], 1) if "debounce" in command else None
         function = raw(command["function"], key=command.get("key"), unique=debounce)
         function = function.using(at_most_once=command.get("at_most_once"), cost=command.get("cost"))
+        if command.get("misspelt"):
+            function = function.using(delai=1)
         job = self.call(function, "submit", base64.b64decode(command["payload"]))
         emit("done", ref=command["ref"], id=job.id)
 
@@ -262,11 +288,24 @@ class Adapter:
         result = self.call(function, "run", base64.b64decode(command["payload"]))
         emit("done", ref=command["ref"], result=text_of(result))
 
-    def declare(self, command):
-        if self.mode == "asyncio":
-            asyncio.run(app.adeclare_defaults(greet, *DEFINITIONS.values()))
-        else:
-            app.declare_defaults(greet, *DEFINITIONS.values())
+    def batch(self, command):
+        self.call(raw(command["function"]), "submit_many", [b""] * command["count"])
+        emit("done", ref=command["ref"])
+
+    def list(self, command):
+        jobs = [*app.jobs(function=command["function"], key=command["key"])]
+        emit("done", ref=command["ref"], output=len(jobs))
+
+    def lossy(self, command):
+        self.call(app.declare(command["function"], Visitor), "submit", Member("Ada", [], "acme"))
+        emit("done", ref=command["ref"])
+
+    def outbox(self, command):
+        # The oldest packages have the earlier driver.
+        driver = importlib.import_module("psycopg" if importlib.util.find_spec("psycopg") else "psycopg2")
+        with contextlib.closing(driver.connect(command["url"])) as connection:
+            connection.autocommit = True
+            raw("f").submit_in_transaction(connection, b"")
         emit("done", ref=command["ref"])
 
     def signal(self, command):

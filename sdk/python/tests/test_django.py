@@ -115,19 +115,11 @@ def test_all_functions(tasks, app, start):
     assert app.declare("disconnect").run(timeout=WAIT) is None
 
 
-def test_declared_defaults(tasks, app, start):
-    by_name = app.declare("default/store.tasks.divide")
-    worker = work(start)
-    finished(tasks.add.enqueue(1, 1))
-    assert by_name.run({"args": [4, 2]}, timeout=WAIT) == 2
-    warning = r"(\S+): job .* of its definition: attempts\. .* manage\.py gearmesh_defaults"
-    assert re.findall(warning, worker.output()) == [by_name.name]
-    command = start("-m", "django", "gearmesh_defaults", cwd=PROJECT)
-    assert command.wait(WAIT) == 0 and "slow/store.tasks.flaky" in command.output()
-    job = by_name.submit({"args": [1, 0]})
+def test_a_job_that_is_submitted_by_name_has_the_options_of_its_task(tasks, app, start):
+    worker, job = work(start), app.declare("default/store.tasks.divide").submit({"args": [1, 0]})
     with pytest.raises(gearmesh.JobFailed):
         job.result(timeout=WAIT)
-    assert len(job.info().attempts) == 1
+    assert len(job.info().attempts) == 1 and "of its definition" not in worker.output()
 
 
 def test_only_tasks_have_results(tasks, app):
@@ -225,8 +217,9 @@ def test_a_typed_function_does_not_bypass_the_outbox(tasks, app, database):
             assert tasks.add.enqueue(1, 2).id == recording.jobs[0].id
 
 
-def test_another_backend_reaches_no_cluster(tasks, app):
-    typed = get_app().declare("typed")
+def test_another_backend_reaches_no_cluster(tasks, app, monkeypatch):
+    monkeypatch.setattr(get_app()._handlers, "definitions", {})
+    typed = get_app().function("typed")(lambda: None)
     job = typed.submit()
     with configured(f"{exceptions.__package__}.backends.immediate.ImmediateBackend"):
         for call in typed.submit, job.cancel, partial(job.signal, "go"), gearmesh.Worker(get_app()).start:

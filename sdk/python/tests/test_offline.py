@@ -26,6 +26,7 @@ from gearmesh._transport import Tries
 from gearmesh._values import cut, ulids
 from gearmesh._worker.send_queue import JobLog
 from gearmesh.testing import arun_handler, record, run_handler, run_steps
+from gearmesh.v1.worker_pb2 import WorkerPolicy
 
 
 @dataclass
@@ -316,16 +317,6 @@ def test_record(app):
     ]
 
 
-def test_a_recorder_accepts_defaults(app):
-    with record(app):
-        send = app.declare("send", Mail)
-        with pytest.raises(ValueError, match="no handlers"):
-            app.declare_defaults()
-        with pytest.raises(TypeError, match="expected a result of"):
-            app.declare_defaults("send")
-        app.declare_defaults(send)
-
-
 def test_a_call_that_is_reset_for_excessive_load_is_in_doubt():
     def frame(kind, payload=b"", stream=0):
         return len(payload).to_bytes(3, "big") + bytes([kind, 0]) + stream.to_bytes(4, "big") + payload
@@ -361,7 +352,9 @@ def test_a_close_between_two_tries_keeps_the_doubt():
     assert raised.value.in_doubt
 
 
-def test_jobs_that_turn_at_most_once_off_are_repeatable(app):
-    template = app.declare("charge", at_most_once=True).using(at_most_once=False).using(key="a")._template
-    retries = [template.spec(None, b"", "", foreground=one).retry for one in (True, False)]
-    assert [(retry.max_attempts, retry.repeatable) for retry in retries] == [(0, True), (36, True)]
+def test_a_worker_offers_only_the_options_that_a_definition_sets(app):
+    app.function("plain", priority="low")(lambda: None)
+    app.function("once", at_most_once=True, retention=0, backoff=Backoff(jitter=0))(lambda: None)
+    plain, once = gearmesh.Worker(app)._functions
+    assert not plain.HasField("policy") and once.at_most_once
+    assert once.policy == WorkerPolicy(retry={"jitter": 0}, result_retention={})

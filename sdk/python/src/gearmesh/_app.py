@@ -20,7 +20,6 @@ from gearmesh._limits import Limit, LimitInfo, delete_limit, list_limits, set_li
 from gearmesh._listing import Filter, pages
 from gearmesh._options import Options, merged
 from gearmesh._outbox import TABLE, table_name
-from gearmesh._policy import Policy
 from gearmesh._schedules import Schedule, ScheduleChanges
 from gearmesh._settings import TLS, Token, resolve
 from gearmesh._steps.steps import Steps
@@ -97,7 +96,8 @@ class App(Client):
     def function(self, name: str, *, concurrency: int | None = None, **options: Unpack[Options]) -> Decorator:
         """Decorator that defines a function by its handler. The annotations give the types.
 
-        `options` are the defaults of its jobs. `concurrency` limits its jobs in each worker.
+        `options` are the defaults of its jobs, also of those that are submitted by name.
+        `concurrency` limits its jobs in each worker.
         """
         if callable(name):
             raise TypeError('name: expected the name of the function, as in @app.function("mail/send")')
@@ -201,25 +201,6 @@ class App(Client):
         return await in_thread(
             partial(_schedules.apply, self._transport(), name, schedules, dry_run, allow_empty)
         )
-
-    def declare_defaults(self, *functions: Function[Any, Any]) -> None:
-        """Stores the retries, run timeout and retention of functions for jobs that are submitted by name.
-
-        Default: all functions with a handler. It replaces their previous declarations. Defaults that an
-        operator has set stay in force, and cause a warning. Needs the role `operator` and feature level 10.
-        """
-        for function in functions:
-            if not isinstance(function, Function):
-                raise TypeError(f"expected a result of app.function or app.declare, not {function!r}")
-        policies = [Policy(function.name, function._options) for function in functions]
-        policies = policies or [one.policy for one in self._handlers.definitions.values()]
-        if not policies:
-            raise ValueError("the app has no handlers: import them first, or pass the functions")
-        for policy in policies:
-            policy.declare(self._transport())
-
-    async def adeclare_defaults(self, *functions: Function[Any, Any]) -> None:
-        await in_thread(lambda: self.declare_defaults(*functions))
 
     def set_limit(self, name: str, **changes: Unpack[Limit]) -> None:
         """Creates or changes a shared limit. Its counts stay, so each process may repeat the call."""

@@ -123,7 +123,8 @@ class Codec:
 
     @cached_property
     def _comparison(self) -> Comparison:
-        return Comparison(not self._is_exact and self.schema.has_untyped, self._may_shape, False)
+        allows_plain = not self._is_exact and self.schema.has_untyped
+        return Comparison(allows_plain, self._may_shape, False, allows_private=self._is_result)
 
     def _write(self, value: Any, form: _Form, exclude: Any = None) -> bytes:
         options: dict[str, Any] = {"by_alias": form.by_alias, "round_trip": True, "warnings": "error"}

@@ -63,10 +63,12 @@ class Comparison:
 
     #: True if a value may arrive in its JSON form, such as a date as text.
     allows_plain: bool
-    #: True if a private attribute, or a field with `exclude=True`, may be lost.
+    #: True if a field with `exclude=True` may be lost.
     allows_excluded: bool
     #: True if a value may arrive as another of its type, such as a rounded number.
     allows_formatted: bool
+    #: True if a private attribute of a model may be lost.
+    allows_private: bool = True
 
     def change(self, sent: Any, got: Any, path: str = "", in_model: bool = False) -> str | None:
         """Describes the first difference between a value and its decoded JSON."""
@@ -104,7 +106,7 @@ class Comparison:
             is_validated = in_model or (not is_plain and (bool(fields) or _is_computed(sent, name)))
             if problem := self.change(part, theirs[key], f"{path}.{name}", is_validated):
                 return problem
-        private = {} if self.allows_excluded or is_plain else getattr(sent, "__pydantic_private__", None)
+        private = {} if self.allows_private or is_plain else getattr(sent, "__pydantic_private__", None)
         for name, part in (private or {}).items():
             if self.change(part, getattr(got, name, None), in_model=True):
                 return at(f"{path}.{name}", "a private attribute would be lost; make it a field")

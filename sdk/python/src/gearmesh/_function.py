@@ -15,7 +15,7 @@ from gearmesh._detached import Detached, made_current
 from gearmesh._errors import BatchError, GearmeshError, JobFailed
 from gearmesh._handler import Arguments, Definition, Handlers
 from gearmesh._job import Job, deadline_of, result_of, send_message, send_signal, start_request
-from gearmesh._options import Options, Template, merged_for_jobs
+from gearmesh._options import Options, Template, merged
 from gearmesh._outbox_row import Row, row_of
 from gearmesh._policy import Policy
 from gearmesh._schedules import Schedule, Timing
@@ -114,8 +114,7 @@ class Function(Generic[In, Out]):
 
     def using(self, **options: Unpack[Options]) -> "Function[In, Out]":
         """Returns the same function with further options for its jobs."""
-        all_options = merged_for_jobs(self._options, options)
-        return Function(self._client, self._handlers, self._definition, all_options)
+        return Function(self._client, self._handlers, self._definition, merged(self._options, options))
 
     @takes_arguments()
     def submit(self, input: In = _NONE, /) -> Job[Out]:

@@ -5,7 +5,7 @@ import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from datetime import datetime
-from typing import Any, Literal, TypedDict, cast
+from typing import Any, Literal, TypedDict
 
 from gearmesh._codec import JSON
 from gearmesh._group import Group
@@ -152,10 +152,6 @@ _FIELDS: dict[str, tuple[str, Callable[[str, Any], Any]]] = {
 }
 
 
-#: Marks options that turn `at_most_once` off, which the worker would otherwise turn on again.
-_REPEATS = "_repeats"
-
-
 def merged(defaults: Options, given: Options) -> Options:
     """Later options win. Metadata are combined, and `run_at` and `delay` replace each other."""
     for name in given:
@@ -173,14 +169,6 @@ def merged(defaults: Options, given: Options) -> Options:
     options.update(given)
     if (metadata := given.get("metadata")) is not None:
         options["metadata"] = {**(defaults.get("metadata") or {}), **strings("metadata", metadata)}
-    return options
-
-
-def merged_for_jobs(definition: Options, given: Options) -> Options:
-    """As `merged`, for options that only some jobs of a function have."""
-    options = merged(definition, given)
-    if definition.get("at_most_once") and not options.get("at_most_once"):
-        cast(dict[str, object], options)[_REPEATS] = True
     return options
 
 
@@ -227,8 +215,6 @@ class Template:
         self._is_sparse = bool(sparse)
         self.foreground = job_pb2.JobSpec(function=function, retry=retry, **fields)
         self._background = job_pb2.JobSpec(function=function, retry=_for_a_day(retry), **fields)
-        if _REPEATS in options:
-            self.foreground.retry.repeatable = self._background.retry.repeatable = True
 
     def spec(self, value: Any, payload: bytes, content_type: str, *, foreground: bool) -> job_pb2.JobSpec:
         if self._is_sparse and content_type == JSON:

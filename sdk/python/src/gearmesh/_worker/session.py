@@ -302,7 +302,7 @@ class Session:
             definition.policy.warn_of_unset_options(job)
         if (offered := self._functions.get(job.function)) is None:
             self._end(lease, outcomes.released(job, has_started=False))
-        elif offered.at_most_once and job.HasField("may_repeat") and not job.may_repeat:
+        elif offered.at_most_once and job.attempt > 1:
             log.error("job %s of %s failed: INTERRUPTED: %s", job.job_id, job.function, _SECOND_START)
             self._end(lease, outcomes.failed(job, "INTERRUPTED", _SECOND_START, retryable=False))
         elif (snooze := self._snooze(lease)) is not None:

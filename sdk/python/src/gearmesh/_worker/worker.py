@@ -304,10 +304,18 @@ def _selected(definitions: dict[str, Definition], names: Iterable[str] | None) -
     for name in dict.fromkeys(definitions if names is None else names):
         if name not in definitions:
             raise ValueError(f"functions: {name!r} has no handler; the app has {', '.join(definitions)}")
+        definition = definitions[name]
         # Unusable annotations fail now, and not in each job.
-        _ = definitions[name].input, definitions[name].result
-        steps: Any = True if definitions[name].signature.steps else None
-        once: Any = definitions[name].policy.at_most_once or None
-        concurrency = definitions[name].concurrency
-        selected.append(WorkerFunction(name=name, concurrency=concurrency, steps=steps, at_most_once=once))
+        _ = definition.input, definition.result
+        steps: Any = True if definition.signature.steps else None
+        once: Any = definition.policy.at_most_once or None
+        selected.append(
+            WorkerFunction(
+                name=name,
+                concurrency=definition.concurrency,
+                steps=steps,
+                at_most_once=once,
+                policy=definition.policy.wire,
+            )
+        )
     return selected

@@ -19,8 +19,6 @@ from gearmesh.django._tasks import discover
 
 log = logging.getLogger("gearmesh.worker")
 
-_DECLARATION = "manage.py gearmesh_defaults"
-
 
 def backend_of(alias: str) -> Backend:
     if alias not in task_backends or not isinstance(backend := task_backends[alias], Backend):
@@ -56,8 +54,6 @@ def load(alias: str, flags: list[str], all_functions: bool) -> App:
         prefix = name.partition("/")[0]
         if (prefix if prefix in known else "default") in known - selected and not all_functions:
             del handlers.definitions[name]
-    for definition in handlers.definitions.values():
-        definition.policy.declaration = _DECLARATION
     attempts = Attempts(backend)
 
     def add(queue: str, path: str) -> None:
@@ -66,7 +62,6 @@ def load(alias: str, flags: list[str], all_functions: bool) -> App:
             priority = tasks[path].priority
             defined = function.using(priority="high" if priority > 0 else "low") if priority else function
             defined.handle(attempts.run)
-            function._definition.policy.declaration = _DECLARATION
             attempts.tasks[function.name] = tasks[path].using(queue_name=queue, backend=alias)
 
     for queue in sorted(selected):

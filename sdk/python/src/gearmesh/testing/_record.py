@@ -58,7 +58,6 @@ class _Recorder(Submitter):
             "GroupService/CloseGroup": group(group_pb2.GROUP_STATE_CLOSED),
             "GroupService/WindDownGroup": group(group_pb2.GROUP_STATE_CANCELLED),
             "GroupService/CancelGroup": group(group_pb2.GROUP_STATE_CANCELLED),
-            "QueueService/DeclareQueueDefaults": lambda _: None,
         }
         super().__init__(Offline(answers))
         self._recording = recording
