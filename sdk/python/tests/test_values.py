@@ -246,6 +246,13 @@ def test_lost_content_rejects_an_input_and_the_reader_of_a_result(kind, value, m
         assert raised.value.reason == "INVALID_RESULT" and "hunter2" not in str(raised.value)
 
 
+def test_an_invalid_default_does_not_cost_a_result():
+    class Sloppy(BaseModel):
+        name: str = None
+
+    assert run_handler(echo(Sloppy), Sloppy()).result == Sloppy()
+
+
 def test_a_handler_that_returns_its_work_has_not_done_it():
     async def forgets():
         return work

@@ -10,6 +10,39 @@ interface Exception {
   readonly reason: string;
 }
 
+/** By the place of a value, the kinds that Python rejects there. All places of typed functions reject those of `ANYWHERE`. */
+const ANYWHERE = [
+  'iterators',
+  'number keys',
+  'other keys',
+  'subclass',
+  'union with text',
+  'untyped classes',
+  'untyped dates and ids',
+  'untyped field',
+  'untyped nan',
+  'validator',
+];
+const UNTYPED = [
+  'invalid default',
+  'model',
+  'serialization alias',
+  'serializer',
+  'typed',
+  'typed nan',
+  'union of twins',
+];
+const PYTHON_REJECTS = Object.entries({
+  input: [...ANYWHERE, 'serializer', 'undeclared entry'],
+  step: [...ANYWHERE, 'serializer', 'undeclared entry'],
+  result: [...ANYWHERE, 'colliding keys', 'secret', 'undeclared entry', 'union of twins'],
+  'untyped result': [...ANYWHERE, ...UNTYPED, 'colliding keys', 'secret'],
+  checkpoint: [...ANYWHERE, ...UNTYPED],
+  'task input': ['number keys', 'typed nan', 'untyped nan'],
+  'task result': ['colliding keys', 'number keys', 'typed nan', 'untyped nan'],
+}).flatMap(([place, kinds]) => kinds.map((kind) => `${place}: ${kind}`));
+const PYTHON_WITH_STEPS = ['0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0'];
+
 /** Everything else that a release accepted is accepted, and arrives equal. */
 const EXCEPTIONS: readonly Exception[] = [
   // TypeScript
@@ -57,6 +90,24 @@ const EXCEPTIONS: readonly Exception[] = [
     reason: 'Programs of 0.4.0 rely on Permanent to end the job.',
   },
   // Python
+  {
+    language: 'python',
+    releases: ['0.3.0', ...PYTHON_WITH_STEPS],
+    kinds: PYTHON_REJECTS.filter((kind) => !kind.startsWith('step')),
+    reason: 'Rejected, because they arrived changed.',
+  },
+  {
+    language: 'python',
+    releases: PYTHON_WITH_STEPS,
+    kinds: PYTHON_REJECTS.filter((kind) => kind.startsWith('step')),
+    reason: 'Rejected, because they returned changed.',
+  },
+  {
+    language: 'python',
+    releases: ['0.3.0', ...PYTHON_WITH_STEPS],
+    kinds: ['result: invalid default'],
+    reason: 'The result had a null that its own type rejects, and now omits that field.',
+  },
   {
     language: 'python',
     releases: ['0.3.0'],

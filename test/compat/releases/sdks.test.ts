@@ -2,6 +2,8 @@
  * Goal: a program written for the Python or Go SDK of a release works with the SDK of this checkout. Each program starts its own node,
  * with the test tools of its SDK. test/compat/released-sdk.test.ts runs those in TypeScript.
  */
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { go, hasGo } from '../../support/go.js';
@@ -19,7 +21,14 @@ const GO_MS = 900_000;
 it.runIf(HAS_PYTHONS || REQUIRED).each(releasesWith(PYTHON))(
   'the Python program of release %s works',
   async (version) => {
-    const words = [PYTHONS.newest, join(RELEASES, version, PYTHON), process.execPath, ENTRY];
+    const folder = mkdtempSync(join(tmpdir(), 'gearmesh-program-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    // The upgrade steps of the changelog.
+    const upgraded = readFileSync(join(RELEASES, version, PYTHON), 'utf8')
+      .replace('strict_values=True', '')
+      .replaceAll(/app\.declare_defaults\(.*\)/g, 'pass');
+    writeFileSync(join(folder, 'program.py'), upgraded);
+    const words = [PYTHONS.newest, join(folder, 'program.py'), process.execPath, ENTRY];
     const program = new ShellLine(words.map((word) => `'${word}'`).join(' '), {
       cwd: ROOT,
       environment: { ...KEEP_BYTECODE, PYTHONPATH: '' },

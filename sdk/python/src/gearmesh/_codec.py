@@ -33,6 +33,8 @@ class _Form(NamedTuple):
     keeps_unset: bool = True
     #: True for "NaN" and "Infinity" in place of null.
     spells_floats: bool = False
+    #: True if unset fields are marked even for a receiver with another type, because a default is invalid.
+    always_marks: bool = False
 
 
 #: The first that changes nothing is used. The hashes of children in journals depend on this order.
@@ -42,6 +44,7 @@ _FORMS = (
     _Form(spells_floats=True),
     _Form(by_alias=False, keeps_unset=False),
     _Form(by_alias=False, spells_floats=True),
+    _Form(always_marks=True),
 )
 
 
@@ -135,7 +138,7 @@ class Codec:
         return pydantic_core.to_json(_with_floats(json.loads(data), original), inf_nan_mode="strings")
 
     def _tracks_unset(self, form: _Form) -> bool:
-        return form.keeps_unset and not self._may_shape and self.schema.has_models
+        return (form.always_marks or (form.keeps_unset and not self._may_shape)) and self.schema.has_models
 
     def _dump(self, value: Any, form: _Form, subject: str) -> bytes:
         """Leaves out the unset fields."""
