@@ -25,7 +25,7 @@ let project: string;
 function upgraded(program: string): string {
   return program
     .replace(/^.*\.(declareDefaults|declaredDefaults)\b.*\n/gm, '')
-    .replace(/strictValues: true,?/g, '');
+    .replace(/strictValues: \w+,?/g, '');
 }
 
 /** Runs Node.js with these arguments, and returns its output. Rejects with the output unless the exit code is 0. */

@@ -43,7 +43,6 @@ export const CLIENT_OPTIONS: Known<ClientOptions> = {
   payloadBytesMax: true,
   channelOptions: true,
   transport: TRANSPORTS,
-  strictValues: true,
 };
 export const GET_OPTIONS: Known<GetOptions> = { ...READ_OPTIONS, view: VIEWS };
 export const LIST_OPTIONS: Known<ListOptions> = {

@@ -121,7 +121,6 @@ export class Client {
   readonly #submissions: Submissions;
   readonly #pipeline: SubmitPipeline;
   readonly #groupsHost: GroupsHost;
-  readonly #strictValues: boolean;
   #closed = false;
 
   /**
@@ -135,7 +134,6 @@ export class Client {
     rejectUnknown('options', options, CLIENT_OPTIONS);
     const endpoints = endpointList(options.endpoints);
     this.namespace = options.namespace ?? '';
-    this.#strictValues = options.strictValues ?? false;
     const timeoutMs = positive('timeoutMs', options.timeoutMs ?? TIMEOUT_MS);
     this.#pool = new EndpointPool({
       endpoints,
@@ -179,13 +177,12 @@ export class Client {
       members,
       namespace: this.namespace,
       timeoutMs,
-      strictValues: this.#strictValues,
     });
     this.queues = new Queues(this.#calls, this.namespace);
     this.limits = new Limits(this.#calls, this.namespace);
     this.#groupsHost = { calls: this.#calls, namespace: this.namespace, ids: this.#ids, members };
     this.groups = new Groups(this.#groupsHost);
-    this.schedules = new Schedules(this.#calls, this.#level, this.#ids, this.namespace, this.#strictValues);
+    this.schedules = new Schedules(this.#calls, this.#level, this.#ids, this.namespace);
     this.cluster = new Cluster(this.#calls);
     this.access = new Access(this.#calls, this.namespace);
   }
@@ -296,7 +293,6 @@ export class Client {
         groups: this.groups,
         level: this.#level,
         submit,
-        strictValues: this.#strictValues,
       },
       name,
       options,
@@ -368,12 +364,12 @@ export class Client {
    * rejected with ID_REUSED. Rejects with NOT_FOUND or WRONG_STATE if the job has ended.
    */
   signal(job: SignalTarget, name: string, value?: unknown, options: CallOptions = {}): Promise<SignalResult> {
-    return sendSignal(this.#calls, this.namespace, { job, name, value }, options, this.#strictValues);
+    return sendSignal(this.#calls, this.namespace, { job, name, value }, options);
   }
 
   /** Sends a message with a JSON value of up to 1 MiB. One `step.receive` takes it, in the order of arrival. Rejects as `signal` does. */
   send(job: SignalTarget, name: string, value?: unknown, options: SendOptions = {}): Promise<SignalResult> {
-    return sendMessage(this.#calls, this.namespace, { job, name, value }, options, this.#strictValues);
+    return sendMessage(this.#calls, this.namespace, { job, name, value }, options);
   }
 
   /** As `send`, to the job with the unique key of `job`. Creates that job if there is none, or if it ends without reading the message. */
@@ -384,7 +380,7 @@ export class Client {
     options: SendOptions = {},
   ): Promise<SendOrStartResult> {
     const host = { calls: this.#calls, pipeline: this.#pipeline, namespace: this.namespace };
-    return sendOrStart(host, { job, name, value }, options, this.#strictValues);
+    return sendOrStart(host, { job, name, value }, options);
   }
 
   /** Deletes an ended job and its result. Rejects with WRONG_STATE if the job has not ended. */
@@ -404,7 +400,7 @@ export class Client {
   async update(jobId: string, changes: JobChanges, options: CallOptions = {}): Promise<Change> {
     const request = converted(() => {
       rejectUnknown('options', options, CALL_OPTIONS);
-      return { namespace: this.namespace, jobId, ...toUpdate(changes, this.#strictValues) };
+      return { namespace: this.namespace, jobId, ...toUpdate(changes) };
     });
     return unaryOfLevel5(this.#calls, JobServiceService.updateJob, request, options, 'once');
   }

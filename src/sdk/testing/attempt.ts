@@ -5,12 +5,12 @@ import type { JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
 import { Assignment, type JobOutcome, Input as WireInput } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { fromRetry, toTimestamp } from '../../shared/model/jobs/convert.js';
 import { functionName, type JobDefinition } from '../../shared/model/jobs/definition.js';
-import { decodePayload, ownPayload, type PayloadInput } from '../../shared/model/payload.js';
+import { ownPayload, type PayloadInput } from '../../shared/model/payload.js';
 import type { JobOptions, JobProgress } from '../../shared/model/types.js';
 import type { ResultHost } from '../client/results/result.js';
 import { encodeCheckpoint } from '../worker/checkpoints.js';
 import { checkStep, Input, Inputs } from '../worker/inputs.js';
-import type { JobContext } from '../worker/job.js';
+import { checkpointOf, type JobContext } from '../worker/job.js';
 import { lineOf } from '../worker/job-log.js';
 import type { HandlerMiddleware } from '../worker/middleware.js';
 import { wholeProgress } from '../worker/progress.js';
@@ -41,8 +41,6 @@ export interface RunHandlerOptions
   readonly signal?: AbortSignal;
   /** Middleware around the handler, as for `worker.use`. */
   readonly middleware?: readonly HandlerMiddleware[];
-  /** As for `Client` and `Worker`. Default false. */
-  readonly strictValues?: boolean;
 }
 
 /** What a handler did in one attempt. */
@@ -51,7 +49,7 @@ export interface HandlerReport<Result = unknown> {
   readonly outcome: 'succeeded' | 'failed' | 'snoozed' | 'released';
   /** The result as a caller would decode it. Undefined if there is none. */
   readonly result: Result | undefined;
-  /** What the handler threw, or why its result cannot be sent. Undefined if the attempt succeeded. */
+  /** What the handler threw. After a success: undefined, or INVALID_RESULT if the result cannot be sent. */
   readonly error: Error | undefined;
   /** True if the job would run again: it was snoozed or released, or its failure allows a retry and an attempt is left. */
   readonly willRetry: boolean;
@@ -125,8 +123,7 @@ function assignmentOf(spec: JobSpec, namespace: string, options: RunHandlerOptio
     snoozes: options.snoozes ?? 0,
     createdAt: toTimestamp('createdAt', new Date()),
     nominalAt: toTimestamp('nominalAt', options.nominalAt),
-    checkpoint:
-      checkpoint === undefined ? undefined : encodeCheckpoint(checkpoint as PayloadInput, spec.function),
+    checkpoint: checkpoint === undefined ? undefined : encodeCheckpoint(checkpoint as PayloadInput),
   };
 }
 
@@ -134,7 +131,7 @@ class RecordingContext extends Running {
   readonly recorded: { progress: JobProgress[]; logs: string[]; data: Uint8Array[]; checkpoint: unknown };
   readonly #inputs: NonNullable<RunHandlerOptions['inputs']>;
 
-  constructor(assignment: Assignment, { inputs, strictValues = false }: RunHandlerOptions) {
+  constructor(assignment: Assignment, { inputs }: RunHandlerOptions) {
     const data: Uint8Array[] = [];
     const sendQueue = {
       data: (_token: number, _number: number, chunk: Uint8Array) => data.push(chunk),
@@ -145,7 +142,6 @@ class RecordingContext extends Running {
     const host: { [Part in keyof RunningHost]?: unknown } = {
       ...limits,
       sendQueue,
-      strictValues,
       produced: () => {},
     };
     super(host as RunningHost, assignment, undefined, 0);
@@ -166,8 +162,8 @@ class RecordingContext extends Running {
 
   override checkpoint(value: PayloadInput): Promise<void> {
     try {
-      const encoded = encodeCheckpoint(value, this.job.function, this.strictValues);
-      this.recorded.checkpoint = decodePayload(encoded.value, encoded.contentType);
+      const encoded = encodeCheckpoint(value);
+      this.recorded.checkpoint = checkpointOf(encoded);
       return Promise.resolve();
     } catch (error) {
       return refused(error as Error);
@@ -176,20 +172,16 @@ class RecordingContext extends Running {
 
   override inputs<Result>(step?: string | JobDefinition<never, unknown, never, Result>): Inputs<Result> {
     checkStep(step, Object.keys(this.#inputs).join(', '));
-    return new GivenInputs(this.#inputs, step, this.strictValues);
+    return new GivenInputs(this.#inputs, step);
   }
 }
 
 class GivenInputs<Result> extends Inputs<Result> {
   readonly #steps: [string, readonly PayloadInput[]][];
 
-  constructor(
-    inputs: NonNullable<RunHandlerOptions['inputs']>,
-    step: string | JobDefinition | undefined,
-    isStrict: boolean,
-  ) {
+  constructor(inputs: NonNullable<RunHandlerOptions['inputs']>, step: string | JobDefinition | undefined) {
     // Only the iteration uses the host.
-    super(undefined as never, step, isStrict);
+    super(undefined as never, step);
     this.#steps = Object.entries(inputs).filter(
       ([name]) => step === undefined || name === functionName(step),
     );
@@ -198,11 +190,7 @@ class GivenInputs<Result> extends Inputs<Result> {
   override async *[Symbol.asyncIterator](): AsyncGenerator<Input, void, undefined> {
     for (const [step, results] of this.#steps) {
       for (const [index, value] of results.entries()) {
-        const { bytes: result, contentType: resultContentType } = ownPayload(value, undefined, {
-          subject: step,
-          part: 'result',
-          isStrict: false,
-        });
+        const { bytes: result, contentType: resultContentType } = ownPayload(value, undefined, 'result');
         const job = { jobId: `${step}-${index}`, function: step, metadata: { step, index: `${index}` } };
         yield new Input(
           WireInput.create({ ...job, state: JobState.SUCCEEDED, result, resultContentType }),

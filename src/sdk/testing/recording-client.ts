@@ -47,8 +47,8 @@ export interface RecordedJob<Input = unknown> extends Omit<SubmittedFields, 'pay
 export class RecordingClient extends Client {
   readonly #recorder: Recorder;
 
-  constructor(options: { readonly namespace?: string; readonly strictValues?: boolean } = {}) {
-    rejectUnknown('options', options, { namespace: true, strictValues: true });
+  constructor(options: { readonly namespace?: string } = {}) {
+    rejectUnknown('options', options, { namespace: true });
     const recorder = new Recorder(options.namespace || 'default');
     const all = {
       ...options,

@@ -8,7 +8,8 @@ import {
 import { prepare } from '../../shared/model/jobs/prepare.js';
 import { readJson } from '../../shared/model/jobs/schema.js';
 import { type Known, rejectUnknown } from '../../shared/model/known-options.js';
-import { decodePayload, decodeText, type PayloadInput } from '../../shared/model/payload.js';
+import { decodePayload, type PayloadInput } from '../../shared/model/payload.js';
+import { checkedResult } from '../client/results/result.js';
 import { specOf } from '../client/submission/pipeline.js';
 import { JobIdGenerator } from '../client/submission/ulid.js';
 import { handlerOf } from '../worker/defined-handler.js';
@@ -40,7 +41,6 @@ const OPTIONS: Known<RunHandlerOptions> = {
   inputs: true,
   signal: true,
   middleware: true,
-  strictValues: true,
 };
 
 const ids = new JobIdGenerator();
@@ -169,15 +169,9 @@ async function runOnce(
     rejectUnknown('options', options, OPTIONS);
   });
   const job = isDefinition(fn)
-    ? await prepare(fn, payload, options, 'submit', options.strictValues)
+    ? await prepare(fn, payload, options, 'submit')
     : { function: fn, payload, options };
-  const spec = specOf(
-    options.id ?? ids.next(),
-    job.function,
-    job.payload as PayloadInput,
-    job.options,
-    options.strictValues,
-  );
+  const spec = specOf(options.id ?? ids.next(), job.function, job.payload as PayloadInput, job.options);
   const wrapped = withMiddleware(
     options.middleware ?? [],
     handlerOf(fn, journal ? withSteps(fn, handler, abandoned) : handler),
@@ -191,7 +185,11 @@ async function runOnce(
   );
   const { result: bytes, resultContentType: type } = sent;
   if (report.outcome !== 'succeeded') return { ...report, result: undefined };
-  if (isDefinition(fn))
-    return { ...report, result: await readJson(fn.name, 'result', fn.result, decodeText(bytes)) };
+  try {
+    checkedResult(spec.id, type, bytes);
+  } catch (error) {
+    return { ...report, result: undefined, error: error as Error };
+  }
+  if (isDefinition(fn)) return { ...report, result: await readJson(fn.name, 'result', fn.result, bytes) };
   return { ...report, result: bytes.length === 0 && type === '' ? undefined : decodePayload(bytes, type) };
 }

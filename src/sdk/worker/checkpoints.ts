@@ -55,11 +55,11 @@ export class Checkpoints {
 }
 
 /** Throws if the value cannot be a checkpoint. */
-export function encodeCheckpoint(value: PayloadInput, fn: string, isStrict = false): Checkpoint {
+export function encodeCheckpoint(value: PayloadInput): Checkpoint {
   let encoded: EncodedPayload;
   try {
     if (value === undefined) throw new TypeError('it is undefined');
-    encoded = ownPayload(value, undefined, { subject: fn, part: 'checkpoint', isStrict });
+    encoded = ownPayload(value, undefined, 'checkpoint');
   } catch (error) {
     const message = `the checkpoint cannot be encoded: ${asError(error).message}`;
     throw new UnsendableError('INVALID_CHECKPOINT', message, error);

@@ -3,8 +3,7 @@ import { MismatchError, readJson, writeJson } from '../../shared/model/jobs/sche
 import { JSON_TYPE } from '../../shared/model/payload.js';
 import { NonRetryableError, throwIfOutcome } from './errors.js';
 import type { Job, JobContext } from './job.js';
-import { warnOfAssignment } from './middleware.js';
-import type { Running } from './running.js';
+import { invalidResult } from './thrown.js';
 import type { Handler } from './types.js';
 
 /** Handler of any definition. */
@@ -25,29 +24,31 @@ export function handlerOf(fn: string | JobDefinition, handler: unknown): Handler
 function definedHandler(definition: JobDefinition, handler: DefinedHandler): Handler {
   const { name } = definition;
   return async (job, ctx) => {
-    const { strictValues } = ctx as Running;
-    if ('input' in job && !started.has(job)) warnOfAssignment('input');
+    if ('input' in job && !started.has(job))
+      throw new NonRetryableError('middleware cannot assign job.input: assign job.payload', {
+        code: 'INVALID_INPUT',
+      });
     started.add(job);
-    const input = await checked('INVALID_INPUT', () =>
-      readJson(name, 'input', definition.input, job.text(), strictValues),
-    );
+    let input: unknown;
+    try {
+      input = await readJson(name, 'input', definition.input, job.view);
+    } catch (error) {
+      // A mismatch would recur in every attempt. An error that a schema throws, e.g. of its database, may not.
+      throw error instanceof MismatchError
+        ? new NonRetryableError(error.message, { code: 'INVALID_INPUT' })
+        : error;
+    }
     const result = await handler(Object.assign(job, { input }), ctx);
     throwIfOutcome(result);
-    return checked('INVALID_RESULT', async () => {
-      const text = writeJson(name, 'result', result, strictValues);
-      if (definition.result !== undefined)
-        await readJson(name, 'result', definition.result, text, strictValues, result);
+    try {
+      const text = writeJson(name, 'result', result);
+      if (definition.result !== undefined) await readJson(name, 'result', definition.result, text, result);
       if (text !== undefined) ctx.resultContentType ??= JSON_TYPE;
       return text;
-    });
+    } catch (error) {
+      const { bytes, contentType } = invalidResult(error);
+      ctx.resultContentType = contentType;
+      return bytes;
+    }
   };
-}
-
-/** A mismatch would recur in every attempt. An error that a schema throws, e.g. of its database, may not. */
-async function checked<T>(code: string, check: () => T | Promise<T>): Promise<T> {
-  try {
-    return await check();
-  } catch (error) {
-    throw error instanceof MismatchError ? new NonRetryableError(error.message, { code }) : error;
-  }
 }

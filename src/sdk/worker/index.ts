@@ -26,7 +26,7 @@ export type { SecurityOptions, TlsOptions } from '../../shared/model/security-op
 export { JobAbortedError, NonRetryableError, ReleaseJob, RetryAfter, Snooze } from './errors.js';
 export type { Input, Inputs } from './inputs.js';
 export type { Job, JobContext, LaterOptions } from './job.js';
-export type { HandlerMiddleware } from './middleware.js';
+export { type HandlerMiddleware, SKIP } from './middleware.js';
 export {
   type ChildOptions,
   type DurableHandler,

@@ -73,11 +73,9 @@ export class Input extends ResultContent {
 export class Inputs<Result = unknown> implements AsyncIterable<Input> {
   readonly #host: InputsHost;
   readonly #step: string | JobDefinition | undefined;
-  readonly #isStrict: boolean;
 
   /** Created by `ctx.inputs`. */
-  constructor(host: InputsHost, step: string | JobDefinition | undefined, isStrict: boolean) {
-    this.#isStrict = isStrict;
+  constructor(host: InputsHost, step: string | JobDefinition | undefined) {
     this.#host = host;
     this.#step = step;
   }
@@ -130,7 +128,7 @@ export class Inputs<Result = unknown> implements AsyncIterable<Input> {
   async #decode(input: Input): Promise<unknown> {
     const step = this.#step;
     return isDefinition(step)
-      ? readJson(step.name, 'result', step.result, await input.text(), this.#isStrict)
+      ? readJson(step.name, 'result', step.result, await input.bytes())
       : input.value();
   }
 }

@@ -1,9 +1,17 @@
+import { isUint8Array } from 'node:util/types';
 import type { Assignment } from '../../../proto/gen/gearmesh/v1/worker.js';
 import type { Exhaustive } from '../../shared/common/fields.js';
 import { ownCopy } from '../../shared/common/free-bytes.js';
 import { fromPriority, fromTimestamp } from '../../shared/model/jobs/convert.js';
 import type { JobDefinition } from '../../shared/model/jobs/definition.js';
-import { decodeJson, decodePayload, decodeText, type PayloadInput } from '../../shared/model/payload.js';
+import {
+  decodeJson,
+  decodeOwn,
+  decodePayload,
+  decodeText,
+  JSON_TYPE,
+  type PayloadInput,
+} from '../../shared/model/payload.js';
 import type { Priority } from '../../shared/model/types.js';
 import { collect } from '../client/payloads/download.js';
 import { tooLargeForMemory } from '../client/submission/large.js';
@@ -16,6 +24,11 @@ export interface PayloadHost {
   /** Size limit for payloads in memory, bytes. */
   readonly bytesMax: number;
   open(): AsyncGenerator<Uint8Array, void, undefined>;
+}
+
+export function checkpointOf({ value, contentType }: NonNullable<Assignment['checkpoint']>): unknown {
+  const decoded = contentType === JSON_TYPE ? decodeOwn(value) : decodePayload(value, contentType);
+  return decoded === value ? ownCopy(value) : decoded;
 }
 
 /** A job, as passed to its handler. */
@@ -92,9 +105,7 @@ export class Job {
    * none. Each access decodes the value again.
    */
   get checkpoint(): unknown {
-    if (this.#checkpoint === undefined) return undefined;
-    const value = decodePayload(this.#checkpoint.value, this.#checkpoint.contentType);
-    return value === this.#checkpoint.value ? ownCopy(this.#checkpoint.value) : value;
+    return this.#checkpoint && checkpointOf(this.#checkpoint);
   }
 
   /**
@@ -102,12 +113,21 @@ export class Job {
    * exceeds the worker's `payloadBytesMax`; use `stream()` then.
    */
   get payload(): Uint8Array {
-    if (this.#isShared) this.#payload = ownCopy(this.#view);
+    if (this.#isShared) this.#payload = ownCopy(this.view);
     this.#isShared = false;
-    return this.#view;
+    return this.view;
   }
 
-  get #view(): Uint8Array {
+  /** Middleware can replace the payload for the handler, for example to decrypt it. The stored one stays. */
+  set payload(bytes: Uint8Array) {
+    if (!isUint8Array(bytes)) throw new TypeError('job.payload: expected bytes, such as Buffer.from(text)');
+    this.#payload = bytes;
+    this.#isShared = false;
+    (this as { payloadSize: number }).payloadSize = bytes.length;
+  }
+
+  /** The payload without a copy. @internal */
+  get view(): Uint8Array {
     if (this.#payload === null) throw tooLargeForMemory('payload', this.payloadSize, this.#host.bytesMax);
     return this.#payload;
   }
@@ -131,19 +151,19 @@ export class Job {
     this.#payload = await collect(this.#host.open());
   }
 
-  /** Returns the payload decoded as UTF-8. */
+  /** Returns the payload decoded as UTF-8. Throws SyntaxError for other bytes. */
   text(): string {
-    return decodeText(this.#view);
+    return decodeText(this.view);
   }
 
-  /** Returns the payload parsed as JSON. Throws SyntaxError. */
+  /** Returns the payload parsed as JSON, with a bigint for an integer that a number cannot hold. Throws SyntaxError. */
   json<T = unknown>(): T {
-    return decodeJson<T>(this.#view);
+    return decodeJson<T>(this.view);
   }
 
   /** Returns the payload decoded by its content type: a string, a JSON value, or the bytes. */
   value(): unknown {
-    const value = decodePayload(this.#view, this.contentType);
+    const value = decodePayload(this.view, this.contentType);
     return value === this.#payload ? this.payload : value;
   }
 }
@@ -233,7 +253,7 @@ export interface JobContext {
   inputs<Result = unknown>(step?: string | JobDefinition<never, unknown, never, Result>): Inputs<Result>;
   /**
    * Returns an error for the handler to throw. The attempt then fails and counts towards `maxAttempts`, and the next attempt
-   * starts after the given delay. Throws RangeError for an invalid delay.
+   * starts after the given delay. If the handler, or the action of a step, returns instead, the same happens. Throws RangeError for an invalid delay.
    *
    * @example
    * if (response.status === 429) throw ctx.later({ afterMs: 30_000, pauseKey: true });

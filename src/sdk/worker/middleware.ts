@@ -1,83 +1,60 @@
-import { warnOnce } from '../../shared/model/warnings.js';
-import { Job, type JobContext } from './job.js';
+import { throwIfOutcome } from './errors.js';
+import type { Job, JobContext } from './job.js';
+import type { Running } from './running.js';
+import { readThrown } from './thrown.js';
 import type { Handler } from './types.js';
+
+/**
+ * Returned by middleware of a worker to let the job succeed without a result, although its handler was not called or has failed.
+ *
+ * @example
+ * worker.use(async (job, _ctx, next) => ((await isDone(job.id)) ? SKIP : next()));
+ */
+export const SKIP: unique symbol = Symbol.for('gearmesh.skip');
 
 /**
  * Function around each attempt, for `worker.use`. `next` runs the later middleware and the handler, including the check of the input,
  * and rejects with their error.
  *
- * If the middleware throws, the attempt ends as if the handler had thrown that error. Otherwise the job succeeds with the result of
- * the handler. It succeeds without a result if the middleware catches the error of `next`, or does not call `next`.
+ * If the middleware throws, the attempt ends as if the handler had thrown that error. If it returns, the attempt ends as its latest
+ * call of `next` did, even if it has caught that error. Without a call of `next`, it must throw or return `SKIP`.
  */
 export type HandlerMiddleware = (job: Job, ctx: JobContext, next: () => Promise<void>) => unknown;
 
-export function warnOfAssignment(field: 'payload' | 'input'): void {
-  warnOnce(
-    `an assignment to job.${field} cannot replace the ${field}: convert it in the handler, or in the schema of the input`,
-    'GEARMESH_ASSIGNMENT_IGNORED',
-  );
-}
-
-/**
- * Prototype of a job in middleware. An assignment to `payload` throws in strict mode, and has no effect in other code. A setter could not
- * keep both.
- */
-const WATCHED_JOB: Job = new Proxy(Object.create(Job.prototype), {
-  set(target, field, value, job) {
-    if (field === 'payload') warnOfAssignment(field);
-    return Reflect.set(target, field, value, job);
-  },
-});
+const NOT_HANDLED = 'a middleware has returned without calling next: call it, throw, or return SKIP';
 
 /** Returns the handler itself if the chain is empty. */
 export function withMiddleware(chain: readonly HandlerMiddleware[], handler: Handler): Handler {
   if (chain.length === 0) return handler;
   return async (job, ctx) => {
-    Object.setPrototypeOf(job, WATCHED_JOB);
     let result: Awaited<ReturnType<Handler>>;
-    const step = async (at: number): Promise<void> => {
-      if (at === chain.length) {
+    const handle = async (): Promise<void> => {
+      let later: Error | null;
+      try {
         result = await handler(job, ctx);
-        return;
+      } finally {
+        later = (ctx as Running).takeLater();
       }
-      let inner: Watched<void> | undefined;
-      await chain[at]!(job, ctx, () => {
-        inner = Watched.of(step(at + 1));
+      throwIfOutcome(later ?? result);
+    };
+    const step = async (at: number): Promise<void> => {
+      let inner: Promise<void> | undefined;
+      const returned = await chain[at]!(job, ctx, () => {
+        inner = at + 1 === chain.length ? handle() : step(at + 1);
+        inner.catch(() => {});
         return inner;
       });
-      // A middleware that forgets to await `next` must neither end the job early nor hide its error.
-      if (inner !== undefined && !(inner.isObserved && inner.isSettled)) await inner;
+      if (inner === undefined && returned !== SKIP)
+        throw (ctx as Running).takeLater() ?? Object.assign(new Error(NOT_HANDLED), { code: 'NOT_HANDLED' });
+      try {
+        await inner;
+      } catch (error) {
+        // A snooze, a release and the wait of a durable handler are no failures that could be ignored.
+        if (returned !== SKIP || readThrown(error).type !== 'failed') throw error;
+        result = undefined;
+      }
     };
     await step(0);
     return result;
   };
-}
-
-/** A promise that records whether anything has waited for it. `await` calls the method `then` of a subclass. */
-class Watched<T> extends Promise<T> {
-  isObserved = false;
-  isSettled = false;
-
-  static of<T>(promise: Promise<T>): Watched<T> {
-    const watched = new Watched<T>((resolve, reject) => promise.then(resolve, reject));
-    const settled = (): void => {
-      watched.isSettled = true;
-    };
-    watched.then(settled, settled);
-    watched.isObserved = false;
-    return watched;
-  }
-
-  static override get [Symbol.species](): PromiseConstructor {
-    return Promise;
-  }
-
-  // biome-ignore lint/suspicious/noThenProperty: this is a promise
-  override then<A = T, B = never>(
-    onValue?: ((value: T) => A | PromiseLike<A>) | null,
-    onError?: ((error: unknown) => B | PromiseLike<B>) | null,
-  ): Promise<A | B> {
-    this.isObserved = true;
-    return super.then(onValue, onError);
-  }
 }

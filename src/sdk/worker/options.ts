@@ -43,7 +43,6 @@ export const WORKER_OPTIONS: Known<WorkerOptions> = {
   blockedMsMax: true,
   channelOptions: true,
   transport: TRANSPORTS,
-  strictValues: true,
   printFailures: true,
   resume: { id: true, secret: true },
 };
@@ -100,7 +99,6 @@ export function hostOf(
 ): RunningHost {
   return {
     ...output,
-    strictValues: options.strictValues ?? false,
     payloadBytesMax: INLINE_BYTES,
     blobBytesMax: Infinity,
     fetchBytesMax: positive('payloadBytesMax', options.payloadBytesMax ?? PAYLOAD_BYTES_MAX),

@@ -27,7 +27,7 @@ export interface OutcomesHost {
   settled(report: JobReport): void;
   /** Outcomes were rejected with a temporary error or because of the credential. They must be sent again, on another stream. */
   reconnect(error: GearmeshError): void;
-  /** The upload of a rejected result has ended. Its outcome is settled, or the send queue has its failure. */
+  /** The upload of a rejected result has ended. Its outcome is settled, or the send queue has another one. */
   uploadEnded(): void;
 }
 
@@ -95,9 +95,10 @@ export class Outcomes {
     const { running, outcome } = entry;
     this.#unanswered.set(outcome.leaseToken, { ...entry, isUploading: true });
     try {
-      await running.uploadRejected(outcome, Number(refusal.metadata.value));
+      const instead = await running.uploadRejected(outcome, Number(refusal.metadata.value));
       this.#unanswered.delete(outcome.leaseToken);
-      this.#host.settled(reportOf(running, 'succeeded'));
+      if (instead === null) this.#host.settled(reportOf(running, 'succeeded'));
+      else this.add(running, instead, 'succeeded');
     } catch (error) {
       const thrown = readThrown(error);
       this.add(running, running.outcomeOf(thrown), 'failed', thrown.error);

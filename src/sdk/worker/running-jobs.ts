@@ -8,10 +8,8 @@ import type { Running, RunningHost } from './running.js';
 const STUCK_MS = 10_000;
 /** Number of handlers that one job may have in any case. The second one lets a job succeed whose first handler hangs. */
 const HANDLERS_PER_JOB = 2;
-/** Time after the latest loss of a job's handlers from which it gets the last slot, because its next attempt may succeed, milliseconds. */
-const PATIENCE_MS = 600_000;
-const SNOOZE_MS_MIN = 1_000;
-const SNOOZE_MS_MAX = 30_000;
+/** Delay of a job that would take the last slot, milliseconds. */
+const SNOOZE_MS = 30_000;
 
 /** The attempts that occupy the slots of a worker, by lease token. A handler whose lease was lost keeps its slot until it returns. */
 export class RunningJobs extends Map<number, Running> {
@@ -19,8 +17,8 @@ export class RunningJobs extends Map<number, Running> {
   readonly #reporter: Reporter;
   /** The latest attempt of each job, by job id. */
   readonly #latest = new Map<string, Running>();
-  /** The handlers without a lease, each with the time of the loss and the timer that makes it stuck. */
-  readonly #lost = new Map<Running, { readonly atMs: number; readonly timer: NodeJS.Timeout }>();
+  /** The handlers without a lease, each with the timer that makes it stuck. */
+  readonly #lost = new Map<Running, NodeJS.Timeout>();
   /** Number of the handlers in `#lost`, by job id. */
   readonly #lostOfJob = new Map<string, number>();
   readonly #stuck = new Set<Running>();
@@ -41,8 +39,7 @@ export class RunningJobs extends Map<number, Running> {
     const earlier = this.#latest.get(job.id);
     if (earlier?.live) this.lose(earlier, 'the job was assigned again');
     const handlers = this.#lostOfJob.get(job.id) ?? 0;
-    const snooze = handlers >= Math.max(HANDLERS_PER_JOB, concurrency - 1) && this.#snooze(running, handlers);
-    if (snooze) return snooze;
+    if (handlers >= Math.max(HANDLERS_PER_JOB, concurrency - 1)) return this.#snooze(running, handlers);
     if (handlers > 0) this.#reporter.handler(job, 'starts again while its earlier handler still runs');
     this.#latest.set(job.id, running);
     this.set(running.leaseToken, running);
@@ -67,7 +64,7 @@ export class RunningJobs extends Map<number, Running> {
     this.#host.sendQueue.forget(running.leaseToken);
     if (running.isCalled) {
       const timer = setTimeout(() => this.#becomeStuck(running), STUCK_MS).unref();
-      this.#lost.set(running, { atMs: performance.now(), timer });
+      this.#lost.set(running, timer);
       this.#countLost(running, 1);
     }
     if (running.begun) this.#reporter.job(lossOf(running, new JobAbortedError('lease-lost', why), isTimeout));
@@ -81,29 +78,23 @@ export class RunningJobs extends Map<number, Running> {
   remove(running: Running): void {
     this.delete(running.leaseToken);
     if (this.#latest.get(running.job.id) === running) this.#latest.delete(running.job.id);
-    clearTimeout(this.#lost.get(running)?.timer);
+    clearTimeout(this.#lost.get(running));
     if (this.#lost.delete(running)) this.#countLost(running, -1);
     if (this.#stuck.delete(running)) this.#host.sendQueue.stuck(this.stuck);
   }
 
   /** Ends the watch for stuck handlers, because the worker has stopped. */
   close(): void {
-    for (const { timer } of this.#lost.values()) clearTimeout(timer);
+    for (const timer of this.#lost.values()) clearTimeout(timer);
   }
 
-  /** The snooze grows with the time since the latest loss, because a handler that is only slow ends soon. Null: the job may start. */
-  #snooze(running: Running, handlers: number): Snooze | null {
-    const { job } = running;
-    let latestMs = 0;
-    for (const [other, { atMs }] of this.#lost) if (other.job.id === job.id) latestMs = atMs;
-    const waitedMs = performance.now() - latestMs;
-    if (waitedMs >= PATIENCE_MS) return null;
+  #snooze(running: Running, handlers: number): Snooze {
     // A snooze has no reason, but `jobs explain` shows the last line of the log.
     running.log(
       `the handlers of ${handlers} earlier attempts still run on this worker, so it starts no further one`,
     );
-    this.#reporter.handler(job, `is snoozed, because ${handlers} of its earlier handlers still run`);
-    return new Snooze(Math.round(Math.min(SNOOZE_MS_MAX, Math.max(SNOOZE_MS_MIN, waitedMs / 2))));
+    this.#reporter.handler(running.job, `is snoozed, because ${handlers} of its earlier handlers still run`);
+    return new Snooze(SNOOZE_MS);
   }
 
   #countLost({ job }: Running, change: number): void {

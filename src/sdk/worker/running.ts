@@ -14,7 +14,6 @@ import {
   streamType,
   toStream,
 } from '../../shared/model/payload.js';
-import { warnOnce } from '../../shared/model/warnings.js';
 import type { Cursor } from '../client/connection/endpoints.js';
 import { bytesSource, toBytesOrSource } from '../client/payloads/source.js';
 import { Checkpoints, encodeCheckpoint } from './checkpoints.js';
@@ -28,6 +27,7 @@ import type { Lease } from './lease-call.js';
 import { wholeProgress } from './progress.js';
 import type { SendQueue } from './send-queue.js';
 import { TEXT_BYTES_MAX } from './stack.js';
+import { scope } from './steps/scope.js';
 import type { StepCalls } from './steps/step-calls.js';
 import type { StepStore } from './steps/types.js';
 import { invalidResult, type Thrown, UnsendableError, withReadableErrors } from './thrown.js';
@@ -51,7 +51,6 @@ export interface RunningHost {
   readonly fetchBytesMax: number;
   readonly large: LargeTransfers;
   readonly steps: StepCalls;
-  readonly strictValues: boolean;
   /** Endpoint for checkpoints and inputs. */
   readonly cursor: Cursor;
   /** Called when the send queue has new content. */
@@ -90,7 +89,8 @@ export class Running implements JobContext {
   readonly #journal: Assignment['journal'];
   /** Created on first access to `signal`: controllers are expensive, and most handlers do not need one. */
   #abort: AbortController | null = null;
-  #hasLater = false;
+  /** The latest result of `later` outside of steps. It ends the attempt even if the handler does not throw it. */
+  #later: RetryAfter | null = null;
   /** Aborted when `live` becomes false. Ends the transfers of the job. */
   #inactive: AbortController | null = null;
   readonly #timer: NodeJS.Timeout | null;
@@ -117,10 +117,6 @@ export class Running implements JobContext {
       leftMs > TIMER_MS_MAX
         ? null
         : setTimeout(() => this.abort('timeout', 'the run timeout of the job has passed'), leftMs);
-  }
-
-  get strictValues(): boolean {
-    return this.#host.strictValues;
   }
 
   get signal(): AbortSignal {
@@ -177,7 +173,7 @@ export class Running implements JobContext {
   checkpoint(value: PayloadInput): Promise<void> {
     this.#checkpoints ??= new Checkpoints(this.#lease());
     try {
-      const checkpoint = encodeCheckpoint(value, this.job.function, this.strictValues);
+      const checkpoint = encodeCheckpoint(value);
       return this.#waits().forHandler(this.#checkpoints.save(checkpoint));
     } catch (error) {
       return refused(error as Error);
@@ -187,7 +183,7 @@ export class Running implements JobContext {
   inputs<Result>(step?: string | JobDefinition<never, unknown, never, Result>): Inputs<Result> {
     const { metadata } = this.job;
     checkStep(step, metadata.step === undefined ? undefined : metadata.after);
-    return new Inputs(this.#inputsHost(), step, this.strictValues);
+    return new Inputs(this.#inputsHost(), step);
   }
 
   stepStore(): StepStore {
@@ -205,7 +201,6 @@ export class Running implements JobContext {
         new Inputs(
           { ...this.#inputsHost(), step: step.name, known: () => waits.race(reader.of(step)) },
           undefined,
-          this.strictValues,
         ),
     };
   }
@@ -258,8 +253,17 @@ export class Running implements JobContext {
       code: true,
     });
     const { afterMs, pauseKey, pauseLimit, code, message = `retry after ${afterMs} ms` } = options;
-    this.#hasLater = true;
-    return new RetryAfter(checkedDelay(afterMs, 'afterMs'), message, { code, pauseKey, pauseLimit });
+    const later = new RetryAfter(checkedDelay(afterMs, 'afterMs'), message, { code, pauseKey, pauseLimit });
+    const action = scope.getStore()?.action;
+    if (action === undefined) this.#later = later;
+    else action.mistake ??= later;
+    return later;
+  }
+
+  takeLater(): RetryAfter | null {
+    const later = this.#later;
+    this.#later = null;
+    return later;
   }
 
   /** True if the worker, and not the job, has caused the abort. A handler that gives up then returns its job to the queue. */
@@ -316,15 +320,10 @@ export class Running implements JobContext {
 
   /**
    * Returns the outcome of a handler that has returned. For a large result, uploads it, completes the job with a separate call,
-   * and resolves with null. Throws or rejects if the result cannot be encoded, exceeds a limit, or cannot be uploaded.
+   * and resolves with null. Throws or rejects if the upload fails, or if a stream does.
    */
   complete(result: PayloadInput | PayloadStream | undefined): JobOutcome | Promise<JobOutcome | null> {
-    throwIfOutcome(result);
-    if (this.#hasLater)
-      warnOnce(
-        `a handler of ${this.job.function} called ctx.later and succeeded: write "throw ctx.later(…)"`,
-        'GEARMESH_LATER_NOT_THROWN',
-      );
+    throwIfOutcome(this.takeLater() ?? result);
     let content: EncodedPayload;
     try {
       const { resultContentType: type } = this;
@@ -332,57 +331,46 @@ export class Running implements JobContext {
         throw new TypeError('resultContentType must be a string');
       const stream = toStream(result);
       if (stream !== null)
-        return this.#readStream(stream, type ?? streamType(result)).then((read) => this.#completed(read));
-      content = ownPayload(result as PayloadInput, type, {
-        subject: this.job.function,
-        part: 'result',
-        isStrict: this.strictValues,
-      });
+        return this.#readStream(stream, type ?? streamType(result)).then((read) =>
+          'source' in read ? this.#upload(read, this.#inactiveSignal()) : this.#completed(read),
+        );
+      content = ownPayload(result as PayloadInput, type, 'result');
     } catch (error) {
-      throw invalidResult(error);
+      return this.#completed(invalidResult(error));
     }
-    return this.#completed(this.#bySize(content));
+    return content.bytes.length <= this.#host.payloadBytesMax
+      ? this.#completed(content)
+      : this.#uploadBytes(content, this.#inactiveSignal());
   }
 
-  #completed(result: EncodedPayload | LargeResult): JobOutcome | Promise<null> {
-    if (!('source' in result)) {
-      const { bytes, contentType } = result;
-      return { ...this.#outcome(OutcomeKind.COMPLETE), result: bytes, resultContentType: contentType };
-    }
-    return this.#upload(result, this.#inactiveSignal());
+  #completed({ bytes, contentType }: EncodedPayload): JobOutcome {
+    return { ...this.#outcome(OutcomeKind.COMPLETE), result: bytes, resultContentType: contentType };
   }
 
-  /**
-   * Adopts a lowered limit for results in frames, and completes the job with an upload of the result that the cluster rejected
-   * for it. Rejects with the errors of `complete`.
-   */
-  uploadRejected({ result, resultContentType: contentType }: JobOutcome, bytesMax: number): Promise<null> {
+  /** Adopts a lowered limit for results in frames, and uploads the result that the cluster rejected for it. Settles like `complete`. */
+  uploadRejected({ result, resultContentType }: JobOutcome, bytesMax: number): Promise<JobOutcome | null> {
     if (bytesMax > 0) this.#host.payloadBytesMax = bytesMax;
     // The signal of the job was aborted when it produced its outcome.
-    return this.#upload({ source: bytesSource(result), contentType }, new AbortController().signal);
+    return this.#uploadBytes({ bytes: result, contentType: resultContentType }, new AbortController().signal);
   }
 
-  #upload(result: LargeResult, signal: AbortSignal): Promise<null> {
-    return this.#host.large
-      .complete(
-        () => this.#outcome(OutcomeKind.COMPLETE),
-        result,
-        () => this.jobLog,
-        signal,
-      )
-      .then(
-        () => null,
-        (error: GearmeshError) => {
-          throw error.reason === 'INVALID_FIELD' ? invalidResult(error) : error;
-        },
-      );
+  /** The limit for uploads can change, so the node checks it. It rejects a larger upload at its first message. */
+  #uploadBytes({ bytes, contentType }: EncodedPayload, signal: AbortSignal): Promise<JobOutcome | null> {
+    return this.#upload({ source: bytesSource(bytes), contentType }, signal).catch((error: GearmeshError) => {
+      if (error.reason !== 'PAYLOAD_TOO_LARGE') throw error;
+      return this.#completed(invalidResult(error));
+    });
   }
 
-  #bySize(encoded: EncodedPayload): EncodedPayload | LargeResult {
-    const { bytes, contentType } = encoded;
-    if (bytes.length <= this.#host.payloadBytesMax) return encoded;
-    // The limit for uploads can change, so the node checks it. It rejects a larger upload at its first message.
-    return { source: bytesSource(bytes), contentType };
+  async #upload(result: LargeResult, signal: AbortSignal): Promise<JobOutcome | null> {
+    const outcome = (): JobOutcome => this.#outcome(OutcomeKind.COMPLETE);
+    try {
+      await this.#host.large.complete(outcome, result, () => this.jobLog, signal);
+      return null;
+    } catch (error) {
+      if ((error as GearmeshError).reason !== 'INVALID_FIELD') throw error;
+      return this.#completed(invalidResult(error));
+    }
   }
 
   async #readStream(stream: PayloadStream, contentType: string): Promise<EncodedPayload | LargeResult> {

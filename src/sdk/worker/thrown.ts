@@ -1,9 +1,11 @@
 import { isUint8Array } from 'node:util/types';
+import { INVALID_RESULT_TYPE } from '../../shared/base/text/invalid-result.js';
+import { cutText } from '../../shared/common/cut-text.js';
 import { GearmeshError } from '../../shared/model/errors.js';
-import { bytesOf, type PayloadStream } from '../../shared/model/payload.js';
+import { bytesOf, type EncodedPayload, type PayloadStream } from '../../shared/model/payload.js';
 import { chunksOf, PayloadStreamError } from '../client/payloads/source.js';
 import { decisiveError, Suspension } from './errors.js';
-import { stackOf } from './stack.js';
+import { stackOf, TEXT_BYTES_MAX } from './stack.js';
 import { describe, isA, isError, property, text } from './values.js';
 
 /** Longest retry delay that the cluster accepts, milliseconds. */
@@ -19,8 +21,15 @@ export class UnsendableError extends TypeError {
   }
 }
 
-export function invalidResult(cause: unknown): UnsendableError {
-  return new UnsendableError('INVALID_RESULT', `the result cannot be sent: ${asError(cause).message}`, cause);
+/** What completes a job instead of a result that cannot be sent. Its work is done, so only a reader gets an error. */
+export function invalidResult(cause: unknown): EncodedPayload {
+  const text = cutText(asError(cause).message, TEXT_BYTES_MAX);
+  return { bytes: Buffer.from(text), contentType: INVALID_RESULT_TYPE };
+}
+
+/** A stream does its work while it is read, so the job of a broken one has not succeeded. */
+function invalidStream(cause: string): UnsendableError {
+  return new UnsendableError('INVALID_RESULT', `the result cannot be sent: ${cause}`);
 }
 
 /** Error thrown by a handler, converted to values that can be sent. */
@@ -51,10 +60,9 @@ export function readThrown(given: unknown): Thrown {
   const source = asError(thrown);
   const { kind, error: decisive = source } = decisiveError(thrown) ?? {};
   const details = property(decisive, 'details');
-  const tooLarge = isA(thrown, GearmeshError) && property(thrown, 'reason') === 'PAYLOAD_TOO_LARGE';
-  const code = tooLarge
-    ? 'PAYLOAD_TOO_LARGE'
-    : text(property(decisive, 'code')) || text(property(decisive, 'name'));
+  const reason = isA(thrown, GearmeshError) ? text(property(thrown, 'reason')) : '';
+  const isFinal = reason === 'PAYLOAD_TOO_LARGE' || reason === 'INVALID_RESULT';
+  const code = isFinal ? reason : text(property(decisive, 'code')) || text(property(decisive, 'name'));
   const message = text(property(source, 'message')) || text(property(decisive, 'message'));
   const delays = kind === 'RetryAfter' || kind === 'Snooze';
   const delay = delays ? property(decisive, 'delayMs') : undefined;
@@ -65,7 +73,7 @@ export function readThrown(given: unknown): Thrown {
     message,
     stack: type === 'failed' ? stackOf(thrown, code, message) : '',
     details: isUint8Array(details) ? copyOf(details) : undefined,
-    retryable: !(tooLarge || kind === 'NonRetryableError' || isA(thrown, UnsendableError)),
+    retryable: !(isFinal || kind === 'NonRetryableError' || isA(thrown, UnsendableError)),
     retryAfterMs:
       typeof delay === 'number' && delay >= 0 ? Math.min(Math.ceil(delay), RETRY_DELAY_MS_MAX) : undefined,
     type,
@@ -97,14 +105,14 @@ export function withReadableErrors(stream: PayloadStream): PayloadStream {
 
 function wrapped(stream: Chunks): Chunks {
   if (typeof stream?.[Symbol.asyncIterator] !== 'function')
-    throw invalidResult('it is a function that does not return a stream');
+    throw invalidStream('it is a function that does not return a stream');
   const chunks = chunksOf(stream);
   const iterator: AsyncIterator<Uint8Array | string> = {
     next: async () => {
       try {
         const next = await chunks.next();
         if (next.done || typeof next.value === 'string' || bytesOf(next.value) !== null) return next;
-        throw invalidResult('its stream must yield bytes or text');
+        throw invalidStream('its stream must yield bytes or text');
       } catch (error) {
         throw asError(error);
       }

@@ -40,8 +40,6 @@ export interface WorkerOptions extends SecurityOptions {
    * the number of the others. Default: true while the worker has no listener for `job`.
    */
   readonly printFailures?: boolean;
-  /** True: a value that JSON would change, such as a `Map` in a result, fails its job. Default false: it causes a process warning. */
-  readonly strictValues?: boolean;
   /** Channel options of @grpc/grpc-js, which override those of the SDK. */
   readonly channelOptions?: ChannelOptions;
   /**
@@ -71,8 +69,8 @@ export interface HandleOptions {
 
 /**
  * Runs a job. The returned value is the result of the job; a result that is too large for a message is uploaded. If
- * the handler, or a stream that it returns, throws an error, the attempt fails. A result that cannot be encoded or is too large
- * fails the job without a retry, with the code INVALID_RESULT or PAYLOAD_TOO_LARGE.
+ * the handler, or a stream that it returns, throws an error, the attempt fails. If any other result cannot be encoded or is too large,
+ * the job succeeds, and reading its result rejects with INVALID_RESULT.
  *
  * The handler of a definition gets the checked input as `job.input`, and its result is sent as JSON.
  *

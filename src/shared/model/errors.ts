@@ -35,6 +35,8 @@ export type Reason =
   | 'PAYLOAD_STREAM_FAILED'
   /** The node failed while a payload stream was uploaded, and the stream cannot be read again. */
   | 'PAYLOAD_LOST'
+  /** The job has succeeded, but its worker could not send the result. Do not run it again. */
+  | 'INVALID_RESULT'
   | 'JOB_FAILED'
   | 'JOB_CANCELLED'
   | 'JOB_EXPIRED'

@@ -1,17 +1,6 @@
-/** Finds the data that `JSON.stringify` and `JSON.parse` would lose without an error. */
-import { isAnyArrayBuffer, isDate, isMap, isNativeError, isNumberObject, isSet } from 'node:util/types';
-import { warnOnce } from './warnings.js';
-
-/** Where a value belongs. */
-export interface Origin {
-  /** The function or call that a warning names. */
-  readonly subject: string;
-  /** Begins the path of a field. Each part other than `result` and `checkpoint` is an input. */
-  readonly part: string;
-  /** The option `strictValues`: every loss is an error. */
-  readonly isStrict: boolean;
-  readonly step?: string | undefined;
-}
+/** Writes JSON, and rejects the data that `JSON.stringify` would lose without an error. */
+import { isAnyArrayBuffer, isDate, isMap, isNativeError, isSet } from 'node:util/types';
+import { needsExactForm, stringifyExact } from './json-integers.js';
 
 /** A part of a value cannot travel as JSON. */
 export class LossError extends TypeError {
@@ -59,26 +48,6 @@ function search(
   return undefined;
 }
 
-/** A cycle is left to `JSON.stringify`, which describes it. So is a getter or a proxy that throws. */
-function find({ part }: Origin, value: unknown, check: Check): LossError | undefined {
-  try {
-    const found = search(value, check, 0);
-    return found?.problem ? new LossError(part + found.path, found.problem) : undefined;
-  } catch {
-    return undefined;
-  }
-}
-
-/** Throws with `strictValues`, and warns otherwise. Paths and steps can contain data, so another one causes no further warning. */
-export function reportLoss({ subject, part, step, isStrict }: Origin, loss: LossError): void {
-  if (isStrict) throw loss;
-  warnOnce(
-    `${subject}${step === undefined ? '' : `, step "${step}"`}: continuing with a changed value: ${loss.message}`,
-    'GEARMESH_VALUE_CHANGED',
-    [subject, step === undefined ? part : 'step', loss.description.replace(/\d/g, '')].join(),
-  );
-}
-
 function hasToJson(value: unknown): boolean {
   return typeof (value as { toJSON?: unknown }).toJSON === 'function';
 }
@@ -89,8 +58,6 @@ const unwritable = (what: string, advice: string): string =>
 function writeProblem(value: unknown): string | undefined {
   if (typeof value === 'number')
     return Number.isFinite(value) ? undefined : unwritable(String(value), 'pass null or a string');
-  if (typeof value === 'bigint')
-    return hasToJson(value) ? undefined : unwritable('a BigInt', 'pass a string');
   if (typeof value === 'symbol') return unwritable('a symbol', 'pass a string');
   if (typeof value !== 'object' || Array.isArray(value)) return undefined;
   const prototype = Object.getPrototypeOf(value);
@@ -120,11 +87,11 @@ function instanceProblem(value: object, prototype: object): string | undefined {
     );
   const tag = Object.prototype.toString.call(value).slice(8, -1);
   if (tag === 'Number' || tag === 'String' || tag === 'Boolean') return writeProblem(value.valueOf());
+  const name = value.constructor?.name || tag;
+  if (hasPrivateFields(prototype))
+    return unwritable(`an instance of ${name} with private fields`, 'pass its content, or give it a toJSON');
   if (Object.keys(value).length > 0 || (tag === 'Object' && !hasMembers(prototype))) return undefined;
-  return unwritable(
-    `an instance of ${value.constructor?.name || tag} without public fields`,
-    'pass its content',
-  );
+  return unwritable(`an instance of ${name} without public fields`, 'pass its content');
 }
 
 /** True for a class with getters or methods, which can expose private fields. */
@@ -133,55 +100,34 @@ function hasMembers(prototype: object): boolean {
   return parent !== null && (Reflect.ownKeys(prototype).length > 1 || hasMembers(parent));
 }
 
-/** For a value with a `writeProblem`: true if it has content, and nothing of that arrives. */
-function isGone(value: unknown): boolean {
-  if (typeof value !== 'object' || value === null || isDate(value) || isNumberObject(value)) return false;
-  if (Symbol.asyncIterator in value || 'then' in value || value instanceof Blob) return true;
-  const { size, byteLength } = value as { size?: unknown; byteLength?: unknown };
-  if (Object.keys(value).length > 0 || (size ?? byteLength) === 0) return false;
-  if (Object.prototype.toString.call(value) !== '[object Object]' || Reflect.ownKeys(value).length > 0)
-    return true;
-  // Only the source of a class shows its private fields, or the helpers with which a compiler has replaced them.
-  for (let type = value.constructor; typeof type === 'function'; type = Object.getPrototypeOf(type))
-    if (/\.#|private_?(field|get)/i.test(Function.prototype.toString.call(type))) return true;
-  return false;
-}
+const PRIVATE = new WeakMap<object, boolean>();
 
-function goneProblem(value: unknown): string | undefined {
-  const problem = writeProblem(value);
-  return problem !== undefined && isGone(value) ? problem : undefined;
+/** Only the source of a class shows its private fields, or the helpers with which a compiler has replaced them. */
+function hasPrivateFields(prototype: object | null): boolean {
+  if (prototype === null) return false;
+  let has = PRIVATE.get(prototype);
+  if (has === undefined) {
+    has =
+      /\bthis\.#[\w$]+(?![\w$(])|(__private|__classPrivateField|_class_private_field_)get\(/i.test(
+        String(prototype.constructor),
+      ) || hasPrivateFields(Object.getPrototypeOf(prototype));
+    PRIVATE.set(prototype, has);
+  }
+  return has;
 }
 
 /**
- * As `JSON.stringify`, but reports where that drops or replaces data. Throws LossError for an input whose content would be gone. The work
- * behind a result or a checkpoint is done, so their losses are errors only with `strictValues`.
+ * As `JSON.stringify`, but writes a bigint, and throws LossError instead of dropping or replacing data. `name` begins the path of a field.
+ * `isOwn`: see `stringifyExact`.
  */
-export function stringify(origin: Origin, value: unknown): string | undefined {
-  let text: string | undefined;
-  try {
-    text = JSON.stringify(value);
-  } catch (error) {
-    throw find(origin, value, (one) => (typeof one === 'bigint' ? writeProblem(one) : undefined)) ?? error;
-  }
-  const first = find(origin, value, writeProblem);
-  if (first === undefined) return text;
-  if (text === undefined) throw first;
-  const gone = find(origin, value, goneProblem);
-  if (gone !== undefined && origin.part !== 'result' && origin.part !== 'checkpoint') throw gone;
-  reportLoss(origin, gone ?? first);
-  return text;
-}
-
-/** Reports a rounded integer, such as a 64-bit id of another language, in a value that was parsed from `text`. */
-export function checkRounded(origin: Origin, value: unknown, text: string): void {
-  if (!/(?:^|[\s:,[-])\d{16}/.test(text)) return;
-  const rounded = new Map<unknown, string>();
-  const withoutStrings = text.replace(/\\./g, '').replace(/"[^"]*"/g, '');
-  for (const [digits] of withoutStrings.matchAll(/(?<![\d.])-?\d{16,}(?![\d.eE])/g)) {
-    const number = Number(digits);
-    if (String(number) === digits || (Number.isFinite(number) && BigInt(number) === BigInt(digits))) continue;
-    rounded.set(number, `JavaScript would round the integer ${digits.slice(0, 40)}; send it as a string`);
-  }
-  const loss = rounded.size > 0 && find(origin, value, (part) => rounded.get(part));
-  if (loss) reportLoss(origin, loss);
+export function stringify(name: string, value: unknown, isOwn = false): string | undefined {
+  let needsExact = false;
+  const check: Check = (part) => {
+    needsExact ||= needsExactForm(part);
+    return writeProblem(part);
+  };
+  const found = search(value, check, 0);
+  // A cycle is left to `JSON.stringify`, which describes it.
+  if (found?.problem) throw new LossError(name + found.path, found.problem);
+  return needsExact ? stringifyExact(value, isOwn) : JSON.stringify(value);
 }

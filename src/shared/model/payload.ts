@@ -1,6 +1,8 @@
+import { isUtf8 } from 'node:buffer';
 import { isAnyArrayBuffer, isDataView, isUint8Array } from 'node:util/types';
 import { FREED_BYTES_MIN, ownCopy } from '../common/free-bytes.js';
-import { LossError, type Origin, reportLoss, stringify } from './json.js';
+import { LossError, stringify } from './json.js';
+import { parseExact } from './json-integers.js';
 
 /** Payload or result of a job. Bytes and strings are sent as they are, other values as JSON. */
 export type PayloadInput = Uint8Array | ArrayBuffer | DataView | string | JsonValue | JsonObject;
@@ -22,10 +24,11 @@ interface JsonObject {
  */
 export type PayloadStream = AsyncIterable<Uint8Array | string> | (() => AsyncIterable<Uint8Array | string>);
 
-/** Value that `JSON.stringify` can write. */
+/** Value that travels as JSON. An integer arrives as a bigint if a number cannot hold it. */
 export type JsonValue =
   | string
   | number
+  | bigint
   | boolean
   | null
   | readonly JsonValue[]
@@ -47,7 +50,7 @@ export interface EncodedPayload {
 /**
  * Encodes a value. The media type is `application/octet-stream` for bytes, `text/plain; charset=utf-8` for
  * strings, `application/json` for other values, and '' for `undefined`, which has no bytes. `contentType` overrides
- * the media type, not the encoding. Throws TypeError if the value cannot be written, or if content would be gone; `name` begins
+ * the media type, not the encoding. Throws TypeError if the value cannot be written, or would arrive changed; `name` begins
  * the path in its message.
  */
 export function encodePayload(
@@ -55,26 +58,15 @@ export function encodePayload(
   contentType?: string,
   name = 'payload',
 ): EncodedPayload {
-  return encode(value, contentType, { subject: 'encodePayload', part: name, isStrict: false });
-}
-
-function encode(
-  value: PayloadInput | undefined,
-  contentType: string | undefined,
-  origin: Origin,
-): EncodedPayload {
   if (value === undefined) return { bytes: EMPTY, contentType: contentType ?? '' };
   if (typeof value === 'string') {
     if (/\p{Cs}/u.test(value))
-      reportLoss(
-        origin,
-        new LossError(origin.part, 'the text contains half of a character; pass text.toWellFormed()'),
-      );
+      throw new LossError(name, 'the text contains half of a character; pass text.toWellFormed()');
     return { bytes: encoder.encode(value), contentType: contentType ?? TEXT_TYPE };
   }
   const bytes = bytesOf(value);
   if (bytes !== null) return { bytes, contentType: contentType ?? BYTES_TYPE };
-  const json = stringify(origin, value);
+  const json = stringify(name, value, name === 'checkpoint');
   if (json === undefined) throw new TypeError(`a ${typeof value} cannot be a payload`);
   return { bytes: encoder.encode(json), contentType: contentType ?? JSON_TYPE };
 }
@@ -83,9 +75,9 @@ function encode(
 export function ownPayload(
   value: PayloadInput | undefined,
   contentType: string | undefined,
-  origin: Origin,
+  name: string,
 ): EncodedPayload {
-  const encoded = encode(value, contentType, origin);
+  const encoded = encodePayload(value, contentType, name);
   return bytesOf(value) === null ? encoded : { ...encoded, bytes: ownCopy(encoded.bytes, FREED_BYTES_MIN) };
 }
 
@@ -113,14 +105,25 @@ export function streamType(value: unknown): string {
   return (value instanceof Blob && value.type) || BYTES_TYPE;
 }
 
-/** Decodes bytes as UTF-8. */
+/** Decodes bytes as UTF-8. Throws SyntaxError for other bytes. */
 export function decodeText(bytes: Uint8Array): string {
+  if (!isUtf8(bytes)) throw new SyntaxError('the bytes are not UTF-8');
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('utf8');
 }
 
-/** Parses bytes as JSON. Throws SyntaxError. The type `T` is not checked. */
+/** Parses bytes as JSON, with a bigint for an integer that a number cannot hold. Throws SyntaxError. The type `T` is not checked. */
 export function decodeJson<T = unknown>(bytes: Uint8Array): T {
-  return parseJson(decodeText(bytes)) as T;
+  const text = decodeText(bytes);
+  return parseExact(text, parseJson(text)) as T;
+}
+
+/**
+ * Decodes the value of a step or a checkpoint, which this SDK has written. Undefined for no bytes.
+ * @internal
+ */
+export function decodeOwn(bytes: Uint8Array): unknown {
+  const text = decodeText(bytes);
+  return text === '' ? undefined : parseExact(text, parseJson(text), 'own');
 }
 
 /** The messages of `JSON.parse` that quote no content. */

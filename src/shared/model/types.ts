@@ -141,8 +141,6 @@ export interface ClientOptions extends SecurityOptions {
    * Default: `GEARMESH_TRANSPORT`, or `auto`.
    */
   readonly transport?: 'auto' | 'grpc';
-  /** True: a value that JSON would change, such as `NaN`, is rejected. Default false: it causes a process warning. */
-  readonly strictValues?: boolean;
 }
 
 export interface SubmitResult {

@@ -100,14 +100,6 @@ compareReleases('typescript', observe, [
   'checkpoint: bytes',
 ]);
 
-it('a worker with strictValues fails a job as release 0.4.0 did', async () => {
-  const client = cluster.client();
-  const worker = new workers.Worker({ endpoints: cluster.endpoints, strictValues: true });
-  await worker.handle('strict', () => ({ mean: Number.NaN })).start();
-  const result = client.run('strict', '').result.finally(() => Promise.all([worker.stop(), client.close()]));
-  await expect(result).rejects.toMatchObject({ errorCode: 'INVALID_RESULT' });
-});
-
 it('inserts a row of the outbox whose key is a cut text, as release 0.3.0 did', async () => {
   const query = vi.fn(async (_text: string, _values: unknown[]) => {});
   for (const version of ['0.3.0', PRESENT]) {

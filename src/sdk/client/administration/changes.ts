@@ -15,20 +15,11 @@ const JOB_CHANGES: Known<JobChanges> = {
   ifRevision: true,
 };
 
-export function toUpdate(
-  changes: JobChanges,
-  isStrict: boolean,
-): Omit<UpdateJobRequest, 'namespace' | 'jobId'> {
+export function toUpdate(changes: JobChanges): Omit<UpdateJobRequest, 'namespace' | 'jobId'> {
   rejectUnknown('changes', changes, JOB_CHANGES);
   if (isStream(changes.payload)) throw new TypeError('changes.payload: expected a value, not a stream');
   const payload =
-    changes.payload === undefined
-      ? undefined
-      : ownPayload(changes.payload, changes.contentType, {
-          subject: 'client.update',
-          part: 'payload',
-          isStrict,
-        });
+    changes.payload === undefined ? undefined : ownPayload(changes.payload, changes.contentType, 'payload');
   return {
     priority: toPriority(changes.priority),
     runAt: toTimestamp('runAt', changes.runAt),

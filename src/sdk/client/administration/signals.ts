@@ -22,7 +22,7 @@ export interface SendOptions extends CallOptions {
 
 type Sent = { job: SignalTarget; name: string; value: unknown };
 
-function requestOf(namespace: string, { job, name, value }: Sent, isStrict: boolean) {
+function requestOf(namespace: string, { job, name, value }: Sent) {
   return converted(() => {
     const isById = typeof job !== 'object' || job === null;
     return {
@@ -30,15 +30,15 @@ function requestOf(namespace: string, { job, name, value }: Sent, isStrict: bool
       jobId: isById ? requiredText('job', job) : '',
       function: isById ? '' : requiredText('job.function', functionName(job.function)),
       uniqueKey: isById ? '' : requiredText('job.uniqueKey', job.uniqueKey),
-      ...contentOf(name, value, isStrict),
+      ...contentOf(name, value),
     };
   });
 }
 
-function contentOf(name: string, value: unknown, isStrict: boolean) {
+function contentOf(name: string, value: unknown) {
   return {
     name: requiredText('name', name),
-    value: Buffer.from(writeJson(`signal "${name}"`, 'input', value, isStrict) ?? ''),
+    value: Buffer.from(writeJson(`signal "${name}"`, 'input', value) ?? ''),
   };
 }
 
@@ -52,13 +52,12 @@ export async function sendSignal(
   namespace: string,
   signal: Sent,
   options: CallOptions,
-  isStrict: boolean,
 ): Promise<SignalResult> {
   checkOptions(options, CALL_OPTIONS);
   return unaryOfLevel6(
     calls,
     JobServiceService.signalJob,
-    requestOf(namespace, signal, isStrict),
+    requestOf(namespace, signal),
     options,
     'repeatable',
   );
@@ -69,13 +68,12 @@ export async function sendMessage(
   namespace: string,
   message: Sent,
   options: SendOptions,
-  isStrict: boolean,
 ): Promise<SignalResult> {
   const id = converted(() => messageId(options));
   return unaryOfLevel7(
     calls,
     JobServiceService.sendMessage,
-    { message: requestOf(namespace, message, isStrict), id },
+    { message: requestOf(namespace, message), id },
     options,
     'repeatable',
   );
@@ -85,12 +83,11 @@ export async function sendOrStart(
   { calls, pipeline, namespace }: { calls: Calls; pipeline: SubmitPipeline; namespace: string },
   { job, name, value }: Omit<Sent, 'job'> & { job: JobInput<string | JobDefinition> },
   options: SendOptions,
-  isStrict: boolean,
 ): Promise<SendOrStartResult> {
   const request = converted(() => ({
     namespace,
     id: messageId(options),
-    ...contentOf(name, value, isStrict),
+    ...contentOf(name, value),
   }));
   const own = { ...options };
   return pipeline.stageTemplate(job, own, async (spec) => {

@@ -69,7 +69,6 @@ const AFTER_CHARS_MAX = 500;
 interface WorkflowHost extends GroupsHost {
   readonly groups: Groups;
   readonly level: LevelCheck;
-  readonly strictValues: boolean;
   submit(specs: readonly JobSpec[], options: CallOptions): Promise<(SubmitResult | GearmeshError)[]>;
 }
 
@@ -242,8 +241,7 @@ export class Workflow {
     const templates = mapAll(payloads, (payload, index) => {
       if (isStream(payload)) throw new TypeError('payload: expected a value, not a stream or a function');
       const metadata = { ...options.metadata, ...own, ...(groupId !== null && { index: `${index}` }) };
-      const convert = () =>
-        templateOf(fn, payload, { ...jobOptions, metadata }, 'workflow', this.#host.strictValues);
+      const convert = () => templateOf(fn, payload, { ...jobOptions, metadata }, 'workflow');
       return groupId !== null && isDefinition(fn) ? located(`payloads[${index}]`, convert) : convert();
     });
     const specs = templates instanceof Promise ? this.#whenChecked(templates, payloads.length) : templates;

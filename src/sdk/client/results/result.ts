@@ -1,5 +1,6 @@
 import { JobState } from '../../../../proto/gen/gearmesh/v1/common.js';
 import type { JobEvent } from '../../../../proto/gen/gearmesh/v1/job.js';
+import { invalidResultText } from '../../../shared/base/text/invalid-result.js';
 import { evictionHint } from '../../../shared/common/eviction-text.js';
 import {
   GearmeshError,
@@ -18,7 +19,17 @@ export interface ResultHost {
   stream(jobId: string, part: 'result'): AsyncGenerator<Uint8Array, void, undefined>;
 }
 
-/** Bytes that a job has returned. A large result is fetched on demand. */
+/** Returns the bytes. Throws INVALID_RESULT if they stand for a result that could not be sent. */
+export function checkedResult(jobId: string, contentType: string, bytes: Uint8Array): Uint8Array {
+  const message = invalidResultText(jobId, contentType, bytes);
+  if (message === undefined) return bytes;
+  throw new GearmeshError('DATA_LOSS', 'INVALID_RESULT', message, {
+    metadata: { jobId },
+    outcome: 'UNKNOWN',
+  });
+}
+
+/** Bytes that a job has returned. A large result is fetched on demand. If the worker could not send it, reads reject with INVALID_RESULT. */
 export class ResultContent {
   readonly jobId: string;
   /** Size of the result, bytes. */
@@ -43,8 +54,8 @@ export class ResultContent {
    * Returns all bytes. Rejects with PAYLOAD_TOO_LARGE if they exceed the option `payloadBytesMax`; use `stream()`
    * then. A failed fetch is repeated by the next call.
    */
-  bytes(): Promise<Uint8Array> {
-    if (this.#inline !== null) return Promise.resolve(this.#inline);
+  async bytes(): Promise<Uint8Array> {
+    if (this.#inline !== null) return checkedResult(this.jobId, this.contentType, this.#inline);
     this.#fetched ??= this.#host.fetch(this.jobId, 'result', this.size).catch((error: unknown) => {
       this.#fetched = null;
       throw error;
@@ -69,7 +80,7 @@ export class ResultContent {
 
   /** Streams the result, whatever its size. Continues at another node if the connection is lost. */
   async *stream(): AsyncGenerator<Uint8Array, void, undefined> {
-    if (this.#inline !== null) yield this.#inline;
+    if (this.#inline !== null) yield checkedResult(this.jobId, this.contentType, this.#inline);
     else yield* this.#host.stream(this.jobId, 'result');
   }
 }

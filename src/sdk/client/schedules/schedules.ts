@@ -89,16 +89,8 @@ export class Schedules {
   readonly #level: LevelCheck;
   readonly #ids: JobIdGenerator;
   readonly #namespace: string;
-  readonly #strictValues: boolean;
 
-  constructor(
-    calls: Calls,
-    level: LevelCheck,
-    ids: JobIdGenerator,
-    namespace: string,
-    strictValues: boolean,
-  ) {
-    this.#strictValues = strictValues;
+  constructor(calls: Calls, level: LevelCheck, ids: JobIdGenerator, namespace: string) {
     this.#calls = calls;
     this.#level = level;
     this.#ids = ids;
@@ -131,7 +123,7 @@ export class Schedules {
       return {
         namespace: this.#namespace,
         set,
-        schedules: toDeclared(schedules, this.#strictValues),
+        schedules: toDeclared(schedules),
         dryRun,
         allowEmpty,
       };
@@ -171,7 +163,7 @@ export class Schedules {
     checkOptions(options, CREATE_OPTIONS);
     if (!isTiming(times)) checkOptions(times, CALENDAR, 'calendar');
     const calendar = toCalendar(isTiming(times) ? CALENDAR_OF_TIMING : times);
-    const job = await templateOf(fn, payload, rest, 'schedule', this.#strictValues);
+    const job = await templateOf(fn, payload, rest, 'schedule');
     if (timing !== undefined || paused || job.key !== undefined)
       await this.#level.require(job.function, options);
     const made = await this.#withId('scheduleId', id, (scheduleId, retrySafety) => {
@@ -190,7 +182,7 @@ export class Schedules {
    */
   async update(scheduleId: string, changes: ScheduleChanges, options: CallOptions = {}): Promise<Change> {
     checkOptions(options, CALL_OPTIONS);
-    const own = converted(() => ownChanges(changes, this.#strictValues));
+    const own = converted(() => ownChanges(changes));
     const read = (): Promise<WireSchedule> => this.#read(scheduleId, { ...options, view: 'full' });
     let schedule = await read();
     for (let tries = 1; ; tries++) {

@@ -66,7 +66,6 @@ interface PipelineHost {
   readonly members: Members;
   readonly namespace: string;
   readonly timeoutMs: number;
-  readonly strictValues: boolean;
 }
 
 /** What is known of a job before its schema has answered. */
@@ -156,8 +155,7 @@ export class SubmitPipeline {
     }
     const stream = streamOf(fn, payload);
     const decode = isDefinition(fn)
-      ? async (result: JobResult) =>
-          readJson(fn.name, 'result', fn.result, await result.text(), this.#host.strictValues)
+      ? async (result: JobResult) => readJson(fn.name, 'result', fn.result, await result.bytes())
       : undefined;
     const job = { stream, jobId, ownId: options.id === undefined, decode };
     if (this.#isDirect(spec)) return outlet.run({ ...job, spec }, options);
@@ -182,9 +180,9 @@ export class SubmitPipeline {
       const table = tableName(name);
       if (!isDefinition(fn)) {
         draft = { table, isJson: typeof payload !== 'string' && bytesOf(payload) === null, options: own };
-        return specOf('', fn, payload as PayloadInput, own, this.#host.strictValues);
+        return specOf('', fn, payload as PayloadInput, own);
       }
-      return andThen(prepare(fn, payload, own, 'submit', this.#host.strictValues), (job) => {
+      return andThen(prepare(fn, payload, own, 'submit'), (job) => {
         draft = { table, isJson: true, options: { ...job.options, longRetry: true } };
         return specOf('', job.function, job.payload, job.options);
       });
@@ -225,8 +223,8 @@ export class SubmitPipeline {
     options: JobOptions,
     use: 'submit' | 'run',
   ): Eventual<JobSpec> {
-    if (!isDefinition(fn)) return specOf(id, fn, payload as PayloadInput, options, this.#host.strictValues);
-    return andThen(prepare(fn, payload, options, use, this.#host.strictValues), (job) =>
+    if (!isDefinition(fn)) return specOf(id, fn, payload as PayloadInput, options);
+    return andThen(prepare(fn, payload, options, use), (job) =>
       specOf(id, job.function, job.payload, job.options),
     );
   }
@@ -237,7 +235,7 @@ export class SubmitPipeline {
     if (!isDefinition(job.function)) {
       if (toStream(job.payload) !== null)
         throw new TypeError(`jobs[${index}].payload: a stream needs submit or run`);
-      return specOf(id, job.function, job.payload as PayloadInput, job, this.#host.strictValues);
+      return specOf(id, job.function, job.payload as PayloadInput, job);
     }
     return located(`jobs[${index}]`, () => this.#spec(id, job.function, job.payload, job, 'submit'));
   }
@@ -323,11 +321,10 @@ export function specOf(
   fn: string,
   payload: PayloadInput | PayloadStream | undefined,
   options: JobOptions,
-  isStrict = false,
 ): JobSpec {
   try {
     if (toStream(payload) === null)
-      return withRules(toSpec(id, fn, payload as PayloadInput, options, isStrict), options);
+      return withRules(toSpec(id, fn, payload as PayloadInput, options), options);
     const contentType = options.contentType ?? streamType(payload);
     return withRules(toSpec(id, fn, NO_BYTES, { ...options, contentType }), options);
   } catch (cause) {

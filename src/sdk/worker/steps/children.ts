@@ -1,6 +1,7 @@
 /** The jobs of `step.call` and `step.map`. */
 import { hash } from 'node:crypto';
 import type { JournalEntry } from '../../../../proto/gen/gearmesh/v1/common.js';
+import { INVALID_RESULT_TYPE } from '../../../shared/base/text/invalid-result.js';
 import { ULID_BYTES, ulidFromBytes } from '../../../shared/common/ulid.js';
 import { converted, timestampMs, toSpec } from '../../../shared/model/jobs/convert.js';
 import { isDefinition, type JobDefinition } from '../../../shared/model/jobs/definition.js';
@@ -12,7 +13,7 @@ import type { JobOptions } from '../../../shared/model/types.js';
 import type { JobInput } from '../../client/submission/pipeline.js';
 import type { Input } from '../inputs.js';
 import type { Running } from '../running.js';
-import { notify } from './endings.js';
+import type { Replay } from './replay.js';
 import { type ChildOptions, StepError } from './types.js';
 
 const { id: _id, uniqueKey: _uniqueKey, ...SHARED_OPTIONS } = TEMPLATE_OPTIONS;
@@ -36,15 +37,12 @@ export function encodeJob(
   input: unknown,
   options: JobOptions,
   use: 'step' | 'submit',
-  isStrict: boolean,
 ): Eventual<Encoded> {
   const prepared = isDefinition(fn)
-    ? prepare(fn, input, options, use, isStrict)
+    ? prepare(fn, input, options, use)
     : { function: fn, payload: input, options };
   return andThen<{ function: string; payload: unknown; options: JobOptions }, Encoded>(prepared, (job) => {
-    const spec = converted(() =>
-      toSpec('', job.function, job.payload as PayloadInput, job.options, isStrict),
-    );
+    const spec = converted(() => toSpec('', job.function, job.payload as PayloadInput, job.options));
     return {
       ...job.options,
       function: job.function,
@@ -56,7 +54,7 @@ export function encodeJob(
 
 /** As `encodeJob`, for all children of a step. */
 export async function encodeChildren(
-  { job, strictValues }: Running,
+  { job }: Running,
   fn: string | JobDefinition,
   payloads: readonly unknown[],
   given: ChildOptions,
@@ -74,38 +72,34 @@ export async function encodeChildren(
     startDeadline: copy(own.startDeadline),
     delayMs: typeof own.delayMs === 'number' ? Math.max(own.delayMs, 0) : own.delayMs,
   };
-  return mapAll(payloads, (payload) => encodeJob(fn, payload, options, 'step', strictValues));
+  return mapAll(payloads, (payload) => encodeJob(fn, payload, options, 'step'));
 }
 
 function hashOf({ payload }: Encoded): string {
   return hash('sha256', payload).slice(0, 16);
 }
 
-/** For each payload, the index of its child. If all have changed, as by a deploy, each keeps the child at its index. */
-function placesOf(
-  ctx: Running,
-  step: string,
-  before: readonly (string | undefined)[],
-  now: readonly string[],
-): number[] {
+/** For each payload, the index of its child. A child without a hash is gone, or from release 0.4.0, and fits any payload. */
+function placesOf(step: string, before: readonly (string | undefined)[], now: readonly string[]): number[] {
   const unused = new Map(before.map((one) => [one, [] as number[]]));
   for (const [index, one] of before.entries()) unused.get(one)!.push(index);
-  const places = now.map((one) => unused.get(one)?.shift() ?? -1);
-  if (!places.includes(-1)) return places;
-  if (places.every((place) => place < 0)) {
-    // Release 0.4.0 stored no hash for a single child.
-    if (before[0] !== undefined)
-      notify(
-        ctx,
-        step,
-        'its input has changed, and it returns the result for the earlier input: compute the input in a step',
-      );
-    return [...before.keys()];
-  }
-  throw new StepError(
-    step,
-    'STEP_CHANGED',
-    'some of its children have other inputs: compute the inputs in a step',
+  return now.map((one) => {
+    const place = unused.get(one)?.shift() ?? unused.get(undefined)?.shift();
+    if (place !== undefined) return place;
+    throw new StepError(step, 'STEP_CHANGED', 'the input of a child has changed: compute it in a step');
+  });
+}
+
+/** Stands for a result that could not be sent. Most callers ignore it, so only its use fails the job. */
+function unreadable(replay: Replay, error: StepError): unknown {
+  const fail = (): never => {
+    replay.stop({ error });
+    throw error;
+  };
+  const get = (_: object, key: PropertyKey): undefined => (key === 'then' ? undefined : fail());
+  return new Proxy(
+    {},
+    { get, has: fail, ownKeys: fail, getPrototypeOf: fail, getOwnPropertyDescriptor: fail },
   );
 }
 
@@ -125,21 +119,23 @@ export function jobsOf(step: JournalEntry, jobs: readonly Encoded[]): JobInput[]
   }));
 }
 
-/**
- * Returns the results, or the failure of the first child without one. Null: a child runs again, or the node lags behind. A job is
- * null if its input is no longer valid.
- */
+/** Returns the results, or the failure of the first child without one. Null: a child runs again, or the node lags behind. */
 export async function resultsOf(
-  ctx: Running,
+  replay: Replay,
   step: JournalEntry,
   fn: string | JobDefinition,
-  jobs: readonly (Encoded | null)[],
+  jobs: readonly Encoded[],
   members: AsyncIterable<Input>,
 ): Promise<unknown[] | { readonly code: string; readonly message: string } | null> {
   const byId = new Map<string, Input>();
   for await (const member of members) byId.set(member.jobId, member);
   const children = jobs.map((_, index) => byId.get(childId(step, index)));
   if (children.some((child) => ['scheduled', 'queued', 'running'].includes(child?.state ?? ''))) return null;
+  const places = placesOf(
+    step.name,
+    children.map((child) => child?.metadata[HASH]),
+    jobs.map(hashOf),
+  );
   const results: unknown[] = [];
   for (const [index, child] of children.entries()) {
     if (child?.state !== 'succeeded') {
@@ -152,17 +148,16 @@ export async function resultsOf(
         message: `job ${childId(step, index)} (index ${index}) has no result: ${isLate ? 'the timeout of the step has passed' : message}`,
       };
     }
-    results.push(
-      await (isDefinition(fn)
-        ? readJson(fn.name, 'result', fn.result, await child.text(), ctx.strictValues)
-        : child.value()),
-    );
+    try {
+      results.push(
+        await (isDefinition(fn)
+          ? readJson(fn.name, 'result', fn.result, await child.bytes())
+          : child.value()),
+      );
+    } catch (error) {
+      if (child.contentType !== INVALID_RESULT_TYPE) throw error;
+      results.push(unreadable(replay, new StepError(step.name, 'INVALID_RESULT', (error as Error).message)));
+    }
   }
-  const before = children.map((child) => child!.metadata[HASH]);
-  return placesOf(
-    ctx,
-    step.name,
-    before,
-    jobs.map((job) => (job ? hashOf(job) : '')),
-  ).map((place) => results[place]);
+  return places.map((place) => results[place]);
 }

@@ -2,9 +2,9 @@ import { AsyncResource } from 'node:async_hooks';
 import { EntryKind, EntryState, type JournalEntry } from '../../../../proto/gen/gearmesh/v1/common.js';
 import type { Restart } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import { timestampMs } from '../../../shared/model/jobs/convert.js';
-import { Snooze, Suspension } from '../errors.js';
+import { Suspension } from '../errors.js';
 import type { Running } from '../running.js';
-import type { Abandoned, Attempt } from './abandoned.js';
+import type { Abandoned } from './abandoned.js';
 import {
   AttemptEnded,
   AttemptError,
@@ -44,7 +44,6 @@ export class Replay {
   readonly rejected: { readonly isAwaited: boolean; readonly resumption: unknown }[] = [];
   readonly #root: Scope = { attempt: { isUnwound: false }, racers: [] };
   readonly #abandoned: Abandoned;
-  readonly #attempt: Attempt;
   readonly #order: Order<Step>;
   /** Undefined until the first `receive`. */
   #inbox: Inbox | undefined;
@@ -70,10 +69,7 @@ export class Replay {
   #unwound = 0;
   /** Once set, no step starts, and no step continues the handler. */
   #end: End | null = null;
-  /** Set when a disturbed attempt ends. Resolves when the next attempt may begin. */
-  #unwinding: Promise<void> | undefined;
   #onIdle = (): void => {};
-  #onDone = (): void => {};
 
   constructor(
     readonly ctx: Running,
@@ -83,14 +79,6 @@ export class Replay {
     const store = ctx.stepStore();
     this.#order = new Order(store.journal.entries, store.journal.replay?.order ?? []);
     this.journal = new AttemptJournal(ctx, store, this.#order, (entry) => this.#ended(entry));
-    this.#attempt = {
-      ctx,
-      state: this.#root.attempt,
-      startMs: this.#startMs,
-      seen: this.#seen,
-      done: new Promise((resolve) => (this.#onDone = resolve)),
-      isOutside: () => this.#order.pending.size === 0,
-    };
   }
 
   get scope(): Scope {
@@ -106,10 +94,12 @@ export class Replay {
   async through(handler: () => unknown): Promise<unknown> {
     const { journal, ctx } = this;
     if (journal.stored.size > 0) await journal.store.load(journal.store.journal.entries);
-    const unwatch = this.#abandoned.watch(this.#attempt);
+    const watch = this.#abandoned.watch(ctx, () =>
+      this.#order.pending.size === 0 ? ([...this.#seen].at(-1) ?? '') : null,
+    );
     await new Promise<void>((resolve) => {
       this.#onIdle = resolve;
-      scope
+      void scope
         .run(this.#root, async () => handler())
         .then(
           (result) => (journal.cancelledAt === null ? this.#returned({ result }) : this.#cleanUp()),
@@ -117,21 +107,17 @@ export class Replay {
             journal.cancelledAt !== null && this.#cleanUps.length > 0
               ? this.#cleanUp()
               : this.stop({ error }),
-        )
-        .then(this.#onDone);
+        );
     });
-    unwatch();
+    clearInterval(watch);
     const end = this.#end!;
     const error = 'error' in end ? end.error : undefined;
-    const continues = error instanceof Suspension || error instanceof AttemptError || this.#unwinding;
+    const continues = error instanceof Suspension || error instanceof AttemptError;
     // Code after the last wait may call a metered service outside of any step.
     if (!this.hasWorked && error instanceof Suspension && error.steps[0] !== CLEANED_UP) ctx.cost ??= 0;
     // The next attempt must not repeat an action that has failed for good.
     for (const step of this.#order.in('held')) if (step.kind === EntryKind.RUN) this.#queueFailure(step);
     this.#abandon([...(this.#halted ?? []), ...this.#order.pending.values()]);
-    if (this.#unwinding) await this.#unwinding;
-    // A later job can have the same id.
-    if ('result' in end) this.#abandoned.take(ctx.job.id);
     if (continues || (!('error' in end) && journal.queued.length > 0)) await journal.flush();
     // The cancellation may have come just before the first clean-up.
     else if (journal.queued.some(({ cleansUp }) => cleansUp))
@@ -242,9 +228,10 @@ export class Replay {
   #refuseNested(name: string): StepError | null {
     const outer = this.scope.action;
     if (outer === undefined) return null;
-    outer.mistake = invalid(name, `it is inside the step "${outer.name}": call it from the handler`);
-    this.stop({ error: outer.mistake });
-    return outer.mistake;
+    const error = invalid(name, `it is inside the step "${outer.name}": call it from the handler`);
+    outer.mistake = error;
+    this.stop({ error });
+    return error;
   }
 
   /** Ends the attempt if the step must not begin. Returns the error for a step inside an action. */
@@ -261,7 +248,7 @@ export class Replay {
         'STEP_CHANGED',
         `it is stored as a ${EntryKind[before]?.toLowerCase()}: give it a new name`,
       );
-    if (error !== null || this.#attempt.disturbance) this.stop({ error });
+    if (error !== null) this.stop({ error });
     this.#called.add(name);
     this.#seen.add(name);
     return nested;
@@ -335,13 +322,7 @@ export class Replay {
     const steps = all.filter(
       ({ kind }) => (hasFailed || kind === EntryKind.RUN) && this.#unwound++ < UNWOUND_MAX,
     );
-    if (this.#unwound > UNWOUND_MAX) this.#onDone();
-    if (steps.length === 0) return;
-    const bytes = this.journal.store.journal.entries.reduce(
-      (sum, { value }) => sum + value.length,
-      this.ctx.job.payloadSize,
-    );
-    this.#abandoned.add({ attempt: this.#attempt, steps, bytes });
+    if (steps.length > 0) this.#abandoned.add(this.#root.attempt, steps);
   }
 
   #drop(step: Step): void {
@@ -394,10 +375,6 @@ export class Replay {
   }
 
   stop(end: End): void {
-    if (this.#end === null && this.#attempt.disturbance) {
-      this.#end = { error: new Snooze(0) };
-      this.#unwinding = this.#abandoned.endDisturbed(this.#attempt);
-    }
     this.#end ??= end;
     clearTimeout(this.#askTimer);
     clearTimeout(this.#lateTimer);

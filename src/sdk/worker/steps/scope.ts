@@ -1,6 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Racer } from './racers.js';
-import type { StepError } from './types.js';
 
 /** The part of a durable handler to which the running code belongs. */
 export interface Scope {
@@ -8,8 +7,8 @@ export interface Scope {
   readonly attempt: { isUnwound: boolean };
   /** One for each enclosing race. */
   readonly racers: readonly Racer[];
-  /** The step whose action is running. */
-  readonly action?: { readonly name: string; mistake: StepError | null };
+  /** The step whose action is running. `mistake` is thrown in place of its result. */
+  readonly action?: { readonly name: string; mistake: Error | null };
 }
 
 export const scope = new AsyncLocalStorage<Scope>();

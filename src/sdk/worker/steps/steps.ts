@@ -7,7 +7,7 @@ import type { JobDefinition } from '../../../shared/model/jobs/definition.js';
 import { milliseconds } from '../../../shared/model/jobs/job-rules.js';
 import { readJson, writeJson } from '../../../shared/model/jobs/schema.js';
 import { rejectUnknown } from '../../../shared/model/known-options.js';
-import { decodeText } from '../../../shared/model/payload.js';
+import { decodeOwn } from '../../../shared/model/payload.js';
 import { timerMs } from '../../client/connection/timers.js';
 import { throwIfOutcome } from '../errors.js';
 import type { Running } from '../running.js';
@@ -66,7 +66,7 @@ class ReplayedSteps implements Steps {
   run<T>(name: string, action: Action, options?: { readonly timeoutMs?: number }): Promise<T> {
     const { ctx, journal } = this.#replay;
     return this.#replay.step(EntryKind.RUN, name, async (step) => {
-      if (step.entry !== undefined) return { value: this.#decoded(step.entry.value) };
+      if (step.entry !== undefined) return { value: decodeOwn(step.entry.value) };
       if (typeof action !== 'function') throw new TypeError('expected a function, not its result');
       if (options !== undefined) rejectUnknown('options', options, { timeoutMs: true });
       const timeoutMs =
@@ -87,13 +87,13 @@ class ReplayedSteps implements Steps {
         if (type !== 'failed' || !isLast || ctx.aborted !== null) throw new AttemptError(name, code, error);
         return failed(timed(), code, message, error.stack);
       }
-      const value = Buffer.from(writeJson(ctx.job.function, 'result', result, ctx.strictValues, name) ?? '');
+      const value = Buffer.from(writeJson('cannot be stored', 'result', result, true) ?? '');
       if (value.length > VALUE_BYTES_MAX)
         throw new RangeError(
           `the result has ${value.length} bytes, and a step may have ${VALUE_BYTES_MAX}: use step.call`,
         );
       await journal.recordAndAsk(timed(value));
-      return { value: this.#decoded(value) };
+      return { value: decodeOwn(value) };
     });
   }
 
@@ -150,13 +150,7 @@ class ReplayedSteps implements Steps {
 
   restart(input: unknown): Promise<never> {
     const encode = async () => {
-      const { payload, contentType = '' } = await encodeJob(
-        this.#fn,
-        input,
-        {},
-        'submit',
-        this.#replay.ctx.strictValues,
-      );
+      const { payload, contentType = '' } = await encodeJob(this.#fn, input, {}, 'submit');
       if (payload.length > VALUE_BYTES_MAX)
         throw new RangeError(`the input has ${payload.length} bytes, and may have ${VALUE_BYTES_MAX}`);
       return { payload, contentType };
@@ -189,7 +183,7 @@ class ReplayedSteps implements Steps {
     const running = scope.run({ ...replay.scope, action: inside }, action, context);
     const result = await (timeoutMs === undefined ? running : within(timeoutMs, running, own));
     throwIfOutcome(result);
-    // Without its inner step, the result is incomplete.
+    // Without its inner step, or after `ctx.later`, the result is incomplete.
     if (inside.mistake !== null) throw inside.mistake;
     // The action may have given up, and a recorded step never runs again.
     if (ctx.hasUsedSignal && ctx.aborted !== null) throw ctx.aborted;
@@ -212,7 +206,13 @@ class ReplayedSteps implements Steps {
       if (state !== EntryState.ENDED) return null;
       if (signal === '') return { value: { timedOut: true } };
       const sent = kind === EntryKind.WAIT ? this.#replay.journal.signals.get(signal) : undefined;
-      return { value: { timedOut: false, signal, value: this.#decoded(sent ?? value) } };
+      return {
+        value: {
+          timedOut: false,
+          signal,
+          value: readJson(`signal "${signal}"`, 'input', undefined, sent ?? value),
+        },
+      };
     };
     return this.#replay.step(kind, name, act, messages);
   }
@@ -235,19 +235,18 @@ class ReplayedSteps implements Steps {
         value: Buffer.from(`${length}`),
         timeout: timeoutMs === undefined ? undefined : toDuration(fromNow('timeoutMs', timeoutMs)),
       }));
-      if (this.#decoded(entry.value) !== length)
+      if (decodeOwn(entry.value) !== length)
         throw new StepError(
           name,
           'STEP_CHANGED',
-          `it began with ${this.#decoded(entry.value)} payloads, and now has ${length}`,
+          `it began with ${decodeOwn(entry.value)} payloads, and now has ${length}`,
         );
       if (entry.state === EntryState.OPEN) {
         this.#replay.hasWorked = true;
         await journal.store.fill(entry.groupId, jobsOf(entry, await encoded), fn);
       }
       if (entry.state !== EntryState.ENDED) return null;
-      const jobs = await (length === 1 ? encoded.catch(() => [null]) : encoded);
-      const results = await resultsOf(ctx, entry, fn, jobs, journal.store.children(entry));
+      const results = await resultsOf(this.#replay, entry, fn, await encoded, journal.store.children(entry));
       if (Array.isArray(results)) return { value: select(results) };
       return results && failed({ kind, name }, results.code, results.message);
     });
@@ -258,11 +257,6 @@ class ReplayedSteps implements Steps {
     step.entry ??= (await this.#replay.journal.record({ kind: step.kind, name: step.name, ...fields() }))
       .entry!;
     return step.entry;
-  }
-
-  #decoded(value: Uint8Array): unknown {
-    const { job, strictValues } = this.#replay.ctx;
-    return readJson(job.function, 'result', undefined, decodeText(value), strictValues);
   }
 }
 

@@ -21,8 +21,7 @@ export type DurableHandler<Fn extends string | JobDefinition = string> = (
 export interface DurableOptions extends HandleOptions {
   /**
    * True: after a failed attempt, the open steps reject with an error that is no StepError, so that `finally` releases locks. `catch` must
-   * rethrow it. False: they never settle. Default: as false, with a warning, until a later attempt of the same job stalls for
-   * seconds outside the steps, or the whole function for a minute.
+   * rethrow it. Default false: they never settle.
    */
   readonly unwind?: boolean;
 }
@@ -72,7 +71,10 @@ export interface Steps<Next = unknown> {
     messages: string | readonly string[],
     options: { readonly timeoutMs: number },
   ): Promise<WaitResult<Value>>;
-  /** Submits a job, and waits for its result. Rejects with StepError if it does not succeed. */
+  /**
+   * Submits a job, and waits for its result. Rejects with StepError if it does not succeed. If the child could not send
+   * its result, any use of the returned value fails this job with INVALID_RESULT.
+   */
   call<Fn extends string | JobDefinition>(
     name: string,
     fn: Fn,

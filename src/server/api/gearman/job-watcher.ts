@@ -2,6 +2,7 @@ import type { JobEventKindForWatchers, JobWatcher } from '../../../cluster/node/
 import type { GearmeshError } from '../../../cluster/state/errors.js';
 import type { JobView } from '../../../cluster/state/types.js';
 import { gearmanHandle } from '../../../shared/base/gearman-handle.js';
+import { invalidResultText } from '../../../shared/base/text/invalid-result.js';
 import type { Outgoing } from './out-queue.js';
 import { PACKET_TYPE, response, responseHead } from './packets.js';
 
@@ -49,7 +50,12 @@ export class GearmanJobWatcher implements JobWatcher {
 
   state(kind: JobEventKindForWatchers, job: JobView): void {
     if (kind !== 'ended') return;
-    if (job.state === 'succeeded') {
+    const invalid = invalidResultText(job.id, job.resultContentType, job.result);
+    if (invalid !== undefined) {
+      if (this.#port.exceptions)
+        this.#port.send(response(PACKET_TYPE.WORK_EXCEPTION, [this.#handle, invalid]));
+      else this.fail();
+    } else if (job.state === 'succeeded') {
       const { result, resultBlob: blob } = job;
       if (blob === null) this.#port.send(response(PACKET_TYPE.WORK_COMPLETE, [this.#handle, result]));
       else

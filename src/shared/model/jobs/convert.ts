@@ -180,17 +180,12 @@ export function toSpec(
   fn: string,
   payload: PayloadInput | undefined,
   o: Exhaustive<JobOptions, keyof JobSpec, keyof JobRules | 'cost'> = NO_OPTIONS,
-  isStrict = false,
 ): Complete<Exhaustive<JobSpec, keyof JobOptions, 'function' | 'payload' | 'payloadBlob'>> {
   if (typeof fn !== 'string') throw new TypeError('the name of a function must be a string');
   const key = o.key ?? '';
   if (typeof key !== 'string')
     throw new TypeError(`key: expected a string, not a value of the type ${typeof key}`);
-  const { bytes, contentType } = ownPayload(payload, o.contentType, {
-    subject: fn,
-    part: 'payload',
-    isStrict,
-  });
+  const { bytes, contentType } = ownPayload(payload, o.contentType, 'payload');
   const metadata = o.metadata === undefined ? NO_METADATA : copyMetadata(o.metadata);
   return {
     id,

@@ -127,7 +127,7 @@ export function defineJob<
      */
     readonly input?: Schema<Input, Received>;
     /**
-     * Schema of the value that the handler returns. If the value does not fit, the job fails without a retry with the code
+     * Schema of the value that the handler returns. If the value does not fit, the job succeeds, and its readers get
      * INVALID_RESULT. `client.run` delivers the output of the schema. Default: no check.
      */
     readonly result?: Schema<Returned, Result>;

@@ -38,7 +38,6 @@ export function prepare<Options extends JobOptions>(
   input: unknown,
   options: Options,
   use: Use = 'submit',
-  isStrict = false,
 ): Eventual<Prepared<Options>> {
   const { name } = definition;
   const fail = (cause: unknown): never => {
@@ -52,16 +51,13 @@ export function prepare<Options extends JobOptions>(
       throw new TypeError(
         `the jobs of a ${use} cannot have the option ${unsupported}: pass { ...definition, ${unsupported}: undefined }`,
       );
-    const payload = writeJson(name, 'input', input, isStrict);
+    const payload = writeJson(name, 'input', input);
     const merged = withDefaults(definition, options, payload !== undefined, use);
-    const prepared = andThen(
-      readJson(name, 'input', definition.input, payload, isStrict, input),
-      (received) => ({
-        function: name,
-        payload,
-        options: { ...merged, ...computed(definition, merged, received as never) },
-      }),
-    );
+    const prepared = andThen(readJson(name, 'input', definition.input, payload, input), (received) => ({
+      function: name,
+      payload,
+      options: { ...merged, ...computed(definition, merged, received as never) },
+    }));
     return prepared instanceof Promise ? prepared.catch(fail) : prepared;
   } catch (error) {
     return fail(error);
@@ -74,10 +70,9 @@ export function templateOf(
   payload: unknown,
   options: JobOptions,
   use: Use,
-  isStrict = false,
 ): Eventual<JobSpec> {
-  if (!isDefinition(fn)) return converted(() => toSpec('', fn, payload as PayloadInput, options, isStrict));
-  return andThen(prepare(fn, payload, options, use, isStrict), (job) =>
+  if (!isDefinition(fn)) return converted(() => toSpec('', fn, payload as PayloadInput, options));
+  return andThen(prepare(fn, payload, options, use), (job) =>
     converted(() => toSpec('', job.function, job.payload, job.options)),
   );
 }

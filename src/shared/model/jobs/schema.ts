@@ -1,8 +1,9 @@
 /** Writes the input or result of a definition as JSON, and checks it with a schema. */
 
 import { type FieldViolation, GearmeshError } from '../errors.js';
-import { checkRounded, LossError, stringify } from '../json.js';
-import { parseJson } from '../payload.js';
+import { LossError, stringify } from '../json.js';
+import { parseExact } from '../json-integers.js';
+import { decodeText, parseJson } from '../payload.js';
 
 /** A schema of any library that implements Standard Schema 1 (standardschema.dev), such as zod, valibot or arktype. */
 export interface Schema<Input = unknown, Output = Input> {
@@ -23,25 +24,27 @@ interface Issue {
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }
 
-/** Type of a value after `JSON.stringify` and `JSON.parse`: a `Date` becomes a string, and a map or set an empty object. */
+/** Type of a value after `JSON.stringify` and `JSON.parse`: a `Date` becomes a string, and a small bigint a number. A map or set is rejected. */
 export type Json<T> = unknown extends T
   ? T
   : // biome-ignore lint/suspicious/noConfusingVoidType: the result of a handler may be declared as void
     T extends string | number | boolean | null | undefined | void
     ? T
-    : T extends { toJSON(): infer Written }
-      ? Written
-      : T extends symbol | ((...args: never[]) => unknown)
-        ? undefined
-        : T extends ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>
-          ? Record<never, never>
-          : T extends readonly unknown[]
-            ? T extends Plain
-              ? T
-              : { [Index in keyof T]: Json<T[Index]> }
-            : T extends object
-              ? { [Field in keyof T]: Json<T[Field]> }
-              : never;
+    : T extends bigint
+      ? number | bigint
+      : T extends { toJSON(): infer Written }
+        ? Written
+        : T extends symbol | ((...args: never[]) => unknown)
+          ? undefined
+          : T extends ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>
+            ? never
+            : T extends readonly unknown[]
+              ? T extends Plain
+                ? T
+                : { [Index in keyof T]: Json<T[Index]> }
+              : T extends object
+                ? { [Field in keyof T]: Json<T[Field]> }
+                : never;
 
 /** Ends the recursion of `Json` for recursive array types. */
 type Plain =
@@ -106,47 +109,38 @@ export class MismatchError extends GearmeshError {
   }
 }
 
-/** Returns the JSON text of a value; undefined for `undefined`. Throws MismatchError. */
-export function writeJson(
-  fn: string,
-  part: Part,
-  value: unknown,
-  isStrict = false,
-  step?: string,
-): string | undefined {
+/** Returns the JSON text of a value; undefined for `undefined`. Throws MismatchError. `isOwn`: see `stringifyExact`. */
+export function writeJson(fn: string, part: Part, value: unknown, isOwn = false): string | undefined {
   if (value === undefined) return undefined;
   try {
-    const text = stringify({ subject: fn, part, isStrict, step }, value);
+    const text = stringify(part, value, isOwn);
     if (text === undefined) throw new TypeError(`it is a ${typeof value}`);
     return text;
   } catch (cause) {
-    throw mismatchOf(step === undefined ? fn : 'cannot be stored', part, cause);
+    const { field, description } =
+      cause instanceof LossError
+        ? cause
+        : { field: part, description: `cannot be written as JSON: ${(cause as Error)?.message}` };
+    throw new MismatchError(fn, [{ field, description }], cause);
   }
 }
 
-function mismatchOf(fn: string, part: Part, cause: unknown): MismatchError {
-  const { field, description } =
-    cause instanceof LossError
-      ? cause
-      : { field: part, description: `cannot be written as JSON: ${(cause as Error).message}` };
-  return new MismatchError(fn, [{ field, description }], cause);
-}
-
 /**
- * Parses JSON text and returns the output of the schema. An empty text stands for `undefined`. Throws or rejects with
- * MismatchError, or with the error that the schema throws. `original` is the value from which the text was written, if it is known.
+ * Parses JSON and returns the output of the schema. Empty content stands for `undefined`. Throws or rejects with MismatchError, or with
+ * the error that the schema throws. `original` is the value from which the content was written, if it is known.
  */
 export function readJson(
   fn: string,
   part: Part,
   schema: Schema | undefined,
-  text: string | undefined,
-  isStrict = false,
+  content: string | Uint8Array = '',
   original?: unknown,
 ): Eventual<unknown> {
-  let value: unknown;
+  let text: string;
+  let plain: unknown;
   try {
-    value = text ? parseJson(text) : undefined;
+    text = typeof content === 'string' ? content : decodeText(content);
+    plain = text ? parseJson(text) : undefined;
   } catch (cause) {
     throw new MismatchError(
       fn,
@@ -154,26 +148,29 @@ export function readJson(
       cause,
     );
   }
-  // The check follows the schema, which may drop a field that the application does not use.
-  const exact = (parsed: unknown): unknown => {
-    try {
-      if (text && original === undefined) checkRounded({ subject: fn, part, isStrict }, parsed, text);
-      return parsed;
-    } catch (cause) {
-      throw mismatchOf(fn, part, cause);
-    }
-  };
-  if (schema === undefined) return exact(value);
-  const validated = schema['~standard'].validate(value);
+  const value = parseExact(text, plain);
+  if (schema === undefined) return value;
   const output = ({ value: parsed, issues }: Validated): unknown => {
-    if (!issues) return exact(parsed);
+    if (!issues) return parsed;
     throw new MismatchError(
       fn,
       issues.map((issue) => violationOf(part, issue, original, value)),
     );
   };
+  // Digits alone do not show whether a large value is an integer or a floating-point number. The schema does.
+  return andThen(validated(schema, value), (first) =>
+    first.issues && value !== plain
+      ? andThen(validated(schema, parseExact(text, plain, 'printed')), (second) =>
+          output(second.issues ? first : second),
+        )
+      : output(first),
+  );
+}
+
+function validated(schema: Schema, value: unknown): Eventual<Validated> {
+  const result = schema['~standard'].validate(value);
   // The promise of a schema may belong to another realm, as in Jest.
-  return 'then' in validated ? Promise.resolve(validated).then(output) : output(validated);
+  return 'then' in result ? Promise.resolve(result) : result;
 }
 
 function violationOf(
@@ -188,6 +185,9 @@ function violationOf(
     keys.reduce((outer, key) => (outer as Record<PropertyKey, unknown> | undefined)?.[key], root);
   let hint = '';
   if (at(original) instanceof Date) hint = ' (JSON turns a Date into a string, which the schema must accept)';
+  else if (typeof at(read) === 'bigint' || typeof at(original) === 'bigint')
+    hint =
+      ' (an integer arrives as a bigint only above 2^53: let the schema convert both kinds, as z.coerce.bigint() does)';
   // Only the message of an issue shows the expected type.
   else if (original === undefined && at(read) === null && /array/i.test(message))
     hint = ' (Go writes a nil slice as null: send an empty slice, or let the schema accept null)';

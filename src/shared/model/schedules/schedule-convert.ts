@@ -127,11 +127,9 @@ export function toTiming(timing: Timing): WireTiming {
 export function toDeclared(schedules: readonly DeclaredSchedule[]): WireDeclared[];
 export function toDeclared(
   schedules: readonly DeclaredSchedule<string | JobDefinition>[],
-  isStrict?: boolean,
 ): Eventual<WireDeclared[]>;
 export function toDeclared(
   schedules: readonly DeclaredSchedule<string | JobDefinition>[],
-  isStrict?: boolean,
 ): Eventual<WireDeclared[]> {
   if (!Array.isArray(schedules)) throw new TypeError('schedules: expected an array');
   return mapAll(schedules, (schedule: DeclaredSchedule<string | JobDefinition>, position) => {
@@ -143,7 +141,7 @@ export function toDeclared(
     if (typeof paused !== 'boolean') throw new TypeError(`${path}.paused: expected true or false`);
     return located(path, () => {
       const timing = toTiming(Object.fromEntries(Object.entries(rest).filter(([field]) => field in TIMING)));
-      return andThen(templateOf(fn, payload, rest, 'schedule', isStrict), (job) => ({
+      return andThen(templateOf(fn, payload, rest, 'schedule'), (job) => ({
         name,
         paused,
         timing,
@@ -182,16 +180,12 @@ function fromTiming(timing: WireTiming): Timing {
 }
 
 /** Returns a copy that the caller can no longer modify, with the payload as bytes. Throws TypeError. */
-export function ownChanges(changes: ScheduleChanges, isStrict: boolean): ScheduleChanges {
+export function ownChanges(changes: ScheduleChanges): ScheduleChanges {
   rejectUnknown('changes', changes, { timing: true, payload: true, job: true });
   const { timing, job } = deepCopy({ timing: changes.timing, job: changes.job });
   if (job !== undefined) rejectUnknown('job', job, JOB_CHANGES);
   if (changes.payload === undefined) return { timing, job };
-  const { bytes, contentType } = ownPayload(changes.payload, job?.contentType ?? undefined, {
-    subject: 'schedules.update',
-    part: 'payload',
-    isStrict,
-  });
+  const { bytes, contentType } = ownPayload(changes.payload, job?.contentType ?? undefined, 'payload');
   return { timing, payload: bytes, job: { ...job, contentType } };
 }
 

@@ -26,7 +26,16 @@ export interface JobFacts {
 const VARIABLE_BYTES_MAX = 100 << 10;
 
 /** Members of a job that give access to its payload, and fields that a command does not get. */
-type Payload = 'payload' | 'payloadSize' | 'stream' | 'needsFetch' | 'fetch' | 'text' | 'json' | 'value';
+type Payload =
+  | 'payload'
+  | 'view'
+  | 'payloadSize'
+  | 'stream'
+  | 'needsFetch'
+  | 'fetch'
+  | 'text'
+  | 'json'
+  | 'value';
 type LeftOut = 'contentType' | 'priority' | 'uniqueKey' | 'scheduleId' | 'traceparent' | 'createdAt';
 
 export function jobFacts(

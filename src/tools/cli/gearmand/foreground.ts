@@ -1,5 +1,6 @@
 import type { Run } from '../../../sdk/client/index.js';
 import { PACKET_TYPE } from '../../../server/api/gearman/packets.js';
+import { INVALID_RESULT_TYPE } from '../../../shared/base/text/invalid-result.js';
 import type { GearmandConnection } from './connection.js';
 
 /** Forwards data, progress and outcome of a job to the client of the gearmand. Rejects if the job cannot be followed. */
@@ -22,5 +23,6 @@ export async function relayForeground(
     }
   }
   const result = await run.result;
-  link.send(PACKET_TYPE.WORK_COMPLETE, [handle, await result.bytes()]);
+  if (result.contentType === INVALID_RESULT_TYPE) link.send(PACKET_TYPE.WORK_FAIL, [handle]);
+  else link.send(PACKET_TYPE.WORK_COMPLETE, [handle, await result.bytes()]);
 }

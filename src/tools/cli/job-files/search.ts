@@ -1,6 +1,5 @@
 import type { Client, JobInfo } from '../../../sdk/client/index.js';
 import { contains } from '../../../shared/base/text/contains.js';
-import { decodeText } from '../../../shared/model/payload.js';
 import { wholeJobs } from './export.js';
 
 /** Yields the jobs that contain a text, without their content. It compares as the dashboard does, and also reads results and large payloads. */
@@ -18,8 +17,8 @@ export async function* withText(
       ...Object.entries(job.metadata).flat(),
       ...[job, ...attempts].flatMap(({ error }) => (error === undefined ? [] : [error.code, error.message])),
       ...attempts.map(({ worker }) => worker),
-      decodeText(job.payload),
-      decodeText(job.result),
+      Buffer.from(job.payload).toString(),
+      Buffer.from(job.result).toString(),
     ];
     if (texts.some((one) => contains(one, part))) yield { ...job, payload: none, result: none };
   }

@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { readJson, type Schema } from '../../../../src/shared/model/jobs/schema.js';
 
 const read = async (schema: Schema, text: string, original?: unknown) =>
-  readJson('f', 'input', schema, text, false, original);
+  readJson('f', 'input', schema, text, original);
 const tags = z.object({ tags: z.array(z.string()) });
 
 it.for<[Schema, string]>([

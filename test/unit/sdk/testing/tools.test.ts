@@ -1,14 +1,21 @@
 /** Goal: an application tests its handlers and its submissions without a cluster and without a cast. */
-import { once } from 'node:events';
 import { Readable } from 'node:stream';
 import { describe, expect, expectTypeOf, test } from 'vitest';
 import { z } from 'zod';
 import { type Client, decodeText, defineJob } from '../../../../src/sdk/client/index.js';
-import { RecordingClient, runHandler } from '../../../../src/sdk/testing/index.js';
 import {
+  RecordingClient,
+  type RunHandlerOptions,
+  runHandler,
+  runSteps,
+} from '../../../../src/sdk/testing/index.js';
+import {
+  type DurableHandler,
   type Handler,
   type HandlerMiddleware,
+  type JobContext,
   NonRetryableError,
+  SKIP,
   Snooze,
 } from '../../../../src/sdk/worker/index.js';
 
@@ -75,9 +82,13 @@ describe('runHandler', () => {
       await runHandler('forgetful', (_, ctx) => ctx.later({ afterMs: 5 }) as never),
     ];
     for (const report of returned) expect(report).toMatchObject({ outcome: 'failed', retryAfterMs: 5 });
-    const warning = once(process, 'warning');
-    await runHandler(job, (_, ctx) => void ctx.later({ afterMs: 5 }));
-    expect((await warning)[0].code).toBe('GEARMESH_LATER_NOT_THROWN');
+    const later = (_: unknown, ctx: JobContext) => void ctx.later({ afterMs: 5 });
+    expect(await runHandler(job, later)).toMatchObject({ outcome: 'failed', retryAfterMs: 5 });
+    let tries = 0;
+    const steps = await runSteps(job, (_, step, ctx) =>
+      step.run('ask', () => (++tries < 3 ? later(job, ctx) : tries)),
+    );
+    expect(steps).toMatchObject({ outcome: 'succeeded', result: 3 });
   });
 
   test('checks input, result and options', async () => {
@@ -85,8 +96,8 @@ describe('runHandler', () => {
     await expect(runHandler(load, () => done, { pages: 1 })).rejects.toThrow('load: input.tenant');
     await expect(runHandler('f', () => {}, '', { attempts: 2 } as object)).rejects.toThrow('unknown field');
     expect(await runHandler(load, () => ({ at: 'never' }), input)).toMatchObject({
-      willRetry: false,
-      error: { code: 'INVALID_RESULT', message: expect.stringContaining('load: result.at') },
+      outcome: 'succeeded',
+      error: { reason: 'INVALID_RESULT', message: expect.stringContaining('load: result.at') },
     });
   });
 
@@ -111,6 +122,10 @@ describe('runHandler', () => {
 describe('middleware of a worker', () => {
   const run = (handler: Handler, ...middleware: HandlerMiddleware[]) =>
     runHandler('f', handler, '', { middleware });
+  const catching =
+    (value: unknown): HandlerMiddleware =>
+    (_job, _ctx, next) =>
+      next().catch(() => value);
   const logging =
     (name: string): HandlerMiddleware =>
     async (_job, ctx, next) => {
@@ -126,14 +141,43 @@ describe('middleware of a worker', () => {
     });
   });
 
-  test('can replace an error, catch it, or skip the handler', async () => {
+  test('can replace an error, but hides none unless it skips the job', async () => {
     const [fail, gone] = [throwing(new Error('down')), new NonRetryableError('gone')];
     expect(await run(fail, (_job, _ctx, next) => next().catch(throwing(gone)))).toMatchObject({
       error: gone,
       willRetry: false,
     });
-    expect((await run(fail, (_job, _ctx, next) => next().catch(() => {}))).outcome).toBe('succeeded');
-    expect((await run(fail, () => {})).outcome).toBe('succeeded');
+    expect(await run(fail, catching(undefined))).toMatchObject({
+      outcome: 'failed',
+      error: { message: 'down' },
+    });
+    expect(await run(fail, () => {})).toMatchObject({ outcome: 'failed', error: { code: 'NOT_HANDLED' } });
+    for (const skip of [() => SKIP, catching(SKIP)])
+      expect(await run(fail, skip)).toMatchObject({ outcome: 'succeeded', result: undefined });
+    const commit: HandlerMiddleware = (_job, _ctx, next) => next().then(throwing(gone));
+    expect(await run(() => 7, catching(undefined), commit)).toMatchObject({ error: gone });
+  });
+
+  test.each([undefined, SKIP])('that returns %s lets a durable job wait', async (value) => {
+    const wait: DurableHandler = (_, step) => step.sleep('approval', 9).then(() => 'shipped');
+    expect((await runSteps('f', wait, '', { middleware: [catching(value)] })).result).toBe('shipped');
+  });
+
+  test('can call the handler again after ctx.later', async () => {
+    let tries = 0;
+    const handler: Handler = (_, ctx) => (++tries === 1 ? void ctx.later({ afterMs: 5 }) : tries);
+    expect((await run(handler, (_job, _ctx, next) => next().catch(next))).result).toBe(2);
+  });
+
+  test('can replace the payload, and not the input', async () => {
+    const assigning = (fields: object): RunHandlerOptions => ({
+      middleware: [(job, _ctx, next) => Object.assign(job, fields) && next()],
+    });
+    const echo = (fields: object) =>
+      runHandler(defineJob<string>('f'), (job) => job.input, 'sealed', assigning(fields));
+    expect((await echo({ payload: Buffer.from('"open"') })).result).toBe('open');
+    expect((await echo({ payload: 'open' })).error?.message).toContain('job.payload: expected bytes');
+    expect((await echo({ input: 'open' })).error?.message).toContain('assign job.payload');
   });
 
   test.each([

@@ -1,4 +1,4 @@
-/** Goal: a job whose handlers hang leaves one slot to other jobs for a while, and neither fails nor waits for ever. */
+/** Goal: a job whose handlers hang leaves one slot to other jobs, and does not fail. */
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { Reporter } from '../../../../src/sdk/worker/reporter.js';
 import { Running, type RunningHost } from '../../../../src/sdk/worker/running.js';
@@ -6,7 +6,7 @@ import { RunningJobs } from '../../../../src/sdk/worker/running-jobs.js';
 import { SendQueue } from '../../../../src/sdk/worker/send-queue.js';
 import { assignment } from './work-session.js';
 
-it('snoozes a job for longer and longer, and starts it 10 minutes after its latest loss', () => {
+it('never gives the last slot to a job whose handlers hold all others', () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
   onTestFinished(() => void vi.useRealTimers());
   const host = { sendQueue: new SendQueue(), produced() {} } as RunningHost;
@@ -26,7 +26,6 @@ it('snoozes a job for longer and longer, and starts it 10 minutes after its late
   hang('job');
   vi.advanceTimersByTime(3_600_000);
   hang('job');
-  expect([0, 10_000, 589_999].map(delayAfter)).toEqual([1_000, 5_000, 30_000]);
-  hang('other');
-  expect(delayAfter(1)).toBe('starts');
+  expect([0, 86_400_000].map(delayAfter)).toEqual([30_000, 30_000]);
+  expect(jobs.add(attempt('other'), 3)).toBeNull();
 });

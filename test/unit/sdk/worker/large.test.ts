@@ -273,10 +273,10 @@ describe('a result that exceeds a lowered limit for frames', () => {
     expect([first.hello?.resume?.heldTokens, first.outcomes]).toEqual([[1], []]);
   });
 
-  test('fails the job if the upload is too large as well', async () => {
+  test('is replaced by its error if the upload is too large as well', async () => {
     const node = await rejected();
     (await a.uploads.next()).fail(refusal(status.RESOURCE_EXHAUSTED, 'PAYLOAD_TOO_LARGE'));
-    const error = { code: 'PAYLOAD_TOO_LARGE' };
-    expect(await nextOutcome(node)).toMatchObject({ kind: OutcomeKind.FAIL, retryable: false, error });
+    const resultContentType = expect.stringContaining('invalid-result');
+    expect(await nextOutcome(node)).toMatchObject({ kind: OutcomeKind.COMPLETE, resultContentType });
   });
 });

@@ -86,21 +86,20 @@ it.each([
   expect(report).toMatchObject(expected);
 });
 
-it('copies the input of a child at the call, and reports a later change', async () => {
+it.each([
+  [false, { result: ['ada', 'bob 0'] }],
+  [true, { willRetry: false, error: { code: 'STEP_CHANGED', step: '1' } }],
+])('copies the input of a child at the call, and fails if a replay changes it: %s', async (changes, end) => {
   let starts = 0;
   const report = await run(
     (step) => {
       const mail = { to: '' };
-      return Promise.all(
-        ['ada', `bob ${++starts}`].map((to, i) => step.call(`${i}`, 'echo', Object.assign(mail, { to }))),
-      );
+      const names = ['ada', `bob ${changes ? ++starts : 0}`];
+      return Promise.all(names.map((to, i) => step.call(`${i}`, 'echo', Object.assign(mail, { to }))));
     },
     { children: { echo: ({ to }: { to: string }) => to } },
   );
-  expect(report).toMatchObject({
-    result: ['ada', 'bob 1'],
-    logs: [expect.stringContaining('step "1": its input has changed')],
-  });
+  expect(report).toMatchObject(end);
 });
 
 it('spends the cost of a continuation that ends the job', async () => {

@@ -2,6 +2,7 @@
  * Goal: whatever a handler throws, returns or passes to its context, only its own job fails, with that error. The
  * worker and its other jobs continue. Finished work is not repeated for a value that cannot be sent.
  */
+
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { OutcomeKind } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import {
@@ -12,6 +13,7 @@ import {
   Worker,
 } from '../../../../src/sdk/worker/index.js';
 import { wholeProgress } from '../../../../src/sdk/worker/progress.js';
+import { INVALID_RESULT_TYPE } from '../../../../src/shared/base/text/invalid-result.js';
 import { ScriptedNode } from '../client/scripted-node.js';
 import { assignment, result, WorkSession } from './work-session.js';
 
@@ -28,11 +30,8 @@ afterEach(async () => {
   await worker.stop({ timeoutMs: 0 });
 });
 
-/**
- * Runs one job with the handler and another with a handler that succeeds. Resolves with the outcome of the first job,
- * which fails.
- */
-async function failure(handler: Handler) {
+/** Runs one job with the handler and another with a handler that succeeds. Resolves with the outcome of the first job. */
+async function ending(handler: Handler) {
   const reports: JobReport[] = [];
   worker.on('job', (report) => reports.push(report));
   worker.handle('odd', handler).handle('plain', () => 'fine');
@@ -49,9 +48,14 @@ async function failure(handler: Handler) {
       return outcomes[0]!;
     }
   };
-  const failed = await outcomeOf(1, 'odd');
-  const other = await outcomeOf(2, 'plain');
-  expect([failed.kind, other.kind]).toEqual([OutcomeKind.FAIL, OutcomeKind.COMPLETE]);
+  const outcome = await outcomeOf(1, 'odd');
+  expect((await outcomeOf(2, 'plain')).kind).toBe(OutcomeKind.COMPLETE);
+  return { outcome, reports };
+}
+
+async function failure(handler: Handler) {
+  const { outcome: failed, reports } = await ending(handler);
+  expect(failed.kind).toBe(OutcomeKind.FAIL);
   const report = reports.find(({ type }) => type === 'failed');
   expect(report?.error).toBeInstanceOf(Error);
   expect(typeof report?.error?.message).toBe('string');
@@ -133,12 +137,10 @@ test('a retry delay is limited to the longest one that the cluster accepts', asy
   expect(failed.retryAfter).toEqual({ seconds: 365 * 86_400, nanos: 0 });
 });
 
-test.each<[string, () => unknown]>([
+test.each<[string, (...given: Parameters<Handler>) => unknown]>([
   ['a circular object', () => circular],
-  ['a BigInt', () => 1n],
   ['an object whose toJSON throws', () => ({ toJSON: broken })],
   ['a symbol', () => Symbol('s')],
-  ['a proxy whose traps throw', () => hostile],
   [
     'an object whose getter throws null',
     () => ({
@@ -147,6 +149,20 @@ test.each<[string, () => unknown]>([
       },
     }),
   ],
+  [
+    'a text with an object as its media type',
+    (_job, ctx) => {
+      ctx.resultContentType = { type: 'text/plain' } as never;
+      return 'x';
+    },
+  ],
+])('a job succeeds with the cause as its result if its handler returns %s', async (_, value) => {
+  const { outcome } = await ending(value as Handler);
+  expect(outcome).toMatchObject({ kind: OutcomeKind.COMPLETE, resultContentType: INVALID_RESULT_TYPE });
+});
+
+test.each<[string, () => unknown]>([
+  ['a proxy whose traps throw', () => hostile],
   ['a thenable that throws', () => Object.defineProperty({}, 'then', { get: broken })],
   ['a function that does not return a stream', () => () => 5],
   [
@@ -180,14 +196,6 @@ test.each<[string, () => unknown]>([
 });
 
 test.each<[string, Handler, RegExp]>([
-  [
-    'a media type',
-    (_job, ctx) => {
-      ctx.resultContentType = { type: 'text/plain' } as never;
-      return 'x';
-    },
-    /resultContentType/,
-  ],
   ['a chunk of data', (_job, ctx) => ctx.data({ length: 1 } as never) as Promise<never>, /chunk of data/],
   [
     'a chunk of data whose buffer it has transferred',

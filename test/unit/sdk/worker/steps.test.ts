@@ -141,7 +141,7 @@ it.each<[string, (step: Steps) => Promise<unknown>]>([
 
 it.each([
   [[3, 1, 2, 1], { result: [-3, -1, -2, -1] }],
-  [[6, 7, 8, 9], { result: [-1, -1, -2, -3] }],
+  [[6, 7, 8, 9], { error: { code: 'STEP_CHANGED' } }],
   [[1, 1, 2, 9], { outcome: 'failed' }],
 ])('finds the children of the inputs %j in a replay', async (later, expected) => {
   const first = [[1, 1, 2, 3]];
@@ -155,7 +155,7 @@ let replays = 0;
 it.each<[string, (step: Steps) => Promise<unknown>]>([
   ['the name occurs twice', (step) => step.run('a', () => 1).then(() => step.run('a', () => 2))],
   ['it is inside the step "outer"', (step) => step.run('outer', () => step.sleep('a', 1))],
-  ['cannot be stored: result', (step) => step.run('a', () => 1n)],
+  ['cannot be stored: result', (step) => step.run('a', () => new Set())],
   ['the result has 1100002 bytes', (step) => step.run('a', () => 'x'.repeat(1_100_000))],
   ['expected a function', (step) => step.run('a', Promise.resolve() as never)],
   ['options', (step) => Reflect.apply(step.run, step, ['a', () => 1, { retry: {} }])],

@@ -6,6 +6,7 @@ import {
 import type { CallOptions, NodeApi } from '../../../../cluster/node/contract/interface.js';
 import { GearmeshError } from '../../../../cluster/state/errors.js';
 import type { JobView } from '../../../../cluster/state/types.js';
+import { invalidResultText } from '../../../../shared/base/text/invalid-result.js';
 import { fillPage } from '../checks/read-options.js';
 import type { Checker } from '../checks/validate.js';
 import { STATES, toBlob, toJobError, toMetadata } from '../convert/convert.js';
@@ -99,4 +100,10 @@ export async function findInput(
   const [job] = (await api.listInputs({ token, jobId, condition: 0, after: 0 }, call)).jobs;
   if (job?.state === 'succeeded') return job;
   throw new GearmeshError('NOT_FOUND', { message: `job ${jobId} is not an input with a result` });
+}
+
+/** Throws WRONG_STATE for a job that has succeeded without a result that its worker could send. */
+export function checkResult({ id, resultContentType, result }: JobView): void {
+  const message = invalidResultText(id, resultContentType, result);
+  if (message !== undefined) throw new GearmeshError('WRONG_STATE', { message });
 }

@@ -15,7 +15,7 @@ import { limitReached } from '../../../../cluster/state/limits.js';
 import type { BlobRef, JobView } from '../../../../cluster/state/types.js';
 import type { Timer } from '../../../../shared/base/time/clock.js';
 import { withRoom } from '../../../../shared/base/transit/chunks.js';
-import { findInput } from '../../common/calls/inputs.js';
+import { checkResult, findInput } from '../../common/calls/inputs.js';
 import { findJob } from '../../common/calls/job-steps.js';
 import { Checker, invalid } from '../../common/checks/validate.js';
 import { blobTooLarge } from '../../common/checks/validate-payload.js';
@@ -150,6 +150,7 @@ async function downloadPayload(
     part === PayloadPart.INPUT
       ? await findInput(deps.api, leaseToken, id, read)
       : await findJob(deps.api, namespace, id, read, (found) => checkPart(found, part, leaseToken));
+  if (!payloadOnly) checkResult(job);
   const ref = payloadOnly ? job.payloadBlob : job.resultBlob;
   const inline = payloadOnly ? job.payload : job.result;
   const size = ref?.size ?? inline.length;

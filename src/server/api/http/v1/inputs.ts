@@ -3,7 +3,7 @@ import { Input } from '../../../../../proto/gen/gearmesh/v1/worker.js';
 import { nextTurn } from '../../../../shared/base/time/clock.js';
 import { fromJobError, fromState } from '../../../../shared/model/jobs/convert.js';
 import { inputJson } from '../../../../shared/model/json-shapes.js';
-import { findInput, listInputs as listPage } from '../../common/calls/inputs.js';
+import { checkResult, findInput, listInputs as listPage } from '../../common/calls/inputs.js';
 import { DEFAULT_API_LIMITS, JOBS_PAGE_MAX } from '../../common/limits.js';
 import type { Call } from './call.js';
 import { sendContent } from './content.js';
@@ -54,5 +54,6 @@ export async function getInput(call: Call): Promise<Reply | null> {
   const token = readToken(call);
   await leasedJob(call, token, 'eventual');
   const input = await exchange.step((step) => findInput(api, token, jobId, step));
+  checkResult(input);
   return sendContent(call, { bytes: input.result, blob: input.resultBlob }, input.resultContentType, {});
 }

@@ -4,6 +4,7 @@ import type { JobReadOptions, PlacedJob } from '../../../../cluster/node/contrac
 import { GearmeshError } from '../../../../cluster/state/errors.js';
 import { fromJob } from '../../../../shared/model/jobs/convert.js';
 import { jobJson } from '../../../../shared/model/json-shapes.js';
+import { checkResult } from '../../common/calls/inputs.js';
 import { updateJob } from '../../common/calls/update-job.js';
 import { invalid } from '../../common/checks/validate.js';
 import { toJob } from '../../common/convert/convert.js';
@@ -51,6 +52,7 @@ export async function getResult(call: Call): Promise<Reply | null> {
       message: `job ${job.id} has no result: its state is ${job.state}`,
     });
   }
+  checkResult(job);
   return sendContent(call, { bytes: job.result, blob: job.resultBlob }, job.resultContentType, {});
 }
 

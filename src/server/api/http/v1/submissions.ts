@@ -2,6 +2,8 @@ import type { SubmitResult } from '../../../../cluster/node/contract/interface.j
 import { inDoubt } from '../../../../cluster/node/operations/in-doubt.js';
 import { GearmeshError } from '../../../../cluster/state/errors.js';
 import type { JobSpec } from '../../../../cluster/state/types.js';
+import { NO_BYTES } from '../../../../shared/base/bytes.js';
+import { invalidResultText } from '../../../../shared/base/text/invalid-result.js';
 import { evictionHint } from '../../../../shared/common/eviction-text.js';
 import { errorJson } from '../../../../shared/model/json-shapes.js';
 import { toJobError } from '../../common/convert/convert.js';
@@ -53,7 +55,8 @@ export async function run(call: Call): Promise<Reply | null> {
   try {
     // This node has applied the submission, so a local read finds the job.
     const job = await waitForEnd(call, id, waitMs, 'eventual');
-    if (job?.state === 'succeeded') {
+    const message = job && invalidResultText(id, job.resultContentType, job.result);
+    if (job?.state === 'succeeded' && !message) {
       return await sendContent(
         call,
         { bytes: job.result, blob: job.resultBlob },
@@ -61,12 +64,10 @@ export async function run(call: Call): Promise<Reply | null> {
         headers,
       );
     }
-    if (job !== null)
-      return json(
-        422,
-        { id, state: job.state, error: errorJson(toJobError(job.error, false), false) },
-        headers,
-      );
+    if (job !== null) {
+      const error = message ? { code: 'INVALID_RESULT', message, details: NO_BYTES } : job.error;
+      return json(422, { id, state: job.state, error: errorJson(toJobError(error, false), false) }, headers);
+    }
   } catch (error) {
     if (!(error instanceof GearmeshError) || call.exchange.response.headersSent) throw error;
     if (error.code === 'NOT_FOUND' && disposition === 'coalesced' && spec.relations?.unique?.windowMs) {
