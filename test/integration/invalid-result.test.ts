@@ -35,7 +35,7 @@ it('the SDK, the command and a successor get the cause', async () => {
   expect(await client.get(jobId)).toMatchObject({ state: 'succeeded', attempt: 1 });
   await expect(client.download(jobId, 'result').next()).rejects.toThrow(CAUSE);
   for (const args of [
-    ['run', 'totals', 'x'],
+    ['submit', 'totals', 'x', '--wait'],
     ['jobs', 'get', jobId, '--result'],
   ]) {
     const { code, stdout, stderr } = await gearmesh([...args, '--endpoint', cluster.endpoints[0]!]);
@@ -58,5 +58,5 @@ it('HTTP and the Gearman port answer with an error', async () => {
 it('a result above the limit lets its job succeed', async () => {
   const result = await client.run('huge').result;
   expect(result.attempt).toBe(1);
-  await expect(result.bytes()).rejects.toThrow(/has succeeded.*blob-bytes-max/);
+  await expect(result.bytes()).rejects.toThrow(/has succeeded.*the limit is 8388608/);
 });

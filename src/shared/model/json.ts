@@ -90,14 +90,17 @@ function instanceProblem(value: object, prototype: object): string | undefined {
   const name = value.constructor?.name || tag;
   if (hasPrivateFields(prototype))
     return unwritable(`an instance of ${name} with private fields`, 'pass its content, or give it a toJSON');
-  if (Object.keys(value).length > 0 || (tag === 'Object' && !hasMembers(prototype))) return undefined;
+  const isEmpty = (): boolean =>
+    tag === 'Object' && Reflect.ownKeys(value).length === 0 && !hasGetters(prototype);
+  if (Object.keys(value).length > 0 || isEmpty()) return undefined;
   return unwritable(`an instance of ${name} without public fields`, 'pass its content');
 }
 
-/** True for a class with getters or methods, which can expose private fields. */
-function hasMembers(prototype: object): boolean {
+/** A getter of an instance without fields can show state that is kept elsewhere. */
+function hasGetters(prototype: object): boolean {
   const parent = Object.getPrototypeOf(prototype);
-  return parent !== null && (Reflect.ownKeys(prototype).length > 1 || hasMembers(parent));
+  const members = Object.values(Object.getOwnPropertyDescriptors(prototype));
+  return parent !== null && (members.some(({ get }) => get !== undefined) || hasGetters(parent));
 }
 
 const PRIVATE = new WeakMap<object, boolean>();

@@ -48,6 +48,20 @@ const EXCEPTIONS: readonly Exception[] = [
   // TypeScript
   {
     language: 'typescript',
+    releases: ['0.8.0'],
+    kinds: [
+      ...['input', 'result', 'checkpoint'].flatMap((part) =>
+        ['omitted field', 'invalid Date', 'NaN', 'cut text', 'bytes', 'empty collection', 'system error'].map(
+          (kind) => `${part}: ${kind}`,
+        ),
+      ),
+      ...['result: hidden content', 'checkpoint: hidden content', 'input: 64-bit id'],
+      ...['returns a caught error', 'returns settled promises', 'returns a response'],
+    ],
+    reason: 'They arrived changed, with a warning.',
+  },
+  {
+    language: 'typescript',
     releases: ['0.1.0', '0.2.0', '0.3.0'],
     kinds: ['input: hidden content'],
     reason: 'The job ran with {} in place of the content.',

@@ -97,7 +97,7 @@ describe('input', () => {
     const dated = defineJob('f', { input: z.object({ at: z.date() }) });
     await expect(client.submit(dated, { at: new Date() })).rejects.toThrow('JSON turns a Date into a string');
     const any = defineJob<unknown>('f');
-    await expect(client.submit(any, { n: 1n })).rejects.toMatchObject(
+    await expect(client.submit(any, { n: Number.NaN })).rejects.toMatchObject(
       invalid('f: input.n: cannot be written as JSON'),
     );
     await expect(client.submit(any, Promise.resolve(1))).rejects.toThrow('await it first');

@@ -25,8 +25,11 @@ class Money {
   }
 }
 
+const SENT = new WeakSet();
 class Ping {
-  send(): void {}
+  get isSent(): boolean {
+    return SENT.has(this);
+  }
 }
 
 class Price extends Money {
@@ -45,7 +48,9 @@ const KEPT = [
   new URL('https://example.com'),
   Buffer.of(1),
   undefined,
-  new (class {})(),
+  new (class {
+    matches(): void {}
+  })(),
   new (class {
     a = 1;
     get b(): number {
