@@ -35,42 +35,38 @@ await client.limits.set('model', {
 });
 await client.close();
 
-const worker = new Worker().durable(
-  assistant,
-  async ({ input: history }, step, ctx) => {
-    const archive = () =>
-      step.run('archive', () =>
-        console.log(`archived ${history.length} texts with ${history.join('').length} characters`),
+const worker = new Worker().durable(assistant, async ({ input: history }, step, ctx) => {
+  const archive = () =>
+    step.run('archive', () =>
+      console.log(`archived ${history.length} texts with ${history.join('').length} characters`),
+    );
+  step.onCancel(archive);
+  for (let turn = 0; turn < TURNS_MAX; turn++) {
+    const question = await step.receive<string>(`question-${turn}`, ['chat', 'stop'], { timeoutMs: WEEK });
+    if (question.timedOut) return archive().then(() => history.length);
+    // This press of the button came after the answer.
+    if (question.signal === 'stop') continue;
+    history.push(question.value);
+    const answer = () =>
+      step.run(
+        `answer-${turn}`,
+        async ({ signal }) => {
+          let text = '';
+          for await (const tokens of model(history, signal)) {
+            text += tokens;
+            await ctx.data(tokens);
+          }
+          ctx.cost = (ctx.cost ?? 0) + text.length / 4;
+          console.log(`answered ${question.value}`);
+          return text;
+        },
+        { timeoutMs: 60_000 },
       );
-    step.onCancel(archive);
-    for (let turn = 0; turn < TURNS_MAX; turn++) {
-      const question = await step.receive<string>(`question-${turn}`, ['chat', 'stop'], { timeoutMs: WEEK });
-      if (question.timedOut) return archive().then(() => history.length);
-      // This press of the button came after the answer.
-      if (question.signal === 'stop') continue;
-      history.push(question.value);
-      const answer = () =>
-        step.run(
-          `answer-${turn}`,
-          async ({ signal }) => {
-            let text = '';
-            for await (const tokens of model(history, signal)) {
-              text += tokens;
-              await ctx.data(tokens);
-            }
-            ctx.cost = (ctx.cost ?? 0) + text.length / 4;
-            console.log(`answered ${question.value}`);
-            return text;
-          },
-          { timeoutMs: 60_000 },
-        );
-      const stop = () => step.receive(`stop-${turn}`, 'stop', { timeoutMs: WEEK });
-      const end = await step.race(`turn-${turn}`, { answer, stop });
-      history.push(end.winner === 'answer' ? end.value : '(stopped)');
-    }
-    await archive();
-    return step.restart(history.slice(-10));
-  },
-  { unwind: false },
-);
+    const stop = () => step.receive(`stop-${turn}`, 'stop', { timeoutMs: WEEK });
+    const end = await step.race(`turn-${turn}`, { answer, stop });
+    history.push(end.winner === 'answer' ? end.value : '(stopped)');
+  }
+  await archive();
+  return step.restart(history.slice(-10));
+});
 await worker.on('error', (error) => console.error(error.message)).run();

@@ -35,27 +35,23 @@ await client.close();
 
 const worker = new Worker({ concurrency: 20 }).handle(summarise, askModel).handle(entitle, askModel);
 
-worker.durable(
-  publish,
-  async ({ id, input: pages }, step) => {
-    const summary = (await step.map('pages', summarise, pages)).join(' ');
-    const title = await step.call('title', entitle, summary);
+worker.durable(publish, async ({ id, input: pages }, step) => {
+  const summary = (await step.map('pages', summarise, pages)).join(' ');
+  const title = await step.call('title', entitle, summary);
 
-    await step.run('request', () =>
-      console.log(`please approve "${title}": gearmesh jobs signal ${id} approval true`),
-    );
-    let approval = await step.wait<boolean>('approval', { timeoutMs: REMINDER_MS });
-    if (approval.timedOut) {
-      await step.run('reminder', () => console.log(`reminder: "${title}" still waits`));
-      approval = await step.wait<boolean>('late approval', { signals: ['approval'], timeoutMs: 7 * DAY });
-    }
-    if (approval.value !== true) return 'not approved';
+  await step.run('request', () =>
+    console.log(`please approve "${title}": gearmesh jobs signal ${id} approval true`),
+  );
+  let approval = await step.wait<boolean>('approval', { timeoutMs: REMINDER_MS });
+  if (approval.timedOut) {
+    await step.run('reminder', () => console.log(`reminder: "${title}" still waits`));
+    approval = await step.wait<boolean>('late approval', { signals: ['approval'], timeoutMs: 7 * DAY });
+  }
+  if (approval.value !== true) return 'not approved';
 
-    await step.run('publish', () => console.log(`published: ${summary}`));
-    return 'published';
-  },
-  { unwind: false },
-);
+  await step.run('publish', () => console.log(`published: ${summary}`));
+  return 'published';
+});
 
 await worker.start();
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => worker.stop());

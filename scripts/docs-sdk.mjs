@@ -13,7 +13,7 @@ const ENTRIES = {
   testing: '[Test your jobs](../using/testing.md)',
   opentelemetry: '[Middleware and tracing](../using/middleware.md)',
 };
-const SECTIONS = ['Functions', 'Classes', 'Types', 'Supporting types'];
+const SECTIONS = ['Functions', 'Classes', 'Constants', 'Types', 'Supporting types'];
 
 const files = new Map();
 
@@ -37,7 +37,8 @@ function sourceOf(file, { source }) {
 function find(file, name) {
   for (const statement of file?.body ?? []) {
     const node = statement.declaration ?? statement;
-    if (node.id?.name === name) return { name, file, node, start: statement.start };
+    if ((node.declarations?.[0] ?? node).id?.name === name)
+      return { name, file, node, start: statement.start };
     const specifier = statement.specifiers?.find((one) => (one.exported ?? one.local).name === name);
     if (specifier !== undefined && statement.source)
       return find(sourceOf(file, statement), (specifier.imported ?? specifier.local).name);
@@ -136,6 +137,8 @@ function describe(item) {
   return { parts, methods, code: withoutComments(code.join('\n')) };
 }
 
+const SECTION_OF = { Function: 'Functions', Class: 'Classes', Variable: 'Constants' };
+
 /** All described declarations, by their syntax nodes. */
 const items = new Map();
 const indexOf = (entry) => load(join(root, 'src/sdk', entry, 'index.ts'));
@@ -144,7 +147,7 @@ const exported = Object.keys(ENTRIES).flatMap((entry) =>
     const found = find(indexOf(entry), name);
     if (found === undefined) throw new Error(`gearmesh/${entry}: the declaration of ${name} was not found`);
     const kind = found.node.type;
-    const section = kind.includes('Function') ? 'Functions' : kind.includes('Class') ? 'Classes' : 'Types';
+    const section = SECTION_OF[/Function|Class|Variable/.exec(kind)?.[0]] ?? 'Types';
     if (!items.has(found.node)) items.set(found.node, { ...found, entry, section, isValue });
     return { entry, item: items.get(found.node) };
   }),

@@ -9,7 +9,7 @@ const STUCK_MS = 10_000;
 /** Number of handlers that one job may have in any case. The second one lets a job succeed whose first handler hangs. */
 const HANDLERS_PER_JOB = 2;
 /** Delay of a job that would take the last slot, milliseconds. */
-const SNOOZE_MS = 30_000;
+const SNOOZE_MS = 60_000;
 
 /** The attempts that occupy the slots of a worker, by lease token. A handler whose lease was lost keeps its slot until it returns. */
 export class RunningJobs extends Map<number, Running> {

@@ -80,6 +80,30 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   'not-started': [inWorker('worker', 'running.isCalled ? why : NOT_STARTED', 'NOT_STARTED')],
   'second-start': [inWorker('definition-check', 'attempt <= 1', 'true')],
   'worker-policy': [inWorker('functions', 'policy: definition && policyOf(definition),')],
+  'swallowed-error': [
+    inWorker('middleware', "returned !== SKIP || readThrown(error).type !== 'failed'", 'false'),
+  ],
+  'changed-child': [inWorker('steps/children', 'child?.metadata[HASH]', 'undefined')],
+  'changed-value': [['src/shared/model/json.ts', 'if (found?.problem)', 'if (false)']],
+  'large-integer': [['src/shared/model/json-integers.ts', 'count === 0 ?', 'true ?']],
+  'invalid-result': [inClient('results/result', 'message === undefined', 'true')],
+  'namespace-variable': [inClient('connection/environment', '{ ...options, namespace }', 'options')],
+  'rejected-batch': [
+    inClient('submission/pipeline', 'if (refused !== null) throw new BatchError(refused, results);'),
+  ],
+  'empty-condition': [
+    inClient('job-list', 'toFilter(options)', 'toFilter({ ...options, key: options.key || undefined })'),
+    inClient('job-list', 'checkOptions(options, LIST_OPTIONS);'),
+  ],
+  'unknown-option': [
+    [
+      'src/shared/model/known-options.ts',
+      'if (rule === undefined) return',
+      'if (rule === undefined) continue; if (false) return',
+    ],
+  ],
+  'assigned-payload': [inClient('submission/middleware', 'value !== fixed[field]', 'false')],
+  'no-transaction': [inClient('submission/outbox', "'on', true)", "'on', false)")],
   'at-most-once': [
     ['src/shared/model/jobs/convert.ts', 'atMostOnce ? Attempts.AT_MOST_ONCE', 'atMostOnce ? 1'],
   ],
@@ -117,7 +141,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
     ),
   ],
 
-  json: [inWorker('defined-handler', 'error instanceof MismatchError ?', 'false ?')],
+  json: [inWorker('defined-handler', 'error instanceof MismatchError', 'false')],
   upload: [inClient('payloads/upload', 'isTransient || isRetryable(error) ||', 'isTransient ||')],
   'medium-payload': [inClient('submission/medium', 'job.isMedium = true;')],
   'lowered-limit': [inWorker('outcomes', 'refusal.metadata.limit === INLINE_LIMIT', 'false')],

@@ -260,7 +260,10 @@ export interface JobOutcome {
    * UploadPayload and set `result_blob`.
    */
   result: Uint8Array;
-  /** COMPLETE: media type of the result. Up to 255 bytes. */
+  /**
+   * COMPLETE: media type of the result. Up to 255 bytes. With `application/vnd.gearmesh.invalid-result`, `result` is a sentence on why
+   * the true result cannot be sent, which its readers get as an error.
+   */
   resultContentType: string;
   /** FAIL: error of the attempt. Required. */
   error:

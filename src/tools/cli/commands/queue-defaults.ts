@@ -66,7 +66,7 @@ const DECLARED_ONCE =
   'the attempts are stored, but not in force, because the definition has declared at-most-once.';
 
 const NOTES = `A default applies wherever the submission of a job has set no value, also to jobs that already wait. The value "none"
-removes a default; --attempts, --retry-for and --at-most-once are one default. What a definition has declared applies next, then the
+removes a default; --attempts, --retry-for and --at-most-once are one default. The definition of the job's worker applies next, then the
 retries of background jobs in the fourth column, then the setting of the cluster (docs/using/failures.md).
 
 With --json: {"function","defaults":{"max_attempts",…},"retried_for_ms","definitions":{"max_attempts","retried_for_ms"},"revision"}.
@@ -96,11 +96,8 @@ export function defaultsCommand(context: CliContext): CliCommand {
       orNone(duration),
     )
     .option('--keep-failed <DURATION>', 'How long a failed job is kept.', orNone(duration))
-    .option(
-      '--reset',
-      'Remove all defaults that no other flag sets, except those that a definition has declared.',
-    )
-    .option('--undeclare', 'Remove the defaults that a definition has declared.');
+    .option('--reset', 'Remove all defaults that no other flag sets, except declared ones.')
+    .option('--undeclare', 'Remove the defaults that a program of release 0.8.0 has declared.');
   return addClusterFlags(addCreateFlag(defaults))
     .note(NOTES)
     .example(

@@ -26,6 +26,6 @@ it('never gives the last slot to a job whose handlers hold all others', () => {
   hang('job');
   vi.advanceTimersByTime(3_600_000);
   hang('job');
-  expect([0, 86_400_000].map(delayAfter)).toEqual([30_000, 30_000]);
+  expect([0, 86_400_000].map(delayAfter)).toEqual([60_000, 60_000]);
   expect(jobs.add(attempt('other'), 3)).toBeNull();
 });

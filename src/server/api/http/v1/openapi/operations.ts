@@ -82,7 +82,11 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
         'An error. With `Gearmesh-Job`, the job has not ended yet, and continues.',
         UNFINISHED,
       ),
-      422: json('FailedRun', 'The job has failed, expired or was cancelled.', JOB),
+      422: json(
+        'FailedRun',
+        'The job has failed, expired or was cancelled, or has succeeded with the error INVALID_RESULT.',
+        JOB,
+      ),
     },
     PAYLOAD,
   ),
