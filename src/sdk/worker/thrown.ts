@@ -1,6 +1,6 @@
 import { isUint8Array } from 'node:util/types';
-import { INVALID_RESULT_TYPE } from '../../shared/base/text/invalid-result.js';
 import { cutText } from '../../shared/common/cut-text.js';
+import { INVALID_RESULT_TYPE } from '../../shared/common/invalid-result.js';
 import { GearmeshError } from '../../shared/model/errors.js';
 import { bytesOf, type EncodedPayload, type PayloadStream } from '../../shared/model/payload.js';
 import { chunksOf, PayloadStreamError } from '../client/payloads/source.js';

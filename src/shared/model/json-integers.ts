@@ -2,10 +2,12 @@
  * Integers beyond 2^53 in JSON, such as the ids of other languages. Node.js 20 can neither read nor write their digits, so they pass
  * through `JSON` as strings with a mark.
  */
-import { randomUUID } from 'node:crypto';
+import { hash } from 'node:crypto';
 
-const MARK = randomUUID();
-const MARKED = new RegExp(`"${MARK}([^"]*)"`, 'g');
+/** The limit of Python. The time of a conversion grows faster than its length. */
+const DIGITS_MAX = 4_300;
+/** No text contains its own hash. */
+const markFor = (text: string): string => hash('sha256', text).slice(0, 32);
 /** Escapes, quotes, and integers with at most one space after them. */
 const TOKENS = /\\.|"|(?<![\d.eE+-])(-?\d+)(?![\d.eE])( ?)/g;
 
@@ -24,11 +26,14 @@ export function needsExactForm(value: unknown): boolean {
 
 /** Writes a bigint as its digits, and such a number with an exponent. `isOwn`: the text is a step or a checkpoint. */
 export function stringifyExact(value: unknown, isOwn: boolean): string {
-  const mark = (_: string, part: unknown): unknown => {
-    if (!needsExactForm(part)) return part;
-    return MARK + (typeof part === 'number' ? part.toExponential() : `${part}${isOwn ? ' ' : ''}`);
-  };
-  return JSON.stringify(value, mark).replace(MARKED, '$1');
+  const replacer =
+    (mark: string) =>
+    (_: string, part: unknown): unknown => {
+      if (!needsExactForm(part)) return part;
+      return mark + (typeof part === 'number' ? part.toExponential() : `${part}${isOwn ? ' ' : ''}`);
+    };
+  const mark = markFor(JSON.stringify(value, replacer('')));
+  return JSON.stringify(value, replacer(mark)).replace(new RegExp(`"${mark}([^"]*)"`, 'g'), '$1');
 }
 
 /** For each way to read a text: true if these digits are a bigint. */
@@ -41,17 +46,27 @@ const IS_BIGINT = {
   own: (_: string, space: string) => space !== '',
 };
 
-/** Returns `parsed`, the result of `JSON.parse(text)`, or a copy with a bigint for some integers. */
+/** Returns `parsed`, the result of `JSON.parse(text)`, or a copy with a bigint for some integers. Throws SyntaxError. */
 export function parseExact(text: string, parsed: unknown, way: keyof typeof IS_BIGINT = 'exact'): unknown {
   if (!(way === 'own' ? /\d (?:[,\]}]|$)/ : /(?:^|[\s:,[-])\d{16}/).test(text)) return parsed;
+  const mark = markFor(text);
   let [isInString, count] = [false, 0];
   const marked = text.replace(TOKENS, (token: string, digits: string | undefined, space: string) => {
     if (token === '"') isInString = !isInString;
     if (digits === undefined || isInString || !IS_BIGINT[way](digits, space)) return token;
+    if (digits.length > DIGITS_MAX) throw new SyntaxError(`an integer has more than ${DIGITS_MAX} digits`);
     count++;
-    return `"${MARK}${digits}"`;
+    return `"${mark}${digits}"`;
   });
-  const revive = (_: string, part: unknown): unknown =>
-    typeof part === 'string' && part.startsWith(MARK) ? BigInt(part.slice(MARK.length)) : part;
-  return count === 0 ? parsed : JSON.parse(marked, revive);
+  if (count === 0) return parsed;
+  // A reviver would be ten times slower, and would limit the depth.
+  const root = { value: JSON.parse(marked) as unknown };
+  const open: Record<string, unknown>[] = [root];
+  for (const holder of open)
+    for (const key of Array.isArray(holder) ? holder.keys() : Object.keys(holder)) {
+      const part = holder[key];
+      if (typeof part === 'string' && part.startsWith(mark)) holder[key] = BigInt(part.slice(mark.length));
+      else if (typeof part === 'object' && part !== null) open.push(part as Record<string, unknown>);
+    }
+  return root.value;
 }

@@ -66,14 +66,11 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   ],
   errors: [inWorker('running', 'retryable: retryable && !cancelled,', 'retryable: false,')],
   'wrapped-errors': [inWorker('errors', "'cause', 'errors',", "'cause',")],
-  exit: [inWorker('thrown', 'retryable: !(tooLarge', 'retryable: !(!thrown || tooLarge')],
+  exit: [inWorker('thrown', 'retryable: !(isFinal', 'retryable: !(!thrown || isFinal')],
   'late-success': [inWorker('worker', '|| mayHaveGivenUp')],
   cost: [inWorker('running', 'cost >= 0', 'cost > 0')],
   steps: [
-    inWorker(
-      'steps/steps',
-      'if (step.entry !== undefined) return { value: this.#decoded(step.entry.value) };',
-    ),
+    inWorker('steps/steps', 'if (step.entry !== undefined) return { value: decodeOwn(step.entry.value) };'),
   ],
   replay: [inWorker('steps/steps', 'sent ?? value', 'value')],
   children: [inWorker('steps/children', '0, 6)', '1, 6)')],

@@ -1,7 +1,7 @@
 import { JobState } from '../../../../proto/gen/gearmesh/v1/common.js';
 import type { JobEvent } from '../../../../proto/gen/gearmesh/v1/job.js';
-import { invalidResultText } from '../../../shared/base/text/invalid-result.js';
 import { evictionHint } from '../../../shared/common/eviction-text.js';
+import { invalidResultText } from '../../../shared/common/invalid-result.js';
 import {
   GearmeshError,
   JobCancelledError,

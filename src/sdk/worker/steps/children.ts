@@ -1,7 +1,7 @@
 /** The jobs of `step.call` and `step.map`. */
 import { hash } from 'node:crypto';
 import type { JournalEntry } from '../../../../proto/gen/gearmesh/v1/common.js';
-import { INVALID_RESULT_TYPE } from '../../../shared/base/text/invalid-result.js';
+import { INVALID_RESULT_TYPE } from '../../../shared/common/invalid-result.js';
 import { ULID_BYTES, ulidFromBytes } from '../../../shared/common/ulid.js';
 import { converted, timestampMs, toSpec } from '../../../shared/model/jobs/convert.js';
 import { isDefinition, type JobDefinition } from '../../../shared/model/jobs/definition.js';

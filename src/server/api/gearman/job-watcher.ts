@@ -2,7 +2,7 @@ import type { JobEventKindForWatchers, JobWatcher } from '../../../cluster/node/
 import type { GearmeshError } from '../../../cluster/state/errors.js';
 import type { JobView } from '../../../cluster/state/types.js';
 import { gearmanHandle } from '../../../shared/base/gearman-handle.js';
-import { invalidResultText } from '../../../shared/base/text/invalid-result.js';
+import { invalidResultText } from '../../../shared/common/invalid-result.js';
 import type { Outgoing } from './out-queue.js';
 import { PACKET_TYPE, response, responseHead } from './packets.js';
 

@@ -138,9 +138,11 @@ export function readJson(
 ): Eventual<unknown> {
   let text: string;
   let plain: unknown;
+  let value: unknown;
   try {
     text = typeof content === 'string' ? content : decodeText(content);
     plain = text ? parseJson(text) : undefined;
+    value = parseExact(text, plain);
   } catch (cause) {
     throw new MismatchError(
       fn,
@@ -148,7 +150,6 @@ export function readJson(
       cause,
     );
   }
-  const value = parseExact(text, plain);
   if (schema === undefined) return value;
   const output = ({ value: parsed, issues }: Validated): unknown => {
     if (!issues) return parsed;

@@ -1,6 +1,6 @@
 import type { Run } from '../../../sdk/client/index.js';
 import { PACKET_TYPE } from '../../../server/api/gearman/packets.js';
-import { INVALID_RESULT_TYPE } from '../../../shared/base/text/invalid-result.js';
+import { INVALID_RESULT_TYPE } from '../../../shared/common/invalid-result.js';
 import type { GearmandConnection } from './connection.js';
 
 /** Forwards data, progress and outcome of a job to the client of the gearmand. Rejects if the job cannot be followed. */

@@ -145,6 +145,7 @@ it('a schema gets a large integer as a bigint, and as a number only with the sam
     readJson('f', 'input', z.object({ id }), `{"id":${digits}}`);
   for (const digits of ['7', '1234567890123456789', '1234567890123456768', '1234567890123456800'])
     expect(read(z.coerce.bigint(), digits)).toEqual({ id: BigInt(digits) });
+  expect(() => read(z.any(), '9'.repeat(4_301))).toThrow('more than 4300 digits');
   expect(read(z.number(), '1152921504606847000')).toEqual({ id: 2 ** 60 });
   expect(() => read(z.number(), '1234567890123456789')).toThrow(/input\.id: .*z\.coerce\.bigint/);
 });

@@ -13,7 +13,7 @@ import {
   Worker,
 } from '../../../../src/sdk/worker/index.js';
 import { wholeProgress } from '../../../../src/sdk/worker/progress.js';
-import { INVALID_RESULT_TYPE } from '../../../../src/shared/base/text/invalid-result.js';
+import { INVALID_RESULT_TYPE } from '../../../../src/shared/common/invalid-result.js';
 import { ScriptedNode } from '../client/scripted-node.js';
 import { assignment, result, WorkSession } from './work-session.js';
 

@@ -6,7 +6,7 @@ import {
 import type { CallOptions, NodeApi } from '../../../../cluster/node/contract/interface.js';
 import { GearmeshError } from '../../../../cluster/state/errors.js';
 import type { JobView } from '../../../../cluster/state/types.js';
-import { invalidResultText } from '../../../../shared/base/text/invalid-result.js';
+import { invalidResultText } from '../../../../shared/common/invalid-result.js';
 import { fillPage } from '../checks/read-options.js';
 import type { Checker } from '../checks/validate.js';
 import { STATES, toBlob, toJobError, toMetadata } from '../convert/convert.js';
