@@ -24,9 +24,7 @@ final class Client
     /** @param array<mixed> $options defaults for the options of the URL */
     public function __construct(#[\SensitiveParameter] string $url, #[\SensitiveParameter] array $options = [])
     {
-        $settings = new Settings($url, $options);
-        $settings->warnOfIgnoredNamespace();
-        $this->connection = new Connection($settings);
+        $this->connection = new Connection(new Settings($url, $options));
     }
 
     /** Returns a new ULID, for the option `id`. */
@@ -104,8 +102,8 @@ final class Client
     /** @param array{string, Options, string} $job */
     private static function json(array $job, string $contentType): string
     {
-        $fields = ['payload_base64' => base64_encode($job[0]), 'content_type' => $contentType, 'id' => $job[1]['id'] ?? $job[2]] + $job[1];
-        return json_encode(array_filter($fields, static fn (mixed $value): bool => $value !== null), JSON_THROW_ON_ERROR);
+        $options = Connection::texts(['id' => $job[1]['id'] ?? $job[2]] + $job[1]);
+        return json_encode(['payload_base64' => base64_encode($job[0]), 'content_type' => $contentType] + $options, JSON_THROW_ON_ERROR);
     }
 
     /**

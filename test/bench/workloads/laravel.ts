@@ -85,7 +85,7 @@ export async function laravelWorker({ report, options }: Context): Promise<void>
   const sideOf = async (cluster: RealCluster): Promise<Side> =>
     new Side(path, {
       QUEUE_CONNECTION: 'gearmesh',
-      GEARMESH_URL: `gearmesh://${(await cluster.leader()).http}`,
+      GEARMESH_URL: `gearmesh://${(await cluster.leader()).http}?namespace=default`,
     });
   const [one, three] = (await Promise.all(clusters.map(sideOf))) as [Side, Side];
   const redis = new Side(path, { QUEUE_CONNECTION: 'redis', REDIS_PORT: `${port}` });

@@ -56,19 +56,6 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('the client for PHP', () => {
     ).stdout;
   }
 
-  it.each([
-    ['', 'staging', 1],
-    ['?namespace=own', 'staging', 0],
-    ['', 'default', 0],
-  ])('with the query "%s", warns of GEARMESH_NAMESPACE=%s %i times', async (query, namespace, times) => {
-    const program = `require 'vendor/autoload.php'; new Gearmesh\\Client($argv[1]); new Gearmesh\\Client($argv[1]);`;
-    const { stderr } = await promisify(execFile)(PHP[0], ['-r', program, `gearmesh://${address}${query}`], {
-      cwd: app,
-      env: { ...process.env, GEARMESH_NAMESPACE: namespace },
-    });
-    expect(stderr.split('is ignored').length - 1).toBe(times);
-  });
-
   /** Returns the address of a plain-text proxy to the node that withholds the answers on its first connections. */
   async function mute(connections: number): Promise<string> {
     let left = connections;
@@ -85,6 +72,42 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('the client for PHP', () => {
 
   const plain = (endpoints: string): string =>
     `gearmesh://${endpoints}?token=${secure.adminToken}&timeout=60`;
+
+  it.each([
+    ['', 'staging', 'staging'],
+    ['&namespace=own', 'staging', 'own'],
+    ['', '', 'default'],
+  ])('with the query "%s" and GEARMESH_NAMESPACE=%s, submits to %s', async (query, variable, namespace) => {
+    const id = await php(
+      plain(await mute(0)) + query,
+      `putenv('GEARMESH_NAMESPACE=${variable}'); echo (new Gearmesh\\Client($argv[1]))->submit('placed', '')`,
+    );
+    const there = secure.cluster.client({ namespace });
+    onTestFinished(() => there.close());
+    expect(await there.get(id)).toMatchObject({ namespace });
+  });
+
+  it.each([
+    `$client->submit('exact', '', OPTIONS)`,
+    `$client->submitMany('exact', [['', []], ['', OPTIONS]])`,
+  ])('sends each option unchanged, or refuses it, in %s', async (call) => {
+    const url = plain(await mute(0));
+    const submit = (options: string) => php(url, call.replace('OPTIONS', options));
+    expect(await submit(`['delai' => '1h']`)).toContain('delai');
+    expect(await submit(`['key' => new stdClass()]`)).toContain('key must be a string');
+    expect(await submit(`['meta.a' => ['b' => 'c']]`)).toContain('meta.a must be a string');
+    expect(await submit(`['key' => "M\\xFCller"]`)).toContain('UTF-8');
+    const values = `'key' => 1234567890123456789, 'meta.sum' => 0.1 + 0.2, 'meta.file' => new SplFileInfo('a')`;
+    expect(await submit(`[${values}]`)).toBe('');
+    const jobs = await client
+      .list({ function: 'exact', order: 'newest-first' })
+      [Symbol.asyncIterator]()
+      .next();
+    expect(jobs.value).toMatchObject({
+      key: '1234567890123456789',
+      metadata: { sum: '0.30000000000000004', file: 'a' },
+    });
+  });
 
   it('repeats a submission and a lease whose answer is lost, without a second job or attempt', async () => {
     await php(plain(await mute(1)), `$client->submit('lost', '')`);
@@ -145,6 +168,7 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('the client for PHP', () => {
     ['http://localhost', 'must have the form'],
     ['gearmesh://secret@localhost', 'a token belongs in the option token'],
     ['gearmesh://localhost?tokn=secret', 'unknown option tokn'],
+    ['gearmesh://localhost?namespace=', 'namespace must not be empty'],
     ['gearmesh://localhost?lease=30s', 'lease must be a whole number of seconds'],
     ['gearmesh://localhost?ca=composer.json', 'needs a URL with gearmesh+tls://'],
     ['gearmesh://localhost?token_file=secret', 'token_file must be the path of a file'],

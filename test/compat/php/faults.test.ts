@@ -346,15 +346,16 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
       expect(new Set(await states(app))).toEqual(new Set(['cancelled 0']));
     });
 
-    it('retries a job although it may not delete the failed one, and warns', async (test) => {
+    it('refuses `queue:retry` if it may not delete the failed job', async (test) => {
       const { app, proxy } = await open(test);
       await app.eval(`dispatch(new Task('a', ['$job->fail()']))`);
       await app.run('queue:work', '--once');
       proxy.rule = (url) => (url.includes('/delete') ? error(403, 'PERMISSION_DENIED') : undefined);
-      expect(await app.run('queue:retry', 'all')).toContain(
-        `gearmesh jobs delete ${(await app.jobs())[0]!.id}`,
+      await expect(app.run('queue:retry', 'all')).rejects.toThrow(
+        `gearmesh jobs retry ${(await app.jobs())[0]!.id}`,
       );
-      expect(await states(app)).toEqual(['failed 1', 'queued 0']);
+      expect(await states(app)).toEqual(['failed 1']);
+      expect(await app.eval(`echo DB::table('failed_jobs')->count()`)).toBe('1');
     });
   });
 

@@ -63,6 +63,17 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP', () => {
       await reaches(app, 'succeeded DomainException', 'succeeded DomainException', 'succeeded');
     });
 
+    it('needs a namespace, from its URL or from the variable', async (test) => {
+      const app = await open(framework, test);
+      const [url, namespace] = app.environment.GEARMESH_URL!.split('?namespace=');
+      app.environment.GEARMESH_URL = url!;
+      await expect(app.eval(dispatch(`'a'`))).rejects.toThrow('add ?namespace=');
+      app.environment.GEARMESH_NAMESPACE = namespace!;
+      await app.eval(dispatch(`'a'`));
+      app.start(...work);
+      await reaches(app, 'succeeded');
+    });
+
     it('applies keys and debounce, also to a job that is retried', async (test) => {
       const app = await open(framework, test);
       const options = `['key' => 'acme', 'unique' => 'doc', 'debounce' => '10ms', 'priority' => null]`;
@@ -231,16 +242,12 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP', () => {
         expect(Math.round(minutesUntil(end) / 10)).toBe(6);
     });
 
-    it('warns once of the jobs of another application', async (test) => {
+    it('rejects an unknown key of its connection, and options of pushRaw', async (test) => {
       const app = await open(LARAVEL, test);
-      const warnings = async () =>
-        (await app.run(...work, '--stop-when-empty')).match(/this worker of .*? has/g);
-      await app.eval(`dispatch(new Task('own'))`);
-      expect(await warnings()).toBeNull();
-      await app.eval(`dispatch(new Task('a')); dispatch(new Task('b'))`);
-      app.environment.APP_NAME = 'staging';
-      expect(await warnings()).toEqual(['this worker of staging (local) runs jobs that shop (local) has']);
-      expect(app.journal).toEqual(['own', 'a', 'b']);
+      await expect(app.eval(`Queue::pushRaw('{}', 'q', ['delay' => 5])`)).rejects.toThrow('no option delay');
+      const gearmesh = { driver: 'gearmesh', url: app.environment.GEARMESH_URL, aftercommit: true };
+      app.environment.CONNECTIONS = JSON.stringify({ gearmesh });
+      await expect(app.eval(`dispatch(new Task('a'))`)).rejects.toThrow('unknown option aftercommit');
     });
 
     it('takes the options of listeners, mail and notifications, and keeps recipients and channels apart', async (test) => {
@@ -386,7 +393,7 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP', () => {
       for (const { dueAt } of (await app.jobs()).slice(0, 2)) expect(minutesUntil(dueAt)).toBeGreaterThan(45);
     });
 
-    it('serves as a failure transport', async (test) => {
+    it('serves as a failure transport, and runs a message that was sent there nowhere else', async (test) => {
       const app = await open(SYMFONY, test);
       await app.eval(send('guarded', `'a', [${FINAL}]`) + send('guarded', `'b', [${FINAL}]`));
       await app.run(...work, 'guarded', '--limit=2');
@@ -403,6 +410,20 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP', () => {
         'cancelled',
         'cancelled',
       ]);
+
+      await app.client.retry((await app.jobs())[0]!.id);
+      app.start(...work, 'guarded');
+      await expect
+        .poll(async () => (await app.jobs())[0], { timeout: WAIT_MS })
+        .toMatchObject({ state: 'failed', error: { code: 'IN_FAILURE_TRANSPORT' } });
+      expect([app.journal, (await app.jobs()).length]).toEqual([['a', 'b', 'a'], 4]);
+    });
+
+    it('rejects an option of another kind of transport', async (test) => {
+      const app = await open(SYMFONY, test);
+      const create = `(new Gearmesh\\Messenger\\TransportFactory())->createTransport(getenv('GEARMESH_URL'), ['stream' => 'shop'],
+        new Symfony\\Component\\Messenger\\Transport\\Serialization\\PhpSerializer())`;
+      await expect(app.eval(create)).rejects.toThrow('unknown option stream');
     });
 
     it('holds the messages of a batch handler, and keeps one that it cannot decode', async (test) => {

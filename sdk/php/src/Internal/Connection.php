@@ -112,6 +112,23 @@ final class Connection
         return fn (): Response => $this->finish($first, $send, $sentAt, $timeout, $body !== null, $jobId);
     }
 
+    /**
+     * @param array<string, mixed> $options
+     * @return array<string, list<string>> the values of each option that is not null. As texts, numbers keep all their digits in JSON too.
+     */
+    public static function texts(array $options): array
+    {
+        $texts = [];
+        foreach (array_filter($options, static fn (mixed $values): bool => $values !== null) as $name => $values) {
+            $texts[$name] = array_map(static fn (mixed $value): string => match (true) {
+                is_string($value), $value instanceof \Stringable => (string) $value,
+                is_scalar($value) => json_encode($value, JSON_THROW_ON_ERROR),
+                default => throw new \InvalidArgumentException("Gearmesh: the option $name must be a string, a number or a bool"),
+            }, is_array($values) && array_is_list($values) ? $values : [$values]);
+        }
+        return $texts;
+    }
+
     /** @param \Closure(float): Transfer $send */
     private function finish(Transfer $transfer, \Closure $send, float $sentAt, int $timeout, bool $isChange, ?string $jobId): Response
     {
@@ -165,10 +182,8 @@ final class Connection
     private static function encode(array $query): string
     {
         $pairs = [];
-        foreach ($query as $name => $values) {
-            foreach ((array) ($values ?? []) as $value) {
-                $pairs[] = rawurlencode($name) . '=' . rawurlencode(is_bool($value) ? var_export($value, true) : (string) $value);
-            }
+        foreach (self::texts($query) as $name => $values) {
+            array_push($pairs, ...array_map(static fn (string $value): string => rawurlencode($name) . '=' . rawurlencode($value), $values));
         }
         return implode('&', $pairs);
     }

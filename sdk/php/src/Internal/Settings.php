@@ -12,14 +12,12 @@ final class Settings
     private const SECONDS = ['timeout' => [10, 1], 'lease' => [30, 3], 'block_for' => [0, 0]];
     private const ENDPOINT = '/^([\w.-]+|\[[\da-f:]+\])(:\d+)?$/iD';
 
-    private static bool $hasWarned = false;
-
     /** @var list<string> scheme, host and port of each node */
     public readonly array $origins;
     /** @var array<string, string> */
     public readonly array $options;
 
-    /** @param array<mixed> $defaults options that the URL can replace. Other keys belong to the framework. */
+    /** @param array<mixed> $defaults options that the URL can replace */
     public function __construct(#[\SensitiveParameter] public readonly string $url, #[\SensitiveParameter] array $defaults)
     {
         $parts = [];
@@ -36,13 +34,11 @@ final class Settings
         $this->origins = array_map(fn (string $one): string => $this->originOf($one, $tls !== ''), explode(',', $endpoints));
     }
 
-    /** Uses `error_log`, because frameworks turn a warning of PHP into an exception. */
-    public function warnOfIgnoredNamespace(): void
+    /** The queues of all applications have the same names. With other drivers, each application has its own database or prefix. */
+    public function requireNamespace(): void
     {
-        $ignored = trim($_ENV['GEARMESH_NAMESPACE'] ?? (string) getenv('GEARMESH_NAMESPACE'));
-        if (!self::$hasWarned && !isset($this->options['namespace']) && $ignored !== '' && $ignored !== 'default') {
-            self::$hasWarned = true;
-            error_log("Gearmesh: GEARMESH_NAMESPACE=$ignored is ignored, so the namespace is \"default\": add namespace=$ignored to the URL");
+        if (!isset($this->options['namespace'])) {
+            self::refuse('add ?namespace=NAME to the URL, so that applications stay apart. Earlier jobs are in the namespace default');
         }
     }
 
@@ -69,17 +65,17 @@ final class Settings
         $known = [...self::TEXTS, ...array_keys(self::SECONDS)];
         foreach (array_filter(explode('&', $query)) as $pair) {
             [$name, $value] = array_pad(explode('=', $pair, 2), 2, '');
-            if (!in_array($name, $known, true)) {
-                self::refuse("the URL has the unknown option $name; the options are " . implode(', ', $known));
-            }
             $defaults[$name] = rawurldecode($value);
         }
-        $options = [];
-        foreach ($known as $name) {
-            $value = (string) ($defaults[$name] ?? '');
-            if ($value === '') {
-                continue;
-            }
+        foreach (array_diff(array_keys($defaults), $known) as $name) {
+            self::refuse("remove the unknown option $name; the options are " . implode(', ', $known));
+        }
+        if (($defaults['namespace'] ?? null) === '') {
+            self::refuse('the option namespace must not be empty');
+        }
+        $defaults['namespace'] ??= trim((string) ($_ENV['GEARMESH_NAMESPACE'] ?? getenv('GEARMESH_NAMESPACE')));
+        $options = array_filter(array_map(strval(...), $defaults), static fn (string $value): bool => $value !== '');
+        foreach ($options as $name => $value) {
             $min = self::SECONDS[$name][1] ?? null;
             if ($min !== null && (!preg_match('/^\d+$/D', $value) || (int) $value < $min)) {
                 self::refuse("the option $name must be a whole number of seconds, at least $min");
@@ -87,8 +83,8 @@ final class Settings
             if (in_array($name, ['token_file', 'ca', 'cert', 'key'], true) && !is_readable($value)) {
                 self::refuse("the option $name must be the path of a file that this user can read");
             }
-            $options[$name] = $value;
         }
+        /** @var array<string, string> */
         return $options;
     }
 

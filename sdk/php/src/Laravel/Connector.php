@@ -13,6 +13,7 @@ use Illuminate\Queue\Connectors\ConnectorInterface;
 final class Connector implements ConnectorInterface
 {
     private const LEASE_SECONDS_MAX = 86_400;
+    private const OWN_KEYS = ['driver', 'url', 'queue', 'after_commit', 'retry_after'];
 
     public function __construct(private readonly Dispatcher $events, private readonly Repository $settings)
     {
@@ -21,19 +22,14 @@ final class Connector implements ConnectorInterface
     /** @param array<mixed> $config */
     public function connect(#[\SensitiveParameter] array $config): Queue
     {
-        $client = new Client((string) ($config['url'] ?? ''), $config);
+        $client = new Client((string) ($config['url'] ?? ''), array_diff_key($config, array_flip(self::OWN_KEYS)));
+        $client->connection->settings->requireNamespace();
         // `queue:work` reads only the key `queue`, so it would not see the jobs.
         if (isset($client->connection->settings->options['queue_name'])) {
             throw new \InvalidArgumentException("Gearmesh: remove the queue from the URL, and set 'queue' in config/queue.php");
         }
-        return new Queue(
-            $client,
-            (string) ($config['queue'] ?? 'default'),
-            (bool) ($config['after_commit'] ?? false),
-            $this->retryAfter($config),
-            sprintf('%s (%s)', (string) $this->settings->get('app.name'), (string) $this->settings->get('app.env')),
-            $this->events,
-        );
+        $queue = (string) ($config['queue'] ?? 'default');
+        return new Queue($client, $queue, (bool) ($config['after_commit'] ?? false), $this->retryAfter($config), $this->events);
     }
 
     /**

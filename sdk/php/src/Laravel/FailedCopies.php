@@ -10,7 +10,6 @@ use Gearmesh\Internal\Queues;
 use Illuminate\Container\Container;
 use Illuminate\Queue\Failed\DatabaseFailedJobProvider;
 use Illuminate\Queue\Failed\FailedJobProviderInterface;
-use Psr\Log\LoggerInterface;
 
 /**
  * A failed job is stored in the cluster and in `failed_jobs`. A retry in one place removes the copy in the other. For that, the row
@@ -50,17 +49,15 @@ final class FailedCopies
         if (!in_array($copy['state'], ['failed', 'cancelled', 'expired'], true)) {
             return $copy['id'];
         }
-        $newId = $submit();
         try {
+            // A refusal must come before the new job, or both could run. After any error, the row still has the payload.
             $this->client->connection->call("jobs/$copy[id]/delete", []);
         } catch (GearmeshException $error) {
-            // An exception would keep the row, and invite a second retry.
             if ($error->reason !== 'NOT_FOUND') {
-                $advice = "The failed job $copy[id] was retried as $newId. Remove it with `gearmesh jobs delete $copy[id]`, or it can run again.";
-                $this->container->make(LoggerInterface::class)->warning("$advice {$error->getMessage()}");
+                throw new \RuntimeException("{$error->getMessage()}. Use `gearmesh jobs retry $copy[id]` instead.", 0, $error);
             }
         }
-        return $newId;
+        return $submit();
     }
 
     /** Deletes the row of a job that has been retried in the cluster. */

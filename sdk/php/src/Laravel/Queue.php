@@ -6,7 +6,6 @@ namespace Gearmesh\Laravel;
 
 use Gearmesh\Client;
 use Gearmesh\Internal\Connection;
-use Gearmesh\Internal\Lease;
 use Gearmesh\Internal\Queues;
 use Illuminate\Contracts\Events\Dispatcher;
 use Illuminate\Contracts\Queue\ClearableQueue;
@@ -19,7 +18,6 @@ use Illuminate\Queue\Events\JobQueueing;
 use Illuminate\Queue\Events\WorkerStopping;
 use Illuminate\Queue\QueueManager;
 use Illuminate\Queue\Worker;
-use Psr\Log\LoggerInterface;
 
 /**
  * @internal
@@ -38,18 +36,14 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
     private array $requested = [];
     /** @var array<string, string> the queues that were found empty in this round before the worker has asked for them */
     private array $empty = [];
-    /** @var array<string, true> the other applications of which this worker has warned */
-    private array $strangers = [];
     /** @var ?\WeakReference<Job> */
     private ?\WeakReference $newest = null;
 
-    /** @param string $application its name and environment */
     public function __construct(
         private readonly Client $client,
         private readonly string $default,
         bool $afterCommit,
         int $retryAfter,
-        private readonly string $application,
         Dispatcher $events,
     ) {
         $this->queues = new Queues($client, $retryAfter);
@@ -134,6 +128,9 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
     /** @param array<mixed> $options */
     public function pushRaw(mixed $payload, mixed $queue = null, array $options = []): string
     {
+        if ($options !== []) {
+            throw new \InvalidArgumentException('Gearmesh: pushRaw has no option ' . implode(', ', array_keys($options)));
+        }
         $submit = fn (): string => $this->submit((string) $payload, $queue, [], 0, $this->bulk);
         return (new FailedCopies($this->client, $this->container))->retry((string) $payload, $this->getQueue($queue), $submit);
     }
@@ -192,7 +189,6 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
         $copies = new FailedCopies($this->client, $this->container);
         $job = new Job($lease, $copies, $position !== false, $this->container, $this->connectionName, $this->requested[$lease->queue]);
         $this->newest = \WeakReference::create($job);
-        $this->warnOfStranger($lease);
         return $job;
     }
 
@@ -225,18 +221,6 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
             : array_values(array_filter($names, fn (string $name): bool => !$manager->isPaused($this->connectionName, $name)));
     }
 
-    private function warnOfStranger(Lease $lease): void
-    {
-        $sender = $lease->metadata['dispatched-by'] ?? $this->application;
-        if ($sender !== $this->application && !isset($this->strangers[$sender])) {
-            $this->strangers[$sender] = true;
-            $this->container->make(LoggerInterface::class)->warning(
-                "Gearmesh: this worker of $this->application runs jobs that $sender has dispatched to the queue $lease->queue. "
-                . 'To keep applications apart, give each its own namespace in GEARMESH_URL.',
-            );
-        }
-    }
-
     /** After a commit, a listener can rely on the order of Redis: each job is stored before its `JobQueued`, and an exception stops the rest. */
     private function hasListeners(): bool
     {
@@ -252,7 +236,6 @@ final class Queue extends \Illuminate\Queue\Queue implements QueueContract, Clea
         $fields = json_decode($payload, true);
         $options += ($fields['gearmesh'] ?? []) + Queues::options($fields['displayName'] ?? '', $delayMs);
         $options['meta.uuid'] = $fields['uuid'] ?? null;
-        $options['meta.dispatched-by'] = $this->application;
         $function = $this->getQueue($queue);
         if ($bulk !== null && $bulk !== $this->bulk && (!$bulk->awaitsCommit || $this->hasListeners())) {
             $bulk = null;

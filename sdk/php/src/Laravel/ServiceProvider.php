@@ -14,10 +14,10 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
     public function register(): void
     {
         $config = $this->app->make(Repository::class);
-        // `config:cache` stores this connection with the value of the variable.
+        // `config:cache` stores this connection with the values of the variables.
         if (!$config->has('queue.connections.gearmesh')) {
-            $url = env('GEARMESH_URL', 'gearmesh://127.0.0.1');
-            $config->set('queue.connections.gearmesh', ['driver' => 'gearmesh', 'url' => $url, 'queue' => 'default']);
+            $place = ['url' => env('GEARMESH_URL', 'gearmesh://127.0.0.1'), 'namespace' => env('GEARMESH_NAMESPACE') ?: null];
+            $config->set('queue.connections.gearmesh', ['driver' => 'gearmesh', 'queue' => 'default'] + $place);
         }
         $this->callAfterResolving('queue', function (QueueManager $manager) use ($config): void {
             $manager->addConnector('gearmesh', fn (): Connector => $this->app->make(Connector::class));

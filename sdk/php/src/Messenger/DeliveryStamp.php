@@ -12,6 +12,8 @@ final class DeliveryStamp implements NonSendableStampInterface
 {
     /** @var ?array{string, string, string} class, message and stack of the exception of this try */
     public ?array $error = null;
+    /** True if Messenger sends a copy to a failure transport unless it retries the message. */
+    public bool $hasFailureTransport = false;
 
     /**
      * @param ?Lease $lease null for a message that was only listed

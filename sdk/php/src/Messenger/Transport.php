@@ -30,6 +30,8 @@ final class Transport implements TransportInterface, QueueReceiverInterface, Lis
     /** Attempts without an outcome after which a message fails. The retry strategy never sees them. */
     private const LOST_ATTEMPTS_MAX = 5;
     private const REJECTED = ['REJECTED', 'the message was rejected', ''];
+    /** Checkpoint of a job whose message now belongs to a failure transport. It outlasts a retry by hand, which would be a second run. */
+    private const HANDED_OVER = 'in the failure transport';
 
     private readonly Queues $queues;
     /** @var \WeakMap<Lease, true> the leases of this transport */
@@ -142,6 +144,10 @@ final class Transport implements TransportInterface, QueueReceiverInterface, Lis
         $this->leases[$lease] = true;
         $lease->begin();
         $checkpoint = $lease->checkpoint;
+        if ($checkpoint?->body === self::HANDED_OVER) {
+            $lease->fail('IN_FAILURE_TRANSPORT', 'the message was sent to the failure transport: retry it with messenger:failed:retry', '', null);
+            return [];
+        }
         try {
             $envelope = $this->codec->decode($checkpoint ?? $lease->response, $lease->metadata);
         } catch (\Throwable $error) {
@@ -171,6 +177,9 @@ final class Transport implements TransportInterface, QueueReceiverInterface, Lis
                 } elseif ($error === null) {
                     $delivery->lease->done($this->worker->transports > 0 ? self::translated(...) : null);
                 } else {
+                    if ($delivery->hasFailureTransport && $delivery->lease->isOpen()) {
+                        $delivery->lease->saveCheckpoint(self::HANDED_OVER, '');
+                    }
                     $delivery->lease->fail($error[0], $error[1], $error[2], null);
                 }
             } catch (GearmeshException $refusal) {

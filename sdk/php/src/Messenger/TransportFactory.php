@@ -6,6 +6,7 @@ namespace Gearmesh\Messenger;
 
 use Gearmesh\Client;
 use Gearmesh\Internal\Connection;
+use Psr\Container\ContainerInterface;
 use Symfony\Component\EventDispatcher\EventSubscriberInterface;
 use Symfony\Component\Messenger\Event\WorkerMessageFailedEvent;
 use Symfony\Component\Messenger\Event\WorkerMessageReceivedEvent;
@@ -13,6 +14,7 @@ use Symfony\Component\Messenger\Event\WorkerRunningEvent;
 use Symfony\Component\Messenger\Event\WorkerStartedEvent;
 use Symfony\Component\Messenger\Event\WorkerStoppedEvent;
 use Symfony\Component\Messenger\Exception\HandlerFailedException;
+use Symfony\Component\Messenger\Stamp\SentToFailureTransportStamp;
 use Symfony\Component\Messenger\Transport\Serialization\SerializerInterface;
 use Symfony\Component\Messenger\Transport\TransportFactoryInterface;
 use Symfony\Component\Messenger\Transport\TransportInterface;
@@ -24,7 +26,15 @@ use Symfony\Component\Messenger\Transport\TransportInterface;
  */
 final class TransportFactory implements TransportFactoryInterface, EventSubscriberInterface
 {
+    /** Options that Symfony adds, or that its recipe sets for Doctrine. */
+    private const FOREIGN_OPTIONS = ['transport_name', 'use_notify', 'check_delayed_interval'];
+
     private ?WorkerState $worker = null;
+
+    /** @param ?ContainerInterface $failureSenders those of `SendFailedMessageToFailureTransportListener`, by the name of the receiver */
+    public function __construct(private readonly ?ContainerInterface $failureSenders = null)
+    {
+    }
 
     /** @return array<string, array{string, int}> */
     public static function getSubscribedEvents(): array
@@ -63,6 +73,8 @@ final class TransportFactory implements TransportFactoryInterface, EventSubscrib
         if ($delivery instanceof DeliveryStamp) {
             $cause = $error instanceof HandlerFailedException ? $error->getPrevious() ?? $error : $error;
             $delivery->error = [get_debug_type($cause), $cause->getMessage(), (string) $cause];
+            $isFirstFailure = $event->getEnvelope()->last(SentToFailureTransportStamp::class) === null;
+            $delivery->hasFailureTransport = $isFirstFailure && $this->failureSenders?->has($event->getReceiverName());
         }
     }
 
@@ -75,7 +87,8 @@ final class TransportFactory implements TransportFactoryInterface, EventSubscrib
     /** @param array<mixed> $options */
     public function createTransport(#[\SensitiveParameter] string $dsn, array $options, SerializerInterface $serializer): TransportInterface
     {
-        $client = new Client($dsn, $options);
+        $client = new Client($dsn, array_diff_key($options, array_flip(self::FOREIGN_OPTIONS)));
+        $client->connection->settings->requireNamespace();
         $queue = $client->connection->settings->options['queue_name'] ?? (string) ($options['transport_name'] ?? 'default');
         return new Transport($client, $queue, new Codec($serializer), $this->worker ??= new WorkerState());
     }

@@ -3,7 +3,7 @@
 declare(strict_types=1);
 
 return [
-    'name' => getenv('APP_NAME') ?: 'shop',
+    'name' => 'shop',
     'env' => 'local',
     'providers' => [
         Illuminate\Bus\BusServiceProvider::class,

@@ -29,7 +29,7 @@ framework:
 
 parameters:
   env(DSN): "gearmesh://127.0.0.1/unused"
-  env(DSN_OPTIONS): ""
+  env(DSN_OPTIONS): "namespace=unused"
 
 services:
   App\MessengerObserver:
