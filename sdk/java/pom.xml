@@ -244,6 +244,8 @@
           <parameter>
             <excludes>
               <exclude>gearmesh.v1</exclude>
+              <!-- Removed, with an upgrade step in the changelog. -->
+              <exclude>gearmesh.Gearmesh#declareDefaults(gearmesh.JobType[])</exclude>
             </excludes>
             <breakBuildOnBinaryIncompatibleModifications>true</breakBuildOnBinaryIncompatibleModifications>
             <breakBuildOnSourceIncompatibleModifications>true</breakBuildOnSourceIncompatibleModifications>

@@ -79,6 +79,7 @@ const KOTLIN_VALUES = [
   "{'to':'ada','urgent':true} NoDefaults(to=ada, isUrgent=true)",
   "{'to':'ada','isUrgent':true} NoDefaults(to=ada, isUrgent=true)",
   '{} rejected',
+  "{'to':'ada'} rejected",
   "{'to':'ada'} Single(to=ada)",
   "'ada' Single(to=ada)",
   "{'dryRun':true} Mutable(isDryRun=true)",
@@ -87,6 +88,8 @@ const KOTLIN_VALUES = [
   "{'count$main':1} Hidden(count=1)",
   "{'count$main':1} Needed(count=1)",
   "{'2fa':true} Digit(is2fa=true)",
+  'refused: value.dryRun would',
+  "{'to':'ada','length':3} Derived(to=ada)",
 ];
 
 /** A mail to "/FILE" creates FILE.begun, and waits until FILE exists. */
@@ -170,7 +173,11 @@ describe.skipIf(isMissing)(`the Java library${isMissing ? ' (skipped: Maven is n
         .split('\n');
       expect(lines).toEqual([
         'auto-commit connection',
-        'after the commit connection',
+        // Directly, in a joining method, in a method whose annotation has no effect, and in a new transaction.
+        'beforeCommit accepted accepted accepted accepted',
+        'afterCommit connection connection connection accepted',
+        'afterCompletion connection connection connection accepted',
+        'no transaction connection accepted connection accepted',
         'no table DATABASE',
         'large PAYLOAD_TOO_LARGE',
         'NUL INVALID_FIELD',
@@ -190,8 +197,17 @@ describe.skipIf(isMissing)(`the Java library${isMissing ? ' (skipped: Maven is n
       expect(direct).toHaveLength(11);
       expect(await jobsOf('committed')).toEqual(direct);
       expect(await jobsOf('undone')).toEqual([]);
+      expect((await client.queues.get('spring')).totals.submitted).toBe(8);
     },
   );
+
+  it('outlasts an outage in 128 MiB, and closes after the action of each future', async () => {
+    const args = ['-Xmx128m', '-cp', await javaClassPath(), 'programs.Outage'];
+    const output = await jdk('java', args, { GEARMESH_ENDPOINT: `127.0.0.1:${await freePorts(1)}` });
+    const [saved, threads] = output.split(' ').map(Number);
+    expect(saved).toBe(2_000);
+    expect(threads).toBeLessThan(100);
+  });
 
   it('applies sets of schedules', async () => {
     const args = ['-cp', await javaClassPath(), 'programs.Schedules'];
@@ -253,8 +269,7 @@ describe.skipIf(isMissing)(`the Java library${isMissing ? ' (skipped: Maven is n
         .split('\n');
     expect(await run(jars.filter((jar) => !jar.includes('jackson-module-kotlin')))).toEqual([
       ...KOTLIN_VALUES,
-      "{'to':'ada','tries':1} needs the module",
-      "{'to':'ada'} needs the module",
+      'refused: jackson-module-kotlin',
     ]);
     expect(await run(jars, 'kotlin')).toEqual([
       ...KOTLIN_VALUES,
@@ -262,6 +277,7 @@ describe.skipIf(isMissing)(`the Java library${isMissing ? ' (skipped: Maven is n
       "{'to':'ada'} SomeDefaults(to=ada, tries=3)",
       "{'mail_to':'ada','urgent':true} Renamed(to=ada, isUrgent=true)",
       "{'to':'ada'} Renamed(to=ada, isUrgent=null)",
+      "{'table':'users','dryRun':true} Shared(table=users, dryRun=true)",
       "{'id':'7','isbn':'a','isOf':'b'} Special(id=Id(text=7), isbn=a, isOf=b)",
     ]);
   });
@@ -277,8 +293,11 @@ describe.skipIf(isMissing)(`the Java library${isMissing ? ' (skipped: Maven is n
     it('compiles its program, and runs it as the release has compiled it', async () => {
       const present = await javaClassPath();
       const classes = join(folder, version, 'program');
+      // The upgrade step of the changelog removes this call.
+      const recorded = readFileSync(join(RELEASES, version, 'sdk/Program.java'), 'utf8');
+      const source = write(`${version}/Program.java`, recorded.replace(/^.*\.declareDefaults\(.*$/m, ''));
       for (const libraries of [present, released + delimiter + present])
-        await jdk('javac', ['-cp', libraries, '-d', classes, join(RELEASES, version, 'sdk/Program.java')]);
+        await jdk('javac', ['-cp', libraries, '-d', classes, source]);
       const output = await jdk('java', ['-cp', classes + delimiter + present, 'Program'], {
         GEARMESH_ENDPOINT: cluster.endpoints.join(),
         GEARMESH_NAMESPACE: `release-${version}`,

@@ -6,32 +6,30 @@ import com.fasterxml.jackson.core.exc.StreamConstraintsException;
 import com.google.protobuf.ByteString;
 import java.io.IOException;
 import java.lang.reflect.Type;
+import java.util.Arrays;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /** An encoded input or result, with its media type. The encodings are those of the other SDKs. */
 record Content(ByteString bytes, String type) {
   static final Content NONE = new Content(ByteString.EMPTY, "");
+  static final String INVALID_RESULT = "application/vnd.gearmesh.invalid-result";
 
-  /** Throws an IllegalArgumentException that begins with {@code what} if the value has no JSON. */
+  /** Returns what a job stores in place of a result that cannot travel. It omits the values that Jackson quotes. */
+  static Content invalidResult(String problem) {
+    return new Content(ByteString.copyFromUtf8(Ending.cut(problem.replaceAll("(?s)value \\(.*\\)|String \".*\":", "value"), 1_300)), INVALID_RESULT);
+  }
+
+  /** Throws an IllegalArgumentException that begins with {@code what} if the value has no JSON, or would change. */
   static Content of(Json json, Type type, @Nullable Object value, String what) {
     if (type.equals(Void.class)) return NONE;
     if (type.equals(byte[].class)) {
       return value instanceof byte[] raw && raw.length > 0 ? new Content(ByteString.copyFrom(raw), "application/octet-stream") : NONE;
     }
     try {
-      return new Content(ByteString.copyFrom(write(json, type, value)), "application/json");
-    } catch (IOException | RuntimeException e) {
-      throw new IllegalArgumentException(what + " cannot be encoded: " + e.getMessage(), e);
-    }
-  }
-
-  private static byte[] write(Json json, Type type, @Nullable Object value) throws IOException {
-    try {
-      return json.write(value, type);
-    } catch (IOException | RuntimeException e) {
-      // After an unchecked cast, the elements can have other classes than the declared ones.
-      if (value == null || !Json.needsDeclaredType(value, type)) throw e;
-      return json.write(value, Object.class);
+      return new Content(new RoundTrip(json).write(value, type, "value"), "application/json");
+    } catch (IOException | RuntimeException | StackOverflowError | LinkageError e) {
+      throw new IllegalArgumentException(what + " cannot be encoded: " + Objects.requireNonNullElse(e.getMessage(), e), e);
     }
   }
 
@@ -44,11 +42,24 @@ record Content(ByteString bytes, String type) {
       return bytes.toStringUtf8();
     }
     try {
-      return bytes.isEmpty() ? null : json.read(bytes, wanted);
+      return bytes.isEmpty() ? null : read(json, wanted);
     } catch (IOException | RuntimeException e) {
       String problem = what + " is no " + wanted.getTypeName() + ": ";
       String syntax = syntaxError();
       throw syntax != null ? new IllegalArgumentException(problem + syntax) : new IllegalArgumentException(problem + e.getMessage(), e);
+    }
+  }
+
+  /** A mapper can omit a default or write a second name. JSON that it writes again, in any order, has lost nothing. */
+  private @Nullable Object read(Json json, Type wanted) throws IOException {
+    try {
+      return json.read(bytes, wanted, true);
+    } catch (IOException | RuntimeException e) {
+      Object value = json.read(bytes, wanted, false);
+      byte[][] both = {bytes.toByteArray(), json.write(value, wanted)};
+      for (byte[] one : both) Arrays.sort(one);
+      if (Arrays.equals(both[0], both[1])) return value;
+      throw e;
     }
   }
 

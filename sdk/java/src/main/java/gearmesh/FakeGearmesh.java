@@ -5,8 +5,6 @@ import gearmesh.v1.ApplySchedulesRequest;
 import gearmesh.v1.ApplySchedulesResponse;
 import gearmesh.v1.Assignment;
 import gearmesh.v1.Blob;
-import gearmesh.v1.DeclareQueueDefaultsRequest;
-import gearmesh.v1.DeclareQueueDefaultsResponse;
 import gearmesh.v1.Disposition;
 import gearmesh.v1.GroupServiceGrpc;
 import gearmesh.v1.JobError;
@@ -46,7 +44,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Tests submissions and handlers without a cluster. It accepts and records every job, and runs none: workers of its client stay
- * idle, declared defaults and schedules have no effect, and other calls fail with UNIMPLEMENTED. Values are encoded and decoded as with a cluster.
+ * idle, schedules have no effect, and other calls fail with UNIMPLEMENTED. Values are encoded and decoded as with a cluster.
  */
 public final class FakeGearmesh implements AutoCloseable {
   /**
@@ -100,7 +98,7 @@ public final class FakeGearmesh implements AutoCloseable {
     return specs.stream().filter(spec -> spec.getFunction().equals(type.name())).toList();
   }
 
-  /** Runs the first attempt of a job on this thread. The job has the key and the metadata of the type's options. */
+  /** Runs the first attempt of a job on this thread. The job has the key and the metadata of the type's options. Throws INVALID_RESULT as a ticket does. */
   public <I extends @Nullable Object, R> Outcome<R> run(JobType<I, R> type, I input, Handler<I, R> handler) {
     JobSpec.Builder spec = new Submitter.Item(client.json, type.job(input)).spec;
     var attempt = new Attempt(Assignment.newBuilder().setJobId(new Ids().next()).setNamespace(client.namespace()).setFunction(type.name())
@@ -171,11 +169,6 @@ public final class FakeGearmesh implements AutoCloseable {
       ((ServerCallStreamObserver<LeaseJobsResponse>) call).setOnCancelHandler(() -> {});
       CompletableFuture.delayedExecutor(Times.millis(request.getWait()), TimeUnit.MILLISECONDS, Runnable::run)
           .execute(() -> answer(call, LeaseJobsResponse.getDefaultInstance()));
-    }
-
-    @Override
-    public void declareQueueDefaults(DeclareQueueDefaultsRequest request, StreamObserver<DeclareQueueDefaultsResponse> call) {
-      answer(call, DeclareQueueDefaultsResponse.getDefaultInstance());
     }
 
     @Override

@@ -1,16 +1,13 @@
 package gearmesh;
 
 import gearmesh.v1.CancelJobRequest;
-import gearmesh.v1.DeclareQueueDefaultsRequest;
 import gearmesh.v1.Disposition;
 import gearmesh.v1.GetJobRequest;
 import gearmesh.v1.Job;
 import gearmesh.v1.JobServiceGrpc;
-import gearmesh.v1.QueueServiceGrpc;
 import gearmesh.v1.SubmitResult;
 import io.grpc.Channel;
 import io.grpc.ChannelCredentials;
-import io.grpc.Status.Code;
 import java.sql.Connection;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -47,7 +44,7 @@ public final class Gearmesh implements AutoCloseable {
     this.outboxTable = builder.outboxTable;
     this.timeoutMs = builder.timeoutMs;
     this.submitter = new Submitter(nodes, timeoutMs);
-    this.background = new Background(submitter, timeoutMs);
+    this.background = new Background(submitter, nodes, timeoutMs);
   }
 
   /** Returns a client with the settings of the variables GEARMESH_*. It connects at its first call. */
@@ -72,9 +69,10 @@ public final class Gearmesh implements AutoCloseable {
 
   /**
    * Submits a job without waiting. The future completes when the job is on disk, or with the exception of {@link #submit}. Such jobs are
-   * sent in their order, by a thread of the client. Cancelling the future withdraws only a job that has not been sent.
+   * sent in their order, by a thread of the client. Cancelling the future withdraws only a job that has not been sent. While 16 MiB
+   * of jobs are unfinished, the call waits for room, at most for the timeout.
    *
-   * @throws IllegalArgumentException if the input cannot be encoded
+   * @throws IllegalArgumentException if the input cannot be encoded, or would change
    */
   public <I extends @Nullable Object, R extends @Nullable Object> CompletableFuture<Ticket<R>> submitAsync(JobType<I, R> type, I input) {
     var item = new Submitter.Item(json, type.job(input));
@@ -113,7 +111,7 @@ public final class Gearmesh implements AutoCloseable {
    * Inserts a job into the outbox in PostgreSQL, without a call to the cluster. If the transaction commits, the relay submits the job in
    * its own namespace, and chooses the id.
    *
-   * @throws IllegalArgumentException if the connection has auto-commit, or Spring has ended its transaction
+   * @throws IllegalArgumentException if the connection has auto-commit, or belongs to Spring outside an open transaction
    * @throws GearmeshException with the reason DATABASE if the insertion fails. After any other reason, the transaction remains usable
    */
   public void submitInTransaction(Connection connection, Submission<?> job) {
@@ -151,27 +149,6 @@ public final class Gearmesh implements AutoCloseable {
     call().run(channel -> JobServiceGrpc.newBlockingStub(channel).cancelJob(request));
   }
 
-  /**
-   * Stores the retries, the run timeout and the retention of types as the defaults of their functions. They then also apply to jobs
-   * that are submitted by name, from any language. Call it at each deployment: it replaces the previous declaration. Defaults that an
-   * operator has set stay in force, and cause a warning. Needs the role operator and feature level 10.
-   */
-  public void declareDefaults(JobType<?, ?>... types) {
-    for (JobType<?, ?> type : types) {
-      var request = DeclareQueueDefaultsRequest.newBuilder().setNamespace(namespace()).setFunction(type.name())
-          .setDefaults(Policy.of(type).defaults).build();
-      try {
-        var overridden = call().run(channel -> QueueServiceGrpc.newBlockingStub(channel).declareQueueDefaults(request)).getOverriddenList();
-        if (overridden.isEmpty()) continue;
-        Nodes.LOG.warn("{}: defaults that were set by hand override {} of its type: remove them with \"gearmesh queues defaults {} --reset\"",
-            type.name(), String.join(", ", overridden), type.name());
-      } catch (GearmeshException e) {
-        if (e.code != Code.UNIMPLEMENTED) throw e;
-        throw new GearmeshException(Code.FAILED_PRECONDITION, "WRONG_STATE", "declareDefaults needs feature level 10: upgrade the cluster", e);
-      }
-    }
-  }
-
   /** Begins a worker that runs at most this many handlers at a time. */
   public Worker.Builder worker(int concurrency) {
     return new Worker.Builder(this, concurrency);
@@ -187,14 +164,13 @@ public final class Gearmesh implements AutoCloseable {
     return nodes.namespace;
   }
 
-  /** Closes the workers of this client, which lets their jobs finish. Then waits for {@link #submitAsync}, and closes the connections. */
+  /** Closes the workers of this client, which lets their jobs finish. Then waits for {@link #submitAsync} and the actions of its futures. */
   @Override
   public void close() {
     List<Worker> all = workers();
     all.forEach(Worker::stopLeasing);
     all.forEach(Worker::close);
-    background.flush();
-    nodes.close();
+    background.close();
   }
 
   List<Worker> workers() {
@@ -236,13 +212,13 @@ public final class Gearmesh implements AutoCloseable {
 
     private Builder() {}
 
-    /** Sets the nodes, as host:port. No variable GEARMESH_* is then read, because its credentials may belong to another cluster. */
+    /** Sets the nodes, as host:port. The variables for tokens and TLS are then not read, because they may belong to another cluster. */
     public Builder endpoints(String... addresses) {
       endpoints = List.of(addresses);
       return this;
     }
 
-    /** Sets the namespace of all jobs. */
+    /** Sets the namespace of all jobs. Default: GEARMESH_NAMESPACE, or else "default". */
     public Builder namespace(String name) {
       namespace = name;
       return this;

@@ -42,7 +42,7 @@ public class GearmeshException extends RuntimeException {
 
   private GearmeshException(Status.Code code, @Nullable ErrorInfo info, long retryMs, String reason, String text,
       @Nullable Throwable cause, Outcome outcome, @Nullable String jobId) {
-    super(reason + ": " + text + (outcome == Outcome.UNKNOWN ? " (outcome unknown" : " (not applied")
+    super(reason + ": " + text + (reason.equals("INVALID_RESULT") ? " (applied" : outcome == Outcome.UNKNOWN ? " (outcome unknown" : " (not applied")
         + (jobId == null ? ")" : ", job " + jobId + ")"), cause);
     this.code = code;
     this.info = info;

@@ -8,21 +8,18 @@ import com.fasterxml.jackson.core.JsonParser;
 import com.fasterxml.jackson.core.StreamReadConstraints;
 import com.fasterxml.jackson.core.util.JsonGeneratorDelegate;
 import com.fasterxml.jackson.databind.BeanDescription;
-import com.fasterxml.jackson.databind.BeanProperty;
 import com.fasterxml.jackson.databind.DeserializationConfig;
 import com.fasterxml.jackson.databind.DeserializationContext;
 import com.fasterxml.jackson.databind.DeserializationFeature;
 import com.fasterxml.jackson.databind.JsonDeserializer;
-import com.fasterxml.jackson.databind.JsonMappingException;
-import com.fasterxml.jackson.databind.JsonSerializer;
 import com.fasterxml.jackson.databind.Module;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.ObjectWriter;
 import com.fasterxml.jackson.databind.SerializationFeature;
-import com.fasterxml.jackson.databind.SerializerProvider;
 import com.fasterxml.jackson.databind.cfg.CoercionAction;
 import com.fasterxml.jackson.databind.cfg.CoercionInputShape;
 import com.fasterxml.jackson.databind.deser.BeanDeserializerModifier;
+import com.fasterxml.jackson.databind.deser.DeserializationProblemHandler;
 import com.fasterxml.jackson.databind.deser.std.DelegatingDeserializer;
 import com.fasterxml.jackson.databind.exc.InvalidDefinitionException;
 import com.fasterxml.jackson.databind.exc.MismatchedInputException;
@@ -30,7 +27,6 @@ import com.fasterxml.jackson.databind.json.JsonMapper;
 import com.fasterxml.jackson.databind.module.SimpleModule;
 import com.fasterxml.jackson.datatype.jdk8.Jdk8Module;
 import com.fasterxml.jackson.datatype.jsr310.JavaTimeModule;
-import com.fasterxml.jackson.datatype.jsr310.ser.ZonedDateTimeSerializer;
 import com.google.protobuf.ByteString;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
@@ -42,7 +38,6 @@ import java.time.OffsetDateTime;
 import java.time.ZonedDateTime;
 import java.util.List;
 import java.util.Set;
-import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -53,6 +48,13 @@ import org.jspecify.annotations.Nullable;
  *     application
  */
 record Jackson2(ObjectMapper mapper, ObjectMapper reader, @Nullable ObjectMapper fallback) implements Json {
+  private static final DeserializationProblemHandler SPELLING = new DeserializationProblemHandler() {
+    @Override
+    public boolean handleUnknownProperty(DeserializationContext context, JsonParser parser, @Nullable JsonDeserializer<?> of, Object bean, String name) {
+      return of != null && Json.checkSpelling(name, of.getKnownPropertyNames());
+    }
+  };
+
   Jackson2(ObjectMapper mapper) {
     this(mapper, mapper, null);
   }
@@ -64,13 +66,11 @@ record Jackson2(ObjectMapper mapper, ObjectMapper reader, @Nullable ObjectMapper
 
   private static ObjectMapper portable(Names.Use use) {
     var factory = JsonFactory.builder().streamReadConstraints(StreamReadConstraints.builder().maxStringLength(Integer.MAX_VALUE).build()).build();
-    var times = new SimpleModule().setDeserializerModifier(new TimesAsText()).addSerializer(ZonedDateTime.class, new WarningOfLostZone());
+    var times = new SimpleModule().setDeserializerModifier(new TimesAsText());
     var mapper = JsonMapper.builder(factory).addModules(new JavaTimeModule(), new Jdk8Module(), times)
         .addModules(use == Names.Use.READ_WITHOUT_CONSTRUCTORS ? List.of() : kotlinModule())
         .disable(SerializationFeature.WRITE_DATES_AS_TIMESTAMPS, SerializationFeature.WRITE_DURATIONS_AS_TIMESTAMPS)
-        .disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES, DeserializationFeature.ACCEPT_FLOAT_AS_INT,
-            DeserializationFeature.ADJUST_DATES_TO_CONTEXT_TIME_ZONE)
-        .enable(DeserializationFeature.FAIL_ON_NUMBERS_FOR_ENUMS)
+        .disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES).enable(DeserializationFeature.FAIL_ON_NUMBERS_FOR_ENUMS)
         .withCoercionConfigDefaults(rules -> rules.setCoercion(CoercionInputShape.EmptyString, CoercionAction.Fail))
         .withConfigOverride(BigDecimal.class, type -> type.setFormat(JsonFormat.Value.forShape(JsonFormat.Shape.STRING)))
         .build();
@@ -105,13 +105,13 @@ record Jackson2(ObjectMapper mapper, ObjectMapper reader, @Nullable ObjectMapper
   }
 
   @Override
-  public @Nullable Object read(ByteString json, Type type) throws IOException {
-    if (fallback == null) return mapper.readValue(json.newInput(), mapper.constructType(type));
+  public @Nullable Object read(ByteString json, Type type, boolean isForeign) throws IOException {
     try {
-      return readOne(reader, json, type);
+      return readOne(reader, json, type, isForeign);
     } catch (MismatchedInputException | InvalidDefinitionException e) {
+      if (fallback == null) throw e;
       try {
-        return readOne(fallback, json, type);
+        return readOne(fallback, json, type, isForeign);
       } catch (IOException again) {
         if (!String.valueOf(e.getMessage()).contains("Creator")) throw e;
         if (String.valueOf(e.getMessage()).contains("abstract types")) throw new IOException("a type with subtypes needs @JsonTypeInfo. " + e.getMessage(), e);
@@ -122,31 +122,14 @@ record Jackson2(ObjectMapper mapper, ObjectMapper reader, @Nullable ObjectMapper
   }
 
   /** FAIL_ON_TRAILING_TOKENS would also apply to a deserializer that reads a part with the mapper, as that of a value class does. */
-  private static @Nullable Object readOne(ObjectMapper mapper, ByteString json, Type type) throws IOException {
-    try (JsonParser parser = mapper.createParser(json.newInput())) {
-      Object value = mapper.readValue(parser, mapper.constructType(type));
+  private static @Nullable Object readOne(ObjectMapper mapper, ByteString json, Type type, boolean isForeign) throws IOException {
+    var reader = mapper.readerFor(mapper.constructType(type))
+        .without(DeserializationFeature.ACCEPT_FLOAT_AS_INT, DeserializationFeature.ADJUST_DATES_TO_CONTEXT_TIME_ZONE);
+    if (isForeign) reader = reader.with(DeserializationFeature.FAIL_ON_NULL_FOR_PRIMITIVES).withHandler(SPELLING);
+    try (JsonParser parser = reader.createParser(json.newInput())) {
+      Object value = reader.readValue(parser);
       if (parser.nextToken() != null) throw new IOException("text follows the value");
       return value;
-    }
-  }
-
-  /** RFC 3339 has only an offset, and other languages reject a zone behind it. A field with its own format gets another serializer. */
-  @SuppressWarnings("serial")
-  static final class WarningOfLostZone extends ZonedDateTimeSerializer {
-    final AtomicBoolean hasWarned = new AtomicBoolean();
-
-    @Override
-    public JsonSerializer<?> createContextual(SerializerProvider provider, @Nullable BeanProperty field) throws JsonMappingException {
-      return field == null || field.getAnnotation(JsonFormat.class) == null ? this : super.createContextual(provider, field);
-    }
-
-    @Override
-    public void serialize(ZonedDateTime time, JsonGenerator generator, SerializerProvider provider) throws IOException {
-      if (!time.getZone().getRules().isFixedOffset() && !hasWarned.getAndSet(true)) {
-        Nodes.LOG.warn("a ZonedDateTime is sent with its offset instead of the zone {}. If only Java reads it, keep the zone with "
-            + "@JsonFormat(with = JsonFormat.Feature.WRITE_DATES_WITH_ZONE_ID) on its field", time.getZone());
-      }
-      super.serialize(time, generator, provider);
     }
   }
 

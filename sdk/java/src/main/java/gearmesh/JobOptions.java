@@ -8,25 +8,27 @@ import gearmesh.v1.Unique;
 import gearmesh.v1.UniqueScope;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.List;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 
 /** Options of a job. Immutable: each method returns a copy, in which its option overrides an earlier one. */
 @CheckReturnValue
 public final class JobOptions {
-  final Consumer<JobSpec.Builder> change;
+  final List<Consumer<JobSpec.Builder>> changes;
 
   /** Creates the defaults: a job starts at once, and has 36 attempts in about a day. */
   public JobOptions() {
-    this(spec -> {});
+    this(List.of(), List.of());
   }
 
-  private JobOptions(Consumer<JobSpec.Builder> change) {
-    this.change = change;
+  JobOptions(List<Consumer<JobSpec.Builder>> earlier, List<Consumer<JobSpec.Builder>> later) {
+    this.changes = Stream.concat(earlier.stream(), later.stream()).toList();
   }
 
   /** Sets any other field of the request, such as a group or conditions. */
   public JobOptions and(Consumer<JobSpec.Builder> more) {
-    return new JobOptions(change.andThen(more));
+    return new JobOptions(changes, List.of(more));
   }
 
   /** Sets the id, a ULID: for example {@link GearmeshException#jobId}, to repeat a submission within 5 minutes. */

@@ -49,7 +49,7 @@ public final class JobType<I extends @Nullable Object, R extends @Nullable Objec
 
   /** Returns a copy whose jobs have these options. They override earlier ones. */
   public JobType<I, R> with(JobOptions more) {
-    return new JobType<>(name, input, result, options.and(more.change));
+    return new JobType<>(name, input, result, new JobOptions(options.changes, more.changes));
   }
 
   /** Returns a job for {@link Gearmesh#submitAll}. */
@@ -74,6 +74,10 @@ public final class JobType<I extends @Nullable Object, R extends @Nullable Objec
 
   @SuppressWarnings("unchecked")
   @Nullable R decodeResult(Json json, Content content) {
+    if (content.type().equals(Content.INVALID_RESULT) && !result.equals(Void.class)) {
+      String text = "the job has succeeded, but its result cannot be delivered: " + content.bytes().toStringUtf8();
+      throw new GearmeshException(io.grpc.Status.Code.FAILED_PRECONDITION, "INVALID_RESULT", text, null).with(true, null);
+    }
     return (R) content.as(json, result, "the result of " + name);
   }
 }

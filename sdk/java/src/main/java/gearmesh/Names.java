@@ -166,7 +166,7 @@ final class Names extends AnnotationIntrospectorPair {
             .noneMatch(one -> one.isAnnotationPresent(JsonCreator.class) || one.isAnnotationPresent(JsonValue.class));
   }
 
-  private static <T> Stream<T> inherited(Class<?> type, Function<Class<?>, T[]> members) {
+  static <T> Stream<T> inherited(Class<?> type, Function<Class<?>, T[]> members) {
     return Stream.<Class<?>>iterate(type, Objects::nonNull, Class::getSuperclass).flatMap(one -> Arrays.stream(members.apply(one)));
   }
 }

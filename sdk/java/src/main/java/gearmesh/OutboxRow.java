@@ -74,9 +74,9 @@ final class OutboxRow {
         throw new IllegalArgumentException("connection: expected that of an open transaction, but it has auto-commit, so no rollback would "
             + "remove the job. With Spring, pass DataSourceUtils.getConnection(dataSource) in a @Transactional method");
       }
-      if (SpringTransaction.hasEnded(connection)) {
-        throw new IllegalArgumentException("connection: expected that of an open transaction, but Spring has ended it. In a "
-            + "@TransactionalEventListener, use the phase BEFORE_COMMIT");
+      if (SpringTransaction.isNotOpen(connection)) {
+        throw new IllegalArgumentException("connection: expected that of an open transaction, but Spring has ended it or has begun none. Call "
+            + "this before the commit, as in the phase BEFORE_COMMIT, or in a method with @Transactional(propagation = REQUIRES_NEW)");
       }
       try (PreparedStatement insert = connection.prepareStatement("INSERT INTO " + table
           + " (function, key, payload, payload_bytes, options) VALUES (?, nullif(?, ''), CAST(? AS json), ?, CAST(? AS jsonb))")) {

@@ -6,8 +6,7 @@ import gearmesh.v1.Assignment;
 import gearmesh.v1.Attempts;
 import gearmesh.v1.JobSpec;
 import gearmesh.v1.Priority;
-import gearmesh.v1.QueueDefaults;
-import gearmesh.v1.RetryPolicy;
+import gearmesh.v1.WorkerPolicy;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -19,49 +18,37 @@ final class Policy {
   private static final List<String> STORED = List.of("attempts", "initial backoff", "max backoff", "multiplier", "jitter", "runTimeout", "retention");
   private static final String LACKS = "{}: job {} was submitted without these options of its type: {}. {}";
 
-  /** The options that the cluster can store. */
-  final QueueDefaults defaults;
+  final boolean isAtMostOnce;
+  /** The options with which a node fills the gaps of a job. */
+  final WorkerPolicy options;
   /** The bits of STORED that the type sets. */
-  private final int bits;
+  final int bits;
   private final boolean hasPriority;
   private final boolean hasUniqueKey;
   private final AtomicBoolean hasWarnedOfStored = new AtomicBoolean();
   private final AtomicBoolean hasWarnedOfOwn = new AtomicBoolean();
 
-  private Policy(JobSpec.Builder spec) {
-    RetryPolicy retry = spec.getRetry();
-    var stored = QueueDefaults.newBuilder();
-    if (retry.getMaxAttempts() == Attempts.ATTEMPTS_AT_MOST_ONCE_VALUE) stored.setAtMostOnce(true);
-    else if (retry.getMaxAttempts() != 0) stored.setMaxAttempts(retry.getMaxAttempts());
-    if (Times.millis(retry.getInitialBackoff()) != 0) stored.setInitialBackoff(retry.getInitialBackoff());
-    if (Times.millis(retry.getMaxBackoff()) != 0) stored.setMaxBackoff(retry.getMaxBackoff());
-    if (retry.getMultiplier() != 0) stored.setMultiplier(retry.getMultiplier());
-    if (retry.hasJitter()) stored.setJitter(retry.getJitter());
-    if (Times.millis(spec.getRunTimeout()) != 0) stored.setRunTimeout(spec.getRunTimeout());
-    if (spec.hasResultRetention()) stored.setRetention(spec.getResultRetention()).setFailedRetention(spec.getResultRetention());
-    defaults = stored.build();
-    boolean[] isSet = {stored.hasMaxAttempts(), stored.hasInitialBackoff(), stored.hasMaxBackoff(), stored.hasMultiplier(),
-        stored.hasJitter(), stored.hasRunTimeout(), stored.hasRetention()};
+  Policy(JobType<?, ?> type) {
+    var spec = JobSpec.newBuilder().setFunction(type.name());
+    for (var change : type.options.changes) {
+      try {
+        change.accept(spec);
+      } catch (RuntimeException e) {
+        LOG.debug("{}: a function in JobOptions.and needs something that only a submitter has", type.name(), e);
+      }
+    }
+    var retry = spec.getRetryBuilder().clearFallbacks().clearRepeatable();
+    isAtMostOnce = retry.getMaxAttempts() == Attempts.ATTEMPTS_AT_MOST_ONCE_VALUE;
+    if (isAtMostOnce) retry.clearMaxAttempts();
+    var policy = WorkerPolicy.newBuilder().setFunction(type.name()).setRetry(retry);
+    if (Times.millis(spec.getRunTimeout()) != 0) policy.setRunTimeout(spec.getRunTimeout());
+    if (spec.hasResultRetention()) policy.setResultRetention(spec.getResultRetention());
+    options = policy.build();
+    boolean[] isSet = {retry.getMaxAttempts() != 0, retry.hasInitialBackoff(), retry.hasMaxBackoff(), retry.getMultiplier() != 0,
+        retry.hasJitter(), policy.hasRunTimeout(), policy.hasResultRetention()};
     bits = IntStream.range(0, isSet.length).map(bit -> isSet[bit] ? 1 << bit : 0).sum();
     hasPriority = spec.getPriority() == Priority.PRIORITY_HIGH || spec.getPriority() == Priority.PRIORITY_LOW;
     hasUniqueKey = !spec.getUniqueKey().isEmpty();
-  }
-
-  static Policy of(JobType<?, ?> type) {
-    var spec = JobSpec.newBuilder().setFunction(type.name());
-    type.options.change.accept(spec);
-    return new Policy(spec);
-  }
-
-  /** Tolerates a function in {@link JobOptions#and} that needs something which only a submitter has. */
-  static Policy ofHandled(JobType<?, ?> type) {
-    var spec = JobSpec.newBuilder().setFunction(type.name());
-    try {
-      type.options.change.accept(spec);
-    } catch (RuntimeException e) {
-      LOG.warn("{}: an option has failed, so the worker does not know the later ones, such as atMostOnce: {}", type.name(), e.toString());
-    }
-    return new Policy(spec);
   }
 
   /** Throws if the job must not start again. Warns at most once of stored options, and once of those of each submission. */
@@ -69,7 +56,7 @@ final class Policy {
     int unset = job.getUnsetOptions() & bits;
     if (unset != 0 && !hasWarnedOfStored.getAndSet(true)) {
       var names = IntStream.range(0, STORED.size()).filter(bit -> (unset >> bit & 1) != 0).mapToObj(STORED::get).toList();
-      LOG.warn(LACKS, job.getFunction(), job.getJobId(), String.join(", ", names), "Store them for all submitters with gearmesh.declareDefaults(type)");
+      LOG.warn(LACKS, job.getFunction(), job.getJobId(), String.join(", ", names), "Upgrade the cluster to feature level 11, and then restart this worker");
     }
     boolean lacksPriority = hasPriority && job.getPriority() == Priority.PRIORITY_NORMAL;
     boolean lacksUniqueKey = hasUniqueKey && job.getUniqueKey().isEmpty();
@@ -79,7 +66,7 @@ final class Policy {
       if (lacksUniqueKey) names.add("unique key");
       LOG.warn(LACKS, job.getFunction(), job.getJobId(), String.join(", ", names), "Pass them in each submission by name");
     }
-    if (defaults.getAtMostOnce() && job.hasMayRepeat() && !job.getMayRepeat()) {
+    if (isAtMostOnce && job.getAttempt() > 1) {
       throw JobFailure.permanent("INTERRUPTED", "the handler must not start twice, and an earlier attempt has begun: check its effects before a retry");
     }
   }

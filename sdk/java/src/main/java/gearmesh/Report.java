@@ -106,6 +106,12 @@ final class Report {
       needsUpload = true;
       return true;
     }
+    if (ending instanceof Ending.Complete complete && !complete.result().type().equals(Content.INVALID_RESULT)) {
+      ending = new Ending.Complete(Content.invalidResult("the cluster has rejected the result: " + error.text));
+      needsUpload = false;
+      blob = null;
+      return true;
+    }
     String message = "the outcome was rejected: " + error.getMessage();
     LOG.warn("job {}: {}", attempt.job.getJobId(), message);
     Ending.Fail failure = Ending.fail(error.reason(), message, ending instanceof Ending.Fail fail && fail.retryable());

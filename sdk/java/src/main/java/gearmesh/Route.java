@@ -7,7 +7,7 @@ import org.jspecify.annotations.Nullable;
 
 /** A handler with its types. */
 record Route<I extends @Nullable Object, R extends @Nullable Object>(JobType<I, R> type, Handler<I, R> handler) {
-  /** Decodes the input, calls the handler and encodes its result. A retry would not mend a wrong type, so that fails the job. */
+  /** Decodes the input, calls the handler and encodes its result. No retry would mend a wrong input, and none must repeat finished work. */
   Ending run(Json json, Content payload, JobContext job) throws Exception {
     I input;
     try {
@@ -22,7 +22,7 @@ record Route<I extends @Nullable Object, R extends @Nullable Object>(JobType<I, 
     try {
       return new Ending.Complete(Content.of(json, type.result, result, "the result of " + type.name()));
     } catch (IllegalArgumentException e) {
-      throw JobFailure.permanent("INVALID_RESULT", String.valueOf(e.getMessage()), e.getCause());
+      return new Ending.Complete(Content.invalidResult(String.valueOf(e.getMessage())));
     }
   }
 

@@ -20,7 +20,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
 import java.util.regex.Pattern;
@@ -33,7 +32,6 @@ final class Settings {
   /** With a name of several nodes, a new connection then does not always lead to the same node. */
   private static final Map<String, ?> SHUFFLED =
       Map.of("loadBalancingConfig", List.of(Map.of("pick_first", Map.of("shuffleAddressList", true))));
-  private static final AtomicBoolean HAS_WARNED = new AtomicBoolean();
 
   final List<String> endpoints;
   final String namespace;
@@ -49,12 +47,8 @@ final class Settings {
     this.isExplicit = endpoints != null;
     this.endpoints = endpoints != null ? checked("endpoints", endpoints)
         : checked("GEARMESH_ENDPOINT", Arrays.asList(variable("GEARMESH_ENDPOINT", "127.0.0.1:7730").split(",")));
+    if (namespace != null && namespace.isBlank()) throw new IllegalArgumentException("namespace: expected a name that is not empty");
     this.namespace = namespace != null ? namespace : variable("GEARMESH_NAMESPACE", "default");
-    String ignored = isExplicit && namespace == null ? environment.getOrDefault("GEARMESH_NAMESPACE", "") : "";
-    if (!ignored.isBlank() && !ignored.equals("default") && !HAS_WARNED.getAndSet(true)) {
-      Nodes.LOG.warn("GEARMESH_NAMESPACE={} is ignored because the code sets endpoints, so the namespace is \"default\": "
-          + "set namespace too, or replace endpoints by GEARMESH_ENDPOINT", ignored);
-    }
     this.credentials = tls != null ? () -> tls : tlsOfEnvironment();
     // Nodes prefer a token to a certificate, so a token from the environment would override a certificate from the code.
     boolean hasCertificate = tls instanceof TlsChannelCredentials given && (given.getPrivateKey() != null || given.getKeyManagers() != null);
@@ -80,7 +74,7 @@ final class Settings {
   }
 
   private String variable(String name, String fallback) {
-    String value = isExplicit && name.startsWith("GEARMESH_") ? "" : environment.getOrDefault(name, "");
+    String value = isExplicit && name.startsWith("GEARMESH_") && !name.equals("GEARMESH_NAMESPACE") ? "" : environment.getOrDefault(name, "");
     return value.isBlank() ? fallback : value;
   }
 

@@ -36,7 +36,7 @@ final class Submitter {
     Item(Json json, Submission<?> job) {
       Content content = Content.of(json, job.type.input, job.input, "the input of " + job.type.name());
       spec = JobSpec.newBuilder().setFunction(job.type.name()).setPayload(content.bytes()).setContentType(content.type());
-      job.type.options.change.accept(spec);
+      for (var change : job.type.options.changes) change.accept(spec);
       retryForADay(spec.getRetryBuilder());
       payload = spec.getPayload();
       hasOwnId = !spec.getId().isEmpty();

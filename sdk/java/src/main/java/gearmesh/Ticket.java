@@ -48,7 +48,8 @@ public final class Ticket<R extends @Nullable Object> {
    * Waits for the end of the job, and returns its result. That is null for {@code Void}, and if the handler has returned null.
    *
    * @throws JobFailedException if the job has ended without a result
-   * @throws GearmeshException with an unknown outcome, for example DEADLINE_EXCEEDED after the timeout. The job continues
+   * @throws GearmeshException with an unknown outcome, for example DEADLINE_EXCEEDED after the timeout. The job continues. With
+   *     INVALID_RESULT, the job has succeeded, but its worker could not send the result
    * @throws IllegalArgumentException if the result has another type
    */
   public @Nullable R result(Duration timeout) {

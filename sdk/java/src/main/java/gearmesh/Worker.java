@@ -38,8 +38,8 @@ public class Worker implements AutoCloseable {
   private static final long PATIENCE_MS = 3_000;
   /** Time after which a job that the executor has not begun returns to its queue, and a stopped handler counts as stuck. */
   private static final long OVERDUE_MS = 10_000;
-  /** Time after the latest interruption of a job's handlers from which it gets the last slot, because its next attempt may succeed. */
-  private static final long HANGING_MS = 600_000;
+  /** Snooze of a job whose hanging handlers hold all slots but the last. */
+  private static final long HANGING_MS = 60_000;
   /** Pause of the leasing that a draining worker renews in each round of its supervision. */
   private static final long REST_MS = 250;
   /** Time for each of the last two steps of {@link #close}: the end of interrupted handlers, and the answers to their outcomes. */
@@ -68,13 +68,14 @@ public class Worker implements AutoCloseable {
   Worker(Builder builder) {
     client = builder.client;
     routes = Map.copyOf(builder.routes);
-    routes.forEach((name, route) -> policies.put(name, Policy.ofHandled(route.type())));
-    var once = policies.entrySet().stream().filter(one -> one.getValue().defaults.getAtMostOnce()).map(Map.Entry::getKey).toList();
+    routes.forEach((name, route) -> policies.put(name, new Policy(route.type())));
+    var once = policies.entrySet().stream().filter(one -> one.getValue().isAtMostOnce).map(Map.Entry::getKey).toList();
+    var options = policies.values().stream().filter(one -> one.bits != 0).map(one -> one.options).toList();
     closeMs = builder.closeMs;
     concurrency = builder.concurrency;
     executor = builder.executor != null ? builder.executor : threads;
     slots = new Slots(builder.concurrency, LeaseJobsRequest.newBuilder().setNamespace(client.namespace()).setWorkerName(builder.name)
-        .addAllFunctions(routes.keySet()).addAllAtMostOnce(once).setLeaseDuration(Times.proto(Attempt.LEASE_MS)));
+        .addAllFunctions(routes.keySet()).addAllAtMostOnce(once).addAllPolicies(options).setLeaseDuration(Times.proto(Attempt.LEASE_MS)));
     outcomes = new Outcomes(client.nodes, slots, threads, this::receiveNext);
     interceptors = List.copyOf(builder.interceptors);
   }
@@ -203,7 +204,7 @@ public class Worker implements AutoCloseable {
     for (Attempt attempt : slots.fill(jobs)) {
       String id = attempt.job.getJobId();
       boolean hangs = !overdue.isEmpty() && overdue.stream().anyMatch(other -> other.job.getJobId().equals(id));
-      Ending refusal = hangs ? refusal(attempt, slots.busy(), concurrency, Times.now()) : null;
+      Ending refusal = hangs ? refusal(attempt, slots.busy(), concurrency) : null;
       if (slots.isClosing() || isResting()) {
         withdraw(attempt, Ending.NOT_STARTED);
       } else if (refusal != null) {
@@ -222,14 +223,12 @@ public class Worker implements AutoCloseable {
   }
 
   /** Keeps the last slot from a job whose earlier handlers hold all others. Returns a snooze, or null if the job may start. */
-  static @Nullable Ending refusal(Attempt next, Collection<Attempt> busy, int concurrency, long now) {
+  static @Nullable Ending refusal(Attempt next, Collection<Attempt> busy, int concurrency) {
     // The job can arrive again before this worker has noticed the end of its latest lease.
-    var own = busy.stream().filter(other -> other != next && other.job.getJobId().equals(next.job.getJobId()))
-        .mapToLong(other -> Math.max(0, other.overdueMs(now))).summaryStatistics();
-    if (own.getCount() < Math.max(2, concurrency - 1) || own.getMin() >= HANGING_MS) return null;
+    long own = busy.stream().filter(other -> other != next && other.job.getJobId().equals(next.job.getJobId())).count();
+    if (own < Math.max(2, concurrency - 1)) return null;
     // `jobs explain` recognises this text.
-    return new Ending.Snooze(Math.min(30_000, Math.max(1_000, own.getMin() / 2)),
-        "the handlers of " + own.getCount() + " earlier attempts still run on this worker, so it starts no further one");
+    return new Ending.Snooze(HANGING_MS, "the handlers of " + own + " earlier attempts still run on this worker, so it starts no further one");
   }
 
   /** Stops the handlers whose leases have ended, and returns the jobs that the executor does not begin. It never waits. */

@@ -4,16 +4,18 @@ import static org.junit.jupiter.api.Assertions.*;
 
 import com.fasterxml.jackson.annotation.*;
 import com.fasterxml.jackson.core.type.TypeReference;
+import com.fasterxml.jackson.databind.DeserializationFeature;
+import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
-import com.fasterxml.jackson.databind.module.SimpleModule;
+import com.fasterxml.jackson.databind.SerializationFeature;
 import com.fasterxml.jackson.datatype.jdk8.Jdk8Module;
+import com.fasterxml.jackson.datatype.jsr310.JavaTimeModule;
 import com.google.protobuf.ByteString;
 import java.lang.reflect.Type;
+import java.time.OffsetDateTime;
+import java.time.ZoneId;
 import java.time.ZonedDateTime;
-import java.util.List;
-import java.util.Map;
-import java.util.Optional;
-import java.util.TreeMap;
+import java.util.*;
 import org.junit.jupiter.api.Test;
 import tools.jackson.databind.json.JsonMapper;
 
@@ -114,7 +116,8 @@ class ClassesTest {
   record Meeting(ZonedDateTime plain, @JsonFormat(with = JsonFormat.Feature.WRITE_DATES_WITH_ZONE_ID) ZonedDateTime zoned) {}
 
   private static final Json JSON = Jackson2.portable();
-  private static final List<Json> ALL = List.of(JSON, new Jackson2(new ObjectMapper().registerModule(new Jdk8Module())), new Jackson3(new JsonMapper()));
+  private static final List<Json> ALL = List.of(JSON,
+      new Jackson2(new ObjectMapper().registerModule(new Jdk8Module()).disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES)), new Jackson3(new JsonMapper()));
 
   private static String write(Json json, Type type, Object value) {
     return Content.of(json, type, value, "it").bytes().toStringUtf8().replace('"', '\'');
@@ -138,14 +141,131 @@ class ClassesTest {
     for (Json json : ALL) values.forEach((type, value) -> assertEquals(value, read(json, type.getType(), write(json, type.getType(), value))));
   }
 
-  @Test
-  void writesAllOfAValueThatDiffersFromItsDeclaredType() {
-    for (Json json : ALL) {
-      assertEquals("{'a':1,'b':2}", write(json, Base.class, new Derived()));
-      assertEquals("[{'a':1,'b':2}]", write(json, new TypeReference<List<Base>>() {}.getType(), List.of(new Derived())));
-      assertEquals("{'a':1}", write(json, new TypeReference<Map<String, String>>() {}.getType(), Map.of("a", 1)));
-      assertEquals("[1]", write(json, new TypeReference<List<String>>() {}.getType(), List.of(1)));
+  static final class Purge {
+    public String table = "users";
+    private boolean dryRun;
+
+    Purge dry() {
+      dryRun = true;
+      return this;
     }
+
+    @Override
+    public boolean equals(Object other) { return other instanceof Purge purge && purge.table.equals(table); }
+
+    @Override
+    public int hashCode() { return table.hashCode(); }
+  }
+
+  record Cents(int amount) {
+    Cents { amount *= 100; }
+  }
+
+  record Purges(List<Purge> list, Set<Purge> set, Map<String, Purge> map, Purge[] array, Optional<Purge> optional, Object any) {}
+
+  @JsonIgnoreProperties("listed")
+  static final class Excluded {
+    public Set<Base> parts = Set.of(new Base(), new Base());
+    public Object any = Map.of(1, List.of(5L, 0.1f, new Card("1"), Thread.State.NEW, new int[] {1}, new Base[] {new Base()}));
+    public StringBuilder text = new StringBuilder("a");
+    @JsonManagedReference public Child child = new Child();
+    @JsonIgnore private int ignored;
+    private transient int cache;
+    private int listed;
+    private int hidden;
+
+    @JsonIgnore public int getHidden() { return hidden; }
+  }
+
+  static final class Child {
+    public int age;
+    @JsonBackReference public Excluded parent;
+  }
+
+  private static void assertRefused(String problem, Json json, Type type, Object value) {
+    String message = assertThrows(IllegalArgumentException.class, () -> write(json, type, value)).getMessage();
+    assertTrue(message.contains(problem), message);
+  }
+
+  @Test
+  void refusesAValueThatWouldChangeAndNamesItsPath() {
+    Purge dry = new Purge().dry();
+    for (Json json : ALL) {
+      assertEquals("{'table':'users'}", write(json, Purge.class, new Purge()));
+      Map.of("list[1]", new Purges(List.of(new Purge(), dry), null, null, null, null, null), "set[0]", new Purges(null, Set.of(dry), null, null, null, null),
+          "map[a]", new Purges(null, null, Map.of("a", dry), null, null, null), "array[0]", new Purges(null, null, null, new Purge[] {dry}, null, null),
+          "optional", new Purges(null, null, null, null, Optional.of(dry), null), "any", new Purges(null, null, null, null, null, dry))
+          .forEach((path, value) -> assertRefused("value." + path + ".dryRun would arrive with another value", json, Purges.class, value));
+      assertRefused("value.amount would", json, Cents.class, new Cents(5));
+      assertRefused("value would arrive as a gearmesh.ClassesTest$Base", json, Base.class, new Derived());
+      assertRefused("value[0] would arrive as", json, new TypeReference<List<Base>>() {}.getType(), List.of(new Derived()));
+      assertRefused("cannot be encoded", json, new TypeReference<List<String>>() {}.getType(), List.of(1));
+    }
+  }
+
+  @Test
+  void acceptsExcludedFieldsAndValuesWithoutEquals() {
+    var value = new Excluded();
+    value.ignored = value.cache = value.listed = value.hidden = 1;
+    value.child.parent = value;
+    value.parts.iterator().next().a = 2;
+    for (Json json : ALL) write(json, Excluded.class, value);
+    write(JSON, JsonNode.class, new ObjectMapper().createObjectNode().put("a", 1L));
+  }
+
+  /** Each seed gives a tree of plain JSON, which must pass, and hides one changing value in it, which must be found. */
+  @Test
+  void findsAChangeAtAnyPlaceOfRandomTrees() {
+    for (int seed = 0; seed < 200; seed++) {
+      Json json = ALL.get(seed % 3);
+      write(json, Object.class, tree(new Random(seed), 4, new Purge()));
+      assertRefused("dryRun", json, Object.class, tree(new Random(seed), 4, new Purge().dry()));
+    }
+  }
+
+  private static Object tree(Random random, int depth, Object leaf) {
+    if (depth == 0) return leaf;
+    var parts = new ArrayList<>(Arrays.asList(random.nextLong(), random.nextDouble(), "t" + random.nextInt(), null, tree(random, depth - 1, leaf)));
+    Collections.shuffle(parts, random);
+    var map = new HashMap<String, Object>();
+    parts.forEach(part -> map.put("k" + map.size(), part));
+    return List.of(parts, map, parts.toArray(), new HashSet<>(parts), new Envelope<>(parts)).get(random.nextInt(5));
+  }
+
+  record Price(String articleName, long priceCents) {}
+
+  static final class Bean {
+    public long priceCents;
+  }
+
+  @Test
+  void rejectsAMissingNumberAndAnotherSpelling() {
+    for (Json json : ALL) {
+      for (String text : List.of("{'price':900}", "{'priceCents':null}", "{'priceCents':1.5}", "{'priceCents':1,'ArticleName':'tea'}")) {
+        assertThrows(IllegalArgumentException.class, () -> read(json, Price.class, text), text);
+      }
+      String message = assertThrows(IllegalArgumentException.class, () -> read(json, Bean.class, "{'price_cents':900}")).getMessage();
+      assertTrue(message.contains("price_cents is named priceCents"), message);
+      assertEquals(new Price(null, 900), read(json, Price.class, "{'priceCents':900}"));
+    }
+    assertEquals(new Price(null, 900), read(JSON, Price.class, "{'priceCents':900,'later':1}"));
+  }
+
+  @JsonInclude(JsonInclude.Include.NON_DEFAULT)
+  record Sparse(long cents, boolean isPaid, Set<String> tags) {}
+
+  record Spot(int xPos) {
+    public int getXPos() { return xPos; }
+  }
+
+  /** Release 0.8.0 has written these texts. */
+  @Test
+  void readsStoredPayloads() {
+    assertEquals(new Sparse(0, true, Set.of("a")), read(JSON, Sparse.class, "{'isPaid':true,'tags':['a']}"));
+    assertEquals(new Sparse(0, true, Set.of("a", "b")), read(JSON, Sparse.class, "{'isPaid':true,'tags':['b','a']}"));
+    assertEquals(new Spot(3), read(JSON, Spot.class, "{'xPos':3,'xpos':3}"));
+    assertEquals(ZonedDateTime.parse("2030-01-02T03:04:05+01:00"), read(JSON, ZonedDateTime.class, "'2030-01-02T03:04:05+01:00'"));
+    assertEquals(new Purge(), read(JSON, Purge.class, "{'table':'users'}"));
   }
 
   @Test
@@ -171,20 +291,21 @@ class ClassesTest {
 
   @Test
   void rejectsAConstructorWhoseParametersAreNoProperties() {
-    var error = assertThrows(IllegalArgumentException.class, () -> read(JSON, Renamed.class, write(JSON, Renamed.class, new Renamed(1, 2))));
+    var error = assertThrows(IllegalArgumentException.class, () -> write(JSON, Renamed.class, new Renamed(1, 2)));
     assertTrue(error.getMessage().contains("one constructor whose parameters are named as the fields"), error.getMessage());
   }
 
   @Test
   void sendsTheZoneOnlyOfAFieldThatAsksForIt() {
     var time = ZonedDateTime.parse("2030-01-02T03:04:05+01:00[Europe/Berlin]");
-    var zones = new Jackson2.WarningOfLostZone();
-    var mapper = new Jackson2(new ObjectMapper().registerModule(new SimpleModule().addSerializer(ZonedDateTime.class, zones)));
-    write(mapper, Meeting.class, new Meeting(time.withFixedOffsetZone(), time));
-    assertFalse(zones.hasWarned.get());
-    write(mapper, Meeting.class, new Meeting(time, time));
-    assertTrue(zones.hasWarned.get());
-    String text = write(JSON, Meeting.class, new Meeting(time, time));
+    assertRefused("value.plain would lose its zone", JSON, Meeting.class, new Meeting(time, time));
+    write(JSON, ZonedDateTime.class, time.withZoneSameInstant(ZoneId.of("Etc/UTC")));
+    var offset = time.toOffsetDateTime();
+    for (Json json : List.of(new Jackson2(new ObjectMapper().registerModule(new JavaTimeModule()).disable(SerializationFeature.WRITE_DATES_AS_TIMESTAMPS)), ALL.get(2))) {
+      assertEquals(offset, read(json, OffsetDateTime.class, write(json, OffsetDateTime.class, offset)));
+      assertRefused("would lose its zone", json, ZonedDateTime.class, time);
+    }
+    String text = write(JSON, Meeting.class, new Meeting(time.withFixedOffsetZone(), time));
     assertEquals("{'plain':'2030-01-02T03:04:05+01:00','zoned':'2030-01-02T03:04:05+01:00[Europe/Berlin]'}", text);
     assertEquals(new Meeting(time.withFixedOffsetZone(), time), read(JSON, Meeting.class, text));
   }
@@ -210,7 +331,6 @@ class ClassesTest {
   void writesTheNamesAndTheOrderOfPlainJackson() {
     assertEquals("{'to':'ada','urgent':true}", write(JSON, Urgent.class, new Urgent()));
     assertEquals("{isDry=true}", reread(TwoGetters.class, "{'isDry':true}"));
-    assertEquals("[{'a':1}]", write(JSON, new TypeReference<List<Meeting>>() {}.getType(), List.of(Map.of("a", 1))));
   }
 
   @Test

@@ -9,10 +9,7 @@ import io.grpc.Status.Code;
 import io.grpc.inprocess.InProcessChannelBuilder;
 import io.opentelemetry.api.trace.Span;
 import io.opentelemetry.sdk.OpenTelemetrySdk;
-import java.io.ByteArrayOutputStream;
 import java.io.IOException;
-import java.io.PrintStream;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -100,21 +97,12 @@ class ClientTest {
   }
 
   @Test
-  void logsAnIgnoredNamespaceOnce() {
-    var logged = new ByteArrayOutputStream();
-    PrintStream before = System.err;
-    System.setErr(new PrintStream(logged, true, StandardCharsets.UTF_8));
-    try {
-      new Settings(Map.of("GEARMESH_NAMESPACE", "read"), null, null, null, null);
-      new Settings(Map.of("GEARMESH_NAMESPACE", "replaced"), List.of("a:1"), "own", null, null);
-      for (int i = 0; i < 2; i++) {
-        assertEquals("default", new Settings(Map.of("GEARMESH_NAMESPACE", "staging"), List.of("a:1"), null, null, null).namespace);
-      }
-    } finally {
-      System.setErr(before);
-    }
-    List<String> lines = logged.toString(StandardCharsets.UTF_8).lines().filter(line -> line.contains("GEARMESH_NAMESPACE")).toList();
-    assertEquals(List.of(true), lines.stream().map(line -> line.contains("=staging is ignored")).toList());
+  void takesTheNamespaceFromTheCodeOrElseFromTheVariable() {
+    var staging = Map.of("GEARMESH_NAMESPACE", "staging");
+    assertEquals("staging", new Settings(staging, List.of("a:1"), null, null, null).namespace);
+    assertEquals("own", new Settings(staging, List.of("a:1"), "own", null, null).namespace);
+    assertEquals("default", new Settings(Map.of(), List.of("a:1"), null, null, null).namespace);
+    assertThrows(IllegalArgumentException.class, () -> new Settings(staging, null, "", null, null));
   }
 
   @Test

@@ -16,6 +16,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
@@ -172,10 +173,31 @@ class ConcurrentSubmissionsTest {
   }
 
   @Test
-  void anActionThatWaitsForAnotherFutureBlocksNoSubmission() throws Exception {
-    CompletableFuture<String> second = client.submitAsync(F, "a").thenApply(first -> client.submitAsync(F, "b").join().id());
+  void actionsThatWaitForOtherFuturesBlockNoSubmissionAndCloseWaitsForThem() {
+    var all = IntStream.range(0, 200).mapToObj(i -> client.submitAsync(F, "a").thenApply(first -> client.submitAsync(F, "b").join().id())).toList();
+    answered = Integer.MAX_VALUE;
+    client.close();
+    for (CompletableFuture<String> second : all) assertEquals("b", second.getNow("open"));
+  }
+
+  @Test
+  void anActionCanCloseTheClient() throws Exception {
+    var closed = client.submitAsync(F, "a").thenRun(client::close);
     answered = 9;
-    assertEquals("b", second.get());
+    closed.get();
+  }
+
+  @Test
+  void aFullBufferHoldsTheCallerAndLosesNoJob() throws Exception {
+    var futures = new CopyOnWriteArrayList<CompletableFuture<?>>();
+    Caller caller = waiting(() -> {
+      for (int i = 0; i < 100; i++) futures.add(client.submitAsync(F, "x".repeat(200_000)));
+      return null;
+    });
+    assertEquals(84, futures.size());
+    answered = Integer.MAX_VALUE;
+    caller.ticket.get();
+    for (var future : futures) future.get();
   }
 
   @Test

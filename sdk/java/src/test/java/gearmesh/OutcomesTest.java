@@ -81,11 +81,12 @@ class OutcomesTest {
   @Test
   void correctsARejectedOutcomeAndRepeatsNoOther() throws Exception {
     node.hook = request -> {
-      if (request instanceof CompleteJobRequest one && one.getJobId().equals("bad")) throw refusal(Code.INVALID_ARGUMENT, "INVALID_FIELD");
+      if (request instanceof CompleteJobRequest one && one.getResult().toStringUtf8().equals("\"bad\"")) throw refusal(Code.INVALID_ARGUMENT, "INVALID_FIELD");
     };
     runBehindOneCall(List.of("bad", "good"), (text, job) -> text);
-    assertEquals("bad", node.await(FailJobRequest.class, 1).getJobId());
+    until(() -> node.all(CompleteJobRequest.class).stream().anyMatch(one -> one.getResultContentType().equals(Content.INVALID_RESULT)));
     client.close();
+    assertEquals(List.of(), node.all(FailJobRequest.class));
     assertEquals(1, node.all(CompleteJobRequest.class).stream().filter(one -> one.getJobId().equals("good")).count());
   }
 
@@ -168,7 +169,7 @@ class OutcomesTest {
       if (job.id().equals("skipped")) return;
       try {
         attempt.call();
-      } catch (IOException e) {
+      } catch (IOException | JobFailure e) {
         seen.add("caught " + e.getMessage());
       }
       if (job.id().equals("late")) throw new IllegalArgumentException("after the handler");
@@ -177,10 +178,12 @@ class OutcomesTest {
       attempt.call();
     }).handle(F, (text, job) -> {
       if (text.equals("throws")) throw new IOException("disk");
+      if (text.equals("snoozes")) throw JobFailure.snooze(Duration.ofSeconds(1));
       return text;
     }).start();
-    for (String id : List.of("throws", "skipped", "late", "fine")) node.add(id);
+    for (String id : List.of("throws", "skipped", "late", "snoozes", "fine")) node.add(id);
     assertEquals("\"fine\"", node.await(CompleteJobRequest.class, 1).getResult().toStringUtf8());
+    assertEquals("snoozes", node.await(SnoozeJobRequest.class, 1).getJobId());
     var codes = node.all(FailJobRequest.class).stream().map(one -> one.getError().getCode()).toList();
     assertEquals(List.of("IOException", "IllegalStateException", "IllegalArgumentException"), codes);
     assertEquals(List.of("outer f", "inner", "caught disk", "outer f", "outer f"), seen.subList(0, 5));

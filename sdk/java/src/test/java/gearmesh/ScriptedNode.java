@@ -185,7 +185,8 @@ final class ScriptedNode implements AutoCloseable, JobServiceGrpc.AsyncService, 
 
   private static Message single(JobOutcome one) {
     return switch (one.getKind()) {
-      case OUTCOME_KIND_COMPLETE -> CompleteJobRequest.newBuilder().setJobId(one.getJobId()).setResult(one.getResult()).build();
+      case OUTCOME_KIND_COMPLETE -> CompleteJobRequest.newBuilder().setJobId(one.getJobId()).setResult(one.getResult())
+          .setResultContentType(one.getResultContentType()).build();
       case OUTCOME_KIND_FAIL -> FailJobRequest.newBuilder().setJobId(one.getJobId()).setError(one.getError()).setRetryable(one.getRetryable())
           .setRetryAfter(one.getRetryAfter()).build();
       case OUTCOME_KIND_SNOOZE -> SnoozeJobRequest.newBuilder().setJobId(one.getJobId()).setDelay(one.getRetryAfter()).build();

@@ -48,8 +48,8 @@ class ValuesTest {
 
   @Test
   void rejectsWhatItWouldMisread() {
-    for (String json : List.of("{\"duration\":5000000000}", "{\"instant\":1893553445678}", "{\"instant\":\"1893553445678\"}",
-        "{\"large\":1.5}", "{\"large\":\"\"}", "{\"bytes\":\"-_8=\"}", "{} {}", "null", "")) {
+    for (String json : List.of("{\"large\":0,\"duration\":5000000000}", "{\"large\":0,\"instant\":1893553445678}", "{\"large\":0,\"instant\":\"1893553445678\"}",
+        "{\"large\":1.5}", "{\"large\":\"\"}", "{\"large\":0,\"bytes\":\"-_8=\"}", "{\"large\":0} {}", "null", "")) {
       assertThrows(IllegalArgumentException.class, () -> read(json), json);
     }
     for (Object value : List.of(Double.NaN, List.of(Float.POSITIVE_INFINITY), new double[] {Double.NaN}, new Object())) {
@@ -84,7 +84,7 @@ class ValuesTest {
 
   @Test
   void readsEmptyTextAndEmptyBytes() {
-    Row row = read("{\"bytes\":\"\",\"list\":[\"\"],\"none\":\"\"}");
+    Row row = read("{\"large\":0,\"bytes\":\"\",\"list\":[\"\"],\"none\":\"\"}");
     assertEquals(List.of(0, List.of(""), Optional.of("")), List.of(row.bytes().length, row.list(), row.none()));
   }
 
@@ -95,6 +95,21 @@ class ValuesTest {
       assertEquals(List.of("a"), fake.run(any, "a", (text, job) -> CompletableFuture.supplyAsync(() -> List.of(text))).result());
       assertEquals("IOException", fake.run(any, "a", (text, job) -> CompletableFuture.failedStage(new IOException())).error().getCode());
     }
+  }
+
+  @Test
+  void aResultThatCannotTravelIsAnErrorOfItsReader() {
+    var stored = Content.invalidResult("a cause");
+    try (var fake = new FakeGearmesh()) {
+      var error = assertThrows(GearmeshException.class, () -> fake.run(JobType.of("f", String.class, Object.class), "a", (text, job) -> List.of(Double.NaN)));
+      assertEquals("INVALID_RESULT", error.reason());
+      assertTrue(error.getMessage().matches("(?s).*the job has succeeded.*the result of f.*NaN.*"), error.getMessage());
+    }
+    assertThrows(GearmeshException.class, () -> JobType.of("f", Void.class, byte[].class).decodeResult(JSON, stored));
+    assertNull(JobType.of("f", Void.class, Void.class).decodeResult(JSON, stored));
+    String problem = assertThrows(IllegalArgumentException.class, () -> Content.of(JSON, Mail.class, "x4711", "it")).getMessage();
+    assertTrue(problem.contains("x4711"));
+    assertFalse(Content.invalidResult(problem).bytes().toStringUtf8().contains("x4711"));
   }
 
   @Test

@@ -111,8 +111,8 @@ class WorkerTest {
 
   @Test
   void namesItsAtMostOnceFunctionsInEachRequestAndStartsNoSecondAttempt() throws Exception {
-    node.add("again", job -> job.setAttempt(2).setMayRepeat(false));
-    var once = F.with(new JobOptions().atMostOnce());
+    node.add("again", job -> job.setAttempt(2));
+    var once = F.with(new JobOptions().and(spec -> spec.setKey(null)).atMostOnce().runTimeout(Duration.ofSeconds(7)));
     client.worker(1).handle(once, this::swallowing).handle(JobType.of("g", String.class, String.class), this::swallowing).start();
     FailJobRequest failure = node.await(FailJobRequest.class, 1);
     assertEquals("INTERRUPTED", failure.getError().getCode());
@@ -120,14 +120,8 @@ class WorkerTest {
     assertEquals(0, begun.availablePermits());
     assertEquals(List.of("f"), node.await(LeaseJobsRequest.class, 1).getAtMostOnceList());
     assertEquals(List.of("f"), node.await(ReportOutcomesRequest.class, 1).getNext().getAtMostOnceList());
-  }
-
-  @Test
-  void defaultsNeedANewNodeOrAFake() {
-    assertEquals("WRONG_STATE", assertThrows(GearmeshException.class, () -> client.declareDefaults(F)).reason());
-    try (var fake = new FakeGearmesh()) {
-      fake.client().declareDefaults(F);
-    }
+    var policy = WorkerPolicy.newBuilder().setFunction("f").setRetry(RetryPolicy.getDefaultInstance()).setRunTimeout(Times.proto(7_000));
+    assertEquals(List.of(policy.build()), node.await(LeaseJobsRequest.class, 1).getPoliciesList());
   }
 
   @Test
@@ -235,7 +229,7 @@ class WorkerTest {
   }
 
   @Test
-  void keepsTheLastSlotFromAHangingJobForTenMinutes() {
+  void keepsTheLastSlotFromAHangingJob() {
     var busy = new HashSet<Attempt>();
     for (String id : List.of("hangs", "hangs", "other")) {
       var attempt = new Attempt(Assignment.newBuilder().setJobId(id).build());
@@ -246,16 +240,14 @@ class WorkerTest {
     }
     var next = new Attempt(Assignment.newBuilder().setJobId("hangs").build());
     busy.add(next);
-    long now = Times.now();
-    assertNull(Worker.refusal(new Attempt(Assignment.newBuilder().setJobId("other").build()), busy, 2, now));
-    assertNull(Worker.refusal(next, busy, 4, now));
-    assertEquals(30_000, assertInstanceOf(Ending.Snooze.class, Worker.refusal(next, busy, 3, now + 120_000)).delayMs());
-    assertNull(Worker.refusal(next, busy, 3, now + 600_000));
+    assertNull(Worker.refusal(new Attempt(Assignment.newBuilder().setJobId("other").build()), busy, 2));
+    assertNull(Worker.refusal(next, busy, 4));
+    assertEquals(60_000, assertInstanceOf(Ending.Snooze.class, Worker.refusal(next, busy, 3)).delayMs());
 
     var unnoticed = new Attempt(Assignment.newBuilder().setJobId("hangs").build());
     unnoticed.begin();
     busy.add(unnoticed);
-    assertEquals(1_000, assertInstanceOf(Ending.Snooze.class, Worker.refusal(next, busy, 4, now + 600_000)).delayMs());
+    assertNotNull(Worker.refusal(next, busy, 4));
   }
 
   @Test
@@ -318,7 +310,15 @@ class WorkerTest {
   }
 
   @Test
-  void sendsProgressBeforeTheOutcomeAndFailsAJobWhoseResultIsRejected() throws Exception {
+  void completesAJobWhoseResultCannotTravel() throws Exception {
+    node.add("a");
+    client.worker(1).handle(JobType.of("f", String.class, Object.class), (text, job) -> new Object()).start();
+    assertEquals(Content.INVALID_RESULT, node.await(CompleteJobRequest.class, 1).getResultContentType());
+    assertEquals(List.of(), node.all(FailJobRequest.class));
+  }
+
+  @Test
+  void sendsProgressBeforeTheOutcomeAndFailsAJobIfEachResultIsRejected() throws Exception {
     node.hook = request -> {
       if (request instanceof CompleteJobRequest) throw refusal(Code.INVALID_ARGUMENT, "INVALID_FIELD");
     };

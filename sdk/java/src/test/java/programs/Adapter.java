@@ -16,8 +16,12 @@ import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
+import java.net.URI;
 import java.nio.charset.StandardCharsets;
+import java.sql.DriverManager;
+import java.sql.SQLException;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -29,7 +33,18 @@ import java.util.concurrent.LinkedBlockingQueue;
 public final class Adapter {
   record Input(String name, List<Long> numbers) {}
 
-  record Output(String text, double sum, String language) {}
+  record Output(String text, Number sum, String language) {}
+
+  static final class Lossy {
+    public String table = "users";
+    private boolean dryRun;
+
+    Lossy() {}
+
+    Lossy(boolean dryRun) {
+      this.dryRun = dryRun;
+    }
+  }
 
   private static final JobType<Input, Output> GREET = JobType.of("greet", Input.class, Output.class);
   private static final ObjectMapper JSON = new ObjectMapper();
@@ -58,7 +73,9 @@ public final class Adapter {
   }
 
   private static synchronized Gearmesh client() {
-    if (client == null) client = Gearmesh.builder().timeout(System.getenv("ADAPTER_TIMEOUT_MS") == null ? Duration.ofSeconds(30) : TIMEOUT).build();
+    if (client != null) return client;
+    var builder = Gearmesh.builder().timeout(System.getenv("ADAPTER_TIMEOUT_MS") == null ? Duration.ofSeconds(30) : TIMEOUT);
+    client = (System.getenv("ADAPTER_ENDPOINT") == null ? builder : builder.endpoints(System.getenv("ADAPTER_ENDPOINT"))).build();
     return client;
   }
 
@@ -83,7 +100,9 @@ public final class Adapter {
         case "submit" -> done.put("id", client().submit(raw(command.get("function")), command.get("payload").binaryValue(), options(command)).id());
         case "run" -> done.put("result", client().submit(raw(command.get("function")), command.get("payload").binaryValue()).result(TIMEOUT));
         case "call" -> done.putPOJO("output", client().submit(GREET, JSON.treeToValue(command.get("input"), Input.class)).result(TIMEOUT));
-        case "declare" -> client().declareDefaults(GREET, raw("once"), raw("defined"));
+        case "batch" -> client().submitAll(Collections.nCopies(command.get("count").asInt(), raw(command.get("function")).job(new byte[] {1})));
+        case "lossy" -> client().submit(JobType.of(command.get("function").asText(), Lossy.class, Void.class), new Lossy(true));
+        case "outbox" -> outbox(URI.create(command.get("url").asText()));
         case "work" -> work(command);
         case "stop" -> {
           worker.close();
@@ -102,6 +121,14 @@ public final class Adapter {
     }
   }
 
+  private static void outbox(URI url) throws SQLException {
+    String[] user = url.getUserInfo().split(":", 2);
+    String address = "jdbc:postgresql://" + url.getHost() + ":" + url.getPort() + url.getPath();
+    try (var connection = DriverManager.getConnection(address, user[0], user.length > 1 ? user[1] : "")) {
+      client().submitInTransaction(connection, raw("f").job(new byte[] {1}));
+    }
+  }
+
   private static JobOptions options(JsonNode command) {
     var options = new JobOptions();
     if (command.has("id")) options = options.id(command.get("id").asText());
@@ -113,6 +140,13 @@ public final class Adapter {
 
   private static void work(JsonNode command) {
     var builder = client().worker(command.get("concurrency").asInt()).closeTimeout(Duration.ofMillis(command.get("stop_ms").asLong()));
+    builder.intercept((job, attempt) -> {
+      try {
+        attempt.call();
+      } catch (Exception e) {
+        if (!job.function().equals("guarded")) throw e;
+      }
+    });
     for (JsonNode function : command.get("functions")) {
       if (function.asText().equals("greet")) builder.handle(GREET, Adapter::greet);
       else builder.handle(raw(function), Adapter::obey);
@@ -121,7 +155,7 @@ public final class Adapter {
   }
 
   private static Output greet(Input input, JobContext job) {
-    double sum = input.name().equals("unencodable") ? Double.NaN : input.numbers().stream().mapToLong(one -> one).sum();
+    Number sum = input.name().equals("unencodable") ? (Number) Double.NaN : (Number) input.numbers().stream().mapToLong(one -> one).sum();
     return new Output("Hello " + input.name(), sum, "java");
   }
 

@@ -6,16 +6,23 @@ import gearmesh.*;
 import gearmesh.v1.*;
 import java.sql.Connection;
 import java.sql.DriverManager;
+import java.sql.SQLException;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Consumer;
+import org.springframework.aop.framework.ProxyFactory;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
-import org.springframework.jdbc.datasource.SingleConnectionDataSource;
+import org.springframework.jdbc.datasource.DataSourceUtils;
+import org.springframework.jdbc.datasource.DriverManagerDataSource;
+import org.springframework.transaction.TransactionManager;
+import org.springframework.transaction.annotation.AnnotationTransactionAttributeSource;
+import org.springframework.transaction.annotation.Propagation;
+import org.springframework.transaction.annotation.Transactional;
+import org.springframework.transaction.interceptor.TransactionInterceptor;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
-import org.springframework.transaction.support.TransactionTemplate;
 
 /**
  * Submits the same jobs to the function "direct", and in transactions to "committed" and "undone". For each invalid job, it prints the
@@ -81,19 +88,51 @@ public final class Outbox {
     }
   }
 
+  /** A service as Spring proxies it. */
+  public static class Service {
+    @Transactional public void join(Runnable work) { work.run(); }
+    @Transactional(propagation = Propagation.REQUIRES_NEW) public void begin(Runnable work) { work.run(); }
+    @Transactional(propagation = Propagation.SUPPORTS) public void support(Runnable work) { work.run(); }
+  }
+
+  /** Prints the answer at each place of a transaction whose connections have no auto-commit. Accepted jobs have the function "spring". */
+  private static void inSpring(Gearmesh client, String url) {
+    var pool = new DriverManagerDataSource(url) {
+      @Override
+      public Connection getConnection() throws SQLException {
+        Connection connection = super.getConnection();
+        connection.setAutoCommit(false);
+        return connection;
+      }
+    };
+    var proxies = new ProxyFactory(new Service());
+    proxies.addAdvice(new TransactionInterceptor((TransactionManager) new DataSourceTransactionManager(pool), new AnnotationTransactionAttributeSource()));
+    var service = (Service) proxies.getProxy();
+    Runnable insert = () -> System.out.print(" " + reasonOf(() -> client.submitInTransaction(
+        DataSourceUtils.getConnection(pool), JobType.of("spring", Void.class, Void.class).job(null))));
+    Consumer<String> tryAll = place -> {
+      System.out.print(place);
+      insert.run();
+      service.join(() -> service.join(insert));
+      new Service().begin(insert);
+      service.begin(() -> service.join(insert));
+      System.out.println();
+    };
+    service.join(() -> TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+      @Override public void beforeCommit(boolean isReadOnly) { tryAll.accept("beforeCommit"); }
+      @Override public void afterCommit() { tryAll.accept("afterCommit"); }
+      @Override public void afterCompletion(int end) { tryAll.accept("afterCompletion"); }
+    }));
+    service.support(() -> tryAll.accept("no transaction"));
+  }
+
   public static void main(String[] args) throws Exception {
     try (Gearmesh client = Gearmesh.builder().outboxTable("public.jobs").build(); Connection connection = DriverManager.getConnection(args[0])) {
       var type = JobType.of("undone", byte[].class, Void.class);
       Consumer<Submission<?>> insert = job -> client.submitInTransaction(connection, job);
       System.out.println("auto-commit " + reasonOf(() -> insert.accept(type.job(new byte[0]))));
       connection.setAutoCommit(false);
-      new TransactionTemplate(new DataSourceTransactionManager(new SingleConnectionDataSource(connection, false))).executeWithoutResult(status ->
-          TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
-            @Override
-            public void afterCompletion(int end) {
-              System.out.println("after the commit " + reasonOf(() -> insert.accept(type.job(new byte[0]))));
-            }
-          }));
+      inSpring(client, args[0]);
       String earlier = client.submit(JobType.of("earlier", String.class, Void.class), "").id();
       valid("direct", earlier).forEach(job -> client.submitAll(List.of(job)));
       valid("undone", earlier).forEach(insert);
