@@ -58,6 +58,8 @@ type Assignment struct {
 	hasStepped atomic.Bool
 	// refusedStep is the error of a step in a plain handler. It fails the job even if the handler ignores it.
 	refusedStep atomic.Pointer[error]
+	// handlerEnd is what the handler has returned to its middleware. It is nil until the handler has started or was skipped.
+	handlerEnd atomic.Pointer[error]
 	// recording counts the steps on their way to the cluster. They precede the outcome, even if the handler no longer waits for them.
 	recording sync.WaitGroup
 
@@ -66,9 +68,8 @@ type Assignment struct {
 	// live is true until the attempt has an outcome or has lost its lease.
 	live    bool
 	started bool
-	// stuckTimer is set from lostAt, the loss of the lease, until the handler returns. It sets isStuck.
+	// stuckTimer is set from the loss of the lease until the handler returns. It sets isStuck.
 	stuckTimer *time.Timer
-	lostAt     time.Time
 	isStuck    bool
 	// lease ends when live becomes false. Few jobs need it, so it is nil until then.
 	lease    context.Context
@@ -221,10 +222,7 @@ func (a *Assignment) SendData(ctx context.Context, chunk []byte) error {
 // SaveCheckpoint stores a value of up to 64 KiB for the later attempts of the job. It returns when the value is on disk on a
 // majority of the nodes.
 func (a *Assignment) SaveCheckpoint(ctx context.Context, value any) error {
-	content, lost, err := encode(value)
-	if err == nil {
-		err = a.tolerate(lost, "checkpoint")
-	}
+	content, err := encode(value, sameHandler)
 	if err != nil {
 		return &Failure{Code: "INVALID_CHECKPOINT", Permanent: true, Err: fmt.Errorf("gearmesh: the checkpoint cannot be encoded: %w", err)}
 	}
@@ -249,7 +247,7 @@ func (a *Assignment) LoadCheckpoint(target any) (found bool, err error) {
 	if checkpoint == nil {
 		return false, nil
 	}
-	if err := a.worker.client.values.decode(Payload{checkpoint.Value, checkpoint.ContentType}, target); err != nil {
+	if err := decode(Payload{checkpoint.Value, checkpoint.ContentType}, target); err != nil {
 		return true, fmt.Errorf("gearmesh: the checkpoint cannot be decoded: %w", err)
 	}
 	return true, nil
@@ -312,8 +310,11 @@ func (p *Predecessor) Result(ctx context.Context, target any) error {
 	if err != nil {
 		return err
 	}
-	if err := p.of.worker.client.values.decode(content, target); err != nil {
-		return fmt.Errorf("gearmesh: result of job %s: %w", p.ID, err)
+	if err := missingResult(p.ID, content, target); err != nil {
+		return err
+	}
+	if err := decode(content, target); err != nil {
+		return resultError(p.ID, "its result cannot be decoded: %w", err)
 	}
 	return nil
 }

@@ -20,14 +20,14 @@ func (w *Worker) accept(m *pb.Assignment) (a *Assignment, warning string) {
 	a = newAssignment(w, m)
 	h := w.handlers[m.Function]
 	w.lose(w.latest[m.JobId])
-	switch delay := w.snoozeFor(m.JobId); {
+	switch {
 	case w.phase != phaseRunning, h == nil:
 		w.report(a, a.release())
-	case delay > 0:
-		warning = w.refuse(a, delay)
+	case w.lost[m.JobId] >= max(handlersPerJob, w.config.Concurrency-1):
+		warning = w.refuse(a)
 	default:
 		a.live, a.handler = true, h.run
-		if h.offer.GetAtMostOnce() && m.MayRepeat != nil && !*m.MayRepeat {
+		if h.offer.GetAtMostOnce() && m.Attempt > 1 {
 			a.handler = secondStart
 		}
 		a.ctx, a.cancel = context.WithCancelCause(w.values)
@@ -201,6 +201,9 @@ func (w *Worker) completed(a *Assignment) (*pb.JobOutcome, error) {
 	ctx, cancel := a.whileLeased(context.Background())
 	defer cancel()
 	blob, err := w.client.transfers.upload(ctx, a.result.Data)
+	if err != nil && err.Reason == ErrPayloadTooLarge {
+		return tooLarge(message, err), nil
+	}
 	message.Result, message.ResultBlob = nil, blob
 	return message, plain(err)
 }

@@ -54,14 +54,17 @@ func (d *Definition[In, Out]) Map(ctx context.Context, name string, inputs []In,
 		}
 		children, err := s.succeededChildren(len(inputs))
 		if len(children) > 0 {
-			children, err = inOrderOf(s, inputs, children)
+			children, err = inOrderOf(inputs, children)
 		}
 		for i, child := range children {
 			content, err := child.content(s.leased)
 			if err != nil {
 				return err
 			}
-			if err := decodeValid(s.job.worker.client.values, content, &results[i]); err != nil {
+			if err := missingResult(child.ID, content, &results[i]); err != nil {
+				return lostResult(err)
+			}
+			if err := decodeValid(content, &results[i]); err != nil {
 				return invalidStep("result of job %s: %w", child.ID, err)
 			}
 		}
@@ -91,31 +94,26 @@ func digestOf(input Payload) string {
 	return fmt.Sprintf("%x", sum[:8])
 }
 
-// inOrderOf returns the child of each input, also if the inputs have another order than at the submission. If all have
-// changed, as by a deploy, each keeps the child at its index.
-func inOrderOf[In any](s *step, inputs []In, children []*Predecessor) ([]*Predecessor, error) {
+// inOrderOf returns the child of each input, also if the inputs have another order than at the submission.
+func inOrderOf[In any](inputs []In, children []*Predecessor) ([]*Predecessor, error) {
+	// Release 0.4.0 stored no digest for a single child.
+	if children[0].Metadata[inputDigestKey] == "" {
+		return children, nil
+	}
 	unused := map[string][]*Predecessor{}
 	for _, child := range children {
 		digest := child.Metadata[inputDigestKey]
 		unused[digest] = append(unused[digest], child)
 	}
-	var sorted []*Predecessor
-	for _, input := range inputs {
-		// An input that cannot be encoded counts as changed.
-		payload, _, _ := encodeValid(input)
-		if digest := digestOf(payload); len(unused[digest]) > 0 {
-			sorted, unused[digest] = append(sorted, unused[digest][0]), unused[digest][1:]
+	sorted := make([]*Predecessor, len(inputs))
+	for i, input := range inputs {
+		// An earlier release may have submitted an input that is now rejected.
+		payload, _ := encode(input, sameHandler)
+		digest := digestOf(payload)
+		if len(unused[digest]) == 0 {
+			return nil, changedStep("the input with the index %d differs from that of its child: compute the inputs in a step", i)
 		}
-	}
-	if len(sorted) == 0 {
-		// Release 0.4.0 stored no digest for a single child.
-		if children[0].Metadata[inputDigestKey] != "" {
-			s.notify("its input has changed, and it returns the result for the earlier input: compute the input in a step")
-		}
-		return children, nil
-	}
-	if len(sorted) < len(children) {
-		return nil, changedStep("some of its children have other inputs: compute the inputs in a step")
+		sorted[i], unused[digest] = unused[digest][0], unused[digest][1:]
 	}
 	return sorted, nil
 }
@@ -130,7 +128,7 @@ func (s *step) childID(index int) string {
 // submitChildren records the step only if all jobs are valid. Middleware gets the values of ctx.
 func (s *step) submitChildren(ctx context.Context, jobs []*Submission) error {
 	for i, job := range jobs {
-		if _, err := job.spec(s.job.worker.client.values); err != nil {
+		if _, err := job.spec(); err != nil {
 			return invalidStep("index %d: %s", i, err.Message)
 		}
 		if job.ID+job.Unique.Key+job.GroupID != "" || len(job.After) > 0 {

@@ -24,7 +24,6 @@ type Client struct {
 	ids        ids
 	submitter  submitter
 	middleware []SubmitMiddleware
-	values     *valueRules
 	// level is the highest feature level that the cluster is known to have. It never decreases.
 	level atomic.Int32
 	// checking admits one check of the level at a time.
@@ -44,7 +43,6 @@ func Connect(config Config) (*Client, error) {
 	patient := *s
 	patient.timeout = max(s.timeout, stallMax)
 	c.transfers = newPool(c.pool.open, &patient)
-	c.values = &valueRules{strict: config.StrictValues, floatNumbers: config.FloatNumbers, warned: map[[3]string]bool{}}
 	c.submitter.init(c.pool, &c.ids)
 	return c, nil
 }
@@ -145,6 +143,10 @@ func (c *Client) throughMiddleware(ctx context.Context, jobs []*Submission, next
 		}
 		results = slices.Repeat([]SubmitResult{{Err: err}}, len(jobs))
 	}
+	// Middleware cannot hide a rejection.
+	for i := 0; i < len(results) && err == nil; i++ {
+		err = results[i].Err
+	}
 	return results, err
 }
 
@@ -153,7 +155,7 @@ func (c *Client) deliver(ctx context.Context, submissions []*Submission, atomic 
 	jobs := make([]*pending, len(submissions))
 	for i, s := range submissions {
 		job := &pending{submission: s}
-		if job.spec, job.err = s.spec(c.values); job.err == nil {
+		if job.spec, job.err = s.spec(); job.err == nil {
 			job.err = c.require(ctx, job.spec)
 		}
 		jobs[i] = job
@@ -342,11 +344,10 @@ func (c *Client) require(ctx context.Context, spec *pb.JobSpec) *Error {
 }
 
 const (
-	needsLevel5  = "this call needs feature level 5"
-	needsLevel6  = "this call needs feature level 6"
-	needsLevel7  = "this call needs feature level 7"
-	needsLevel8  = "this call needs feature level 8"
-	needsLevel10 = "this call needs feature level 10"
+	needsLevel5 = "this call needs feature level 5"
+	needsLevel6 = "this call needs feature level 6"
+	needsLevel7 = "this call needs feature level 7"
+	needsLevel8 = "this call needs feature level 8"
 )
 
 // call sends a unary call. need explains the error of a node whose release lacks the method.

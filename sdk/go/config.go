@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"net"
 	"net/netip"
 	"os"
@@ -25,7 +24,7 @@ import (
 
 // Config describes the connection to a cluster.
 //
-// If Endpoints is nil, the environment fills the fields that are not set. Otherwise no GEARMESH_ variable is read, because its
+// If Endpoints is nil, the environment fills the fields that are not set. Otherwise only GEARMESH_NAMESPACE is read, because the
 // credentials may belong to another cluster. The files that the variables name are read again for each new connection.
 type Config struct {
 	// Endpoints lists the nodes as host:port. Default: GEARMESH_ENDPOINT, separated by commas, or else 127.0.0.1:7730.
@@ -45,12 +44,6 @@ type Config struct {
 	Timeout time.Duration
 	// Middleware wraps all submissions. The first one is the outermost.
 	Middleware []SubmitMiddleware
-	// StrictValues rejects each value that JSON would change, also in the workers of the client, where it fails the job. By default,
-	// only an input whose content would be gone is rejected, and other losses are logged.
-	StrictValues bool
-	// FloatNumbers decodes each number in an interface as a float64. By default, an integer that this would round becomes an int64 or
-	// a json.Number.
-	FloatNumbers bool
 }
 
 // settings is a checked Config.
@@ -63,20 +56,13 @@ type settings struct {
 	tls   func() *tls.Config
 }
 
-var namespaceWarning sync.Once
-
 func (c Config) settings() (*settings, error) {
 	getenv, source, endpoints := func(string) string { return "" }, "Config.Endpoints", c.Endpoints
 	if endpoints == nil {
 		getenv, source = os.Getenv, "GEARMESH_ENDPOINT"
 		endpoints = strings.Split(cmp.Or(strings.Trim(getenv(source), ", \t\r\n"), "127.0.0.1:7730"), ",")
-	} else if ignored := os.Getenv("GEARMESH_NAMESPACE"); c.Namespace == "" && ignored != "" && ignored != "default" {
-		namespaceWarning.Do(func() {
-			slog.Warn("gearmesh: GEARMESH_NAMESPACE is ignored because the code sets Config.Endpoints: "+
-				"set Config.Namespace too, or replace Config.Endpoints by GEARMESH_ENDPOINT", "ignored", ignored, "namespace", "default")
-		})
 	}
-	s := &settings{namespace: cmp.Or(c.Namespace, getenv("GEARMESH_NAMESPACE"), "default"), timeout: cmp.Or(c.Timeout, 30*time.Second)}
+	s := &settings{namespace: cmp.Or(c.Namespace, os.Getenv("GEARMESH_NAMESPACE"), "default"), timeout: cmp.Or(c.Timeout, 30*time.Second)}
 	if s.timeout < 0 {
 		return nil, fmt.Errorf("Config.Timeout: expected a positive duration, not %v", c.Timeout)
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,39 +13,6 @@ import (
 
 	"gearmesh.invalid/sdk/go/internal/pb"
 )
-
-// AnyDefinition is a [Definition] with any input and result.
-type AnyDefinition interface {
-	Name() string
-	fixed() *Submission
-}
-
-// DeclareDefaults stores the retries, the run timeout and the retention of definitions as the defaults of their functions. They
-// then also apply to jobs that are submitted by name, from any language. Options from [Definition.With] are not stored.
-//
-// Call it at each deployment: it replaces the previous declaration. Defaults that an operator has set stay in force, and cause a
-// warning. It needs the role operator and feature level 10.
-func (c *Client) DeclareDefaults(ctx context.Context, definitions ...AnyDefinition) error {
-	var requests []*pb.DeclareQueueDefaultsRequest
-	for _, d := range definitions {
-		defaults, err := d.fixed().defaults()
-		if err = cmp.Or(err, checkText("name", d.Name())); err != nil {
-			return newError(ErrInvalidField, "%s: %w", d.Name(), err)
-		}
-		requests = append(requests, &pb.DeclareQueueDefaultsRequest{Namespace: c.pool.namespace, Function: d.Name(), Defaults: defaults})
-	}
-	for _, request := range requests {
-		response := new(pb.DeclareQueueDefaultsResponse)
-		if err := c.call(ctx, "QueueService/DeclareQueueDefaults", request, response, needsLevel10); err != nil {
-			return err
-		}
-		if len(response.Overridden) > 0 {
-			slog.Warn("gearmesh: defaults that were set by hand override a definition: remove them with 'gearmesh queues defaults NAME --reset'",
-				"function", request.Function, "options", strings.Join(response.Overridden, ", "))
-		}
-	}
-	return nil
-}
 
 // fixed returns the options that do not depend on an input.
 func (d *Definition[In, Out]) fixed() *Submission {
@@ -67,33 +33,20 @@ func (s *Submission) try(change func()) {
 	change()
 }
 
-// defaults returns the options that the cluster can store.
-func (s *Submission) defaults() (*pb.QueueDefaults, error) {
-	c := converter{err: s.err}
-	retry := c.policy(s.Retry, false)
-	defaults := &pb.QueueDefaults{
-		InitialBackoff: retry.InitialBackoff,
-		MaxBackoff:     retry.MaxBackoff,
-		Jitter:         retry.Jitter,
-		RunTimeout:     c.duration("RunTimeout", s.RunTimeout),
+// offer is the HandleOption that sends the options of a definition to the cluster, which fills in what a job leaves unset.
+func (s *Submission) offer(h *handler) {
+	retry := s.Retry
+	if retry.AtMostOnce {
+		h.offer.AtMostOnce, retry.AtMostOnce, retry.Attempts = new(true), false, 0
 	}
-	if s.Retry.AtMostOnce {
-		defaults.AtMostOnce = new(true)
-	} else if retry.MaxAttempts != 0 {
-		defaults.MaxAttempts = &retry.MaxAttempts
-	}
-	if retry.Multiplier != 0 {
-		defaults.Multiplier = &retry.Multiplier
-	}
+	policy := &pb.WorkerPolicy{Retry: h.fields.retry(retry, false), RunTimeout: h.fields.duration("RunTimeout", s.RunTimeout)}
 	if s.Retention != nil {
-		defaults.Retention = cmp.Or(c.duration("Retention", *s.Retention), new(durationpb.Duration))
-		defaults.FailedRetention = defaults.Retention
+		policy.ResultRetention = cmp.Or(h.fields.duration("Retention", *s.Retention), new(durationpb.Duration))
 	}
-	return defaults, c.err
+	if policy.Retry != nil || policy.RunTimeout != nil || policy.ResultRetention != nil {
+		h.offer.Policy = policy
+	}
 }
-
-// handleOnce is the HandleOption of a definition with AtMostOnce.
-func handleOnce(h *handler) { h.offer.AtMostOnce = new(true) }
 
 // secondStart replaces the middleware and the handler of a job that must not start again.
 func secondStart(context.Context, *Assignment) error {
@@ -130,8 +83,8 @@ func newOptionCheck[In, Out any](d *Definition[In, Out], s *Submission) *optionC
 func (c *optionCheck[In, Out]) examine(job *Job[In]) {
 	m := job.wire
 	warn := func(cure string, options []string) {
-		job.worker.log.Warn("gearmesh: a job was submitted without options of its definition: "+cure,
-			"function", m.Function, "job", m.JobId, "options", strings.Join(options, ", "))
+		job.worker.log.Warn("gearmesh: a job was submitted without options of its definition ("+strings.Join(options, ", ")+"): "+cure,
+			"function", m.Function, "job", m.JobId)
 	}
 	if unset := m.GetUnsetOptions() & c.bits; unset != 0 {
 		c.stored.Do(func() {
@@ -141,7 +94,7 @@ func (c *optionCheck[In, Out]) examine(job *Job[In]) {
 					options = append(options, name)
 				}
 			}
-			warn("store them for all submitters with Client.DeclareDefaults", options)
+			warn("upgrade the cluster to feature level 11, and then restart this worker", options)
 		})
 	}
 	isNormal, isKeyless := m.Priority == pb.Priority_PRIORITY_NORMAL, m.UniqueKey == ""

@@ -8,14 +8,9 @@ import (
 	"gearmesh.invalid/sdk/go/gearmeshtest"
 )
 
-func TestARecorderAcceptsValidDefaults(t *testing.T) {
-	client := gearmeshtest.NewRecorder(t).Client
-	is(t, client.DeclareDefaults(t.Context(), send, count), nil)
-	is(t, client.DeclareDefaults(t.Context(), gearmesh.Function[int, int]("f", gearmesh.Attempts(0))), gearmesh.ErrInvalidField)
-}
-
 func TestAHandlerRunsDespiteAnOptionThatNeedsAPayload(t *testing.T) {
 	keyed := gearmesh.Function[int, int]("f", gearmesh.AtMostOnce(), func(s *gearmesh.Submission) { s.Key = string(s.Payload.Data[:1]) })
 	key := func(_ context.Context, job *gearmesh.Job[int]) (int, error) { return len(job.Key), nil }
-	equal(t, gearmeshtest.RunHandler(t, keyed, key, gearmeshtest.Attempt[int]{Input: 7, Number: 2}).Result, 1)
+	equal(t, gearmeshtest.RunHandler(t, keyed, key, gearmeshtest.Attempt[int]{Input: 7}).Result, 1)
+	equal(t, gearmeshtest.RunHandler(t, keyed, key, gearmeshtest.Attempt[int]{Input: 7, Number: 2}).Code, "INTERRUPTED")
 }

@@ -3,7 +3,6 @@ package gearmesh
 import (
 	"reflect"
 	"runtime"
-	"sync"
 )
 
 // A struct that embeds a type such as time.Time inherits its MarshalJSON or MarshalText, which omits all other fields.
@@ -58,41 +57,9 @@ func findHiddenField(v reflect.Value) *loss {
 		return nil
 	}
 	for field, value := range v.Fields() {
-		travels := field.IsExported() || field.Anonymous && reflect.Indirect(value).Kind() == reflect.Struct
-		if travels && field.Index[0] != index && field.Tag.Get("json") != "-" && field.Type.PkgPath() != "sync" && !value.IsZero() {
-			return newLoss(gone, "it would be lost, because the embedded %v writes only itself; give that field a name", v.Field(index).Type()).below(".%s", field.Name)
+		if field.Index[0] != index && !holdsNoContent(v.Type(), field) && !value.IsZero() {
+			return newLoss("it would be lost, because the embedded %v writes only itself; give that field a name", v.Field(index).Type()).below(".%s", field.Name)
 		}
 	}
 	return findHiddenField(v.Field(index))
-}
-
-// hidingTypes holds the results of mayHideFields.
-var hidingTypes sync.Map
-
-// mayHideFields reports whether a value of the type can contain such a struct.
-func mayHideFields(t reflect.Type) bool {
-	hides, known := hidingTypes.Load(t)
-	if !known {
-		hides = t != nil && reachesEmbeddedWriter(t, map[reflect.Type]bool{})
-		hidingTypes.Store(t, hides)
-	}
-	return hides.(bool)
-}
-
-func reachesEmbeddedWriter(t reflect.Type, seen map[reflect.Type]bool) bool {
-	if seen[t] {
-		return false
-	}
-	seen[t] = true
-	switch t.Kind() {
-	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
-		return reachesEmbeddedWriter(t.Elem(), seen)
-	case reflect.Struct:
-		for field := range t.Fields() {
-			if (field.IsExported() || field.Anonymous) && reachesEmbeddedWriter(field.Type, seen) {
-				return true
-			}
-		}
-	}
-	return t.Kind() == reflect.Interface || embeddedWriter(t) >= 0
 }

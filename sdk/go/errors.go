@@ -40,6 +40,8 @@ const (
 	ErrAborted Reason = "ABORTED"
 	// ErrClosed means that the client was closed.
 	ErrClosed Reason = "CLOSED"
+	// ErrInvalidResult means that a job has succeeded, but its result could not be sent, or does not fit the type of its reader.
+	ErrInvalidResult Reason = "INVALID_RESULT"
 	// ErrTLS means that the TLS settings do not fit any endpoint.
 	ErrTLS Reason = "TLS"
 )

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 )
 
@@ -13,13 +12,17 @@ import (
 // Inputs, results and checkpoints travel as JSON, with these exceptions: []byte and [Payload] pass through, struct{} stands for
 // no content, and a string accepts content of another type than JSON as it is. If an input or result has a method
 // Validate() error, both its sender and its receiver call it.
+//
+// A value that would arrive changed is rejected, for example one with an unexported field or a time.Duration. A job with such a
+// result still succeeds, and each reader of the result gets [ErrInvalidResult].
 type Definition[In, Out any] struct {
 	name     string
 	defaults []Option
 	derived  []func(In) Option
 }
 
-// Function defines a function. The options apply to all its jobs, unless a call replaces them.
+// Function defines a function. The options apply to all its jobs, unless a call replaces them. Its workers also apply the retries,
+// the run timeout and the retention to jobs that were submitted by name.
 func Function[In, Out any](name string, defaults ...Option) *Definition[In, Out] {
 	return &Definition[In, Out]{name: name, defaults: slices.Clone(defaults)}
 }
@@ -36,20 +39,11 @@ func (d *Definition[In, Out]) With(derive func(input In) Option) *Definition[In,
 	return &Definition[In, Out]{d.name, d.defaults, append(slices.Clip(d.derived), derive)}
 }
 
-func (d *Definition[In, Out]) warnOfDurations(log *slog.Logger) {
-	warnOfDuration[In](log, d.name)
-	warnOfDuration[Out](log, d.name)
-}
-
 // Submission prepares a job for [Client.SubmitMany], [Client.SubmitAll] or a [Schedule]. These report an invalid input or option.
 func (d *Definition[In, Out]) Submission(input In, options ...Option) *Submission {
-	d.warnOfDurations(slog.Default())
 	s := &Submission{Function: d.name}
 	var err error
-	if s.Payload, s.lost, err = encodeValid(input); err == nil && s.lost.isGone() {
-		err = s.lost
-	}
-	if err != nil {
+	if s.Payload, err = encodeValid(input); err != nil {
 		s.err = fmt.Errorf("input: %w", err)
 		return s
 	}
@@ -117,8 +111,11 @@ func resultOf[Out any](ctx context.Context, client *Client, id string, f *follow
 	if err != nil {
 		return out, err
 	}
-	if err := decodeValid(client.values, content, &out); err != nil {
-		return out, fmt.Errorf("gearmesh: job %s has succeeded, but its result is not a valid %T: %w", id, out, err)
+	if err := missingResult(id, content, &out); err != nil {
+		return out, err
+	}
+	if err := decodeValid(content, &out); err != nil {
+		return out, resultError(id, "its result is not a valid %T: %w", out, err)
 	}
 	return out, nil
 }
@@ -140,32 +137,21 @@ func (d *Definition[In, Out]) Handle(worker *Worker, handler func(ctx context.Co
 	if handler == nil {
 		panic("gearmesh: the handler of " + d.name + " is nil")
 	}
-	d.warnOfDurations(worker.log)
 	fixed := d.fixed()
 	check := newOptionCheck(d, fixed)
-	if fixed.Retry.AtMostOnce {
-		options = append(slices.Clip(options), handleOnce)
-	}
-	worker.handle(d.name, options, func(ctx context.Context, a *Assignment) error {
+	worker.handle(d.name, append(slices.Clip(options), fixed.offer), func(ctx context.Context, a *Assignment) error {
 		job := &Job[In]{Assignment: a}
-		if err := decodeValid(worker.client.values, a.Payload, &job.Input); err != nil {
+		if err := decodeValid(a.Payload, &job.Input); err != nil {
 			return &Failure{Code: "INVALID_INPUT", Permanent: true, Err: fmt.Errorf("%s: input: %w", d.name, err)}
 		}
 		if worker.client.recorder == nil {
 			check.examine(job)
 		}
 		out, err := handler(ctx, job)
-		if err != nil {
-			return err
+		if err == nil {
+			a.result = encodeResult(out)
 		}
-		var lost *loss
-		if a.result, lost, err = encodeValid(out); err == nil {
-			err = a.tolerate(lost, "result")
-		}
-		if err != nil {
-			return &Failure{Code: "INVALID_RESULT", Permanent: true, Err: fmt.Errorf("%s: result: %w", d.name, err)}
-		}
-		return nil
+		return err
 	})
 }
 
@@ -185,7 +171,7 @@ func (d *Definition[In, Out]) Results(ctx context.Context, job *Assignment) ([]O
 			return nil, err
 		}
 		if err := validate(&out); err != nil {
-			return nil, fmt.Errorf("gearmesh: result of job %s: %w", predecessor.ID, err)
+			return nil, resultError(predecessor.ID, "its result is not valid: %w", err)
 		}
 		results = append(results, out)
 	}

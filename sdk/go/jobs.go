@@ -6,8 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"reflect"
 	"strings"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"gearmesh.invalid/sdk/go/internal/pb"
 )
@@ -155,7 +158,7 @@ func (d *Definition[In, Out]) Input(ctx context.Context, client *Client, id stri
 			return input, err
 		}
 	}
-	if err := client.values.decode(Payload{job.Payload, job.ContentType}, &input); err != nil {
+	if err := decode(Payload{job.Payload, job.ContentType}, &input); err != nil {
 		return input, fmt.Errorf("gearmesh: the input of job %s is not a %T: %w", id, input, err)
 	}
 	return input, nil
@@ -192,50 +195,65 @@ func (c *Client) Cancel(ctx context.Context, id, reason string) error {
 	return plain(c.call(ctx, "JobService/CancelJob", request, new(pb.CancelJobResponse), ""))
 }
 
-// JobFilter selects the jobs of [Client.Jobs]. A zero field matches all jobs. Fields other than Function and States need nodes of
-// release 0.3.0 or newer.
+// JobFilter selects the jobs of [Client.Jobs]. Omit a field to match all jobs. A field that is set to an empty value, such as the
+// key "", is rejected with [ErrInvalidField]. The fields have the type any to make that difference.
 type JobFilter struct {
-	Function  string
-	States    []State
-	Key       string
-	GroupID   string
-	ErrorCode string
-	// Metadata holds pairs that a job must have.
-	Metadata map[string]string
-	// Since and Until limit the time of the end of a job, or of the acceptance of an unfinished one.
-	Since, Until time.Time
+	// Function, Key, GroupID and ErrorCode take a string.
+	Function, Key, GroupID, ErrorCode any
+	// States takes a []State.
+	States any
+	// Metadata takes a map[string]string with the pairs that a job must have.
+	Metadata any
+	// Since and Until take a time.Time. They limit the time of the end of a job, or of the acceptance of an unfinished one.
+	Since, Until any
+}
+
+// condition returns a field of a JobFilter, or the zero value if it is omitted.
+func condition[T any](c *converter, name string, field any) (value T) {
+	if field == nil {
+		return value
+	}
+	given, wanted := reflect.ValueOf(field), reflect.TypeFor[T]()
+	if given.Kind() != wanted.Kind() || !given.CanConvert(wanted) {
+		c.fail(fmt.Errorf("%s: expected a %v, not a %T", name, wanted, field))
+		return value
+	}
+	value = given.Convert(wanted).Interface().(T)
+	if at, isTime := any(value).(time.Time); isTime && at.IsZero() || !isTime && given.Len() == 0 {
+		c.fail(fmt.Errorf("%s has no value: omit it to select any value", name))
+	}
+	return value
 }
 
 func (f JobFilter) request() (*pb.ListJobsRequest, error) {
 	var c converter
-	optional := func(field, text string) *string {
-		if text == "" {
+	text := func(name string, field any) *string {
+		if field == nil {
 			return nil
 		}
-		return new(c.text(field, text))
+		return new(c.text(name, condition[string](&c, name, field)))
 	}
-	request := &pb.ListJobsRequest{Function: c.text("Function", f.Function)}
-	for _, state := range f.States {
+	filter := &pb.JobFilter{
+		Function:  text("Function", f.Function),
+		Key:       text("Key", f.Key),
+		GroupId:   text("GroupID", f.GroupID),
+		ErrorCode: text("ErrorCode", f.ErrorCode),
+		Metadata:  condition[map[string]string](&c, "Metadata", f.Metadata),
+		Since:     timestamp(condition[time.Time](&c, "Since", f.Since)),
+		Until:     timestamp(condition[time.Time](&c, "Until", f.Until)),
+	}
+	for _, state := range condition[[]State](&c, "States", f.States) {
 		wire := pb.JobState(pb.JobState_value["JOB_STATE_"+strings.ToUpper(string(state))])
 		c.need(stateOf(wire) != "", "States", "states such as gearmesh.Failed")
-		request.States = append(request.States, wire)
-	}
-	if f.Key+f.GroupID+f.ErrorCode != "" || len(f.Metadata) > 0 || !f.Since.IsZero() || !f.Until.IsZero() {
-		request = &pb.ListJobsRequest{Filter: &pb.JobFilter{
-			Function:  optional("Function", f.Function),
-			States:    request.States,
-			Key:       optional("Key", f.Key),
-			GroupId:   optional("GroupID", f.GroupID),
-			ErrorCode: optional("ErrorCode", f.ErrorCode),
-			Metadata:  f.Metadata,
-			Since:     timestamp(f.Since),
-			Until:     timestamp(f.Until),
-		}}
+		filter.States = append(filter.States, wire)
 	}
 	if c.err != nil {
 		return nil, newError(ErrInvalidField, "JobFilter.%w", c.err)
 	}
-	return request, nil
+	if proto.Equal(filter, &pb.JobFilter{Function: filter.Function, States: filter.States}) {
+		return &pb.ListJobsRequest{Function: filter.GetFunction(), States: filter.States}, nil
+	}
+	return &pb.ListJobsRequest{Filter: filter}, nil
 }
 
 // Jobs yields the matching jobs without their logs, oldest first. It reads them page by page, and ends after an error.

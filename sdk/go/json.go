@@ -2,141 +2,74 @@ package gearmesh
 
 import (
 	"bytes"
-	"encoding"
 	"encoding/json"
+	"errors"
 	"fmt"
-	"math"
 	"reflect"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 )
 
-// depthMax ends the search in a value that contains itself.
-const depthMax = 1000
-
-// marshal is json.Marshal, but also returns the worst loss of data, or nil.
-func marshal(value any) ([]byte, *loss, error) {
+// marshal is json.Marshal, but fails if data would be lost. It returns the text even then.
+func marshal(value any, reader audience) ([]byte, error) {
 	data, err := json.Marshal(value)
-	// Each other loss leaves one of these traces, so most values need no search.
-	if err == nil && !mayHideFields(reflect.TypeOf(value)) && !bytes.Contains(data, []byte("{}")) && !bytes.Contains(data, []byte(`\ufffd`)) {
-		return data, nil, nil
+	// Each other loss leaves this trace, so most values need no search.
+	if err == nil && !traitsOf(reflect.TypeOf(value)).mayLose && !bytes.Contains(data, []byte(`\ufffd`)) {
+		return data, nil
 	}
-	lost := findLoss(reflect.ValueOf(value), 0)
-	if lost == nil || lost.kind == tooDeep {
-		return data, nil, err
+	if reader.findLoss(reflect.ValueOf(value), 0) == nil {
+		return data, err
 	}
 	// A type such as big.Int writes itself only if it has an address.
 	pointer := reflect.New(reflect.TypeOf(value))
 	pointer.Elem().Set(reflect.ValueOf(value))
-	if left := findLoss(pointer, 0); lost.exceeds(left) {
-		if data, err := json.Marshal(pointer.Interface()); err == nil {
-			return data, left, nil
-		}
-	} else if left.kind == lost.kind {
-		lost = left
+	data, err = json.Marshal(pointer.Interface())
+	if lost := reader.findLoss(pointer, 0); lost != nil {
+		return data, lost
 	}
-	if err != nil && lost.kind == unwritable {
-		err = lost
-	}
-	return data, lost, err
+	return data, err
 }
 
-func writesItself(v reflect.Value) bool {
-	t := v.Type()
-	if v.CanAddr() && v.Kind() != reflect.Pointer {
-		t = reflect.PointerTo(t)
+// unmarshal is json.Unmarshal, but fails if data would be lost. An integer in an interface becomes an int64 or a json.Number if
+// a float64 would change it.
+func unmarshal(data []byte, target any) error {
+	if (!utf8.Valid(data) || hasLoneSurrogate(data)) && json.Valid(data) {
+		return errors.New("a string is not valid Unicode, for example because it was cut inside a character")
 	}
-	return t.Implements(reflect.TypeFor[json.Marshaler]()) || t.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+	if !hasLongNumber(data) || !json.Valid(data) {
+		if err := json.Unmarshal(data, target); err != nil {
+			return withoutContent(err)
+		}
+	} else {
+		if err := decodeExactly(data, target); err != nil {
+			return err
+		}
+		convertNumbers(reflect.ValueOf(target))
+	}
+	var content any
+	if t := reflect.TypeOf(target); traitsOf(t).mayDrop && decodeExactly(data, &content) == nil {
+		if lost := findDropped(t, content); lost != nil {
+			return lost
+		}
+	}
+	return nil
 }
 
-// findLoss returns the first of the worst losses in a value, or nil.
-func findLoss(v reflect.Value, depth int) (worst *loss) {
-	if !v.IsValid() {
-		return nil
-	}
-	if writesItself(v) {
-		return findHiddenField(v)
-	}
-	if depth++; depth > depthMax {
-		return &loss{kind: tooDeep}
-	}
-	switch v.Kind() {
-	case reflect.String:
-		if !utf8.ValidString(v.String()) {
-			return newLoss(altered, "the string is not valid UTF-8; use []byte")
-		}
-	case reflect.Float32, reflect.Float64:
-		if f := v.Float(); math.IsNaN(f) || math.IsInf(f, 0) {
-			return newLoss(unwritable, "JSON has no number %v", f)
-		}
-	case reflect.Chan, reflect.Func, reflect.Complex64, reflect.Complex128:
-		return newLoss(unwritable, "JSON cannot carry a %v", v.Type())
-	case reflect.Pointer, reflect.Interface:
-		return findLoss(v.Elem(), depth)
-	case reflect.Slice, reflect.Array:
-		for i := 0; i < v.Len() && v.Type().Elem().Kind() != reflect.Uint8 && !worst.endsSearch(); i++ {
-			if found := findLoss(v.Index(i), depth); found.exceeds(worst) {
-				worst = found.below("[%d]", i)
-			}
-		}
-	case reflect.Map:
-		for entry := v.MapRange(); entry.Next() && !worst.endsSearch(); {
-			for _, part := range []reflect.Value{entry.Key(), entry.Value()} {
-				if found := findLoss(part, depth); found.exceeds(worst) {
-					worst = found.below("[%#v]", entry.Key())
-				}
-			}
-		}
-	case reflect.Struct:
-		// Beside exported fields, unexported ones usually are caches or locks.
-		if worst, hasExported, hasHidden := findLossInFields(v, depth); hasExported || !hasHidden {
-			return worst
-		}
-		if writesItself(reflect.New(v.Type())) {
-			return newLoss(gone, "the content of %v would be lost here; use *%[1]v", v.Type())
-		}
-		return newLoss(gone, "%v has no exported fields, so its content would be lost; export them, or tag the field with `json:\"-\"`", v.Type())
-	}
-	return worst
-}
-
-// findLossInFields counts the fields of an embedded struct as those of v, because JSON writes them into the same object.
-func findLossInFields(v reflect.Value, depth int) (worst *loss, hasExported, hasHidden bool) {
-	for field, value := range v.Fields() {
-		tag, inner := field.Tag.Get("json"), reflect.Indirect(value)
-		isEmbedded := field.Anonymous && inner.Kind() == reflect.Struct
-		var found *loss
-		switch {
-		case worst.endsSearch() || tag == "-" || field.Type.PkgPath() == "sync" || value.IsZero() && strings.Contains(tag, ",omitzero"):
-		case isEmbedded && (tag == "" || tag[0] == ',') && depth < depthMax && embeddedWriter(v.Type()) != field.Index[0]:
-			within, exported, hidden := findLossInFields(inner, depth+1)
-			found, hasExported, hasHidden = within, hasExported || exported || !hidden || writesItself(value), hasHidden || hidden
-		case field.IsExported() || isEmbedded:
-			found, hasExported = findLoss(value, depth), true
-		case field.Anonymous:
-			hasExported = true
-		default:
-			hasHidden = hasHidden || !value.IsZero()
-		}
-		if found.exceeds(worst) {
-			worst = found.below(".%s", field.Name)
-		}
-	}
-	return worst, hasExported, hasHidden
-}
-
-// unmarshal is json.Unmarshal, but an integer in an interface becomes an int64 or a json.Number if a float64 would round it.
-func (r *valueRules) unmarshal(data []byte, target any) error {
-	if r.floatNumbers || !hasLongNumber(data) || !json.Valid(data) {
-		return withoutContent(json.Unmarshal(data, target))
-	}
+func decodeExactly(data []byte, target any) error {
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.UseNumber()
-	err := decoder.Decode(target)
-	convertNumbers(reflect.ValueOf(target))
-	return err
+	return decoder.Decode(target)
+}
+
+// escapes matches the escapes of JSON that contain a surrogate or could be taken for one. Only a lone surrogate has 6 bytes.
+var escapes = regexp.MustCompile(`(?i)\\\\|\\ud[89ab]..\\ud[c-f]..|\\ud[89a-f]..`)
+
+func hasLoneSurrogate(data []byte) bool {
+	return bytes.Contains(data, []byte(`\u`)) &&
+		slices.ContainsFunc(escapes.FindAll(data, -1), func(escape []byte) bool { return len(escape) == 6 })
 }
 
 var quotedCharacter = regexp.MustCompile(`^invalid character '.[^ ]*'`)
@@ -199,13 +132,15 @@ func convertNumbers(v reflect.Value) {
 func exactNumber(number json.Number) any {
 	text := number.String()
 	f, err := number.Float64()
-	if err == nil && (strings.ContainsAny(text, ".eE") || strconv.FormatFloat(f, 'f', 0, 64) == text) {
+	// A float64 must both hold an integer and be written with its digits again.
+	isShortest := strconv.FormatFloat(f, 'f', -1, 64) == text
+	if err == nil && (strings.ContainsAny(text, ".eE") || isShortest && strconv.FormatFloat(f, 'f', 0, 64) == text) {
 		return f
 	}
 	if whole, err := number.Int64(); err == nil {
 		return whole
 	}
-	if strconv.FormatFloat(f, 'f', -1, 64) == text {
+	if isShortest {
 		return f
 	}
 	return number

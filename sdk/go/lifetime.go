@@ -27,7 +27,7 @@ func (d *Definition[In, Out]) Restart(ctx context.Context, input In) error {
 		return err
 	}
 	next := d.Submission(input)
-	switch _, invalid := next.spec(b.job.worker.client.values); {
+	switch _, invalid := next.spec(); {
 	case d.name != b.job.wire.Function:
 		err = invalidStep("expected the definition of %s, not of %s", b.job.wire.Function, d.name)
 	case invalid != nil:

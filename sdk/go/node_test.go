@@ -469,12 +469,11 @@ func TestRelease(t *testing.T) {
 	contains(t, err, "checkpoints need feature level 5")
 	_, err = count.Submit(ctx, client, 1, gearmesh.IdempotencyKey("a"))
 	is(t, err, gearmesh.ErrWrongState)
-	contains(t, client.DeclareDefaults(ctx, count), "needs feature level 10")
 	once := gearmesh.Function[int, int]("once", gearmesh.AtMostOnce())
 	once.Handle(worker, func(context.Context, *gearmesh.Job[int]) (int, error) { return 0, errors.New("down") })
 	_, err = gearmesh.Function[int, int]("once").Run(ctx, client, 1, gearmesh.Retry(gearmesh.RetryPolicy{InitialBackoff: time.Millisecond}))
-	// This node does not report whether the submission has chosen its attempts, so they all run.
-	equal(t, as[*gearmesh.JobError](t, err).Code, "ERROR")
+	// This node assigns the job again, so the worker must refuse the second start.
+	equal(t, as[*gearmesh.JobError](t, err).Code, "INTERRUPTED")
 	_, err = client.CreateGroup(ctx, gearmesh.GroupConfig{})
 	is(t, err, gearmesh.ErrWrongState)
 	_, err = client.ApplySchedules(ctx, gearmesh.ScheduleSet{Name: "shop", AllowEmpty: true})

@@ -100,6 +100,8 @@ func (w *Worker) replace(o *outcome, err *Error) {
 	case o.message.PauseKey != nil && err.Reason == ErrWrongState:
 		next = proto.CloneOf(o.message)
 		next.PauseKey = nil
+	case o.message.ResultBlob != nil && err.Reason == ErrPayloadTooLarge:
+		next = tooLarge(o.message, err)
 	case o.message.ResultBlob != nil:
 		next.Retryable = err.Reason == ErrNotFound || err.Reason == ErrLimitReached
 	}
@@ -110,7 +112,9 @@ func (w *Worker) replace(o *outcome, err *Error) {
 func (w *Worker) uploadAgain(o *outcome, next *pb.JobOutcome) {
 	var err *Error
 	next.Result = nil
-	if next.ResultBlob, err = w.client.transfers.upload(w.client.pool.open, o.job.result.Data); err != nil {
+	if next.ResultBlob, err = w.client.transfers.upload(w.client.pool.open, o.job.result.Data); err != nil && err.Reason == ErrPayloadTooLarge {
+		next = tooLarge(next, err)
+	} else if err != nil {
 		next = failureInstead(next, string(err.Reason), err.Message)
 		next.Retryable = true
 	}
@@ -126,6 +130,13 @@ func (w *Worker) resend(o *outcome, message *pb.JobOutcome) {
 	o.message = message
 	w.sendQueue.outcomes = append(w.sendQueue.outcomes, message)
 	wake(w.sendable)
+}
+
+// tooLarge returns a completion without the result that the cluster has rejected for its size.
+func tooLarge(rejected *pb.JobOutcome, err *Error) *pb.JobOutcome {
+	next, content := proto.CloneOf(rejected), invalidResult("it is too large: "+err.Message)
+	next.Result, next.ResultContentType, next.ResultBlob = content.Data, content.ContentType, nil
+	return next
 }
 
 func failureInstead(rejected *pb.JobOutcome, code, message string) *pb.JobOutcome {

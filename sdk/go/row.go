@@ -34,8 +34,8 @@ func (o object) compact() object {
 
 // row returns the values for the table of the outbox. A node sees the row only after the commit, so this repeats those checks of
 // a node that depend on neither its state nor its settings.
-func (s *Submission) row(rules *valueRules) ([]any, error) {
-	if _, err := s.spec(rules); err != nil {
+func (s *Submission) row() ([]any, error) {
+	if _, err := s.spec(); err != nil {
 		return nil, err
 	}
 	var c converter

@@ -62,7 +62,7 @@ type ScheduleChanges struct {
 func (c *Client) ApplySchedules(ctx context.Context, set ScheduleSet) (*ScheduleChanges, error) {
 	request := &pb.ApplySchedulesRequest{Namespace: c.pool.namespace, Set: set.Name, DryRun: set.DryRun, AllowEmpty: set.AllowEmpty}
 	for _, schedule := range set.Schedules {
-		declared, err := schedule.declared(c.values)
+		declared, err := schedule.declared()
 		if err != nil {
 			return nil, newError(ErrInvalidField, "schedule %q: %w", schedule.Name, err)
 		}
@@ -82,11 +82,11 @@ func (c *Client) ApplySchedules(ctx context.Context, set ScheduleSet) (*Schedule
 	return &ScheduleChanges{response.Created, response.Changed, response.Removed, response.Unchanged}, nil
 }
 
-func (s Schedule) declared(rules *valueRules) (*pb.DeclaredSchedule, error) {
+func (s Schedule) declared() (*pb.DeclaredSchedule, error) {
 	if s.Job == nil {
 		return nil, errors.New("the field Job is required")
 	}
-	job, invalid := s.Job.spec(rules)
+	job, invalid := s.Job.spec()
 	if invalid != nil {
 		return nil, invalid.cause
 	}

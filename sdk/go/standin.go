@@ -16,15 +16,19 @@ func init() {
 	standin.Call = func(ctx context.Context, client any, method string, request, response proto.Message) error {
 		return plain(client.(*Client).call(ctx, method, request, response, ""))
 	}
+	standin.Namespace = func(client any) string { return client.(*Client).pool.namespace }
 	standin.Attempt = func(ctx context.Context, worker any, assignment *pb.Assignment) []*pb.WorkFrame {
 		return worker.(*Worker).attemptAlone(ctx, assignment)
 	}
 	standin.Encode = func(value any) ([]byte, string, error) {
-		content, _, err := encode(value)
+		content, err := encode(value, sameHandler)
 		return content.Data, content.ContentType, err
 	}
 	standin.Decode = func(data []byte, contentType string, target any) error {
-		return new(valueRules).decode(Payload{data, contentType}, target)
+		return decode(Payload{data, contentType}, target)
+	}
+	standin.MissingResult = func(jobID string, data []byte, contentType string, target any) error {
+		return missingResult(jobID, Payload{data, contentType}, target)
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"log/slog"
 	"reflect"
 	"slices"
 	"sync"
@@ -49,7 +48,7 @@ func RunStep[T any](ctx context.Context, name string, action func(ctx context.Co
 	var out T
 	err := takeStep(ctx, pb.EntryKind_ENTRY_KIND_RUN, name, func(s *step) error {
 		if s.entry != nil {
-			return s.readValue(s.entry.Value, &out)
+			return readValue(s.entry.Value, &out)
 		}
 		var result T
 		id := s.job.wire.JobId
@@ -68,18 +67,14 @@ func RunStep[T any](ctx context.Context, name string, action func(ctx context.Co
 		if err := s.judge(inner, err); err != nil {
 			return err
 		}
-		var lost *loss
-		if s.record.Value, lost, err = marshal(result); err == nil {
-			err = s.job.tolerate(lost, "result of a step", "step", name)
-		}
-		if err != nil {
-			return invalidStep("the result cannot be stored: %w", err)
+		if s.record.Value, err = marshal(result, sameHandler); err != nil {
+			return lostResult(fmt.Errorf("the result cannot be stored: %w", err))
 		}
 		if size := len(s.record.Value); size > stepBytesMax {
-			return invalidStep("the result has %d bytes, and a step may have %d: use Call", size, stepBytesMax)
+			return lostResult(fmt.Errorf("the result has %d bytes, and a step may have %d: use Call", size, stepBytesMax))
 		}
-		if err := s.readValue(s.record.Value, &out); err != nil {
-			return err
+		if err := unmarshal(s.record.Value, &out); err != nil {
+			return lostResult(fmt.Errorf("the result cannot be read again: %w", err))
 		}
 		return s.store()
 	})
@@ -128,7 +123,7 @@ func waitFor(ctx context.Context, kind pb.EntryKind, name string, timeout time.D
 		if sent != nil && kind == pb.EntryKind_ENTRY_KIND_RECEIVE {
 			sent = nil
 		}
-		if err := s.readValue(cmp.Or(sent, s.entry).Value, target); err != nil {
+		if err := readValue(cmp.Or(sent, s.entry).Value, target); err != nil {
 			return s.failed(&pb.JobError{Code: "INVALID_SIGNAL", Message: fmt.Sprintf("signal %q: %v", signal, err)})
 		}
 		return nil
@@ -233,7 +228,7 @@ func (d *Definition[In, Out]) SendOrStart(ctx context.Context, client *Client, i
 	}
 	id = cmp.Or(id, rand.Text())
 	results, err := client.throughMiddleware(ctx, []*Submission{d.Submission(input, options...)}, func(ctx context.Context, jobs []*Submission) ([]SubmitResult, error) {
-		spec, err := jobs[0].spec(client.values)
+		spec, err := jobs[0].spec()
 		response := new(pb.SendOrStartResponse)
 		if err == nil {
 			request := &pb.SendOrStartRequest{Namespace: message.Namespace, Job: spec, Name: name, Value: message.Value, Id: id}
@@ -257,12 +252,7 @@ func (d *Definition[In, Out]) SendOrStart(ctx context.Context, client *Client, i
 func (c *Client) fill(request *pb.SignalJobRequest, value any, id string) error {
 	err := errors.Join(checkText("jobID", request.JobId), checkText("uniqueKey", request.UniqueKey), checkText("name", request.Name), checkText("id", id))
 	if err == nil && value != nil {
-		var lost *loss
-		if request.Value, lost, err = marshal(value); err == nil && lost.isGone() {
-			err = lost
-		} else if err == nil {
-			err = c.values.tolerate(lost, slog.Default(), request.Function, "signal", "name", request.Name)
-		}
+		request.Value, err = marshal(value, anyLanguage)
 	}
 	if err != nil {
 		return newError(ErrInvalidField, "signal %q: %w", request.Name, err)
@@ -287,11 +277,11 @@ func (c *Client) signal(ctx context.Context, request *pb.SignalJobRequest, value
 }
 
 // readValue leaves the target unchanged if there is no value.
-func (s *step) readValue(data []byte, target any) error {
+func readValue(data []byte, target any) error {
 	if len(data) == 0 {
 		return nil
 	}
-	if err := s.job.worker.client.values.unmarshal(data, target); err != nil {
+	if err := unmarshal(data, target); err != nil {
 		return invalidStep("the value cannot be read: %w", err)
 	}
 	return nil

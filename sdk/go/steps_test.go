@@ -1,6 +1,7 @@
 package gearmesh_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -127,12 +128,12 @@ func TestStepsContinueAfterASignalOfAnotherType(t *testing.T) {
 }
 
 func TestStepsWithOtherInputsInAReplay(t *testing.T) {
-	for want, later := range map[string][]int{"[-3 -1 -2 -1]": {3, 1, 2, 1}, "[-1 -1 -2 -3]": {6, 7, 8, 9}, "[]STEP_CHANGED": {1, 1, 2, 9}} {
+	for later, want := range map[[4]int]string{{3, 1, 2, 1}: "[-3 -1 -2 -1]", {6, 7, 8, 9}: "[]STEP_CHANGED", {1, 1, 2, 9}: "[]STEP_CHANGED"} {
 		var results []int
 		inputs := []int{1, 1, 2, 3}
 		report := runSteps(t, func(ctx context.Context) (err error) {
 			results, err = count.Map(ctx, "all", inputs)
-			inputs = later
+			inputs = later[:]
 			return err
 		}, gearmeshtest.Child(count, func(n int) (int, error) { return -n, nil }))
 		equal(t, fmt.Sprint(results)+report.Code, want)
@@ -172,7 +173,8 @@ func TestStepsWithMistakes(t *testing.T) {
 		},
 	} {
 		report := runSteps(t, func(ctx context.Context) error { mistake(ctx); return nil })
-		equal(t, []any{report.Code, report.Permanent, strings.Contains(fmt.Sprint(report.Steps), "x")}, []any{"INVALID_STEP", true, false})
+		code := cmp.Or(map[string]string{"cannot be stored": "INVALID_RESULT", "use Call": "INVALID_RESULT"}[text], "INVALID_STEP")
+		equal(t, []any{report.Code, report.Permanent, strings.Contains(fmt.Sprint(report.Steps), "x")}, []any{code, true, false})
 		contains(t, report.Err, `step "x`)
 		contains(t, report.Err, text)
 	}

@@ -15,11 +15,8 @@ const (
 	// handlersPerJob is the number of handlers that one job may have in any case. The second one lets a job succeed whose first
 	// handler hangs.
 	handlersPerJob = 2
-	// lostPatience is the time after the latest loss of a job's handlers from which it gets the last slot, because its next attempt
-	// may succeed.
-	lostPatience    = 10 * time.Minute
-	refusalDelayMin = time.Second
-	refusalDelayMax = 30 * time.Second
+	// refusalDelay is the snooze of a job whose earlier handlers hold all slots but the last one.
+	refusalDelay = time.Minute
 )
 
 // Stuck returns the number of handlers that still run 10 s or more after the end of their attempts. Each keeps a slot until it
@@ -30,38 +27,19 @@ func (w *Worker) Stuck() int {
 	return w.stuck
 }
 
-// snoozeFor returns the delay of a job whose earlier handlers hold all slots but the last one, or 0 if the job may start. The delay
-// grows with the time since the latest loss, because a handler that is only slow ends soon. It needs the mutex.
-func (w *Worker) snoozeFor(jobID string) time.Duration {
-	if w.lost[jobID] < max(handlersPerJob, w.config.Concurrency-1) {
-		return 0
-	}
-	waited := lostPatience
-	for _, other := range w.running {
-		if other.stuckTimer != nil && other.wire.JobId == jobID {
-			waited = min(waited, time.Since(other.lostAt))
-		}
-	}
-	if waited == lostPatience {
-		return 0
-	}
-	return min(refusalDelayMax, max(refusalDelayMin, waited/2))
-}
-
 // refuse snoozes an attempt without calling its handler. It needs the mutex.
-func (w *Worker) refuse(a *Assignment, delay time.Duration) (warning string) {
+func (w *Worker) refuse(a *Assignment) (warning string) {
 	message := fmt.Sprintf("the handlers of %d earlier attempts still run on this worker, so it starts no further one", w.lost[a.wire.JobId])
 	// A snooze has no reason, but `jobs explain` shows the last line of the log.
 	line := []byte(message + "\n")
 	a.log = &jobLog{job: a, token: a.wire.LeaseToken, tail: line, end: len(line)}
-	w.report(a, &pb.JobOutcome{Kind: pb.OutcomeKind_OUTCOME_KIND_SNOOZE, RetryAfter: durationpb.New(delay)})
+	w.report(a, &pb.JobOutcome{Kind: pb.OutcomeKind_OUTCOME_KIND_SNOOZE, RetryAfter: durationpb.New(refusalDelay)})
 	return "gearmesh: a job is snoozed, because its earlier handlers still run: end a handler when its context ends"
 }
 
 // watch counts a handler that has lost its lease. It needs the mutex.
 func (w *Worker) watch(a *Assignment) {
 	w.lost[a.wire.JobId]++
-	a.lostAt = time.Now()
 	a.stuckTimer = time.AfterFunc(stuckAfter, func() {
 		w.mu.Lock()
 		isStuck := a.stuckTimer != nil && w.phase != phaseLeaving

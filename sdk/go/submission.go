@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math"
 	"time"
 
@@ -37,9 +36,7 @@ type Submission struct {
 
 	namespace string
 	// err is the error of the input or of an option.
-	err error
-	// lost is judged by the client that submits the job.
-	lost    *loss
+	err     error
 	onEvent func(Event)
 	// follower is set if the caller waits for the result.
 	follower *follower
@@ -65,11 +62,8 @@ func (s *Submission) apply(options ...Option) {
 }
 
 // spec converts the submission. It checks what the conversion would hide, and leaves the limits to the node.
-func (s *Submission) spec(rules *valueRules) (*pb.JobSpec, *Error) {
+func (s *Submission) spec() (*pb.JobSpec, *Error) {
 	c := converter{err: s.err}
-	if s.err == nil && rules.tolerate(s.lost, slog.Default(), s.Function, "input") != nil {
-		c.fail(fmt.Errorf("input: %w", s.lost))
-	}
 	if s.onEvent != nil && s.follower == nil {
 		c.fail(errors.New("option OnEvent: only Run reports events; use Client.Watch"))
 	}

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 )
 
-// Tx is a transaction of PostgreSQL whose database has the table of the outbox. [SQL] and [Pgx] create it.
+// Tx is a transaction of PostgreSQL whose database has the table of the outbox. [SQL] and [Pgx] create it. A pool, or a
+// connection without an open transaction, is rejected with [ErrInvalidField] at its use.
 type Tx struct {
 	// Table is NAME or SCHEMA.NAME. Default: gearmesh_outbox.
 	Table string
@@ -39,7 +41,10 @@ func txOf[Result any](exec func(context.Context, string, ...any) (Result, error)
 
 var tableName = regexp.MustCompile(`^([a-z_][a-z0-9_]{0,62}\.)?[a-z_][a-z0-9_]{0,49}$`)
 
-// insert declares each value as text, which all drivers and their query modes pass unchanged.
+const noTransaction = "Tx: has no open transaction; wrap the result of Begin, not a pool"
+
+// insert first sets a variable that ends with its transaction. Without that variable, the insertion fails by casting noTransaction, so
+// the check holds for any driver. Each value is declared as text, which all drivers and their query modes pass unchanged.
 func (tx Tx) insert(ctx context.Context, values ...any) error {
 	table := cmp.Or(tx.Table, "gearmesh_outbox")
 	var c converter
@@ -49,8 +54,15 @@ func (tx Tx) insert(ctx context.Context, values ...any) error {
 		return newError(ErrInvalidField, "%w", c.err)
 	}
 	query := "INSERT INTO " + table + " (function, key, payload, payload_bytes, options) " +
-		"VALUES ($1::text, nullif($2::text, ''), nullif($3::text, '')::json, decode(nullif($4::text, ''), 'base64'), $5::text::jsonb)"
-	if err := tx.exec(ctx, query, values); err != nil {
+		"SELECT $1::text, nullif($2::text, ''), nullif($3::text, '')::json, decode(nullif($4::text, ''), 'base64'), $5::text::jsonb " +
+		"WHERE coalesce(nullif(current_setting('gearmesh.in_transaction', true), ''), '" + noTransaction + "')::boolean"
+	err := tx.exec(ctx, "SELECT set_config('gearmesh.in_transaction', 'on', true)", nil)
+	if err == nil {
+		err = tx.exec(ctx, query, values)
+	}
+	if err != nil && strings.Contains(err.Error(), `"`+noTransaction+`"`) {
+		return newError(ErrInvalidField, noTransaction)
+	} else if err != nil {
 		return fmt.Errorf("gearmesh: insert into %s (the table of `gearmesh outbox schema`): %w", table, err)
 	}
 	return nil
@@ -62,7 +74,7 @@ func (tx Tx) insert(ctx context.Context, values ...any) error {
 func (d *Definition[In, Out]) SubmitTx(ctx context.Context, client *Client, tx Tx, input In, options ...Option) error {
 	insert := func(ctx context.Context, jobs []*Submission) ([]SubmitResult, error) {
 		for _, job := range jobs {
-			values, err := job.row(client.values)
+			values, err := job.row()
 			if err == nil {
 				err = tx.insert(ctx, values...)
 			}

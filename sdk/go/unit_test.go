@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"log"
 	"log/slog"
 	"math/rand/v2"
 	"net/url"
@@ -18,7 +17,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -127,18 +125,12 @@ func clearEnvironment(t *testing.T) {
 	}
 }
 
-func TestAnIgnoredNamespaceIsLoggedOnce(t *testing.T) {
+func TestTheNamespaceIsTheFieldOrElseTheVariable(t *testing.T) {
 	clearEnvironment(t)
 	t.Setenv("GEARMESH_NAMESPACE", "staging")
-	var logged strings.Builder
-	defer log.SetOutput(log.Writer())
-	log.SetOutput(&logged)
-	namespaceWarning = sync.Once{}
-	explicit := Config{Endpoints: []string{"a:1"}}
-	for i, config := range []Config{{}, {Endpoints: explicit.Endpoints, Namespace: "own"}, explicit, explicit} {
-		s, err := config.settings()
-		if err != nil || (s.namespace == "default") != (i >= 2) || strings.Count(logged.String(), "ignored=staging") != i/2 {
-			t.Errorf("configuration %d: %v, %v, %q", i, s, err, logged.String())
+	for field, want := range map[string]string{"": "staging", "own": "own"} {
+		if s, err := (Config{Endpoints: []string{"a:1"}, Namespace: field}).settings(); err != nil || s.namespace != want {
+			t.Errorf("%q: %v, %v", field, s, err)
 		}
 	}
 }
@@ -152,7 +144,7 @@ func TestASyntaxErrorQuotesNoContent(t *testing.T) {
 		"\xff":         "invalid character at byte 1 looking for beginning of value",
 		`["secret"`:    "unexpected end of JSON input",
 	} {
-		err := new(valueRules).decode(Payload{Data: []byte(data)}, new(any))
+		err := decode(Payload{Data: []byte(data)}, new(any))
 		if _, ok := errors.AsType[*json.SyntaxError](err); !ok || err.Error() != want {
 			t.Errorf("%q: %v", data, err)
 		}

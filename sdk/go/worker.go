@@ -38,12 +38,6 @@ type WorkerConfig struct {
 	Middleware []HandlerMiddleware
 }
 
-// HandlerFunc decodes the input of an attempt, runs its handler, and encodes the result. A panic of the handler is its error.
-type HandlerFunc func(ctx context.Context, job *Assignment) error
-
-// HandlerMiddleware wraps handlers, for example to report errors. It must pass on the job that it receives.
-type HandlerMiddleware func(next HandlerFunc) HandlerFunc
-
 // HandleOption sets a property of one function of a worker.
 type HandleOption func(*handler)
 
@@ -153,9 +147,7 @@ func (w *Worker) handle(name string, options []HandleOption, run HandlerFunc) {
 	if h.offer.GetSteps() {
 		h.run = durable(h.run)
 	}
-	for _, wrap := range slices.Backward(w.config.Middleware) {
-		h.run = wrap(h.run)
-	}
+	h.run = wrapHandler(h.run, w.config.Middleware)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if replaced := w.handlers[name]; replaced != nil {

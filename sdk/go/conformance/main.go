@@ -9,7 +9,9 @@ import (
 	"math"
 	"os"
 	"runtime"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	gearmesh "gearmesh.invalid/sdk/go"
@@ -38,7 +40,7 @@ type command struct {
 	Ms          int
 	PauseKey    bool `json:"pause_key"`
 	PauseLimit  bool `json:"pause_limit"`
-	Cost        int
+	Cost, Count int
 	ID, Name    string
 }
 
@@ -50,18 +52,46 @@ type person struct {
 }
 
 type greeting struct {
-	Text     string  `json:"text"`
-	Sum      float64 `json:"sum"`
-	Language string  `json:"language"`
+	Text     string `json:"text"`
+	Sum      any    `json:"sum"`
+	Language string `json:"language"`
 }
 
 var (
 	greet   = gearmesh.Function[person, greeting]("greet")
-	connect = sync.OnceValues(func() (*gearmesh.Client, error) { return gearmesh.Connect(gearmesh.Config{}) })
+	connect = sync.OnceValues(func() (*gearmesh.Client, error) {
+		config := gearmesh.Config{Middleware: []gearmesh.SubmitMiddleware{seal}}
+		if endpoint := os.Getenv("ADAPTER_ENDPOINT"); endpoint != "" {
+			config.Endpoints = []string{endpoint}
+		}
+		return gearmesh.Connect(config)
+	})
+	// drifts counts the steps with Drift.
+	drifts atomic.Int64
 	// steps holds a channel of instructions for each running handler, by its lease token.
 	steps    sync.Map
 	printing sync.Mutex
 )
+
+func seal(next gearmesh.SubmitFunc) gearmesh.SubmitFunc {
+	return func(ctx context.Context, jobs []*gearmesh.Submission) ([]gearmesh.SubmitResult, error) {
+		for _, job := range jobs {
+			if job.Function == "sealed" {
+				job.Payload.Data = []byte("sealed")
+			}
+		}
+		return next(ctx, jobs)
+	}
+}
+
+func swallow(next gearmesh.HandlerFunc) gearmesh.HandlerFunc {
+	return func(ctx context.Context, job *gearmesh.Assignment) error {
+		if err := next(ctx, job); job.Function != "guarded" && job.Function != "durable" {
+			return err
+		}
+		return nil
+	}
+}
 
 func emit(e event) {
 	printing.Lock()
@@ -95,7 +125,7 @@ func main() {
 			emitError(c.Ref, err)
 		case c.Do == "work":
 			stopTimeout := max(1, time.Duration(c.StopMs)*time.Millisecond)
-			worker = gearmesh.NewWorker(client, gearmesh.WorkerConfig{Concurrency: c.Concurrency, StopTimeout: stopTimeout})
+			worker = gearmesh.NewWorker(client, gearmesh.WorkerConfig{Concurrency: c.Concurrency, StopTimeout: stopTimeout, Middleware: []gearmesh.HandlerMiddleware{swallow}})
 			for _, name := range c.Functions {
 				offer(worker, name)
 			}
@@ -139,8 +169,22 @@ func call(client *gearmesh.Client, c command) (field string, value any, err erro
 	case "run":
 		result, err := function.Run(ctx, client, c.Payload)
 		return "result", result, err
-	case "declare":
-		return "id", "", client.DeclareDefaults(ctx, greet, raw("once"), raw("defined"))
+	case "batch":
+		_, err := client.SubmitMany(ctx, slices.Repeat([]*gearmesh.Submission{function.Submission(nil)}, c.Count)...)
+		return "id", "", err
+	case "list":
+		count := 0
+		for _, err = range client.Jobs(ctx, gearmesh.JobFilter{Function: c.Function, Key: c.Key}) {
+			count++
+		}
+		return "output", count, err
+	case "lossy":
+		type money struct {
+			Currency string
+			cents    int
+		}
+		_, err := gearmesh.Function[money, int](c.Function).Submit(ctx, client, money{"EUR", 500})
+		return "id", "", err
 	case "signal":
 		_, err := client.Signal(ctx, c.ID, c.Name, c.Text)
 		return "id", c.ID, err
@@ -187,10 +231,11 @@ func offer(worker *gearmesh.Worker, name string) {
 		return
 	}
 	greet.Handle(worker, func(_ context.Context, job *gearmesh.Job[person]) (greeting, error) {
-		out := greeting{Text: "Hello " + job.Input.Name, Language: "go"}
+		sum := 0
 		for _, number := range job.Input.Numbers {
-			out.Sum += float64(number)
+			sum += number
 		}
+		out := greeting{Text: "Hello " + job.Input.Name, Sum: sum, Language: "go"}
 		if job.Input.Name == "unencodable" {
 			out.Sum = math.NaN()
 		}
@@ -285,6 +330,7 @@ type planned struct {
 	Kind, Name string
 	Ms         int
 	Inputs     []int
+	Drift      bool
 }
 
 // follow is the durable handler.
@@ -298,6 +344,12 @@ func follow(ctx context.Context, job *gearmesh.Job[[]planned]) ([]any, error) {
 		case "wait":
 			_, err = gearmesh.WaitSignal(ctx, step.Name, duration, &values[i])
 		case "map":
+			if step.Drift {
+				earlier := int(drifts.Add(1) - 1)
+				for n := range step.Inputs {
+					step.Inputs[n] += earlier
+				}
+			}
 			values[i], err = gearmesh.Function[int, int]("child").Map(ctx, step.Name, step.Inputs)
 		default:
 			values[i], err = gearmesh.RunStep(ctx, step.Name, func(_ context.Context, id string) (string, error) {

@@ -57,7 +57,8 @@ type Report[Out any] struct {
 	Outcome Outcome
 	// Result has been encoded and decoded.
 	Result Out
-	// Err is the error of the handler or its middleware, and Code the code with which a failure is stored.
+	// Err is the error of the handler or its middleware, and Code the code with which a failure is stored. After a success,
+	// Err is gearmesh.ErrInvalidResult if the result cannot travel.
 	Err  error
 	Code string
 	// Permanent is true for a failure that prevents further attempts.
@@ -209,11 +210,14 @@ func (r *Report[Out]) add(frame *pb.WorkFrame) {
 		}
 		switch r.Outcome {
 		case Succeeded:
-			check(r.t, "result", standin.Decode(m.Result, m.ResultContentType, &r.Result))
+			if r.Err = standin.MissingResult(m.JobId, m.Result, m.ResultContentType, &r.Result); r.Err == nil {
+				check(r.t, "result", standin.Decode(m.Result, m.ResultContentType, &r.Result))
+			}
 		case Failed:
 			r.Permanent = !m.Retryable
 			if r.Err == nil {
-				// The attempt has ended outside the middleware, for example because its context had already ended.
+				// The attempt has ended outside the middleware, for example because its context had already ended, or
+				// middleware has swallowed the error.
 				r.Err = fmt.Errorf("%s", m.Error.Message)
 			}
 		}

@@ -32,7 +32,7 @@ const (
 type Node struct {
 	// Endpoint is the address for [gearmesh.Config].
 	Endpoint string
-	// Client is connected to the default namespace.
+	// Client has the namespace in GEARMESH_NAMESPACE, as the clients of the application do.
 	Client *gearmesh.Client
 }
 
@@ -87,7 +87,7 @@ func start(t testing.TB, program string, flags []string) (*Node, string) {
 	// The log shows that this node has the port. Calls then wait until it is ready.
 	select {
 	case <-log.elected:
-		return &Node{addresses[0], connect(t, gearmesh.Config{Endpoints: addresses[:1], Namespace: "default"})}, ""
+		return &Node{addresses[0], connect(t, gearmesh.Config{Endpoints: addresses[:1]})}, ""
 	case <-ended:
 	case <-time.After(startTimeout):
 	}
@@ -135,7 +135,7 @@ func RunWorker(t testing.TB, worker *gearmesh.Worker) {
 	t.Cleanup(running.Wait)
 }
 
-// Drain returns when all jobs of the default namespace have ended, also if they have failed. It skips delays, backoffs and snoozes.
+// Drain returns when all jobs in the namespace of Client have ended, also if they have failed. It skips delays, backoffs and snoozes.
 // If jobs remain after a minute, for example because their function has no worker, it fails the test.
 func (n *Node) Drain(t testing.TB) {
 	t.Helper()
@@ -159,7 +159,7 @@ func (n *Node) Drain(t testing.TB) {
 // unfinished reads all pages. A job that is created meanwhile is newer than its creator, so it is on a later page.
 func (n *Node) unfinished(ctx context.Context) (jobs []*pb.Job, err error) {
 	states := []pb.JobState{pb.JobState_JOB_STATE_SCHEDULED, pb.JobState_JOB_STATE_QUEUED, pb.JobState_JOB_STATE_RUNNING}
-	for request := (&pb.ListJobsRequest{States: states}); ; {
+	for request := (&pb.ListJobsRequest{Namespace: standin.Namespace(n.Client), States: states}); ; {
 		page := new(pb.ListJobsResponse)
 		err := standin.Call(ctx, n.Client, "JobService/ListJobs", request, page)
 		jobs = append(jobs, page.Jobs...)
@@ -174,7 +174,7 @@ func (n *Node) skipDelays(ctx context.Context, jobs []*pb.Job) error {
 	jobs = slices.DeleteFunc(jobs, func(job *pb.Job) bool { return job.DueAt == nil })
 	slices.SortStableFunc(jobs, func(a, b *pb.Job) int { return a.DueAt.AsTime().Compare(b.DueAt.AsTime()) })
 	for _, job := range jobs {
-		request := &pb.UpdateJobRequest{JobId: job.Id, Delay: new(durationpb.Duration), IfRevision: job.Revision}
+		request := &pb.UpdateJobRequest{Namespace: job.Namespace, JobId: job.Id, Delay: new(durationpb.Duration), IfRevision: job.Revision}
 		err := standin.Call(ctx, n.Client, "JobService/UpdateJob", request, new(pb.UpdateJobResponse))
 		// These errors mean that the job has changed meanwhile.
 		if err != nil && !errors.Is(err, gearmesh.ErrWrongState) && !errors.Is(err, gearmesh.ErrNotFound) {

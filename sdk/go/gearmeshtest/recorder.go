@@ -16,7 +16,7 @@ import (
 
 // Recorder records submissions instead of sending them. It runs no jobs, and applies no unique keys or limits.
 type Recorder struct {
-	// Client is passed to the code under test. It can submit, signal and cancel jobs, and change groups, schedules, limits and defaults.
+	// Client is passed to the code under test. It can submit, signal and cancel jobs, and change groups, schedules and limits.
 	// Calls that read a job or wait for it fail.
 	Client *gearmesh.Client
 
@@ -142,7 +142,7 @@ func (c *cluster) Call(request, response proto.Message) bool {
 		c.signals = append(c.signals, SentSignal{request.JobId, request.Function, request.UniqueKey, request.Name, string(request.Value)})
 	case *pb.SendOrStartRequest:
 		c.signals = append(c.signals, SentSignal{"", request.Job.Function, request.Job.UniqueKey, request.Name, string(request.Value)})
-	case *pb.SetSharedLimitRequest, *pb.DeleteSharedLimitRequest, *pb.DeclareQueueDefaultsRequest:
+	case *pb.SetSharedLimitRequest, *pb.DeleteSharedLimitRequest:
 	default:
 		return false
 	}

@@ -48,9 +48,13 @@ export function compareReleases(
     );
   });
 
-  it('would have failed with release 0.4.0 as the present SDK', { tags: 'long/sdks' }, async () => {
-    const found = Object.keys(await differences('0.3.0', '0.4.0'));
-    const excepted = exceptionsOf(language, '0.3.0');
-    expect(found.filter((kind) => !excepted.includes(kind))).toEqual(expect.arrayContaining([...broken]));
-  });
+  it.runIf(broken.length > 0)(
+    'would have failed with release 0.4.0 as the present SDK',
+    { tags: 'long/sdks' },
+    async () => {
+      const found = Object.keys(await differences('0.3.0', '0.4.0'));
+      const excepted = exceptionsOf(language, '0.3.0');
+      expect(found.filter((kind) => !excepted.includes(kind))).toEqual(expect.arrayContaining([...broken]));
+    },
+  );
 }

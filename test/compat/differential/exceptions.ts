@@ -93,6 +93,16 @@ const EXCEPTIONS: readonly Exception[] = [
   // Go
   {
     language: 'go',
+    releases: ['0.3.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0'],
+    kinds: [
+      ...['input', 'result', 'checkpoint'].flatMap((use) => [`${use}: cut text`, `${use}: embedded cache`]),
+      'result: hidden content',
+      'checkpoint: hidden content',
+    ],
+    reason: 'They arrived changed, and are rejected.',
+  },
+  {
+    language: 'go',
     releases: ['0.3.0'],
     kinds: ['input: hidden content'],
     reason: 'The job ran without the content.',
@@ -101,7 +111,7 @@ const EXCEPTIONS: readonly Exception[] = [
     language: 'go',
     releases: ['0.3.0'],
     kinds: ['RetryAfter of nil', '64-bit integer in an interface'],
-    reason: 'Release 0.4.0 documents the opposite. RetryOnError and FloatNumbers have the earlier behaviour.',
+    reason: 'Release 0.4.0 documents the opposite. RetryOnError has the earlier behaviour.',
   },
   {
     language: 'go',

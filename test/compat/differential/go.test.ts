@@ -42,5 +42,5 @@ describe.runIf(hasGo() || REQUIRED)('the Go SDK', { tags: 'long' }, () => {
   });
   afterAll(() => cluster.remove());
 
-  compareReleases('go', observe, ['result: hidden content', 'input: embedded cache', 'checkpoint: cut text']);
+  compareReleases('go', observe, []);
 });

@@ -4,6 +4,8 @@ package main
 import (
 	"context"
 	"database/sql"
+	"errors"
+	"log"
 	"os"
 	"time"
 
@@ -63,5 +65,14 @@ func main() {
 		insert(mode, gearmesh.Pgx(tx))
 		check(tx.Commit(ctx))
 	}
-	check(gearmesh.SQL(db).CloseGroup(ctx, "all"))
+	for _, outside := range []gearmesh.Tx{gearmesh.SQL(db), gearmesh.SQL(must(db.Conn(ctx))), gearmesh.Pgx(must(pgx.Connect(ctx, url)))} {
+		for _, err := range []error{gearmesh.Function[int, int]("undone").SubmitTx(ctx, client, outside, 1), outside.CloseGroup(ctx, "all")} {
+			if !errors.Is(err, gearmesh.ErrInvalidField) {
+				log.Panicf("without a transaction: %v", err)
+			}
+		}
+	}
+	tx := must(db.Begin())
+	check(gearmesh.SQL(tx).CloseGroup(ctx, "all"))
+	check(tx.Commit())
 }

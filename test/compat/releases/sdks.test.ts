@@ -17,6 +17,12 @@ const PYTHON = 'sdk/program.py';
 const GO = 'sdk/program_test.go';
 /** The first build compiles the standard library with the race detector. */
 const GO_MS = 900_000;
+/** The steps of the changelog that a program in Go needs: a text and its replacement. */
+const GO_UPGRADES: Record<string, [string, string]> = {
+  '0.4.0': ['[gearmesh_outbox shop.outbox]', "['on', gearmesh_outbox 'on', shop.outbox]"],
+  '0.5.0': ['StrictValues: true, FloatNumbers: true', ''],
+  '0.8.0': ['DeclareDefaults(t.Context(), Mail)', 'Close()'],
+};
 
 it.runIf(HAS_PYTHONS || REQUIRED).each(releasesWith(PYTHON))(
   'the Python program of release %s works',
@@ -42,7 +48,14 @@ it.runIf(HAS_PYTHONS || REQUIRED).each(releasesWith(PYTHON))(
 it.runIf(hasGo() || REQUIRED).each(releasesWith(GO))(
   'the Go program of release %s compiles and works',
   async (version) => {
-    const words = ['test', '-count=1', '-vet=off', '-ldflags=-s', '-v', join(RELEASES, version, GO)];
+    const folder = mkdtempSync(join(tmpdir(), 'gearmesh-go-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const [file, source] = [
+      join(folder, 'program_test.go'),
+      readFileSync(join(RELEASES, version, GO), 'utf8'),
+    ];
+    writeFileSync(file, source.replace(...(GO_UPGRADES[version] ?? ['', ''])));
+    const words = ['test', '-count=1', '-vet=off', '-ldflags=-s', '-v', file];
     const output = await go(join(ROOT, 'sdk/go'), words, { GEARMESH_TEST_PROGRAM: ENTRY });
     expect(output).toContain('--- PASS: TestWithCluster');
   },

@@ -84,7 +84,18 @@ export const GO_BUGS: Record<string, Edit[]> = {
   'lowered-limit': [edit('outcomes.go', 'err.limit() == inlineLimit', 'false')],
   download: [edit('large.go', 'request.Offset = uint64(len(data))', '')],
   checksum: [edit('large.go', '!bytes.Equal(sum[:], blob.Sha256)', 'len(sum) == 0')],
-  environment: [edit('config.go', 'getenv("GEARMESH_NAMESPACE"),', '')],
+  environment: [edit('config.go', 'os.Getenv("GEARMESH_NAMESPACE"),', '')],
+  'namespace-variable': [
+    edit('config.go', 'os.Getenv("GEARMESH_NAMESPACE")', 'getenv("GEARMESH_NAMESPACE")'),
+  ],
+  'empty-condition': [
+    edit('jobs.go', 'if field == nil { return nil }', 'if field == nil || field == "" { return nil }'),
+  ],
+  'swallowed-error': [edit('middleware.go', 'return *a.handlerEnd.Load()', 'return nil')],
+  'changed-value': [edit('loss.go', 'case value.IsZero():', 'case true:')],
+  'invalid-result': [edit('codec.go', 'content.ContentType != invalidResultType', 'true')],
+  'changed-child': [edit('children.go', 'children[0].Metadata[inputDigestKey] == ""', 'true')],
+  'worker-policy': [edit('defaults.go', 'h.offer.Policy = policy', '')],
   tls: [
     edit('dial.go', 'config := given.Clone()', 'config := given.Clone(); config.InsecureSkipVerify = true'),
   ],

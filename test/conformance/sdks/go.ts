@@ -13,7 +13,12 @@ export const GO: Sdk = {
     await go(join(root, 'sdk/go'), ['build', '-ldflags=-s', '-o', adapter, './conformance']);
     return { command: [adapter], environment: GO_ENVIRONMENT };
   },
-  skips: { fork: 'Go programs do not fork' },
+  skips: {
+    fork: 'Go programs do not fork',
+    'unknown-option': 'an unknown option does not compile',
+    'no-transaction':
+      'the module has no driver for PostgreSQL; test/compat/go-outbox.test.ts checks this rule',
+  },
   bugs: GO_BUGS,
   bugsInCi: ['held-leases', 'job-id'],
 };

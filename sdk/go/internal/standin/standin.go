@@ -23,11 +23,15 @@ var (
 	Detach func(client any, cluster Cluster)
 	// Call sends a unary call with a *gearmesh.Client.
 	Call func(ctx context.Context, client any, method string, request, response proto.Message) error
+	// Namespace returns that of a *gearmesh.Client.
+	Namespace func(client any) string
 	// Attempt runs one attempt in a new *gearmesh.Worker, and returns the frames that the worker would send.
 	Attempt func(ctx context.Context, worker any, assignment *pb.Assignment) []*pb.WorkFrame
 	// Encode and Decode convert inputs, results and checkpoints.
 	Encode func(value any) (data []byte, contentType string, err error)
 	Decode func(data []byte, contentType string, target any) error
+	// MissingResult returns an error for a result that could not travel, unless the target takes no value.
+	MissingResult func(jobID string, data []byte, contentType string, target any) error
 )
 
 // CleanedUp is the name in the suspension that ends a clean-up: see StepRecord in worker.proto.
