@@ -82,7 +82,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   ],
   'changed-child': [inWorker('steps/children', 'child?.metadata[HASH]', 'undefined')],
   'changed-value': [['src/shared/model/json.ts', 'if (found?.problem)', 'if (false)']],
-  'large-integer': [['src/shared/model/json-integers.ts', 'count === 0 ?', 'true ?']],
+  'large-integer': [['src/shared/model/json-integers.ts', 'count === 0', 'true']],
   'invalid-result': [inClient('results/result', 'message === undefined', 'true')],
   'namespace-variable': [inClient('connection/environment', '{ ...options, namespace }', 'options')],
   'rejected-batch': [
