@@ -67,6 +67,7 @@ def test_a_value_with_two_meanings_is_rejected(kind: Any, sent: Any, message: st
         (bytes, "plain text", b"plain text"),
         (pydantic.Base64Bytes, "+//+AQ==", DATA),
         (tuple[str, pydantic.Base64Bytes], ["test", "dGVzdA=="], ("test", b"test")),
+        (Annotated[bytes, pydantic.BeforeValidator(lambda text: text)], "test", b"test"),
         (timedelta, 0, timedelta()),
         (tuple[int, timedelta], [5, "PT5S"], (5, timedelta(seconds=5))),
         (

@@ -69,7 +69,7 @@ export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
   'second-start': [session('job.attempt > 1', 'False')],
   'worker-policy': [worker('policy=definition.policy.wire,', '')],
   'rejected-batch': [edit('_function')('error.results = [', 'return [')],
-  'empty-condition': [edit('_listing')('"key": key_text,', '"key": lambda _, key: key,')],
+  'empty-condition': [edit('_listing')('in given.items()}', 'in given.items() if value}')],
   'unknown-option': [edit('_options')('if name not in Options.__annotations__:', 'if False:')],
   'no-transaction': [edit('_outbox')('f"LOCK TABLE {table} IN ROW EXCLUSIVE MODE"', '"SELECT 1"')],
   'at-most-once': [edit('_options')('common_pb2.ATTEMPTS_AT_MOST_ONCE', '1')],
