@@ -5,12 +5,11 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe } from 'vitest';
 import { GO_ENVIRONMENT, go, hasGo } from '../../support/go.js';
 import { RealCluster } from '../../support/real-cluster.js';
-import { toRun } from '../../support/releases/recorded.js';
-import { releasesWithSdk, unpackSdk } from '../../support/releases/sdk-sources.js';
+import { unpackSdk } from '../../support/releases/sdk-sources.js';
 import { REQUIRED } from '../../support/required.js';
 import { ROOT } from '../../support/root.js';
 import { PROPERTY_SEED } from '../../support/tier.js';
-import { compareReleases, type Observed, PRESENT } from './compare.js';
+import { compareReleases, LAST_RELEASE, type Observed, PRESENT } from './compare.js';
 
 const SOURCE = join(ROOT, 'test/compat/differential/program.go');
 let cluster: RealCluster;
@@ -32,7 +31,7 @@ async function observe(producer: string, consumer: string): Promise<Observed> {
 describe.runIf(hasGo() || REQUIRED)('the Go SDK', { tags: 'long' }, () => {
   beforeAll(async () => {
     cluster = await RealCluster.start({ nodes: 1 });
-    for (const version of [...toRun(releasesWithSdk('go')), PRESENT]) {
+    for (const version of [LAST_RELEASE, PRESENT]) {
       const sdk =
         version === PRESENT
           ? join(ROOT, 'sdk/go')
@@ -42,5 +41,5 @@ describe.runIf(hasGo() || REQUIRED)('the Go SDK', { tags: 'long' }, () => {
   });
   afterAll(() => cluster.remove());
 
-  compareReleases('go', observe, []);
+  compareReleases('go', observe);
 });

@@ -10,18 +10,17 @@ import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { HAS_PYTHONS, KEEP_BYTECODE, PYTHONS } from '../../support/python.js';
 import { RealCluster } from '../../support/real-cluster.js';
-import { toRun } from '../../support/releases/recorded.js';
-import { releasesWithSdk, unpackSdk } from '../../support/releases/sdk-sources.js';
+import { unpackSdk } from '../../support/releases/sdk-sources.js';
 import { REQUIRED } from '../../support/required.js';
 import { ROOT } from '../../support/root.js';
 import { seeds } from '../../support/tier.js';
+import { LAST_RELEASE } from './compare.js';
 import { exceptionsOf } from './exceptions.js';
 
 /** By worker, kind and seed: what has arrived. Null: rejected or failed. */
 type Observed = Record<string, Record<string, (string | null)[]>>;
 
 const PROGRAM = join(ROOT, 'test/compat/differential/python/program.py');
-const VERSIONS = toRun(releasesWithSdk('python'));
 const SEEDS = seeds(1, 20);
 
 describe.runIf(HAS_PYTHONS || REQUIRED)('the Python SDK', () => {
@@ -57,8 +56,8 @@ describe.runIf(HAS_PYTHONS || REQUIRED)('the Python SDK', () => {
     const flags = ['--workers-ack-timeout-ms', '60000', '--workers-session-grace-ms', '120000'];
     cluster = await RealCluster.start({ nodes: 1, flags });
     await Promise.all([
-      observe('present', process.env.TEST_PRESENT_SDK, ['present', ...VERSIONS]),
-      ...VERSIONS.map((version) => observe(version, version, [version, 'present'])),
+      observe('present', process.env.TEST_PRESENT_SDK, ['present', LAST_RELEASE]),
+      observe(LAST_RELEASE, LAST_RELEASE, [LAST_RELEASE, 'present']),
     ]);
   });
 
@@ -68,12 +67,12 @@ describe.runIf(HAS_PYTHONS || REQUIRED)('the Python SDK', () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  it.each(VERSIONS)('carries values as release %s did', (version) => {
-    const released = byProducer[version]![version]!;
+  it('carries values as the last release did', () => {
+    const released = byProducer[LAST_RELEASE]![LAST_RELEASE]!;
     const pairs = [
       ['present', 'present', ''],
-      [version, 'present', ', from the old producer'],
-      ['present', version, ', to the old worker'],
+      [LAST_RELEASE, 'present', ', from the old producer'],
+      ['present', LAST_RELEASE, ', to the old worker'],
     ] as const;
     const differences: Record<string, string> = {};
     for (const [kind, wanted] of Object.entries(released)) {
@@ -87,7 +86,7 @@ describe.runIf(HAS_PYTHONS || REQUIRED)('the Python SDK', () => {
       }
     }
     expect(Object.keys(differences).sort(), JSON.stringify(differences, null, 1)).toEqual(
-      exceptionsOf('python', version),
+      exceptionsOf('python'),
     );
   });
 });

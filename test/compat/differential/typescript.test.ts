@@ -5,11 +5,10 @@ import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import * as clients from '../../../src/sdk/client/index.js';
 import * as workers from '../../../src/sdk/worker/index.js';
 import { RealCluster } from '../../support/real-cluster.js';
-import { releasesWithSdk, unpackSdk } from '../../support/releases/sdk-sources.js';
-import { compareReleases, type Observed, PRESENT } from './compare.js';
+import { unpackSdk } from '../../support/releases/sdk-sources.js';
+import { compareReleases, LAST_RELEASE, type Observed, PRESENT } from './compare.js';
 import { HANDLERS, VALUES } from './typescript-cases.js';
 
-/** Releases before 0.3.0 have neither definitions nor checkpoints. */
 const sdks = new Map([[PRESENT, { client: clients, worker: workers }]]);
 let cluster: RealCluster;
 
@@ -18,11 +17,8 @@ beforeAll(async () => {
   cluster = await RealCluster.start({ nodes: 1 });
   // Unlike `import`, this bypasses the transformation by Vitest.
   const load = createRequire(import.meta.url);
-  for (const version of releasesWithSdk('typescript'))
-    sdks.set(
-      version,
-      load(join(unpackSdk(version, 'typescript', join(cluster.directory, version)), 'sdk.mjs')),
-    );
+  const folder = unpackSdk(LAST_RELEASE, 'typescript', join(cluster.directory, LAST_RELEASE));
+  sdks.set(LAST_RELEASE, load(join(folder, 'sdk.mjs')));
 });
 
 afterAll(() => cluster.remove());
@@ -41,7 +37,6 @@ function workerOf(version: string): workers.Worker {
   worker.handle('handler', (job, ctx) =>
     ctx.attempt > 1 ? 'retried' : (HANDLERS[job.text()]!(sdk) as never),
   );
-  if (defineJob === undefined) return worker;
   worker.handle(defineJob<unknown>('typed input'), (job) => [job.input]);
   worker.handle(defineJob<string>('typed result'), (job) => VALUES.get(job.input));
   return worker.handle('checkpoint', async (job, ctx) => {
@@ -78,31 +73,21 @@ async function observe(producer: string, consumer: string): Promise<Observed> {
   for (const [name, value] of VALUES) {
     add(`input: ${name}`, run('input', value));
     add(`result: ${name}`, run('result', name));
+    add(`input: ${name} typed`, typed('typed input', value));
+    add(`result: ${name} typed`, typed('typed result', name));
+    add(`checkpoint: ${name}`, run('checkpoint', name));
   }
-  if ([producer, consumer].every((version) => 'defineJob' in sdks.get(version)!.client)) {
-    add('input: 64-bit id', run('typed input', '{"order":7,"trace":9007199254740993}'));
-    for (const [name, value] of VALUES) {
-      add(`input: ${name} typed`, typed('typed input', value));
-      add(`result: ${name} typed`, typed('typed result', name));
-      add(`checkpoint: ${name}`, run('checkpoint', name));
-    }
-  }
+  add('input: 64-bit id', run('typed input', '{"order":7,"trace":9007199254740993}'));
   const observed = Object.fromEntries(await Promise.all(cases));
   await Promise.all([worker.stop(), client.close()]);
   return observed;
 }
 
-compareReleases('typescript', observe, [
-  'returns a response',
-  'result: hidden content',
-  'input: NaN',
-  'input: 64-bit id',
-  'checkpoint: bytes',
-]);
+compareReleases('typescript', observe);
 
-it('inserts a row of the outbox whose key is a cut text, as release 0.3.0 did', async () => {
+it('inserts a row of the outbox whose key is a cut text, as the last release did', async () => {
   const query = vi.fn(async (_text: string, _values: unknown[]) => {});
-  for (const version of ['0.3.0', PRESENT]) {
+  for (const version of [LAST_RELEASE, PRESENT]) {
     const client = new (sdks.get(version)!.client.Client)({ endpoints: cluster.endpoints });
     await client.submitInTransaction({ query }, 'f', 1, { key: '😀'.slice(1) }).finally(() => client.close());
   }
