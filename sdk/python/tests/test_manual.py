@@ -34,6 +34,8 @@ def project(app, database, tmp_path, monkeypatch):
 def output_of(command, project):
     done = subprocess.run(command, shell=True, cwd=project, capture_output=True, text=True, timeout=WAIT)
     assert done.returncode == 0, done.stderr
+    # Some examples show a handler that fails. None may cause another warning.
+    assert [line for line in done.stderr.splitlines() if " failed in attempt " not in line] == []
     return done.stdout.splitlines()
 
 
