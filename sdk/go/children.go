@@ -62,7 +62,7 @@ func (d *Definition[In, Out]) Map(ctx context.Context, name string, inputs []In,
 				return err
 			}
 			if err := missingResult(child.ID, content, &results[i]); err != nil {
-				return lostResult(err)
+				return &Failure{Code: string(ErrInvalidResult), Permanent: true, Err: err}
 			}
 			if err := decodeValid(content, &results[i]); err != nil {
 				return invalidStep("result of job %s: %w", child.ID, err)

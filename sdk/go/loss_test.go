@@ -64,7 +64,7 @@ func TestAResultThatCannotTravelRepeatsNoWork(t *testing.T) {
 		must(void.Ticket(client, job.ID).Result(ctx))
 		contains(t, must(parent.Run(ctx, client, "successor", gearmesh.After(gearmesh.OnSuccess, job.ID))), problem)
 	}
-	for input, code := range map[string]string{"child": "INVALID_RESULT", "step": "INVALID_RESULT", "checkpoint": "INVALID_CHECKPOINT"} {
+	for input, code := range map[string]string{"child": "INVALID_RESULT", "step": "INVALID_STEP", "checkpoint": "INVALID_CHECKPOINT"} {
 		_, err := parent.Run(ctx, client, input)
 		failure := as[*gearmesh.JobError](t, err)
 		contains(t, failure, "Cause.s: ")

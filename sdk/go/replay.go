@@ -465,11 +465,6 @@ func invalidStep(format string, args ...any) error {
 	return &Failure{Code: "INVALID_STEP", Permanent: true, Err: fmt.Errorf(format, args...), stack: callers()}
 }
 
-// lostResult fails the job for good if finished work has no usable result. The handler gets no StepError, so it undoes nothing.
-func lostResult(err error) error {
-	return &Failure{Code: string(ErrInvalidResult), Permanent: true, Err: err}
-}
-
 func changedStep(format string, args ...any) error {
 	return &Failure{Code: "STEP_CHANGED", Err: invalidStep(format, args...)}
 }

@@ -68,13 +68,13 @@ func RunStep[T any](ctx context.Context, name string, action func(ctx context.Co
 			return err
 		}
 		if s.record.Value, err = marshal(result, sameHandler); err != nil {
-			return lostResult(fmt.Errorf("the result cannot be stored: %w", err))
+			return invalidStep("the result cannot be stored: %w", err)
 		}
 		if size := len(s.record.Value); size > stepBytesMax {
-			return lostResult(fmt.Errorf("the result has %d bytes, and a step may have %d: use Call", size, stepBytesMax))
+			return invalidStep("the result has %d bytes, and a step may have %d: use Call", size, stepBytesMax)
 		}
-		if err := unmarshal(s.record.Value, &out); err != nil {
-			return lostResult(fmt.Errorf("the result cannot be read again: %w", err))
+		if err := readValue(s.record.Value, &out); err != nil {
+			return err
 		}
 		return s.store()
 	})

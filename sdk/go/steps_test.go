@@ -1,7 +1,6 @@
 package gearmesh_test
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -173,8 +172,7 @@ func TestStepsWithMistakes(t *testing.T) {
 		},
 	} {
 		report := runSteps(t, func(ctx context.Context) error { mistake(ctx); return nil })
-		code := cmp.Or(map[string]string{"cannot be stored": "INVALID_RESULT", "use Call": "INVALID_RESULT"}[text], "INVALID_STEP")
-		equal(t, []any{report.Code, report.Permanent, strings.Contains(fmt.Sprint(report.Steps), "x")}, []any{code, true, false})
+		equal(t, []any{report.Code, report.Permanent, strings.Contains(fmt.Sprint(report.Steps), "x")}, []any{"INVALID_STEP", true, false})
 		contains(t, report.Err, `step "x`)
 		contains(t, report.Err, text)
 	}

@@ -234,7 +234,8 @@ def test_a_value_that_cannot_travel_is_neither_undone_nor_repeated(message, take
             ran.append("undo")
 
     report = run_steps(durable(handler), children={child: lambda _: act(object())})
-    assert (report.error.code, report.retryable, ran) == ("INVALID_RESULT", False, ["work"])
+    code = "INVALID_RESULT" if message == "has succeeded" else "INVALID_STEP"
+    assert (report.error.code, report.retryable, ran) == (code, False, ["work"])
     assert re.search(message, str(report.error))
 
 

@@ -122,10 +122,10 @@ class Action:
                 if isinstance(error, InvalidPayload)
                 else f"a validator has raised {type(error).__name__}"
             )
-            raise StepError(name, "INVALID_RESULT", f"{cause} ({_ADVICE})") from None
+            raise StepError(name, "INVALID_STEP", f"{cause} ({_ADVICE})") from None
         if len(value) > _VALUE_BYTES_MAX:
             text = f"its result has {len(value)} bytes, and a step may have {_VALUE_BYTES_MAX}: use step.call"
-            raise StepError(name, "INVALID_RESULT", text)
+            raise StepError(name, "INVALID_STEP", text)
         done = self._read(value)
         self._replay.journal.record_and_ask(self._step)
         return done
