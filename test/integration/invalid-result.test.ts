@@ -1,6 +1,6 @@
 /** Goal: a result that its worker cannot send neither fails nor repeats the job, and no reader takes its stand-in for the result. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { Client } from '../../src/sdk/client/index.js';
+import { type Client, defineJob } from '../../src/sdk/client/index.js';
 import { Worker } from '../../src/sdk/worker/index.js';
 import { gearmesh } from '../support/cli.js';
 import { RawGearman } from '../support/gearman.js';
@@ -19,6 +19,10 @@ beforeAll(async () => {
   worker = new Worker({ endpoints: cluster.endpoints, printFailures: false })
     .handle('totals', () => new Map() as never)
     .handle('huge', () => Buffer.alloc(9 << 20))
+    .handle('promises', () => [1].map(async () => {}) as never)
+    .handle(defineJob('defined promises'), () => [1].map(async () => {}))
+    .handle(defineJob('generator'), function* () {})
+    .handle(defineJob('async generator'), async function* () {})
     .handle('report', (_, ctx) => ctx.inputs().value<string>());
   await worker.start();
 });
@@ -26,6 +30,23 @@ beforeAll(async () => {
 afterAll(async () => {
   await Promise.all([worker.stop(), client.close()]);
   await cluster.remove();
+});
+
+it.each(['promises', 'defined promises', 'generator', 'async generator'])(
+  'a handler that returns its work as %s has not done it',
+  async (fn) => {
+    await expect(client.run(fn).result).rejects.toMatchObject({ errorCode: 'INVALID_RESULT', attempt: 1 });
+  },
+);
+
+it('a definition in a filter, a Map of metadata and bytes for a definition are not ignored', async () => {
+  const mail = defineJob('mail');
+  for (const fn of [mail, 'mail'])
+    await client.submit(fn as never, 'x', { metadata: new Map([['a', 'b']]) } as never);
+  expect(await client.cancelMany({ function: mail as never, metadata: { a: 'b' } })).toMatchObject({
+    changed: 2,
+  });
+  await expect(client.submit(mail, Buffer.from('x'))).rejects.toThrow('binary data');
 });
 
 it('the SDK, the command and a successor get the cause', async () => {

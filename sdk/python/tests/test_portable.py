@@ -3,6 +3,7 @@
 import json
 from dataclasses import dataclass, field, make_dataclass
 from datetime import timedelta
+from decimal import Decimal
 from typing import Annotated, Any
 
 import pydantic
@@ -79,6 +80,21 @@ def test_a_value_with_two_meanings_is_rejected(kind: Any, sent: Any, message: st
 )
 def test_a_value_with_one_meaning_arrives(kind: Any, sent: Any, arrives: Any) -> None:
     assert read(Codec(box(kind)), sent) == arrives
+
+
+def test_a_number_is_not_rounded_into_a_decimal() -> None:
+    codec = Codec(box(Decimal))
+    assert codec.decode(b'{"value":19.90}', JSON, "the input").value == Decimal("19.9")
+    with pytest.raises(gearmesh.InvalidPayload, match="value: this number would be rounded"):
+        codec.decode(b'{"value":12345678901234567.10}', JSON, "the input")
+
+
+def test_a_value_of_another_type_names_the_declared_one() -> None:
+    function = gearmesh.App().declare("f", Decimal, str)
+    with pytest.raises(gearmesh.InvalidPayload, match=r"Expected `decimal`, not `int`$"):
+        function.submit(20)
+    with pytest.raises(TypeError, match="expected a list of inputs"):
+        function.submit_many("20")
 
 
 def test_bytes_of_python_arrive_although_they_look_like_base64() -> None:

@@ -253,9 +253,10 @@ def test_an_invalid_default_does_not_cost_a_result():
     assert run_handler(echo(Sloppy), Sloppy()).result == Sloppy()
 
 
-def test_a_handler_that_returns_its_work_has_not_done_it():
+@pytest.mark.parametrize("is_list", [False, True])
+def test_a_handler_that_returns_its_work_has_not_done_it(is_list):
     async def forgets():
-        return work
+        return [work] if is_list else work
 
     work = asyncio.sleep(0)
     report = run_handler(gearmesh.App().function("f")(forgets))

@@ -133,7 +133,7 @@ function flagValue(flags: readonly string[], name: string): string | undefined {
 
 /** Uses gRPC, because tests often replace `fetch` or intercept HTTP. */
 async function isReady(endpoints: string, signal: AbortSignal): Promise<boolean> {
-  const client = new Client({ endpoints, namespace: '', refusedMs: 1 });
+  const client = new Client({ endpoints, namespace: 'default', refusedMs: 1 });
   try {
     await client.queues.list({ signal });
     return true;

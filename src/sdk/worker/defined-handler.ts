@@ -46,7 +46,7 @@ function definedHandler(definition: JobDefinition, handler: DefinedHandler): Han
       if (text !== undefined) ctx.resultContentType ??= JSON_TYPE;
       return text;
     } catch (error) {
-      const { bytes, contentType } = invalidResult(error);
+      const { bytes, contentType } = invalidResult(error, result);
       ctx.resultContentType = contentType;
       return bytes;
     }

@@ -336,7 +336,7 @@ export class Running implements JobContext {
         );
       content = ownPayload(result as PayloadInput, type, 'result');
     } catch (error) {
-      return this.#completed(invalidResult(error));
+      return this.#completed(invalidResult(error, result));
     }
     return content.bytes.length <= this.#host.payloadBytesMax
       ? this.#completed(content)

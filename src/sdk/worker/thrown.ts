@@ -1,4 +1,4 @@
-import { isUint8Array } from 'node:util/types';
+import { isGeneratorObject, isPromise, isUint8Array } from 'node:util/types';
 import { cutText } from '../../shared/common/cut-text.js';
 import { INVALID_RESULT_TYPE } from '../../shared/common/invalid-result.js';
 import { GearmeshError } from '../../shared/model/errors.js';
@@ -21,8 +21,15 @@ export class UnsendableError extends TypeError {
   }
 }
 
-/** What completes a job instead of a result that cannot be sent. Its work is done, so only a reader gets an error. */
-export function invalidResult(cause: unknown): EncodedPayload {
+/** What completes a job instead of a result that cannot be sent. Its work is done, so only a reader gets an error. Throws if it is not done. */
+export function invalidResult(cause: unknown, result?: unknown): EncodedPayload {
+  if (isGeneratorObject(result) || (Array.isArray(result) && result.some(isPromise))) {
+    const what = Array.isArray(result) ? 'promises: await Promise.all' : 'a generator: return its values';
+    throw new UnsendableError(
+      'INVALID_RESULT',
+      `the work may be unfinished, because the handler has returned ${what}`,
+    );
+  }
   const text = cutText(asError(cause).message, TEXT_BYTES_MAX);
   return { bytes: Buffer.from(text), contentType: INVALID_RESULT_TYPE };
 }

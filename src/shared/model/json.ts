@@ -112,7 +112,7 @@ function hasPrivateFields(prototype: object | null): boolean {
   if (has === undefined) {
     has =
       /\bthis\.#[\w$]+(?![\w$(])|(__private|__classPrivateField|_class_private_field_)get\(/i.test(
-        String(prototype.constructor),
+        typeof prototype.constructor === 'function' ? String(prototype.constructor) : '',
       ) || hasPrivateFields(Object.getPrototypeOf(prototype));
     PRIVATE.set(prototype, has);
   }

@@ -147,6 +147,7 @@ class Codec:
         except (ValueError, TypeError, RecursionError) as error:
             problem = unwritable(value)
             cause = re.sub("input_value=.*input_type", "input_type", " ".join(str(error).split()))
+            cause = re.sub(r".*?(Expected `.+?`).*input_type=(\w+).*", r"\1, not `\2`", cause)
         if problem is None:
             # Unlike the serializer, the validator names the field.
             with contextlib.suppress(pydantic_core.PydanticSerializationError, RecursionError):

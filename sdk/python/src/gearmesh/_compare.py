@@ -160,8 +160,8 @@ def _class(value: Any) -> Any:
 
 
 def _other_type(sent: Any, got: Any) -> str:
-    advice = "declare its exact type"
-    if type(got) not in _PLAIN and parts(got) is not None:
+    advice = f"pass a {type(got).__name__}, or declare its exact type"
+    if type(sent) not in _PLAIN and type(got) not in _PLAIN and parts(got) is not None:
         advice = "declare a union of classes that differ in a Literal field"
     return f"{type(sent).__name__} would arrive as {type(got).__name__}; {advice}"
 

@@ -214,6 +214,8 @@ class Function(Generic[In, Out]):
         return self._template.spec(received, payload, content_type, foreground=foreground)
 
     def _submissions(self, inputs: Iterable[In]) -> list[Submission]:
+        if isinstance(inputs, str | bytes | dict):
+            raise TypeError(f"inputs: expected a list of inputs, not a {type(inputs).__name__}")
         namespace = self._client._transport().settings.namespace
         return [Submission(namespace, self._spec(input)) for input in inputs]
 

@@ -1,10 +1,12 @@
 """Values between languages: the types that Pydantic lacks, and the encodings that other languages read differently."""
 
 import base64
+import json
 import re
 from collections import Counter
 from collections.abc import Callable, Iterable
 from datetime import timedelta
+from decimal import Decimal
 from typing import Annotated, Any
 
 import pydantic
@@ -45,6 +47,14 @@ def ambiguity(value: Any, data: bytes, write: Callable[[], bytes]) -> str | None
 
     `write` returns the JSON that the type gives the value.
     """
+    decimals = {leaf: path for path, leaf in leaves(value) if isinstance(leaf, Decimal) and leaf.is_finite()}
+    for _, exact in leaves(json.loads(data, parse_float=Decimal) if decimals else None):
+        if (
+            isinstance(exact, Decimal)
+            and exact != (rounded := Decimal(repr(float(exact))))
+            and rounded in decimals
+        ):
+            return at(decimals[rounded], "this number would be rounded; send a Decimal as text")
     found = [(path, leaf) for path, leaf in leaves(value) if isinstance(leaf, bytes | timedelta) and leaf]
     sent = _scalars(data) if found else Counter()
     if any(isinstance(leaf, timedelta) and leaf.total_seconds() in sent for _, leaf in found):

@@ -19,7 +19,8 @@ class Schema:
         own = [node["schema"] for node in nodes if node["type"] in ("function-before", "function-wrap")]
         #: True if Pydantic reads a part whose JSON form other languages can mean otherwise.
         self.may_mislead = any(
-            node["type"] in ("bytes", "timedelta") and not any(node is one for one in own) for node in nodes
+            node["type"] in ("bytes", "timedelta", "decimal") and not any(node is one for one in own)
+            for node in nodes
         )
         #: True if the application has chosen the JSON form of a part, or has excluded one.
         self.is_shaped = any(_has_own_serializer(node) or node.get("serialization_exclude") for node in nodes)

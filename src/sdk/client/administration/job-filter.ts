@@ -1,6 +1,7 @@
 import type { JobFilter as WireFilter } from '../../../../proto/gen/gearmesh/v1/job.js';
 import type { Complete } from '../../../shared/common/fields.js';
 import { toState, toTimestamp } from '../../../shared/model/jobs/convert.js';
+import { functionName } from '../../../shared/model/jobs/definition.js';
 import { requiredText } from '../../../shared/model/jobs/job-rules.js';
 import type { Known } from '../../../shared/model/known-options.js';
 import type { JobState } from '../../../shared/model/types.js';
@@ -66,11 +67,12 @@ export function toFilter(filter: JobFilter): Complete<WireFilter> {
   const isRecord = Object.prototype.toString.call(metadata) === '[object Object]';
   if (!isRecord || Object.values(metadata).some((value) => typeof value !== 'string'))
     throw new TypeError('metadata: expected an object whose values are strings');
+  if (!Array.isArray(filter.states ?? [])) throw new TypeError('states: expected an array');
   // It would select all jobs, not the acknowledged ones.
   if ((filter.unacknowledged ?? true) !== true)
     throw new TypeError('unacknowledged: expected true, or omit it');
   return {
-    function: filter.function,
+    function: filter.function && functionName(filter.function),
     states: (filter.states ?? []).map(toState),
     uniqueKey: filter.uniqueKey,
     key: filter.key,

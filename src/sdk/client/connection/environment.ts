@@ -21,7 +21,7 @@ export function withEnvironment<Options extends Partial<Connection>>(
 ): Options & Connection {
   if (typeof options !== 'object' || options === null)
     throw new TypeError("options: expected an object, e.g. { endpoints: '127.0.0.1:7730' }");
-  const namespace = options.namespace ?? environment.GEARMESH_NAMESPACE;
+  const namespace = options.namespace || environment.GEARMESH_NAMESPACE;
   if ('endpoints' in options) {
     if (options.endpoints === undefined)
       throw new TypeError('endpoints: is undefined; omit the option to use GEARMESH_ENDPOINT');

@@ -230,8 +230,8 @@ export class SubmitPipeline {
   }
 
   #listedSpec(job: AnyJob, index: number): Eventual<JobSpec> {
-    const id = job.id ?? this.#host.ids.next();
     rejectUnknown(`jobs[${index}]`, job, JOB_INPUT);
+    const id = job.id ?? this.#host.ids.next();
     if (!isDefinition(job.function)) {
       if (toStream(job.payload) !== null)
         throw new TypeError(`jobs[${index}].payload: a stream needs submit or run`);

@@ -82,7 +82,8 @@ export function fromTimestamp(time: Timestamp | undefined): Date | undefined {
 /** Throws RangeError with the name of the field for anything but a valid Date. */
 export function toTimestamp(field: string, date: Date | undefined): Timestamp | undefined {
   if (date === undefined) return undefined;
-  const ms = typeof date.getTime === 'function' ? date.getTime() : Number.NaN;
+  if (typeof date.getTime !== 'function') throw new RangeError(`${field}: expected a Date`);
+  const ms = date.getTime();
   if (Number.isNaN(ms)) throw new RangeError(`${field} is an invalid Date`);
   const seconds = Math.floor(ms / 1_000);
   return { seconds, nanos: (ms - seconds * 1_000) * 1e6 };
@@ -238,11 +239,18 @@ export function toCost(cost: unknown): number {
 
 export function copyMetadata(metadata: Readonly<Record<string, string>>): { [key: string]: string } {
   const copy: { [key: string]: string } = {};
-  for (const [key, value] of Object.entries(metadata)) {
+  for (const [key, value] of entriesOf(metadata)) {
     if (typeof value !== 'string') throw new TypeError(`metadata '${key}' is not a string`);
     copy[key] = value;
   }
   return copy;
+}
+
+/** As `Object.entries`, which would find nothing in a `Map` or in `Headers`. */
+export function entriesOf(fields: object): [string, unknown][] {
+  return Symbol.iterator in Object(fields) && !Array.isArray(fields)
+    ? [...(fields as Map<string, unknown>)]
+    : Object.entries(fields);
 }
 
 export function fromDisposition(disposition: Disposition): SubmitResult['disposition'] {

@@ -5,7 +5,7 @@ import type { Complete, Exhaustive } from '../../common/fields.js';
 import { GearmeshError } from '../errors.js';
 import { JSON_TYPE, type PayloadInput } from '../payload.js';
 import type { JobOptions } from '../types.js';
-import { converted, invalidValue, toCost, toSpec } from './convert.js';
+import { converted, entriesOf, invalidValue, toCost, toSpec } from './convert.js';
 import { isDefinition, type JobDefaults, type JobDefinition, UNIQUENESS } from './definition.js';
 import { LONG_RETRY } from './fallback-retry.js';
 import { andThen, type Eventual, MismatchError, readJson, writeJson } from './schema.js';
@@ -114,7 +114,7 @@ function withDefaults<Options extends JobOptions>(
 
 function mergeFields<T extends object>(defaults: T | undefined, given: T | undefined): T | undefined {
   if (given === undefined || given === null) return defaults;
-  const set = Object.entries(given).filter(([, value]) => value !== undefined);
+  const set = entriesOf(given).filter(([, value]) => value !== undefined);
   return { ...defaults, ...Object.fromEntries(set) } as T;
 }
 

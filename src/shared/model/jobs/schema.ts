@@ -3,7 +3,7 @@
 import { type FieldViolation, GearmeshError } from '../errors.js';
 import { LossError, stringify } from '../json.js';
 import { parseExact } from '../json-integers.js';
-import { decodeText, parseJson } from '../payload.js';
+import { bytesOf, decodeText, parseJson } from '../payload.js';
 
 /** A schema of any library that implements Standard Schema 1 (standardschema.dev), such as zod, valibot or arktype. */
 export interface Schema<Input = unknown, Output = Input> {
@@ -113,6 +113,8 @@ export class MismatchError extends GearmeshError {
 export function writeJson(fn: string, part: Part, value: unknown, isOwn = false): string | undefined {
   if (value === undefined) return undefined;
   try {
+    if (bytesOf(value) !== null)
+      throw new TypeError('it is binary data; pass base64, or use a function without a definition');
     const text = stringify(part, value, isOwn);
     if (text === undefined) throw new TypeError(`it is a ${typeof value}`);
     return text;

@@ -15,7 +15,7 @@ export async function clusterTrouble(connection: Connection): Promise<string | n
   const { Client, GearmeshError } = await import('../../../sdk/client/index.js');
   const client = new Client({
     ...connection,
-    namespace: '',
+    namespace: 'default',
     order: 'listed',
     timeoutMs: STATUS_TIMEOUT_MS,
     refusedMs: 1,

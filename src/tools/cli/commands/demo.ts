@@ -88,7 +88,7 @@ async function runDemo(context: CliContext, cluster: DevCluster, jobs: number): 
 
   const worker = new Worker({
     endpoints,
-    namespace: '',
+    namespace: 'default',
     name: 'demo',
     concurrency: 64,
     printFailures: false,
@@ -99,7 +99,7 @@ async function runDemo(context: CliContext, cluster: DevCluster, jobs: number): 
   });
   worker.handle('join', async (_job, ctx) => (await ctx.inputs().values()).join(' '));
   await worker.start();
-  const client = new Client({ endpoints, namespace: '' });
+  const client = new Client({ endpoints, namespace: 'default' });
   try {
     print(context, '\nA foreground job: reverse "Hello World!"');
     const result = await client.run('reverse', 'Hello World!', { signal: context.signal }).result;

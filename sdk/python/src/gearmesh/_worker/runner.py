@@ -251,9 +251,10 @@ def _completed(ctx: Context, definition: Definition, result: object) -> JobOutco
         raise result
     ctx._check_return()
     data, content_type = definition.result.result(result, definition.result_subject)
-    if content_type == INVALID_RESULT and isinstance(result, Coroutine | Generator | AsyncGenerator):
-        text = f"the handler has returned a {type(result).__name__}, whose work may be unfinished: await it, or return a list"
-        raise PermanentError(text, code="INVALID_RESULT")
+    for part in (result if isinstance(result, list) else [result]) if content_type == INVALID_RESULT else []:
+        if isinstance(part, Coroutine | Generator | AsyncGenerator):
+            text = f"the handler has returned a {type(part).__name__}, whose work may be unfinished: await it, or return its values"
+            raise PermanentError(text, code="INVALID_RESULT")
     job = ctx._assignment
     return JobOutcome(
         lease_token=job.lease_token,
