@@ -12,5 +12,6 @@ it('erasure leaves no marker of a deleted job, with crashes, power losses and sp
     loads: ['erasure'],
   });
   expect(violations).toEqual([]);
-  expect([states.erasuresChecked! > 5, states.spilledJobReads! > 0]).toEqual([true, true]);
+  expect(states.erasuresChecked).toBeGreaterThan(5);
+  expect(Math.min(states.spilledJobReads!, states.importsChecked!)).toBeGreaterThan(0);
 });

@@ -64,6 +64,7 @@ export const STATES = [
   'jobUpdates',
   'defaultsChanges',
   'erasuresChecked',
+  'importsChecked',
   'failuresAcknowledged',
   'jobsWithStacks',
   'jobsWithLogs',

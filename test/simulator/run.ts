@@ -222,6 +222,7 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
   coverage.reached('jobsChangedInBulk', workload.changedInBulk);
   coverage.reached('failuresAcknowledged', workload.failuresAcknowledged);
   coverage.reached('erasuresChecked', workload.erasuresChecked);
+  coverage.reached('importsChecked', workload.importsChecked);
   coverage.reached('jobsWithStacks', reported.withStacks);
   coverage.reached('jobsWithLogs', reported.withLogs);
   coverage.reached('framesLost', cluster.network.lost);

@@ -11,7 +11,7 @@ import { groupView, listGroups } from './groups/views.js';
 import { jobId } from './inspect/by-id.js';
 import { countsOf } from './inspect/counts.js';
 import { inspectorOf } from './inspect/inspector.js';
-import { type JobFilter, matchingJobs, type SeqPage, selectJobs } from './inspect/job-filter.js';
+import { evictedUntil, type JobFilter, matchingJobs, type SeqPage, selectJobs } from './inspect/job-filter.js';
 import { listQueues, queueView, queueViews, tally } from './inspect/queue-views.js';
 import type { QueueCounters } from './inspect/tally.js';
 import * as views from './inspect/views.js';
@@ -307,7 +307,9 @@ class StateMachine implements Core {
 
   listJobs(query: JobQuery): JobPage {
     const { seqs, next } = this.selectJobs({ ...query, withGuests: true, withBodies: true });
-    return { jobs: seqs.map((seq) => views.jobView(this.#state, seq)!), next };
+    const jobs = seqs.map((seq) => views.jobView(this.#state, seq)!);
+    const evictedWall = next === 0 ? evictedUntil(this.#state, query) : 0;
+    return evictedWall === 0 ? { jobs, next } : { jobs, next, evictedWall };
   }
 
   selectJobs(query: JobQuery): SeqPage {

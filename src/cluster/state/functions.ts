@@ -1,12 +1,12 @@
 import type { ByteReader } from '../../shared/base/bytes.js';
 import type { Scope } from './access/types.js';
 import { defaultsInForce } from './defaults.js';
-import { converted, count, f64, list, repeated, text } from './encoding/format.js';
+import { converted, count, f64, list, repeated, text, u8 } from './encoding/format.js';
 import { bit, fieldsIf, flags, record, storedIf, unless } from './encoding/record-format.js';
 import { QUEUE_DEFAULTS } from './encoding/shared-formats.js';
 import { FLOW, Flow } from './flow/flow.js';
 import type { Lanes } from './flow/lanes.js';
-import { EVICTION_CAUSE, type EvictionCause } from './jobs/evictions.js';
+import { EVICTED_TIMES, EVICTION_CAUSE, type EvictedTimes, type EvictionCause } from './jobs/evictions.js';
 import { F_FIELDS, F_ORDER, SUCCEEDED } from './jobs/fields.js';
 import { JobList, type JobTable } from './jobs/table.js';
 import type { ClassPlace } from './matching/class.js';
@@ -63,6 +63,8 @@ export class FunctionState {
   defaults: QueueDefaults | null = null;
   /** The latest evicted job that had succeeded. Replicated; null: none. */
   evictedResult: { readonly finishedWall: number; readonly cause: EvictionCause } | null = null;
+  /** One element for each state of which a job was evicted. Replicated; null: none. */
+  evictedTimes: EvictedTimes[] | null = null;
   /** Derived: see `FailureGroups`. */
   unacknowledged = 0;
   /** Number of unfinished jobs with recorded steps. Workers without steps get no job meanwhile: they would repeat work. Derived. */
@@ -112,7 +114,7 @@ export class FunctionState {
   /** True if the stored record has a second byte of flags. */
   get hasMoreFlags(): boolean {
     return (
-      this.declaredDefaults !== null || this.evictedResult !== null || this.pausedWithAll || this.keepsEnded
+      this.declaredDefaults !== null || this.evictedResult !== null || this.evictedTimes !== null || this.pausedWithAll || this.keepsEnded
     );
   }
 
@@ -238,6 +240,7 @@ const FUNCTION = record(
       evictedResult: unless(null, record({ finishedWall: f64, cause: EVICTION_CAUSE })),
       pausedWithAll: bit,
       keepsEnded: bit,
+      evictedTimes: unless(null, list(EVICTED_TIMES, u8)),
     }),
   ),
   { jobsMax: JOBS_MAX, totals: repeated(f64, TOTALS) },

@@ -136,6 +136,8 @@ export interface JobPage {
   readonly jobs: readonly JobView[];
   /** Pass this value as `after` to continue the listing. 0 if the listing is complete. */
   readonly next: number;
+  /** On the last page: see `evictedUntil`. */
+  readonly evictedWall?: number | undefined;
 }
 
 export interface ScheduleQuery {

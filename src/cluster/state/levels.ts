@@ -191,6 +191,12 @@ const BEHAVIOURS = {
   undoAwaitsTurn: 11,
   /** `FunctionSpec.policy`, which jobs store. A value of a submission holds even if it equals the declared one. */
   workerPolicies: 11,
+  /** Submissions with a turn, and the windows that hold the progress of their imports. */
+  importTurns: 11,
+  /** Functions store which of their jobs were evicted. */
+  evictedTimes: 11,
+  /** The ties of children and of fan-outs have the keys of their ancestors. */
+  ancestorKeys: 11,
 };
 
 /** The first level with each behaviour. `INTRODUCED` in settings.ts has the levels of the settings. */

@@ -99,6 +99,17 @@ export interface JobSpec {
   readonly key?: string | undefined;
   /** Absent: the job has no group, no conditions and no rules for its unique key. Needs `SINCE.relations`. */
   readonly relations?: Relations | undefined;
+  /** Absent: the job is not part of an import. Needs `SINCE.importTurns`, and has no effect in an all-or-nothing command. */
+  readonly turn?: Turn | undefined;
+}
+
+/** The place of a job in an import, which accepts its jobs only in their order, and each only once. */
+export interface Turn {
+  readonly importId: string;
+  /** Number of the jobs before this one. */
+  readonly position: number;
+  /** Time after this job for which the progress of the import is stored. */
+  readonly rememberMs: number;
 }
 
 /** The job that a schedule submits, and the times at which it submits one. */

@@ -163,10 +163,11 @@ function canMatch({ judge }: Guard, permission: Permission, namespace: string | 
 export function listJobs(guard: Guard, query: JobQuery, read: JobListOptions): Promise<JobPage> {
   const byContent = selectsByContent(query);
   const permission = read.acceptsStates && !byContent ? 'readStates' : 'readJobs';
-  // The end of a page would reveal that a job of another function has the content.
-  const among = (fn: string): boolean => guard.judge.effective.allows('readJobs', query.namespace, fn);
-  const limited = byContent ? { ...query, among } : query;
-  const show = ({ jobs, next }: JobPage): JobPage => ({
+  // The end of a page would reveal that a job of another function has the content, and `evictedWall` its evictions.
+  const among = (fn: string): boolean => guard.judge.effective.allows(permission, query.namespace, fn);
+  const limited = { ...query, among };
+  const show = ({ jobs, next, ...rest }: JobPage): JobPage => ({
+    ...rest,
     jobs: onlyReadable(guard, jobs, permission).map((job) => shownJob(guard, permission, job)),
     next: canMatch(guard, permission, query.namespace, query.function) ? next : 0,
   });

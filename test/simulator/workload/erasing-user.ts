@@ -22,7 +22,7 @@ const RETRY = {
 const SIZES = [0, 3_000, 12_000];
 
 /**
- * Puts a marker into each field of its jobs, deletes most of them, and requests erasures. Whenever a node reports an erasure, no file
+ * Puts a marker into each field of its jobs and into their children, deletes most of them, and requests erasures. Whenever a node reports an erasure, no file
  * on its disk may have a marker of a job that was deleted before the request, not even after a power loss.
  */
 export class ErasingUser {
@@ -36,6 +36,8 @@ export class ErasingUser {
   readonly #deleted = new Map<string | number, number>();
   /** Jobs with an unanswered call, whose content can still arrive later. */
   readonly #uncertain = new Set<number>();
+  /** Groups of children that may be open. */
+  readonly #open = new Set<string>();
   readonly #seen = new Map<SimNode, number>();
   #lastRequest = 0;
 
@@ -72,6 +74,7 @@ export class ErasingUser {
       await context.world.sleep(this.#random.between(5, 100));
       for (const node of context.cluster.machines) this.#check(node);
       if (!context.hasLevel(SINCE.erasure)) continue;
+      if (context.phase === 'finishing') for (const id of this.#open) await this.#close(id);
       const leases = await this.#call(-1, (node, call) =>
         node.leaseJobs({ ...poll, requestId: `erased.${number}` }, call),
       );
@@ -162,6 +165,8 @@ export class ErasingUser {
     );
     await this.#call(number, (node, call) => node.change('saveCheckpoint', checkpoint, call));
     await this.#call(number, (node, call) => node.change('recordStep', { token, round: 0, step }, call));
+    const hasChild = number % 3 === 0 && this.#context.hasLevel(SINCE.ancestorKeys);
+    if (hasChild && attempt === 2) await this.#callChild(number, id, token);
     const base = { seq: 0, token, dataCount: 0 };
     const error = {
       code: 'E',
@@ -185,7 +190,42 @@ export class ErasingUser {
     await this.#context.world.sleep(this.#random.between(0, 8_000));
     if (this.#context.phase !== 'active') return;
     const deleted = await this.#call(-1, (node, call) => node.change('deleteJob', { namespace, id }, call));
-    if (deleted) this.#deleted.set(number, deleted.revision);
+    if (!deleted) return;
+    const revision = hasChild ? await this.#deleteChildren(number) : 0;
+    if (revision !== null) this.#deleted.set(number, Math.max(deleted.revision, revision));
+  }
+
+  /** The child has no key, and expires at once. */
+  async #callChild(number: number, id: string, token: number): Promise<void> {
+    const groupId = `${id}/child`;
+    const step = { kind: 'call' as const, name: 'child', value: NO_BYTES, durationMs: 0, signals: null, error: null };
+    this.#open.add(groupId);
+    await this.#call(number, (node, call) => node.change('recordStep', { token, round: 0, step }, call));
+    const spec = {
+      ...this.#specs.template(),
+      function: 'child',
+      payload: this.#body(number, 'child'),
+      startDeadlineWall: 1,
+      relations: { groupId, after: [], unique: null, readable: null, writable: null },
+    };
+    // A rejected job would be in the log too.
+    const results = await this.#call(number, (node, call) => node.submit(namespace, [spec], { ...call, allOrNothing: false }));
+    if (results?.[0]!.error) this.#uncertain.add(number);
+    await this.#close(groupId);
+  }
+
+  async #close(id: string): Promise<void> {
+    const request = { namespace, id, reach: null };
+    if (await this.#call(-1, (node, call) => node.change('closeGroup', request, call))) this.#open.delete(id);
+  }
+
+  /** Returns the log index of the deletion, or null if it may be incomplete. */
+  async #deleteChildren(number: number): Promise<number | null> {
+    const key = marker(number, 'key');
+    const filter = { namespace, function: '', states: ['expired' as const], uniqueKey: '', key, withDescendants: true };
+    const request = { action: 'delete' as const, filter, reason: '', graceMs: 0, dryRun: false, asOf: null };
+    const step = await this.#call(-1, (node, call) => node.changeJobs({ ...request, position: null }, call));
+    return step?.isDone && step.skipped === 0 ? step.revision : null;
   }
 
   #check(machine: SimNode): void {

@@ -20,6 +20,7 @@ import { DeskUser } from './desk-user.js';
 import { ErasingUser } from './erasing-user.js';
 import { checkReports, describeUnfinished, recordFinalStates } from './final-states.js';
 import { FlowOperator } from './flow-operator.js';
+import { ImportUser } from './import-user.js';
 import { MoveUser } from './move-user.js';
 import { Operator } from './operator.js';
 import { OrderUser } from './order-user.js';
@@ -65,6 +66,7 @@ export class Workload {
   readonly #bursts: BurstClient | undefined;
   #desk: DeskUser | undefined;
   #erasing: ErasingUser | undefined;
+  #importing: ImportUser | undefined;
   readonly #operator: Operator;
   readonly #scheduler: ScheduleClient;
   readonly #flowOperator: FlowOperator | null;
@@ -151,6 +153,10 @@ export class Workload {
     return this.#erasing?.checked ?? 0;
   }
 
+  get importsChecked(): number {
+    return this.#importing?.checked ?? 0;
+  }
+
   /** Number of jobs whose submission was acknowledged. */
   get acknowledged(): number {
     return this.#context.ledger.accepted.length;
@@ -221,6 +227,10 @@ export class Workload {
     if (context.loads.includes('erasure')) {
       this.#erasing = new ErasingUser(context);
       context.runInBackground('operator', this.#erasing.run());
+      if ((context.cluster.options.newestLevel || SINCE.importTurns) >= SINCE.importTurns) {
+        this.#importing = new ImportUser(context);
+        context.runInBackground('operator', this.#importing.run());
+      }
     }
     for (const user of Object.values(this.#related ?? {})) context.runInBackground('operator', user.run());
   }

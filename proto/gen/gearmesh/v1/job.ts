@@ -323,6 +323,37 @@ export interface SubmitJobsResponse {
   serverTime: Timestamp | undefined;
 }
 
+/** Request message for ImportJobs. */
+export interface ImportJobsRequest {
+  /** Namespace of all jobs. Default `default`. */
+  namespace: string;
+  /** Name of the list within its namespace, such as a digest of its content. Required. */
+  importId: string;
+  /** Number of the jobs of the list before `jobs`. Absent: the call creates nothing, and only returns the progress. */
+  position?:
+    | number
+    | undefined;
+  /** 1 to 10,000 jobs, without ids. */
+  jobs: JobSpec[];
+  /** Number of all jobs of the list. */
+  total: number;
+  /**
+   * Time for which the cluster remembers a finished import. Default 24 hours. It remembers an unfinished one for at least 30 days
+   * after its latest job.
+   */
+  remember: Duration | undefined;
+}
+
+/** Response message for ImportJobs. */
+export interface ImportJobsResponse {
+  /** Number of the jobs of the list that were created, by this call or by earlier ones. Continue at this position. */
+  created: number;
+  /** Largest `payload` of a job, in bytes. Upload a larger one. */
+  payloadBytesMax: number;
+  /** Largest `payload_blob` of a job, in bytes. */
+  blobBytesMax: number;
+}
+
 /** Group of jobs that SubmitStream submits together. */
 export interface SubmitFrame {
   /** Number chosen by the caller. The result of the frame has the same number. Below 2^53. */
@@ -530,7 +561,14 @@ export interface JobFilter {
   /** If true, selects only failed jobs that are `unacknowledged`. */
   unacknowledged: boolean;
   /** Id of a group that contains the job, directly or through nested groups. */
-  groupId?: string | undefined;
+  groupId?:
+    | string
+    | undefined;
+  /**
+   * If true, `key` also selects the children of its durable jobs, the jobs that fan out from its results, and their descendants.
+   * Nodes of release 0.8.0 ignore this field.
+   */
+  withDescendants: boolean;
 }
 
 export interface JobFilter_MetadataEntry {
@@ -590,6 +628,11 @@ export interface ListJobsResponse {
   nextPageToken: string;
   /** True if the node has applied the field `filter` of the request. */
   filtered: boolean;
+  /**
+   * On the last page: jobs that have ended up to this time were evicted before the end of their retention, and the filter may have
+   * selected some of them. Absent: none is missing. Needs feature level 11.
+   */
+  evictedUntil: Timestamp | undefined;
 }
 
 /** Request message for CancelJob. */
@@ -1677,6 +1720,202 @@ export const SubmitJobsResponse: MessageFns<SubmitJobsResponse> = {
   },
 };
 
+function createBaseImportJobsRequest(): ImportJobsRequest {
+  return { namespace: "", importId: "", position: undefined, jobs: [], total: 0, remember: undefined };
+}
+
+export const ImportJobsRequest: MessageFns<ImportJobsRequest> = {
+  encode(message: ImportJobsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.importId !== "") {
+      writer.uint32(18).string(message.importId);
+    }
+    if (message.position !== undefined) {
+      writer.uint32(24).uint64(message.position);
+    }
+    for (const v of message.jobs) {
+      JobSpec.encode(v!, writer.uint32(34).fork()).join();
+    }
+    if (message.total !== 0) {
+      writer.uint32(40).uint64(message.total);
+    }
+    if (message.remember !== undefined) {
+      Duration.encode(message.remember, writer.uint32(50).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ImportJobsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseImportJobsRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.importId = reader.string(true);
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.position = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.jobs.push(JobSpec.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.total = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.remember = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ImportJobsRequest>): ImportJobsRequest {
+    return ImportJobsRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ImportJobsRequest>): ImportJobsRequest {
+    const message = createBaseImportJobsRequest();
+    message.namespace = object.namespace ?? "";
+    message.importId = object.importId ?? "";
+    message.position = object.position ?? undefined;
+    message.jobs = object.jobs?.map((e) => JobSpec.fromPartial(e)) || [];
+    message.total = object.total ?? 0;
+    message.remember = (object.remember !== undefined && object.remember !== null)
+      ? Duration.fromPartial(object.remember)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseImportJobsResponse(): ImportJobsResponse {
+  return { created: 0, payloadBytesMax: 0, blobBytesMax: 0 };
+}
+
+export const ImportJobsResponse: MessageFns<ImportJobsResponse> = {
+  encode(message: ImportJobsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.created !== 0) {
+      writer.uint32(8).uint64(message.created);
+    }
+    if (message.payloadBytesMax !== 0) {
+      writer.uint32(16).uint64(message.payloadBytesMax);
+    }
+    if (message.blobBytesMax !== 0) {
+      writer.uint32(24).uint64(message.blobBytesMax);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ImportJobsResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseImportJobsResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.created = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.payloadBytesMax = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.blobBytesMax = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ImportJobsResponse>): ImportJobsResponse {
+    return ImportJobsResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ImportJobsResponse>): ImportJobsResponse {
+    const message = createBaseImportJobsResponse();
+    message.created = object.created ?? 0;
+    message.payloadBytesMax = object.payloadBytesMax ?? 0;
+    message.blobBytesMax = object.blobBytesMax ?? 0;
+    return message;
+  },
+};
+
 function createBaseSubmitFrame(): SubmitFrame {
   return { frameId: 0, namespace: "", jobs: [], allOrNothing: false, keepOrder: false, follow: [], unfollow: [] };
 }
@@ -2638,6 +2877,7 @@ function createBaseJobFilter(): JobFilter {
     until: undefined,
     unacknowledged: false,
     groupId: undefined,
+    withDescendants: false,
   };
 }
 
@@ -2682,6 +2922,9 @@ export const JobFilter: MessageFns<JobFilter> = {
     }
     if (message.groupId !== undefined) {
       writer.uint32(98).string(message.groupId);
+    }
+    if (message.withDescendants !== false) {
+      writer.uint32(104).bool(message.withDescendants);
     }
     return writer;
   },
@@ -2808,6 +3051,14 @@ export const JobFilter: MessageFns<JobFilter> = {
             message.groupId = reader.string(true);
             continue;
           }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.withDescendants = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2849,6 +3100,7 @@ export const JobFilter: MessageFns<JobFilter> = {
       : undefined;
     message.unacknowledged = object.unacknowledged ?? false;
     message.groupId = object.groupId ?? undefined;
+    message.withDescendants = object.withDescendants ?? false;
     return message;
   },
 };
@@ -3150,7 +3402,7 @@ export const ListJobsRequest: MessageFns<ListJobsRequest> = {
 };
 
 function createBaseListJobsResponse(): ListJobsResponse {
-  return { jobs: [], nextPageToken: "", filtered: false };
+  return { jobs: [], nextPageToken: "", filtered: false, evictedUntil: undefined };
 }
 
 export const ListJobsResponse: MessageFns<ListJobsResponse> = {
@@ -3163,6 +3415,9 @@ export const ListJobsResponse: MessageFns<ListJobsResponse> = {
     }
     if (message.filtered !== false) {
       writer.uint32(24).bool(message.filtered);
+    }
+    if (message.evictedUntil !== undefined) {
+      Timestamp.encode(message.evictedUntil, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -3204,6 +3459,14 @@ export const ListJobsResponse: MessageFns<ListJobsResponse> = {
             message.filtered = reader.bool();
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.evictedUntil = Timestamp.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3224,6 +3487,9 @@ export const ListJobsResponse: MessageFns<ListJobsResponse> = {
     message.jobs = object.jobs?.map((e) => Job.fromPartial(e)) || [];
     message.nextPageToken = object.nextPageToken ?? "";
     message.filtered = object.filtered ?? false;
+    message.evictedUntil = (object.evictedUntil !== undefined && object.evictedUntil !== null)
+      ? Timestamp.fromPartial(object.evictedUntil)
+      : undefined;
     return message;
   },
 };
@@ -5008,6 +5274,20 @@ export const JobServiceService = {
     responseDeserialize: (value: Buffer): SubmitJobsResponse => fromBuffer(SubmitJobsResponse, value),
   },
   /**
+   * Submits the next jobs of a numbered list, such as the lines of a file. Each job is created once, and only after all jobs
+   * before it, so the call can be repeated safely. It stops before a rejected job, and fails with the error of that job if it is
+   * the first one. A unique key in use is WRONG_STATE. Needs feature level 11.
+   */
+  importJobs: {
+    path: "/gearmesh.v1.JobService/ImportJobs" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ImportJobsRequest): Buffer => toBuffer(ImportJobsRequest, value),
+    requestDeserialize: (value: Buffer): ImportJobsRequest => fromBuffer(ImportJobsRequest, value),
+    responseSerialize: (value: ImportJobsResponse): Buffer => toBuffer(ImportJobsResponse, value),
+    responseDeserialize: (value: Buffer): ImportJobsResponse => fromBuffer(ImportJobsResponse, value),
+  },
+  /**
    * Submits jobs over a long-lived stream, with the highest throughput. Send frames of many jobs without waiting for their
    * results. Results arrive in the order of the frames. An error of one frame does not end the stream. The stream can also
    * carry the events of its jobs, which costs less than a call of RunJob for each: see `SubmitFrame.follow`.
@@ -5223,6 +5503,12 @@ export interface JobServiceServer extends UntypedServiceImplementation {
    */
   submitJobs: handleUnaryCall<SubmitJobsRequest, SubmitJobsResponse>;
   /**
+   * Submits the next jobs of a numbered list, such as the lines of a file. Each job is created once, and only after all jobs
+   * before it, so the call can be repeated safely. It stops before a rejected job, and fails with the error of that job if it is
+   * the first one. A unique key in use is WRONG_STATE. Needs feature level 11.
+   */
+  importJobs: handleUnaryCall<ImportJobsRequest, ImportJobsResponse>;
+  /**
    * Submits jobs over a long-lived stream, with the highest throughput. Send frames of many jobs without waiting for their
    * results. Results arrive in the order of the frames. An error of one frame does not end the stream. The stream can also
    * carry the events of its jobs, which costs less than a call of RunJob for each: see `SubmitFrame.follow`.
@@ -5341,6 +5627,26 @@ export interface JobServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: SubmitJobsResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Submits the next jobs of a numbered list, such as the lines of a file. Each job is created once, and only after all jobs
+   * before it, so the call can be repeated safely. It stops before a rejected job, and fails with the error of that job if it is
+   * the first one. A unique key in use is WRONG_STATE. Needs feature level 11.
+   */
+  importJobs(
+    request: ImportJobsRequest,
+    callback: (error: ServiceError | null, response: ImportJobsResponse) => void,
+  ): ClientUnaryCall;
+  importJobs(
+    request: ImportJobsRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ImportJobsResponse) => void,
+  ): ClientUnaryCall;
+  importJobs(
+    request: ImportJobsRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ImportJobsResponse) => void,
   ): ClientUnaryCall;
   /**
    * Submits jobs over a long-lived stream, with the highest throughput. Send frames of many jobs without waiting for their

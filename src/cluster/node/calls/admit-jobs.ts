@@ -3,7 +3,7 @@ import { SINCE } from '../../state/levels.js';
 import { AT_MOST_ONCE, endOf, type JobSpec } from '../../state/types.js';
 import type { SubmitOptions, SubmitResult } from '../contract/interface.js';
 import { type CallParts, submit, submitUnlessRefused } from './job-calls.js';
-import { levelError } from './needs-level.js';
+import { levelError, needsLevel } from './needs-level.js';
 import type { Running } from './running.js';
 
 const functionOf = (spec: JobSpec): string => spec.function;
@@ -17,6 +17,7 @@ export function admitJobs(
   options: SubmitOptions,
 ): Promise<SubmitResult[]> {
   const { memory } = running.engine;
+  if (specs[0]?.turn !== undefined) needsLevel(running, SINCE.importTurns, 'an import');
   const send = (): Promise<SubmitResult[]> => {
     if (parts.core.level >= SINCE.atMostOnce && !memory.isLow)
       return submit(parts, namespace, specs, options);

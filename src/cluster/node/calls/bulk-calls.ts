@@ -77,7 +77,8 @@ async function takeStep(running: () => Running, request: BulkRequest, call: Call
     after: before.after,
     pageSize: dryRun ? STEP_BUDGET : Math.min(STEP_JOBS, core.settings.sweepSteps),
     budget: STEP_BUDGET,
-    newestFirst: isCancel,
+    // Only its parent shows the ancestors of a child from below `SINCE.ancestorKeys`, so a child is deleted first.
+    newestFirst: isCancel || (action === 'delete' && filter.withDescendants === true),
   });
   const scanned = { ...before, after: found.next, isDone: found.next === 0 };
   const narrowed = { ...filter, onlyMovable: isMove && dryRun, onlyRepeatable: action === 'retry' };
@@ -153,14 +154,15 @@ function start(asOf: BulkPosition['asOf']): BulkPosition {
   return { asOf, after: 0, deferred: [], changed: 0, skipped: 0, revision: 0 };
 }
 
-/** Long conditions, which may also contain personal data, appear without their values. */
+/** Conditions that may contain personal data appear without their values. */
 function auditTarget(filter: JobFilter): AuditTarget {
   return {
     namespace: filter.namespace,
     function: filter.function || undefined,
     states: filter.states.join(','),
     'unique-key': filter.uniqueKey !== '' || undefined,
-    key: filter.key,
+    key: Boolean(filter.key) || undefined,
+    descendants: filter.withDescendants || undefined,
     schedule: filter.scheduleId,
     group: filter.groupId,
     error: filter.errorCode || undefined,

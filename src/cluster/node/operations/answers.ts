@@ -7,6 +7,12 @@ import type { CommandResult, Refusal, Settings } from '../../state/types.js';
 /** Returns the error for a command that the state machine rejected. */
 export function refusalError(refusal: Refusal, limit: string, limitValue: number): GearmeshError {
   if (refusal === 'LIMIT_REACHED') return limitReached(limit as Limit, limitValue);
+  if (limit === 'turn') {
+    const message = `the next job of the import has the position ${limitValue}`;
+    return new GearmeshError('WRONG_STATE', { message, metadata: { next: String(limitValue) } });
+  }
+  if (limit === 'unique')
+    return new GearmeshError('WRONG_STATE', { message: 'unique_key: an unfinished job has this key' });
   if (refusal === 'BLOB_UNCOUNTED') {
     return new GearmeshError('NOT_FOUND', {
       message: 'the payload or result is no longer stored on a majority of the nodes: send it again',

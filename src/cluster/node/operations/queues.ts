@@ -161,7 +161,7 @@ export const QUEUE_OPERATIONS = {
       const limits = limit === null ? { limit: 'reset' } : limitTarget('', limit);
       return {
         command: keyFlow(request),
-        target: { key: request.key, ...limits, weight, pause_ms: pauseMs },
+        target: { key: true, ...limits, weight, pause_ms: pauseMs },
         feature: 'a change of a key',
         needsMemory: Boolean(limit || weight || pauseMs),
       };

@@ -7,10 +7,10 @@ import { writeSpec } from '../encoding/batch-spec.js';
 import { bodyLength, type Submission } from '../encoding/bodies.js';
 import { FALLBACKS_SHIFT, SPEC_FLAG } from '../encoding/codec.js';
 import { type Format, readCount } from '../encoding/format.js';
-import { SUBMITTED_RETRY, withFallbacks } from '../encoding/shared-formats.js';
+import { SUBMITTED_RETRY, TURN, withFallbacks } from '../encoding/shared-formats.js';
 import { RELATIONS } from '../groups/format.js';
 import type { JobId } from '../tables/hash.js';
-import { ALL_FALLBACKS, ENDLESS_RETRY, type JobSpec, type Relations, type RetryPolicy } from '../types.js';
+import { ALL_FALLBACKS, ENDLESS_RETRY, type JobSpec, type Relations, type RetryPolicy, type Turn } from '../types.js';
 
 /**
  * A submission as read from a command. See `JobSpec` for the fields without a comment. `read` overwrites all fields, so an
@@ -32,6 +32,7 @@ export class SubmittedSpec implements JobId {
   uniqueKey = '';
   key = '';
   relations: Relations | null = null;
+  turn: Turn | null = null;
   /** Id of the schedule that submits the job; '' for the submission of a client. */
   scheduleId = '';
   retry: RetryPolicy | null = null;
@@ -63,6 +64,7 @@ export class SubmittedSpec implements JobId {
     this.uniqueKey = (flags & SPEC_FLAG.uniqueKey) === 0 ? '' : reader.string();
     this.key = (flags & SPEC_FLAG.key) === 0 ? '' : reader.string();
     this.relations = (flags & SPEC_FLAG.relations) === 0 ? null : RELATIONS.read(reader);
+    this.turn = (flags & SPEC_FLAG.turn) === 0 ? null : TURN.read(reader);
     this.retry =
       (flags & SPEC_FLAG.retry) === 0
         ? null
@@ -93,6 +95,7 @@ export type NoOption =
   | 'seed'
   | 'flags'
   | 'scheduleId'
+  | 'turn'
   | 'payloadBlob'
   | 'body'
   | 'payloadBytes'

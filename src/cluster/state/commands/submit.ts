@@ -21,6 +21,7 @@ import { decideJoining, needsOutsider } from '../unique/holders.js';
 import { acceptSubmission, submitterWaits } from './accept.js';
 import { checkFailures } from './failure-room.js';
 import { SubmittedSpec } from './spec.js';
+import { checkTurn, takeTurn } from './turns.js';
 import {
   answerSubmission,
   newVerdict,
@@ -54,7 +55,9 @@ export function submit(state: State, reader: ByteReader): void {
       const answer = verdict;
       if (!isKnownId(state, names, spec, answer)) {
         checkSubmission(state, names, fn, spec, answer);
+        if (spec.turn !== null) checkTurn(state, namespace, spec.turn, answer);
         if (answer.refusal === null) {
+          if (spec.turn !== null) takeTurn(state, namespace, spec.turn);
           fn ??= state.functions.create(namespace, name);
           acceptSubmission(state, fn, spec, answer);
           continue;

@@ -9,7 +9,7 @@ import type { BlobCount, BlobRef, JobSpec, Relations } from '../types.js';
 import { writeClaim } from './batch-outcome.js';
 import { writeSubmission } from './bodies.js';
 import { FALLBACKS_SHIFT, SPEC_FLAG } from './codec.js';
-import { SUBMITTED_RETRY } from './shared-formats.js';
+import { SUBMITTED_RETRY, TURN } from './shared-formats.js';
 
 const id = new Uint8Array(ULID_BYTES);
 
@@ -18,6 +18,7 @@ const SPEC_HEAD_BYTES = 160;
 /** Additional size of a submission that refers to a blob, bytes. */
 const BLOB_CLAIM_BYTES = 96;
 const RELATIONS_HEAD_BYTES = 32;
+const TURN_HEAD_BYTES = 20;
 
 /** Upper bound of a text's UTF-8 size: three bytes for each UTF-16 unit. Cheaper than measuring the text. */
 const maxUtf8Bytes = (text: string): number => text.length * 3;
@@ -32,7 +33,8 @@ type Measured =
   | 'contentType'
   | 'traceparent'
   | 'metadata'
-  | 'relations';
+  | 'relations'
+  | 'turn';
 type Times = 'runAtWall' | 'delayMs' | 'runTimeoutMs' | 'startDeadlineWall' | 'retentionMs';
 type SizedSpec = Exhaustive<
   JobSpec,
@@ -53,6 +55,7 @@ export function specBytes(namespace: string, spec: SizedSpec, length = maxUtf8By
     length(spec.contentType) +
     length(spec.traceparent);
   for (const [key, value] of spec.metadata) bytes += 8 + length(key) + length(value);
+  if (spec.turn !== undefined) bytes += TURN_HEAD_BYTES + length(spec.turn.importId);
   return spec.relations === undefined ? bytes : bytes + relationsBytes(spec.relations, length);
 }
 
@@ -94,6 +97,7 @@ export function writeSpec(
       (spec.uniqueKey !== '' ? SPEC_FLAG.uniqueKey : 0) |
       (key !== '' ? SPEC_FLAG.key : 0) |
       (spec.relations !== undefined ? SPEC_FLAG.relations : 0) |
+      (spec.turn !== undefined ? SPEC_FLAG.turn : 0) |
       (retry !== null ? SPEC_FLAG.retry | ((retry.fallbacks ?? 0) << FALLBACKS_SHIFT) : 0) |
       (endless ? SPEC_FLAG.endless : 0) |
       (spec.runAtWall !== 0 ? SPEC_FLAG.runAt : 0) |
@@ -112,6 +116,7 @@ export function writeSpec(
   }
   if (key !== '') out.string(key);
   if (spec.relations !== undefined) RELATIONS.write(out, spec.relations);
+  if (spec.turn !== undefined) TURN.write(out, spec.turn);
   if (retry !== null) SUBMITTED_RETRY.write(out, retry);
   if (spec.runAtWall !== 0) out.f64(spec.runAtWall);
   if (spec.delayMs !== 0) out.f64(spec.delayMs);

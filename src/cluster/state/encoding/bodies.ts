@@ -74,7 +74,7 @@ type Timing =
 /** Appends the body of a submission, without a length prefix. */
 export function writeSubmission(
   writer: ByteWriter,
-  spec: Exhaustive<JobSpec, keyof Submission, InRecord | Timing>,
+  spec: Exhaustive<JobSpec, keyof Submission, InRecord | Timing | 'turn'>,
 ): void {
   writeMeta(writer, spec);
   writer.raw(spec.payload);

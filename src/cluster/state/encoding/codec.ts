@@ -47,6 +47,8 @@ export const SPEC_FLAG = {
   key: 16384,
   /** Needs `SINCE.relations`. */
   relations: 32768,
+  /** Needs `SINCE.importTurns`. */
+  turn: 1 << 24,
 } as const;
 /** The six bits from this one on hold `RetryPolicy.fallbacks`. `retryToStore` drops those that the feature level lacks. */
 export const FALLBACKS_SHIFT = 16;

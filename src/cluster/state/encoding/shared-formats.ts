@@ -85,6 +85,8 @@ export const QUEUE_DEFAULTS: Format<QueueDefaults> = converted(
   },
 );
 
+export const TURN = record({ importId: text, position: count, rememberMs: count });
+
 /** Bits of the stored concurrency, which no release allows above a million. */
 const HAS_STEPS = 2 ** 31;
 const IS_AT_MOST_ONCE = 2 ** 30;

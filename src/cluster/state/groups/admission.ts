@@ -11,6 +11,7 @@ import type { State } from '../state.js';
 import type { FunctionName } from '../tables/function-order.js';
 import { mixId } from '../tables/hash.js';
 import type { Refusal, Settings } from '../types.js';
+import { ancestorKeysOf } from './ancestors.js';
 import { type Condition, FROM_ACCEPTANCE, type Ties } from './format.js';
 import { groupOf } from './members.js';
 import { rolesOf } from './roles.js';
@@ -152,7 +153,7 @@ export function tiesOf(
   const { cleanUpDepth, isStep } = rolesOf(state, group, conditions);
   for (const seq of follows)
     conditions.push({ isGroup: false, id: recordOf(state, seq).id, on: 'ended', seq });
-  return {
+  const ties: Ties = {
     groupSeq: group?.seq ?? 0,
     groupId,
     after: conditions,
@@ -163,7 +164,10 @@ export function tiesOf(
     isStep,
     isTemplate: after.some(({ on }) => on === 'each'),
     isChild: state.level >= SINCE.protectedChildren && Boolean(group?.ownerSeq),
+    ancestorKeys: null,
   };
+  const hasParent = state.level >= SINCE.ancestorKeys && (ties.isChild || ties.isTemplate);
+  return hasParent ? { ...ties, ancestorKeys: ancestorKeysOf(state, ties) } : ties;
 }
 
 /** True if an open group with `keep` would know the id of this job, had it been accepted before. */

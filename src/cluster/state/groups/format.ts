@@ -53,6 +53,8 @@ export interface Ties {
   readonly isTemplate: boolean;
   /** True for the jobs of a durable step. Unlike the owner of their group, this outlasts the group. */
   readonly isChild: boolean;
+  /** See `ancestors.ts`. Null for other jobs than children and fan-outs, and below `SINCE.ancestorKeys`. */
+  readonly ancestorKeys: readonly string[] | null;
 }
 
 export const TIES: Format<Ties> = record(
@@ -69,5 +71,6 @@ export const TIES: Format<Ties> = record(
     isStep: bit,
     isTemplate: bit,
     isChild: bit,
+    ancestorKeys: unless(null, list(text, u8)),
   }),
 );

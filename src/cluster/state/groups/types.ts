@@ -88,7 +88,9 @@ export type Objection =
   | 'locked'
   | 'undone'
   | 'parent'
-  | 'superseded';
+  | 'superseded'
+  | 'turn'
+  | 'unique';
 
 export const GROUP_STATES = ['open', 'closed', 'succeeded', 'failed', 'cancelled'] as const;
 export type GroupState = (typeof GROUP_STATES)[number];

@@ -3,6 +3,7 @@
 import { OTHER_ERRORS } from '../../../shared/base/text/other-errors.js';
 import { readSubmission } from '../encoding/bodies.js';
 import { converted, u32 } from '../encoding/format.js';
+import { ancestorKeysOf, digestOfKey } from '../groups/ancestors.js';
 import { endingOf } from '../groups/conditions.js';
 import type { Ties } from '../groups/format.js';
 import { errorTest } from '../jobs/error-signature.js';
@@ -20,6 +21,8 @@ export interface JobFilter {
   readonly states: readonly JobState[];
   readonly uniqueKey: string;
   readonly key?: string | undefined;
+  /** True if `key` also selects the jobs that have an ancestor with that key. */
+  readonly withDescendants?: boolean;
   readonly scheduleId?: string | undefined;
   /** A group that contains the job, directly or through nested groups. Of a deleted group, only the direct members match. */
   readonly groupId?: string | undefined;
@@ -99,6 +102,8 @@ export class Matcher {
   readonly #state: State;
   readonly #filter: Conditions;
   readonly #hasError: ReturnType<typeof errorTest>;
+  /** Of the key whose descendants are selected; '': none. */
+  readonly #keyDigest: string;
 
   constructor(state: State, filter: Conditions) {
     this.#state = state;
@@ -107,6 +112,7 @@ export class Matcher {
     const guests = group === null ? [] : state.guests.within(group);
     this.guests = new Set(guests.flatMap(({ seq, ending }) => (ending === 'succeeded' ? [] : seq)));
     this.states = stateMask(filter.states.length === 0 ? JOB_STATES : filter.states);
+    this.#keyDigest = filter.withDescendants && filter.key ? digestOfKey(filter.key) : '';
     const { errorCode = '', errorSignature = '' } = filter;
     this.#hasError = errorTest(errorCode, errorSignature === OTHER_ERRORS ? '' : errorSignature);
   }
@@ -132,7 +138,7 @@ export class Matcher {
     const filter = this.#filter;
     if (fn.namespace !== (filter.namespace ?? fn.namespace) || fn.dropped) return false;
     if (filter.function !== '' && fn.name !== filter.function) return false;
-    if (filter.key && key?.text !== filter.key) return false;
+    if (filter.key && key?.text !== filter.key && !this.#isDescendant(cohort?.ties ?? null)) return false;
     if (filter.scheduleId && cohort?.scheduleId !== filter.scheduleId) return false;
     if (
       filter.groupId &&
@@ -141,6 +147,11 @@ export class Matcher {
     )
       return false;
     return filter.among?.(fn.name) ?? true;
+  }
+
+  #isDescendant(ties: Ties | null): boolean {
+    const digest = this.#keyDigest;
+    return digest !== '' && ties !== null && ancestorKeysOf(this.#state, ties).includes(digest);
   }
 
   #isMember(namespace: string, ties: Ties | null, groupId: string): boolean {
@@ -214,6 +225,20 @@ export function selectJobs(state: State, query: JobQuery): SeqPage {
     }
   }
   return { seqs, next: 0 };
+}
+
+/** The latest end of an evicted job that the filter may have selected, and whose retention would still last. Wall ms; 0: none. */
+export function evictedUntil(state: State, filter: JobFilter): number {
+  const { namespace, function: name, sinceWall = 0 } = filter;
+  if (state.evictions.every(({ jobs }) => jobs === 0)) return 0;
+  const states = stateMask(filter.states.length === 0 ? JOB_STATES : filter.states);
+  let latest = 0;
+  const all = state.functions.inNamespace(namespace);
+  for (const fn of name === '' ? all.values() : [all.get(name)])
+    for (const { state: ended, finishedWall, dueWall } of fn?.evictedTimes ?? [])
+      if ((states & (1 << ended)) !== 0 && dueWall > state.wall && filter.among?.(fn!.name) !== false)
+        latest = Math.max(latest, finishedWall);
+  return latest < sinceWall || filter.unacknowledged ? 0 : latest;
 }
 
 /** Returns those of `seqs` whose jobs exist and match. */

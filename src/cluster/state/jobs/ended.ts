@@ -154,6 +154,7 @@ export function evict(state: State, job: JobRecord, cause: EvictionCause): void 
     state.pages.touch(job.fn.page);
     job.fn.evictedResult = { finishedWall: job.finishedWall, cause };
   }
+  if (state.level >= SINCE.evictedTimes) noteEvicted(state, job);
   if (state.level >= SINCE.failedEvictedLast) {
     const isFailed = state.level < SINCE.attentionEvictedLast ? job.state === FAILED : job.isUnacknowledged;
     const evictions = evictionsOf(state.evictions, cause, isFailed);
@@ -162,6 +163,18 @@ export function evict(state: State, job: JobRecord, cause: EvictionCause): void 
     evictions.lastKeptMs = state.wall - job.finishedWall;
   }
   deleteEnded(state, job.seq);
+}
+
+function noteEvicted(state: State, job: JobRecord): void {
+  const { fn, finishedWall } = job;
+  state.pages.touch(fn.page);
+  let times = fn.evictedTimes?.find((one) => one.state === job.state);
+  if (times === undefined) {
+    times = { state: job.state, finishedWall: 0, dueWall: 0 };
+    fn.evictedTimes = [...(fn.evictedTimes ?? []), times];
+  }
+  times.finishedWall = Math.max(times.finishedWall, finishedWall);
+  times.dueWall = Math.max(times.dueWall, finishedWall + retentionOf(state, job));
 }
 
 function firstEnded(state: State): number {

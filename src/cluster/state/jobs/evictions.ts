@@ -1,5 +1,5 @@
 import { evictedBecause } from '../../../shared/common/eviction-text.js';
-import { converted, f64, oneOf, repeated } from '../encoding/format.js';
+import { converted, f64, oneOf, repeated, u8 } from '../encoding/format.js';
 import { record } from '../encoding/record-format.js';
 
 /** Reasons for which an ended job is deleted before its retention ends. The positions are stored. */
@@ -18,6 +18,15 @@ export interface Evictions {
   /** Time between the end of the latest evicted job and its eviction. */
   lastKeptMs: number;
 }
+
+/** Of the evicted jobs of one function and state: the latest end, and the latest time at which a retention would have ended. Wall ms. */
+export interface EvictedTimes {
+  readonly state: number;
+  finishedWall: number;
+  dueWall: number;
+}
+
+export const EVICTED_TIMES = record({ state: u8, finishedWall: f64, dueWall: f64 });
 
 /** A NOT_FOUND names a cause for this time after its latest eviction. It equals the default retention of failed jobs. */
 const NAMED_MS = 7 * 86_400_000;

@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import { type ByteReader, type ByteWriter, MalformedBytesError } from '../../../shared/base/bytes.js';
 import { ulidOf } from '../encoding/ulid-words.js';
 import { FROM_ACCEPTANCE } from '../groups/format.js';
-import { RUNNING } from '../jobs/fields.js';
+import { RUNNING, SUCCEEDED } from '../jobs/fields.js';
 import { type Pages, PlainPage } from '../snapshot/page.js';
 import type { FunctionName } from '../tables/function-order.js';
 import { HashIndex } from '../tables/hash-index.js';
@@ -30,6 +30,10 @@ interface WindowOwner {
   readonly ties: { readonly windowMs: number } | null;
   idWord(word: number): number;
 }
+
+type RowContent = Pick<WindowOwner, 'seq' | 'state' | 'idWord'>;
+
+const noId = (): number => 0;
 
 class WindowPage extends PlainPage {
   readonly words = new Uint32Array(ROWS * WORDS);
@@ -64,7 +68,7 @@ class WindowPage extends PlainPage {
     return (this.words[row * WORDS + SEQ + 1]! & IMPORT_BIT) !== 0;
   }
 
-  setJob(row: number, job: WindowOwner, isOfImport: boolean): void {
+  setJob(row: number, job: RowContent, isOfImport: boolean): void {
     const at = row * WORDS;
     for (let word = 0; word < 4; word++) this.words[at + ID + word] = job.idWord(word);
     this.words[at + SEQ] = job.seq >>> 0;
@@ -128,13 +132,31 @@ export class WindowTable {
 
   /** Opens the window of a new job. An ended window with the same key is replaced. */
   open(job: WindowOwner, endUs: number, isOfImport: boolean): void {
-    const [page, row] = this.#place(this.#slotOf(job.fn, job.extras!.uniqueKey) || this.#add());
+    this.#write(this.#slotOf(job.fn, job.extras!.uniqueKey), job, endUs, isOfImport);
+  }
+
+  /** Number of the jobs that an import has created. It stands in place of the seq, in a window of the function '', which no job has. */
+  progress(namespace: string, importId: string, nowUs: number): number {
+    const slot = this.#slotOf({ namespace, name: '' }, importId);
+    if (slot === 0) return 0;
+    const [page, row] = this.#place(slot);
+    return page.endUs(row) <= nowUs ? 0 : page.seq(row);
+  }
+
+  setProgress(namespace: string, importId: string, jobs: number, endUs: number): void {
+    const slot = this.#slotOf({ namespace, name: '' }, importId);
+    this.#write(slot, { seq: jobs, state: SUCCEEDED, idWord: noId }, endUs, true);
+  }
+
+  /** `slot` is the latest result of `#slotOf`. */
+  #write(slot: number, content: RowContent, endUs: number, isOfImport: boolean): void {
+    const [page, row] = this.#place(slot || this.#add());
     this.#pages.touch(page);
-    const isNew = page.endUs(row) === 0;
-    this.ofImports += Number(isOfImport) - Number(!isNew && page.isOfImport(row));
-    page.setJob(row, job, isOfImport);
+    const before = page.endUs(row);
+    this.ofImports += Number(isOfImport) - Number(before !== 0 && page.isOfImport(row));
+    page.setJob(row, content, isOfImport);
     page.setEndUs(row, endUs);
-    if (!isNew || page.timer === 0 || endUs < page.firstUs) this.#review(page);
+    if (before === 0 ? page.timer === 0 || endUs < page.firstUs : endUs !== before) this.#review(page);
   }
 
   jobEnded(job: WindowOwner, nowUs: number): void {

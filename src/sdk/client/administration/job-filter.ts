@@ -13,6 +13,8 @@ export interface JobFilter {
   readonly states?: readonly JobState[];
   readonly uniqueKey?: string;
   readonly key?: string;
+  /** `key` also selects the children of its durable jobs, the jobs that fan out from its results, and their descendants. */
+  readonly withDescendants?: boolean;
   /** This schedule submitted the job. */
   readonly scheduleId?: string;
   /** This group contains the job, directly or through nested groups. */
@@ -36,6 +38,7 @@ export const JOB_FILTER: Known<JobFilter> = {
   states: 'condition',
   uniqueKey: 'condition',
   key: 'condition',
+  withDescendants: true,
   scheduleId: 'condition',
   groupId: 'condition',
   errorCode: 'condition',
@@ -55,8 +58,9 @@ export function hasNewCondition({
   since,
   until,
   unacknowledged,
+  withDescendants,
 }: JobFilter): boolean {
-  return [groupId, errorCode, errorSignature, metadata, since, until, unacknowledged].some(
+  return [groupId, errorCode, errorSignature, metadata, since, until, unacknowledged, withDescendants].some(
     (condition) => condition !== undefined,
   );
 }
@@ -76,6 +80,7 @@ export function toFilter(filter: JobFilter): Complete<WireFilter> {
     states: (filter.states ?? []).map(toState),
     uniqueKey: filter.uniqueKey,
     key: filter.key,
+    withDescendants: filter.withDescendants === true,
     scheduleId: filter.scheduleId,
     groupId: filter.groupId === undefined ? undefined : requiredText('groupId', filter.groupId),
     errorCode: filter.errorCode,

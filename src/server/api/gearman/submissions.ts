@@ -79,7 +79,7 @@ export function jobSpec(
   { priority, foreground, extra }: SubmitKind,
   args: readonly Buffer[],
   blob: BlobRef | null,
-): Complete<JobSpec, 'key'> | WireError {
+): Complete<JobSpec, 'key' | 'turn'> | WireError {
   const [name, unique, third, fourth] = args as [Buffer, Buffer, Buffer, Buffer];
   const payload = blob === null ? args.at(-1)! : NO_BYTES;
   const settings = deps.api.settings();

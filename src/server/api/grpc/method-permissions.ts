@@ -41,6 +41,7 @@ const OWN_ROWS: readonly Row[] = [
   ...rows(JobServiceService, {
     submitJob: 'submit',
     submitJobs: 'submit',
+    importJobs: 'submit',
     submitStream: 'submit',
     runJob: 'submit',
     watchJob: 'readJobs',

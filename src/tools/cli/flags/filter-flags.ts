@@ -73,7 +73,7 @@ export function pastTime(text: string): Date {
 
 /** Returns a filter with only the conditions that were given. */
 export function filterOf(flags: FilterFlags): JobFilter {
-  const filter: Complete<JobFilter> = {
+  const filter: Complete<JobFilter, 'withDescendants'> = {
     function: flags.function,
     states: flags.state,
     uniqueKey: flags.unique,

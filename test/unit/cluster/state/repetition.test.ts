@@ -19,7 +19,7 @@ function atLevel(level: number): TimingFixture {
 type Changes = { readonly [K in keyof JobSpec]?: JobSpec[K] };
 
 /** Another value for each field. The fields that are left out describe the call, not the job. */
-const OTHER: Required<Omit<JobSpec, 'id' | 'seed' | 'traceparent' | 'foreground' | 'waits'>> = {
+const OTHER: Required<Omit<JobSpec, 'id' | 'seed' | 'traceparent' | 'foreground' | 'waits' | 'turn'>> = {
   function: 'g',
   payload: Buffer.from('other'),
   payloadBlob: blob(9),

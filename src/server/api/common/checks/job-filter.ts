@@ -53,6 +53,7 @@ export function checkFilter(
     states: checkStates(checker, filter.states).sort(),
     uniqueKey: checker.text('unique_key', given('unique_key', filter.uniqueKey), UNIQUE_KEY_BYTES_MAX),
     key: checker.optionalName('key', given('key', filter.key)) || undefined,
+    withDescendants: filter.withDescendants,
     scheduleId:
       filter.scheduleId === undefined
         ? undefined
@@ -73,6 +74,7 @@ export function checkFilter(
     checker.add('error_signature', 'must begin with the code of the error and a colon');
   if (utf8Length(metadata.flat().join('')) > METADATA_BYTES_MAX)
     checker.add('metadata', `is larger than ${METADATA_BYTES_MAX} bytes`);
+  if (filter.withDescendants && filter.key === undefined) checker.add('with_descendants', 'needs a key');
   if (untilWall !== 0 && untilWall <= sinceWall) checker.add('until', 'must be later than since');
   checker.within('');
   return checked;

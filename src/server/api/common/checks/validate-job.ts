@@ -45,7 +45,7 @@ export function checkJobSpec(
 ): JobSpec | null {
   if (spec.id !== '') checker.jobId('id', spec.id);
   const delayMs = checker.duration('delay', spec.delay, 0, DELAY_MS_MAX, 0);
-  const out: Complete<JobSpec, 'waits'> = {
+  const out: Complete<JobSpec, 'waits' | 'turn'> = {
     id: spec.id,
     function: checker.name('function', spec.function),
     payload: spec.payload,

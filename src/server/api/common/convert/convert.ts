@@ -229,6 +229,7 @@ type PerJob =
   | 'foreground'
   | 'waits'
   | 'relations'
+  | 'turn'
   | 'seed';
 
 /** Converts the template of a schedule's jobs, as it is requested or stored. */

@@ -22,18 +22,21 @@ import { checkTemplate } from '../../common/checks/schedule-template.js';
 import { Checker } from '../../common/checks/validate.js';
 import { toJob } from '../../common/convert/convert.js';
 import { toRevision } from '../../common/convert/revision.js';
+import { toTimestamp } from '../../common/convert/time.js';
 import type { Deps } from '../../common/deps.js';
 import { DURATION_MS_MAX, JOBS_PAGE_DEFAULT, JOBS_PAGE_MAX, TEXT_BYTES_MAX } from '../../common/limits.js';
 import { withBlobAlone, withContent } from '../../common/whole-content.js';
 import type { Handlers } from '../transport/add-service.js';
 import type { Call } from '../transport/call.js';
 import { runJob, watchJob } from './follow.js';
+import { importJobs } from './import.js';
 import { submitJob, submitJobs } from './submit.js';
 import { submitStream } from './submit-stream.js';
 
 export const jobHandlers: Handlers<typeof JobServiceService> = {
   submitJob,
   submitJobs,
+  importJobs,
   submitStream,
   runJob,
   watchJob,
@@ -115,7 +118,8 @@ async function listJobs(deps: Deps, request: ListJobsRequest, call: Call): Promi
   );
   if (isWhole && views.length === 1 && hasBlob(views[0]!))
     jobs[0] = await withBlobs(call, views[0]!, jobs[0]!);
-  return { jobs, nextPageToken: nextPageToken(query, next), filtered };
+  const evictedUntil = next === 0 && page.evictedWall ? toTimestamp(page.evictedWall) : undefined;
+  return { jobs, nextPageToken: nextPageToken(query, next), filtered, evictedUntil };
 }
 
 function toChangeResponse(result: ChangeResult): { revision: string } {

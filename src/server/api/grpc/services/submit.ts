@@ -100,7 +100,7 @@ export async function submitMany(
  * Checks all jobs. In the result, `rejected` holds the error of each invalid job under its position, or is null if all jobs are
  * valid. With `allOrNothing`, the function throws if a job is invalid.
  */
-function checkAll(
+export function checkAll(
   deps: Deps,
   checker: Checker,
   jobs: readonly ProtoSpec[],

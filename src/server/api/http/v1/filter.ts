@@ -48,6 +48,7 @@ export function readSelection({ options, api }: Call): Selection {
       function: options.read('function'),
       states: options.readChoices('state', JOB_STATES),
       key: options.read('key'),
+      withDescendants: false,
       uniqueKey: options.read('unique'),
       scheduleId: options.read('schedule'),
       groupId: options.read('group'),
