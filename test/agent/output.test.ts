@@ -44,8 +44,11 @@ describe.skipIf(lacks())('the output and the processes of commands (tested only 
       ...{ 'large-agent': 'head -c 3M /dev/zero', 'large-work': 'head -c 3M /dev/zero' },
       ...{ 'large-kept': '', 'large-sdk': '' },
     });
+    // A command is stopped at the limit, but a handler has done its work.
     for (const [name, script] of scripts)
-      expect(await at.failure(name, script)).toMatchObject({ errorCode: 'PAYLOAD_TOO_LARGE', attempt: 1 });
+      expect(await at.failure(name, script)).toMatchObject(
+        name === 'large-sdk' ? { reason: 'INVALID_RESULT' } : { errorCode: 'PAYLOAD_TOO_LARGE', attempt: 1 },
+      );
     await at.client.cluster.changeSettings({ blobBytesMax: 4 * MIB });
     for (const [name, script] of scripts) expect((await at.text(name, script)).length).toBe(3 * MIB);
     expect(await at.failure('large-agent', 'exec cat /dev/zero')).toMatchObject({

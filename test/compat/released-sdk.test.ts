@@ -25,7 +25,9 @@ let project: string;
 function upgraded(program: string): string {
   return program
     .replace(/^.*\.(declareDefaults|declaredDefaults)\b.*\n/gm, '')
-    .replace(/strictValues: \w+,?/g, '');
+    .replace(/strictValues: \w+,?/g, '')
+    .replace(/(const mixed: [^;]+);/, '$1.catch((error) => error.results);')
+    .replaceAll('/^INSERT INTO', '/^SELECT set_config.*INSERT INTO');
 }
 
 /** Runs Node.js with these arguments, and returns its output. Rejects with the output unless the exit code is 0. */

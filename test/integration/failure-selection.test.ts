@@ -104,8 +104,6 @@ it.each([
 });
 
 it('an empty signature is rejected', async () => {
-  await expect(client.deleteMany({ function: 'f1', errorSignature: '' })).rejects.toThrow(
-    /must not be empty/,
-  );
+  await expect(client.deleteMany({ function: 'f1', errorSignature: '' })).rejects.toThrow(/has no value/);
   expect(await http('jobs', { signature: '' })).toMatchObject({ reason: 'INVALID_FIELD' });
 });

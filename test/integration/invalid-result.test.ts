@@ -40,7 +40,7 @@ it.each(['promises', 'defined promises', 'generator', 'async generator'])(
 );
 
 it('a definition in a filter, a Map of metadata and bytes for a definition are not ignored', async () => {
-  const mail = defineJob('mail');
+  const mail = defineJob<unknown>('mail');
   for (const fn of [mail, 'mail'])
     await client.submit(fn as never, 'x', { metadata: new Map([['a', 'b']]) } as never);
   expect(await client.cancelMany({ function: mail as never, metadata: { a: 'b' } })).toMatchObject({

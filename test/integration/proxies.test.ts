@@ -117,11 +117,8 @@ it.skipIf(!isInstalled('nginx'))("nginx's default size limit fails a call once, 
     outcome: 'NOT_APPLIED',
     message: advice,
   });
-  await expect(client.run('limited', randomBytes(MB)).result).rejects.toMatchObject({
-    attempt: 1,
-    errorCode: 'PAYLOAD_TOO_LARGE',
-    errorMessage: advice,
-  });
+  const result = await client.run('limited', randomBytes(MB)).result;
+  await expect(result.bytes()).rejects.toMatchObject({ reason: 'INVALID_RESULT', message: advice });
   // The limit also applies to the sum of the results in a stream.
   const errors: string[] = [];
   worker.on('session', ({ error }) => errors.push(String(error)));

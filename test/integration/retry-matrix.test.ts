@@ -99,9 +99,21 @@ const WORKERS: Record<string, { endings: Ending[]; knowsOptions: boolean; run(wo
       knowsOptions: true,
       async run({ definition: { name, retry }, ending, signal, started }) {
         const atMostOnce = retry?.atMostOnce ? [name] : [];
+        const own = {
+          maxAttempts: retry?.maxAttempts ?? 0,
+          initialBackoff: `${(retry?.initialBackoffMs ?? 0) / 1_000}s`,
+        };
+        const policies = retry?.maxAttempts ? [{ function: name, retry: own }] : [];
         const leaseDuration = ending === 'loss' ? '1s' : '600s';
         while (!signal.aborted) {
-          const poll = { workerName: 'w', functions: [name], wait: '1s', leaseDuration, atMostOnce };
+          const poll = {
+            workerName: 'w',
+            functions: [name],
+            wait: '1s',
+            leaseDuration,
+            atMostOnce,
+            policies,
+          };
           type Leases = { assignments?: { jobId: string; leaseToken: string }[] };
           for (const { jobId, leaseToken } of (await caller.call<Leases>('WorkerService/LeaseJobs', poll))
             .assignments ?? []) {

@@ -1,7 +1,7 @@
 /** Goal: the SDK ignores no new payload in silence, quotes no payload in errors, and leaves no promise hook behind. */
 import { execFile } from 'node:child_process';
 import { inspect, promisify } from 'node:util';
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { type Client, decodeJson, defineJob } from '../../src/sdk/client/index.js';
 import { Worker } from '../../src/sdk/worker/index.js';
 import { RealCluster } from '../support/real-cluster.js';
@@ -20,28 +20,15 @@ function pair(): { client: Client; worker: Worker } {
   return { client, worker };
 }
 
-it('warns once of each assignment in middleware that has no effect', async () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  onTestFinished(() => warn.mockRestore());
+it('an assignment in middleware takes effect, or fails', async () => {
   const { client, worker } = pair();
   const echo = defineJob<string, string>('echo');
-  client.use((_job, next) => next());
-  worker.use((_job, _ctx, next) => next().then(next));
-  await worker.handle(echo, (job) => job.input).start();
-  await client.run(echo, 'old').result;
-  expect(warn).not.toHaveBeenCalled();
-
   const payload = Buffer.from('"new"');
+  worker.use((job, _ctx, next) => Object.assign(job, { payload }) && next());
+  await worker.handle(echo, (job) => job.input).start();
+  expect(await client.run(echo, 'old').result).toBe('new');
   client.use((job, next) => Object.assign(job, { payload }) && next());
-  worker.use((job, _ctx, next) => {
-    expect(() => Object.assign(job, { payload })).toThrow(TypeError);
-    new Function('job', 'payload', 'job.payload = payload; job.input = "new"')(job, payload);
-    return next();
-  });
-  for (let i = 0; i < 2; i++) expect(await client.run(echo, 'old').result).toBe('old');
-  expect(warn.mock.calls.map(([text]) => text)).toEqual(
-    ['assigned job.payload', 'to job.payload', 'to job.input'].map((text) => expect.stringContaining(text)),
-  );
+  await expect(client.submit(echo, 'old')).rejects.toThrow('has assigned job.payload');
 });
 
 it.each(['s3cret', '{"a":s3cret}', `["${'a'.repeat(99)}",s3cret JSON input]`, '{"s3cret" 1}'])(
