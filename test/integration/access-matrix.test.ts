@@ -2,6 +2,7 @@
  * Goal: each gRPC method serves exactly the documented roles, and only for their functions. The expectations do not use the
  * tables of the product. The methods come from the protos, so a new method fails until it has a row.
  */
+import { randomUUID } from 'node:crypto';
 import type { JsonObject } from '@bufbuild/protobuf';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { GrpcCaller, METHODS } from '../support/grpc-caller.js';
@@ -188,6 +189,10 @@ async function sharedLimit(t: Parameters<typeof queue>[0]) {
 const ROWS: Readonly<Record<string, Row>> = {
   'JobService/SubmitJob': { ...SUBMIT, request: submission },
   'JobService/SubmitJobs': { ...SUBMIT, request: batch },
+  'JobService/ImportJobs': {
+    ...SUBMIT,
+    request: (target) => ({ ...batch(target), importId: randomUUID(), position: 0, total: 1 }),
+  },
   'JobService/SubmitStream': { ...SUBMIT, request: batch },
   'JobService/RunJob': { ...SUBMIT, request: submission },
   'JobService/WatchJob': { ...READ, request: job },

@@ -5,11 +5,11 @@ import type { Client } from '../../src/sdk/client/index.js';
 import { Worker } from '../../src/sdk/worker/index.js';
 import { CliProcess } from '../support/cli.js';
 import { RealCluster } from '../support/real-cluster.js';
+import { seeds } from '../support/tier.js';
 import { seeded } from '../unit/cluster/storage/support.js';
 import { gearmesh } from '../unit/tools/cli/context.js';
 
 const POLL = { timeout: 60_000, interval: 5 };
-const { below } = seeded(1);
 let cluster: RealCluster;
 let client: Client;
 
@@ -35,6 +35,13 @@ async function cli(line: string, stdin?: string): Promise<string> {
 
 const countsOf = async (line: string, stdin?: string) => JSON.parse(await cli(`${line} --json`, stdin));
 const queueOf = (fn: string) => client.queues.get(fn).catch(() => undefined);
+async function payloadsOf(fn: string): Promise<string[]> {
+  const payloads: string[] = [];
+  for await (const { payload } of client.list({ function: fn, view: 'full' }))
+    payloads.push(Buffer.from(payload).toString());
+  return payloads;
+}
+
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => `${i}`);
 
 /** Returns the list to which the worker adds the payload of each start. */
@@ -86,30 +93,82 @@ it('copies payloads byte for byte, with their options', async () => {
   expect(Buffer.from(jobsIn(file)[4].payload_base64, 'base64').equals(payloads[4] as Buffer)).toBe(true);
 });
 
-it('recognises the jobs of a later export, which has other jobs and other states', async () => {
-  const submit = async (payload: string) => (await client.submit('source', payload)).jobId;
-  const [first, second] = [await submit('same'), await submit('same')];
-  const copy = async (flags = '') =>
-    countsOf(`jobs import - --function target${flags}`, await cli('jobs export --function source'));
-  expect(await copy()).toMatchObject({ created: 2 });
-  await client.cancel(first);
-  await client.update(second, { delayMs: 60_000 });
-  await submit('same');
-  await client.queues.purge('target');
-  expect(await copy()).toMatchObject({ created: 1, known: 1, other_state: 1 });
-  expect(await copy(' --again 2')).toMatchObject({ created: 2 });
-  expect(await copy(' --again 2')).toMatchObject({ created: 0, known: 2 });
+it('refuses the repetition of an input in any spelling, and takes any other input', async () => {
+  const line = 'submit twice --lines';
+  expect(await cli(line, '1\n2\n2\n')).toBe('3 jobs created');
+  expect(await attempt(line, '\ufeff1\r\n2\r\n\r\n2')).toMatchObject({
+    code: 7,
+    out: '0 jobs created; 3 imported before\n',
+  });
+  expect(await cli(line, '1\n2\n')).toBe('2 jobs created');
+  for (const flags of ['--delay 1h', '--again a', '--again b', '--namespace other'])
+    expect(await cli(`${line} ${flags}`, '1\n2\n')).toBe('2 jobs created');
+  expect((await attempt(`${line} --again a`, '1\n2\n')).code).toBe(7);
+  await cli(`${line} --remember 1ms`, '3');
+  await expect.poll(async () => (await attempt(`${line} --remember 1ms`, '3')).code, POLL).toBe(0);
 });
 
-it('reports a limit with what was applied, and then adds only the rest', async () => {
-  await client.queues.limit('full', { normal: 2 });
-  const stopped = await attempt('submit full --lines', '1\n1\n{\n1\n');
-  expect(stopped).toMatchObject({
+it('imports nothing of an input with a bad line, a payload above the limit, or missing lines of its export', async () => {
+  for (const payload of ['Zoë', '{"to":"Zoë 😀"}', '']) await client.submit('cut', payload);
+  const lines = (await cli('jobs export --function cut')).split('\n');
+  expect(lines.join()).toMatch(/^[ -~]+$/);
+  const line = 'jobs import - --function refused';
+  for (const [input, message] of [
+    [[...lines, '{'], 'line 4: is not JSON'],
+    [lines.slice(0, 2), 'lacks the last line'],
+    [lines.slice(1), 'has 2 of the 3 lines'],
+    [[], 'is empty'],
+  ] as const)
+    expect(await attempt(line, input.join('\n'))).toMatchObject({
+      code: 2,
+      out: '',
+      err: expect.stringContaining(message),
+    });
+  const { blobBytesMax } = await client.cluster.getSettings();
+  await client.cluster.changeSettings({ blobBytesMax: 1 << 20 });
+  const large = await attempt('submit refused --lines', `1\n"${'x'.repeat(1 << 20)}"`);
+  await client.cluster.changeSettings({ blobBytesMax });
+  expect(large).toMatchObject({ code: 8, err: expect.stringContaining('line 2: payload') });
+  expect(await queueOf('refused')).toBeUndefined();
+  expect(await cli(`${line} --partial`, lines.slice(0, 2).join('\n'))).toBe('2 jobs created');
+  expect(await payloadsOf('refused')).toEqual(['Zoë', '{"to":"Zoë 😀"}']);
+});
+
+it('stops at a limit or a unique key in use, names the line, and then adds only the rest', async () => {
+  const input = ['a', 'b', 'c', 'd', 'e']
+    .map((payload) => JSON.stringify({ payload, unique_key: payload }))
+    .join('\n\n');
+  const line = 'jobs import - --function full';
+  const { jobId } = await client.submit('full', 'held', { uniqueKey: 'd' });
+  await client.queues.limit('full', { normal: 3 });
+  expect(await attempt(line, input)).toMatchObject({
     code: 8,
-    out: '2 jobs created; 1 bad line; 1 not accepted; the import is incomplete\n',
+    out: '2 jobs created; 3 missing\n',
+    err: expect.stringContaining('at line 5'),
   });
   await client.queues.limit('full', { normal: 0 });
-  expect(await countsOf('submit full --lines', '1\n1\n{}\n1\n')).toMatchObject({ created: 2, known: 2 });
+  expect(await attempt(line, input)).toMatchObject({
+    code: 7,
+    err: expect.stringContaining('at line 7: unique_key'),
+  });
+  await client.cancel(jobId);
+  expect(await countsOf(line, input)).toMatchObject({ created: 2, known: 3, missing: 0, complete: true });
+  expect(await payloadsOf('full')).toEqual(['held', 'a', 'b', 'c', 'd', 'e']);
+});
+
+it('fails an export if jobs that it selects were evicted', async () => {
+  const small = await RealCluster.start({ nodes: 1, flags: ['--limits-retained-jobs-max', '10'] });
+  const own = small.client();
+  onTestFinished(() => own.close().then(() => small.remove()));
+  const codeOf = async (flags: string) =>
+    (await attempt(`jobs export --endpoint ${small.endpoints[0]} ${flags}`)).code;
+  await own.submitMany(numbers(30).map(() => ({ function: 'many' })));
+  await own.submit('few');
+  expect(await codeOf('--since 1h')).toBe(0);
+  await own.cancelMany({ function: 'many' });
+  const later = new Date(Date.now() + 1_000).toISOString();
+  const flags = ['--since 1h', '--function many', '--function few', '--state succeeded', `--since ${later}`];
+  expect(await Promise.all(flags.map(codeOf))).toEqual([7, 7, 0, 0, 0]);
 });
 
 it('finds a text in escaped and in large payloads', async () => {
@@ -139,21 +198,77 @@ it('moves each job or leaves it, while workers take jobs and the command is kill
   await cluster.agreedHash();
 });
 
-it('creates each job once, although commands and the leader are killed, and ended jobs are deleted', async () => {
-  const lines = numbers(12_000).map((number) => `"${Number(number) >> 1} ${'x'.repeat(100)}"`);
-  const line = 'submit killed --lines --keep 0s --timeout 60s';
-  const submitted = async () => (await queueOf('killed'))?.totals.submitted ?? 0;
-  const started = await work('killed');
-  for (let round = 1; round <= 4; round++) {
-    // Each round ends before the last lines, however fast it runs.
-    const command = start(line, lines.slice(0, round * 2_500).join('\n'));
-    await expect.poll(submitted, POLL).toBeGreaterThan((round - 1) * 2_500 + below(1_500));
-    if (round === 3) await (await cluster.leader()).end('SIGKILL');
-    else command.child.kill('SIGKILL');
-    await command.ended;
-  }
-  const { created, known } = await countsOf(line, lines.join('\n'));
-  expect([created + known, await submitted()]).toEqual([12_000, 12_000]);
-  await expect.poll(async () => (await queueOf('killed'))?.totals.succeeded, POLL).toBe(12_000);
-  expect(new Set(started)).toEqual(new Set(lines));
-});
+it.each(seeds(1, 10))(
+  'interrupted imports equal their model, beside an application with the same keys (seed %i)',
+  { timeout: 300_000 },
+  async (seed) => {
+    const { below } = seeded(seed);
+    const fn = `model-${seed}`;
+    const submitted = async () => (await queueOf(fn))?.totals.submitted ?? 0;
+    await client.queues.limit(fn, { ordered: true });
+    const started = await work(fn);
+    // The files share their first half, and each line of a file has an equal one.
+    const files = [0, 1].map((file) =>
+      numbers(6_000).map((_, at) => ({
+        key: `k${(at >> 1) % 50}`,
+        payload: `k${(at >> 1) % 50} ${at < 3_000 ? 0 : file} ${at >> 1} ${'x'.repeat(below(2_000) === 0 ? 300_000 : 400)}`,
+        unique_key: at % 500 === 0 ? `u${at}` : null,
+        result_retention_ms: 0,
+      })),
+    );
+    const line = `jobs import - --function ${fn} --timeout 60s`;
+    const throttled: string[] = [];
+    /** A throttle of a millisecond has passed, so only an unfinished job could take the submission. */
+    const submitOwn = async (): Promise<void> => {
+      const throttle = { key: `u${500 * below(12)}`, ms: 1 };
+      const { disposition, state } = await client.submit(fn, `own ${throttled.length}`, {
+        throttle,
+        timeoutMs: 60_000,
+      });
+      if (disposition === 'created') throttled.push(`own ${throttled.length}`);
+      else expect(['queued', 'running']).toContain(state);
+    };
+    const faults = ['command', 'limit', 'leader', 'command', 'limit', 'command'];
+    for (const [number, file] of files.entries()) {
+      const input = file.map((job) => JSON.stringify(job)).join('\n');
+      for (let [code, left] = [-1, 3]; code !== 0; ) {
+        const fault = left-- > 0 ? faults.splice(below(faults.length), 1)[0] : 'none';
+        await submitOwn();
+        await client.queues.limit(
+          fn,
+          { normal: fault === 'limit' ? 1 + below(500) : 0 },
+          { timeoutMs: 60_000 },
+        );
+        const [command, wanted] = [start(line, input), (await submitted()) + below(1_500)];
+        let isRunning = true;
+        void command.ended.then(() => {
+          isRunning = false;
+        });
+        await expect.poll(async () => !isRunning || (await submitted()) > wanted, POLL).toBe(true);
+        if (fault === 'command') command.child.kill('SIGKILL');
+        if (fault === 'leader') {
+          const leader = await cluster.leader();
+          await leader.end('SIGKILL');
+          leader.start();
+        }
+        const ended = await command.ended;
+        await client.queues.limit(fn, { normal: 0 }, { timeoutMs: 60_000 });
+        code = ended.stderr.includes('this input was imported before') ? 0 : (ended.code ?? -1);
+        expect([-1, 0, 7, 8], ended.stderr).toContain(code);
+      }
+      expect(await submitted()).toBe(6_000 * (number + 1) + throttled.length);
+    }
+    await expect
+      .poll(async () => (await queueOf(fn))?.totals.succeeded, POLL)
+      .toBe(12_000 + throttled.length);
+    for (let i = 0; i < 3; i++) await submitOwn();
+    // A job can start again after the kill of a node, and equal lines are neighbours.
+    const distinct = (payloads: string[]) =>
+      payloads.map((one) => one.split(' x')[0]!).filter((one, at, all) => one !== all[at - 1]);
+    for (let key = 0; key < 50; key++) {
+      const ofKey = (payloads: string[]) => distinct(payloads.filter((one) => one.startsWith(`k${key} `)));
+      expect(ofKey(started)).toEqual(ofKey(files.flat().map(({ payload }) => payload)));
+    }
+    await cluster.ready();
+  },
+);

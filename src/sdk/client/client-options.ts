@@ -21,6 +21,8 @@ export interface ListOptions extends GetOptions, JobFilter {
   readonly order?: 'oldest-first' | 'newest-first';
   /** Jobs per request, 1 to 1,000. Default 100. */
   readonly pageSize?: number;
+  /** Called at the end if the list may lack jobs that were evicted. They had ended up to this time. */
+  readonly onEvicted?: (until: Date) => void;
 }
 
 export interface WatchOptions extends ReadOptions {}
@@ -50,5 +52,6 @@ export const LIST_OPTIONS: Known<ListOptions> = {
   ...JOB_FILTER,
   order: ['oldest-first', 'newest-first'],
   pageSize: true,
+  onEvicted: true,
 };
 export const FAILURES_OPTIONS: Known<FailuresOptions> = { ...READ_OPTIONS, function: 'condition' };

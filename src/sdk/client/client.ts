@@ -74,6 +74,9 @@ export { endpointList };
 /** Key of an internal option: the `StandIn` of a client that never connects. */
 export const STAND_IN = Symbol('standIn');
 
+/** Key of an internal property, with which the command sends calls that have no method. */
+export const CALLS = Symbol('calls');
+
 /** Receives the jobs and the unary calls of a client instead of a cluster. */
 export interface StandIn extends Outlet {
   call(path: string, request: unknown): unknown;
@@ -185,6 +188,11 @@ export class Client {
     this.schedules = new Schedules(this.#calls, this.#level, this.#ids, this.namespace);
     this.cluster = new Cluster(this.#calls);
     this.access = new Access(this.#calls, this.namespace);
+  }
+
+  /** @internal */
+  get [CALLS](): Calls {
+    return this.#calls;
   }
 
   /**

@@ -1,5 +1,5 @@
 import { JobOrder, JobServiceService, ListJobsRequest } from '../../../proto/gen/gearmesh/v1/job.js';
-import { converted, fromJob } from '../../shared/model/jobs/convert.js';
+import { converted, fromJob, timestampMs } from '../../shared/model/jobs/convert.js';
 import { checkOptions } from '../../shared/model/known-options.js';
 import type { JobInfo } from '../../shared/model/types.js';
 import { hasNewCondition, toFilter } from './administration/job-filter.js';
@@ -31,9 +31,10 @@ export async function* listJobs(
     if (needsFilter && !page.filtered) throw olderNodeError('this filter needs release 0.3.0');
     for (const job of page.jobs) {
       // An older node ignores these filters, and returns all jobs without the fields.
-      if ((options.key && job.key === '') || (options.scheduleId && job.scheduleId === ''))
+      if (!needsFilter && ((options.key && job.key === '') || (options.scheduleId && job.scheduleId === '')))
         throw olderNodeError();
       yield fromJob(job);
     }
+    if (page.evictedUntil !== undefined) options.onEvicted?.(new Date(timestampMs(page.evictedUntil)));
   }
 }

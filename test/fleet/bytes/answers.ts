@@ -385,8 +385,8 @@ const words = (text: string): string[] => text.trim().split(/\s*,\s*/);
 /** The calls that answer with a status, an id or a few fields for each item of their request. */
 export const SMALL_ANSWERS: readonly string[] = [
   ...words(`
-    SubmitJob, SubmitJobs, CancelJob, RetryJob, SignalJob, SendMessage, SendOrStart, DeleteJob, UpdateJob, AcknowledgeJob, ChangeJobs,
-    ExtendLeases, ReleaseJob, SaveCheckpoint, AppendLog, ReportProgress, SendData, UploadPayload,
+    SubmitJob, SubmitJobs, ImportJobs, CancelJob, RetryJob, SignalJob, SendMessage, SendOrStart, DeleteJob, UpdateJob, AcknowledgeJob,
+    ChangeJobs, ExtendLeases, ReleaseJob, SaveCheckpoint, AppendLog, ReportProgress, SendData, UploadPayload,
     CreateGroup, CloseGroup, CancelGroup, WindDownGroup, DeleteGroup,
     PauseQueue, ResumeQueue, ResumeRestored, PurgeQueue, SetQueueLimits, SetQueueFlow, SetKeyLimits, SetSharedLimit, DeleteSharedLimit,
     PauseAllQueues, ResumeAllQueues, SetQueueDefaults, DeclareQueueDefaults, DropQueue,

@@ -52,14 +52,18 @@ export class ImportUser {
         metadata: [['list', importId] as const],
         turn: { importId, position: from + at, rememberMs: DAY_MS },
       }));
-      const results = await this.#call((node, call) => node.submit(namespace, specs, { ...call, allOrNothing: false }));
+      const results = await this.#call((node, call) =>
+        node.submit(namespace, specs, { ...call, allOrNothing: false }),
+      );
       for (const [at, { error }] of results?.entries() ?? [])
         confirmed = Math.max(confirmed, error === null ? from + at + 1 : Number(error.metadata.next ?? 0));
       await this.#check(importId, confirmed);
       // The end of a job frees its unique key and its room, so only the import itself prevents a second job.
       if (random.chance(400)) await this.#cancelAll();
       const most = random.pick([0, 2, 5]);
-      await this.#call((node, call) => node.change('setQueueLimits', { namespace, fn, jobsMax: [most, most, most] }, call));
+      await this.#call((node, call) =>
+        node.change('setQueueLimits', { namespace, fn, jobsMax: [most, most, most] }, call),
+      );
       await context.world.sleep(random.between(1, 300));
     }
   }
@@ -71,7 +75,13 @@ export class ImportUser {
   }
 
   async #check(importId: string, confirmed: number): Promise<void> {
-    const filter = { namespace, function: fn, states: [], uniqueKey: '', metadata: [['list', importId] as const] };
+    const filter = {
+      namespace,
+      function: fn,
+      states: [],
+      uniqueKey: '',
+      metadata: [['list', importId] as const],
+    };
     const lines = await this.#call(async (node, call) => {
       const query = { ...filter, pageSize: 1_000, after: 0, budget: 1e9 };
       const page = await node.listJobs(query, { ...call, consistency: 'linearizable', minRevision: 0 });
@@ -80,7 +90,9 @@ export class ImportUser {
     });
     if (lines === null) return;
     if (lines.length < confirmed || lines.some((line, at) => line !== `${importId}.${at}`))
-      this.#context.violations.push(`${confirmed} lines of an import were confirmed, and it has the jobs ${lines}`);
+      this.#context.violations.push(
+        `${confirmed} lines of an import were confirmed, and it has the jobs ${lines}`,
+      );
     if (confirmed === LINES) this.checked++;
   }
 

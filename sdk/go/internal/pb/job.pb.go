@@ -1179,21 +1179,22 @@ func (x *GetJobRequest) GetMinRevision() string {
 }
 
 type JobFilter struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Function       *string                `protobuf:"bytes,1,opt,name=function,proto3,oneof" json:"function,omitempty"`
-	States         []JobState             `protobuf:"varint,2,rep,packed,name=states,proto3,enum=gearmesh.sdk.JobState" json:"states,omitempty"`
-	UniqueKey      *string                `protobuf:"bytes,3,opt,name=unique_key,json=uniqueKey,proto3,oneof" json:"unique_key,omitempty"`
-	Key            *string                `protobuf:"bytes,4,opt,name=key,proto3,oneof" json:"key,omitempty"`
-	ScheduleId     *string                `protobuf:"bytes,5,opt,name=schedule_id,json=scheduleId,proto3,oneof" json:"schedule_id,omitempty"`
-	ErrorCode      *string                `protobuf:"bytes,6,opt,name=error_code,json=errorCode,proto3,oneof" json:"error_code,omitempty"`
-	ErrorSignature *string                `protobuf:"bytes,7,opt,name=error_signature,json=errorSignature,proto3,oneof" json:"error_signature,omitempty"`
-	Metadata       map[string]string      `protobuf:"bytes,8,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Since          *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=since,proto3" json:"since,omitempty"`
-	Until          *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=until,proto3" json:"until,omitempty"`
-	Unacknowledged bool                   `protobuf:"varint,11,opt,name=unacknowledged,proto3" json:"unacknowledged,omitempty"`
-	GroupId        *string                `protobuf:"bytes,12,opt,name=group_id,json=groupId,proto3,oneof" json:"group_id,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Function        *string                `protobuf:"bytes,1,opt,name=function,proto3,oneof" json:"function,omitempty"`
+	States          []JobState             `protobuf:"varint,2,rep,packed,name=states,proto3,enum=gearmesh.sdk.JobState" json:"states,omitempty"`
+	UniqueKey       *string                `protobuf:"bytes,3,opt,name=unique_key,json=uniqueKey,proto3,oneof" json:"unique_key,omitempty"`
+	Key             *string                `protobuf:"bytes,4,opt,name=key,proto3,oneof" json:"key,omitempty"`
+	ScheduleId      *string                `protobuf:"bytes,5,opt,name=schedule_id,json=scheduleId,proto3,oneof" json:"schedule_id,omitempty"`
+	ErrorCode       *string                `protobuf:"bytes,6,opt,name=error_code,json=errorCode,proto3,oneof" json:"error_code,omitempty"`
+	ErrorSignature  *string                `protobuf:"bytes,7,opt,name=error_signature,json=errorSignature,proto3,oneof" json:"error_signature,omitempty"`
+	Metadata        map[string]string      `protobuf:"bytes,8,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Since           *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=since,proto3" json:"since,omitempty"`
+	Until           *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=until,proto3" json:"until,omitempty"`
+	Unacknowledged  bool                   `protobuf:"varint,11,opt,name=unacknowledged,proto3" json:"unacknowledged,omitempty"`
+	GroupId         *string                `protobuf:"bytes,12,opt,name=group_id,json=groupId,proto3,oneof" json:"group_id,omitempty"`
+	WithDescendants bool                   `protobuf:"varint,13,opt,name=with_descendants,json=withDescendants,proto3" json:"with_descendants,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *JobFilter) Reset() {
@@ -1308,6 +1309,13 @@ func (x *JobFilter) GetGroupId() string {
 		return *x.GroupId
 	}
 	return ""
+}
+
+func (x *JobFilter) GetWithDescendants() bool {
+	if x != nil {
+		return x.WithDescendants
+	}
+	return false
 }
 
 type ListJobsRequest struct {
@@ -1455,6 +1463,7 @@ type ListJobsResponse struct {
 	Jobs          []*Job                 `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`
 	NextPageToken string                 `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	Filtered      bool                   `protobuf:"varint,3,opt,name=filtered,proto3" json:"filtered,omitempty"`
+	EvictedUntil  *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=evicted_until,json=evictedUntil,proto3" json:"evicted_until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1508,6 +1517,13 @@ func (x *ListJobsResponse) GetFiltered() bool {
 		return x.Filtered
 	}
 	return false
+}
+
+func (x *ListJobsResponse) GetEvictedUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EvictedUntil
+	}
+	return nil
 }
 
 type CancelJobRequest struct {
@@ -2397,7 +2413,7 @@ const file_gearmesh_sdk_job_proto_rawDesc = "" +
 	"\x06job_id\x18\x02 \x01(\tR\x05jobId\x12)\n" +
 	"\x04view\x18\x03 \x01(\x0e2\x15.gearmesh.sdk.JobViewR\x04view\x12;\n" +
 	"\vconsistency\x18\x04 \x01(\x0e2\x19.gearmesh.sdk.ConsistencyR\vconsistency\x12!\n" +
-	"\fmin_revision\x18\x05 \x01(\tR\vminRevision\"\x9f\x05\n" +
+	"\fmin_revision\x18\x05 \x01(\tR\vminRevision\"\xca\x05\n" +
 	"\tJobFilter\x12\x1f\n" +
 	"\bfunction\x18\x01 \x01(\tH\x00R\bfunction\x88\x01\x01\x12.\n" +
 	"\x06states\x18\x02 \x03(\x0e2\x16.gearmesh.sdk.JobStateR\x06states\x12\"\n" +
@@ -2414,7 +2430,8 @@ const file_gearmesh_sdk_job_proto_rawDesc = "" +
 	"\x05until\x18\n" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12&\n" +
 	"\x0eunacknowledged\x18\v \x01(\bR\x0eunacknowledged\x12\x1e\n" +
-	"\bgroup_id\x18\f \x01(\tH\x06R\agroupId\x88\x01\x01\x1a;\n" +
+	"\bgroup_id\x18\f \x01(\tH\x06R\agroupId\x88\x01\x01\x12)\n" +
+	"\x10with_descendants\x18\r \x01(\bR\x0fwithDescendants\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\v\n" +
@@ -2444,11 +2461,12 @@ const file_gearmesh_sdk_job_proto_rawDesc = "" +
 	"\x03key\x18\r \x01(\tH\x01R\x03key\x88\x01\x01\x12/\n" +
 	"\x06filter\x18\x0e \x01(\v2\x17.gearmesh.sdk.JobFilterR\x06filterB\x0e\n" +
 	"\f_schedule_idB\x06\n" +
-	"\x04_key\"}\n" +
+	"\x04_key\"\xbe\x01\n" +
 	"\x10ListJobsResponse\x12%\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x11.gearmesh.sdk.JobR\x04jobs\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x1a\n" +
-	"\bfiltered\x18\x03 \x01(\bR\bfiltered\"\x90\x01\n" +
+	"\bfiltered\x18\x03 \x01(\bR\bfiltered\x12?\n" +
+	"\revicted_until\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\fevictedUntil\"\x90\x01\n" +
 	"\x10CancelJobRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x15\n" +
 	"\x06job_id\x18\x02 \x01(\tR\x05jobId\x12\x16\n" +
@@ -2653,40 +2671,41 @@ var file_gearmesh_sdk_job_proto_depIdxs = []int32{
 	3,  // 44: gearmesh.sdk.ListJobsRequest.order:type_name -> gearmesh.sdk.JobOrder
 	13, // 45: gearmesh.sdk.ListJobsRequest.filter:type_name -> gearmesh.sdk.JobFilter
 	43, // 46: gearmesh.sdk.ListJobsResponse.jobs:type_name -> gearmesh.sdk.Job
-	33, // 47: gearmesh.sdk.CancelJobRequest.grace:type_name -> google.protobuf.Duration
-	31, // 48: gearmesh.sdk.UpdateJobRequest.priority:type_name -> gearmesh.sdk.Priority
-	32, // 49: gearmesh.sdk.UpdateJobRequest.run_at:type_name -> google.protobuf.Timestamp
-	33, // 50: gearmesh.sdk.UpdateJobRequest.delay:type_name -> google.protobuf.Duration
-	24, // 51: gearmesh.sdk.SendMessageRequest.message:type_name -> gearmesh.sdk.SignalJobRequest
-	4,  // 52: gearmesh.sdk.SendOrStartRequest.job:type_name -> gearmesh.sdk.JobSpec
-	25, // 53: gearmesh.sdk.SendOrStartResponse.message:type_name -> gearmesh.sdk.SignalJobResponse
-	7,  // 54: gearmesh.sdk.JobService.SubmitStream:input_type -> gearmesh.sdk.SubmitFrame
-	10, // 55: gearmesh.sdk.JobService.WatchJob:input_type -> gearmesh.sdk.WatchJobRequest
-	12, // 56: gearmesh.sdk.JobService.GetJob:input_type -> gearmesh.sdk.GetJobRequest
-	14, // 57: gearmesh.sdk.JobService.ListJobs:input_type -> gearmesh.sdk.ListJobsRequest
-	16, // 58: gearmesh.sdk.JobService.CancelJob:input_type -> gearmesh.sdk.CancelJobRequest
-	18, // 59: gearmesh.sdk.JobService.RetryJob:input_type -> gearmesh.sdk.RetryJobRequest
-	24, // 60: gearmesh.sdk.JobService.SignalJob:input_type -> gearmesh.sdk.SignalJobRequest
-	26, // 61: gearmesh.sdk.JobService.SendMessage:input_type -> gearmesh.sdk.SendMessageRequest
-	27, // 62: gearmesh.sdk.JobService.SendOrStart:input_type -> gearmesh.sdk.SendOrStartRequest
-	20, // 63: gearmesh.sdk.JobService.DeleteJob:input_type -> gearmesh.sdk.DeleteJobRequest
-	22, // 64: gearmesh.sdk.JobService.UpdateJob:input_type -> gearmesh.sdk.UpdateJobRequest
-	8,  // 65: gearmesh.sdk.JobService.SubmitStream:output_type -> gearmesh.sdk.SubmitFrameResult
-	11, // 66: gearmesh.sdk.JobService.WatchJob:output_type -> gearmesh.sdk.JobEvent
-	43, // 67: gearmesh.sdk.JobService.GetJob:output_type -> gearmesh.sdk.Job
-	15, // 68: gearmesh.sdk.JobService.ListJobs:output_type -> gearmesh.sdk.ListJobsResponse
-	17, // 69: gearmesh.sdk.JobService.CancelJob:output_type -> gearmesh.sdk.CancelJobResponse
-	19, // 70: gearmesh.sdk.JobService.RetryJob:output_type -> gearmesh.sdk.RetryJobResponse
-	25, // 71: gearmesh.sdk.JobService.SignalJob:output_type -> gearmesh.sdk.SignalJobResponse
-	25, // 72: gearmesh.sdk.JobService.SendMessage:output_type -> gearmesh.sdk.SignalJobResponse
-	28, // 73: gearmesh.sdk.JobService.SendOrStart:output_type -> gearmesh.sdk.SendOrStartResponse
-	21, // 74: gearmesh.sdk.JobService.DeleteJob:output_type -> gearmesh.sdk.DeleteJobResponse
-	23, // 75: gearmesh.sdk.JobService.UpdateJob:output_type -> gearmesh.sdk.UpdateJobResponse
-	65, // [65:76] is the sub-list for method output_type
-	54, // [54:65] is the sub-list for method input_type
-	54, // [54:54] is the sub-list for extension type_name
-	54, // [54:54] is the sub-list for extension extendee
-	0,  // [0:54] is the sub-list for field type_name
+	32, // 47: gearmesh.sdk.ListJobsResponse.evicted_until:type_name -> google.protobuf.Timestamp
+	33, // 48: gearmesh.sdk.CancelJobRequest.grace:type_name -> google.protobuf.Duration
+	31, // 49: gearmesh.sdk.UpdateJobRequest.priority:type_name -> gearmesh.sdk.Priority
+	32, // 50: gearmesh.sdk.UpdateJobRequest.run_at:type_name -> google.protobuf.Timestamp
+	33, // 51: gearmesh.sdk.UpdateJobRequest.delay:type_name -> google.protobuf.Duration
+	24, // 52: gearmesh.sdk.SendMessageRequest.message:type_name -> gearmesh.sdk.SignalJobRequest
+	4,  // 53: gearmesh.sdk.SendOrStartRequest.job:type_name -> gearmesh.sdk.JobSpec
+	25, // 54: gearmesh.sdk.SendOrStartResponse.message:type_name -> gearmesh.sdk.SignalJobResponse
+	7,  // 55: gearmesh.sdk.JobService.SubmitStream:input_type -> gearmesh.sdk.SubmitFrame
+	10, // 56: gearmesh.sdk.JobService.WatchJob:input_type -> gearmesh.sdk.WatchJobRequest
+	12, // 57: gearmesh.sdk.JobService.GetJob:input_type -> gearmesh.sdk.GetJobRequest
+	14, // 58: gearmesh.sdk.JobService.ListJobs:input_type -> gearmesh.sdk.ListJobsRequest
+	16, // 59: gearmesh.sdk.JobService.CancelJob:input_type -> gearmesh.sdk.CancelJobRequest
+	18, // 60: gearmesh.sdk.JobService.RetryJob:input_type -> gearmesh.sdk.RetryJobRequest
+	24, // 61: gearmesh.sdk.JobService.SignalJob:input_type -> gearmesh.sdk.SignalJobRequest
+	26, // 62: gearmesh.sdk.JobService.SendMessage:input_type -> gearmesh.sdk.SendMessageRequest
+	27, // 63: gearmesh.sdk.JobService.SendOrStart:input_type -> gearmesh.sdk.SendOrStartRequest
+	20, // 64: gearmesh.sdk.JobService.DeleteJob:input_type -> gearmesh.sdk.DeleteJobRequest
+	22, // 65: gearmesh.sdk.JobService.UpdateJob:input_type -> gearmesh.sdk.UpdateJobRequest
+	8,  // 66: gearmesh.sdk.JobService.SubmitStream:output_type -> gearmesh.sdk.SubmitFrameResult
+	11, // 67: gearmesh.sdk.JobService.WatchJob:output_type -> gearmesh.sdk.JobEvent
+	43, // 68: gearmesh.sdk.JobService.GetJob:output_type -> gearmesh.sdk.Job
+	15, // 69: gearmesh.sdk.JobService.ListJobs:output_type -> gearmesh.sdk.ListJobsResponse
+	17, // 70: gearmesh.sdk.JobService.CancelJob:output_type -> gearmesh.sdk.CancelJobResponse
+	19, // 71: gearmesh.sdk.JobService.RetryJob:output_type -> gearmesh.sdk.RetryJobResponse
+	25, // 72: gearmesh.sdk.JobService.SignalJob:output_type -> gearmesh.sdk.SignalJobResponse
+	25, // 73: gearmesh.sdk.JobService.SendMessage:output_type -> gearmesh.sdk.SignalJobResponse
+	28, // 74: gearmesh.sdk.JobService.SendOrStart:output_type -> gearmesh.sdk.SendOrStartResponse
+	21, // 75: gearmesh.sdk.JobService.DeleteJob:output_type -> gearmesh.sdk.DeleteJobResponse
+	23, // 76: gearmesh.sdk.JobService.UpdateJob:output_type -> gearmesh.sdk.UpdateJobResponse
+	66, // [66:77] is the sub-list for method output_type
+	55, // [55:66] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_gearmesh_sdk_job_proto_init() }

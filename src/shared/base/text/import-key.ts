@@ -1,2 +1,2 @@
-/** Start of the unique key that `gearmesh jobs import` and `gearmesh submit --lines` give to a job without one. */
+/** Start of the unique key that the imports of release 0.8.0 gave to a job without one. */
 export const IMPORT_KEY_PREFIX = 'gearmesh-import:';

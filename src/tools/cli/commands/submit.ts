@@ -12,10 +12,10 @@ import { dateTime } from '../flags/local-time.js';
 import { addRuleFlags } from '../flags/rule-flags.js';
 import { duration } from '../flags/values.js';
 import { followJob, waitLimitOf, warnWithoutWorker } from '../follow-job.js';
-import { type ImportFlags, importJobs } from '../job-files/import.js';
-import { payloadLine } from '../job-files/parse.js';
+import type { ImportFlags } from '../job-files/import.js';
+import { payloadLines } from '../job-files/parse.js';
 import { payloadTooLarge, readPayload, waitForInput } from '../read-payload.js';
-import { addImportFlags } from './job-files.js';
+import { addImportFlags, importJobs } from './job-files.js';
 
 interface SubmitFlags extends ClusterFlags, JobFlags, RuleOptions, ImportFlags {
   readonly lines?: boolean;
@@ -112,7 +112,7 @@ function submitLines(
       'USAGE',
       '--lines cannot be combined with --wait, --id, --group, --after, or the flags for unique keys',
     );
-  return importJobs(context, flags, flags.file ?? '-', payloadLine(name, jobOptions(flags)));
+  return importJobs(context, flags, flags.file ?? '-', payloadLines(name, jobOptions(flags)));
 }
 
 async function submitJob(

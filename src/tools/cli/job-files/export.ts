@@ -3,10 +3,13 @@ import type { Client, GearmeshError, JobInfo } from '../../../sdk/client/index.j
 import { parseBounded } from '../../../shared/common/bounds.js';
 import { exactText } from '../../../shared/common/exact-text.js';
 import { jobJson } from '../../../shared/model/json-shapes.js';
-import { compact } from './json-text.js';
+import { compact, depthOf } from './json-text.js';
 
 /** Characters and numbers that jq prints in another form than `JSON.stringify`. */
 const RESPELLED = /\x7f|\d{16}|\de|0\.0000/;
+
+/** jq 1.6 stops at 256 levels, of which an object takes two. */
+const DEPTH_MAX = 100;
 
 /** Yields the jobs with their large payloads and results. Omits a job that is deleted before these are read. */
 export async function* wholeJobs(
@@ -31,15 +34,15 @@ export async function* wholeJobs(
   }
 }
 
-/** Returns the line of a job, without a line end: the JSON of `jobs get`, with the payload and result in full. */
-export function jobLine(job: JobInfo): string {
+/** Returns the JSON of `jobs get`, with the payload and result in full, and without its closing brace. */
+export function openLine(job: JobInfo): string {
   const none = new Uint8Array();
   const json = jobJson(
     { ...job, payload: none, payloadBlob: undefined, result: none, resultBlob: undefined },
     true,
   );
   const others = JSON.stringify({ ...json, payload: undefined, result: undefined });
-  return `${others.slice(0, -1)},${contentMembers('payload', job.payload)},${contentMembers('result', job.result)}}`;
+  return `${others.slice(0, -1)},${contentMembers('payload', job.payload)},${contentMembers('result', job.result)}`;
 }
 
 /** A JSON object or array appears as such. `payload_exact` has its text, unless every tool would print it in the same way. */
@@ -52,10 +55,13 @@ export function contentMembers(name: 'payload' | 'result', content: Uint8Array):
   return `"${name}":${compact(text)},"${name}_exact":${JSON.stringify(text)}`;
 }
 
-/** Undefined unless the text is a JSON object or array within the bounds of an import. */
+/** Undefined unless the text is a JSON object or array that an import and jq can read. jq stops at half of a character. */
 function usualForm(text: string): string | undefined {
+  if (!/^\s*[[{]/.test(text)) return undefined;
   try {
-    return /^\s*[[{]/.test(text) ? JSON.stringify(parseBounded(text)) : undefined;
+    const usual = JSON.stringify(parseBounded(text));
+    const isTooDeep = text.length > 2 * DEPTH_MAX && depthOf(text) > DEPTH_MAX;
+    return isTooDeep || /\\ud[89a-f]/.test(usual) ? undefined : usual;
   } catch {
     return undefined;
   }

@@ -36,6 +36,29 @@ export function compact(json: string): string {
   return [...tokensOf(json)].join('');
 }
 
+/** Escapes all characters outside ASCII, which some shells convert, and DEL, which a terminal would obey. */
+export function escaped(json: string): string {
+  return json.replace(/[\x7f-\uffff]/g, (sign) => `\\u${sign.charCodeAt(0).toString(16).padStart(4, '0')}`);
+}
+
+/** An escaped backslash, or a run of other escapes that does not end within a character. */
+const ESCAPES = /\\\\|(?:\\ud[89ab]..\\ud[c-f]..|\\u....){1,256}/gi;
+
+/** Reverses `escaped`: only the escapes that `JSON.stringify` writes remain. */
+export function unescaped(json: string): string {
+  if (!json.includes('\\u')) return json;
+  return json.replace(ESCAPES, (run) => JSON.stringify(JSON.parse(`"${run}"`)).slice(1, -1));
+}
+
+export function depthOf(json: string): number {
+  let [depth, most] = [0, 0];
+  for (const token of tokensOf(json)) {
+    if (token === '[' || token === '{') most = Math.max(most, ++depth);
+    else if (token === ']' || token === '}') depth--;
+  }
+  return most;
+}
+
 /** Returns the text of a member that the object has. Of several members with this name, the last counts, as for `JSON.parse`. */
 export function memberText(json: string, name: string): string | undefined {
   let found: string | undefined;

@@ -5,7 +5,8 @@ import { IMPORT_KEY_PREFIX } from '../../../shared/base/text/import-key.js';
 import { parseBounded } from '../../../shared/common/bounds.js';
 import type { Complete } from '../../../shared/common/fields.js';
 import { JSON_TYPE, parseJson } from '../../../shared/model/payload.js';
-import { isUnedited, memberText, roundedInteger } from './json-text.js';
+import { CliError } from '../cli-error.js';
+import { isUnedited, memberText, roundedInteger, unescaped } from './json-text.js';
 
 /** A line that describes no valid job. The message begins with the field, if there is one. */
 export class BadLine extends Error {}
@@ -13,15 +14,17 @@ export class BadLine extends Error {}
 export interface LineJob {
   readonly function: string;
   readonly payload: Buffer;
-  /** True if the payload is known to be valid JSON. */
-  readonly isJson: boolean;
   readonly options: JobOptions;
-  /** With the function and the payload, it tells the job from others. It has nothing that changes while a job waits. */
-  readonly identity: string;
+  /** Id of the exported job; '': none. */
+  readonly origin: string;
 }
 
-/** Returns the job of a line, or the reason why it is left out. Throws BadLine. */
-export type LineParser = (text: string) => LineJob | 'state' | 'ties';
+export interface LineFormat {
+  /** Returns null for a line that is not selected. Throws BadLine. */
+  parse(text: string): LineJob | null;
+  /** Throws CliError if lines are missing. */
+  checkEnd?(): void;
+}
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -35,59 +38,81 @@ const FIELDS = new Set(
   payload_size
   namespace schedule_id nominal_at held place foreground lease_token lease_ends_at created_at started_at finished_at progress
   cancel_requested cancel_reason error error_signature unacknowledged attempts earlier_attempts snoozes log result_content_type
-  result_size result result_exact result_base64 result_sha256 data_count gearman_handle revision`.split(
+  result_size result result_exact result_base64 result_sha256 data_count gearman_handle revision export_total`.split(
     /\s+/,
   ),
 );
+const TIES = [
+  ['journal', 'steps or signals'],
+  ['checkpoint', 'a checkpoint'],
+  ['group_id', 'a group'],
+  ['after', 'conditions'],
+] as const;
 const TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/;
 
 /** Each line is the payload of a job with these options. */
-export function payloadLine(fn: string, given: JobOptions): LineParser {
+export function payloadLines(fn: string, given: JobOptions): LineFormat {
   const options = { ...given, contentType: given.contentType ?? JSON_TYPE };
   const isJson = /[/+]json\s*(;|$)/i.test(options.contentType);
-  const identity = identityOf('', options);
-  return (text) => {
-    if (isJson) jsonOf(text, '; for lines of text, pass --content-type text/plain');
-    else if (text.includes('\r'))
-      throw new BadLine('has a carriage return within it; lines must end with LF or CRLF');
-    return { function: fn, payload: Buffer.from(text), isJson, options, identity };
+  return {
+    parse(text) {
+      if (isJson) jsonOf(text, '; for lines of text, pass --content-type text/plain');
+      else if (text.includes('\r'))
+        throw new BadLine('has a carriage return within it; lines must end with LF or CRLF');
+      return { function: fn, payload: Buffer.from(text), options, origin: '' };
+    },
   };
 }
 
-/** Each line is an object with the fields of an export. `fn` replaces its function. */
-export function exportedLine(fn: string | undefined, states: readonly JobState[]): LineParser {
-  return (text) => {
-    const line = jsonOf(text, '; each job must be one line, as from "jq -c"');
-    if (!isObject(line))
-      throw new BadLine(
-        `is not a JSON object${Array.isArray(line) ? "; split an array with jq -c '.[]'" : ''}`,
+/** Each line is an object with the fields of an export. `fn` replaces its function. With `isPartial`, lines of an export may be missing. */
+export function exportedLines(
+  fn: string | undefined,
+  states: readonly JobState[],
+  isPartial: boolean,
+): LineFormat {
+  /** Numbers of all lines, of those from exports, and of those that the exports have written. */
+  let [lines, exported, written] = [0, 0, 0];
+  return {
+    parse(text) {
+      const line = jsonOf(text, '; each job must be one line, as from "jq -c"');
+      if (!isObject(line))
+        throw new BadLine(
+          `is not a JSON object${Array.isArray(line) ? "; split an array with jq -c '.[]'" : ''}`,
+        );
+      rejectUnknown(line, FIELDS, '');
+      lines++;
+      exported += Number('export_total' in line);
+      written += numberOf(line, 'export_total') ?? 0;
+      const state = choice(line, 'state', JOB_STATES);
+      if (state !== undefined && !states.includes(state)) return null;
+      for (const [name, what] of TIES)
+        if (name === 'checkpoint' ? line[name] : (line[name] as string | null)?.length)
+          throw new BadLine(`${name}: an import cannot copy ${what}; remove the line, or that field`);
+      const name = fn ?? textOf(line, 'function');
+      if (!name) throw new BadLine('function: is missing; add it, or pass --function');
+      const { payload, type } = payloadOf(line, text);
+      return {
+        function: name,
+        payload,
+        options: optionsOf(line, type, state),
+        origin: textOf(line, 'id') ?? '',
+      };
+    },
+    checkEnd() {
+      if (isPartial || (lines > 0 && exported === written)) return;
+      const problem =
+        lines === 0
+          ? 'is empty, as after an export that has failed'
+          : exported > written
+            ? 'lacks the last line of its export'
+            : `has ${exported} of the ${written} lines of its export`;
+      throw new CliError(
+        'USAGE',
+        `the input ${problem}; nothing was imported`,
+        'if you intend that, pass --partial',
       );
-    rejectUnknown(line, FIELDS, '');
-    const state = choice(line, 'state', JOB_STATES);
-    if (state !== undefined && !states.includes(state)) return 'state';
-    if (
-      [line.journal, line.after, line.group_id].some((one) => (one as string | null)?.length) ||
-      line.checkpoint
-    )
-      return 'ties';
-    const name = fn ?? textOf(line, 'function');
-    if (!name) throw new BadLine('function: is missing; add it, or pass --function');
-    const { payload, type } = payloadOf(line, text);
-    const options = optionsOf(line, type, state);
-    const id = textOf(line, 'id') ?? '';
-    // Without an id, the time tells two reminders apart.
-    return {
-      function: name,
-      payload,
-      isJson: type === JSON_TYPE,
-      options,
-      identity: identityOf(id || (options.runAt?.toISOString() ?? ''), options),
-    };
+    },
   };
-}
-
-function identityOf(origin: string, { key = '', metadata = {} }: JobOptions): string {
-  return JSON.stringify([origin, key, Object.entries(metadata).sort()]);
 }
 
 function optionsOf(
@@ -153,7 +178,7 @@ function payloadOf(line: Fields, text: string): { payload: Buffer; type: string 
     if (/\p{Cs}/u.test(payload)) throw new BadLine('payload: contains half of a character');
     return { payload: Buffer.from(payload), type: 'text/plain; charset=utf-8' };
   }
-  const json = memberText(text, 'payload')!;
+  const json = unescaped(memberText(text, 'payload')!);
   const exact = textOf(line, 'payload_exact');
   if (exact === undefined) return { payload: Buffer.from(json), type: JSON_TYPE };
   jsonOf(exact, '', 'payload_exact: ');

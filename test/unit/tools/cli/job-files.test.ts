@@ -2,19 +2,14 @@
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
 import { contentMembers } from '../../../../src/tools/cli/job-files/export.js';
-import { ImportKeys } from '../../../../src/tools/cli/job-files/import-keys.js';
+import { escaped } from '../../../../src/tools/cli/job-files/json-text.js';
 import { linesOf } from '../../../../src/tools/cli/job-files/lines.js';
-import {
-  BadLine,
-  exportedLine,
-  type LineJob,
-  payloadLine,
-} from '../../../../src/tools/cli/job-files/parse.js';
+import { BadLine, exportedLines } from '../../../../src/tools/cli/job-files/parse.js';
 import { seeds } from '../../../support/tier.js';
 import { seeded } from '../../cluster/storage/support.js';
 import { gearmesh } from './context.js';
 
-const parse = (line: string) => exportedLine(undefined, ['queued'])(line) as LineJob;
+const parse = (line: string) => exportedLines(undefined, ['queued'], false).parse(line)!;
 const lineOf = (payload: string | Buffer): string =>
   `{"function":"f","metadata":{"payload":"}"},${contentMembers('payload', Buffer.from(payload))},"key":"k"}`;
 const ATOMS = [
@@ -60,7 +55,7 @@ it.each(seeds(10, 200))(
     // A tool that reads and prints JSON rounds numbers, and changes escapes.
     const lines = payloads
       .map(lineOf)
-      .map((line) => (below(2) === 0 ? line : JSON.stringify(JSON.parse(line))));
+      .map((line) => [line, escaped(line), JSON.stringify(JSON.parse(line))][below(3)]!);
     const text = ['', '\ufeff'][seed % 3 === 0 ? below(2) : 1] + lines.join(end) + ['', end][below(2)];
     const bytes = [Buffer.from(text), Buffer.from(text, 'utf16le'), Buffer.from(text, 'utf16le').swap16()][
       seed % 3
@@ -93,17 +88,6 @@ it('takes an edit, also of the last digit of a large number, but not a rounded o
   expect(() => edited('{"id":12345678901234567000,"n":2}')).toThrow('rounded');
 });
 
-it('gives equal jobs different keys, which do not depend on the other lines', () => {
-  const keysOf = (payloads: readonly number[], label = '') => {
-    const keys = new ImportKeys(label);
-    return new Set(payloads.map((payload) => keys.next(parse(lineOf(`${payload}`)))));
-  };
-  const payloads = Array.from({ length: 5_000 }, (_, i) => i % 2_000);
-  expect(keysOf(payloads).size).toBe(5_000);
-  expect(keysOf(payloads.toReversed())).toEqual(keysOf(payloads));
-  expect(keysOf([1], 'again')).not.toEqual(keysOf([1]));
-});
-
 it('names the line and the field of each bad line, and counts the others', async () => {
   const fields = [
     ['paylod', 1],
@@ -116,21 +100,41 @@ it('names the line and the field of each bad line, and counts the others', async
     ['metadata', { a: 1 }],
     ['payload_base64', '*'],
     ['function', null],
+    ['group_id', 'g'],
+    ['journal', [{}]],
   ] as const;
-  const others = [{}, { state: 'succeeded' }, { group_id: 'g' }, { journal: [{}] }];
+  const others = [
+    {},
+    { state: 'succeeded' },
+    { unique_key: 'u' },
+    { unique_key: 'u' },
+    { unique_key: 'u', function: 'g' },
+  ];
   const lines = [...fields.map(([name, value]) => ({ [name]: value })), ...others];
   const stdin = lines.map((line) => JSON.stringify({ function: 'f', ...line })).join('\n\n');
   const { code, out, err } = await gearmesh(['jobs', 'import', '-', '--dry-run', '--json'], { stdin });
-  expect(err.match(/^line \d+: left out/gm)).toHaveLength(2);
-  expect(err.match(/^line \d+: (?!left)\w+/gm)).toEqual(
-    fields.map(([name], i) => `line ${2 * i + 1}: ${name}`),
-  );
-  expect([code, JSON.parse(out)]).toMatchObject([2, { created: 1, bad: 10, other_state: 1, not_whole: 2 }]);
+  expect(err.match(/^line \d+: \w+/gm)).toEqual([
+    ...fields.map(([name], i) => `line ${2 * i + 1}: ${name}`),
+    'line 29: unique_key',
+  ]);
+  expect([code, JSON.parse(out)]).toMatchObject([
+    2,
+    { created: 0, bad: 13, other_state: 1, complete: false },
+  ]);
 });
 
-it('recognizes a reformatted payload, but tells large numbers apart', () => {
-  const keyOf = (text: string): string => new ImportKeys('').next(payloadLine('f', {})(text) as LineJob);
-  expect(keyOf('{"a": 1.0, "b": "M\\u00fcller"}')).toBe(keyOf('{"a":1,"b":"Müller"}'));
-  expect(keyOf('{"id": 12345678901234567890}')).toBe(keyOf('{"id":12345678901234567890}'));
-  expect(keyOf('{"id": 12345678901234567890}')).not.toBe(keyOf('{"id": 12345678901234567891}'));
+it('writes a payload as a string if jq could not read it as JSON', () => {
+  for (const payload of ['{"a":"\\ud83d"}', `${'['.repeat(300)}${']'.repeat(300)}`])
+    expect(JSON.parse(lineOf(payload)).payload).toBe(payload);
+});
+
+it('names the line that is not valid text', async () => {
+  for (const bytes of [
+    Buffer.from('1\n\n"Zoë"\n', 'latin1'),
+    Buffer.from('1\n\n"Zoë"').subarray(0, -2),
+    Buffer.from('1\n\n1\0'),
+  ])
+    await expect(Readable.from(linesOf(Readable.from([bytes]))).toArray()).rejects.toThrow(
+      'line 3 is not valid text',
+    );
 });

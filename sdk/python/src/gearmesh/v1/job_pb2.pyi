@@ -187,6 +187,32 @@ class SubmitJobsResponse(_message.Message):
     server_time: _timestamp_pb2.Timestamp
     def __init__(self, results: _Optional[_Iterable[_Union[SubmitResult, _Mapping]]] = ..., server_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
+class ImportJobsRequest(_message.Message):
+    __slots__ = ("namespace", "import_id", "position", "jobs", "total", "remember")
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    IMPORT_ID_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    JOBS_FIELD_NUMBER: _ClassVar[int]
+    TOTAL_FIELD_NUMBER: _ClassVar[int]
+    REMEMBER_FIELD_NUMBER: _ClassVar[int]
+    namespace: str
+    import_id: str
+    position: int
+    jobs: _containers.RepeatedCompositeFieldContainer[JobSpec]
+    total: int
+    remember: _duration_pb2.Duration
+    def __init__(self, namespace: _Optional[str] = ..., import_id: _Optional[str] = ..., position: _Optional[int] = ..., jobs: _Optional[_Iterable[_Union[JobSpec, _Mapping]]] = ..., total: _Optional[int] = ..., remember: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+
+class ImportJobsResponse(_message.Message):
+    __slots__ = ("created", "payload_bytes_max", "blob_bytes_max")
+    CREATED_FIELD_NUMBER: _ClassVar[int]
+    PAYLOAD_BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
+    BLOB_BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
+    created: int
+    payload_bytes_max: int
+    blob_bytes_max: int
+    def __init__(self, created: _Optional[int] = ..., payload_bytes_max: _Optional[int] = ..., blob_bytes_max: _Optional[int] = ...) -> None: ...
+
 class SubmitFrame(_message.Message):
     __slots__ = ("frame_id", "namespace", "jobs", "all_or_nothing", "keep_order", "follow", "unfollow")
     FRAME_ID_FIELD_NUMBER: _ClassVar[int]
@@ -312,7 +338,7 @@ class GetJobRequest(_message.Message):
     def __init__(self, namespace: _Optional[str] = ..., job_id: _Optional[str] = ..., view: _Optional[_Union[_common_pb2.JobView, str]] = ..., consistency: _Optional[_Union[_common_pb2.Consistency, str]] = ..., min_revision: _Optional[str] = ...) -> None: ...
 
 class JobFilter(_message.Message):
-    __slots__ = ("function", "states", "unique_key", "key", "schedule_id", "error_code", "error_signature", "metadata", "since", "until", "unacknowledged", "group_id")
+    __slots__ = ("function", "states", "unique_key", "key", "schedule_id", "error_code", "error_signature", "metadata", "since", "until", "unacknowledged", "group_id", "with_descendants")
     class MetadataEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -332,6 +358,7 @@ class JobFilter(_message.Message):
     UNTIL_FIELD_NUMBER: _ClassVar[int]
     UNACKNOWLEDGED_FIELD_NUMBER: _ClassVar[int]
     GROUP_ID_FIELD_NUMBER: _ClassVar[int]
+    WITH_DESCENDANTS_FIELD_NUMBER: _ClassVar[int]
     function: str
     states: _containers.RepeatedScalarFieldContainer[_common_pb2.JobState]
     unique_key: str
@@ -344,7 +371,8 @@ class JobFilter(_message.Message):
     until: _timestamp_pb2.Timestamp
     unacknowledged: bool
     group_id: str
-    def __init__(self, function: _Optional[str] = ..., states: _Optional[_Iterable[_Union[_common_pb2.JobState, str]]] = ..., unique_key: _Optional[str] = ..., key: _Optional[str] = ..., schedule_id: _Optional[str] = ..., error_code: _Optional[str] = ..., error_signature: _Optional[str] = ..., metadata: _Optional[_Mapping[str, str]] = ..., since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., unacknowledged: bool = ..., group_id: _Optional[str] = ...) -> None: ...
+    with_descendants: bool
+    def __init__(self, function: _Optional[str] = ..., states: _Optional[_Iterable[_Union[_common_pb2.JobState, str]]] = ..., unique_key: _Optional[str] = ..., key: _Optional[str] = ..., schedule_id: _Optional[str] = ..., error_code: _Optional[str] = ..., error_signature: _Optional[str] = ..., metadata: _Optional[_Mapping[str, str]] = ..., since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., unacknowledged: bool = ..., group_id: _Optional[str] = ..., with_descendants: bool = ...) -> None: ...
 
 class ListJobsRequest(_message.Message):
     __slots__ = ("namespace", "function", "states", "unique_key", "page_size", "page_token", "view", "consistency", "min_revision", "order", "schedule_id", "key", "filter")
@@ -377,14 +405,16 @@ class ListJobsRequest(_message.Message):
     def __init__(self, namespace: _Optional[str] = ..., function: _Optional[str] = ..., states: _Optional[_Iterable[_Union[_common_pb2.JobState, str]]] = ..., unique_key: _Optional[str] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., view: _Optional[_Union[_common_pb2.JobView, str]] = ..., consistency: _Optional[_Union[_common_pb2.Consistency, str]] = ..., min_revision: _Optional[str] = ..., order: _Optional[_Union[JobOrder, str]] = ..., schedule_id: _Optional[str] = ..., key: _Optional[str] = ..., filter: _Optional[_Union[JobFilter, _Mapping]] = ...) -> None: ...
 
 class ListJobsResponse(_message.Message):
-    __slots__ = ("jobs", "next_page_token", "filtered")
+    __slots__ = ("jobs", "next_page_token", "filtered", "evicted_until")
     JOBS_FIELD_NUMBER: _ClassVar[int]
     NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     FILTERED_FIELD_NUMBER: _ClassVar[int]
+    EVICTED_UNTIL_FIELD_NUMBER: _ClassVar[int]
     jobs: _containers.RepeatedCompositeFieldContainer[_common_pb2.Job]
     next_page_token: str
     filtered: bool
-    def __init__(self, jobs: _Optional[_Iterable[_Union[_common_pb2.Job, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., filtered: bool = ...) -> None: ...
+    evicted_until: _timestamp_pb2.Timestamp
+    def __init__(self, jobs: _Optional[_Iterable[_Union[_common_pb2.Job, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., filtered: bool = ..., evicted_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class CancelJobRequest(_message.Message):
     __slots__ = ("namespace", "job_id", "reason", "grace")

@@ -39,7 +39,8 @@ export async function importJobs(
   const first = results[0]!.error;
   if (first !== null && first.metadata.next === undefined) throw first;
   const created = results.reduce(
-    (known, { error }, at) => Math.max(known, error === null ? position + at + 1 : Number(error.metadata.next ?? 0)),
+    (known, { error }, at) =>
+      Math.max(known, error === null ? position + at + 1 : Number(error.metadata.next ?? 0)),
     0,
   );
   const { payloadBytesMax, blobBytesMax } = deps.api.settings();

@@ -39,6 +39,7 @@ const retried = config.methodConfig.flatMap(({ name }) =>
 const NOT_RETRIED = [
   'SubmitJob',
   'SubmitJobs',
+  'ImportJobs',
   'SubmitStream',
   'RunJob',
   'Work',
