@@ -4,7 +4,7 @@
  *
  *     node dist/examples/encrypted-fields.js work | submit CUSTOMER NAME
  */
-import { readdir, readFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Client } from 'gearmesh/client';
 import { NonRetryableError, Worker } from 'gearmesh/worker';
@@ -16,13 +16,10 @@ const KEYS = process.env.CUSTOMER_KEYS ?? 'keys';
 async function keyOf(customer: string): Promise<Uint8Array> {
   if (!/^[\w-]+$/.test(customer))
     throw new NonRetryableError('invalid customer id', { code: 'BAD_CUSTOMER' });
-  try {
-    return Buffer.from((await readFile(join(KEYS, customer), 'utf8')).trim(), 'hex');
-  } catch (error) {
-    // A missing or empty folder is a fault of this machine, so the job is retried.
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT' || (await readdir(KEYS)).length === 0) throw error;
-    throw new NonRetryableError(`customer ${customer} has no key`, { code: 'KEY_DELETED' });
-  }
+  // A missing key may only be late, as in a volume of Kubernetes, so that job is retried.
+  const text = (await readFile(join(KEYS, customer), 'utf8')).trim();
+  if (text === 'deleted') throw new NonRetryableError('the key was deleted', { code: 'KEY_DELETED' });
+  return Buffer.from(text, 'hex');
 }
 
 async function encrypt(customer: string, text: string): Promise<string> {

@@ -28,13 +28,11 @@ def key_of(customer: str) -> OctKey:
     """Replace this function to use your store of secrets. Only a key that is certainly gone may end the retries."""
     if not re.fullmatch(r"[\w-]+", customer, re.ASCII):
         raise gearmesh.PermanentError("invalid customer id", code="BAD_CUSTOMER")
-    try:
-        return OctKey.import_key(bytes.fromhex((KEYS / customer).read_text()))
-    except FileNotFoundError:
-        # A missing or empty folder is a fault of this machine, so the job is retried.
-        if not os.listdir(KEYS):
-            raise
-        raise gearmesh.PermanentError(f"customer {customer} has no key", code="KEY_DELETED") from None
+    # A missing key may only be late, as in a volume of Kubernetes, so that job is retried.
+    text = (KEYS / customer).read_text().strip()
+    if text == "deleted":
+        raise gearmesh.PermanentError("the key was deleted", code="KEY_DELETED")
+    return OctKey.import_key(bytes.fromhex(text))
 
 
 def encrypt(customer: str, text: str) -> str:

@@ -352,6 +352,7 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   'gearmesh cluster replace n3': { before: wipe, stdout: /n3 is a voter/ },
   'gearmesh cluster can-restart n2': { stdout: /^n2 can be restarted now: 2 of 3 voters remain/ },
   'gearmesh cluster can-restart n2 --timeout 10min && systemctl restart gearmesh': { stdout: /^n2 can be/ },
+  'gearmesh jobs erase --key c42 --yes': { stdout: /^0 jobs deleted\nerased on n1, n2, n3/ },
   'gearmesh cluster erase': { stdout: /^erased on n1, n2, n3/ },
   'gearmesh cluster upgrade': { stdout: /^the cluster uses feature level \d/ },
   'gearmesh cluster settings get': {

@@ -24,7 +24,7 @@ function consoleOf(heading: string): { commands: string[]; output: string } {
   };
 }
 
-it('the commands of the guide erase a customer, and warn of an unfinished job', async () => {
+it('the commands of the guide erase a customer, and a deletion fails if a job remains', async () => {
   const cluster = await RealCluster.start({ nodes: 1 });
   const client = cluster.client();
   onTestFinished(() => client.close().then(() => cluster.remove()));
@@ -39,7 +39,8 @@ it('the commands of the guide erase a customer, and warn of an unfinished job', 
   const search = `grep -rahoE '(ada|bob)@example.com' '${cluster.node('n1').directory}' | sort -u`;
   expect((await run(search)).stdout).toBe('ada@example.com\nbob@example.com\n');
   const early = await run('gearmesh jobs delete --key c42 --yes --json');
-  expect([JSON.parse(early.stdout).jobs_remain, early.stderr]).toEqual([
+  expect([early.code, JSON.parse(early.stdout).jobs_remain, early.stderr]).toEqual([
+    7,
     true,
     expect.stringContaining(`queued job ${jobId}`),
   ]);
@@ -104,10 +105,9 @@ describe.runIf(HAS_PYTHONS || REQUIRED)('encrypted fields', () => {
     };
     expect((await firstFailure('c2'))[1]).not.toBe('KEY_DELETED');
     expect(await firstFailure('../c1')).toEqual(['failed', 'BAD_CUSTOMER']);
-    rmSync(join(keys, 'c1'));
+    expect((await firstFailure('late'))[0]).toBe('scheduled');
+    writeFileSync(join(keys, 'c1'), 'deleted\n');
     expect(await firstFailure('c1')).toEqual(['failed', 'KEY_DELETED']);
-    rmSync(join(keys, 'c2'));
-    expect((await firstFailure('c1'))[0]).toBe('scheduled');
   });
 
   it('work as the guide shows', async () => {

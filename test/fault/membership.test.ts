@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { readdirSync, rmSync } from 'node:fs';
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/sdk/client/index.js';
 import type { Worker } from '../../src/sdk/worker/index.js';
@@ -145,8 +145,10 @@ describe('a cluster whose members change under load', () => {
     expect(await cluster.node('n5').exited()).toBe(0);
     const node = cluster.node('n4');
     expect(await node.end('SIGTERM')).toBe(0);
+    writeFileSync(`${node.directory}/blobs/${'0'.repeat(32)}`, 'payload');
     node.start();
     await node.logged(['node.rejoining']);
+    expect(readdirSync(`${node.directory}/blobs`)).toEqual([]);
     const [folder] = readdirSync(node.directory).filter((name) => name.startsWith('removed-'));
     await succeeds('n1', 'add', 'n4');
     expect(readdirSync(`${node.directory}/${folder}/wal`)).toEqual([]);

@@ -11,7 +11,13 @@ import { groupView, listGroups } from './groups/views.js';
 import { jobId } from './inspect/by-id.js';
 import { countsOf } from './inspect/counts.js';
 import { inspectorOf } from './inspect/inspector.js';
-import { evictedUntil, type JobFilter, matchingJobs, type SeqPage, selectJobs } from './inspect/job-filter.js';
+import {
+  evictedUntil,
+  type JobFilter,
+  matchingJobs,
+  type SeqPage,
+  selectJobs,
+} from './inspect/job-filter.js';
 import { listQueues, queueView, queueViews, tally } from './inspect/queue-views.js';
 import type { QueueCounters } from './inspect/tally.js';
 import * as views from './inspect/views.js';

@@ -114,7 +114,11 @@ export class FunctionState {
   /** True if the stored record has a second byte of flags. */
   get hasMoreFlags(): boolean {
     return (
-      this.declaredDefaults !== null || this.evictedResult !== null || this.evictedTimes !== null || this.pausedWithAll || this.keepsEnded
+      this.declaredDefaults !== null ||
+      this.evictedResult !== null ||
+      this.evictedTimes !== null ||
+      this.pausedWithAll ||
+      this.keepsEnded
     );
   }
 

@@ -20,6 +20,7 @@ const NOTE_DAMAGE_EFFECT = 'the node no longer knows what it agreed with other n
 const NOTE_NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;
 /** Prefix of folders with data that was set aside. The first 12 digits of the old disk id follow. */
 export const SET_ASIDE_PREFIX = 'damaged-';
+const REMOVED_PREFIX = 'removed-';
 /** Folders that `setAside` moves. Blobs stay, because each is checked when it is read. */
 const SET_ASIDE_NAMES = [NOTES, 'wal', 'snapshots'];
 const RECOVERY_SPILL = 'spill-recovery';
@@ -66,7 +67,7 @@ export interface DataDirectory {
    * folder.
    */
   setAside(notes?: Readonly<Record<string, unknown>>): Promise<string>;
-  /** As `setAside`, but names the folder `removed-…`, and deletes the log and the snapshots in it. */
+  /** As `setAside`, but names the folder `removed-…`, and deletes all files with the content of jobs. */
   discard(): Promise<void>;
   /** Returns the names of the folders that `setAside` has created. */
   setAsideFolders(): Promise<string[]>;
@@ -183,12 +184,7 @@ class OpenDirectory implements DataDirectory {
   }
 
   async discard(): Promise<void> {
-    const folder = await this.setAside({}, 'removed-');
-    for (const part of [`${folder}/wal`, `${folder}/snapshots`]) {
-      for (const name of await this.#disk.list(part)) await this.#disk.remove(`${part}/${name}`);
-      // After a power loss, the files would return and fill the disk.
-      await this.#disk.syncDirectory(part);
-    }
+    await this.setAside({}, REMOVED_PREFIX);
   }
 
   async setAside(notes: Readonly<Record<string, unknown>> = {}, prefix = SET_ASIDE_PREFIX): Promise<string> {
@@ -262,6 +258,13 @@ async function finishSetAside(
     await disk.syncDirectory(asideFolder);
     await disk.syncDirectory(path);
   }
+  if (identity.setAside!.startsWith(REMOVED_PREFIX))
+    for (const part of [`${asideFolder}/wal`, `${asideFolder}/snapshots`, `${path}/blobs`, `${path}/spill`]) {
+      if (!(await disk.exists(part))) continue;
+      for (const name of await disk.list(part)) await disk.remove(`${part}/${name}`);
+      // After a power loss, the files would return.
+      await disk.syncDirectory(part);
+    }
   // From here on the folder of notes belongs to the new disk.
   await writeIdentity(disk, path, identity, { ...unfinished, moved: true });
   await disk.makeDirectory(`${path}/${NOTES}`);

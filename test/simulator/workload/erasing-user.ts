@@ -198,7 +198,14 @@ export class ErasingUser {
   /** The child has no key, and expires at once. */
   async #callChild(number: number, id: string, token: number): Promise<void> {
     const groupId = `${id}/child`;
-    const step = { kind: 'call' as const, name: 'child', value: NO_BYTES, durationMs: 0, signals: null, error: null };
+    const step = {
+      kind: 'call' as const,
+      name: 'child',
+      value: NO_BYTES,
+      durationMs: 0,
+      signals: null,
+      error: null,
+    };
     this.#open.add(groupId);
     await this.#call(number, (node, call) => node.change('recordStep', { token, round: 0, step }, call));
     const spec = {
@@ -209,8 +216,10 @@ export class ErasingUser {
       relations: { groupId, after: [], unique: null, readable: null, writable: null },
     };
     // A rejected job would be in the log too.
-    const results = await this.#call(number, (node, call) => node.submit(namespace, [spec], { ...call, allOrNothing: false }));
-    if (results?.[0]!.error) this.#uncertain.add(number);
+    const results = await this.#call(number, (node, call) =>
+      node.submit(namespace, [spec], { ...call, allOrNothing: false }),
+    );
+    if (results?.[0]?.error) this.#uncertain.add(number);
     await this.#close(groupId);
   }
 
@@ -222,7 +231,14 @@ export class ErasingUser {
   /** Returns the log index of the deletion, or null if it may be incomplete. */
   async #deleteChildren(number: number): Promise<number | null> {
     const key = marker(number, 'key');
-    const filter = { namespace, function: '', states: ['expired' as const], uniqueKey: '', key, withDescendants: true };
+    const filter = {
+      namespace,
+      function: '',
+      states: ['expired' as const],
+      uniqueKey: '',
+      key,
+      withDescendants: true,
+    };
     const request = { action: 'delete' as const, filter, reason: '', graceMs: 0, dryRun: false, asOf: null };
     const step = await this.#call(-1, (node, call) => node.changeJobs({ ...request, position: null }, call));
     return step?.isDone && step.skipped === 0 ? step.revision : null;

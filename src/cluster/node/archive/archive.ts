@@ -3,13 +3,13 @@ import { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
 import { limitReached } from '../../state/limits.js';
 import type { BlobRef } from '../../state/types.js';
-import { type SnapshotStore, StorageError, type Wal } from '../../storage/index.js';
+import { type DataDirectory, type SnapshotStore, StorageError, type Wal } from '../../storage/index.js';
 import type { SnapshotPage } from '../../storage/types.js';
 import type { Blobs } from '../blobs/blobs.js';
 import type { BackupApi, LogCall, LogPart, StateHead, StatePart } from '../contract/backup.js';
 import type { CallOptions } from '../contract/call-options.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
-import { EntryNotes } from './entry-notes.js';
+import { EntryNotes, STORED_NOTES, type StoredNotes } from './entry-notes.js';
 import { Holds, type HoldsParts } from './holds.js';
 
 /** Size at which a part is sent. Each part takes one turn of the event loop, so this limits the delay for other calls. */
@@ -29,6 +29,8 @@ export interface ArchiveParts extends HoldsParts {
   readonly wal: Pick<Wal, 'read' | 'newest' | 'bytesBetween'>;
   readonly store: Pick<SnapshotStore, 'newest' | 'pages'>;
   readonly clock: Clock;
+  readonly directory: Pick<DataDirectory, 'writeNote'>;
+  readonly storedNotes: StoredNotes | null;
   readonly diskReserveBytes: number;
   /** Its parts are created after the archive. */
   readonly engine: HoldsParts['engine'] & {
@@ -57,7 +59,7 @@ export class Archive implements BackupApi {
   constructor(parts: ArchiveParts) {
     this.#parts = parts;
     this.holds = new Holds(parts);
-    this.#notes = new EntryNotes(parts.core.appliedIndex + 1);
+    this.#notes = new EntryNotes(parts.core.appliedIndex, parts.storedNotes);
   }
 
   async *readState({ signal }: CallOptions): AsyncIterable<StatePart> {
@@ -151,6 +153,14 @@ export class Archive implements BackupApi {
       blobs: [...core.blobs()],
     };
     for (const reader of this.#waiting) reader.summary = summary;
+  }
+
+  /** Without the notes, a start from this snapshot could not serve the entries before it, which a backup may still lack. */
+  storeNotes(index: number): Promise<void> | undefined {
+    const { core, directory } = this.#parts;
+    if (core.lastFollowWall === 0) return undefined;
+    // A snapshot must be able to free a full disk.
+    return directory.writeNote(STORED_NOTES, this.#notes.upTo(index)).catch(() => {});
   }
 
   /** Must be called about once a second. */

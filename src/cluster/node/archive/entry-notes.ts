@@ -7,6 +7,16 @@ interface Note {
   hash: string;
 }
 
+/** The notes of the entries from `first` to `last`, as the data directory stores them. */
+export interface StoredNotes {
+  readonly first: number;
+  readonly last: number;
+  readonly notes: readonly (readonly [index: number, note: Note])[];
+}
+
+export const STORED_NOTES = 'entries';
+/** A backup that keeps up lacks fewer. */
+const STORED_MAX = 2_000;
 const NO_NOTE: Note = { blobs: [], hash: '' };
 
 /** What a backup needs to know about log entries, and only their application reveals. Most entries have no note. */
@@ -15,8 +25,17 @@ export class EntryNotes {
   readonly #notes = new Map<number, Note>();
   #first: number;
 
-  constructor(first: number) {
-    this.#first = first;
+  /** `applied`: the index of the snapshot, whose entries are not applied again. */
+  constructor(applied: number, stored: StoredNotes | null) {
+    const fits = stored !== null && stored.first <= applied && applied <= stored.last;
+    this.#first = fits ? stored.first : applied + 1;
+    for (const [index, note] of fits ? stored.notes : []) if (index <= applied) this.#notes.set(index, note);
+  }
+
+  upTo(last: number): StoredNotes {
+    const all = [...this.#notes].filter(([index]) => index <= last);
+    const first = all.length > STORED_MAX ? all.at(-STORED_MAX)![0] : this.#first;
+    return { first, last, notes: all.slice(-STORED_MAX) };
   }
 
   /** The notes of all applied entries from this index on are complete. */

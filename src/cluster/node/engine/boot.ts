@@ -19,6 +19,7 @@ import {
   StorageError,
   type Wal,
 } from '../../storage/index.js';
+import { STORED_NOTES, type StoredNotes } from '../archive/entry-notes.js';
 import type { NodeOptions } from '../contract/options.js';
 import {
   decodeMembers,
@@ -60,6 +61,7 @@ export interface Booted {
   readonly history: LogHistory;
   readonly directory: DataDirectory;
   readonly erased: Erased;
+  readonly storedNotes: StoredNotes | null;
   readonly raftId: number;
   /** Voters and learners. Like members and term, they are those of the last applied entry. */
   readonly membership: Membership;
@@ -205,6 +207,7 @@ export async function boot(options: NodeOptions, directory: DataDirectory): Prom
     history: new LogHistory(await readHistory(directory), { directory, clock: options.clock, core }),
     directory,
     erased: await readErased(directory),
+    storedNotes: (await directory.readNote(STORED_NOTES).catch(() => null)) as StoredNotes | null,
     membership: mark.membership,
     members,
     configuration: Math.max(core.configuration, formation?.configuration ?? 0),

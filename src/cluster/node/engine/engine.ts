@@ -224,6 +224,8 @@ export class Engine {
       allowLevel: parts.allowLevel,
       freeBytes,
       begins: () => archive.snapshotBegins(),
+      finishes: (index) => archive.storeNotes(index),
+      mayCut: () => !this.#erasure.awaitsBackup,
       keepLogFrom: (needed) => archive.holds.keepLogFrom(needed),
       isInstalling: (peer) => board.current(peer)?.status.snapshot === 'installing',
       arrived: (message) => {

@@ -14,11 +14,16 @@ const NOTE = 'erasure';
 const PAUSE_MS = 100;
 const PAUSE_MS_MAX = 5_000;
 
+/** A backup whose record is older than this does not keep up. It records its progress once a minute. */
+const FOLLOW_LAG_MS = 300_000;
+
 /** Result of a step that is making progress. */
 const BUSY = '';
 const PURGE = 'a purge is still deleting jobs';
 const NO_ROOM = 'its disk has too little room to rewrite its files';
 const LOG_NEEDED = 'a backup or a node that catches up still needs its old log';
+const NOT_STORED =
+  'a backup that follows the log has not confirmed its latest entries, which can take two minutes';
 const SNAPSHOT_READ = 'a backup or another node is still reading its old snapshot';
 const BLOBS_KEPT =
   'it keeps payload files without a job for up to 15 minutes, for a submission or a backup that may need them';
@@ -36,7 +41,7 @@ export async function readErased(directory: DataDirectory): Promise<Erased> {
 
 export interface ErasureParts {
   readonly options: Pick<NodeOptions, 'disk' | 'directory' | 'diskReserveBytes' | 'log'>;
-  readonly core: Pick<Core, 'erasure' | 'isPurging' | 'blob' | 'appliedIndex'>;
+  readonly core: Pick<Core, 'erasure' | 'isPurging' | 'blob' | 'appliedIndex' | 'wall' | 'lastFollowWall'>;
   readonly directory: Pick<DataDirectory, 'writeNote' | 'setAsideFolders'>;
   readonly erased: Erased;
   readonly wal: Pick<Wal, 'cut' | 'lastBeforeCut' | 'whenRetired'>;
@@ -61,6 +66,8 @@ class Interruption extends Error {}
  * replace them. So it adds no new kind of write, and a crash at any step only makes it begin again.
  */
 export class Erasure {
+  /** True while no snapshot may delete the log before the cut. */
+  awaitsBackup = false;
   readonly #parts: ErasureParts;
   #erased: Erased;
   #obstacle = '';
@@ -154,12 +161,31 @@ export class Erasure {
       return null;
     });
     const blobs = this.#withoutJob(await blobStore.idsOnDisk());
+    this.awaitsBackup = core.lastFollowWall > Math.max(0, request.wall - FOLLOW_LAG_MS);
     await this.#until(async () => ((await wal.cut()) ? null : NO_ROOM));
+    const cutWall = core.wall;
     await this.#until(() => this.#emptySpill());
+    if (this.awaitsBackup) await this.#untilStored(cutWall);
+    this.awaitsBackup = false;
     // Until now, a snapshot could have made a pack of an expired spill file.
     store.expire();
     await this.#until(() => this.#replaceSnapshot());
     return { request, blobs };
+  }
+
+  /**
+   * Waits until the backup has stored an entry after the cut, because it continues by reading its last entry again. Unlike the holds of
+   * its calls, its record reaches all nodes, and outlasts their restart.
+   */
+  #untilStored(cutWall: number): Promise<void> {
+    const { core, wal, clock } = this.#parts;
+    const endMs = clock.monotonicMs() + FOLLOW_LAG_MS;
+    let neededWall = Number.POSITIVE_INFINITY;
+    return this.#until(() => {
+      if (core.appliedIndex > (wal.lastBeforeCut ?? 0) && core.wall > cutWall)
+        neededWall = Math.min(neededWall, core.wall);
+      return core.lastFollowWall > neededWall || clock.monotonicMs() > endMs ? null : NOT_STORED;
+    });
   }
 
   /** A blob that a job has now, or gets later, is no deleted data. */

@@ -52,6 +52,10 @@ export interface SnapshotsParts {
   readonly cluster: Pick<KnownCluster, 'nameOf' | 'membership' | 'appliedTerm' | 'isDiskLow'>;
   /** Called when a snapshot of the present state begins. */
   readonly begins: () => void;
+  /** Stores what a start from the snapshot with this index needs beside it. */
+  readonly finishes: (index: number) => Promise<void> | undefined;
+  /** False while the log before a cut must stay. */
+  readonly mayCut: () => boolean;
   /** Returns the first log entry that stays, given the first one that this node keeps in any case. */
   readonly keepLogFrom: (needed: number) => number;
   /** See `SenderParts`. */
@@ -271,6 +275,8 @@ export class Snapshots {
         await new Promise<void>((resolve) => clock.defer(resolve));
         sliceEnd = clock.monotonicMs() + SLICE_MS;
       }
+      const stored = this.#parts.finishes(mark.index);
+      if (stored !== undefined) await stored;
       await writer.finish();
     } catch (error) {
       cursor.cancel();
@@ -283,7 +289,8 @@ export class Snapshots {
     this.#dead.replaced(sizes);
     this.#deadShare = 0;
     if (this.#stopped) return;
-    const needed = Math.max(keepFrom, Math.min(wal.lastBeforeCut ?? 0, mark.index) + 1);
+    const cut = this.#parts.mayCut() ? (wal.lastBeforeCut ?? 0) : 0;
+    const needed = Math.max(keepFrom, Math.min(cut, mark.index) + 1);
     // Compact consensus first, because it reads old entries from the files that `release` deletes.
     const first = this.#parts.keepLogFrom(needed);
     consensus.compact(mark, first);

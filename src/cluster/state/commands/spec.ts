@@ -10,7 +10,14 @@ import { type Format, readCount } from '../encoding/format.js';
 import { SUBMITTED_RETRY, TURN, withFallbacks } from '../encoding/shared-formats.js';
 import { RELATIONS } from '../groups/format.js';
 import type { JobId } from '../tables/hash.js';
-import { ALL_FALLBACKS, ENDLESS_RETRY, type JobSpec, type Relations, type RetryPolicy, type Turn } from '../types.js';
+import {
+  ALL_FALLBACKS,
+  ENDLESS_RETRY,
+  type JobSpec,
+  type Relations,
+  type RetryPolicy,
+  type Turn,
+} from '../types.js';
 
 /**
  * A submission as read from a command. See `JobSpec` for the fields without a comment. `read` overwrites all fields, so an

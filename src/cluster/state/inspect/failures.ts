@@ -5,6 +5,7 @@ import type { JobError } from '../types.js';
 const FAILURES_MAX = 2_000;
 
 export interface FailedAttempt {
+  readonly seq: number;
   readonly scope: Scope;
   readonly code: string;
   readonly message: string;
@@ -15,9 +16,13 @@ export interface FailedAttempt {
 export class RecentFailures {
   #recorded: FailedAttempt[] | null = null;
 
-  add(fn: { readonly scope: Scope }, { code, message }: JobError, wall: number): void {
+  add(
+    { seq, fn }: { readonly seq: number; readonly fn: { readonly scope: Scope } },
+    { code, message }: JobError,
+    wall: number,
+  ): void {
     if (this.#recorded === null || this.#recorded.length >= FAILURES_MAX) return;
-    this.#recorded.push({ scope: fn.scope, code, message, wall });
+    this.#recorded.push({ seq, scope: fn.scope, code, message, wall });
   }
 
   /** Returns the failures since the last call. */

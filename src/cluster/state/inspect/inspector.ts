@@ -75,7 +75,11 @@ function createInspector(state: State): Inspector {
       }
       return latest && latest.finishedWall - latest.startedWall;
     },
-    outageOf: (namespace, fn) => state.outages.of(state.functions.find(namespace, fn)),
+    hasJob: (seq) => state.jobs.has(seq),
+    outageOf(namespace, fn) {
+      const outage = state.outages.of(state.functions.find(namespace, fn));
+      return outage === null || state.jobs.has(outage.seq) ? outage : { ...outage, error: null };
+    },
     outages: () => state.outages.list(),
     takeFailures: () => state.failures.take(),
   };

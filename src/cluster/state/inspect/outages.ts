@@ -10,12 +10,14 @@ export interface Outage {
   readonly function: string;
   /** Start of the failed attempt that began the outage, wall ms. */
   readonly sinceWall: number;
-  /** Of the latest job that went into backoff. */
+  /** The latest job that went into backoff, and its error. */
+  readonly seq: number;
   readonly error: JobError | null;
 }
 
 /** The part of `JobRecord` that the outages read. */
 interface Job {
+  readonly seq: number;
   readonly fn: FunctionState;
   readonly state: number;
   readonly flags: number;
@@ -53,6 +55,7 @@ export class Outages {
         namespace: fn.namespace,
         function: fn.name,
         sinceWall,
+        seq: job.seq,
         error: job.extras?.error ?? null,
       };
       return;

@@ -80,4 +80,5 @@ export interface Inspector {
   outageOf(namespace: string, fn: string): Outage | null;
   outages(): Outage[];
   takeFailures(): readonly FailedAttempt[];
+  hasJob(seq: number): boolean;
 }

@@ -251,7 +251,7 @@ export function failAttempt(
   const wasLost = LOSS_CODES.includes(job.extras?.error?.code ?? '');
   recordAttempt(state, job, error);
   addToTotal(state, job.fn, TOTAL.failedAttempts);
-  state.failures.add(job.fn, error, state.wall);
+  state.failures.add(job, error, state.wall);
   const { attempt } = job;
   const policy = retryOf(state, job);
   if (!retryable || attempt >= policy.maxAttempts || job.isAbandoned) {

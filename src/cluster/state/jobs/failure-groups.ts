@@ -33,6 +33,8 @@ interface Group {
   unacknowledged: number;
   code: string;
   message: string;
+  /** The job that has the message; 0: it has left the group, and the message is that of the signature. */
+  messageSeq: number;
   /** Its newest jobs, oldest first. */
   readonly examples: { readonly seq: number; readonly id: string }[];
 }
@@ -81,6 +83,7 @@ export class FailureGroups {
         unacknowledged: 0,
         code,
         message,
+        messageSeq: seq,
         examples: [],
       };
       groups.set(signature, group);
@@ -89,7 +92,7 @@ export class FailureGroups {
     group.jobs++;
     countHash(group, own, 1);
     group.firstWall = Math.min(group.firstWall, lastWall);
-    if (lastWall >= group.lastWall) Object.assign(group, { lastWall, code, message });
+    if (lastWall >= group.lastWall) Object.assign(group, { lastWall, code, message, messageSeq: seq });
     if (group.examples.push({ seq, id: ulidOf((word) => job.idWord(word)) }) > EXAMPLES_MAX)
       group.examples.shift();
     this.countUnacknowledged(job, 1);
@@ -101,6 +104,11 @@ export class FailureGroups {
     countHash(group, this.#signatureOf(job), -1);
     const at = group.examples.findIndex(({ seq }) => seq === job.seq);
     if (at >= 0) group.examples.splice(at, 1);
+    if (group.messageSeq === job.seq) {
+      // The message can have personal data, which must go with its job.
+      const code = signature === '' ? '' : group.code;
+      Object.assign(group, { code, message: signature.slice(code.length + 2), messageSeq: 0 });
+    }
     if (--group.jobs > 0) return;
     groups.delete(signature);
     if (signature !== '') this.#size--;
@@ -124,7 +132,7 @@ export class FailureGroups {
     const found: FailureGroup[] = [];
     for (const [{ namespace, name, dropped }, groups] of this.#byFunction) {
       if (dropped || !among(namespace, name)) continue;
-      for (const { examples, hashes: _, ...group } of groups.values())
+      for (const { examples, hashes: _, messageSeq: __, ...group } of groups.values())
         found.push({ namespace, function: name, ...group, exampleId: examples.at(-1)?.id ?? '' });
     }
     return found.sort(

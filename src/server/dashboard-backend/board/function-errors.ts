@@ -1,4 +1,5 @@
 import type { FailedAttempt } from '../../../cluster/state/inspect/failures.js';
+import type { Inspector } from '../../../cluster/state/inspect/types.js';
 import { errorSignature } from '../../../cluster/state/jobs/error-signature.js';
 import { cut } from '../../../shared/base/text/phrases.js';
 import type { FunctionDetail, FunctionName } from '../view-types.js';
@@ -9,7 +10,12 @@ const SIGNATURES_MAX = 10;
 const MESSAGE_LENGTH = 200;
 
 interface Attempts {
-  readonly list: { readonly code: string; readonly signature: string; readonly wall: number }[];
+  readonly list: {
+    readonly seq: number;
+    readonly code: string;
+    readonly signature: string;
+    readonly wall: number;
+  }[];
   /** For the signatures that occurred last: the message of all their errors, or that of the signature if the messages differ. */
   readonly messages: Map<string, string>;
 }
@@ -29,7 +35,7 @@ function messageOf(code: string, signature: string): string {
 export class FunctionErrors {
   readonly #byFunction = new Map<string, Attempts>();
 
-  add({ scope, code, message, wall }: FailedAttempt): void {
+  add({ seq, scope, code, message, wall }: FailedAttempt): void {
     const key = `${scope.namespace}\0${scope.fn}`;
     const attempts: Attempts = this.#byFunction.get(key) ?? { list: [], messages: new Map() };
     setNewest(this.#byFunction, key, attempts, FUNCTIONS_MAX);
@@ -39,16 +45,16 @@ export class FunctionErrors {
       ? attempts.messages.get(signature) === own
       : !attempts.list.some((one) => one.signature === signature);
     setNewest(attempts.messages, signature, isSame ? own : messageOf(code, signature), SIGNATURES_MAX);
-    if (attempts.list.push({ code, signature, wall }) > ATTEMPTS_MAX) attempts.list.shift();
+    if (attempts.list.push({ seq, code, signature, wall }) > ATTEMPTS_MAX) attempts.list.shift();
   }
 
-  /** The errors since a time by signature, the most frequent first. */
-  of(name: FunctionName, sinceWall: number): FunctionDetail['errors'] {
+  /** The errors since a time by signature, the most frequent first. Those of a deleted job are gone with it. */
+  of(name: FunctionName, sinceWall: number, jobs: Pick<Inspector, 'hasJob'>): FunctionDetail['errors'] {
     const attempts = this.#byFunction.get(`${name.namespace}\0${name.function}`);
     if (attempts === undefined) return [];
     const bySignature = new Map<string, FunctionDetail['errors'][number]>();
-    for (const { code, signature, wall } of attempts.list) {
-      if (wall < sinceWall) continue;
+    for (const { seq, code, signature, wall } of attempts.list) {
+      if (wall < sinceWall || !jobs.hasJob(seq)) continue;
       const count = (bySignature.get(signature)?.count ?? 0) + 1;
       bySignature.set(signature, {
         code,

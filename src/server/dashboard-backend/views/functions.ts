@@ -115,7 +115,8 @@ export function findingsOf(
       fn.failingSince === 0 || !isReadable(fn.namespace, fn.function)
         ? ''
         : errorText(
-            errors.of(fn, now - 60_000)[0] ?? core.inspector.outageOf(fn.namespace, fn.function)?.error,
+            errors.of(fn, now - 60_000, core.inspector)[0] ??
+              core.inspector.outageOf(fn.namespace, fn.function)?.error,
           ),
     failures: groups.filter(
       (group) =>
@@ -148,7 +149,7 @@ export function* functionDetail(context: ViewContext, name: FunctionName): Steps
     backoffs: backoffsOf(context, [fn]).map((one) => ({ ...one, function: fn.function })),
     ended: { succeeded, failed, cancelled, expired },
     chart: chart(fn.hour, FUNCTION_SERIES, SCALES['1h'], board.now),
-    errors: audience.may('readJobs', name) ? board.errors.of(fn, board.now - 3_600_000) : [],
+    errors: audience.may('readJobs', name) ? board.errors.of(fn, board.now - 3_600_000, core.inspector) : [],
     keys,
     resultEviction: queue.resultEviction,
     defaults: {

@@ -7,6 +7,7 @@ import type {
   Client,
   GearmeshError,
   JobFilter,
+  JobInfo,
 } from '../../../sdk/client/index.js';
 import { printable } from '../../../shared/common/printable.js';
 import { CliError } from '../cli-error.js';
@@ -125,6 +126,7 @@ export function retryCommand(context: CliContext): CliCommand {
 
 export function deleteCommand(context: CliContext): CliCommand {
   return changeCommand('delete', 'Delete jobs that have ended, with their results.')
+    .note('Exit code 7: --key or --meta was given without --state, and jobs of that key or metadata remain.')
     .option('--yes', 'Do not ask. The command asks only without an id.')
     .example('gearmesh jobs delete 01JZ0000000000000000000000', 'Delete a job')
     .example(
@@ -243,13 +245,14 @@ async function change(
       await requireKnown(context, flags, client);
       const totals = await changeMany(context, client, flags, action, filter);
       const deletes = action.name === 'delete' && !flags.dryRun;
-      printTotals(
-        context,
-        flags,
-        action,
-        totals,
-        deletes ? await jobsRemain(context, client, filter) : undefined,
-      );
+      const job = deletes ? await remainingJob(context, client, filter) : undefined;
+      printTotals(context, flags, action, totals, job === undefined ? undefined : job !== null);
+      if (job)
+        throw new CliError(
+          'CONFLICT',
+          `jobs or their descendants remain, such as the ${job.state} job ${job.id}`,
+          '"gearmesh jobs erase" removes all jobs of a key. To delete only ended jobs, name their --state',
+        );
     } else if (flags.dryRun) {
       const { state, unacknowledged } = await client.get(id, { signal });
       const { name } = action;
@@ -264,21 +267,16 @@ async function change(
   });
 }
 
-/** A deletion by key or metadata is meant for all jobs of a customer, but it takes only those that have ended. Warns of others. */
-async function jobsRemain(
+/** A deletion by key or metadata is meant for all jobs of a customer, but it takes only those that have ended, and no descendants. */
+async function remainingJob(
   context: CliContext,
   client: Client,
   filter: JobFilter,
-): Promise<boolean | undefined> {
+): Promise<JobInfo | null | undefined> {
   if (filter.states !== undefined || (filter.key === undefined && filter.metadata === undefined))
     return undefined;
-  const { value: job } = await client.list({ ...filter, pageSize: 1, signal: context.signal }).next();
-  if (job)
-    printNotice(
-      context,
-      `warning: jobs that match remain, such as the ${job.state} job ${job.id}: cancel them, and repeat this command when they have ended`,
-    );
-  return Boolean(job);
+  const query = { ...filter, withDescendants: filter.key !== undefined, pageSize: 1, signal: context.signal };
+  return (await client.list(query).next()).value ?? null;
 }
 
 async function changeMany(

@@ -22,6 +22,7 @@ import {
   moveCommand,
   retryCommand,
 } from './job-changes.js';
+import { eraseKeyCommand } from './job-erase.js';
 import { explainCommand } from './job-explain.js';
 import { failuresCommand } from './job-failures.js';
 import { exportCommand, importCommand } from './job-files.js';
@@ -45,6 +46,7 @@ export function jobsCommand(context: CliContext): CliCommand {
   jobs.addCommand(retryCommand(context));
   jobs.addCommand(acknowledgeCommand(context));
   jobs.addCommand(deleteCommand(context));
+  jobs.addCommand(eraseKeyCommand(context));
   jobs.addCommand(moveCommand(context));
   jobs.addCommand(exportCommand(context));
   jobs.addCommand(importCommand(context));

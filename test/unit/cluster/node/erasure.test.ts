@@ -175,6 +175,58 @@ describe('erasure', () => {
     expect(f.cluster.nodes.flatMap(foldersWithDeleted)).toEqual([]);
   });
 
+  it.each([1, 3])(
+    'rule: erasure - leaves a backup what it needs after a kill of all %i nodes',
+    async (nodes) => {
+      const { f } = await withDeletedJobs(10, { nodes });
+      /** The backup stores the log up to now, and records that. Returns its last index. */
+      const store = async (): Promise<number> => {
+        await f.pass(30_000);
+        const { appliedIndex } = f.core(f.leader);
+        await f.settled(
+          f.leader.node!.change('noteBackup', { wall: f.leader.node!.wallMs(), isOfLog: true }, {}),
+        );
+        return appliedIndex;
+      };
+      const expectLogAfter = async (stored: number): Promise<void> => {
+        for (const node of f.cluster.nodes) node.kill(true);
+        for (const node of f.cluster.nodes) void node.start();
+        await f.until(() => f.cluster.allReady() && f.agree());
+        for (const { node } of f.cluster.nodes) {
+          const indexes: number[] = [];
+          const read = async (): Promise<void> => {
+            for await (const { entries, completeWall } of node!.backup.readLog(stored, {
+              storedIndex: stored,
+            })) {
+              if (completeWall !== 0) return;
+              indexes.push(...entries.map(({ index }) => index));
+            }
+          };
+          await f.settled(read());
+          expect(indexes.slice(0, 2)).toEqual([stored, stored + 1]);
+        }
+      };
+      let stored = await store();
+      const index = await request(f);
+      await f.until(() =>
+        f.cluster.nodes.every((node) => statusOf(node)!.erasureObstacle.includes('backup')),
+      );
+      for (const { node } of f.cluster.nodes) await f.settled(node!.engine!.snapshots.take());
+      await expectLogAfter(stored);
+      for (let records = 0; !f.cluster.nodes.every((node) => hasErased(node, index)); records++) {
+        expect(records).toBeLessThan(2);
+        stored = await store();
+        await f.pass(20_000);
+      }
+      expect(f.cluster.nodes.flatMap(foldersWithDeleted)).toEqual([]);
+      await expectLogAfter(stored);
+
+      // A backup that has stopped delays an erasure only for some minutes.
+      const later = await request(f);
+      await f.until(() => f.cluster.nodes.every((node) => hasErased(node, later)), 330_000);
+    },
+  );
+
   it('rule: erasure - waits for the jobs of a running purge', async () => {
     const f = await SimFixture.started(1, { nodes: 1, ...SMALL, settings: { sweepSteps: 100 } });
     const random = new SeededRandom(1);

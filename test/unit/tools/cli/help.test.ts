@@ -53,6 +53,7 @@ test('the list of commands is complete', () => {
     'jobs retry',
     'jobs acknowledge',
     'jobs delete',
+    'jobs erase',
     'jobs move',
     'jobs export',
     'jobs import',
