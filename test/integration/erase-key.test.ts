@@ -58,11 +58,11 @@ function newWorker(namespace = 'default'): Worker {
   return worker.on('error', () => {});
 }
 
-/** Each marker with the first place that has it. */
+/** Each marker with the first place that has it. `GET_STATUS_UNIQUE` is left out, because it only repeats the marker of its request. */
 async function places(viewer: Reader): Promise<Record<string, string>> {
   const answers = [];
   for (const answersOf of [grpcAnswers, httpAnswers, gearmanAnswers, dashboardAnswers])
-    answers.push(...(await answersOf(viewer)));
+    answers.push(...(await answersOf(viewer)).filter(([call]) => call !== 'GET_STATUS_UNIQUE'));
   for (const line of ['access audit', 'jobs export', 'jobs failures'])
     answers.push([line, (await cli(line)).out]);
   answers.push(['the log', node().log()]);

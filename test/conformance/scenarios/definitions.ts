@@ -31,7 +31,7 @@ export function ended(scene: Scene, client: Client, id: string): Promise<JobInfo
   });
 }
 
-export function failAll(adapter: Adapter): void {
+function failAll(adapter: Adapter): void {
   adapter.onEvent = (event) => {
     if (event.is === 'job') adapter.step(event.token, FAILURE);
   };

@@ -6,6 +6,7 @@ import type { JobFilter } from '../../state/inspect/job-filter.js';
 import type { Core } from '../../state/interface.js';
 import { plainSignature } from '../../state/jobs/error-signature.js';
 import { SINCE } from '../../state/levels.js';
+import { withoutStepName } from '../../state/steps/journal.js';
 import { type BulkPosition, type BulkRequest, type BulkStep, DEFERRED_MAX } from '../contract/bulk.js';
 import type { CallOptions } from '../contract/interface.js';
 import type { AuditTarget } from '../operations/operation.js';
@@ -164,7 +165,7 @@ function auditTarget(filter: JobFilter): AuditTarget {
     key: Boolean(filter.key) || undefined,
     descendants: filter.withDescendants || undefined,
     schedule: filter.scheduleId,
-    group: filter.groupId,
+    group: filter.groupId && withoutStepName(filter.groupId),
     error: filter.errorCode || undefined,
     signature: Boolean(filter.errorSignature) || undefined,
     unacknowledged: filter.unacknowledged || undefined,

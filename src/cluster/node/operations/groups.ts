@@ -7,6 +7,7 @@ import {
   groupWindDown,
 } from '../../state/commands/groups.js';
 import { GearmeshError } from '../../state/errors.js';
+import { withoutStepName } from '../../state/steps/journal.js';
 import type { GroupView } from '../../state/types.js';
 import { joinError } from './group-errors.js';
 import type { Operation, Plan, Row } from './operation.js';
@@ -28,7 +29,7 @@ function planOf(
 ): Omit<Plan<WithGroup>, 'command'> {
   return {
     feature: 'a group',
-    target: { namespace, group: id },
+    target: { namespace, group: withoutStepName(id) },
     result: (_, core) => ({ group: core.group(namespace, id)! }),
     explain(general, { limit }) {
       const { code, outcome } = general;

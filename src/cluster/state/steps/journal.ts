@@ -186,6 +186,11 @@ export function groupIdOf(job: JobRecord, step: string): string {
   return round === 0 ? `${job.id}/${step}` : `${job.id}.${round}/${step}`;
 }
 
+/** The id of a group without the name of its step, which may contain personal data. */
+export function withoutStepName(groupId: string): string {
+  return groupId.replace(/^([0-9A-Z]{26}(?:\.\d+)?\/).*/s, '$1*');
+}
+
 /** Null if the job no longer owns the group of this step. */
 export function ownedGroup(state: State, job: JobRecord, step: string): Group | null {
   const group = state.groups.find(job.fn.namespace, groupIdOf(job, step));
