@@ -1,4 +1,5 @@
 export { QueueBoard } from './calls/queue-board.js';
+export { levelObstacle } from './calls/running.js';
 export type * from './contract/interface.js';
 export {
   type CpuThrottling,

@@ -1,12 +1,12 @@
 import { GearmeshError } from '../state/errors.js';
-import { FIRST_LEVEL } from '../state/levels.js';
+import { FIRST_LEVEL, SERVED_LEVEL } from '../state/levels.js';
 import { type DataDirectory, openDataDirectory } from '../storage/index.js';
 import { ReplicaAccess } from './calls/access-source.js';
 import { NodeCalls } from './calls/calls.js';
 import { LeasePolls } from './calls/lease-polls.js';
 import { QueueBoard } from './calls/queue-board.js';
 import { RecentPollers } from './calls/recent-pollers.js';
-import { hasState, type Running } from './calls/running.js';
+import { hasState, levelObstacle, loadedLevel, type Running } from './calls/running.js';
 import { ClusterRecovery } from './cluster/cluster-recovery.js';
 import { ClusterFormation } from './cluster/formation.js';
 import { formationMemory } from './cluster/promise.js';
@@ -207,6 +207,14 @@ export class GearmeshNode extends NodeCalls {
     const spillScheduler = new SpillScheduler({ core: booted.core, clock, fatal: onFatal });
     booted.spill.onRead = () => spillScheduler.schedule();
     const successor = (): string | null => this.bestSuccessor();
+    const ready = (): void => {
+      if (engine.cluster.isLeaving || booted.core.level < SERVED_LEVEL) return;
+      const error = this.#hasServed || options.scale ? null : loneFounderError(options, engine.members);
+      if (error !== null) return onFatal(error);
+      this.#hasServed = true;
+      if (this.#phase === 'catching-up') this.#phase = 'ready';
+      this.#markReady();
+    };
     const engine: Engine = new Engine({
       options,
       ...booted,
@@ -217,14 +225,7 @@ export class GearmeshNode extends NodeCalls {
       probePath: this.#directory.probePath,
       sicknessChanged: () => followSickness({ options, running, successor }),
       membersChanged: () => this.#membersChanged(),
-      ready: () => {
-        if (engine.cluster.isLeaving) return;
-        const error = this.#hasServed || options.scale ? null : loneFounderError(options, engine.members);
-        if (error !== null) return onFatal(error);
-        this.#hasServed = true;
-        if (this.#phase === 'catching-up') this.#phase = 'ready';
-        this.#markReady();
-      },
+      ready,
       incarnationEnded: () => {
         if (this.#phase === 'ready') this.#phase = 'catching-up';
         this.running?.polls.resync();
@@ -235,6 +236,7 @@ export class GearmeshNode extends NodeCalls {
       allowLevel: (level) => this.#allowLevel(level),
       levelRaised: (level) => {
         log.info('cluster.level_changed', { level });
+        if (engine.proposals.incarnation !== 0 && !engine.installing) ready();
         this.#peers.updateHello();
         this.#allowLevel(level).catch((error: unknown) => {
           if (!this.#isStopped()) onFatal(error as Error);
@@ -342,9 +344,10 @@ export class GearmeshNode extends NodeCalls {
   /** Called after entries were applied, and after the state was replaced or dropped. */
   #stateChanged(): void {
     this.#access.check();
-    if (!this.#isLoading || this.running === null || !hasState(this.running)) return;
-    this.#isLoading = false;
-    this.options.reached?.('serving');
+    const level = this.#isLoading ? loadedLevel(this.running) : 0;
+    if (level === 0) return;
+    this.#isLoading = level < SERVED_LEVEL;
+    this.options.reached?.(this.#isLoading ? 'forming' : 'serving');
   }
 
   /** Rule: a replica whose state differs from the majority's stops serving at once, and gets a new copy of the state. */
@@ -435,7 +438,7 @@ export class GearmeshNode extends NodeCalls {
     const { running } = this;
     if (this.#phase === 'stopped' || this.isRemoved) throw new GearmeshError('SHUTTING_DOWN');
     if (running !== null && hasState(running)) return running;
-    let message = 'this node is loading its state';
+    let message = levelObstacle(loadedLevel(running)) ?? 'this node is loading its state';
     if (this.clusterId === '') message = 'this node does not belong to a cluster yet';
     else if (running?.engine.installing) message = 'this node is receiving a snapshot from another node';
     throw new GearmeshError('NO_LEADER', { message, retryAfterMs: 500 });

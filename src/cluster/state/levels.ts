@@ -7,6 +7,9 @@
 /** Release 0.1.0. */
 export const FIRST_LEVEL = 1;
 
+/** Level of the previous release. A node replays the log at lower levels and raises the level, but serves no call. */
+export const SERVED_LEVEL = 10;
+
 /** Highest feature level that this version supports. It is open until the next release. */
 export const SUPPORTED_LEVEL = 11;
 

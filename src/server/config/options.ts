@@ -1,4 +1,5 @@
 import { isIP } from 'node:net';
+import { SERVED_LEVEL } from '../../cluster/state/levels.js';
 import { SETTING_BOUNDS } from '../../cluster/state/settings/setting-bounds.js';
 import { DEFAULT_SETTINGS, type Settings } from '../../cluster/state/types.js';
 import { DASHBOARD_OPTIONS } from './dashboard-options.js';
@@ -20,6 +21,13 @@ const initial: Settings = {
   retainedBytesMax: 512 * MiB,
   payloadBytesMax: SETTING_BOUNDS.payloadBytesMax.max,
 };
+
+const levelMax = count(0, {
+  section: 'Cluster',
+  min: SERVED_LEVEL,
+  max: 1_000_000,
+  help: 'Highest feature level that the cluster may reach while this node is a member. 0: no limit.',
+});
 
 /**
  * Table of all settings of a server. The key is the name in YAML, where a dot is one level of nesting. The names of the flag
@@ -168,12 +176,11 @@ export const OPTIONS = {
     max: 365 * DAY,
     help: 'Time that the leader waits before it raises the feature level. The wait begins once all nodes support the next level. After the raise, the nodes cannot return to the older version.',
   }),
-  'feature-level-max': count(0, {
-    section: 'Cluster',
-    min: 0,
-    max: 1_000_000,
-    help: 'Highest feature level that the cluster may reach while this node is a member. 0: no limit.',
-  }),
+  'feature-level-max': {
+    ...levelMax,
+    expected: `0, or a whole number from ${SERVED_LEVEL}, because this version serves no lower level`,
+    parse: (value) => (value === '0' ? 0 : levelMax.parse(value)),
+  } satisfies Option<number>,
   'pending-bytes-max': bytes(64 * MiB, {
     section: 'Cluster',
     min: 2 * MiB,

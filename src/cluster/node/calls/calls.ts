@@ -83,7 +83,7 @@ import { extendLeases, leaseStatus, reportProgress, sendData, settleOne } from '
 import { levelError, needsLevel } from './needs-level.js';
 import { OperationCalls } from './operation-calls.js';
 import { pageBytes, small, waitForRoom, waitForState } from './reads.js';
-import { hasState, type Running } from './running.js';
+import { loadedLevel, type Running } from './running.js';
 import { attachSession, openSession } from './session-calls.js';
 
 /** Maximum number of records that one call may scan in a list of jobs or schedules. */
@@ -170,7 +170,7 @@ export abstract class NodeCalls implements NodeApi {
   }
 
   featureLevel(): number {
-    return this.running !== null && hasState(this.running) ? this.running.booted.core.level : 0;
+    return loadedLevel(this.running);
   }
 
   newJobId(): string {

@@ -1,3 +1,4 @@
+import { SERVED_LEVEL } from '../../state/levels.js';
 import type { RunningEngine } from '../engine/running.js';
 import type { LeasePolls } from './lease-polls.js';
 import type { QueueBoard } from './queue-board.js';
@@ -10,7 +11,23 @@ export interface Running extends RunningEngine {
   readonly queues: QueueBoard;
 }
 
-/** True if calls may use the state. A state that is partly replayed or restored may contain revoked tokens. */
-export function hasState({ booted, engine }: Running): boolean {
-  return !engine.installing && booted.core.appliedIndex >= booted.servesFrom;
+/** The feature level; 0 while the state is partly replayed or restored, when it may contain revoked tokens. */
+export function loadedLevel(running: Running | null): number {
+  if (running === null || running.engine.installing) return 0;
+  const { core, servesFrom } = running.booted;
+  return core.appliedIndex < servesFrom ? 0 : core.level;
+}
+
+/** True if calls may use the state. */
+export function hasState(running: Running): boolean {
+  return loadedLevel(running) >= SERVED_LEVEL;
+}
+
+/** Why a node serves no call at this result of `loadedLevel`; null if the level is not the reason. */
+export function levelObstacle(level: number): string | null {
+  if (level === 0 || level >= SERVED_LEVEL) return null;
+  return (
+    `the cluster uses feature level ${level}, and this node serves from level ${SERVED_LEVEL} on: start a majority of the nodes ` +
+    'with this version, or remove feature-level-max and run gearmesh cluster upgrade at a node that still serves'
+  );
 }

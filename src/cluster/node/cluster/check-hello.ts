@@ -3,6 +3,9 @@ import type { Hello } from '../../peer/types.js';
 import { SUPPORTED_LEVEL } from '../../state/levels.js';
 import type { Member } from '../known/members.js';
 
+/** The versions before the previous release. */
+const TOO_OLD = /^0\.[1-7]\./;
+
 /** The facts about this node against which the hello message of another node is checked. */
 export interface OwnView {
   readonly name: string;
@@ -22,6 +25,8 @@ export function checkHello(own: OwnView, theirs: Hello): string | null {
   if (theirs.featureLevel > SUPPORTED_LEVEL) {
     return `${own.name} supports feature levels up to ${SUPPORTED_LEVEL}, not ${theirs.featureLevel}: update ${own.name}`;
   }
+  if (TOO_OLD.test(theirs.version))
+    return `${theirs.name} runs ${theirs.version}, and ${own.name} runs only beside 0.8.0 or newer: update all nodes to 0.8.0 first, or stop them all and then update them`;
   if (!isDiskId(theirs.diskId)) return `invalid disk id ${JSON.stringify(theirs.diskId)}`;
   const member = own.members?.find((one) => one.name === theirs.name);
   if (own.members !== null && member === undefined)

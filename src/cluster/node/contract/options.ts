@@ -88,7 +88,7 @@ export const DEFAULT_TIMINGS: NodeTimings = {
 };
 
 /**
- * `forming`: the node waits until its cluster forms, or until it is added to one. `serving`: the node has loaded its
+ * `forming`: the node waits until its cluster forms, adds it, or reaches a level that it serves. `serving`: the node has loaded its
  * state and accepts calls. Calls that need a leader wait for one. `leaving`: the node hands over its work, because its removal was
  * decided. `removed`: the node is no member any more, and does nothing until it is stopped.
  */

@@ -3,6 +3,7 @@ import { nodeDown, nodeStalled, raiseLevel } from '../../state/commands/cluster.
 import type { Command } from '../../state/commands/declare.js';
 import { setZone } from '../../state/commands/zone.js';
 import type { BatchBuilder } from '../../state/interface.js';
+import { SERVED_LEVEL } from '../../state/levels.js';
 import type { Blobs } from '../blobs/blobs.js';
 import type { KnownCluster } from '../known/known-cluster.js';
 import type { MemoryRoom } from '../known/memory-room.js';
@@ -102,6 +103,7 @@ export class LeaderDuties {
   check(isLogStalled: boolean): void {
     this.#supervisor.check(this.#commitIndex(), isLogStalled);
     this.levels.check();
+    if (this.roster.parts.core.level < SERVED_LEVEL) return;
     this.#placement.check();
     this.#cleanUp.check();
     this.#zones.check();

@@ -1,8 +1,7 @@
 import type { Clock } from '../../../shared/base/time/clock.js';
 import type { Transport } from '../../peer/types.js';
-import { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
-import { FIRST_LEVEL, SUPPORTED_LEVEL } from '../../state/levels.js';
+import { SERVED_LEVEL, SUPPORTED_LEVEL } from '../../state/levels.js';
 import type { FeatureLevelView } from '../contract/interface.js';
 import type { KnownCluster } from '../known/known-cluster.js';
 import type { StatusBoard } from '../known/status.js';
@@ -13,7 +12,7 @@ const STATUS_AGE_MAX_MS = 5_000;
 
 /** Highest level that a node supports. `limit`: its setting `feature-level-max`; 0: no limit. */
 export function supportedLevel(limit: number): number {
-  return limit === 0 ? SUPPORTED_LEVEL : Math.max(FIRST_LEVEL, Math.min(SUPPORTED_LEVEL, limit));
+  return limit === 0 ? SUPPORTED_LEVEL : Math.min(SUPPORTED_LEVEL, limit);
 }
 
 /** Asks a connected node for the highest level that it supports. The node need not belong to a cluster. */
@@ -22,14 +21,7 @@ export async function askSupported(
   node: string,
   timeoutMs: number,
 ): Promise<number> {
-  try {
-    const answer = await requests.request(node, 'supports', null, timeoutMs);
-    return typeof answer === 'number' ? answer : FIRST_LEVEL;
-  } catch (error) {
-    // Release 0.1.0 rejects topics that it does not know.
-    if (error instanceof GearmeshError && error.code === 'INTERNAL') return FIRST_LEVEL;
-    throw error;
-  }
+  return Number(await requests.request(node, 'supports', null, timeoutMs));
 }
 
 export interface FeatureLevelsParts {
@@ -87,6 +79,10 @@ export class FeatureLevels {
   /** Called a few times per second at the leader. */
   check(): void {
     const { core, clock, settleMs, propose } = this.#parts;
+    if (core.level < SERVED_LEVEL) {
+      if (!this.#parts.cluster.peerNames.some((name) => this.#holdsBack(name))) propose(SERVED_LEVEL);
+      return;
+    }
     const { next, waitsFor } = this.#survey();
     if (next === core.level || waitsFor.length > 0) {
       this.#target = 0;
@@ -97,6 +93,13 @@ export class FeatureLevels {
       this.#sinceMs = clock.monotonicMs();
     }
     if (clock.monotonicMs() - this.#sinceMs >= settleMs) propose(next);
+  }
+
+  /** True if the member may not support `SERVED_LEVEL`. An absent or empty one does not count: only a cluster that serves can replace it. */
+  #holdsBack(name: string): boolean {
+    const { transport, board } = this.#parts;
+    if (!transport.isConnected(name) || !transport.hello(name)?.clusterId) return false;
+    return (board.current(name)?.status.supports ?? 0) < SERVED_LEVEL;
   }
 
   /** Raises the level at once if every member supports a higher one. */

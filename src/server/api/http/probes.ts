@@ -1,4 +1,5 @@
 import type { ClusterView, NodeApi } from '../../../cluster/node/contract/interface.js';
+import { levelObstacle } from '../../../cluster/node/index.js';
 import type { Clock, Timer } from '../../../shared/base/time/clock.js';
 import { HealthWatch } from '../../health/node-health.js';
 import { NOT_READY, readinessOf } from '../../health/verdicts.js';
@@ -73,7 +74,8 @@ export class Probes {
 
   async ready(): Promise<Verdict> {
     const { phase } = this.#api;
-    if (phase !== 'ready') return this.#verdict(false, NOT_READY[phase]);
+    const obstacle = phase === 'catching-up' ? levelObstacle(this.#api.featureLevel()) : null;
+    if (phase !== 'ready') return this.#verdict(false, obstacle ?? NOT_READY[phase]);
     let view: ClusterView;
     try {
       view = await this.#inTime(this.#api.cluster({ consistency: 'eventual', minRevision: 0 }));
