@@ -105,8 +105,7 @@ services:
     volumes: ["n2:/data", "node-secrets:/run/gearmesh:ro"]
     ports: ["127.0.0.1:7750:7730", "127.0.0.1:7752:7732"]
 
-  # Permits Prometheus to read the metrics. With volumes of release 0.7.0 or older, the command fails and is repeated until the
-  # feature level is raised: after an hour, or by "gearmesh cluster upgrade". An earlier grant of the role viewer stays.
+  # Permits Prometheus to read the metrics. An earlier grant of the role viewer stays.
   grant-prometheus:
     <<: [*program, *with-secrets]
     command: [access, grant, "cert:prometheus", monitor, "--namespace=*", --timeout=2min]

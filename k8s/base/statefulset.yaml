@@ -97,7 +97,6 @@ spec:
               value: /run/gearmesh/tls/ca.crt
             - name: GEARMESH_TOKEN_FILE
               value: /run/gearmesh/admin/token
-            # Variables, because releases 0.1.0 and 0.2.0 ignore an unknown variable and reject an unknown argument.
             - name: GEARMESH_JOIN
               value: "true"
             - name: GEARMESH_SCALE_WITH

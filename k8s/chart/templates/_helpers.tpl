@@ -1,6 +1,6 @@
 {{/*
 "helm upgrade --reuse-values" uses the defaults of the installed release. All templates therefore work without the values that
-release 0.3.0 lacks, and the schema does not require them.
+an older chart lacks, and the schema does not require them.
 */}}
 
 {{/* The metadata of an object. The arguments are the root, the name, and optionally a map with "labels" and "annotations". */}}

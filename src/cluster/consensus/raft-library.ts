@@ -307,9 +307,9 @@ export class RaftLibrary {
   /**
    * At the leader: begins to confirm a ReadIndex request.
    *
-   * Rule: unique read contexts. The library sends the first entry of a request as the context of heartbeats, and their responses
-   * also confirm all earlier requests. If a context were used twice, a late response would confirm reads that began after it was
-   * sent. Followers up to release 0.6.0 repeat their ids, so the leader puts its own context before the id.
+   * Rule: unique read contexts. The library sends the first entry of a request as the context of heartbeats, and their responses also
+   * confirm all earlier requests. If a context were used twice, a late response would confirm reads that began after it was sent. A
+   * follower can repeat an id, so the leader puts its own context before the id.
    */
   requestRead(request: Message): void {
     const { raft } = this;

@@ -18,8 +18,7 @@ export interface ReadResponse {
  * Reads that arrive meanwhile wait for the next request, because a response is valid only for reads that began before its
  * request was sent. A request is repeated if the message or the leader was lost, and the response to any of its messages counts.
  *
- * Rule: unique read contexts. Each message has its own id, because a leader up to release 0.6.0 uses the id as the context of its
- * heartbeats: see `RaftLibrary.requestRead`.
+ * Rule: unique read contexts. Each message has its own id, so that no late answer confirms a newer read: see `RaftLibrary.requestRead`.
  */
 export class ReadRequests {
   readonly #nonce: string;

@@ -73,16 +73,13 @@ export interface RaftMessage {
 }
 
 export interface MembershipChange {
-  /** `demote` turns a voter into a learner. It needs feature level 5. */
+  /** `demote` turns a voter into a learner. */
   readonly kind: 'add-learner' | 'promote' | 'remove' | 'demote';
   readonly id: RaftId;
 }
 
 export interface MembershipProposal {
-  /**
-   * Applied together. More than one change goes through a joint configuration. Without any, the entry only carries `context`,
-   * which needs feature level 5.
-   */
+  /** Applied together. More than one change goes through a joint configuration. Without any, the entry only carries `context`. */
   readonly changes: readonly MembershipChange[];
   /** Opaque bytes that are returned with the committed entry. */
   readonly context: Uint8Array;

@@ -88,7 +88,7 @@ export class NodeDrain {
         cluster.peerNames.filter((name) => board.current(name)?.status.draining === false),
       );
       if (others.length === 0 || engine.leaderlessMs > LEADERLESS_MS) return true;
-      // With several addresses, the SDKs up to 0.6.0 would all choose the same one.
+      // With several addresses, simple clients would all choose the same one.
       for (; sent < workers.length * Math.min(1, this.#usedMs / spreadMs); sent++) {
         sessions.redirect([others[sent % others.length]!], REASON, [workers[sent]!]);
         sessions.drain(REASON, [workers[sent]!]);

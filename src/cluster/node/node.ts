@@ -18,6 +18,7 @@ import type { NodeOptions } from './contract/options.js';
 import { watchDisk } from './disk-watch.js';
 import { type Booted, boot, FORMATION_NOTE } from './engine/boot.js';
 import { Engine } from './engine/engine.js';
+import type { EngineParts } from './engine/engine-parts.js';
 import { SpillScheduler } from './engine/spill-scheduler.js';
 import { checkOnlyReplica, loneFounderError } from './known/lone-founder.js';
 import { closeFiles, endWork } from './node-close.js';
@@ -207,7 +208,7 @@ export class GearmeshNode extends NodeCalls {
     const spillScheduler = new SpillScheduler({ core: booted.core, clock, fatal: onFatal });
     booted.spill.onRead = () => spillScheduler.schedule();
     const successor = (): string | null => this.bestSuccessor();
-    const ready = (): void => {
+    const ready: EngineParts['ready'] = () => {
       if (engine.cluster.isLeaving || booted.core.level < SERVED_LEVEL) return;
       const error = this.#hasServed || options.scale ? null : loneFounderError(options, engine.members);
       if (error !== null) return onFatal(error);

@@ -205,7 +205,7 @@ export interface Transport {
    * to a TLS handshake counts as a response, even if the handshake fails.
    */
   probe(name: string, timeoutMs: number): Promise<boolean>;
-  /** Sends the announcement over a connection of its own. Resolves to the answer; to null if there is none, as from release 0.2.0. */
+  /** Sends the announcement over a connection of its own. Resolves to the answer; to null if there is none. */
   announce(to: PeerAddress, own: Announcement): Promise<unknown>;
   close(): Promise<void>;
 }

@@ -41,6 +41,7 @@ import {
 import { readCount } from './encoding/format.js';
 import { settle } from './groups/settle.js';
 import { matchAll } from './matching/match.js';
+import { recordStep } from './old/record-step.js';
 import { recreateNode } from './snapshot/repair.js';
 import type { State } from './state.js';
 import { runSweeps } from './sweeps/sweeps.js';
@@ -60,6 +61,7 @@ const FILES = [
   flow,
   sharedLimits,
   steps,
+  { recordStep },
   groups,
   jobs,
   leases,

@@ -37,7 +37,7 @@ import type {
 } from './interface.js';
 import { holderOf } from './jobs/leases.js';
 import { findRecord, recordOf } from './jobs/record.js';
-import { FIRST_LEVEL, SINCE } from './levels.js';
+import { FIRST_LEVEL } from './levels.js';
 import { mayFillAhead, mayStartAhead } from './matching/ahead.js';
 import { assignmentBytes, outcomeBytes } from './matching/assignment-bytes.js';
 import { startNewCluster, startRestoredCluster } from './new-cluster.js';
@@ -84,7 +84,7 @@ export interface CoreOptions {
   readonly clusterName: string;
   /** Feature level of a new cluster. Default: 1. */
   readonly level?: number | undefined;
-  /** True if a new cluster begins with the flag `enforced`. Ignored below `SINCE.accessControl`. */
+  /** True if a new cluster begins with the flag `enforced`. */
   readonly enforced?: boolean | undefined;
 }
 
@@ -97,7 +97,7 @@ class StateMachine implements Core {
     this.#options = options;
     this.#state = this.#fresh();
     this.#state.start();
-    this.#state.access.setEnforced(options.enforced === true && this.level >= SINCE.accessControl);
+    this.#state.access.setEnforced(options.enforced === true);
   }
 
   get appliedIndex(): number {

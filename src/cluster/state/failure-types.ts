@@ -1,5 +1,6 @@
 /** Types and limits for jobs that go wrong: retry policies, defaults of functions, errors, logs and checkpoints. */
-import { ALL_FALLBACKS, type RetryDefaults, type SubmittedRetry } from '../../shared/base/time/retries.js';
+import { ALL_FALLBACKS } from '../../shared/base/time/retries.js';
+import type { RetryDefaults, SubmittedRetry } from '../../shared/base/time/retry-values.js';
 
 export { ALL_FALLBACKS, FALLBACK } from '../../shared/base/time/retries.js';
 
@@ -8,11 +9,11 @@ export const STACK_BYTES_MAX = 16 * 1024;
 export const LOG_BYTES_MAX = 64 * 1024;
 export const CHECKPOINT_BYTES_MAX = 64 * 1024;
 
-/** `RetryPolicy.maxAttempts` of a job that has one attempt and never starts twice. Nodes reject it below `SINCE.atMostOnce`. */
+/** `RetryPolicy.maxAttempts` of a job that has one attempt and never starts twice. */
 export const AT_MOST_ONCE = 1_000_001;
 /** Reason of a release which declares that no work on the job has begun. */
 export const UNSTARTED_REASON = 'NOT_STARTED';
-/** As `UNSTARTED_REASON`, and the job returns to its place in the queue. Below `SINCE.releaseInPlace`, it is an ordinary reason. */
+/** As `UNSTARTED_REASON`, and the job returns to its place in the queue. */
 export const IN_PLACE_REASON = 'KEEP_PLACE';
 
 /** `maxAttempts` can be `AT_MOST_ONCE`. The jitter is derived from the job's `seed` and the number of the attempt. */

@@ -26,13 +26,13 @@ import { JobList, JobTable } from './jobs/table.js';
 import { FIRST_LEVEL, SINCE, SUPPORTED_LEVEL } from './levels.js';
 import type { Session, SessionClass } from './matching/class.js';
 import { type NodeState, NodeTable } from './nodes.js';
+import { AckRing } from './old/ack-ring.js';
 import { Dedupe } from './repeats/dedupe.js';
 import { ScheduleTable } from './schedules/table.js';
 import { settingKeys } from './settings/settings.js';
 import { Pages, PlainPage } from './snapshot/page.js';
 import type { BodyStore, SpillOptions } from './stores.js';
 import type { Sweep } from './sweeps/sweep.js';
-import { AckRing } from './tables/ack-ring.js';
 import type { JobId } from './tables/hash.js';
 import { HashIndex } from './tables/hash-index.js';
 import { TimerHeap } from './tables/timer-heap.js';
@@ -237,12 +237,7 @@ export function readLevel(reader: ByteReader): number {
   return level;
 }
 
-/**
- * The page `meta` has: format, level, name of the cluster, log index, `COUNTERS`, `SETTING_VALUES`, `UNFINISHED`, from
- * `SINCE.relations` on `GROUP_COUNTERS`, from `SINCE.backupTimes` on `BACKUP_TIMES`, from `SINCE.followTime` on `lastFollowWall`,
- * from `SINCE.failedEvictedLast` on `EVICTIONS` and `limitsChangedUs`, from `SINCE.erasure` on `ERASURE`, and from
- * `SINCE.pausedNamespaces` on `NAMESPACES`.
- */
+/** The page `meta` has: format, level, name of the cluster, log index, `COUNTERS`, `SETTING_VALUES`, `UNFINISHED`, and `SECTIONS`. */
 const COUNTERS = record({
   partition: f64,
   restoreEpoch: f64,
@@ -266,15 +261,30 @@ const UNFINISHED = record({
   waiterGraces: list(record({ incarnation: f64, dueUs: f64 })),
 });
 const SETTING_VALUES = list(f64);
-const GROUP_COUNTERS = record({
-  jobsSkipped: f64,
-  jobsNotNeeded: f64,
-  jobsSuperseded: f64,
-  jobsReplaced: f64,
-});
-const BACKUP_TIMES = record({ lastBackupWall: f64, restoredWall: f64 });
-const ERASURE = record({ index: f64, wall: f64 });
+
+interface Section {
+  write(writer: ByteWriter, state: State): void;
+  readInto(reader: ByteReader, state: State): void;
+}
+
 const NAMESPACES = list(text);
+/** Each section with the first feature level whose page has it. */
+const SECTIONS: readonly (readonly [number, Section])[] = [
+  [SINCE.relations, record({ jobsSkipped: f64, jobsNotNeeded: f64, jobsSuperseded: f64, jobsReplaced: f64 })],
+  [SINCE.backupTimes, record({ lastBackupWall: f64, restoredWall: f64 })],
+  [SINCE.followTime, record({ lastFollowWall: f64 })],
+  [SINCE.failedEvictedLast, record({ evictions: EVICTIONS, limitsChangedUs: f64 })],
+  [SINCE.erasure, record({ erasure: record({ index: f64, wall: f64 }) })],
+  [
+    SINCE.pausedNamespaces,
+    {
+      write: (writer, { functions }) => NAMESPACES.write(writer, [...functions.pausedNamespaces]),
+      readInto(reader, { functions }) {
+        functions.pausedNamespaces = new Set(NAMESPACES.read(reader));
+      },
+    },
+  ],
+];
 
 /** Page with counters, clocks, settings, members and sweeps. */
 class MetaPage extends PlainPage {
@@ -297,14 +307,7 @@ class MetaPage extends PlainPage {
       settingKeys(state.level).map((key) => state.settings[key]),
     );
     UNFINISHED.write(writer, state);
-    if (state.level >= SINCE.relations) GROUP_COUNTERS.write(writer, state);
-    if (state.level >= SINCE.backupTimes) BACKUP_TIMES.write(writer, state);
-    if (state.level >= SINCE.followTime) writer.f64(state.lastFollowWall);
-    if (state.level >= SINCE.failedEvictedLast) EVICTIONS.write(writer, state.evictions);
-    if (state.level >= SINCE.returnedStartsFree) writer.f64(state.limitsChangedUs);
-    if (state.level >= SINCE.erasure) ERASURE.write(writer, state.erasure);
-    if (state.level >= SINCE.pausedNamespaces)
-      NAMESPACES.write(writer, [...state.functions.pausedNamespaces]);
+    for (const [since, section] of SECTIONS) if (state.level >= since) section.write(writer, state);
   }
 
   restore(reader: ByteReader): void {
@@ -319,13 +322,6 @@ class MetaPage extends PlainPage {
     if (values.length > keys.length) throw new NewerStateError(`a snapshot with ${values.length} settings`);
     state.settings = { ...state.settings, ...Object.fromEntries(values.map((value, i) => [keys[i], value])) };
     UNFINISHED.readInto(reader, state);
-    if (state.level >= SINCE.relations) GROUP_COUNTERS.readInto(reader, state);
-    if (state.level >= SINCE.backupTimes) BACKUP_TIMES.readInto(reader, state);
-    if (state.level >= SINCE.followTime) state.lastFollowWall = reader.f64();
-    if (state.level >= SINCE.failedEvictedLast) state.evictions = EVICTIONS.read(reader);
-    if (state.level >= SINCE.returnedStartsFree) state.limitsChangedUs = reader.f64();
-    if (state.level >= SINCE.erasure) state.erasure = ERASURE.read(reader);
-    if (state.level >= SINCE.pausedNamespaces)
-      state.functions.pausedNamespaces = new Set(NAMESPACES.read(reader));
+    for (const [since, section] of SECTIONS) if (state.level >= since) section.readInto(reader, state);
   }
 }

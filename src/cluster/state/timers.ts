@@ -5,21 +5,16 @@ import { hasUnsettled } from './groups/settle.js';
 import type { NextDue } from './interface.js';
 import { LEASE_ENDED, loseLease, loseUnacknowledged, TIMED_OUT } from './jobs/attempts.js';
 import { evictFrom, evictOverCount, expireEnded } from './jobs/ended.js';
-import {
-  fetchedWall,
-  firstEndedWall,
-  groupOverBytes,
-  groupOverCount,
-  groupOverFiles,
-} from './jobs/eviction-order.js';
+import { groupOverBytes, groupOverCount, groupOverFiles } from './jobs/eviction-order.js';
 import { EXPIRED, QUEUED, RUNNING, SCHEDULED } from './jobs/fields.js';
+import { fetchedWall, firstEndedWall } from './jobs/first-ended.js';
 import { unqueue } from './jobs/lifecycle.js';
 import { endWaiting, queueAt } from './jobs/queueing.js';
 import { type JobRecord, recordOf } from './jobs/record.js';
 import type { JobList } from './jobs/table.js';
-import { SINCE } from './levels.js';
 import type { Session } from './matching/class.js';
 import { matchAll } from './matching/match.js';
+import { acksDueUs, fireAcks } from './old/ack-timer.js';
 import { fireSchedule } from './schedules/fire.js';
 import type { State } from './state.js';
 import { expireChildren } from './steps/ending.js';
@@ -83,14 +78,13 @@ export function fireDue(state: State): void {
  * Returns the next due time of each clock; Infinity: none. Deletions of expired records are reported separately, in `expiryWall`.
  */
 export function nextDue(state: State): NextDue {
-  const { settings, acks } = state;
-  while (acks.size > 0 && unacknowledged(state, acks.token) === 0) acks.shift();
+  const { settings } = state;
   let elapsedUs = Math.min(
     state.elapsedTimers.due,
     gatesDueUs(state),
     state.groups.timers.due,
     state.windows.timers.due,
-    acks.startedUs + settings.ackTimeoutMs * 1000,
+    acksDueUs(state),
   );
   for (const { dueUs } of state.waiterGraces) elapsedUs = Math.min(elapsedUs, dueUs);
   const wall = state.wallTimers.due;
@@ -110,19 +104,6 @@ export function nextDue(state: State): NextDue {
   return { elapsedUs, wall, expiryWall, hasWork };
 }
 
-function fireAcks(state: State): void {
-  const { acks } = state;
-  const latest = state.elapsedUs - state.settings.ackTimeoutMs * 1000;
-  while (acks.startedUs <= latest && state.stepsLeft > 0) {
-    const seq = unacknowledged(state, acks.token);
-    acks.shift();
-    if (seq === 0) continue;
-    state.stepsLeft--;
-    loseLease(state, seq, 'unacknowledged', null);
-    matchAll(state);
-  }
-}
-
 /** Starts sweeps that remove the waiting clients of incarnations whose grace period has ended. */
 function endWaiterGraces(state: State): void {
   if (state.waiterGraces.length === 0) return;
@@ -137,13 +118,6 @@ function endWaiterGraces(state: State): void {
 function endGrace(state: State, session: Session): void {
   beginClose(state, session);
   if (!session.removed) releaseJobs(state, session, true);
-}
-
-/** Seq of the job with this lease if the worker has not confirmed the assignment and the state times that, else 0. */
-function unacknowledged(state: State, token: number): number {
-  const seq = state.tokens.get(token);
-  if (seq === 0 || state.level >= SINCE.nodeTimesDeliveries) return 0;
-  return recordOf(state, seq).isAcknowledged ? 0 : seq;
 }
 
 function fireElapsed(state: State, seq: number): void {

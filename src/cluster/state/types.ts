@@ -95,9 +95,9 @@ export interface JobSpec {
   readonly waits?: boolean;
   /** Seed of the backoff jitter, u32. Part of the submission, so that all replicas compute the same backoff. */
   readonly seed: number;
-  /** The party for whom the job runs, for limits, order and fairness. Absent or '': none. Needs feature level 4. */
+  /** The party for whom the job runs, for limits, order and fairness. Absent or '': none. */
   readonly key?: string | undefined;
-  /** Absent: the job has no group, no conditions and no rules for its unique key. Needs `SINCE.relations`. */
+  /** Absent: the job has no group, no conditions and no rules for its unique key. */
   readonly relations?: Relations | undefined;
   /** Absent: the job is not part of an import. Needs `SINCE.importTurns`, and has no effect in an all-or-nothing command. */
   readonly turn?: Turn | undefined;
@@ -139,9 +139,9 @@ export interface FunctionSpec {
   readonly concurrency: number;
   /** Run timeout for this function in this session, milliseconds; 0: the timeout of the job. */
   readonly runTimeoutMs: number;
-  /** True if the worker replays journals. Needs `SINCE.durableSteps`. */
+  /** True if the worker replays journals. */
   readonly steps?: true;
-  /** True if the jobs that the session gets must never start twice. Needs `SINCE.declaredDefaults`. */
+  /** True if the jobs that the session gets must never start twice. */
   readonly atMostOnce?: true;
   /** Defaults for the jobs that the session gets. Its `atMostOnce` overrides their own attempts. Needs `SINCE.workerPolicies`. */
   readonly policy?: QueueDefaults;
@@ -149,7 +149,7 @@ export interface FunctionSpec {
 
 /** Result of an attempt, as reported by its worker. */
 export type Outcome = {
-  /** No job with the key of this job starts for this time. Ignored for a job without a key. Needs feature level 4. */
+  /** No job with the key of this job starts for this time. Ignored for a job without a key. */
   readonly pauseKeyMs?: number | undefined;
   readonly limitUse?: LimitUse | undefined;
 } & (
@@ -176,9 +176,7 @@ export type Outcome = {
       readonly dataCount: number;
     }
   | { readonly kind: 'release'; readonly seq: number; readonly token: number; readonly reason: string }
-  // Needs `SINCE.attemptDetails`.
   | { readonly kind: 'snooze'; readonly seq: number; readonly token: number; readonly delayMs: number }
-  // Needs `SINCE.durableSteps`.
   | {
       readonly kind: 'suspend';
       readonly seq: number;

@@ -10,7 +10,8 @@ import {
 } from '../../server/dashboard-backend/view-types.js';
 import { labelOf, roughly } from '../../shared/base/text/phrases.js';
 import { parseMs, showMs } from '../../shared/base/time/durations.js';
-import { fromPermille, retriesOfFunction, retriesText, toPermille } from '../../shared/base/time/retries.js';
+import { retriesOfFunction, retriesText } from '../../shared/base/time/retry-sentences.js';
+import { fromPermille, toPermille } from '../../shared/base/time/retry-values.js';
 import { decoded, readContent } from '../content.js';
 import { bytes, localInput, shortId } from '../format.js';
 import { functionHref, jobHref } from '../links.js';

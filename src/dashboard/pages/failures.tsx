@@ -47,7 +47,7 @@ function summaryOf({ jobs, unacknowledged, total }: FailureList): string {
   return `${counted(jobs, 'failed job')} in ${counted(total, 'group')}${acknowledged}`;
 }
 
-function Notes({ of: { evicted, hasActions, total } }: { of: FailureList }): VNode {
+function Notes({ of: { evicted } }: { of: FailureList }): VNode {
   return (
     <>
       {evicted > 0 && (
@@ -61,11 +61,6 @@ function Notes({ of: { evicted, hasActions, total } }: { of: FailureList }): VNo
             </p>
           </div>
         </Card>
-      )}
-      {!hasActions && total > 0 && (
-        <p class="muted">
-          Stacks, acknowledgements and actions on groups need feature level 5: upgrade all nodes.
-        </p>
       )}
     </>
   );

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import type { FunctionDetail, FunctionName } from '../../server/dashboard-backend/view-types.js';
 import { capitalized, counted, labelOf, roughly } from '../../shared/base/text/phrases.js';
-import { exceptionsText } from '../../shared/base/time/retries.js';
+import { exceptionsText } from '../../shared/base/time/retry-sentences.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { backoffActions, functionActions } from '../actions/catalog.js';
 import { EditButtons } from '../actions/edit-dialog.js';

@@ -71,9 +71,8 @@ export function GroupsPage({ params }: { params: Params }): VNode {
   const empty = (
     <Empty title="No groups">
       <p class="muted">
-        {view.data?.isSupported === false
-          ? 'Groups and workflows need feature level 5: upgrade all nodes.'
-          : 'A group is a set of jobs with a common end, for example one run of a workflow. It is listed from its creation until its retention has passed.'}
+        A group is a set of jobs with a common end, for example one run of a workflow. It is listed from its
+        creation until its retention has passed.
       </p>
     </Empty>
   );

@@ -327,7 +327,7 @@ export const OPTIONS = {
   'retry.attempts-kept': count(initial.attemptsKept, {
     section: 'Retries',
     ...SETTING_BOUNDS.attemptsKept,
-    help: 'Maximum number of unsuccessful attempts that each job keeps, with their errors. A running or successful attempt does not count. Needs feature level 2.',
+    help: 'Maximum number of unsuccessful attempts that each job keeps, with their errors. A running or successful attempt does not count.',
   }),
 
   'workers.session-grace-ms': ms(initial.sessionGraceMs, {
@@ -389,7 +389,7 @@ export const OPTIONS = {
   'limits.functions-max': count(initial.functionsMax, {
     section: 'Limits',
     ...SETTING_BOUNDS.functionsMax,
-    help: 'Maximum number of functions (queues) in the cluster. Above 80 % of this number, unused functions are deleted: those that have no jobs, no workers and no limits, and are not paused. The deletion needs feature level 2.',
+    help: 'Maximum number of functions (queues) in the cluster. Above 80 % of this number, unused functions are deleted: those that have no jobs, no workers and no limits, and are not paused.',
   }),
   'limits.sessions-max': count(initial.sessionsMax, {
     section: 'Limits',

@@ -7,7 +7,7 @@ export const RELATION_OPTIONS = {
   'jobs.erasure-deadline-ms': ms(DEFAULT_SETTINGS.erasureDeadlineMs, {
     section: 'Jobs',
     ...SETTING_BOUNDS.erasureDeadlineMs,
-    help: 'Time within which the bytes of a deleted job are removed from the disks of all nodes. The nodes erase as for "gearmesh cluster erase", twice in this time. Choose at least an hour. 0: no deadline. Needs feature level 10.',
+    help: 'Time within which the bytes of a deleted job are removed from the disks of all nodes. The nodes erase as for "gearmesh cluster erase", twice in this time. Choose at least an hour. 0: no deadline.',
   }),
   'limits.groups-max': count(DEFAULT_SETTINGS.groupsMax, {
     section: 'Limits',

@@ -40,8 +40,6 @@ export interface GroupRow {
 export interface GroupList {
   readonly rows: readonly GroupRow[];
   readonly total: number;
-  /** False until the cluster has reached the feature level for groups. */
-  readonly isSupported: boolean;
 }
 
 /** What a page needs to name the state of a job. `dueAt` is 0 for a scheduled job that waits for predecessors. */

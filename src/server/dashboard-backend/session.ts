@@ -211,7 +211,7 @@ export class Session implements Watcher {
     });
   }
 
-  /** Closes the session and returns true unless its protocol has the message. Pages of old releases also send `TOP_PROTOCOL`. */
+  /** Closes the session and returns true unless its protocol has the message. Pages of release 0.8.0 also send `TOP_PROTOCOL`. */
   #refusesProtocol(isUsedByTop: boolean): boolean {
     if (this.#protocol === PROTOCOL || (isUsedByTop && this.#protocol === TOP_PROTOCOL)) return false;
     this.refuse(

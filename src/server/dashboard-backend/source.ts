@@ -19,6 +19,6 @@ export interface LiveSource {
   diskFreeBytes(): Promise<number>;
   /** Earliest end of the validity of a certificate in use, wall ms; 0: none. */
   certificateExpiresAt(): number;
-  /** Resolves with the result of `Board.answer` at another node. Older releases reject. */
+  /** Resolves with the result of `Board.answer` at another node. */
   ask(node: string, question: 'report' | 'history'): Promise<unknown>;
 }

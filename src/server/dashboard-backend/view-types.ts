@@ -268,8 +268,6 @@ export interface FailureList extends List<FailureRow>, FailedCounts {
   readonly evicted: number;
   /** The moment of the counts. An action on a group leaves out the jobs that failed later. */
   readonly asOf: { readonly lastJob: number; readonly index: number };
-  /** False until the cluster has reached the feature level for actions on groups. */
-  readonly hasActions: boolean;
 }
 
 export interface KeyRow {

@@ -15,17 +15,19 @@ export const NOT_READY: Readonly<Record<Exclude<NodeHealth['phase'], 'ready'>, s
   stopped: 'the node has stopped',
 };
 
-/** The verdict of `/readyz`. `obstacle` is a further reason why a node that knows a leader is not ready, or null. */
-export function readinessOf(
-  { phase, diskSpace, leader, leaderless, problem }: NodeHealth,
-  obstacle: string | null,
-): [ok: boolean, reason: string] {
+/** The verdict of `/readyz`. */
+export function readinessOf({
+  phase,
+  diskSpace,
+  leader,
+  leaderless,
+  problem,
+}: NodeHealth): [ok: boolean, reason: string] {
   if (phase !== 'ready') return [false, NOT_READY[phase]];
   if (leaderless.minMs >= ELECTION_MS_MAX) {
     const cause = 'a majority of the nodes is not running or cannot reach each other';
     return [false, `no leader for ${Math.floor(leaderless.minMs / 1_000)} s: ${cause}`];
   }
-  if (leader !== '' && obstacle !== null) return [false, obstacle];
   if (problem !== undefined) return [false, `${problem.text}; other nodes accept new jobs`];
   if (leader === '') return [true, 'a leader is being elected; calls wait for it'];
   if (diskSpace !== 'nowhere') return [true, 'the node accepts work'];

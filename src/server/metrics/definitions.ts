@@ -73,7 +73,7 @@ const jobs: readonly ScrapedMetric[] = [
   ),
   total(
     'gearmesh_jobs_started_total',
-    'Attempts that started. From feature level 6, a released job that starts again counts once.',
+    'Attempts that started. A released job that starts again counts once.',
     'started',
   ),
   total('gearmesh_jobs_succeeded_total', 'Jobs that succeeded.', 'succeeded'),
@@ -89,7 +89,7 @@ const jobs: readonly ScrapedMetric[] = [
   ),
   metric(
     'gearmesh_jobs_evicted_total',
-    'Ended jobs that were deleted before the end of their retention. cause: limits.retained-jobs-max, limits.retained-bytes-max or memory. state: failed or other; from feature level 10, an acknowledged failure is other. Cluster-wide total from feature level 9 on, the same on every node.',
+    'Ended jobs that were deleted before the end of their retention. cause: limits.retained-jobs-max, limits.retained-bytes-max or memory. state: failed or other; an acknowledged failure is other. Cluster-wide total from feature level 9 on, the same on every node.',
     ['cause', 'state'],
     ({ state }) =>
       (state?.evictions ?? []).map(({ cause, isFailed, jobs: value }) => ({
@@ -133,7 +133,7 @@ const jobs: readonly ScrapedMetric[] = [
   perFunction('gearmesh_queue_running_jobs', 'Running jobs.', (q) => q.running),
   perFunction(
     'gearmesh_queue_unacknowledged_jobs',
-    'Failed jobs that have not been retried, deleted or acknowledged. 0 below feature level 5.',
+    'Failed jobs that have not been retried, deleted or acknowledged.',
     (q) => q.unacknowledged,
   ),
   perFunction(
@@ -300,7 +300,7 @@ const storage: readonly ScrapedMetric[] = [
   ),
   ofState(
     'gearmesh_last_log_backup_timestamp_seconds',
-    'Time up to which backup follow has stored the log and read it back. 0: no such time is recorded, as below feature level 6.',
+    'Time up to which backup follow has stored the log and read it back. 0: no such time is recorded.',
     (s) => s.lastFollowWall / 1000,
   ),
   ofState('gearmesh_wal_bytes', 'Size of the log on disk.', (s) => s.storage.walBytes),

@@ -118,7 +118,7 @@ export const COUNTERS = {
 export const EVENT_LOOP = {
   name: 'gearmesh_event_loop_delay_seconds',
   type: 'gauge',
-  help: 'Delay of the event loop since the previous scrape, by quantile; "1" is the maximum. Prometheus reserves this label for summaries; since release 0.3.0, the next three metrics have the same values without it.',
+  help: 'Delay of the event loop since the previous scrape, by quantile; "1" is the maximum. Prometheus reserves this label for summaries; the next three metrics have the same values without it.',
   labels: ['quantile'],
 } as const satisfies MetricInfo;
 

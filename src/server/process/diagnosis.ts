@@ -197,11 +197,7 @@ async function report(parts: DiagnosisParts): Promise<NodeReport> {
     ...checkWorkers(stuckSlots, stuckSlots === 0 ? [] : (engine?.stuck.among(() => true).workers ?? [])),
     ...(state === null
       ? []
-      : checkRetention(
-          engine?.evictionLog.evictions() ?? state.evictions,
-          state.featureLevel.cluster,
-          source.wallMs(),
-        )),
+      : checkRetention(engine?.evictionLog.evictions() ?? state.evictions, source.wallMs())),
   ];
   return { node: name, cluster: view && toCluster(view, name), findings };
 }

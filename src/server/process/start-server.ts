@@ -21,7 +21,6 @@ import { ConnectionLimiter, reservedFiles } from './connection-limiter.js';
 import { startDashboard, withStartTimes } from './dashboard.js';
 import { Recent, startDiagnosis } from './diagnosis.js';
 import { Diversion, othersMayServe } from './diversion.js';
-import { rolloutObstacle } from './kubernetes/safe-stop.js';
 import type { StatefulSet } from './kubernetes/stateful-set.js';
 import { CONNECTIONS_MAX, httpConnectionsMax } from './memory/memory-plan.js';
 import { startTransit } from './memory/transit.js';
@@ -149,7 +148,6 @@ export async function startServer(config: ServerConfig, deps: ServerDependencies
     const http = createHttpServer({
       names,
       isOpen: values['http-open'],
-      readinessObstacle: deps.statefulSet && rolloutObstacle,
       dashboard,
       api: node,
       gate,

@@ -8,10 +8,7 @@
 export interface RetryPolicy {
   /** Attempts in total, the first included: 1 to 10,000; 1 disables retries. Default 5. */
   readonly maxAttempts?: number;
-  /**
-   * True: the job never starts twice. It has one attempt, and fails if that is interrupted, for example by a deploy. Needs feature
-   * level 6.
-   */
+  /** True: the job never starts twice. It has one attempt, and fails if that is interrupted, for example by a deploy. */
   readonly atMostOnce?: boolean;
   /** Delay before the second attempt, milliseconds. Up to 365 days. Default 1,000. */
   readonly initialBackoffMs?: number;
@@ -82,11 +79,11 @@ export interface Failures {
 /** Values for the jobs of a function whose submissions set none. Where a value is absent, the setting of the cluster applies. */
 export interface QueueDefaults extends Omit<RetryPolicy, 'atMostOnce'> {
   /**
-   * Gives each job as many attempts as its backoffs need to span this time, milliseconds. `maxAttempts`, `retryForMs` and `atMostOnce`
-   * are one default, and each replaces the others. A queue then shows the resulting `maxAttempts`. Needs feature level 10.
+   * Gives each job as many attempts as its backoffs need to span this time, milliseconds. `maxAttempts`, `retryForMs` and `atMostOnce` are
+   * one default, and each replaces the others. A queue then shows the resulting `maxAttempts`.
    */
   readonly retryForMs?: number;
-  /** As in `RetryPolicy`. Needs feature level 10. */
+  /** As in `RetryPolicy`. */
   readonly atMostOnce?: boolean;
   readonly runTimeoutMs?: number;
   /** Time for which a job is kept after it has succeeded, expired or been cancelled, milliseconds. 0: deleted at once. */

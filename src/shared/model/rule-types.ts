@@ -2,8 +2,8 @@
  * End of a predecessor for which a job waits. `succeeded`: for a group, each member has succeeded or was not needed. `ended`: any
  * end. `failed`: the job has failed, expired or was cancelled; for a group, its first member has.
  *
- * From feature level 6 on: `undo` is `failed`, and the predecessor cannot be retried once the job has started. `each` is
- * `succeeded`, and replaces the job in its group by one job for each element of the predecessor's result.
+ * `undo` is `failed`, and the predecessor cannot be retried once the job has started. `each` is `succeeded`, and replaces the job in its
+ * group by one job for each element of the predecessor's result.
  */
 export type On = 'succeeded' | 'ended' | 'failed' | 'each' | 'undo';
 
@@ -31,9 +31,8 @@ export interface UniqueOptions {
 }
 
 /**
- * Options that relate a job to other jobs. They are rejected with WRONG_STATE below feature level 5. `debounce`, `throttle` and
- * `idempotencyKey` each set the unique key, so a job can have only one of them. `idempotencyKey`, `groupId` and `after` must not
- * be `undefined`: omit the option instead.
+ * Options that relate a job to other jobs. `debounce`, `throttle` and `idempotencyKey` each set the unique key, so a job can have only one
+ * of them. `idempotencyKey`, `groupId` and `after` must not be `undefined`: omit the option instead.
  */
 export interface JobRules {
   /**

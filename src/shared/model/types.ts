@@ -44,8 +44,8 @@ export interface JobOptions extends JobRules {
    */
   readonly uniqueKey?: string;
   /**
-   * Party for whom the job runs, e.g. a tenant. Keys share the workers fairly, and `queues.limit` sets their limits and order. Up
-   * to 255 bytes. Rejected with WRONG_STATE below feature level 4. Default: no key.
+   * Party for whom the job runs, e.g. a tenant. Keys share the workers fairly, and `queues.limit` sets their limits and order. Up to 255
+   * bytes. Default: no key.
    */
   readonly key?: string;
   /** Number of attempts, and delays between them. The background jobs of a definition have a longer default: see `defineJob`. */
@@ -58,9 +58,9 @@ export interface JobOptions extends JobRules {
   /** The job expires if no attempt has started by this time. Default: never. */
   readonly startDeadline?: Date;
   /**
-   * Time for which the job and its result are kept after the job has ended, milliseconds. Up to 365 days; 0: deleted at once.
-   * `run` raises a given value to at least 10 s, but does not raise the default. Default: the cluster's setting, which is 1 day
-   * (60 s in clusters that were created by release 0.1.0). A failed job stays for at least the retention of failures, 7 days by default.
+   * Time for which the job and its result are kept after the job has ended, milliseconds. Up to 365 days; 0: deleted at once. `run` raises
+   * a given value to at least 10 s, but does not raise the default. Default: the cluster's setting, which is 1 day. A failed job stays for
+   * at least the retention of failures, 7 days by default.
    */
   readonly resultRetentionMs?: number;
   /** W3C trace context, passed to the worker. */
@@ -305,7 +305,7 @@ export interface QueueInfo {
   readonly flow: FlowInfo;
   /** Number of queued jobs that these limits hold back. */
   readonly held: number;
-  /** Number of running jobs, and of queued jobs that could start now. Undefined if the node runs release 0.3.0 or older. */
+  /** Number of running jobs, and of queued jobs that could start now. */
   readonly demand?: number | undefined;
   readonly sharedLimit?: SharedLimitInfo | undefined;
   /** Number of keys in use. */

@@ -1,7 +1,7 @@
 /** Work for the rules by which failed jobs are kept, evicted and retried in bulk. Each step ends with a recorded hash. */
 import { statfsSync } from 'node:fs';
 import { LeaseJobsRequest, WorkerServiceService } from '../../../proto/gen/gearmesh/v1/worker.js';
-import { FETCH_MS } from '../../../src/cluster/state/jobs/eviction-order.js';
+import { FETCH_MS } from '../../../src/cluster/state/jobs/first-ended.js';
 import type { JobOptions } from '../../../src/sdk/client/index.js';
 import { RawGearman } from '../../support/gearman.js';
 import { rawCall } from '../../support/raw.js';

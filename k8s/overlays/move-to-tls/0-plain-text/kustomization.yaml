@@ -1,4 +1,4 @@
-# Before the move: a cluster in plain text, as with release 0.1.0.
+# Before the move: a cluster in plain text.
 # Copy the list of components to your own overlay: docs/operating/move-to-tls.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

@@ -50,7 +50,7 @@ export enum Role {
   ADMIN = 5,
   /**
    * MONITOR - Reads queues, workers and the states of jobs, but no content and no error texts. With both patterns `*`, also reads the
-   * status, the settings and the metrics of the cluster. Needs feature level 10.
+   * status, the settings and the metrics of the cluster.
    */
   MONITOR = 6,
 }
@@ -2245,10 +2245,9 @@ export const ListAuditResponse: MessageFns<ListAuditResponse> = {
 };
 
 /**
- * Manages the callers of the cluster and their permissions. A caller identifies itself with the header
- * `authorization: Bearer TOKEN` or with a client certificate (see docs/operating/security.md). Except for WhoAmI, the methods need
- * the role admin, even on a node that checks no other call. They fail with UNAUTHENTICATED or PERMISSION_DENIED without it. Changes
- * need feature level 3 and fail with WRONG_STATE below it.
+ * Manages the callers of the cluster and their permissions. A caller identifies itself with the header `authorization: Bearer
+ * TOKEN` or with a client certificate (see docs/operating/security.md). Except for WhoAmI, the methods need the role admin,
+ * even on a node that checks no other call. They fail with UNAUTHENTICATED or PERMISSION_DENIED without it.
  */
 export type AccessServiceService = typeof AccessServiceService;
 export const AccessServiceService = {

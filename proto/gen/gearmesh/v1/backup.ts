@@ -143,9 +143,9 @@ export interface NoteBackupRequest {
   completeAt:
     | Timestamp
     | undefined;
-  /** True if the backup is a running copy of the log, whose time is also recorded separately. Requires feature level 6. */
+  /** True if the backup is a running copy of the log, whose time is also recorded separately. */
   continuous: boolean;
-  /** True if the recorded backup can no longer be restored. Deletes both recorded times. Requires feature level 6. */
+  /** True if the recorded backup can no longer be restored. Deletes both recorded times. */
   lost: boolean;
 }
 
@@ -1081,8 +1081,8 @@ export const BackupServiceService = {
     responseDeserialize: (value: Buffer): ReadBlobResponse => fromBuffer(ReadBlobResponse, value),
   },
   /**
-   * Records that a backup is stored: see `last_backup_at` of Cluster. Requires feature level 5. Errors: INVALID_FIELD,
-   * WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * Records that a backup is stored: see `last_backup_at` of Cluster. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER,
+   * OUTCOME_UNKNOWN.
    */
   noteBackup: {
     path: "/gearmesh.v1.BackupService/NoteBackup" as const,
@@ -1114,8 +1114,8 @@ export interface BackupServiceServer extends UntypedServiceImplementation {
    */
   readBlob: handleServerStreamingCall<ReadBlobRequest, ReadBlobResponse>;
   /**
-   * Records that a backup is stored: see `last_backup_at` of Cluster. Requires feature level 5. Errors: INVALID_FIELD,
-   * WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * Records that a backup is stored: see `last_backup_at` of Cluster. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER,
+   * OUTCOME_UNKNOWN.
    */
   noteBackup: handleUnaryCall<NoteBackupRequest, NoteBackupResponse>;
 }
@@ -1154,8 +1154,8 @@ export interface BackupServiceClient extends Client {
     options?: Partial<CallOptions>,
   ): ClientReadableStream<ReadBlobResponse>;
   /**
-   * Records that a backup is stored: see `last_backup_at` of Cluster. Requires feature level 5. Errors: INVALID_FIELD,
-   * WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * Records that a backup is stored: see `last_backup_at` of Cluster. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER,
+   * OUTCOME_UNKNOWN.
    */
   noteBackup(
     request: NoteBackupRequest,

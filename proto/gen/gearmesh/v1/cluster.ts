@@ -51,7 +51,7 @@ export enum NodeRole {
 
 /** Condition of a node, from the view of the answering node. */
 export enum NodeCondition {
-  /** UNSPECIFIED - Sent by nodes of release 0.1.0, which do not report the condition. */
+  /** UNSPECIFIED - Never sent. */
   UNSPECIFIED = 0,
   /** SERVING - The node participates in the cluster and serves clients. */
   SERVING = 1,
@@ -168,22 +168,22 @@ export interface Node {
   supportedFeatureLevel: number;
   /** Why the node is much slower than a healthy majority, or was so a short time ago. A text for people. Empty if the node is well. */
   sickness: string;
-  /** Age of the oldest pending disk operation, also if the node is not sick. Absent in releases up to 0.3.0. */
+  /** Age of the oldest pending disk operation, also if the node is not sick. */
   diskPending:
     | Duration
     | undefined;
-  /** True if the disk of the node is nearly full, so that it accepts no new jobs itself. Never set by releases up to 0.6.0. */
+  /** True if the disk of the node is nearly full, so that it accepts no new jobs itself. */
   diskLow: boolean;
   /** Sum of `WorkFrame.stuck_slots` over the workers that are connected to this node. Absent if it is 0 or unknown. */
   stuckSlots?:
     | number
     | undefined;
   /**
-   * Why the node has more work than CPU time. A text for people. Empty if the node is not overloaded, and in releases up to 0.7.0.
-   * An overload does not change `condition`.
+   * Why the node has more work than CPU time. A text for people. Empty if the node is not overloaded. An overload does not
+   * change `condition`.
    */
   overload: string;
-  /** Absent if it is unknown, and in releases up to 0.7.0. */
+  /** Absent if it is unknown. */
   erasure: NodeErasure | undefined;
 }
 
@@ -345,10 +345,7 @@ export interface Settings {
   cancelGrace:
     | Duration
     | undefined;
-  /**
-   * Time for which ended jobs are kept, except failed ones. 0 to 365 days. Default 1 day, or 60 s in clusters that were
-   * created by release 0.1.0.
-   */
+  /** Time for which ended jobs are kept, except failed ones. 0 to 365 days. Default 1 day. */
   retention:
     | Duration
     | undefined;
@@ -463,57 +460,53 @@ export interface Settings {
     | number
     | undefined;
   /**
-   * Maximum number of unsuccessful attempts that are stored for each job. A running or successful attempt does not count. 0
-   * to 100. Default 10. Requires feature level 2.
+   * Maximum number of unsuccessful attempts that are stored for each job. A running or successful attempt does not count. 0 to
+   * 100. Default 10.
    */
   attemptsKept?:
     | number
     | undefined;
   /**
-   * Maximum total size in bytes of the payloads and results of ended jobs. Ended jobs with the same function and state
-   * form a group. Above the limit, the cluster picks one of the groups with the most bytes and deletes its oldest job. Jobs
-   * that ended within the last minute are kept. 0: no limit. Up to 1 TiB. Default 512 MiB, or 0 in clusters that were
-   * created by release 0.1.0. Unacknowledged failed jobs are neither counted nor deleted, but a function rejects submissions
-   * while its own have this size, without their blobs.
+   * Maximum total size in bytes of the payloads and results of ended jobs. Ended jobs with the same function and state form a
+   * group. Above the limit, the cluster picks one of the groups with the most bytes and deletes its oldest job. Jobs that ended
+   * within the last minute are kept. 0: no limit. Up to 1 TiB. Default 512 MiB. Unacknowledged failed jobs are neither counted
+   * nor deleted, but a function rejects submissions while its own have this size, without their blobs.
    */
   retainedBytesMax?:
     | number
     | undefined;
-  /** Maximum number of keys in use, in all functions. 1 to 10,000,000. Default 200,000. Requires feature level 4. */
+  /** Maximum number of keys in use, in all functions. 1 to 10,000,000. Default 200,000. */
   keysMax?:
     | number
     | undefined;
-  /** Maximum number of groups, including ended ones. 1 to 10,000,000. Default 100,000. Requires feature level 5. */
+  /** Maximum number of groups, including ended ones. 1 to 10,000,000. Default 100,000. */
   groupsMax?:
     | number
     | undefined;
-  /** Maximum number of members of all groups with `keep`. 1 to 1,000,000,000. Default 200,000. Requires feature level 5. */
+  /** Maximum number of members of all groups with `keep`. 1 to 1,000,000,000. Default 200,000. */
   keptJobsMax?:
     | number
     | undefined;
   /**
-   * Maximum number of cohorts of unfinished jobs. Jobs share a cohort if they have the same function, key, group and conditions.
-   * A cohort counts once for each condition. 1 to 10,000,000. Default 100,000. Requires feature level 5.
+   * Maximum number of cohorts of unfinished jobs. Jobs share a cohort if they have the same function, key, group and
+   * conditions. A cohort counts once for each condition. 1 to 10,000,000. Default 100,000.
    */
   cohortsMax?:
     | number
     | undefined;
-  /** Maximum number of open windows of unique keys. 1 to 100,000,000. Default 1,000,000. Requires feature level 5. */
+  /** Maximum number of open windows of unique keys. 1 to 100,000,000. Default 1,000,000. */
   windowsMax?:
     | number
     | undefined;
-  /** Number of durable steps of a job, and of its messages. 1 to 4,000. Default 1,000. Requires feature level 7. */
+  /** Number of durable steps of a job, and of its messages. 1 to 4,000. Default 1,000. */
   journalStepsMax?:
     | number
     | undefined;
-  /** Size in bytes of a job's journal from which no step begins. 1 KiB to 1 GiB. Default 32 MiB. Requires feature level 7. */
+  /** Size in bytes of a job's journal from which no step begins. 1 KiB to 1 GiB. Default 32 MiB. */
   journalBytesMax?:
     | number
     | undefined;
-  /**
-   * Time within which the bytes of a deleted job are removed from all nodes. Up to 365 days. Default 0: none. Requires feature
-   * level 10.
-   */
+  /** Time within which the bytes of a deleted job are removed from all nodes. Up to 365 days. Default 0: none. */
   erasureDeadline: Duration | undefined;
 }
 
@@ -3091,9 +3084,9 @@ export const ClusterServiceService = {
     responseDeserialize: (value: Buffer): TransferLeadershipResponse => fromBuffer(TransferLeadershipResponse, value),
   },
   /**
-   * Restores a node whose disk was lost or is damaged: removes the node from the cluster, adds it again as a learner, and
-   * makes it a voter after it has caught up. From feature level 5 on, also stores a new address of the node. Streams the
-   * progress, and ends after the last step. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * Restores a node whose disk was lost or is damaged: removes the node from the cluster, adds it again as a learner, and makes
+   * it a voter after it has caught up. Also stores a new address of the node. Streams the progress, and ends after the last
+   * step. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   replaceNode: {
     path: "/gearmesh.v1.ClusterService/ReplaceNode" as const,
@@ -3106,7 +3099,7 @@ export const ClusterServiceService = {
   },
   /**
    * Adds nodes that ask to join, as learners. Learners that have caught up become voters so that the number of voters is odd.
-   * Streams the progress. Requires feature level 5. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * Streams the progress. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   addNodes: {
     path: "/gearmesh.v1.ClusterService/AddNodes" as const,
@@ -3118,8 +3111,8 @@ export const ClusterServiceService = {
     responseDeserialize: (value: Buffer): ChangeNodesProgress => fromBuffer(ChangeNodesProgress, value),
   },
   /**
-   * Removes nodes after they have handed over their work. Streams the progress. Requires feature level 5. Errors:
-   * INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * Removes nodes after they have handed over their work. Streams the progress. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE,
+   * NO_LEADER, OUTCOME_UNKNOWN.
    */
   removeNodes: {
     path: "/gearmesh.v1.ClusterService/RemoveNodes" as const,
@@ -3131,8 +3124,8 @@ export const ClusterServiceService = {
     responseDeserialize: (value: Buffer): ChangeNodesProgress => fromBuffer(ChangeNodesProgress, value),
   },
   /**
-   * Makes a learner a voter, even if the number of voters becomes even. Streams the progress. Requires feature level 5.
-   * Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * Makes a learner a voter, even if the number of voters becomes even. Streams the progress. Errors: INVALID_FIELD, NOT_FOUND,
+   * WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   promoteNode: {
     path: "/gearmesh.v1.ClusterService/PromoteNode" as const,
@@ -3199,8 +3192,8 @@ export const ClusterServiceService = {
     responseDeserialize: (value: Buffer): ChangeSettingsResponse => fromBuffer(ChangeSettingsResponse, value),
   },
   /**
-   * Makes each node remove the bytes of the jobs that were deleted before this call from its files. Returns at once: a node is done
-   * when the index in `Node.erasure` has reached that of the response. Requires feature level 10. Errors: WRONG_STATE, NO_LEADER.
+   * Makes each node remove the bytes of the jobs that were deleted before this call from its files. Returns at once: a node is
+   * done when the index in `Node.erasure` has reached that of the response. Errors: WRONG_STATE, NO_LEADER.
    */
   requestErasure: {
     path: "/gearmesh.v1.ClusterService/RequestErasure" as const,
@@ -3224,24 +3217,24 @@ export interface ClusterServiceServer extends UntypedServiceImplementation {
   /** Transfers leadership to another node. Errors: INVALID_FIELD, NOT_FOUND, NO_LEADER, OUTCOME_UNKNOWN. */
   transferLeadership: handleUnaryCall<TransferLeadershipRequest, TransferLeadershipResponse>;
   /**
-   * Restores a node whose disk was lost or is damaged: removes the node from the cluster, adds it again as a learner, and
-   * makes it a voter after it has caught up. From feature level 5 on, also stores a new address of the node. Streams the
-   * progress, and ends after the last step. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * Restores a node whose disk was lost or is damaged: removes the node from the cluster, adds it again as a learner, and makes
+   * it a voter after it has caught up. Also stores a new address of the node. Streams the progress, and ends after the last
+   * step. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   replaceNode: handleServerStreamingCall<ReplaceNodeRequest, ReplaceNodeProgress>;
   /**
    * Adds nodes that ask to join, as learners. Learners that have caught up become voters so that the number of voters is odd.
-   * Streams the progress. Requires feature level 5. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * Streams the progress. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   addNodes: handleServerStreamingCall<ChangeNodesRequest, ChangeNodesProgress>;
   /**
-   * Removes nodes after they have handed over their work. Streams the progress. Requires feature level 5. Errors:
-   * INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * Removes nodes after they have handed over their work. Streams the progress. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE,
+   * NO_LEADER, OUTCOME_UNKNOWN.
    */
   removeNodes: handleServerStreamingCall<ChangeNodesRequest, ChangeNodesProgress>;
   /**
-   * Makes a learner a voter, even if the number of voters becomes even. Streams the progress. Requires feature level 5.
-   * Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * Makes a learner a voter, even if the number of voters becomes even. Streams the progress. Errors: INVALID_FIELD, NOT_FOUND,
+   * WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   promoteNode: handleServerStreamingCall<PromoteNodeRequest, ChangeNodesProgress>;
   /**
@@ -3264,8 +3257,8 @@ export interface ClusterServiceServer extends UntypedServiceImplementation {
    */
   changeSettings: handleUnaryCall<ChangeSettingsRequest, ChangeSettingsResponse>;
   /**
-   * Makes each node remove the bytes of the jobs that were deleted before this call from its files. Returns at once: a node is done
-   * when the index in `Node.erasure` has reached that of the response. Requires feature level 10. Errors: WRONG_STATE, NO_LEADER.
+   * Makes each node remove the bytes of the jobs that were deleted before this call from its files. Returns at once: a node is
+   * done when the index in `Node.erasure` has reached that of the response. Errors: WRONG_STATE, NO_LEADER.
    */
   requestErasure: handleUnaryCall<RequestErasureRequest, RequestErasureResponse>;
 }
@@ -3307,9 +3300,9 @@ export interface ClusterServiceClient extends Client {
     callback: (error: ServiceError | null, response: TransferLeadershipResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Restores a node whose disk was lost or is damaged: removes the node from the cluster, adds it again as a learner, and
-   * makes it a voter after it has caught up. From feature level 5 on, also stores a new address of the node. Streams the
-   * progress, and ends after the last step. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * Restores a node whose disk was lost or is damaged: removes the node from the cluster, adds it again as a learner, and makes
+   * it a voter after it has caught up. Also stores a new address of the node. Streams the progress, and ends after the last
+   * step. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   replaceNode(request: ReplaceNodeRequest, options?: Partial<CallOptions>): ClientReadableStream<ReplaceNodeProgress>;
   replaceNode(
@@ -3319,7 +3312,7 @@ export interface ClusterServiceClient extends Client {
   ): ClientReadableStream<ReplaceNodeProgress>;
   /**
    * Adds nodes that ask to join, as learners. Learners that have caught up become voters so that the number of voters is odd.
-   * Streams the progress. Requires feature level 5. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * Streams the progress. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   addNodes(request: ChangeNodesRequest, options?: Partial<CallOptions>): ClientReadableStream<ChangeNodesProgress>;
   addNodes(
@@ -3328,8 +3321,8 @@ export interface ClusterServiceClient extends Client {
     options?: Partial<CallOptions>,
   ): ClientReadableStream<ChangeNodesProgress>;
   /**
-   * Removes nodes after they have handed over their work. Streams the progress. Requires feature level 5. Errors:
-   * INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * Removes nodes after they have handed over their work. Streams the progress. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE,
+   * NO_LEADER, OUTCOME_UNKNOWN.
    */
   removeNodes(request: ChangeNodesRequest, options?: Partial<CallOptions>): ClientReadableStream<ChangeNodesProgress>;
   removeNodes(
@@ -3338,8 +3331,8 @@ export interface ClusterServiceClient extends Client {
     options?: Partial<CallOptions>,
   ): ClientReadableStream<ChangeNodesProgress>;
   /**
-   * Makes a learner a voter, even if the number of voters becomes even. Streams the progress. Requires feature level 5.
-   * Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * Makes a learner a voter, even if the number of voters becomes even. Streams the progress. Errors: INVALID_FIELD, NOT_FOUND,
+   * WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   promoteNode(request: PromoteNodeRequest, options?: Partial<CallOptions>): ClientReadableStream<ChangeNodesProgress>;
   promoteNode(
@@ -3423,8 +3416,8 @@ export interface ClusterServiceClient extends Client {
     callback: (error: ServiceError | null, response: ChangeSettingsResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Makes each node remove the bytes of the jobs that were deleted before this call from its files. Returns at once: a node is done
-   * when the index in `Node.erasure` has reached that of the response. Requires feature level 10. Errors: WRONG_STATE, NO_LEADER.
+   * Makes each node remove the bytes of the jobs that were deleted before this call from its files. Returns at once: a node is
+   * done when the index in `Node.erasure` has reached that of the response. Errors: WRONG_STATE, NO_LEADER.
    */
   requestErasure(
     request: RequestErasureRequest,

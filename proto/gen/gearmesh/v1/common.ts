@@ -95,8 +95,7 @@ export enum Attempts {
   UNSPECIFIED = 0,
   /**
    * AT_MOST_ONCE - One attempt, and the job never starts twice: if its lease ends after a worker may have received it, the job fails, where
-   * other jobs return to their queues. Only a snooze and RetryJob start it again. Rejected with WRONG_STATE below feature level 6,
-   * and with INVALID_FIELD by nodes of releases up to 0.3.0, which would ignore a new field.
+   * other jobs return to their queues. Only a snooze and RetryJob start it again.
    */
   AT_MOST_ONCE = 1000001,
 }
@@ -146,13 +145,13 @@ export enum On {
    */
   FAILED = 3,
   /**
-   * EACH - As ON_SUCCEEDED, for a job whose result is a JSON array of up to 10,000 elements. The waiting job needs a group, and is only a
-   * template: in its place, the group gets one copy for each element, with the element as its payload and the metadata `index`.
-   * A string becomes text, unless the template has the content type `application/json`. If the copies cannot be created, the
-   * template fails with the code FAN_OUT. Without any id, the list is empty. Needs feature level 6.
+   * EACH - As ON_SUCCEEDED, for a job whose result is a JSON array of up to 10,000 elements. The waiting job needs a group, and is
+   * only a template: in its place, the group gets one copy for each element, with the element as its payload and the metadata
+   * `index`. A string becomes text, unless the template has the content type `application/json`. If the copies cannot be
+   * created, the template fails with the code FAN_OUT. Without any id, the list is empty.
    */
   EACH = 4,
-  /** UNDO - As ON_FAILED. Once the waiting job has started, the predecessor can no longer be retried. Needs feature level 6. */
+  /** UNDO - As ON_FAILED. Once the waiting job has started, the predecessor can no longer be retried. */
   UNDO = 5,
 }
 
@@ -182,7 +181,7 @@ export enum EntryKind {
   CALL = 4,
   /** SIGNAL - A signal. It can have the name of a step. */
   SIGNAL = 5,
-  /** RECEIVE - Wait for the next message, with a timeout. This and the following kinds require feature level 7. */
+  /** RECEIVE - Wait for the next message, with a timeout. */
   RECEIVE = 6,
   /** MESSAGE - A message that no step has taken. Assignments omit it. */
   MESSAGE = 7,
@@ -232,8 +231,8 @@ export interface RetryPolicy {
     | Duration
     | undefined;
   /**
-   * Factor by which each backoff is longer than the previous one, in steps of 0.001. 1 to 1,000. Default 2.
-   * Each backoff is rounded down to whole milliseconds. Below feature level 5, it stops growing at the 64th attempt.
+   * Factor by which each backoff is longer than the previous one, in steps of 0.001. 1 to 1,000. Default 2. Each backoff is
+   * rounded down to whole milliseconds.
    */
   multiplier: number;
   /**
@@ -245,24 +244,20 @@ export interface RetryPolicy {
     | undefined;
   /**
    * In a submission: marks the fields above that are only fallbacks, e.g. the defaults of an SDK. The default of the function
-   * replaces a marked value; the setting of the cluster does not. The sum of 1 for `max_attempts`, 2 for `initial_backoff`, 4 for
-   * `max_backoff`, 8 for `multiplier` and 16 for `jitter`. Below feature level 5, functions have no defaults, and the job keeps
-   * the marked values. Absent in responses.
+   * replaces a marked value; the setting of the cluster does not. The sum of 1 for `max_attempts`, 2 for `initial_backoff`, 4
+   * for `max_backoff`, 8 for `multiplier` and 16 for `jitter`. Absent in responses.
    */
   fallbacks?:
     | number
     | undefined;
   /**
-   * In a submission: true if the job may start twice, although its worker offers the function with `at_most_once`. Has an effect only
-   * at feature level 10. Absent in responses.
+   * In a submission: true if the job may start twice, although its worker offers the function with `at_most_once`. Has an
+   * effect only while the cluster uses the feature level of release 0.8.0. Absent in responses.
    */
   repeatable?: boolean | undefined;
 }
 
-/**
- * Error of an attempt or of a job. A field above its limit is cut in the middle, and the cut is marked. Nodes of releases
- * 0.1.0 and 0.2.0 reject such a field.
- */
+/** Error of an attempt or of a job. A field above its limit is cut in the middle, and the cut is marked. */
 export interface JobError {
   /**
    * Error code for programs, 1 to 255 bytes. Chosen by the worker, or one of the codes of the cluster: TIMEOUT, LEASE_LOST,
@@ -274,8 +269,8 @@ export interface JobError {
   /** Further data from the worker, in any format. Up to the cluster's limit for payloads in messages (default 512 KiB). */
   details: Uint8Array;
   /**
-   * Stack trace with the chain of causes, in plain text. Up to 16 KiB. Without it, a `message` above its limit is also
-   * stored here. Not stored below feature level 5, or if the cluster setting `attempts_kept` is 0.
+   * Stack trace with the chain of causes, in plain text. Up to 16 KiB. Without it, a `message` above its limit is also stored
+   * here. Not stored if the cluster setting `attempts_kept` is 0.
    */
   stack: string;
 }
@@ -476,7 +471,7 @@ export interface Job {
     | undefined;
   /** Key, as submitted. */
   key: string;
-  /** Id of the schedule that created the job. Empty for other jobs, and for jobs created below feature level 4. */
+  /** Id of the schedule that created the job. Empty for other jobs. */
   scheduleId: string;
   /** Time in the schedule for which the job was created, without jitter or delay. Set together with `schedule_id`. */
   nominalAt:
@@ -494,13 +489,13 @@ export interface Job {
     | PlaceInLine
     | undefined;
   /**
-   * Code and message of `error`, with `*` in place of numbers, ids and addresses. Errors with the same cause usually have
-   * the same signature. Empty without an error, and from nodes of releases 0.1.0 and 0.2.0.
+   * Code and message of `error`, with `*` in place of numbers, ids and addresses. Errors with the same cause usually have the
+   * same signature. Empty without an error.
    */
   errorSignature: string;
   /**
    * Attempts from before the latest RetryJob, oldest first. They share the limit `attempts_kept` with `attempts`. The numbers
-   * begin at 1 after each RetryJob. Empty below feature level 5.
+   * begin at 1 after each RetryJob.
    */
   earlierAttempts: Attempt[];
   /** Log of the current or latest attempt, including its snoozed and released parts. Only in JOB_VIEW_FULL. */
@@ -541,7 +536,7 @@ export interface Job_MetadataEntry {
 export interface Journal {
   /** Oldest first. */
   entries: JournalEntry[];
-  /** Only in an Assignment, from feature level 7 on. */
+  /** Only in an Assignment. */
   replay?: ReplayState | undefined;
 }
 

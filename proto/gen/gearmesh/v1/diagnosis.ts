@@ -49,10 +49,7 @@ export interface DiagnoseRequest {
 
 /** Response message for Diagnose. */
 export interface DiagnoseResponse {
-  /**
-   * Reports of the nodes, that of the answering node first. Nodes of releases 0.1.0 and 0.2.0, and nodes that do not answer in
-   * time, have none.
-   */
+  /** Reports of the nodes, that of the answering node first. Nodes that do not answer in time have none. */
   reports: NodeReport[];
 }
 

@@ -158,7 +158,7 @@ export const WatchFitnessResponse: MessageFns<WatchFitnessResponse> = {
   },
 };
 
-/** Describes the node at the other end of a connection. Needs no credential. Releases up to 0.3.0 lack this service. */
+/** Describes the node at the other end of a connection. Needs no credential. */
 export type FitnessServiceService = typeof FitnessServiceService;
 export const FitnessServiceService = {
   /**

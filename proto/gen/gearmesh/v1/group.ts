@@ -61,10 +61,7 @@ export interface GroupCounts {
   skipped: number;
   /** Cancelled with the code NOT_NEEDED. */
   notNeeded: number;
-  /**
-   * Submissions that joined a job by its unique key, and so added no member. From feature level 6 on, that job is a member or has
-   * succeeded.
-   */
+  /** Submissions that joined a job by its unique key, and so added no member. That job is a member or has succeeded. */
   coalesced: number;
 }
 
@@ -156,7 +153,7 @@ export interface CreateGroupRequest {
   keep: boolean;
   /**
    * If true, the first failure of a member cancels the running members and skips the waiting ones, except those with a
-   * condition ON_ENDED, ON_FAILED or ON_UNDO, and from feature level 6 on the members after those.
+   * condition ON_ENDED, ON_FAILED or ON_UNDO, and the members after those.
    */
   failFast: boolean;
   /** Time without a live member after which an open group is closed as abandoned, and so fails. 1 s to 365 days. Default 1 h. */
@@ -171,10 +168,10 @@ export interface CreateGroupRequest {
     | Duration
     | undefined;
   /**
-   * Opaque text that stands for the intended members, for example a digest of a workflow. It is compared like the other options, so
-   * a caller with other members gets ID_REUSED before it submits any. Up to 255 bytes without control characters.
-   * From feature level 6 on, it makes the group a workflow: its nested groups meet conditions as single jobs do, and a member is
-   * skipped only after all its predecessors have ended.
+   * Opaque text that stands for the intended members, for example a digest of a workflow. It is compared like the other
+   * options, so a caller with other members gets ID_REUSED before it submits any. Up to 255 bytes without control characters.
+   * It makes the group a workflow: its nested groups meet conditions as single jobs do, and a member is skipped only after all
+   * its predecessors have ended.
    */
   fingerprint?: string | undefined;
 }
@@ -1609,9 +1606,8 @@ export const ListGroupsResponse: MessageFns<ListGroupsResponse> = {
 };
 
 /**
- * Creates, reads and ends groups. Jobs join a group with `JobSpec.group_id`, and wait for one with `JobSpec.after`. A caller needs
- * its permission for the functions of all members, otherwise the group is NOT_FOUND. Below feature level 5, all calls fail with
- * WRONG_STATE.
+ * Creates, reads and ends groups. Jobs join a group with `JobSpec.group_id`, and wait for one with `JobSpec.after`. A caller
+ * needs its permission for the functions of all members, otherwise the group is NOT_FOUND.
  */
 export type GroupServiceService = typeof GroupServiceService;
 export const GroupServiceService = {

@@ -128,11 +128,11 @@ export enum JobAction {
   /** ACKNOWLEDGE - As AcknowledgeJob. Selects failed jobs that are `unacknowledged`. */
   ACKNOWLEDGE = 4,
   /**
-   * MOVE - Gives scheduled and queued jobs to `to_function`, the oldest first. They keep their ids, options and attempts. The filter must
-   * name a function. A job is skipped if it is reserved, has steps, signals, a group, conditions, successors, a schedule or a
-   * window, if its unique key is in use at `to_function`, or if the shared limit there never admits its cost. An ordered function
-   * must be paused, and `to_function` ordered. Its keys move from their first job on, until a job stays or a newer one at
-   * `to_function` has overtaken it. Also needs the permission of SubmitJob for `to_function`. Requires feature level 10.
+   * MOVE - Gives scheduled and queued jobs to `to_function`, the oldest first. They keep their ids, options and attempts. The filter
+   * must name a function. A job is skipped if it is reserved, has steps, signals, a group, conditions, successors, a schedule
+   * or a window, if its unique key is in use at `to_function`, or if the shared limit there never admits its cost. An ordered
+   * function must be paused, and `to_function` ordered. Its keys move from their first job on, until a job stays or a newer one
+   * at `to_function` has overtaken it. Also needs the permission of SubmitJob for `to_function`.
    */
   MOVE = 5,
 }
@@ -140,13 +140,12 @@ export enum JobAction {
 /** Job to submit. */
 export interface JobSpec {
   /**
-   * Id of the job: a ULID, 26 characters, chosen by the caller. The timestamp in the id must be the current time. The id
-   * makes repeated submissions safe: a submission with the id and the content of an earlier job returns that job. With
-   * different content, it is rejected with ID_REUSED. From feature level 5 on, the content is every field except `traceparent`.
-   * Below it, the content includes `traceparent`, but not the times, `retry` and `result_retention`. The cluster remembers the id for the dedupe window (default 5 min),
-   * counted from the time in the id. After that, an id that the cluster no longer knows is rejected with ID_TOO_OLD. An id
-   * whose time is more than 60 s ahead of the cluster is rejected with ID_IN_FUTURE. Empty: the node chooses an id, and a
-   * repeated submission creates another job.
+   * Id of the job: a ULID, 26 characters, chosen by the caller. The timestamp in the id must be the current time. The id makes
+   * repeated submissions safe: a submission with the id and the content of an earlier job returns that job. With different
+   * content, it is rejected with ID_REUSED. The content is every field except `traceparent`. The cluster remembers the id for
+   * the dedupe window (default 5 min), counted from the time in the id. After that, an id that the cluster no longer knows is rejected with
+   * ID_TOO_OLD. An id whose time is more than 60 s ahead of the cluster is rejected with ID_IN_FUTURE. Empty: the node chooses
+   * an id, and a repeated submission creates another job.
    */
   id: string;
   /** Name of the function to call. Required, 1 to 255 bytes. */
@@ -214,17 +213,15 @@ export interface JobSpec {
     | undefined;
   /**
    * Party for whom the job runs, for example a tenant. Keys share the workers fairly, and SetQueueFlow sets their limits and
-   * order. Up to 255 bytes without control characters. Absent or empty: no key. Below feature level 4, a job with a key is
-   * rejected with WRONG_STATE. Nodes of releases without that level ignore this field.
+   * order. Up to 255 bytes without control characters. Absent or empty: no key.
    */
   key?:
     | string
     | undefined;
   /**
-   * Conditions, up to 100. The job is SCHEDULED until all are met. An unknown predecessor is rejected with NOT_FOUND. A member of
-   * a group can wait only for what is older than it: compare the two paths from the outermost group down, at their first
-   * difference. Other conditions could form a cycle, and are rejected with INVALID_FIELD. This field and the next two require
-   * feature level 5. Nodes of releases 0.1.0 and 0.2.0 ignore them: first check that ListGroups succeeds.
+   * Conditions, up to 100. The job is SCHEDULED until all are met. An unknown predecessor is rejected with NOT_FOUND. A member
+   * of a group can wait only for what is older than it: compare the two paths from the outermost group down, at their first
+   * difference. Other conditions could form a cycle, and are rejected with INVALID_FIELD.
    */
   after: After[];
   /**
@@ -246,9 +243,9 @@ export interface Unique {
   /** Jobs that the submission can join. Default UNIQUE_SCOPE_LIVE. */
   scope: UniqueScope;
   /**
-   * If true, the submission replaces the payload, content type, metadata, trace context and start time of a waiting job. From feature
-   * level 6 on, it also replaces the retry policy, the run timeout and the start deadline. The id and the other options stay.
-   * A waiting job that has had an attempt ends with the code SUPERSEDED, and a new job is created.
+   * If true, the submission replaces the payload, content type, metadata, trace context and start time of a waiting job. It
+   * also replaces the retry policy, the run timeout and the start deadline. The id and the other options stay. A waiting job
+   * that has had an attempt ends with the code SUPERSEDED, and a new job is created.
    */
   replace: boolean;
   /**
@@ -367,14 +364,13 @@ export interface SubmitFrame {
   /**
    * If true, and this frame or one of its jobs fails with UNAVAILABLE or OUTCOME_UNKNOWN, the stream submits no further jobs.
    * All other unanswered frames with jobs, and all later ones, then fail with OUTCOME_UNKNOWN. Send them again on a new stream:
-   * no job has overtaken another. Followed jobs are not affected. Nodes of releases 0.1.0 and 0.2.0 ignore this field.
+   * no job has overtaken another. Followed jobs are not affected.
    */
   keepOrder: boolean;
   /**
    * Empty, or one number below 2^53 for each job. A job with a number other than 0 is checked, submitted and followed as by
-   * RunJob. If it is accepted, its events follow the result of the frame, in `SubmitFrameResult.events`. A number that is in use
-   * passes to the new job. Nodes of releases 0.1.0 and 0.2.0 ignore this field, so first wait for a result with
-   * `payload_bytes_max`, for example that of a frame without jobs.
+   * RunJob. If it is accepted, its events follow the result of the frame, in `SubmitFrameResult.events`. A number that is in
+   * use passes to the new job.
    */
   follow: number[];
   /** Numbers of followed jobs whose events are no longer needed. The jobs continue. Unknown numbers are ignored. */
@@ -395,10 +391,7 @@ export interface SubmitFrameResult {
   error:
     | Status
     | undefined;
-  /**
-   * The cluster's limit for payloads in messages, bytes. Only for a frame with `keep_order`. 0 from nodes of releases 0.1.0
-   * and 0.2.0.
-   */
+  /** The cluster's limit for payloads in messages, bytes. Only for a frame with `keep_order`. */
   payloadBytesMax: number;
   /** Events of followed jobs. A message with events has no other fields, and is not the result of a frame. */
   events: FollowedEvent[];
@@ -493,8 +486,8 @@ export interface JobEvent {
     | Blob
     | undefined;
   /**
-   * Token of the lease to which the event belongs; a later start has a higher one. In STARTED, PROGRESS, DATA, DATA_GAP and ENDED,
-   * and in ACCEPTED if the job is running. Absent before the first lease, and from nodes of release 0.5.0 and earlier.
+   * Token of the lease to which the event belongs; a later start has a higher one. In STARTED, PROGRESS, DATA, DATA_GAP and
+   * ENDED, and in ACCEPTED if the job is running. Absent before the first lease.
    */
   lease?:
     | number
@@ -603,20 +596,17 @@ export interface ListJobsRequest {
   consistency: Consistency;
   /** Minimum revision of the response. Empty: no minimum. */
   minRevision: string;
-  /** Order of the jobs. Default JOB_ORDER_OLDEST_FIRST. Nodes of release 0.1.0 ignore this field and use the default. */
+  /** Order of the jobs. Default JOB_ORDER_OLDEST_FIRST. */
   order: JobOrder;
-  /** Filter: id of the schedule that created the job. Absent or empty: any. Requires feature level 4. */
+  /** Filter: id of the schedule that created the job. Absent or empty: any. */
   scheduleId?:
     | string
     | undefined;
-  /** Filter: key. Absent or empty: any. Requires feature level 4. */
+  /** Filter: key. Absent or empty: any. */
   key?:
     | string
     | undefined;
-  /**
-   * Filter with further conditions. Cannot be combined with the other filters of this message. Nodes of releases 0.1.0 and
-   * 0.2.0 ignore this field: check `filtered` in the response.
-   */
+  /** Filter with further conditions. Cannot be combined with the other filters of this message. */
   filter: JobFilter | undefined;
 }
 
@@ -758,7 +748,7 @@ export interface FailureGroup {
   function: string;
   /**
    * `error_signature` of the jobs. A node tells apart 100 signatures for each function, and 2,000 in total. The further jobs of
-   * a function form the group `various other errors`. Nodes up to release 0.7.0 return an empty text for it.
+   * a function form the group `various other errors`.
    */
   errorSignature: string;
   /** Number of jobs. */
@@ -5365,12 +5355,12 @@ export const JobServiceService = {
     responseDeserialize: (value: Buffer): CancelJobResponse => fromBuffer(CancelJobResponse, value),
   },
   /**
-   * Queues a failed, cancelled or expired job again, with its full number of attempts and without its start deadline.
-   * From feature level 5 on, it keeps its checkpoint, and its attempts as `earlier_attempts`.
-   * The call fails with WRONG_STATE if the job is in another state, or if an unfinished job of the function has the same
-   * unique key. From feature level 5 on, neither a unique key nor a limit prevents the retry of a failed job that stops its
-   * key. The retry reopens the groups of the job, and jobs that were skipped because of it wait again. A job whose conditions
-   * are open waits for them, and one with an unmet condition gets WRONG_STATE. Errors: as for CancelJob, and LIMIT_REACHED.
+   * Queues a failed, cancelled or expired job again, with its full number of attempts and without its start deadline. It keeps
+   * its checkpoint, and its attempts as `earlier_attempts`. The call fails with WRONG_STATE if the job is in another state, or
+   * if an unfinished job of the function has the same unique key. Neither a unique key nor a limit prevents the retry of a
+   * failed job that stops its key. The retry reopens the groups of the job, and jobs that were skipped because of it wait
+   * again. A job whose conditions are open waits for them, and one with an unmet condition gets WRONG_STATE. Errors: as for
+   * CancelJob, and LIMIT_REACHED.
    */
   retryJob: {
     path: "/gearmesh.v1.JobService/RetryJob" as const,
@@ -5382,8 +5372,8 @@ export const JobServiceService = {
     responseDeserialize: (value: Buffer): RetryJobResponse => fromBuffer(RetryJobResponse, value),
   },
   /**
-   * Stores a signal in the journal of an unfinished job, and ends its waits for that signal. A job takes each name once. Requires
-   * feature level 6. Errors: ID_REUSED for another value, LIMIT_REACHED, and as for CancelJob.
+   * Stores a signal in the journal of an unfinished job, and ends its waits for that signal. A job takes each name once.
+   * Errors: ID_REUSED for another value, LIMIT_REACHED, and as for CancelJob.
    */
   signalJob: {
     path: "/gearmesh.v1.JobService/SignalJob" as const,
@@ -5394,10 +5384,7 @@ export const JobServiceService = {
     responseSerialize: (value: SignalJobResponse): Buffer => toBuffer(SignalJobResponse, value),
     responseDeserialize: (value: Buffer): SignalJobResponse => fromBuffer(SignalJobResponse, value),
   },
-  /**
-   * Sends a message to an unfinished job. One RECEIVE step takes it, in the order of arrival. Requires feature level 7. Errors: as
-   * for SignalJob.
-   */
+  /** Sends a message to an unfinished job. One RECEIVE step takes it, in the order of arrival. Errors: as for SignalJob. */
   sendMessage: {
     path: "/gearmesh.v1.JobService/SendMessage" as const,
     requestStream: false as const,
@@ -5408,9 +5395,9 @@ export const JobServiceService = {
     responseDeserialize: (value: Buffer): SignalJobResponse => fromBuffer(SignalJobResponse, value),
   },
   /**
-   * As SendMessage, to the unfinished job with a unique key. If there is none, the same change creates it. If that job ends without
-   * reading the message, its end creates the next job, which gets the message. This does not apply to a message that has created a
-   * job, or whose job is cancelled after its arrival. Requires feature level 8. Errors: as for SubmitJob and SendMessage.
+   * As SendMessage, to the unfinished job with a unique key. If there is none, the same change creates it. If that job ends
+   * without reading the message, its end creates the next job, which gets the message. This does not apply to a message that
+   * has created a job, or whose job is cancelled after its arrival. Errors: as for SubmitJob and SendMessage.
    */
   sendOrStart: {
     path: "/gearmesh.v1.JobService/SendOrStart" as const,
@@ -5432,9 +5419,9 @@ export const JobServiceService = {
     responseDeserialize: (value: Buffer): DeleteJobResponse => fromBuffer(DeleteJobResponse, value),
   },
   /**
-   * Changes the priority, the time or the payload of a job that is scheduled or queued. A queued job with a new priority goes to
-   * the end of that priority. A repeated submission still finds the job. A change of the payload needs the permission of
-   * SubmitJob. Requires feature level 5. Errors: as for CancelJob, and PAYLOAD_TOO_LARGE.
+   * Changes the priority, the time or the payload of a job that is scheduled or queued. A queued job with a new priority goes
+   * to the end of that priority. A repeated submission still finds the job. A change of the payload needs the permission of
+   * SubmitJob. Errors: as for CancelJob, and PAYLOAD_TOO_LARGE.
    */
   updateJob: {
     path: "/gearmesh.v1.JobService/UpdateJob" as const,
@@ -5446,9 +5433,9 @@ export const JobServiceService = {
     responseDeserialize: (value: Buffer): UpdateJobResponse => fromBuffer(UpdateJobResponse, value),
   },
   /**
-   * Marks a failed job as dealt with. Until then, or until it is retried or deleted, the job is `unacknowledged` and counts as a
-   * problem. The cluster itself acknowledges a foreground job when a client receives its failure. Has no effect on an
-   * acknowledged job. Requires feature level 5. Errors: as for CancelJob.
+   * Marks a failed job as dealt with. Until then, or until it is retried or deleted, the job is `unacknowledged` and counts as
+   * a problem. The cluster itself acknowledges a foreground job when a client receives its failure. Has no effect on an
+   * acknowledged job. Errors: as for CancelJob.
    */
   acknowledgeJob: {
     path: "/gearmesh.v1.JobService/AcknowledgeJob" as const,
@@ -5473,10 +5460,10 @@ export const JobServiceService = {
     responseDeserialize: (value: Buffer): ListFailuresResponse => fromBuffer(ListFailuresResponse, value),
   },
   /**
-   * Cancels, retries, deletes, acknowledges or moves the jobs that a filter selects. Each call changes up to 250 jobs. Repeat it with
-   * `next_page_token`, at any node, until that token is empty. A job is changed only if it still matches at that moment. A
-   * cancellation starts none of the jobs that it selects. The other actions need the permission of RetryJob. Requires
-   * feature level 5. Errors: INVALID_FIELD, WRONG_STATE, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
+   * Cancels, retries, deletes, acknowledges or moves the jobs that a filter selects. Each call changes up to 250 jobs. Repeat
+   * it with `next_page_token`, at any node, until that token is empty. A job is changed only if it still matches at that
+   * moment. A cancellation starts none of the jobs that it selects. The other actions need the permission of RetryJob. Errors:
+   * INVALID_FIELD, WRONG_STATE, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
    */
   changeJobs: {
     path: "/gearmesh.v1.JobService/ChangeJobs" as const,
@@ -5538,51 +5525,48 @@ export interface JobServiceServer extends UntypedServiceImplementation {
    */
   cancelJob: handleUnaryCall<CancelJobRequest, CancelJobResponse>;
   /**
-   * Queues a failed, cancelled or expired job again, with its full number of attempts and without its start deadline.
-   * From feature level 5 on, it keeps its checkpoint, and its attempts as `earlier_attempts`.
-   * The call fails with WRONG_STATE if the job is in another state, or if an unfinished job of the function has the same
-   * unique key. From feature level 5 on, neither a unique key nor a limit prevents the retry of a failed job that stops its
-   * key. The retry reopens the groups of the job, and jobs that were skipped because of it wait again. A job whose conditions
-   * are open waits for them, and one with an unmet condition gets WRONG_STATE. Errors: as for CancelJob, and LIMIT_REACHED.
+   * Queues a failed, cancelled or expired job again, with its full number of attempts and without its start deadline. It keeps
+   * its checkpoint, and its attempts as `earlier_attempts`. The call fails with WRONG_STATE if the job is in another state, or
+   * if an unfinished job of the function has the same unique key. Neither a unique key nor a limit prevents the retry of a
+   * failed job that stops its key. The retry reopens the groups of the job, and jobs that were skipped because of it wait
+   * again. A job whose conditions are open waits for them, and one with an unmet condition gets WRONG_STATE. Errors: as for
+   * CancelJob, and LIMIT_REACHED.
    */
   retryJob: handleUnaryCall<RetryJobRequest, RetryJobResponse>;
   /**
-   * Stores a signal in the journal of an unfinished job, and ends its waits for that signal. A job takes each name once. Requires
-   * feature level 6. Errors: ID_REUSED for another value, LIMIT_REACHED, and as for CancelJob.
+   * Stores a signal in the journal of an unfinished job, and ends its waits for that signal. A job takes each name once.
+   * Errors: ID_REUSED for another value, LIMIT_REACHED, and as for CancelJob.
    */
   signalJob: handleUnaryCall<SignalJobRequest, SignalJobResponse>;
-  /**
-   * Sends a message to an unfinished job. One RECEIVE step takes it, in the order of arrival. Requires feature level 7. Errors: as
-   * for SignalJob.
-   */
+  /** Sends a message to an unfinished job. One RECEIVE step takes it, in the order of arrival. Errors: as for SignalJob. */
   sendMessage: handleUnaryCall<SendMessageRequest, SignalJobResponse>;
   /**
-   * As SendMessage, to the unfinished job with a unique key. If there is none, the same change creates it. If that job ends without
-   * reading the message, its end creates the next job, which gets the message. This does not apply to a message that has created a
-   * job, or whose job is cancelled after its arrival. Requires feature level 8. Errors: as for SubmitJob and SendMessage.
+   * As SendMessage, to the unfinished job with a unique key. If there is none, the same change creates it. If that job ends
+   * without reading the message, its end creates the next job, which gets the message. This does not apply to a message that
+   * has created a job, or whose job is cancelled after its arrival. Errors: as for SubmitJob and SendMessage.
    */
   sendOrStart: handleUnaryCall<SendOrStartRequest, SendOrStartResponse>;
   /** Deletes a job that has ended, and its result. Errors: as for CancelJob. */
   deleteJob: handleUnaryCall<DeleteJobRequest, DeleteJobResponse>;
   /**
-   * Changes the priority, the time or the payload of a job that is scheduled or queued. A queued job with a new priority goes to
-   * the end of that priority. A repeated submission still finds the job. A change of the payload needs the permission of
-   * SubmitJob. Requires feature level 5. Errors: as for CancelJob, and PAYLOAD_TOO_LARGE.
+   * Changes the priority, the time or the payload of a job that is scheduled or queued. A queued job with a new priority goes
+   * to the end of that priority. A repeated submission still finds the job. A change of the payload needs the permission of
+   * SubmitJob. Errors: as for CancelJob, and PAYLOAD_TOO_LARGE.
    */
   updateJob: handleUnaryCall<UpdateJobRequest, UpdateJobResponse>;
   /**
-   * Marks a failed job as dealt with. Until then, or until it is retried or deleted, the job is `unacknowledged` and counts as a
-   * problem. The cluster itself acknowledges a foreground job when a client receives its failure. Has no effect on an
-   * acknowledged job. Requires feature level 5. Errors: as for CancelJob.
+   * Marks a failed job as dealt with. Until then, or until it is retried or deleted, the job is `unacknowledged` and counts as
+   * a problem. The cluster itself acknowledges a foreground job when a client receives its failure. Has no effect on an
+   * acknowledged job. Errors: as for CancelJob.
    */
   acknowledgeJob: handleUnaryCall<AcknowledgeJobRequest, AcknowledgeJobResponse>;
   /** Returns the failed jobs of a namespace in groups by function and error signature. Errors: INVALID_FIELD, NO_LEADER. */
   listFailures: handleUnaryCall<ListFailuresRequest, ListFailuresResponse>;
   /**
-   * Cancels, retries, deletes, acknowledges or moves the jobs that a filter selects. Each call changes up to 250 jobs. Repeat it with
-   * `next_page_token`, at any node, until that token is empty. A job is changed only if it still matches at that moment. A
-   * cancellation starts none of the jobs that it selects. The other actions need the permission of RetryJob. Requires
-   * feature level 5. Errors: INVALID_FIELD, WRONG_STATE, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
+   * Cancels, retries, deletes, acknowledges or moves the jobs that a filter selects. Each call changes up to 250 jobs. Repeat
+   * it with `next_page_token`, at any node, until that token is empty. A job is changed only if it still matches at that
+   * moment. A cancellation starts none of the jobs that it selects. The other actions need the permission of RetryJob. Errors:
+   * INVALID_FIELD, WRONG_STATE, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
    */
   changeJobs: handleUnaryCall<ChangeJobsRequest, ChangeJobsResponse>;
 }
@@ -5725,12 +5709,12 @@ export interface JobServiceClient extends Client {
     callback: (error: ServiceError | null, response: CancelJobResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Queues a failed, cancelled or expired job again, with its full number of attempts and without its start deadline.
-   * From feature level 5 on, it keeps its checkpoint, and its attempts as `earlier_attempts`.
-   * The call fails with WRONG_STATE if the job is in another state, or if an unfinished job of the function has the same
-   * unique key. From feature level 5 on, neither a unique key nor a limit prevents the retry of a failed job that stops its
-   * key. The retry reopens the groups of the job, and jobs that were skipped because of it wait again. A job whose conditions
-   * are open waits for them, and one with an unmet condition gets WRONG_STATE. Errors: as for CancelJob, and LIMIT_REACHED.
+   * Queues a failed, cancelled or expired job again, with its full number of attempts and without its start deadline. It keeps
+   * its checkpoint, and its attempts as `earlier_attempts`. The call fails with WRONG_STATE if the job is in another state, or
+   * if an unfinished job of the function has the same unique key. Neither a unique key nor a limit prevents the retry of a
+   * failed job that stops its key. The retry reopens the groups of the job, and jobs that were skipped because of it wait
+   * again. A job whose conditions are open waits for them, and one with an unmet condition gets WRONG_STATE. Errors: as for
+   * CancelJob, and LIMIT_REACHED.
    */
   retryJob(
     request: RetryJobRequest,
@@ -5748,8 +5732,8 @@ export interface JobServiceClient extends Client {
     callback: (error: ServiceError | null, response: RetryJobResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Stores a signal in the journal of an unfinished job, and ends its waits for that signal. A job takes each name once. Requires
-   * feature level 6. Errors: ID_REUSED for another value, LIMIT_REACHED, and as for CancelJob.
+   * Stores a signal in the journal of an unfinished job, and ends its waits for that signal. A job takes each name once.
+   * Errors: ID_REUSED for another value, LIMIT_REACHED, and as for CancelJob.
    */
   signalJob(
     request: SignalJobRequest,
@@ -5766,10 +5750,7 @@ export interface JobServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: SignalJobResponse) => void,
   ): ClientUnaryCall;
-  /**
-   * Sends a message to an unfinished job. One RECEIVE step takes it, in the order of arrival. Requires feature level 7. Errors: as
-   * for SignalJob.
-   */
+  /** Sends a message to an unfinished job. One RECEIVE step takes it, in the order of arrival. Errors: as for SignalJob. */
   sendMessage(
     request: SendMessageRequest,
     callback: (error: ServiceError | null, response: SignalJobResponse) => void,
@@ -5786,9 +5767,9 @@ export interface JobServiceClient extends Client {
     callback: (error: ServiceError | null, response: SignalJobResponse) => void,
   ): ClientUnaryCall;
   /**
-   * As SendMessage, to the unfinished job with a unique key. If there is none, the same change creates it. If that job ends without
-   * reading the message, its end creates the next job, which gets the message. This does not apply to a message that has created a
-   * job, or whose job is cancelled after its arrival. Requires feature level 8. Errors: as for SubmitJob and SendMessage.
+   * As SendMessage, to the unfinished job with a unique key. If there is none, the same change creates it. If that job ends
+   * without reading the message, its end creates the next job, which gets the message. This does not apply to a message that
+   * has created a job, or whose job is cancelled after its arrival. Errors: as for SubmitJob and SendMessage.
    */
   sendOrStart(
     request: SendOrStartRequest,
@@ -5822,9 +5803,9 @@ export interface JobServiceClient extends Client {
     callback: (error: ServiceError | null, response: DeleteJobResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Changes the priority, the time or the payload of a job that is scheduled or queued. A queued job with a new priority goes to
-   * the end of that priority. A repeated submission still finds the job. A change of the payload needs the permission of
-   * SubmitJob. Requires feature level 5. Errors: as for CancelJob, and PAYLOAD_TOO_LARGE.
+   * Changes the priority, the time or the payload of a job that is scheduled or queued. A queued job with a new priority goes
+   * to the end of that priority. A repeated submission still finds the job. A change of the payload needs the permission of
+   * SubmitJob. Errors: as for CancelJob, and PAYLOAD_TOO_LARGE.
    */
   updateJob(
     request: UpdateJobRequest,
@@ -5842,9 +5823,9 @@ export interface JobServiceClient extends Client {
     callback: (error: ServiceError | null, response: UpdateJobResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Marks a failed job as dealt with. Until then, or until it is retried or deleted, the job is `unacknowledged` and counts as a
-   * problem. The cluster itself acknowledges a foreground job when a client receives its failure. Has no effect on an
-   * acknowledged job. Requires feature level 5. Errors: as for CancelJob.
+   * Marks a failed job as dealt with. Until then, or until it is retried or deleted, the job is `unacknowledged` and counts as
+   * a problem. The cluster itself acknowledges a foreground job when a client receives its failure. Has no effect on an
+   * acknowledged job. Errors: as for CancelJob.
    */
   acknowledgeJob(
     request: AcknowledgeJobRequest,
@@ -5878,10 +5859,10 @@ export interface JobServiceClient extends Client {
     callback: (error: ServiceError | null, response: ListFailuresResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Cancels, retries, deletes, acknowledges or moves the jobs that a filter selects. Each call changes up to 250 jobs. Repeat it with
-   * `next_page_token`, at any node, until that token is empty. A job is changed only if it still matches at that moment. A
-   * cancellation starts none of the jobs that it selects. The other actions need the permission of RetryJob. Requires
-   * feature level 5. Errors: INVALID_FIELD, WRONG_STATE, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
+   * Cancels, retries, deletes, acknowledges or moves the jobs that a filter selects. Each call changes up to 250 jobs. Repeat
+   * it with `next_page_token`, at any node, until that token is empty. A job is changed only if it still matches at that
+   * moment. A cancellation starts none of the jobs that it selects. The other actions need the permission of RetryJob. Errors:
+   * INVALID_FIELD, WRONG_STATE, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
    */
   changeJobs(
     request: ChangeJobsRequest,

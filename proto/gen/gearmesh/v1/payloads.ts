@@ -63,9 +63,8 @@ export interface UploadPayloadResponse {
     | Blob
     | undefined;
   /**
-   * The cluster's limit for payloads in messages, bytes. Unset below feature level 7. Otherwise, a submission with a payload
-   * between 256 and 512 KiB may be repeated with `payload` in place of `payload_blob`, or the reverse, except with
-   * `all_or_nothing`.
+   * The cluster's limit for payloads in messages, bytes. A submission with a payload between 256 and 512 KiB may be
+   * repeated with `payload` in place of `payload_blob`, or the reverse, except with `all_or_nothing`.
    */
   payloadBytesMax?: number | undefined;
 }

@@ -113,13 +113,12 @@ export interface Queue {
   pausedByRestore: boolean;
   /**
    * Number of worker slots that the function can use: RUNNING jobs, and QUEUED jobs that limits and pauses allow to start now,
-   * also if no worker is connected. If more than 1,000 keys can start a job, each further key counts as one job. Absent if the
-   * node runs release 0.3.0 or older.
+   * also if no worker is connected. If more than 1,000 keys can start a job, each further key counts as one job.
    */
   demand?:
     | number
     | undefined;
-  /** Number of SCHEDULED jobs that wait for their next attempt after a failed one. 0 if the node runs release 0.3.0 or older. */
+  /** Number of SCHEDULED jobs that wait for their next attempt after a failed one. */
   inBackoff: number;
   /** Limit that the function shares with others. Absent: none. */
   sharedLimit:
@@ -152,10 +151,10 @@ export interface ResultEviction {
 /** Defaults of a function. For an absent field, the setting of the cluster applies. */
 export interface QueueDefaults {
   /**
-   * As in RetryPolicy. If it is set, WORK_FAIL and WORK_EXCEPTION of Gearman workers are retried too. `max_attempts`, `retry_for`
-   * and `at_most_once` are one default: setting one replaces the others, and removing `max_attempts` removes all three. With one of
-   * the other two, a response has the resulting number, and a request's number is ignored. Send 0 in that case: nodes up to
-   * release 0.7.0 then reject the request, and do not ignore the new field.
+   * As in RetryPolicy. If it is set, WORK_FAIL and WORK_EXCEPTION of Gearman workers are retried too. `max_attempts`,
+   * `retry_for` and `at_most_once` are one default: setting one replaces the others, and removing `max_attempts` removes all
+   * three. With one of the other two, a response has the resulting number, and a request's number is ignored. Send 0 in that
+   * case.
    */
   maxAttempts?:
     | number
@@ -191,17 +190,11 @@ export interface QueueDefaults {
   failedRetention:
     | Duration
     | undefined;
-  /**
-   * Gives each job as many attempts as its own backoffs need to span this time, up to 1,000,000. 1 ms to 365 days. Requires feature
-   * level 10.
-   */
+  /** Gives each job as many attempts as its own backoffs need to span this time, up to 1,000,000. 1 ms to 365 days. */
   retryFor:
     | Duration
     | undefined;
-  /**
-   * True: as ATTEMPTS_AT_MOST_ONCE. No submission can override it, and if it is declared, neither can SetQueueDefaults. Requires
-   * feature level 10.
-   */
+  /** True: as ATTEMPTS_AT_MOST_ONCE. No submission can override it, and if it is declared, neither can SetQueueDefaults. */
   atMostOnce?: boolean | undefined;
 }
 
@@ -271,7 +264,7 @@ export interface QueueTotals {
   submitted: number;
   /** Submissions that returned an unfinished job with the same unique key. */
   coalesced: number;
-  /** Attempts that began. From feature level 6, a released job that begins again counts once. */
+  /** Attempts that began. A released job that begins again counts once. */
   started: number;
   /** Jobs that succeeded. */
   succeeded: number;
@@ -287,7 +280,7 @@ export interface QueueTotals {
   expired: number;
   /** Leases that ended without an outcome. */
   leasesLost: number;
-  /** Failed jobs that were deleted early because of `retained_jobs_max` or `retained_bytes_max`. Counted from feature level 5 on. */
+  /** Failed jobs that were deleted early because of `retained_jobs_max` or `retained_bytes_max`. */
   failedEvicted: number;
 }
 
@@ -4881,9 +4874,9 @@ export const QueueName: MessageFns<QueueName> = {
 };
 
 /**
- * Reads, pauses, limits, purges and drops queues. A queue is created by the first use of its function, for example by a job
- * or a worker. The queue exists until it is dropped. From feature level 2 on, unused queues are dropped automatically while
- * the number of queues is above 80 % of the cluster setting `functions_max`.
+ * Reads, pauses, limits, purges and drops queues. A queue is created by the first use of its function, for example by a job or
+ * a worker. The queue exists until it is dropped. Unused queues are dropped automatically while the number of queues is above
+ * 80 % of the cluster setting `functions_max`.
  */
 export type QueueServiceService = typeof QueueServiceService;
 export const QueueServiceService = {
@@ -4931,8 +4924,8 @@ export const QueueServiceService = {
     responseDeserialize: (value: Buffer): ResumeQueueResponse => fromBuffer(ResumeQueueResponse, value),
   },
   /**
-   * Pauses the queues of a namespace that are not paused, and each one that is created until ResumeAllQueues. Needs the permission for
-   * all functions of the namespace. Requires feature level 10. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * Pauses the queues of a namespace that are not paused, and each one that is created until ResumeAllQueues. Needs the
+   * permission for all functions of the namespace. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   pauseAllQueues: {
     path: "/gearmesh.v1.QueueService/PauseAllQueues" as const,
@@ -4962,7 +4955,7 @@ export const QueueServiceService = {
   },
   /**
    * Resumes the queues that a restore from a backup has paused, in all namespaces. A queue that PauseQueue has paused, before
-   * or after the restore, stays paused. Requires feature level 5. Errors: WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * or after the restore, stays paused. Errors: WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   resumeRestored: {
     path: "/gearmesh.v1.QueueService/ResumeRestored" as const,
@@ -5006,8 +4999,7 @@ export const QueueServiceService = {
   },
   /**
    * Changes the concurrency limits, rate limits and order of a function. They hold across all nodes and workers. Running jobs
-   * continue if a limit is lowered. Requires feature level 4. Errors: INVALID_FIELD, LIMIT_REACHED, WRONG_STATE, NO_LEADER,
-   * OUTCOME_UNKNOWN.
+   * continue if a limit is lowered. Errors: INVALID_FIELD, LIMIT_REACHED, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   setQueueFlow: {
     path: "/gearmesh.v1.QueueService/SetQueueFlow" as const,
@@ -5019,10 +5011,7 @@ export const QueueServiceService = {
       toBuffer(SetQueueFlowResponse, value),
     responseDeserialize: (value: Buffer): SetQueueFlowResponse => fromBuffer(SetQueueFlowResponse, value),
   },
-  /**
-   * Changes the limits, weight or pause of one key, which need not have jobs. Requires feature level 4. Errors: as for
-   * SetQueueFlow.
-   */
+  /** Changes the limits, weight or pause of one key, which need not have jobs. Errors: as for SetQueueFlow. */
   setKeyLimits: {
     path: "/gearmesh.v1.QueueService/SetKeyLimits" as const,
     requestStream: false as const,
@@ -5035,7 +5024,7 @@ export const QueueServiceService = {
   },
   /**
    * Creates or changes a limit that several functions share. The caller needs the permission for all its old and new functions.
-   * Requires feature level 6. Errors: NOT_FOUND, and as for SetQueueFlow.
+   * Errors: NOT_FOUND, and as for SetQueueFlow.
    */
   setSharedLimit: {
     path: "/gearmesh.v1.QueueService/SetSharedLimit" as const,
@@ -5062,7 +5051,7 @@ export const QueueServiceService = {
   },
   /**
    * Changes the defaults of a function. They apply wherever the submission of a job has not set a value, also to jobs that are
-   * already waiting. Requires feature level 5. Errors: as for SetQueueFlow.
+   * already waiting. Errors: as for SetQueueFlow.
    */
   setQueueDefaults: {
     path: "/gearmesh.v1.QueueService/SetQueueDefaults" as const,
@@ -5076,9 +5065,9 @@ export const QueueServiceService = {
     responseDeserialize: (value: Buffer): SetQueueDefaultsResponse => fromBuffer(SetQueueDefaultsResponse, value),
   },
   /**
-   * Stores the options of an SDK's definition, and replaces those of the previous call. Each job of the function is then retried
-   * as if it had been submitted with that definition. The values of SetQueueDefaults stay, and take precedence. Requires feature
-   * level 10. Errors: as for SetQueueFlow.
+   * Stores the options of an SDK's definition, and replaces those of the previous call. Each job of the function is then
+   * retried as if it had been submitted with that definition. The values of SetQueueDefaults stay, and take precedence. Errors:
+   * as for SetQueueFlow.
    */
   declareQueueDefaults: {
     path: "/gearmesh.v1.QueueService/DeclareQueueDefaults" as const,
@@ -5091,10 +5080,7 @@ export const QueueServiceService = {
       toBuffer(DeclareQueueDefaultsResponse, value),
     responseDeserialize: (value: Buffer): DeclareQueueDefaultsResponse => fromBuffer(DeclareQueueDefaultsResponse, value),
   },
-  /**
-   * Returns a page of the keys of a function that are in use. Requires feature level 4. Errors: INVALID_FIELD, NOT_FOUND,
-   * WRONG_STATE, NO_LEADER.
-   */
+  /** Returns a page of the keys of a function that are in use. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER. */
   listKeys: {
     path: "/gearmesh.v1.QueueService/ListKeys" as const,
     requestStream: false as const,
@@ -5147,8 +5133,8 @@ export interface QueueServiceServer extends UntypedServiceImplementation {
   /** Resumes a paused queue. Errors: as for PauseQueue, and WRONG_STATE between PauseAllQueues and ResumeAllQueues. */
   resumeQueue: handleUnaryCall<ResumeQueueRequest, ResumeQueueResponse>;
   /**
-   * Pauses the queues of a namespace that are not paused, and each one that is created until ResumeAllQueues. Needs the permission for
-   * all functions of the namespace. Requires feature level 10. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * Pauses the queues of a namespace that are not paused, and each one that is created until ResumeAllQueues. Needs the
+   * permission for all functions of the namespace. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   pauseAllQueues: handleUnaryCall<PauseAllQueuesRequest, PauseAllQueuesResponse>;
   /**
@@ -5158,7 +5144,7 @@ export interface QueueServiceServer extends UntypedServiceImplementation {
   resumeAllQueues: handleUnaryCall<ResumeAllQueuesRequest, ResumeAllQueuesResponse>;
   /**
    * Resumes the queues that a restore from a backup has paused, in all namespaces. A queue that PauseQueue has paused, before
-   * or after the restore, stays paused. Requires feature level 5. Errors: WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * or after the restore, stays paused. Errors: WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   resumeRestored: handleUnaryCall<ResumeRestoredRequest, ResumeRestoredResponse>;
   /**
@@ -5174,37 +5160,30 @@ export interface QueueServiceServer extends UntypedServiceImplementation {
   setQueueLimits: handleUnaryCall<SetQueueLimitsRequest, SetQueueLimitsResponse>;
   /**
    * Changes the concurrency limits, rate limits and order of a function. They hold across all nodes and workers. Running jobs
-   * continue if a limit is lowered. Requires feature level 4. Errors: INVALID_FIELD, LIMIT_REACHED, WRONG_STATE, NO_LEADER,
-   * OUTCOME_UNKNOWN.
+   * continue if a limit is lowered. Errors: INVALID_FIELD, LIMIT_REACHED, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   setQueueFlow: handleUnaryCall<SetQueueFlowRequest, SetQueueFlowResponse>;
-  /**
-   * Changes the limits, weight or pause of one key, which need not have jobs. Requires feature level 4. Errors: as for
-   * SetQueueFlow.
-   */
+  /** Changes the limits, weight or pause of one key, which need not have jobs. Errors: as for SetQueueFlow. */
   setKeyLimits: handleUnaryCall<SetKeyLimitsRequest, SetKeyLimitsResponse>;
   /**
    * Creates or changes a limit that several functions share. The caller needs the permission for all its old and new functions.
-   * Requires feature level 6. Errors: NOT_FOUND, and as for SetQueueFlow.
+   * Errors: NOT_FOUND, and as for SetQueueFlow.
    */
   setSharedLimit: handleUnaryCall<SetSharedLimitRequest, SetSharedLimitResponse>;
   /** Deletes a shared limit. Errors: as for SetSharedLimit. */
   deleteSharedLimit: handleUnaryCall<DeleteSharedLimitRequest, DeleteSharedLimitResponse>;
   /**
    * Changes the defaults of a function. They apply wherever the submission of a job has not set a value, also to jobs that are
-   * already waiting. Requires feature level 5. Errors: as for SetQueueFlow.
+   * already waiting. Errors: as for SetQueueFlow.
    */
   setQueueDefaults: handleUnaryCall<SetQueueDefaultsRequest, SetQueueDefaultsResponse>;
   /**
-   * Stores the options of an SDK's definition, and replaces those of the previous call. Each job of the function is then retried
-   * as if it had been submitted with that definition. The values of SetQueueDefaults stay, and take precedence. Requires feature
-   * level 10. Errors: as for SetQueueFlow.
+   * Stores the options of an SDK's definition, and replaces those of the previous call. Each job of the function is then
+   * retried as if it had been submitted with that definition. The values of SetQueueDefaults stay, and take precedence. Errors:
+   * as for SetQueueFlow.
    */
   declareQueueDefaults: handleUnaryCall<DeclareQueueDefaultsRequest, DeclareQueueDefaultsResponse>;
-  /**
-   * Returns a page of the keys of a function that are in use. Requires feature level 4. Errors: INVALID_FIELD, NOT_FOUND,
-   * WRONG_STATE, NO_LEADER.
-   */
+  /** Returns a page of the keys of a function that are in use. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER. */
   listKeys: handleUnaryCall<ListKeysRequest, ListKeysResponse>;
   /**
    * Deletes a queue with its counters, limits and ended jobs. The function must have no worker session, unfinished job or
@@ -5286,8 +5265,8 @@ export interface QueueServiceClient extends Client {
     callback: (error: ServiceError | null, response: ResumeQueueResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Pauses the queues of a namespace that are not paused, and each one that is created until ResumeAllQueues. Needs the permission for
-   * all functions of the namespace. Requires feature level 10. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * Pauses the queues of a namespace that are not paused, and each one that is created until ResumeAllQueues. Needs the
+   * permission for all functions of the namespace. Errors: INVALID_FIELD, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   pauseAllQueues(
     request: PauseAllQueuesRequest,
@@ -5325,7 +5304,7 @@ export interface QueueServiceClient extends Client {
   ): ClientUnaryCall;
   /**
    * Resumes the queues that a restore from a backup has paused, in all namespaces. A queue that PauseQueue has paused, before
-   * or after the restore, stays paused. Requires feature level 5. Errors: WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * or after the restore, stays paused. Errors: WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   resumeRestored(
     request: ResumeRestoredRequest,
@@ -5383,8 +5362,7 @@ export interface QueueServiceClient extends Client {
   ): ClientUnaryCall;
   /**
    * Changes the concurrency limits, rate limits and order of a function. They hold across all nodes and workers. Running jobs
-   * continue if a limit is lowered. Requires feature level 4. Errors: INVALID_FIELD, LIMIT_REACHED, WRONG_STATE, NO_LEADER,
-   * OUTCOME_UNKNOWN.
+   * continue if a limit is lowered. Errors: INVALID_FIELD, LIMIT_REACHED, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   setQueueFlow(
     request: SetQueueFlowRequest,
@@ -5401,10 +5379,7 @@ export interface QueueServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: SetQueueFlowResponse) => void,
   ): ClientUnaryCall;
-  /**
-   * Changes the limits, weight or pause of one key, which need not have jobs. Requires feature level 4. Errors: as for
-   * SetQueueFlow.
-   */
+  /** Changes the limits, weight or pause of one key, which need not have jobs. Errors: as for SetQueueFlow. */
   setKeyLimits(
     request: SetKeyLimitsRequest,
     callback: (error: ServiceError | null, response: SetKeyLimitsResponse) => void,
@@ -5422,7 +5397,7 @@ export interface QueueServiceClient extends Client {
   ): ClientUnaryCall;
   /**
    * Creates or changes a limit that several functions share. The caller needs the permission for all its old and new functions.
-   * Requires feature level 6. Errors: NOT_FOUND, and as for SetQueueFlow.
+   * Errors: NOT_FOUND, and as for SetQueueFlow.
    */
   setSharedLimit(
     request: SetSharedLimitRequest,
@@ -5457,7 +5432,7 @@ export interface QueueServiceClient extends Client {
   ): ClientUnaryCall;
   /**
    * Changes the defaults of a function. They apply wherever the submission of a job has not set a value, also to jobs that are
-   * already waiting. Requires feature level 5. Errors: as for SetQueueFlow.
+   * already waiting. Errors: as for SetQueueFlow.
    */
   setQueueDefaults(
     request: SetQueueDefaultsRequest,
@@ -5475,9 +5450,9 @@ export interface QueueServiceClient extends Client {
     callback: (error: ServiceError | null, response: SetQueueDefaultsResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Stores the options of an SDK's definition, and replaces those of the previous call. Each job of the function is then retried
-   * as if it had been submitted with that definition. The values of SetQueueDefaults stay, and take precedence. Requires feature
-   * level 10. Errors: as for SetQueueFlow.
+   * Stores the options of an SDK's definition, and replaces those of the previous call. Each job of the function is then
+   * retried as if it had been submitted with that definition. The values of SetQueueDefaults stay, and take precedence. Errors:
+   * as for SetQueueFlow.
    */
   declareQueueDefaults(
     request: DeclareQueueDefaultsRequest,
@@ -5494,10 +5469,7 @@ export interface QueueServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DeclareQueueDefaultsResponse) => void,
   ): ClientUnaryCall;
-  /**
-   * Returns a page of the keys of a function that are in use. Requires feature level 4. Errors: INVALID_FIELD, NOT_FOUND,
-   * WRONG_STATE, NO_LEADER.
-   */
+  /** Returns a page of the keys of a function that are in use. Errors: INVALID_FIELD, NOT_FOUND, WRONG_STATE, NO_LEADER. */
   listKeys(
     request: ListKeysRequest,
     callback: (error: ServiceError | null, response: ListKeysResponse) => void,

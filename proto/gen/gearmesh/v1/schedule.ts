@@ -33,9 +33,9 @@ export const protobufFileName = "gearmesh/v1/schedule.proto";
 /** Schedules: recurring jobs, submitted at the times of a cron expression, an interval or a calendar. */
 
 /**
- * Policy for local times that do not exist because the clocks go forward. It applies only if neither the minute nor the
- * hour field begins with `*`. Other expressions get no job for such times. In an expression that was stored below feature
- * level 5, only the hour field counts.
+ * Policy for local times that do not exist because the clocks go forward. It applies only if neither the minute nor the hour
+ * field begins with `*`. Other expressions get no job for such times. In an expression that release 0.2.0 has stored, only the
+ * hour field counts.
  */
 export enum Gap {
   /** UNSPECIFIED - Same as GAP_RUN_AFTER. */
@@ -69,7 +69,7 @@ export enum Overlap {
   SKIP = 2,
   /**
    * REPLACE - The unfinished jobs are cancelled, and the new job starts after their end. Nothing is cancelled if a limit rejects the new
-   * job. With more than 100 unfinished jobs, the time gets no job. Needs feature level 10.
+   * job. With more than 100 unfinished jobs, the time gets no job.
    */
   REPLACE = 3,
 }
@@ -140,9 +140,8 @@ export interface Calendar {
   /** Month of the year, 1 to 12. */
   month: string;
   /**
-   * Day of the week: `mon`, `tue`, `wed`, `thu`, `fri`, `sat`, `sun`, or a number from 0 (Monday) to 6 (Sunday). The
-   * numbers differ from those of cron, where 0 is Sunday. Responses contain the number. If `day_of_month` is also set, both
-   * must match. Nodes of release 0.1.0 accept only numbers.
+   * Day of the week: `mon`, `tue`, `wed`, `thu`, `fri`, `sat`, `sun`, or a number from 0 (Monday) to 6 (Sunday). The numbers
+   * differ from those of cron, where 0 is Sunday. Responses contain the number. If `day_of_month` is also set, both must match.
    */
   dayOfWeek: string;
 }
@@ -203,7 +202,7 @@ export interface Schedule {
   missed: number;
   /** Number of times that got no job because of the overlap policy. */
   overlapped: number;
-  /** Id of the latest job that the schedule created. Empty if it created none at feature level 4 or higher. */
+  /** Id of the latest job that the schedule created. Empty if it created none. */
   lastJobId: string;
   /** Delay of each submission after its nominal time. Absent: none. */
   jitterDelay:
@@ -362,10 +361,7 @@ export interface ListSchedulesRequest {
    * request is rejected. Empty: the first page.
    */
   pageToken: string;
-  /**
-   * Name of a set. If not empty, returns only the schedules of sets with this name. Nodes of releases before 0.3.0 have no
-   * sets, and ignore this field.
-   */
+  /** Name of a set. If not empty, returns only the schedules of sets with this name. */
   set: string;
 }
 
@@ -3281,10 +3277,7 @@ export const PreviewScheduleResponse: MessageFns<PreviewScheduleResponse> = {
   },
 };
 
-/**
- * Manages schedules. A schedule submits one job at each of its times, while a majority of the nodes is running. Timings,
- * keys and all changes of an existing schedule need feature level 4. At a lower level, they fail with WRONG_STATE.
- */
+/** Manages schedules. A schedule submits one job at each of its times, while a majority of the nodes is running. */
 export type ScheduleServiceService = typeof ScheduleServiceService;
 export const ScheduleServiceService = {
   /**
@@ -3306,11 +3299,10 @@ export const ScheduleServiceService = {
     responseDeserialize: (value: Buffer): CreateScheduleResponse => fromBuffer(CreateScheduleResponse, value),
   },
   /**
-   * Makes the schedules of a named set equal to those in the request: creates, changes and deletes schedules, all or none.
-   * A changed schedule keeps its id, its counters and its due times. An unchanged schedule is not touched. Needs feature
-   * level 5, and the permission to submit jobs of all functions that the set has before and after the call. Errors:
-   * INVALID_FIELD, PAYLOAD_TOO_LARGE, ID_REUSED, ID_TOO_OLD, ID_IN_FUTURE, LIMIT_REACHED, WRONG_STATE, NO_LEADER,
-   * OUTCOME_UNKNOWN.
+   * Makes the schedules of a named set equal to those in the request: creates, changes and deletes schedules, all or none. A
+   * changed schedule keeps its id, its counters and its due times. An unchanged schedule is not touched. Needs the permission
+   * to submit jobs of all functions that the set has before and after the call. Errors: INVALID_FIELD, PAYLOAD_TOO_LARGE,
+   * ID_REUSED, ID_TOO_OLD, ID_IN_FUTURE, LIMIT_REACHED, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   applySchedules: {
     path: "/gearmesh.v1.ScheduleService/ApplySchedules" as const,
@@ -3456,11 +3448,10 @@ export interface ScheduleServiceServer extends UntypedServiceImplementation {
    */
   createSchedule: handleUnaryCall<CreateScheduleRequest, CreateScheduleResponse>;
   /**
-   * Makes the schedules of a named set equal to those in the request: creates, changes and deletes schedules, all or none.
-   * A changed schedule keeps its id, its counters and its due times. An unchanged schedule is not touched. Needs feature
-   * level 5, and the permission to submit jobs of all functions that the set has before and after the call. Errors:
-   * INVALID_FIELD, PAYLOAD_TOO_LARGE, ID_REUSED, ID_TOO_OLD, ID_IN_FUTURE, LIMIT_REACHED, WRONG_STATE, NO_LEADER,
-   * OUTCOME_UNKNOWN.
+   * Makes the schedules of a named set equal to those in the request: creates, changes and deletes schedules, all or none. A
+   * changed schedule keeps its id, its counters and its due times. An unchanged schedule is not touched. Needs the permission
+   * to submit jobs of all functions that the set has before and after the call. Errors: INVALID_FIELD, PAYLOAD_TOO_LARGE,
+   * ID_REUSED, ID_TOO_OLD, ID_IN_FUTURE, LIMIT_REACHED, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   applySchedules: handleUnaryCall<ApplySchedulesRequest, ApplySchedulesResponse>;
   /** Returns one schedule. Errors: INVALID_FIELD, NOT_FOUND, NO_LEADER. */
@@ -3524,11 +3515,10 @@ export interface ScheduleServiceClient extends Client {
     callback: (error: ServiceError | null, response: CreateScheduleResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Makes the schedules of a named set equal to those in the request: creates, changes and deletes schedules, all or none.
-   * A changed schedule keeps its id, its counters and its due times. An unchanged schedule is not touched. Needs feature
-   * level 5, and the permission to submit jobs of all functions that the set has before and after the call. Errors:
-   * INVALID_FIELD, PAYLOAD_TOO_LARGE, ID_REUSED, ID_TOO_OLD, ID_IN_FUTURE, LIMIT_REACHED, WRONG_STATE, NO_LEADER,
-   * OUTCOME_UNKNOWN.
+   * Makes the schedules of a named set equal to those in the request: creates, changes and deletes schedules, all or none. A
+   * changed schedule keeps its id, its counters and its due times. An unchanged schedule is not touched. Needs the permission
+   * to submit jobs of all functions that the set has before and after the call. Errors: INVALID_FIELD, PAYLOAD_TOO_LARGE,
+   * ID_REUSED, ID_TOO_OLD, ID_IN_FUTURE, LIMIT_REACHED, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   applySchedules(
     request: ApplySchedulesRequest,

@@ -56,10 +56,7 @@ export enum OutcomeKind {
   FAIL = 2,
   /** RELEASE - The job returns to its queue, and the attempt does not count. */
   RELEASE = 3,
-  /**
-   * SNOOZE - As SnoozeJob. Rejected with WRONG_STATE below feature level 5, and with INVALID_FIELD by nodes of releases 0.1.0 and 0.2.0.
-   * The lease then continues.
-   */
+  /** SNOOZE - As SnoozeJob. The lease then continues. */
   SNOOZE = 4,
 }
 
@@ -118,12 +115,12 @@ export interface WorkFrame {
     | undefined;
   /**
    * Text for the logs of running attempts. The node processes it before the `outcomes` of the same frame. Each element is
-   * written to disk, so send at most one for each job and second, and the rest with the outcome. Ignored below feature level 5.
+   * written to disk, so send at most one for each job and second, and the rest with the outcome.
    */
   logs: AppendLogRequest[];
   /**
-   * Number of handlers that still run 10 s or more after the end of their leases. Up to 1,000,000. The cluster only displays it.
-   * Absent: unchanged. Each stream starts again at 0. Ignored by releases up to 0.6.0.
+   * Number of handlers that still run 10 s or more after the end of their leases. Up to 1,000,000. The cluster only displays
+   * it. Absent: unchanged. Each stream starts again at 0.
    */
   stuckSlots?: number | undefined;
 }
@@ -280,8 +277,8 @@ export interface JobOutcome {
     | undefined;
   /**
    * RELEASE: reason in plain text, up to 4 KiB. The text NOT_STARTED declares that no work on the job has begun. With any other
-   * reason, a job with ATTEMPTS_AT_MOST_ONCE fails with INTERRUPTED. From feature level 8 on, KEEP_PLACE declares the same, and
-   * returns the job to its place instead of the end of its queue.
+   * reason, a job with ATTEMPTS_AT_MOST_ONCE fails with INTERRUPTED. KEEP_PLACE declares the same, and returns the job to its
+   * place instead of the end of its queue.
    */
   reason: string;
   /**
@@ -296,10 +293,7 @@ export interface JobOutcome {
   resultBlob:
     | Blob
     | undefined;
-  /**
-   * Time for which no job with the key of this job starts. Up to 365 days. No effect for a job without a key. Below feature
-   * level 4, the outcome is rejected with WRONG_STATE and the lease continues: send the outcome again without this field.
-   */
+  /** Time for which no job with the key of this job starts. Up to 365 days. No effect for a job without a key. */
   pauseKey:
     | Duration
     | undefined;
@@ -311,7 +305,7 @@ export interface JobOutcome {
   pauseLimit?:
     | Duration
     | undefined;
-  /** SNOOZE: suspends the job, instead of a delay. Requires feature level 6. */
+  /** SNOOZE: suspends the job, instead of a delay. */
   suspension?: Suspension | undefined;
 }
 
@@ -396,7 +390,7 @@ export interface WorkerLimits {
   frameBytesMax: number;
   /** Maximum size in bytes of a result that is uploaded with UploadPayload. */
   blobBytesMax: number;
-  /** Maximum size in bytes of all steps of a job. Absent below feature level 6. */
+  /** Maximum size in bytes of all steps of a job. */
   journalBytesMax?: number | undefined;
 }
 
@@ -447,7 +441,7 @@ export interface Assignment {
   nominalAt:
     | Timestamp
     | undefined;
-  /** Id of the schedule that created the job. Empty for other jobs, and for jobs created below feature level 4. */
+  /** Id of the schedule that created the job. Empty for other jobs. */
   scheduleId: string;
   /** Latest checkpoint of the job. Absent: none. */
   checkpoint:
@@ -466,8 +460,8 @@ export interface Assignment {
     | LeaseStatus
     | undefined;
   /**
-   * The options that no submission, default of the function or WorkerPolicy sets: the sum of the bits of `RetryPolicy.fallbacks`, 32
-   * for the run timeout and 64 for the retention. Nodes up to release 0.7.0 send none.
+   * The options that no submission, default of the function or WorkerPolicy sets: the sum of the bits of
+   * `RetryPolicy.fallbacks`, 32 for the run timeout and 64 for the retention.
    */
   unsetOptions?:
     | number
@@ -560,10 +554,7 @@ export interface OutcomeResult {
   error:
     | Status
     | undefined;
-  /**
-   * For an accepted FAIL: true if the job has ended, false if another attempt follows. Only set in a Work stream, and never by
-   * releases up to 0.6.0.
-   */
+  /** For an accepted FAIL: true if the job has ended, false if another attempt follows. Only set in a Work stream. */
   jobEnded?: boolean | undefined;
 }
 
@@ -621,10 +612,9 @@ export interface LeaseJobsRequest {
     | Duration
     | undefined;
   /**
-   * Id chosen by the caller, for example a UUID, which makes repeated calls safe: a call with the same id returns the
-   * same leases. Up to 255 bytes. Empty: a repeated call leases other jobs. If the caller cancels or disconnects before
-   * the response is sent, and has not repeated the call, the jobs return to their queues at no cost. With an id, that
-   * needs feature level 9.
+   * Id chosen by the caller, for example a UUID, which makes repeated calls safe: a call with the same id returns the same
+   * leases. Up to 255 bytes. Empty: a repeated call leases other jobs. If the caller cancels or disconnects before the response
+   * is sent, and has not repeated the call, the jobs return to their queues at no cost.
    */
   requestId: string;
   /**
@@ -715,9 +705,8 @@ export interface CompleteJobRequest {
     | number
     | undefined;
   /**
-   * Also leases jobs that are waiting now, with the same write to the log. Its `wait` is ignored. If the call returns no job, or
-   * fails, send the same request to LeaseJobs: use a new `request_id` only after you have received a job. Nodes before 0.6.0
-   * ignore this field.
+   * Also leases jobs that are waiting now, with the same write to the log. Its `wait` is ignored. If the call returns no job,
+   * or fails, send the same request to LeaseJobs: use a new `request_id` only after you have received a job.
    */
   next?: LeaseJobsRequest | undefined;
 }
@@ -964,8 +953,8 @@ export interface StepRecord {
   /** Message of that failure. Cut to 4 KiB. */
   errorMessage: string;
   /**
-   * `ReplayState.round` of the assignment, or 0. It declares that the worker reads `value_id`. Without it, and below feature
-   * level 7, all values of a job have up to 256 KiB together. The following fields require that level.
+   * `ReplayState.round` of the assignment, or 0. It declares that the worker reads `value_id`. Without it, all values of a job
+   * have up to 256 KiB together.
    */
   round?:
     | number
@@ -994,15 +983,15 @@ export interface StepRecord {
     | Restart
     | undefined;
   /**
-   * For a new RUN that names the winner of a race: the steps at which the losers have stopped. Their children are cancelled, each
-   * WAIT and RECEIVE ends, and its signal or message is unread again. Ignored below feature level 8.
+   * For a new RUN that names the winner of a race: the steps at which the losers have stopped. Their children are cancelled,
+   * each WAIT and RECEIVE ends, and its signal or message is unread again.
    */
   lost?: Suspension | undefined;
 }
 
 /**
- * Gives a job a new payload, removes its steps, and cancels its children. Messages and signals stay unless they have ended a step
- * that is not `awaited`. Below feature level 8, each such WAIT removes all its signals.
+ * Gives a job a new payload, removes its steps, and cancels its children. Messages and signals stay unless they have ended a
+ * step that is not `awaited`.
  */
 export interface Restart {
   /** Up to 1 MiB. */
@@ -1027,7 +1016,7 @@ export interface StepResult {
   error:
     | Status
     | undefined;
-  /** Room after this record. Absent below feature level 7, as are the following fields. */
+  /** Room after this record. */
   room?:
     | JournalRoom
     | undefined;
@@ -6776,7 +6765,7 @@ export const WorkerServiceService = {
   },
   /**
    * Schedules a job again after a delay. The attempt does not count, and the start deadline no longer applies. Can be repeated
-   * safely. Requires feature level 5. Errors: as for CompleteJob, and WRONG_STATE.
+   * safely. Errors: as for CompleteJob, and WRONG_STATE.
    */
   snoozeJob: {
     path: "/gearmesh.v1.WorkerService/SnoozeJob" as const,
@@ -6805,8 +6794,8 @@ export const WorkerServiceService = {
   },
   /**
    * Stores a checkpoint, which each later assignment of the job contains. Returns after it is on disk on a majority of the
-   * nodes. RetryJob keeps the checkpoint. It is deleted when the job succeeds or its payload changes. Requires feature level 5.
-   * Errors: INVALID_FIELD, LEASE_LOST, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * nodes. RetryJob keeps the checkpoint. It is deleted when the job succeeds or its payload changes. Errors: INVALID_FIELD,
+   * LEASE_LOST, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   saveCheckpoint: {
     path: "/gearmesh.v1.WorkerService/SaveCheckpoint" as const,
@@ -6821,7 +6810,7 @@ export const WorkerServiceService = {
   },
   /**
    * Adds durable steps to the journals of running jobs. The first record of a name stays, so the call can be repeated. Each new
-   * record makes the current attempt the first one. Requires feature level 6. Errors: INVALID_FIELD, NO_LEADER, OUTCOME_UNKNOWN.
+   * record makes the current attempt the first one. Errors: INVALID_FIELD, NO_LEADER, OUTCOME_UNKNOWN.
    */
   recordSteps: {
     path: "/gearmesh.v1.WorkerService/RecordSteps" as const,
@@ -6832,7 +6821,7 @@ export const WorkerServiceService = {
     responseSerialize: (value: RecordStepsResponse): Buffer => toBuffer(RecordStepsResponse, value),
     responseDeserialize: (value: Buffer): RecordStepsResponse => fromBuffer(RecordStepsResponse, value),
   },
-  /** Appends text to the log of a running attempt. Requires feature level 5. Errors: as for SaveCheckpoint. */
+  /** Appends text to the log of a running attempt. Errors: as for SaveCheckpoint. */
   appendLog: {
     path: "/gearmesh.v1.WorkerService/AppendLog" as const,
     requestStream: false as const,
@@ -6910,7 +6899,7 @@ export interface WorkerServiceServer extends UntypedServiceImplementation {
   releaseJob: handleUnaryCall<ReleaseJobRequest, ReleaseJobResponse>;
   /**
    * Schedules a job again after a delay. The attempt does not count, and the start deadline no longer applies. Can be repeated
-   * safely. Requires feature level 5. Errors: as for CompleteJob, and WRONG_STATE.
+   * safely. Errors: as for CompleteJob, and WRONG_STATE.
    */
   snoozeJob: handleUnaryCall<SnoozeJobRequest, SnoozeJobResponse>;
   /**
@@ -6921,16 +6910,16 @@ export interface WorkerServiceServer extends UntypedServiceImplementation {
   reportOutcomes: handleUnaryCall<ReportOutcomesRequest, ReportOutcomesResponse>;
   /**
    * Stores a checkpoint, which each later assignment of the job contains. Returns after it is on disk on a majority of the
-   * nodes. RetryJob keeps the checkpoint. It is deleted when the job succeeds or its payload changes. Requires feature level 5.
-   * Errors: INVALID_FIELD, LEASE_LOST, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * nodes. RetryJob keeps the checkpoint. It is deleted when the job succeeds or its payload changes. Errors: INVALID_FIELD,
+   * LEASE_LOST, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   saveCheckpoint: handleUnaryCall<SaveCheckpointRequest, SaveCheckpointResponse>;
   /**
    * Adds durable steps to the journals of running jobs. The first record of a name stays, so the call can be repeated. Each new
-   * record makes the current attempt the first one. Requires feature level 6. Errors: INVALID_FIELD, NO_LEADER, OUTCOME_UNKNOWN.
+   * record makes the current attempt the first one. Errors: INVALID_FIELD, NO_LEADER, OUTCOME_UNKNOWN.
    */
   recordSteps: handleUnaryCall<RecordStepsRequest, RecordStepsResponse>;
-  /** Appends text to the log of a running attempt. Requires feature level 5. Errors: as for SaveCheckpoint. */
+  /** Appends text to the log of a running attempt. Errors: as for SaveCheckpoint. */
   appendLog: handleUnaryCall<AppendLogRequest, AppendLogResponse>;
   /**
    * Returns a page of the jobs for which a running job has waited, with their results: the predecessors in the order of `after`,
@@ -7046,7 +7035,7 @@ export interface WorkerServiceClient extends Client {
   ): ClientUnaryCall;
   /**
    * Schedules a job again after a delay. The attempt does not count, and the start deadline no longer applies. Can be repeated
-   * safely. Requires feature level 5. Errors: as for CompleteJob, and WRONG_STATE.
+   * safely. Errors: as for CompleteJob, and WRONG_STATE.
    */
   snoozeJob(
     request: SnoozeJobRequest,
@@ -7085,8 +7074,8 @@ export interface WorkerServiceClient extends Client {
   ): ClientUnaryCall;
   /**
    * Stores a checkpoint, which each later assignment of the job contains. Returns after it is on disk on a majority of the
-   * nodes. RetryJob keeps the checkpoint. It is deleted when the job succeeds or its payload changes. Requires feature level 5.
-   * Errors: INVALID_FIELD, LEASE_LOST, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
+   * nodes. RetryJob keeps the checkpoint. It is deleted when the job succeeds or its payload changes. Errors: INVALID_FIELD,
+   * LEASE_LOST, WRONG_STATE, NO_LEADER, OUTCOME_UNKNOWN.
    */
   saveCheckpoint(
     request: SaveCheckpointRequest,
@@ -7105,7 +7094,7 @@ export interface WorkerServiceClient extends Client {
   ): ClientUnaryCall;
   /**
    * Adds durable steps to the journals of running jobs. The first record of a name stays, so the call can be repeated. Each new
-   * record makes the current attempt the first one. Requires feature level 6. Errors: INVALID_FIELD, NO_LEADER, OUTCOME_UNKNOWN.
+   * record makes the current attempt the first one. Errors: INVALID_FIELD, NO_LEADER, OUTCOME_UNKNOWN.
    */
   recordSteps(
     request: RecordStepsRequest,
@@ -7122,7 +7111,7 @@ export interface WorkerServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: RecordStepsResponse) => void,
   ): ClientUnaryCall;
-  /** Appends text to the log of a running attempt. Requires feature level 5. Errors: as for SaveCheckpoint. */
+  /** Appends text to the log of a running attempt. Errors: as for SaveCheckpoint. */
   appendLog(
     request: AppendLogRequest,
     callback: (error: ServiceError | null, response: AppendLogResponse) => void,

@@ -5,7 +5,7 @@ import { access } from '../../state/commands/access.js';
 import { raiseLevel } from '../../state/commands/cluster.js';
 import type { Core } from '../../state/interface.js';
 import { missingJob } from '../../state/jobs/evictions.js';
-import { SINCE } from '../../state/levels.js';
+import { SERVED_LEVEL } from '../../state/levels.js';
 import type { AccessSource, Scope } from '../contract/access.js';
 import { proposeCommand } from '../proposals/propose.js';
 import { hasState, type Running } from './running.js';
@@ -77,7 +77,7 @@ export class ReplicaAccess implements AccessSource {
     // that has stored this command replays the change after a restart, even if it reaches no leader.
     const engine = this.#parts.running()?.engine;
     if (this.#changes > 0 && engine?.acceptsBatches === true) {
-      void proposeCommand(engine.proposals, raiseLevel({ level: SINCE.accessControl }), {
+      void proposeCommand(engine.proposals, raiseLevel({ level: SERVED_LEVEL }), {
         repeatable: false,
         hasCaller: false,
       });

@@ -2,8 +2,7 @@ import type { Log } from '../../../shared/base/log.js';
 import { REQUESTED } from '../../state/access/audited-call.js';
 import { actor as actorCommand } from '../../state/commands/access.js';
 import type { Command } from '../../state/commands/declare.js';
-import type { Core } from '../../state/interface.js';
-import { SINCE } from '../../state/levels.js';
+import { SERVED_LEVEL } from '../../state/levels.js';
 import type { CallOptions } from '../contract/interface.js';
 import type { AuditTarget } from '../operations/operation.js';
 import { type Commands, proposeCommand } from '../proposals/propose.js';
@@ -24,7 +23,7 @@ function targetText({ target }: Audited): string {
 }
 
 /** Puts the actor of the call before the command, which must have one answer. */
-export function withActor(core: Core, { actor }: CallOptions, audited: Audited, command: Command): Commands {
+export function withActor({ actor }: CallOptions, audited: Audited, command: Command): Commands {
   if (actor === undefined) return command;
   const named = actorCommand({
     actor,
@@ -32,12 +31,10 @@ export function withActor(core: Core, { actor }: CallOptions, audited: Audited, 
     target: targetText(audited),
     standsAlone: false,
   });
-  // The level is read twice: it can rise while the proposal waits, and the core is empty while a snapshot is being installed.
-  const { level } = core;
   return {
     bytes: named.bytes + command.bytes,
     encode: (builder) => {
-      if (Math.max(level, core.level) >= named.level) named.encode(builder);
+      named.encode(builder);
       command.encode(builder);
     },
   };
@@ -60,17 +57,11 @@ export function logRequest(log: Log, { actor }: CallOptions, operation: Audited)
 
 /**
  * Proposes the record of a change that is executed outside the state machine. Neither waits nor throws, because such changes
- * repair a cluster. If the record cannot be stored, the request is only logged. `level`: a level that the cluster has reached.
+ * repair a cluster. If the record cannot be stored, the request is only logged.
  */
-export function auditRequest(
-  running: Running | null,
-  log: Log,
-  call: CallOptions,
-  operation: Audited,
-  level = running?.booted.core.level ?? 0,
-): void {
+export function auditRequest(running: Running | null, log: Log, call: CallOptions, operation: Audited): void {
   const { actor } = call;
-  if (actor === undefined || running === null || level < SINCE.accessControl) {
+  if (actor === undefined || running === null || running.booted.core.level < SERVED_LEVEL) {
     logRequest(log, call, operation);
     return;
   }

@@ -5,14 +5,12 @@ import { GearmeshError } from '../../state/errors.js';
 import type { JobFilter } from '../../state/inspect/job-filter.js';
 import type { Core } from '../../state/interface.js';
 import { plainSignature } from '../../state/jobs/error-signature.js';
-import { SINCE } from '../../state/levels.js';
 import { withoutStepName } from '../../state/steps/journal.js';
 import { type BulkPosition, type BulkRequest, type BulkStep, DEFERRED_MAX } from '../contract/bulk.js';
 import type { CallOptions } from '../contract/interface.js';
 import type { AuditTarget } from '../operations/operation.js';
 import { proposeForAnswer } from '../proposals/propose.js';
 import { withActor } from './audit.js';
-import { needsLevel } from './needs-level.js';
 import type { Running } from './running.js';
 
 /** A step changes at most this many jobs, and examines at most this many records. Each takes a few milliseconds. */
@@ -51,16 +49,13 @@ async function takeStep(running: () => Running, request: BulkRequest, call: Call
     running().booted.core.appliedIndex < position.asOf.index
   )
     await running().engine.reads.linearizable(call.signal);
-  needsLevel(running(), SINCE.jobRepairs, 'a bulk change');
   const { booted, engine } = running();
   const { core } = booted;
   const { action, dryRun, reason, graceMs, to = '' } = request;
   const isMove = action === 'move';
-  if (isMove) needsLevel(running(), SINCE.movedJobs, 'a move of jobs');
   if (isMove) checkMove(core, request.filter, to);
   const before = position ?? start(request.asOf ?? { lastJob: core.lastJob, index: core.appliedIndex });
   const onlyBackoff = action === 'retry' && request.filter.states.includes('scheduled');
-  if (onlyBackoff) needsLevel(running(), SINCE.retryInBackoff, 'a retry of jobs in backoff');
   const isCancel = action === 'cancel';
   const revisionMax = isCancel || isMove ? Number.MAX_SAFE_INTEGER : before.asOf.index;
   const filter = {
@@ -112,7 +107,6 @@ async function takeStep(running: () => Running, request: BulkRequest, call: Call
   const isFirst = before.changed + before.skipped + before.deferred.length === 0;
   const audited = isFirst
     ? withActor(
-        core,
         call,
         { action: `jobs.${action}`, target: { ...auditTarget(filter), to: request.to } },
         command,

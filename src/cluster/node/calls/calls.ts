@@ -11,7 +11,6 @@ import type {
   ScheduleQuery,
 } from '../../state/interface.js';
 import { missingJob } from '../../state/jobs/evictions.js';
-import { SINCE } from '../../state/levels.js';
 import { limitReached } from '../../state/limits.js';
 import {
   type BlobRef,
@@ -69,7 +68,6 @@ import type { Preview, PreviewQuery } from '../contract/schedules.js';
 import { queueError } from '../operations/answers.js';
 import { OPERATIONS, type OperationName, type RequestOf, type ResultOf } from '../operations/table.js';
 import type { PeerRequests, RequestContext } from '../replication/peer-requests.js';
-import { unsupported } from '../serving/outcome-parts.js';
 import { admitJobs } from './admit-jobs.js';
 import { logRequest } from './audit.js';
 import { backupCalls } from './backup-calls.js';
@@ -80,7 +78,6 @@ import { FlowCalls } from './flow-calls.js';
 import type { CallParts } from './job-calls.js';
 import { LeaderCalls } from './leader-calls.js';
 import { extendLeases, leaseStatus, reportProgress, sendData, settleOne } from './lease-calls.js';
-import { levelError, needsLevel } from './needs-level.js';
 import { OperationCalls } from './operation-calls.js';
 import { pageBytes, small, waitForRoom, waitForState } from './reads.js';
 import { loadedLevel, type Running } from './running.js';
@@ -233,12 +230,9 @@ export abstract class NodeCalls implements NodeApi {
   }
 
   listJobs(query: JobQuery, read: ReadOptions): Promise<JobPage> {
-    return this.#read(read, (core, running) => {
-      if (query.key || query.scheduleId)
-        needsLevel(running, SINCE.keysAndLimits, 'a filter by key or schedule');
-      if (query.groupId) needsLevel(running, SINCE.relations, 'a filter by group');
-      return core.listJobs({ ...query, budget: Math.min(query.budget, LIST_BUDGET) });
-    });
+    return this.#read(read, (core) =>
+      core.listJobs({ ...query, budget: Math.min(query.budget, LIST_BUDGET) }),
+    );
   }
 
   listFailures(namespace: string, fn: string, read: ReadOptions): Promise<readonly FailureGroup[]> {
@@ -248,20 +242,13 @@ export abstract class NodeCalls implements NodeApi {
   }
 
   async getGroup(namespace: string, id: string, read: ReadOptions): Promise<GroupView> {
-    const group = await this.#readGroups(read, (core) => core.group(namespace, id, true));
+    const group = await this.#read(read, (core) => core.group(namespace, id, true));
     if (group === null) throw new GearmeshError('NOT_FOUND', { message: `group ${id} not found` });
     return group;
   }
 
   listGroups(query: GroupQuery, read: ReadOptions): Promise<GroupPage> {
-    return this.#readGroups(read, (core) => core.listGroups(query));
-  }
-
-  #readGroups<T>(read: ReadOptions, find: (core: Core) => T): Promise<T> {
-    return this.#read(read, (core) => {
-      needsLevel(this.requireServing(), SINCE.relations, 'a group');
-      return find(core);
-    });
+    return this.#read(read, (core) => core.listGroups(query));
   }
 
   async listInputs(query: InputQuery, { signal, room }: CallOptions): Promise<InputPage> {
@@ -356,8 +343,6 @@ export abstract class NodeCalls implements NodeApi {
     call: CallOptions,
   ): Promise<OutcomeResult> {
     const running = this.requireServing();
-    const part = unsupported(outcome, running.booted.core.level);
-    if (part !== null) throw levelError(running, part.needed, part.feature);
     const answer = settleOne(callParts(running), namespace, jobId, outcome, call);
     return this.#times.settled(running.booted.core, outcome, answer);
   }

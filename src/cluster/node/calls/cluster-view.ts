@@ -1,4 +1,3 @@
-import { SINCE } from '../../state/levels.js';
 import type { ClusterMember, ClusterView, MemberCondition } from '../contract/interface.js';
 import type { NodeOptions } from '../contract/options.js';
 import type { Booted } from '../engine/boot.js';
@@ -34,9 +33,7 @@ export function clusterView(
     if (status?.sickness && !status.draining) return 'stalled';
     if (status === undefined || node?.up !== true) return 'starting';
     if (status.starting && !status.draining) return 'starting';
-    // From this level on, a learner can stay one for long.
-    const isBehind =
-      core.level < SINCE.memberChanges || status.applied + CAUGHT_UP_ENTRIES < core.appliedIndex;
+    const isBehind = status.applied + CAUGHT_UP_ENTRIES < core.appliedIndex;
     if (learners.has(one.raftId) && isBehind) return 'catching-up';
     if (status.draining) return 'draining';
     return node.stalled ? 'stalled' : 'serving';

@@ -1,12 +1,10 @@
 import { type Clock, nextTurn } from '../../../shared/base/time/clock.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
-import { SINCE } from '../../state/levels.js';
 import type { KeyPage, KeyQuery, KeyView } from '../../state/types.js';
 import type { FlowApi, TopKeysQuery } from '../contract/flow.js';
 import type { ReadOptions } from '../contract/interface.js';
 import { queueError } from '../operations/answers.js';
-import { needsLevel } from './needs-level.js';
 import { pageBytes, waitForRoom, waitForState } from './reads.js';
 import type { Running } from './running.js';
 
@@ -76,13 +74,12 @@ export class FlowCalls implements FlowApi {
     }
   }
 
-  /** Resolves with the state once it is as new as the caller requires. Rejects if it lacks the level or the function. */
+  /** Resolves with the state once it is as new as the caller requires. Rejects if it lacks the function. */
   async #coreWith(namespace: string, fn: string, read: ReadOptions): Promise<Core> {
     const running = this.#parts.requireServing();
     await waitForState(running.engine.reads, read);
     const turn = read.room && waitForRoom(read.room, pageBytes(running.booted.core));
     if (turn) await turn.then(() => this.#parts.requireServing());
-    needsLevel(running, SINCE.keysAndLimits, 'a list of keys');
     const { core } = running.booted;
     if (core.queue(namespace, fn) === null) throw queueError(new GearmeshError('NOT_FOUND'), fn);
     return core;

@@ -1,5 +1,4 @@
 import { GearmeshError } from '../../state/errors.js';
-import { SINCE } from '../../state/levels.js';
 import type { MemberChange } from '../contract/cluster.js';
 import type { CallOptions, LeadershipResult, LevelResult } from '../contract/interface.js';
 import type { NodeOptions } from '../contract/options.js';
@@ -8,7 +7,6 @@ import { changeMembers, notMember } from '../members/member-change.js';
 import { inDoubt } from '../operations/in-doubt.js';
 import type { PeerRequests } from '../replication/peer-requests.js';
 import { auditRequest } from './audit.js';
-import { needsLevel } from './needs-level.js';
 import type { Running } from './running.js';
 
 /** Time limit for a transfer of the leadership or a raise of the feature level, milliseconds. */
@@ -88,7 +86,6 @@ export class LeaderCalls {
     if (kind === 'replace') return this.#changeAtLeader(change, call, progress);
     const { engine } = requireServing();
     await engine.reads.linearizable(call.signal);
-    needsLevel(requireServing(), SINCE.memberChanges, `cluster ${kind}`);
     const isMember = (name: string): boolean => engine.members.some((member) => member.name === name);
     const stranger = names.find((name) => !isMember(name));
     if (kind !== 'add' && stranger !== undefined) throw notMember(stranger, engine.members);
@@ -147,19 +144,8 @@ export class LeaderCalls {
   /** Raises the feature level to the highest one that every member supports, without waiting for `upgradeSettleMs`. */
   async raiseLevel(call: CallOptions): Promise<LevelResult> {
     const { options, running } = this.#parts;
-    const before = running()?.booted.core.level ?? 0;
-    const operation = { action: 'cluster.upgrade', target: { from_level: before } };
-    auditRequest(running(), options.log, call, operation);
-    const result = await this.#raiseLevel(call);
-    // The raise that enables the audit log can be recorded only afterwards.
-    if (before < SINCE.accessControl && result.level >= SINCE.accessControl) {
-      auditRequest(running(), options.log, call, operation, result.level);
-    }
-    return result;
-  }
-
-  async #raiseLevel(call: CallOptions): Promise<LevelResult> {
-    const { options } = this.#parts;
+    const target = { from_level: running()?.booted.core.level ?? 0 };
+    auditRequest(running(), options.log, call, { action: 'cluster.upgrade', target });
     await this.waitForLeader(call);
     const { booted, engine } = this.#parts.requireServing();
     const { core } = booted;

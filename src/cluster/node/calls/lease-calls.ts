@@ -69,7 +69,7 @@ async function proposeOutcome(
         bytes: outcomesBytes([outcome]),
         repeatable: true,
         encode: (builder) => {
-          builder.outcomes(session, epoch, 0, [placeOutcome(outcome, seq, core.level)]);
+          builder.outcomes(session, epoch, 0, [placeOutcome(outcome, seq)]);
         },
         outcome: (_, token, refusal, revision) => {
           const error = refusal === null ? null : leaseError(refusal, outcome, core.settings);

@@ -8,8 +8,8 @@ import {
 } from '../../state/commands/leases.js';
 import { outcomesBytes } from '../../state/encoding/batch-outcome.js';
 import { GearmeshError } from '../../state/errors.js';
+import { IN_PLACE_REASON } from '../../state/failure-types.js';
 import type { Core } from '../../state/interface.js';
-import { SINCE } from '../../state/levels.js';
 import type { FunctionSpec } from '../../state/types.js';
 import type { Assignment, CallOptions, LeaseRequest } from '../contract/interface.js';
 import { inDoubt } from '../operations/in-doubt.js';
@@ -17,7 +17,7 @@ import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import { proposeCommand, proposeForAnswer } from '../proposals/propose.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
 import { deadlineOf } from '../serving/session-parts.js';
-import { type Undelivered, undeliveredReason } from '../serving/undelivered.js';
+import type { Undelivered } from '../serving/undelivered.js';
 
 /** One waiting call. A repeated request adds another waiting call for the same session. */
 interface Poll {
@@ -60,10 +60,8 @@ export class LeasePolls {
   lease(o: Request, call: CallOptions): Promise<readonly Assignment[]> {
     return new Promise((resolve, reject) => {
       const interrupt = (error: unknown): void => {
-        const { core, proposals } = this.#parts;
-        const command = leaseWithdraw(o);
-        if (!o.isRepeatable && core.level >= command.level)
-          void proposeCommand(proposals, command, {
+        if (!o.isRepeatable)
+          void proposeCommand(this.#parts.proposals, leaseWithdraw(o), {
             repeatable: true,
             hasCaller: false,
             isAlwaysAccepted: true,
@@ -111,10 +109,7 @@ export class LeasePolls {
     // The command would move an existing session to this node.
     this.#requirePermitted(core.sessionOfRequest(o.namespace, o.requestId), o, call);
     const fields = { ...o, functions, name: o.worker, max: o.maxJobs };
-    const within = leaseWithin(fields);
-    const command = o.bytesMax > 0 && core.level >= within.level ? within : leaseRequest(fields);
-    // Below this level, the epoch does not show whether another call has the same jobs.
-    const mayReturn = core.level >= SINCE.unsentJobsReturn;
+    const command = o.bytesMax > 0 ? leaseWithin(fields) : leaseRequest(fields);
     const session = await proposeForAnswer(proposals, command, {
       signal: call.signal,
       repeatable: 'same effect',
@@ -123,13 +118,13 @@ export class LeasePolls {
       onAbandoned: (opened) => {
         if (this.#waiting.has(opened) || !this.#isPermitted(opened, o, call)) return;
         // After a failure, the node may have closed its state.
-        void this.#stop(opened).then((isStopped) => isStopped && this.#returnUnsent(opened, o, mayReturn));
+        void this.#stop(opened).then((isStopped) => isStopped && this.#returnUnsent(opened, o));
       },
     });
     // The replica may not have had the session at the first check.
     this.#requirePermitted(session, o, call);
     const hasJobs = (): boolean => core.heldTokens(session).length > 0;
-    if (hasJobs()) return this.#answer(session, o, call, mayReturn);
+    if (hasJobs()) return this.#answer(session, o, call);
     if (o.waitMs > 0 && !this.#closed && call.signal?.aborted !== true) {
       await new Promise<void>((resolve) => {
         const finish = (): void => {
@@ -146,7 +141,7 @@ export class LeasePolls {
     }
     // A job may be assigned before the stop takes effect.
     const stopped = hasJobs() || this.#waiting.has(session) || (await this.#stop(session));
-    if (hasJobs() || call.signal?.aborted !== true) return this.#answer(session, o, call, mayReturn);
+    if (hasJobs() || call.signal?.aborted !== true) return this.#answer(session, o, call);
     throw new GearmeshError('CANCELLED', { outcome: stopped ? 'NOT_APPLIED' : 'UNKNOWN' });
   }
 
@@ -155,11 +150,10 @@ export class LeasePolls {
     session: number,
     o: Request,
     { room, signal }: CallOptions,
-    mayReturn: boolean,
   ): readonly Assignment[] | Promise<readonly Assignment[]> {
     const { core, undelivered } = this.#parts;
     const unsent = (): GearmeshError => new GearmeshError('CANCELLED', { outcome: 'UNKNOWN' });
-    if (signal?.aborted && this.#returnUnsent(session, o, mayReturn)) throw unsent();
+    if (signal?.aborted && this.#returnUnsent(session, o)) throw unsent();
     const tokens = core.heldTokens(session);
     let bytes = 0;
     for (const token of room ? tokens : []) bytes += core.assignmentBytes(core.seqOfToken(token));
@@ -169,7 +163,7 @@ export class LeasePolls {
     return turn.then((hasRoom) => {
       const timeouts = new Map(tokens.map((token) => [token, undelivered.delete(token)]));
       if (!hasRoom) {
-        this.#returnUnsent(session, o, mayReturn);
+        this.#returnUnsent(session, o);
         throw unsent();
       }
       const jobs = this.#assignments(session).map((one) => {
@@ -181,13 +175,13 @@ export class LeasePolls {
   }
 
   /** Returns the jobs of an answer that is not sent, at no cost. False if there are none, or if their leases must expire. */
-  #returnUnsent(session: number, o: Request, mayReturn: boolean): boolean {
+  #returnUnsent(session: number, o: Request): boolean {
     const { core, proposals } = this.#parts;
     const tokens = core.heldTokens(session);
-    if (tokens.length === 0 || (o.isRepeatable && !mayReturn)) return false;
+    if (tokens.length === 0) return false;
     if (o.isRepeatable)
       void proposeCommand(proposals, leaseReturn({ session }), { repeatable: true, isAlwaysAccepted: true });
-    else void this.#release(session, tokens, undeliveredReason(core));
+    else void this.#release(session, tokens, IN_PLACE_REASON);
     return true;
   }
 
@@ -266,7 +260,7 @@ export class LeasePolls {
 
   /**
    * Returns the jobs that fit into `bytesMax` bytes, at least the first one, and releases the rest without counting their
-   * attempts. Usually all jobs fit, because the state machine applies the limit too. The exceptions are feature level 1, and a
+   * attempts. Usually all jobs fit, because the state machine applies the limit too. The exception is a
    * repeated request with a smaller limit.
    */
   #limitBytes(

@@ -4,12 +4,11 @@ import type { Command } from '../../state/commands/declare.js';
 import { setZone } from '../../state/commands/zone.js';
 import { GearmeshError } from '../../state/errors.js';
 import { missingJob } from '../../state/jobs/evictions.js';
-import { SINCE } from '../../state/levels.js';
-import { AT_MOST_ONCE, type BlobRef } from '../../state/types.js';
+import type { BlobRef } from '../../state/types.js';
 import { proposeWithBlobs } from '../blobs/references.js';
 import type { CallOptions, ChangeResult } from '../contract/interface.js';
 import type { NodeOptions } from '../contract/options.js';
-import type { Operation, Plan } from '../operations/operation.js';
+import type { Operation } from '../operations/operation.js';
 import { joined, proposeForAnswer } from '../proposals/propose.js';
 import { withActor } from './audit.js';
 import { needsLevel } from './needs-level.js';
@@ -24,22 +23,6 @@ interface OperationCallsParts {
   /** See the methods of `NodeCalls`. */
   readonly requireOpen: () => Running;
   readonly requireDiskSpace: () => Running;
-}
-
-/** Returns the feature level that a plan needs, and the name of the feature for the error. */
-function neededLevel({
-  command,
-  level = command.level,
-  jobs,
-  timings,
-  feature = 'this call',
-}: Plan<unknown>): [number, string] {
-  const needs: [number, string][] = [[level, feature]];
-  if (jobs?.some((job) => job?.retry?.maxAttempts === AT_MOST_ONCE))
-    needs.push([SINCE.atMostOnce, 'at-most-once']);
-  if (timings?.some(({ overlap }) => overlap === 'replace'))
-    needs.push([SINCE.replacingSchedules, 'the overlap policy replace']);
-  return needs.reduce((highest, need) => (need[0] >= highest[0] ? need : highest));
 }
 
 /** Carries out the operations of `NodeApi.change`. */
@@ -104,11 +87,11 @@ export class OperationCalls {
       'namespace' in subject &&
       running().engine.memory.refusal(subject.namespace);
     if (refusal) throw refusal;
-    const [level, feature] = neededLevel(plan);
+    const { level } = plan.command;
     if (running().booted.core.level < level) {
       // Another node may just have raised the level.
       await running().engine.reads.linearizable(call.signal);
-      needsLevel(running(), level, feature);
+      needsLevel(running(), level, 'this call');
     }
     const { scheduleSummary, wall } = running().booted.core;
     const zones: Command[] = [];
@@ -123,7 +106,7 @@ export class OperationCalls {
     }
     const { booted, engine } = running();
     const { core } = booted;
-    const audited = action === null ? command : withActor(core, call, { action, target }, command);
+    const audited = action === null ? command : withActor(call, { action, target }, command);
     let isPassing = false;
     return proposeForAnswer(engine.proposals, joined(...zones, audited), {
       signal: call.signal,

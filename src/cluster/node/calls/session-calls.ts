@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { Random } from '../../../shared/common/random.js';
-import { sessionAttach, sessionAttachFrom, sessionOpen } from '../../state/commands/sessions.js';
+import { sessionAttachFrom, sessionOpen } from '../../state/commands/sessions.js';
 import type { Core } from '../../state/interface.js';
 import type { AttachSession, OpenSession, SessionPort, WorkerSession } from '../contract/interface.js';
 import type { Engine } from '../engine/engine.js';
@@ -58,7 +58,7 @@ export function attachSession(
   // `isUndelivered` relies on this.
   if (core.session(o.session)?.reserves) engine.sessions.acknowledgeNow(o.session);
   const fenced = sessionAttachFrom({ ...request, epoch: core.session(o.session)?.epoch ?? 1 });
-  return proposeForAnswer(engine.proposals, core.level >= fenced.level ? fenced : sessionAttach(request), {
+  return proposeForAnswer(engine.proposals, fenced, {
     explain: (error) =>
       error.code === 'WRONG_STATE' ? sessionContinues('the session was resumed in the meantime') : error,
     repeatable: false,

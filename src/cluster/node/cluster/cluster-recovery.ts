@@ -106,7 +106,7 @@ export class ClusterRecovery {
         } catch (error) {
           // The connection breaks when the node gets its new disk id. The repeated request finds the recovery that is running.
           const isLost = error instanceof GearmeshError && error.code === 'OUTCOME_UNKNOWN';
-          if (!isLost) throw explained(error as Error, name);
+          if (!isLost) throw error;
           if (confirm) outcome = 'UNKNOWN';
           until = clock.monotonicMs() + RECONNECT_MS;
         }
@@ -416,12 +416,6 @@ function canElect({ voters, outgoing }: Membership, ids: readonly number[]): boo
 
 function refused(message: string): GearmeshError {
   return new GearmeshError('WRONG_STATE', { message });
-}
-
-/** An older version rejects this request as unknown. Replaces that error by one that explains the cause. */
-function explained(error: Error, name: string): Error {
-  if (!error.message.startsWith('unknown topic')) return error;
-  return refused(`${name} runs a version of gearmesh that cannot recover a cluster: update it`);
 }
 
 function sleep(clock: Clock, ms: number): Promise<void> {

@@ -2,7 +2,6 @@ import { showAddress } from '../../../shared/base/wire/address.js';
 import type { Random } from '../../../shared/common/random.js';
 import { raftIdFromDiskId } from '../../consensus/index.js';
 import type { Hello } from '../../peer/types.js';
-import { FIRST_LEVEL, SINCE } from '../../state/levels.js';
 import type { Settings } from '../../state/types.js';
 import type { Formation, Member } from '../known/members.js';
 import { askSupported } from '../replication/feature-levels.js';
@@ -37,7 +36,7 @@ export async function proposeFormation(
   const listed = [...hellos.keys()];
   const levels = await Promise.all(listed.map((peer) => askSupported(requests, peer, REQUEST_MS)));
   const level = Math.min(parts.supports, ...levels);
-  const enforced = level >= SINCE.accessControl && (await allCheckCallers(parts, listed));
+  const enforced = await allCheckCallers(parts, listed);
   const members = [memberOf(name, memory.diskId, parts.ownPeerAddress)];
   for (const peer of peers) {
     const hello = hellos.get(peer.name);
@@ -72,17 +71,14 @@ export function collectPromises(
 ): Promise<unknown> {
   return Promise.all(
     peers.map((peer) =>
-      requests.request(peer, 'form.prepare', formation, REQUEST_MS).then(
-        (answer) => checkLevel(peer, formation, answer),
-        (error: unknown) => {
-          throw new Error(`${peer}: ${(error as Error).message}`);
-        },
-      ),
+      requests.request(peer, 'form.prepare', formation, REQUEST_MS).catch((error: unknown) => {
+        throw new Error(`${peer}: ${(error as Error).message}`);
+      }),
     ),
   );
 }
 
-/** True if this node and these peers check their callers. The peers must support `SINCE.accessControl`. */
+/** True if this node and these peers check their callers. */
 async function allCheckCallers(
   { requests, checksCallers }: FounderParts,
   peers: readonly string[],
@@ -90,15 +86,6 @@ async function allCheckCallers(
   if (checksCallers !== true) return false;
   const answers = peers.map((peer) => requests.request(peer, 'checks-callers', null, REQUEST_MS));
   return (await Promise.all(answers)).every((answer) => answer === true);
-}
-
-/**
- * Throws if the peer does not support the level. Release 0.1.0 ignores the level of a proposal and omits it from its answer, so
- * an answer without a level means the first level.
- */
-function checkLevel(peer: string, { level }: Formation, answer: unknown): void {
-  const promised = (answer as { readonly level?: unknown } | null)?.level ?? FIRST_LEVEL;
-  if (promised !== level) throw new Error(`${peer} does not support feature level ${level}`);
 }
 
 function memberOf(name: string, diskId: string, peer: string): Member {

@@ -9,7 +9,7 @@ export interface TopKeysQuery {
   readonly count: number;
 }
 
-/** Reads demand and keys. Reads of keys fail with WRONG_STATE below feature level 4, and with NOT_FOUND if the function does not exist. */
+/** Reads demand and keys. Reads of keys fail with NOT_FOUND if the function does not exist. */
 export interface FlowApi {
   /** Sum of `QueueView.demand`. A function that does not exist counts as 0. */
   demand(namespace: string, functions: readonly string[], read: ReadOptions): Promise<number>;

@@ -114,7 +114,7 @@ export interface NodeApi {
   /** Takes one step of a bulk change. A repetition of a step changes no job twice, but does not count the jobs of the first try. */
   changeJobs(request: BulkRequest, call: CallOptions): Promise<BulkStep>;
 
-  /** Returns the group with its steps. Like `listGroups`, it fails with WRONG_STATE below `SINCE.relations`. */
+  /** Returns the group with its steps. */
   getGroup(namespace: string, id: string, read: ReadOptions): Promise<GroupView>;
   listGroups(query: GroupQuery, read: ReadOptions): Promise<GroupPage>;
   /** Returns jobs for which a running job has waited. Waits like `reportProgress`. */
@@ -419,7 +419,7 @@ export interface WorkerSession {
   ack(tokens: readonly number[]): void;
   /** Starts a job that was reserved for the worker. Call it at most once per lease. An outcome implies the start. */
   start(token: number): void;
-  /** Moves a reserved job that the worker has not started to the session `to`. Resolves after that. Needs `SINCE.reservationAhead`. */
+  /** Moves a reserved job that the worker has not started to the session `to`. Resolves after that. */
   pass(token: number, to: number): Promise<unknown>;
   progress(token: number, numerator: number, denominator: number, message: string): void;
   /** Chunks `first`, `first` + 1, … of this lease. */

@@ -4,7 +4,6 @@ import { requestErasure } from '../../state/commands/erasure.js';
 import { evictFiles, makeRoom } from '../../state/commands/make-room.js';
 import { dropUnused } from '../../state/commands/queues.js';
 import type { Core } from '../../state/interface.js';
-import { SINCE } from '../../state/levels.js';
 import { MEMORY_CROWDED_SHARE } from '../contract/options.js';
 import type { MemoryRoom } from '../known/memory-room.js';
 
@@ -22,7 +21,7 @@ const PEAK_MS = 30_000;
 const EVICTED_BYTES = 64 << 20;
 
 export interface CleanUpParts {
-  readonly core: Pick<Core, 'level' | 'settings' | 'counts' | 'unusedFunctions' | 'erasure' | 'wall'>;
+  readonly core: Pick<Core, 'settings' | 'counts' | 'unusedFunctions' | 'erasure' | 'wall'>;
   readonly clock: Clock;
   readonly memory: Pick<MemoryRoom, 'ownShare'>;
   /** True if the disk of a node has little room. */
@@ -50,12 +49,11 @@ export class CleanUp {
     const now = clock.monotonicMs();
     const isCrowded = memory.ownShare >= MEMORY_CROWDED_SHARE;
     if (isCrowded) this.#crowdedMs = now;
-    if (core.level < SINCE.dropUnused || now - this.#checkedMs < CHECK_INTERVAL_MS) return;
+    if (now - this.#checkedMs < CHECK_INTERVAL_MS) return;
     this.#checkedMs = now;
     this.#checkErasure(now);
     if (isDiskShort() && core.counts().spareBlobBytes > 0) propose(evictFiles({ bytes: EVICTED_BYTES }));
-    if (now - this.#crowdedMs < PEAK_MS && core.level >= SINCE.makeRoom)
-      propose(makeRoom({ spared: SPARED }));
+    if (now - this.#crowdedMs < PEAK_MS) propose(makeRoom({ spared: SPARED }));
     const kept = Math.min(core.settings.functionsMax * FULL_SHARE, isCrowded ? DROP_MAX : Infinity);
     const excess = Math.ceil(core.counts().functions - kept);
     if (excess <= 0) return;

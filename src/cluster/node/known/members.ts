@@ -38,7 +38,7 @@ export interface Formation {
   readonly level: number;
   /** Present if the cluster begins with the flag `enforced`. */
   readonly enforced?: true;
-  /** For a disk that an existing cluster adds, from `SINCE.memberChanges` on: see `MemberList`. */
+  /** For a disk that an existing cluster adds: see `MemberList`. */
   readonly configuration?: number;
   /**
    * Number of this proposal of the founder, the node that forms the cluster. A higher number replaces a lower one. 0 if an

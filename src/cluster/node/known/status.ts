@@ -1,12 +1,11 @@
 import type { Clock } from '../../../shared/base/time/clock.js';
 import type { Role } from '../../consensus/types.js';
-import { FIRST_LEVEL } from '../../state/levels.js';
 import { Clocks, type ClocksParts } from './clocks.js';
 
 /** The resource that has made a node sick. `log`: it applies entries late for another reason. */
 export type SicknessKind = 'disk' | 'cpu' | 'network' | 'log';
 
-/** The part of the status by which nodes compare their health. Releases up to 0.3.0 do not send it. */
+/** The part of the status by which nodes compare their health. */
 export interface HealthStatus {
   /** A `SicknessKind` and its description while the node is sick or recovers; otherwise ''. */
   readonly sickKind: string;
@@ -14,7 +13,7 @@ export interface HealthStatus {
   readonly rejectsCalls: boolean;
   /** True if its disk, its process or its applying is late, whether or not other nodes are quicker. */
   readonly lags: boolean;
-  /** See `Load.overload`. Releases up to 0.7.0 do not send it. */
+  /** See `Load.overload`. */
   readonly overload: string;
   /** The peers that answer it in time. */
   readonly partners: readonly string[];
@@ -22,14 +21,14 @@ export interface HealthStatus {
   readonly diskPendingMs: number;
 }
 
-/** The stuck slots of the workers at a node: see `StuckSlots`. Releases up to 0.6.0 do not send them. */
+/** The stuck slots of the workers at a node: see `StuckSlots`. */
 export interface StuckStatus {
   readonly stuckSlots: number;
   /** Id and stuck slots of sessions. The list can be incomplete. */
   readonly stuckSessions: readonly (readonly [number, number])[];
 }
 
-/** The erasures of a node: see `Erasure`. Releases up to 0.7.0 do not send this. */
+/** The erasures of a node: see `Erasure`. */
 export interface ErasureStatus {
   /** Log index and wall ms of the latest request that the node has carried out; 0: none. */
   readonly erasedIndex: number;
@@ -47,20 +46,20 @@ export interface NodeStatus extends HealthStatus, StuckStatus, ErasureStatus {
   readonly leader: string;
   readonly applied: number;
   readonly commit: number;
-  /** Term of the entry at `commit`, and the mark of that term (see `LogHistory`). 0: unknown, as from releases 0.1.0 and 0.2.0. */
+  /** Term of the entry at `commit`, and the mark of that term (see `LogHistory`). 0: unknown. */
   readonly commitTerm: number;
   readonly commitMark: number;
-  /** First index of that term that the node has applied. 0: unknown, as from releases up to 0.7.0. */
+  /** First index of that term that the node has applied. 0: unknown. */
   readonly commitTermFrom: number;
   readonly lastIndex: number;
   readonly logBytes: number;
   /** True if the free disk space is below the reserve: see `DiskSpace`. */
   readonly diskLow: boolean;
-  /** See `MemoryRoom.ownShare`. Absent up to release 0.4.0. */
-  readonly memoryShare?: number | undefined;
+  /** See `MemoryRoom.ownShare`. */
+  readonly memoryShare: number;
   /** True while the node is being stopped. Other nodes are then preferred as the next leader. */
   readonly draining: boolean;
-  /** True until the node serves calls, also if the state still lists its previous process as up. Releases up to 0.8.0 do not send it. */
+  /** True until the node serves calls, also if the state still lists its previous process as up. Release 0.8.0 does not send it. */
   readonly starting: boolean;
   readonly snapshot: SnapshotStage;
   /** True if the node has workers, watchers or calls that wait for jobs, and therefore needs new commit indexes at once. */
@@ -68,7 +67,7 @@ export interface NodeStatus extends HealthStatus, StuckStatus, ErasureStatus {
   /** Newest log index at which the state was hashed. `hash` is the result, '' before the first one. */
   readonly hashIndex: number;
   readonly hash: string;
-  /** Highest feature level that the node supports. Release 0.1.0 does not send it and supports level 1. */
+  /** Highest feature level that the node supports. */
   readonly supports: number;
   /** At the leader: milliseconds until it raises the feature level; null if no raise is due. */
   readonly raiseInMs: number | null;
@@ -97,7 +96,7 @@ export function readStatus(body: unknown): NodeStatus | null {
     commitTerm: integerOf(s.commitTerm),
     commitMark: integerOf(s.commitMark),
     commitTermFrom: integerOf(s.commitTermFrom),
-    memoryShare: typeof s.memoryShare === 'number' ? s.memoryShare : undefined,
+    memoryShare: typeof s.memoryShare === 'number' ? s.memoryShare : 0,
     draining: s.draining === true,
     starting: s.starting === true,
     attached: s.attached !== false,
@@ -115,7 +114,7 @@ export function readStatus(body: unknown): NodeStatus | null {
     erasedWall: integerOf(s.erasedWall),
     erasureObstacle: typeof s.erasureObstacle === 'string' ? s.erasureObstacle : '',
     setAside: Array.isArray(s.setAside) ? s.setAside.map(String) : [],
-    supports: Number.isSafeInteger(s.supports) ? (s.supports as number) : FIRST_LEVEL,
+    supports: integerOf(s.supports),
     raiseInMs: typeof s.raiseInMs === 'number' ? s.raiseInMs : null,
   };
 }
@@ -135,7 +134,6 @@ export interface LogCheck {
   readonly conflict: number;
 }
 
-/** Releases 0.1.0 and 0.2.0 check nothing, so each status passes. */
 export function readLogCheck(answer: unknown): LogCheck {
   const { applied, conflict } = (answer ?? {}) as Record<string, unknown>;
   return { applied: integerOf(applied), conflict: integerOf(conflict) };
@@ -200,7 +198,7 @@ export class StatusBoard {
 
 /**
  * `due`: the node waits until other nodes have taken their snapshots. `taking`: it takes one now. `installing`: a received one
- * replaces its state; releases up to 0.7.0 send and read that as `none`.
+ * replaces its state.
  */
 const SNAPSHOT_STAGES = ['none', 'due', 'taking', 'installing'] as const;
 export type SnapshotStage = (typeof SNAPSHOT_STAGES)[number];

@@ -1,6 +1,5 @@
 import type { Consensus } from '../../consensus/types.js';
 import type { Core } from '../../state/interface.js';
-import { SINCE } from '../../state/levels.js';
 import type { Blobs } from '../blobs/blobs.js';
 import type { NodeOptions } from '../contract/options.js';
 import type { KnownCluster } from '../known/known-cluster.js';
@@ -54,7 +53,7 @@ export class Learners {
       members: cluster.members,
       settings: {},
       level: core.level,
-      ...(core.level >= SINCE.memberChanges && { configuration: cluster.configuration }),
+      configuration: cluster.configuration,
       attempt: 0,
     };
     const before = await requests.request(name, 'form.decided', null, REQUEST_MS);
@@ -92,12 +91,7 @@ export class Learners {
       name === options.name
         ? blobsAnswer(core, blobs)
         : await requests.request(name, 'blobs', null, BLOBS_MS).catch(() => null);
-    // Releases 0.1.0 and 0.2.0 send no `complete`.
-    const {
-      applied,
-      missing,
-      complete = missing === 0 ? applied : 0,
-    } = (answer ?? {}) as Record<string, unknown>;
+    const { missing, complete } = (answer ?? {}) as Record<string, unknown>;
     if (typeof complete !== 'number' || typeof missing !== 'number') return null;
     return complete >= wait.index ? 0 : missing || null;
   }

@@ -1,7 +1,6 @@
 import type { MembershipChange } from '../../consensus/types.js';
 import type { Announcement } from '../../peer/types.js';
 import { GearmeshError } from '../../state/errors.js';
-import { FIRST_LEVEL, SINCE } from '../../state/levels.js';
 import type { MemberChange } from '../contract/cluster.js';
 import { loneFounderError } from '../known/lone-founder.js';
 import type { Member } from '../known/members.js';
@@ -165,30 +164,22 @@ class Steps {
   /** Resolves to the process that runs under the name of a member, with another disk or address; to null while there is none. */
   async #successor(name: string): Promise<Member | null> {
     const roster = this.#roster;
-    const { options, core, requests } = roster.parts;
+    const { options, requests } = roster.parts;
     const hello = options.transport.hello(name);
     if (hello !== null) {
-      const supports =
-        core.level === FIRST_LEVEL
-          ? FIRST_LEVEL
-          : await askSupported(requests, name, REQUEST_MS).catch(() => null);
+      const supports = await askSupported(requests, name, REQUEST_MS).catch(() => null);
       if (supports === null) return this.#log(`${name} does not answer: waiting for it`);
       roster.checkFit({ ...hello, supports });
       return roster.placed(hello);
     }
     const node = this.#announcement(name);
-    if (node !== null && core.level >= SINCE.memberChanges) {
+    if (node !== null) {
       roster.checkFit(node);
       // A disk that was replaced earlier has voted under its id, and must not return.
       if (node.clusterId === null || node.diskId === roster.find(name)?.diskId) return roster.placed(node);
     }
     if (this.#isStarted) return this.#log(`${name} cannot be reached: waiting for it`);
     if (!this.#hasWaited(CONNECT_MS)) return null;
-    if (node !== null && core.level < SINCE.memberChanges) {
-      throw refused(
-        `${name} runs at ${node.peer}. Another address needs feature level ${SINCE.memberChanges}: until then, put it into --peers of all nodes`,
-      );
-    }
     throw refused(
       `${name} cannot be reached: start it with an empty data directory, a current version and a member in --peers, then try again`,
     );

@@ -1,5 +1,4 @@
 import { GearmeshError } from '../../state/errors.js';
-import { SINCE } from '../../state/levels.js';
 import type { Member } from '../known/members.js';
 import { namesOf, promotable, type Roster } from './roster.js';
 
@@ -38,7 +37,7 @@ export class Placement {
   /** Called a few times per second at the leader. */
   check(): void {
     const roster = this.#roster;
-    if (this.#isBusy || roster.parts.core.level < SINCE.memberChanges || roster.isJoint) return;
+    if (this.#isBusy || roster.isJoint) return;
     this.#isBusy = true;
     void this.#run();
   }

@@ -2,7 +2,6 @@ import { raftIdFromDiskId } from '../../consensus/index.js';
 import type { MembershipChange } from '../../consensus/types.js';
 import type { Announcement } from '../../peer/types.js';
 import { GearmeshError } from '../../state/errors.js';
-import { SINCE } from '../../state/levels.js';
 import { encodeMembers, type Member } from '../known/members.js';
 import type { StatusBoard } from '../known/status.js';
 import type { JoinRequests } from './join-requests.js';
@@ -58,7 +57,7 @@ export class Roster {
   placed({ name, diskId, peer }: Pick<Member, 'name' | 'diskId' | 'peer'>): Member {
     const before = this.find(name);
     const hasMoved = before?.peer !== peer || !this.parts.options.transport.isConnected(name);
-    const isAnnounced = this.parts.core.level >= SINCE.memberChanges && (hasMoved || before?.announced);
+    const isAnnounced = hasMoved || before?.announced;
     return { name, diskId, raftId: raftIdFromDiskId(diskId), peer, ...(isAnnounced && { announced: true }) };
   }
 
@@ -92,8 +91,8 @@ export class Roster {
 
   /** Returns the member with the address that it gave on its link. */
   atCurrentAddress(member: Member): Member {
-    const { options, core } = this.parts;
-    if (core.level < SINCE.memberChanges || !this.learners.isConnected(member)) return member;
+    const { options } = this.parts;
+    if (!this.learners.isConnected(member)) return member;
     const { peer } =
       member.name === options.name ? options.advertised : options.transport.hello(member.name)!;
     return peer === member.peer ? member : { ...member, peer, announced: true };

@@ -1,12 +1,11 @@
 import type { Random } from '../../../shared/common/random.js';
-import { type AdminChange, changeProblems, levelOfChange } from '../../state/access/changes.js';
+import { type AdminChange, changeProblems } from '../../state/access/changes.js';
 import { TOKEN_PREFIX } from '../../state/access/names.js';
 import { type KeyDigest, newTokenText, parseToken } from '../../state/access/token-text.js';
 import { tokenView } from '../../state/access/tokens.js';
 import type { Grant } from '../../state/access/types.js';
 import { access } from '../../state/commands/access.js';
 import { GearmeshError } from '../../state/errors.js';
-import { SINCE } from '../../state/levels.js';
 import type { Refusal } from '../../state/types.js';
 import type { IssuedToken, Withdrawal } from '../contract/access.js';
 import { type AuditTarget, type Operation, onCluster, type Plan } from './operation.js';
@@ -69,12 +68,9 @@ function planOf(change: AdminChange, target: AuditTarget): Plan<unknown> {
     const message = violations.map(({ field, description }) => `${field}: ${description}`).join('; ');
     throw new GearmeshError('INVALID_FIELD', { message, violations });
   }
-  const level = levelOfChange(change);
   return {
     command: access(change),
     target,
-    level,
-    feature: level === SINCE.monitorRole ? 'the role monitor' : 'managing access',
     explain: (general, { refusal }) => explained(change, refusal!) ?? general,
   };
 }

@@ -24,13 +24,6 @@ export function refusalError(refusal: Refusal, limit: string, limitValue: number
   return new GearmeshError(refusal);
 }
 
-/** Returns the error for a feature that the level of the cluster does not have. */
-export function levelTooLow(feature: string, needed: number, level: number, remedy: string): GearmeshError {
-  return new GearmeshError('WRONG_STATE', {
-    message: `${feature} needs feature level ${needed}, the cluster uses level ${level}: ${remedy}`,
-  });
-}
-
 /**
  * Rewrites the error of a call on a queue so that its message names the function. Errors other than NOT_FOUND and WRONG_STATE
  * stay unchanged.

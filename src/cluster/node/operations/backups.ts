@@ -11,13 +11,12 @@ export const BACKUP_OPERATIONS = {
     repeatable: 'same effect',
     plan: (note: FieldsOf<typeof noteBackup> & { readonly isOfLog?: boolean }) => ({
       command: note.isOfLog ? noteFollow(note) : noteBackup(note),
-      feature: 'the record of a backup',
     }),
   }),
   resumeRestored: onCluster({
     permission: 'administer',
     action: 'queue.resume-restored',
     repeatable: 'same effect',
-    plan: (request: object) => ({ command: resumeRestored(request), feature: 'resuming restored queues' }),
+    plan: (request: object) => ({ command: resumeRestored(request) }),
   }),
 };

@@ -28,7 +28,6 @@ function planOf(
   wrongStates: Record<string, string> = {},
 ): Omit<Plan<WithGroup>, 'command'> {
   return {
-    feature: 'a group',
     target: { namespace, group: withoutStepName(id) },
     result: (_, core) => ({ group: core.group(namespace, id)! }),
     explain(general, { limit }) {
@@ -41,14 +40,13 @@ function planOf(
   };
 }
 
-function cancelling(command: typeof groupCancel, feature: string): Operation<OnGroup, WithGroup> {
+function cancelling(command: typeof groupCancel): Operation<OnGroup, WithGroup> {
   return onGroup({
     permission: 'cancel',
     action: 'group.cancel',
     repeatable: 'same effect',
     plan: (request: OnGroup): Plan<WithGroup> => ({
       ...planOf(request, { group: 'cannot be cancelled: it has already ended' }),
-      feature,
       command: command(request),
     }),
   });
@@ -75,8 +73,8 @@ export const GROUP_OPERATIONS = {
     repeatable: 'same effect',
     plan: (request: OnGroup): Plan<WithGroup> => ({ ...planOf(request), command: groupClose(request) }),
   }),
-  cancelGroup: cancelling(groupCancel, 'a group'),
-  windDownGroup: cancelling(groupWindDown, 'a cancellation with clean-up'),
+  cancelGroup: cancelling(groupCancel),
+  windDownGroup: cancelling(groupWindDown),
   deleteGroup: onGroup({
     permission: 'operate',
     action: 'group.delete',

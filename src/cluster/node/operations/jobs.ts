@@ -35,7 +35,6 @@ function onJob<Request extends ById>(
 
 function onLease<Request extends { readonly token: number }>(
   repeatable: Rules['repeatable'],
-  feature: string,
   commandOf: (request: Request) => Command,
 ): Operation<Request, unknown> {
   return {
@@ -43,7 +42,7 @@ function onLease<Request extends { readonly token: number }>(
     repeatable,
     subject: ({ token }) => ({ kind: 'lease', token }),
     action: null,
-    plan: (request) => ({ command: commandOf(request), feature }),
+    plan: (request) => ({ command: commandOf(request) }),
   };
 }
 
@@ -60,7 +59,6 @@ function planUpdate(update: JobUpdate): Plan<unknown> {
   const { namespace, id } = update;
   return {
     command: updateJob(update),
-    feature: 'an update of a job',
     target: { namespace, job: id },
     isPassing: ({ value }) => value === RESERVED_AHEAD,
     explain: jobError(id, notUpdated),
@@ -106,6 +104,6 @@ export const JOB_OPERATIONS = {
     JobUpdate,
     unknown
   >,
-  appendLog: onLease(false, 'a log', appendLog),
-  saveCheckpoint: onLease('same effect', 'a checkpoint', saveCheckpoint),
+  appendLog: onLease(false, appendLog),
+  saveCheckpoint: onLease('same effect', saveCheckpoint),
 };

@@ -5,7 +5,7 @@ import type { BlobClaim } from '../../state/blobs/blob-refs.js';
 import type { Command } from '../../state/commands/declare.js';
 import type { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
-import type { BlobRef, CommandResult, JobSpec } from '../../state/types.js';
+import type { BlobRef, CommandResult } from '../../state/types.js';
 import type { Permission } from '../contract/permissions.js';
 
 /** Names a job or a schedule. */
@@ -54,16 +54,10 @@ export interface Plan<Result> {
   /** It must have one answer. */
   readonly command: Command;
   readonly target?: AuditTarget;
-  /** The feature level that the fields of the command need, if it is above that of the command. */
-  readonly level?: number;
-  /** Names the request in the error for a feature level that is too low. */
-  readonly feature?: string;
   /** True if the request is rejected while too many disks are nearly full, or memory is low. */
   readonly needsDiskSpace?: boolean;
   /** True if the request is rejected only while memory is low. */
   readonly needsMemory?: boolean;
-  /** Templates of jobs in the command, whose options can need a higher feature level than the command. */
-  readonly jobs?: readonly (JobSpec | null)[];
   /** The time zones of these timings that the state lacks are proposed before the command. */
   readonly timings?: readonly Timing[];
   /** Returns the error for an unknown time zone at this position of `timings`, given the general one. */

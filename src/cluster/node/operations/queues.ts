@@ -12,7 +12,6 @@ import {
 } from '../../state/commands/queues.js';
 import { overridden } from '../../state/defaults.js';
 import type { LimitChange } from '../../state/flow/types.js';
-import { SINCE } from '../../state/levels.js';
 import { DEFAULT_NAMES, type QueueDefaults } from '../../state/types.js';
 import { queueError } from './answers.js';
 import type { AuditTarget, Operation, Row } from './operation.js';
@@ -54,7 +53,6 @@ function onAllQueues(action: string, paused: boolean): Operation<{ readonly name
     plan: ({ namespace }) => ({
       command: pauseAll({ namespace, paused }),
       target: { namespace },
-      feature: 'a pause of all queues',
     }),
   };
 }
@@ -117,7 +115,6 @@ export const QUEUE_OPERATIONS = {
       return {
         command: queueFlow(request),
         target: { ...limits, ordered, stop_after_failure: stopAfterFailure },
-        feature: 'a concurrency limit, rate limit or order',
       };
     },
   }),
@@ -127,12 +124,9 @@ export const QUEUE_OPERATIONS = {
     repeatable: 'same effect',
     plan(request: FieldsOf<typeof queueDefaults>) {
       const { defaults, clear } = request;
-      const isNewer = defaults.atMostOnce || defaults.retryForMs !== undefined;
       return {
         command: queueDefaults(request),
         target: defaultsTarget(defaults, clear),
-        level: isNewer ? SINCE.declaredDefaults : SINCE.queueDefaults,
-        feature: isNewer ? 'a default for at-most-once or retry-for' : 'a default of a function',
       };
     },
   }),
@@ -145,7 +139,6 @@ export const QUEUE_OPERATIONS = {
       return {
         command: declareDefaults(request),
         target: defaults === null ? { removed: true } : defaultsTarget(defaults, []),
-        feature: 'a declaration of defaults',
         result: (_, core) => ({
           overridden: defaults === null ? [] : overridden(defaults, core.queue(namespace, fn)!.defaults!),
         }),
@@ -162,7 +155,6 @@ export const QUEUE_OPERATIONS = {
       return {
         command: keyFlow(request),
         target: { key: true, ...limits, weight, pause_ms: pauseMs },
-        feature: 'a change of a key',
         needsMemory: Boolean(limit || weight || pauseMs),
       };
     },

@@ -62,8 +62,6 @@ export const applySchedules: Operation<SetRequest, SetReport> = {
     return {
       command: scheduleApply({ ...fields, permitted }),
       target: { namespace, set },
-      feature: 'a set of schedules',
-      jobs: request.schedules.map(({ job }) => job),
       needsDiskSpace: !dryRun && schedules.length > 0,
       timings: schedules.map(({ timing }) => timing),
       explainZone: (general, position) => inSchedule(general, position, schedules[position]!.name),

@@ -8,7 +8,6 @@ import { creationOf, scheduleSet, updateOf } from '../../state/commands/schedule
 import { scheduleWithin } from '../../state/commands/schedule-within.js';
 import { jobId } from '../../state/inspect/by-id.js';
 import type { Core } from '../../state/interface.js';
-import { SINCE } from '../../state/levels.js';
 import { idText, requestedIdAt } from '../../state/schedules/ids.js';
 import { DISPOSITIONS, type ScheduleRequest } from '../../state/schedules/types.js';
 import type { Reach, ScheduleSpec } from '../../state/types.js';
@@ -58,8 +57,6 @@ const createSchedule: Operation<{ readonly namespace: string; readonly spec: Sch
       return {
         command: creationOf(namespace, spec),
         target: { id: job.id, namespace, function: job.function, ...times },
-        feature: 'a schedule with a timing, a key or a pause',
-        jobs: [job],
         needsDiskSpace: true,
         timings: timing === null ? [] : [timing],
         // If the schedule no longer exists, the id from the request is used.
@@ -81,14 +78,12 @@ export const SCHEDULE_OPERATIONS = {
     permission: 'submit',
     action: UPDATE,
     repeatable: 'same answer',
-    plan: ({ timing, job, expectedVersion, ...request }: ScheduleRequest & ScheduleUpdate, { core }) => ({
-      command: commandOf(core, request, {
+    plan: ({ timing, job, expectedVersion, ...request }: ScheduleRequest & ScheduleUpdate) => ({
+      command: commandOf(request, {
         kind: 'update',
         request: updateOf(request, { timing, job, expectedVersion }),
       }),
       target: { ...(timing === null ? {} : describe(timing)), job: job === null ? 'kept' : 'replaced' },
-      feature: 'the update of a schedule',
-      jobs: [job],
       needsDiskSpace: job !== null,
       timings: timing === null ? [] : [timing],
     }),
@@ -97,25 +92,24 @@ export const SCHEDULE_OPERATIONS = {
     permission: 'runSchedules',
     action: 'schedule.pause',
     repeatable: 'same answer',
-    plan: (request: ScheduleRequest, { core }) => act(core, { kind: 'pause', ...request }),
+    plan: (request: ScheduleRequest) => act({ kind: 'pause', ...request }),
   }),
   resumeSchedule: onSchedule({
     permission: 'runSchedules',
     action: 'schedule.resume',
     repeatable: 'same answer',
-    plan: (request: ScheduleRequest, { core }) => act(core, { kind: 'resume', ...request }),
+    plan: (request: ScheduleRequest) => act({ kind: 'resume', ...request }),
   }),
   triggerSchedule: onSchedule({
     permission: 'runSchedules',
     action: 'schedule.trigger',
     repeatable: 'same answer',
     plan(request: ScheduleRequest, { core }): Plan<TriggerResult> {
-      const { command, feature } = act(core, { kind: 'trigger', ...request });
+      const { command } = act({ kind: 'trigger', ...request });
       // Apply copies the payload, so it counts towards the limit of pending proposals as in a submission.
       const copied = core.findSchedule(request.namespace, request.id)?.payload.length ?? 0;
       return {
         command: { ...command, bytes: command.bytes + copied },
-        feature,
         needsDiskSpace: true,
         result: ({ seq, value, epoch }, now) => ({
           jobId:
@@ -130,8 +124,8 @@ export const SCHEDULE_OPERATIONS = {
     permission: 'runSchedules',
     action: 'schedule.backfill',
     repeatable: 'same answer',
-    plan: (request: ScheduleRequest & Period, { core }) => ({
-      ...act(core, { kind: 'backfill', ...request }),
+    plan: (request: ScheduleRequest & Period) => ({
+      ...act({ kind: 'backfill', ...request }),
       target: {
         start: new Date(request.startWall).toISOString(),
         end: request.endWall === 0 ? 'now' : new Date(request.endWall).toISOString(),
@@ -143,21 +137,16 @@ export const SCHEDULE_OPERATIONS = {
     permission: 'cancel',
     action: 'schedule.delete',
     repeatable: false,
-    plan: (request: ById, { core }) => ({ command: commandOf(core, request, { kind: 'delete', request }) }),
+    plan: (request: ById) => ({ command: commandOf(request, { kind: 'delete', request }) }),
   }),
 };
 
-function act(core: Core, request: FieldsOf<typeof scheduleAct>): Plan<unknown> {
-  const command = commandOf(core, request, { kind: 'act', request });
-  return { command, feature: `the call to ${request.kind} a schedule` };
+function act(request: FieldsOf<typeof scheduleAct>): Plan<unknown> {
+  return { command: commandOf(request, { kind: 'act', request }) };
 }
 
-function commandOf(
-  core: Core,
-  { reach }: Within<ById>,
-  change: FieldsOf<typeof scheduleWithin>['change'],
-): Command {
-  if (reach && core.level >= SINCE.scopeChecks) return scheduleWithin({ reach, change });
+function commandOf({ reach }: Within<ById>, change: FieldsOf<typeof scheduleWithin>['change']): Command {
+  if (reach) return scheduleWithin({ reach, change });
   if (change.kind === 'act') return scheduleAct(change.request);
   return change.kind === 'update'
     ? scheduleSet({ ...change.request, kind: 'update' })

@@ -9,7 +9,7 @@ export const SETTING_OPERATIONS = {
     permission: 'administer',
     action: 'cluster.erase',
     repeatable: 'same effect',
-    plan: (request: object) => ({ command: requestErasure(request), feature: 'an erasure' }),
+    plan: (request: object) => ({ command: requestErasure(request) }),
   }),
   changeSettings: onCluster({
     permission: 'administer',
@@ -19,11 +19,9 @@ export const SETTING_OPERATIONS = {
       const keys = Object.keys(changes) as (keyof Settings)[];
       const command = changeSettings(changes);
       const level = Math.max(command.level, ...keys.map(levelOfSetting));
-      const newest = keys.find((key) => levelOfSetting(key) === level);
       return {
         command: { ...command, level },
         target: Object.fromEntries(keys.map((key) => [nameOf(key), changes[key]])),
-        feature: `the setting ${nameOf(newest ?? '')}`,
       };
     },
   }),

@@ -10,7 +10,6 @@ const ROW = {
   repeatable: 'same effect',
   subject: ({ namespace }: Named) => ({ kind: 'group', namespace }) as const,
 } as const;
-const feature = 'a shared limit';
 
 function explained(
   general: GearmeshError,
@@ -34,7 +33,6 @@ const setSharedLimit: Operation<FieldsOf<typeof sharedLimitSet>, unknown> = {
   plan(request, { core }) {
     const { namespace, name, functions, change, pauseMs } = request;
     return {
-      feature,
       command: sharedLimitSet(request),
       needsMemory: functions.some((fn) => !core.hasFunction(namespace, fn)),
       target: {
@@ -62,7 +60,6 @@ const deleteSharedLimit: Operation<Named, unknown> = {
   ...ROW,
   action: 'limit.delete',
   plan: (request) => ({
-    feature,
     command: sharedLimitDelete(request),
     target: { namespace: request.namespace, limit: request.name },
     explain: (general) => explained(general, request),

@@ -2,7 +2,6 @@
 import { crc32 } from 'node:zlib';
 import { NO_BYTES } from '../../../shared/base/bytes.js';
 import { GearmeshError } from '../../state/errors.js';
-import { SINCE } from '../../state/levels.js';
 import { limitName } from '../../state/limits.js';
 import { type BlobRef, type JobSpec, SIGNAL_BYTES_MAX } from '../../state/types.js';
 import type { CallOptions, NodeApi } from '../contract/interface.js';
@@ -23,7 +22,7 @@ export async function inlineOrBlob<T>(
   } catch (error) {
     const isFull =
       error instanceof GearmeshError && error.metadata.limit === limitName('journalInlineBytesMax');
-    if (!isFull || api.featureLevel() < SINCE.longSteps) throw error;
+    if (!isFull) throw error;
   }
   const writer = await api.createBlob(value.length, call);
   try {

@@ -1,10 +1,9 @@
 import { ByteWriter } from '../../../shared/base/bytes.js';
 import type { FieldsOf } from '../../state/commands/declare.js';
 import { sendMessage, sendOrStart, signalJob } from '../../state/commands/messages.js';
-import { endRace, extendJournal, recordStep, restartJob } from '../../state/commands/steps.js';
+import { endRace, extendJournal, restartJob } from '../../state/commands/steps.js';
 import { writeSpec } from '../../state/encoding/batch-spec.js';
 import { GearmeshError } from '../../state/errors.js';
-import { SINCE } from '../../state/levels.js';
 import { limitReached } from '../../state/limits.js';
 import {
   type BlobRef,
@@ -37,7 +36,7 @@ const CURES: Readonly<Record<string, string>> = { journalStepsMax: RESTART, jour
 const NOT_RECORDED = {
   ID_REUSED: 'the name belongs to a step of another kind, or to an existing group',
   WRONG_STATE: 'the job was leased without the option steps',
-  journalInlineBytesMax: `steps of more than ${JOURNAL_BYTES_MAX} bytes together need feature level 7, and an SDK that supports it`,
+  journalInlineBytesMax: `steps of more than ${JOURNAL_BYTES_MAX} bytes together need a worker that reads blobs`,
   repaired: 'its failed children have been retried meanwhile',
   receiver:
     'an earlier step still waits for these messages: await that step, and use its timeout instead of a race',
@@ -76,28 +75,20 @@ type Recorded = {
 const record: Operation<Extension, Recorded> = {
   ...ON_LEASE,
   plan({ token, round, step, order, cleansUp = false, awaited = [], lost }, { core, claim }) {
-    const isPlain =
-      step !== undefined &&
-      step.kind !== 'receive' &&
-      step.timeoutMs === undefined &&
-      !(order || cleansUp || claim);
-    const isOld = isPlain && core.level < SINCE.longSteps;
-    if (!isOld && step !== undefined && step.value.length > UNCHECKED_BYTES) {
+    if (step !== undefined && step.value.length > UNCHECKED_BYTES) {
       const journal = core.assignedJob(core.seqOfToken(token), false)?.journal ?? [];
       const others = journal.filter(({ kind, name }) => kind === 'run' && name !== step.name);
       if (others.reduce((sum, { value }) => sum + value.length, step.value.length) > JOURNAL_BYTES_MAX)
         throw limitReached('journalInlineBytesMax', JOURNAL_BYTES_MAX, NOT_RECORDED.journalInlineBytesMax);
     }
     return {
-      command: isOld
-        ? recordStep({ token, step })
-        : lost === undefined
+      command:
+        lost === undefined
           ? extendJournal({ token, round, step, claim, order, cleansUp })
           : endRace({ token, round, step, claim, order, cleansUp, lost }),
-      feature: isOld ? 'a step' : 'a message, a timeout of children or a clean-up',
       explain: explaining(step ? `step "${step.name}"` : 'the journal', NOT_RECORDED),
       result({ seq, value: isNew, epoch: position, limit, limitValue }, after) {
-        const room = isOld ? undefined : { steps: limitValue, limit: limit as JournalRoom['limit'] };
+        const room = { steps: limitValue, limit: limit as JournalRoom['limit'] };
         const hasEntry = step !== undefined && (isNew === 0 || step.kind !== 'run');
         if (!hasEntry && awaited.length === 0) return { entry: null, ended: [], position, room };
         const journal = after.assignedJob(seq, false)!.journal ?? [];
@@ -123,7 +114,6 @@ const restart: Operation<WithBlob<FieldsOf<typeof restartJob>>, unknown> = {
   ...ON_LEASE,
   plan: (request, { claim }) => ({
     command: restartJob({ ...request, claim }),
-    feature: 'a restart',
     explain: explaining('step "restart"', NOT_RECORDED),
   }),
 };
@@ -157,7 +147,6 @@ const signal: Operation<Signal, Delivered> = {
   ...TO_JOB,
   plan: (request) => ({
     command: signalJob(request),
-    feature: 'a signal',
     explain: notDelivered('signal', request),
     result({ seq }, core) {
       const job = core.assignedJob(seq, false)!;
@@ -174,7 +163,6 @@ const message: Operation<WithBlob<FieldsOf<typeof sendMessage>>, Delivered> = {
   blob: ON_LEASE.blob,
   plan: (request, { claim }) => ({
     command: sendMessage({ ...request, claim }),
-    feature: 'a message',
     needsDiskSpace: true,
     explain: notDelivered('message', request),
     result: ({ seq, limit: step }, core) => ({ jobId: core.idOf(seq), step }),
@@ -194,7 +182,6 @@ const messageOrStart: Operation<
     writeSpec(start, request.namespace, request.start, () => null);
     return {
       command: sendOrStart({ ...request, claim, start: start.view() }),
-      feature: 'a message that starts a job',
       needsDiskSpace: true,
       explain: notDelivered('message', request),
       result: ({ seq, limit: step, epoch }, core) => ({

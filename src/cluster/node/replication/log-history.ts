@@ -16,7 +16,7 @@ const WRITE_MS_MAX = 10_000;
 /**
  * A term, the first index of it that this node has applied, and its *mark*: the checksum of its second entry, or 0 if that is
  * unknown. The first entry of a term is empty, and the second contains the times of its leader. `last` is the last index of it that
- * this node is known to have applied; it is stored from feature level 10.
+ * this node is known to have applied; it is stored from `SINCE.termEnds` on.
  */
 type Term = [term: number, index: number, mark: number, last?: number];
 

@@ -11,7 +11,7 @@ import { appendLog } from '../../state/commands/reports.js';
 import { credit, sessionClose, sessionDetach, sessionFunctions } from '../../state/commands/sessions.js';
 import { outcomesBytes } from '../../state/encoding/batch-outcome.js';
 import type { GearmeshError } from '../../state/errors.js';
-import { SINCE } from '../../state/levels.js';
+import { IN_PLACE_REASON } from '../../state/failure-types.js';
 import type { FunctionSpec, LeaseLostReason, Outcome } from '../../state/types.js';
 import { proposeWithBlobs } from '../blobs/references.js';
 import type {
@@ -28,11 +28,10 @@ import { AckWatch } from './ack-watch.js';
 import { Acknowledgements } from './acknowledgements.js';
 import { AssignmentQueue } from './assignment-queue.js';
 import { JobPace } from './job-pace.js';
-import { placeOutcome, resultBlob, settleSupported, splitOutcomes, unsupported } from './outcome-parts.js';
+import { placeOutcome, resultBlob, splitOutcomes } from './outcome-parts.js';
 import { SentJobs } from './sent-jobs.js';
 import { hasEnded, type SessionStart, type SessionsParts, sessionContinues } from './session-parts.js';
 import type { StartReports } from './start-reports.js';
-import { undeliveredReason } from './undelivered.js';
 
 /** Age of a lease at which the worker's acknowledgement is written to the log. Most leases end earlier and need no entry. */
 const ACK_AFTER_MS = 1_000;
@@ -120,11 +119,6 @@ export class LocalSession implements WorkerSession {
   }
 
   settle(outcomes: readonly SessionOutcome[], credit: number, startNow = false): Promise<OutcomeResult[]> {
-    const { level } = this.#parts.core;
-    const hasUnsupported =
-      level < SINCE.attemptDetails && outcomes.some((one) => unsupported(one, level) !== null);
-    if (hasUnsupported && this.#open)
-      return settleSupported(outcomes, level, (others) => this.settle(others, credit, startNow));
     if (outcomes.every((one) => resultBlob(one) === null)) return this.#settleAll(outcomes, credit, startNow);
     let remaining = credit;
     return proposeWithBlobs<OutcomeResult>(this.#parts.blobs, {
@@ -176,13 +170,13 @@ export class LocalSession implements WorkerSession {
       for (const outcome of outcomes) {
         if (this.#isForbidden(outcome.token)) {
           // No lease has the token 0, so the answer is LEASE_LOST.
-          placed.push(placeOutcome({ ...outcome, token: 0 }, 0, core.level));
+          placed.push(placeOutcome({ ...outcome, token: 0 }, 0));
         } else {
           // An edge can release a job that has not reached its worker.
           if (outcome.kind !== 'release') this.#ackWatch.named(outcome.token);
           this.#settleStart(outcome);
           const seq = core.seqToSettle(this.namespace, outcome.jobId, outcome.token);
-          placed.push(placeOutcome(outcome, seq, core.level));
+          placed.push(placeOutcome(outcome, seq));
         }
       }
       const results = new Array<OutcomeResult>(outcomes.length);
@@ -241,7 +235,7 @@ export class LocalSession implements WorkerSession {
     const { core } = this.#parts;
     const count = this.#pace.depth;
     if (count < Math.max(1, running) || this.#isLeaving || this.#queue.isReturning) return null;
-    if (core.level < SINCE.reservationAhead || !core.mayFillAhead(this.id)) return null;
+    if (!core.mayFillAhead(this.id)) return null;
     this.#queue.mayHaveAhead = true;
     return reserveAhead({ session: this.id, epoch: this.epoch, count });
   }
@@ -310,7 +304,7 @@ export class LocalSession implements WorkerSession {
 
   log(token: number, offset: number | null, text: Uint8Array): void {
     const { core } = this.#parts;
-    if (core.level < SINCE.attemptDetails || core.seqOfToken(token) === 0 || this.#isForbidden(token)) return;
+    if (core.seqOfToken(token) === 0 || this.#isForbidden(token)) return;
     this.#propose(appendLog({ token, offset, text }), false);
   }
 
@@ -376,7 +370,7 @@ export class LocalSession implements WorkerSession {
   }
 
   /** Returns jobs that the worker has not received. If that fails, their leases end with the session or a grace period. */
-  #release(tokens: readonly number[], reason = undeliveredReason(this.#parts.core)): void {
+  #release(tokens: readonly number[], reason = IN_PLACE_REASON): void {
     const outcomes = tokens.map((token) => ({ kind: 'release', token, jobId: '', reason }) as const);
     if (outcomes.length > 0) this.#settleAll(outcomes, 0, false).catch(() => {});
   }

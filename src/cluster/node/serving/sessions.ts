@@ -1,5 +1,4 @@
 import { GearmeshError } from '../../state/errors.js';
-import { SINCE } from '../../state/levels.js';
 import type { LeaseLostReason } from '../../state/types.js';
 import type { WorkerSession } from '../contract/interface.js';
 import { LocalSession } from './local-session.js';
@@ -106,7 +105,6 @@ export class Sessions {
 
   /** Returns the jobs that their workers have not acknowledged in time. Must be called every `passedMs`. */
   checkAcknowledgements(passedMs: number): void {
-    if (this.#parts.core.level < SINCE.nodeTimesDeliveries) return;
     for (const session of this.#local.values()) session.checkAcknowledgements(passedMs);
   }
 

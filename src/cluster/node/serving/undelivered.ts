@@ -1,8 +1,6 @@
 import type { Clock } from '../../../shared/base/time/clock.js';
 import { postponeLeases } from '../../state/commands/leases.js';
-import { IN_PLACE_REASON, UNSTARTED_REASON } from '../../state/failure-types.js';
 import type { Core } from '../../state/interface.js';
-import { SINCE } from '../../state/levels.js';
 import type { ProposalQueue } from '../proposals/proposal-queue.js';
 import { proposeCommand } from '../proposals/propose.js';
 
@@ -22,11 +20,6 @@ interface Wait {
   readonly runTimeoutMs: number;
   /** Monotonic ms of the next postponement. 0: there has been none. */
   dueMs: number;
-}
-
-/** Returns the reason with which a job that has not reached its worker is released, so that this costs it nothing. */
-export function undeliveredReason({ level }: Core): string {
-  return level < SINCE.releaseInPlace ? UNSTARTED_REASON : IN_PLACE_REASON;
 }
 
 /** Keeps run timeouts and leases from passing while their jobs or outcomes wait in this node for room. */
@@ -63,7 +56,6 @@ export class Undelivered {
   /** For a worker whose messages wait: keeps the time limits of its leases from passing. Must be called a few times per second. */
   keep(tokens: readonly number[]): void {
     const core = this.#core;
-    if (core.level < SINCE.postponedLeases) return;
     // The time of the state stands still between two entries.
     const soonUs = core.elapsedUs + (Math.max(0, this.#clock.wallMs() - core.wall) + SOON_MS) * 1_000;
     const isDue = (token: number): boolean => (core.lease(token)?.dueUs || Infinity) < soonUs;
@@ -81,7 +73,7 @@ export class Undelivered {
     this.#isCheckDue = true;
     this.#clock.setTimer(CHECK_MS, () => {
       this.#isCheckDue = false;
-      if (this.#core.level >= SINCE.postponedLeases) this.#postpone();
+      this.#postpone();
       this.#checkSoon();
     });
   }

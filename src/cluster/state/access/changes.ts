@@ -13,7 +13,6 @@ import {
 } from '../encoding/format.js';
 import { type Fields, record } from '../encoding/record-format.js';
 import type { FieldViolation } from '../errors.js';
-import { SINCE } from '../levels.js';
 import { grantProblems, tokenNameProblem, violationsOf } from './names.js';
 import { KEY_DIGEST_BYTES, KEY_ID_BYTES, type KeyDigest } from './token-text.js';
 import { type Grant, ROLES, type Role } from './types.js';
@@ -51,11 +50,6 @@ export type AccessChange = ReadOf<typeof ACCESS_CHANGE>;
 
 /** A change that only an administrator may make. */
 export type AdminChange = Exclude<AccessChange, { readonly kind: 'token.used' }>;
-
-/** Returns the first feature level with this change. */
-export function levelOfChange(change: AdminChange): number {
-  return 'grant' in change && change.grant.role === 'monitor' ? SINCE.monitorRole : SINCE.accessControl;
-}
 
 /** Longest lifetime and overlap of a key: 100 years. */
 const DURATION_MAX_MS = 36_525 * 86_400_000;

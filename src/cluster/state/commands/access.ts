@@ -1,16 +1,9 @@
 import { AUDITED_CALL, REQUESTED } from '../access/audited-call.js';
-import {
-  ACCESS_CHANGE,
-  type AccessChange,
-  type AdminChange,
-  changeProblems,
-  levelOfChange,
-} from '../access/changes.js';
+import { ACCESS_CHANGE, type AccessChange, type AdminChange, changeProblems } from '../access/changes.js';
 import { TOKEN_PREFIX } from '../access/names.js';
 import type { KeyDigest } from '../access/token-text.js';
 import { hourOf } from '../access/tokens.js';
 import { type Actor, ADMIN, GRANTS_MAX, type Grant, TOKENS_MAX, type TokenKey } from '../access/types.js';
-import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import type { CommandResult } from '../types.js';
 import { declare } from './declare.js';
@@ -28,7 +21,6 @@ const UNCHANGED: Result = { value: 0 };
 /** Names the caller of the next command in the batch, which must have one answer. It becomes the outcome of an audit record. */
 export const actor = declare({
   number: 32,
-  level: SINCE.accessControl,
   fields: AUDITED_CALL,
   answers: 0,
   apply(state, call) {
@@ -43,7 +35,6 @@ export const actor = declare({
  */
 export const access = declare({
   number: 33,
-  level: SINCE.accessControl,
   fields: ACCESS_CHANGE,
   answers: 1,
   apply(state, change) {
@@ -61,8 +52,7 @@ function applyChange(state: State, change: AdminChange): Result {
   const { auditedCall } = state;
   if (auditedCall === null || !isAdministrator(state, auditedCall.actor))
     return { refusal: 'PERMISSION_DENIED' };
-  if (changeProblems(change).length > 0 || state.level < levelOfChange(change))
-    return { refusal: 'INVALID_FIELD' };
+  if (changeProblems(change).length > 0) return { refusal: 'INVALID_FIELD' };
   if ('key' in change && state.access.key(change.key.id) !== null) return { refusal: 'ID_REUSED' };
   switch (change.kind) {
     case 'token.create':

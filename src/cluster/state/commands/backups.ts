@@ -1,13 +1,11 @@
 import { count } from '../encoding/format.js';
 import { record } from '../encoding/record-format.js';
-import { SINCE } from '../levels.js';
 import { declare } from './declare.js';
 import { answer } from './result.js';
 
 /** Records the time up to which a backup contains all changes. The recorded time never decreases, and never lies in the future. */
 export const noteBackup = declare({
   number: 65,
-  level: SINCE.backupTimes,
   fields: record({ wall: count }),
   answers: 1,
   apply(state, { wall }) {
@@ -19,7 +17,6 @@ export const noteBackup = declare({
 /** As `noteBackup`, for a copy of the log. The time 0 reports that the store has lost the backup, and withdraws both records. */
 export const noteFollow = declare({
   number: 73,
-  level: SINCE.followTime,
   fields: record({ wall: count }),
   answers: 1,
   apply(state, { wall }) {

@@ -34,7 +34,6 @@ function holdsBack(state: State, job: JobRecord, graceMs: number): boolean {
  */
 export const changeJobs = declare({
   number: 57,
-  level: SINCE.jobRepairs,
   fields: record({
     action: oneOf('bulk action', BULK_ACTIONS),
     seqs: list(count),

@@ -7,10 +7,11 @@ import type { State } from '../state.js';
 interface Declaration<Read, Written> {
   /** Part of the log format. A number is never reused. */
   readonly number: number;
-  /** First feature level with the command. Below it, nodes reject the call, and a replica stops as at an unknown command. */
-  readonly level: number;
-  /** True for released commands at which a replica does not stop below their level. */
-  readonly appliesBelowLevel?: true;
+  /**
+   * First feature level with the command, if that is above `SERVED_LEVEL`. Below it, nodes reject the call, and a replica stops as at an
+   * unknown command.
+   */
+  readonly level?: number;
   readonly fields: Format<Read, Written>;
   /** Number of answers that `apply` gives, refusals included. */
   readonly answers: 0 | 1 | ((fields: Written) => number);
@@ -41,7 +42,7 @@ const scratch = new ByteWriter();
 export function declare<Read, Written>(
   declaration: Declaration<Read, Written>,
 ): CommandKind & ((values: Written) => Command) {
-  const { number, level, appliesBelowLevel, fields, answers, apply } = declaration;
+  const { number, level = 0, fields, answers, apply } = declaration;
   const create = (values: Written): Command => {
     const write = (out: ByteWriter): void => fields.write(out, values);
     const positions = typeof answers === 'number' ? answers : answers(values);
@@ -50,7 +51,7 @@ export function declare<Read, Written>(
     return { level, bytes: 1 + scratch.length, encode: (builder) => builder.add(number, positions, write) };
   };
   const readAndApply = (state: State, reader: ByteReader): void => {
-    if (state.level < level && !appliesBelowLevel) throw new UnknownCommandError('command', number);
+    if (state.level < level) throw new UnknownCommandError('command', number);
     apply(state, fields.read(reader));
   };
   return Object.assign(create, { number, readAndApply });

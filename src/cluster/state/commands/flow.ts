@@ -16,7 +16,6 @@ import {
   RATE_PER_MS_MIN,
 } from '../flow/types.js';
 import { setFlow } from '../flow/upkeep.js';
-import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import { declare } from './declare.js';
 import { findOrCreate, QUEUE } from './queues.js';
@@ -25,8 +24,6 @@ import { answer, refuse, refuseLimit } from './result.js';
 /** Changes the limits and the order of a function. Leases above a new limit continue. */
 export const queueFlow = declare({
   number: 42,
-  level: SINCE.keysAndLimits,
-  appliesBelowLevel: true,
   fields: record(QUEUE, { change: FLOW_CHANGE }),
   answers: 1,
   apply(state, { namespace, fn: name, change }) {
@@ -48,8 +45,6 @@ export const queueFlow = declare({
 /** Changes the limit, the weight or the pause of one key, which need not have jobs. */
 export const keyFlow = declare({
   number: 43,
-  level: SINCE.keysAndLimits,
-  appliesBelowLevel: true,
   fields: record(QUEUE, { key: text, change: KEY_CHANGE }),
   answers: 1,
   apply(state, { namespace, fn: name, key: keyText, change }) {
@@ -79,9 +74,9 @@ export const keyFlow = declare({
   },
 });
 
-/** Refuses an invalid command, and any command below `SINCE.keysAndLimits`. */
+/** Refuses an invalid command. */
 function isRefused(state: State, isValid: boolean): boolean {
-  if (state.level >= SINCE.keysAndLimits && isValid) return false;
+  if (isValid) return false;
   refuse(state, isValid ? 'WRONG_STATE' : 'INVALID_FIELD');
   return true;
 }

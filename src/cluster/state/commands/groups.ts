@@ -5,7 +5,6 @@ import { cancelGroup, closeGroup, countedGroups, deleteGroup, recount } from '..
 import { isWorkflow } from '../groups/roles.js';
 import { Group } from '../groups/table.js';
 import { GROUP_DEPTH_MAX, type GroupOptions, type Objection } from '../groups/types.js';
-import { SINCE } from '../levels.js';
 import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
 import type { Refusal } from '../types.js';
@@ -25,7 +24,6 @@ function isSame(a: GroupOptions, b: GroupOptions): boolean {
 /** Creates a group, or finds the one with the same id and options. Answer: `value` is 1 for a new group. */
 export const groupCreate = declare({
   number: 45,
-  level: SINCE.relations,
   fields: record(GROUP, { parentId: text, options: GROUP_OPTIONS }),
   answers: 1,
   apply(state, { namespace, id, reach, parentId, options }) {
@@ -63,14 +61,9 @@ export const groupCreate = declare({
 });
 
 /** Declares a command on a group. `act` returns the reason for the refusal WRONG_STATE, or nothing. */
-function onGroup(
-  number: number,
-  act: (state: State, group: Group) => Objection | undefined,
-  level = SINCE.relations,
-) {
+function onGroup(number: number, act: (state: State, group: Group) => Objection | undefined) {
   return declare({
     number,
-    level,
     fields: GROUP,
     answers: 1,
     apply(state, { namespace, id, reach }) {
@@ -90,14 +83,10 @@ export const groupCancel = onGroup(47, (state, group) => {
 });
 
 /** Cancels a group, but lets its clean-up run. */
-export const groupWindDown = onGroup(
-  76,
-  (state, group) => {
-    if (group.isCancelled) return undefined;
-    return group.hasEnded ? 'group' : void cancelGroup(state, group, true);
-  },
-  SINCE.workflowRoles,
-);
+export const groupWindDown = onGroup(76, (state, group) => {
+  if (group.isCancelled) return undefined;
+  return group.hasEnded ? 'group' : void cancelGroup(state, group, true);
+});
 
 export const groupDelete = onGroup(64, (state, group) => {
   if (!group.hasEnded) return 'group';

@@ -214,7 +214,6 @@ function extrasAfterRetry(state: State, before: Extras): Extras | null {
 /** Acknowledges a failed job. Answer: `value` is 1 if it was unacknowledged. */
 export const acknowledgeJob = declare({
   number: 58,
-  level: SINCE.jobRepairs,
   fields: JOB,
   answers: 1,
   apply(state, { namespace, id }) {
@@ -227,7 +226,6 @@ export const acknowledgeJob = declare({
 /** Acknowledges failures that their callers have received. `revision` identifies the failure, because a job can fail again. */
 export const failuresDelivered = declare({
   number: 59,
-  level: SINCE.jobRepairs,
   fields: list(record({ seq: count, revision: count })),
   answers: 0,
   apply(state, failures) {

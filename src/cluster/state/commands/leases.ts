@@ -39,7 +39,6 @@ export const acks = declare({
 /** Ends the leases that a connected worker has not acknowledged in time. Ignored for an old epoch. */
 export const returnUnacknowledged = declare({
   number: 85,
-  level: SINCE.nodeTimesDeliveries,
   fields: record(EPOCH, TOKENS),
   answers: 0,
   apply(state, { session, epoch, tokens }) {
@@ -70,7 +69,6 @@ export const startReserved = declare({
 /** Reserves waiting jobs for a session, up to `count` beyond its credit. Ignored for an old epoch. */
 export const reserveAhead = declare({
   number: 67,
-  level: SINCE.reservationAhead,
   fields: record(EPOCH, { count }),
   answers: 0,
   apply(state, { session: id, epoch, count }) {
@@ -85,7 +83,6 @@ export const reserveAhead = declare({
  */
 export const returnAhead = declare({
   number: 69,
-  level: SINCE.reservationAhead,
   fields: record(EPOCH, { after: count }),
   answers: 1,
   apply(state, { session: id, epoch, after }) {
@@ -101,7 +98,6 @@ export const returnAhead = declare({
  */
 export const passReserved = declare({
   number: 68,
-  level: SINCE.reservationAhead,
   fields: record({ token: count, to: count }),
   answers: 0,
   apply(state, { token, to }) {
@@ -182,7 +178,6 @@ export const leaseExtend = declare({
  */
 export const postponeLeases = declare({
   number: 106,
-  level: SINCE.postponedLeases,
   fields: record({ leadMs: count, isDelivered: bool }, TOKENS),
   answers: 0,
   apply(state, { leadMs, isDelivered, tokens }) {
@@ -223,8 +218,6 @@ export const leaseRequest = declare({
 /** Like `leaseRequest`, with a limit in bytes: see `Session.bytesMax`. */
 export const leaseWithin = declare({
   number: 55,
-  level: SINCE.leaseWithin,
-  appliesBelowLevel: true,
   fields: record({ bytesMax: count }, POLL),
   answers: 1,
   apply: (state, poll) => openPoll(state, poll, poll.bytesMax),
@@ -274,7 +267,6 @@ export const leaseStop = declare({
 /** Ends a long poll whose answer was not sent, and releases its jobs. A sick node may not know the session, so it names the request. */
 export const leaseWithdraw = declare({
   number: 71,
-  level: SINCE.lateCallsWithdrawn,
   fields: record({ namespace: text, requestId: text }),
   answers: 0,
   apply(state, { namespace, requestId }) {
@@ -291,7 +283,6 @@ export const leaseWithdraw = declare({
 /** Like `leaseWithdraw`, for a poll that its caller can repeat. Ignored after a repetition, which may have received the jobs. */
 export const leaseReturn = declare({
   number: 107,
-  level: SINCE.unsentJobsReturn,
   fields: record({ session: count }),
   answers: 0,
   apply(state, { session: id }) {

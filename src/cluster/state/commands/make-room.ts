@@ -2,8 +2,9 @@ import { u32 } from '../encoding/format.js';
 import { record } from '../encoding/record-format.js';
 import { deleteGroup, toEvict } from '../groups/lifecycle.js';
 import { evict, evictFrom } from '../jobs/ended.js';
-import { endedCount, FETCH_MS, spareBlobBytes } from '../jobs/eviction-order.js';
+import { endedCount, spareBlobBytes } from '../jobs/eviction-order.js';
 import { FAILED } from '../jobs/fields.js';
+import { FETCH_MS } from '../jobs/first-ended.js';
 import { recordOf } from '../jobs/record.js';
 import type { JobList } from '../jobs/table.js';
 import { SINCE } from '../levels.js';
@@ -24,7 +25,6 @@ function pinnedRows({ keys, cohorts }: State): number {
  */
 export const makeRoom = declare({
   number: 86,
-  level: SINCE.makeRoom,
   fields: record({ spared: u32 }),
   answers: 0,
   apply(state, { spared }) {
@@ -55,7 +55,6 @@ const FILES_MAX = 1_000;
 /** Evicts jobs with `bytes` of spare files, because a disk is running short. */
 export const evictFiles = declare({
   number: 112,
-  level: SINCE.attentionEvictedLast,
   fields: record({ bytes: u32 }),
   answers: 0,
   apply(state, { bytes }) {

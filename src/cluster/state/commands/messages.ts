@@ -10,7 +10,6 @@ import { nextId } from '../groups/fan-out.js';
 import { settle } from '../groups/settle.js';
 import { RUNNING } from '../jobs/fields.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
-import { SINCE } from '../levels.js';
 import { matchAll } from '../matching/match.js';
 import { ALIAS } from '../repeats/dedupe.js';
 import { idAt } from '../schedules/ids.js';
@@ -60,7 +59,6 @@ function addressee(
 /** The first signal of a name stays, and another value is refused with ID_REUSED. Answer: `value` is 1 for a new signal. */
 export const signalJob = declare({
   number: 84,
-  level: SINCE.durableSteps,
   fields: SIGNAL,
   answers: 1,
   apply(state, signal) {
@@ -87,7 +85,6 @@ type Message = ReadOf<typeof MESSAGE>;
 /** As `signalJob`, by `messageId` instead of the name. `claim` is the value. Answer: `limit` names the step that has taken it. */
 export const sendMessage = declare({
   number: 89,
-  level: SINCE.longSteps,
   fields: MESSAGE,
   answers: 1,
   apply(state, sent) {
@@ -139,7 +136,6 @@ function deliver(
  */
 export const sendOrStart = declare({
   number: 105,
-  level: SINCE.sendOrStart,
   fields: record(MESSAGE, { start: VALUE }),
   answers: 1,
   apply(state, sent) {

@@ -6,7 +6,6 @@ import type { FunctionState } from '../functions.js';
 import { isMovable, keepsOrder, moveJob } from '../jobs/move.js';
 import type { JobPage } from '../jobs/page.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
-import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import { purgeEarly } from '../sweeps/purge.js';
 import type { CommandResult } from '../types.js';
@@ -24,7 +23,6 @@ import { QUEUE_LIMIT } from './verdict.js';
  */
 export const moveJobs = declare({
   number: 109,
-  level: SINCE.movedJobs,
   fields: record(QUEUE, { to: text, seqs: list(count) }),
   answers: 1,
   apply(state, { namespace, fn: name, to: toName, seqs }) {

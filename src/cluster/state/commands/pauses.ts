@@ -43,7 +43,6 @@ export const pause = declare({
 /** Pauses the queues of a namespace that are not paused, or resumes those that it has paused. Answer: `value` is their number. */
 export const pauseAll = declare({
   number: 110,
-  level: SINCE.pauseAll,
   fields: record({ namespace: text, paused: bool }),
   answers: 1,
   apply(state, { namespace, paused }) {
@@ -75,7 +74,6 @@ export const pauseAll = declare({
 /** Resumes the queues that a restore has paused. Those of a paused namespace join its pause. Answer: `value` is the number of the others. */
 export const resumeRestored = declare({
   number: 66,
-  level: SINCE.backupTimes,
   fields: record({}),
   answers: 1,
   apply(state) {

@@ -61,7 +61,6 @@ export const queueLimits = declare({
 /** Removes the defaults in `clear`, and sets those in `defaults`. Refused if the initial backoff would exceed the longest one. */
 export const queueDefaults = declare({
   number: 51,
-  level: SINCE.queueDefaults,
   fields: record(QUEUE, { defaults: QUEUE_DEFAULTS, clear: list(oneOf('default', DEFAULT_NAMES)) }),
   answers: 1,
   apply(state, { namespace, fn: name, defaults, clear }) {
@@ -87,7 +86,6 @@ export const queueDefaults = declare({
 /** Replaces the declared defaults; null removes them. */
 export const declareDefaults = declare({
   number: 108,
-  level: SINCE.declaredDefaults,
   fields: record(QUEUE, { defaults: optional(QUEUE_DEFAULTS, null) }),
   answers: 1,
   apply(state, { namespace, fn: name, defaults }) {
@@ -180,8 +178,6 @@ export const queueDrop = declare({
 /** Removes at most `most` functions that nothing uses. Their totals are lost. */
 export const dropUnused = declare({
   number: 56,
-  level: SINCE.dropUnused,
-  appliesBelowLevel: true,
   fields: record({ most: u32 }),
   answers: 0,
   apply(state, { most }) {

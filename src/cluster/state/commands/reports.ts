@@ -3,7 +3,6 @@ import { record } from '../encoding/record-format.js';
 import { start } from '../jobs/leases.js';
 import { type JobRecord, recordOf } from '../jobs/record.js';
 import { appendToLog, storeCheckpoint } from '../jobs/reports.js';
-import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import { declare } from './declare.js';
 import { answer, refuse } from './result.js';
@@ -25,7 +24,6 @@ function changeLeased(state: State, token: number, change: (job: JobRecord) => v
 
 export const appendLog = declare({
   number: 60,
-  level: SINCE.attemptDetails,
   fields: record({ token: count, offset: optional(count, null), text: bytes }),
   answers: 1,
   apply: (state, log) => changeLeased(state, log.token, (job) => appendToLog(job, log.offset, log.text)),
@@ -33,7 +31,6 @@ export const appendLog = declare({
 
 export const saveCheckpoint = declare({
   number: 61,
-  level: SINCE.attemptDetails,
   fields: record({ token: count, number: count, contentType: text, value: bytes }),
   answers: 1,
   apply: (state, { token, number, ...checkpoint }) =>

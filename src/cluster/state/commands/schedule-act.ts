@@ -2,7 +2,6 @@ import { countTimes } from '../../../shared/base/time/cron-timing.js';
 import { variants } from '../encoding/codec.js';
 import { count, type ReadOf } from '../encoding/format.js';
 import { record } from '../encoding/record-format.js';
-import { SINCE } from '../levels.js';
 import { digestOf } from '../schedules/format.js';
 import { requestedIdAt } from '../schedules/ids.js';
 import { setPaused, timesOf, touchSchedule } from '../schedules/plan.js';
@@ -28,7 +27,6 @@ export const ACT = variants('schedule action', ACTION.pause, {
  */
 export const scheduleAct = declare({
   number: 50,
-  level: SINCE.scheduleTimings,
   fields: ACT,
   answers: 1,
   apply: act,

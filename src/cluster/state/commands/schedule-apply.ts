@@ -5,7 +5,6 @@ import type { Exhaustive } from '../../../shared/common/fields.js';
 import { bool, type Format, list, optional, type ReadOf, text } from '../encoding/format.js';
 import { record } from '../encoding/record-format.js';
 import { ID } from '../encoding/shared-formats.js';
-import { SINCE } from '../levels.js';
 import { ALIAS } from '../repeats/dedupe.js';
 import { exceeds } from '../reserves.js';
 import { chosenText, type Declared, hasTiming, matches, redeclare } from '../schedules/declared.js';
@@ -53,7 +52,6 @@ interface Step {
  */
 export const scheduleApply = declare({
   number: 62,
-  level: SINCE.scheduleSets,
   fields: APPLICATION,
   answers: 1,
   apply(state, request) {

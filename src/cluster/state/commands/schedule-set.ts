@@ -29,7 +29,6 @@ export const UPDATE = record(REQUEST, {
  */
 export const scheduleSet = declare({
   number: 49,
-  level: SINCE.scheduleTimings,
   fields: variants('schedule action', ACTION.create, {
     create: record({ options: record({ timing: TIMING, paused: bool }) }, CREATION),
     update: UPDATE,

@@ -2,7 +2,6 @@ import { variants } from '../encoding/codec.js';
 import { list, text } from '../encoding/format.js';
 import { record } from '../encoding/record-format.js';
 import { reaches } from '../groups/table.js';
-import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import type { JobId } from '../tables/hash.js';
 import { declare } from './declare.js';
@@ -19,7 +18,6 @@ import { idRefusal } from './submit.js';
  */
 export const scheduleWithin = declare({
   number: 70,
-  level: SINCE.scopeChecks,
   fields: record({
     reach: list(text),
     change: variants('schedule change', 1, {

@@ -3,7 +3,6 @@ import { bit, flags, record } from '../encoding/record-format.js';
 import { FUNCTION_SPECS } from '../encoding/shared-formats.js';
 import { acknowledge, holderOf, recountRunning, start } from '../jobs/leases.js';
 import { recordOf } from '../jobs/record.js';
-import { SINCE } from '../levels.js';
 import { matchLater, updateAvailability } from '../matching/availability.js';
 import type { Session } from '../matching/class.js';
 import { checkFunctions, clearGrace, joinClass, leaveClass } from '../matching/classes.js';
@@ -66,7 +65,6 @@ export const sessionAttach = declare({
  */
 export const sessionAttachFrom = declare({
   number: 72,
-  level: SINCE.lateCallsWithdrawn,
   fields: record({ epoch: count }, ATTACH),
   answers: 1,
   apply: (state, request) => attach(state, request, request.epoch),

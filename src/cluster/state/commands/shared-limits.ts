@@ -6,7 +6,6 @@ import { NO_SHARED_LIMIT, type SharedSettings } from '../flow/types.js';
 import type { FunctionState } from '../functions.js';
 import { REACH } from '../groups/format.js';
 import { reaches } from '../groups/table.js';
-import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import { declare } from './declare.js';
 import { answer, refuse, refuseLimit } from './result.js';
@@ -28,7 +27,6 @@ const CHANGE = record({
  */
 export const sharedLimitSet = declare({
   number: 81,
-  level: SINCE.sharedLimits,
   fields: record(NAMED, { functions: list(text), change: CHANGE, pauseMs: optional(count, undefined) }),
   answers: 1,
   apply(state, { namespace, name, reach, functions, change, pauseMs }) {
@@ -72,7 +70,6 @@ export const sharedLimitSet = declare({
 
 export const sharedLimitDelete = declare({
   number: 82,
-  level: SINCE.sharedLimits,
   fields: NAMED,
   answers: 1,
   apply(state, { namespace, name, reach }) {

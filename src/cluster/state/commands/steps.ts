@@ -2,13 +2,8 @@ import { releaseBlob, takeBlob } from '../blobs/blob-claims.js';
 import { BLOB_CLAIM } from '../blobs/blob-refs.js';
 import { count, list, optional, type ReadOf, text, u32 } from '../encoding/format.js';
 import { bit, flags, record, unless } from '../encoding/record-format.js';
-import { countedGroups, recount } from '../groups/lifecycle.js';
-import { Group } from '../groups/table.js';
-import { start } from '../jobs/leases.js';
-import { findRecord, type JobRecord } from '../jobs/record.js';
+import type { JobRecord } from '../jobs/record.js';
 import { changeContent } from '../jobs/update.js';
-import { SINCE } from '../levels.js';
-import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
 import { expireChildren, stopChildren } from '../steps/ending.js';
 import {
@@ -17,7 +12,6 @@ import {
   changeHead,
   type Entry,
   entriesOf,
-  groupIdOf,
   headOf,
   NEW_ENTRY,
   ownedGroup,
@@ -27,72 +21,14 @@ import {
 } from '../steps/journal.js';
 import { carriedOver, receiverOf, takeMessage } from '../steps/messages.js';
 import { withdrawSteps } from '../steps/races.js';
-import {
-  claimRefusal,
-  fixedRefusal,
-  orderRefusal,
-  type Refused,
-  roomOf,
-  stepRefusal,
-} from '../steps/room.js';
-import { isStep, type NewEntry } from '../steps/types.js';
+import { claimRefusal, orderRefusal, type Refused, roomOf, stepRefusal } from '../steps/room.js';
+import { isStep } from '../steps/types.js';
 import { declare } from './declare.js';
-import { answer, limitRefusal, refuse } from './result.js';
+import { answer, refuse } from './result.js';
+import { createOwned, isNews, leasedJob, storeProgress } from './step-parts.js';
 import { contentWith } from './update-job.js';
 
-/** The owner of a group closes it, however long its next attempt takes to come. */
-const OWNED_IDLE_MS = 3_650 * 86_400_000;
-
 const CLAIM = optional(BLOB_CLAIM, undefined);
-
-/** Returns the job of a lease with steps. Otherwise answers with a refusal, and returns null. */
-function leasedJob(state: State, token: number): JobRecord | null {
-  const job = findRecord(state, state.tokens.get(token));
-  const session = job && state.sessions.get(job.session)!;
-  if (session !== null && (!session.isPoll || session.functions.some(({ steps }) => steps))) return job;
-  refuse(state, job === null ? 'LEASE_LOST' : 'WRONG_STATE');
-  return null;
-}
-
-/** The first record of a name stays; only a `call` can get an error later. */
-function isNews(known: Entry | undefined, step: NewEntry): boolean {
-  return known === undefined || (known.kind === 'call' && known.error === null && step.error !== null);
-}
-
-function storeProgress(state: State, job: JobRecord, entries: readonly Entry[]): void {
-  if (job.isReserved) start(state, job);
-  storeEntries(state, job, entries);
-  // Each step has all attempts of the job.
-  job.attempt = 1;
-  job.extras!.startDeadlineWall = 0;
-}
-
-/**
- * Adds a step to the journal of a leased job. Refusals: ID_REUSED if the name has another kind, WRONG_STATE for a plain lease without
- * steps. Answer: `value` is 1 if the journal changed.
- */
-export const recordStep = declare({
-  number: 83,
-  level: SINCE.durableSteps,
-  fields: record({ token: count, step: NEW_ENTRY }),
-  answers: 1,
-  apply(state, { token, step }) {
-    const job = leasedJob(state, token);
-    if (job === null) return;
-    const { seq } = job;
-    const entries = entriesOf(job);
-    const known = entries.find((one) => one.name === step.name && isStep(one));
-    if (known !== undefined && known.kind !== step.kind) return refuse(state, 'ID_REUSED');
-    if (!isNews(known, step)) return answer(state, { seq });
-    if (known === undefined) entries.push(toEntry(step, state.wall));
-    else changeEntry(entries, known, { error: step.error });
-    const needsGroup = step.kind === 'call' && step.error === null;
-    const refusal = fixedRefusal(entries, false) ?? (needsGroup ? createOwned(state, job, step.name) : null);
-    if (refusal !== null) return answer(state, refusal);
-    storeProgress(state, job, entries);
-    answer(state, { seq, value: 1 });
-  },
-});
 
 /** See `StepRecord` in worker.proto. `claim` is the value of the step. */
 const EXTENSION = record(
@@ -106,10 +42,12 @@ const EXTENSION = record(
   }),
 );
 
-/** Replaces `recordStep`. The answer also has the position of the step as `epoch`, and the room as `limit` and `limitValue`. */
+/**
+ * Adds a step to the journal of a leased job. Refusals: ID_REUSED if the name has another kind, WRONG_STATE for a plain lease without
+ * steps. Answer: `value` is 1 if the journal changed, `epoch` is the position of the step, and `limit` and `limitValue` are the room.
+ */
 export const extendJournal = declare({
   number: 87,
-  level: SINCE.longSteps,
   fields: EXTENSION,
   answers: 1,
   apply: extend,
@@ -118,7 +56,6 @@ export const extendJournal = declare({
 /** As `extendJournal`, for the step that names the winner of a race. `lost`: the steps at which the losers have stopped. */
 export const endRace = declare({
   number: 100,
-  level: SINCE.races,
   fields: record(EXTENSION, { lost: list(text) }),
   answers: 1,
   apply: extend,
@@ -197,7 +134,6 @@ function isRepaired(state: State, job: JobRecord, { name, value }: Entry): boole
 /** Begins the round after `round`, as `Restart` in worker.proto describes. The lease continues. `claim` is the payload. */
 export const restartJob = declare({
   number: 88,
-  level: SINCE.longSteps,
   fields: record({
     token: count,
     round: u32,
@@ -226,31 +162,3 @@ export const restartJob = declare({
     answer(state, { value: 1 });
   },
 });
-
-/** Creates the group of a `call`, or returns the refusal. */
-function createOwned(state: State, job: JobRecord, name: string): Refused {
-  const { groups } = state;
-  const [{ namespace }, id] = [job.fn, groupIdOf(job, name)];
-  if (groups.find(namespace, id) !== null) return { refusal: 'ID_REUSED' };
-  if (exceeds(state, 'groupsMax', namespace, countedGroups(state))) return limitRefusal(state, 'groupsMax');
-  const group = Object.assign(new Group(groups.rows.nextId), {
-    seq: ++state.lastJob,
-    namespace,
-    text: id,
-    parentSeq: job.seq,
-    options: {
-      name,
-      keep: true,
-      failFast: false,
-      idleTimeoutMs: OWNED_IDLE_MS,
-      retentionMs: 0,
-      fingerprint: undefined,
-    },
-    keep: true,
-    isStep: true,
-    createdWall: state.wall,
-  });
-  groups.add(group);
-  recount(state, group, null, 'open');
-  return null;
-}

@@ -8,7 +8,6 @@ import type { FunctionState } from '../functions.js';
 import { isYoungerThanGroup, type Pending, relationsDenial, relationsLimit } from '../groups/admission.js';
 import { recordOf } from '../jobs/record.js';
 import { recordSubmitter } from '../jobs/waiters.js';
-import { SINCE } from '../levels.js';
 import { ALIAS, Dedupe } from '../repeats/dedupe.js';
 import { repeats, repetitionDigestOfJob } from '../repeats/repetition.js';
 import { exceeds } from '../reserves.js';
@@ -127,12 +126,7 @@ export function checkRoom(
   const { namespace, name } = names;
   const shared = fn?.flow?.shared;
   setVerdict(into, 'created', 0, null);
-  if (
-    (spec.key !== '' && state.level < SINCE.keysAndLimits) ||
-    (spec.relations !== null && state.level < SINCE.relations)
-  ) {
-    into.refusal = 'WRONG_STATE';
-  } else if (spec.payloadBytes > settings.payloadBytesMax) {
+  if (spec.payloadBytes > settings.payloadBytesMax) {
     refuseByLimit(into, 'payloadBytesMax', settings.payloadBytesMax);
   } else if (shared?.settings.costMax && costIn(shared, spec.body) > shared.settings.costMax) {
     refuseByLimit(into, 'sharedCostMax', shared.settings.costMax);

@@ -5,7 +5,6 @@ import { record } from '../encoding/record-format.js';
 import { QUEUED } from '../jobs/fields.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
 import { type Content, changeWaiting, payloadBody } from '../jobs/update.js';
-import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import { purgeEarly } from '../sweeps/purge.js';
 import type { PriorityRank } from '../types.js';
@@ -35,7 +34,6 @@ const UPDATE = record(JOB, {
 /** Changes a scheduled job, or a queued one that no session has reserved. */
 export const updateJob = declare({
   number: 44,
-  level: SINCE.jobRepairs,
   fields: UPDATE,
   answers: 1,
   apply(state, update) {

@@ -1,5 +1,4 @@
 import { supersedes } from '../../../shared/base/time/zone.js';
-import { SINCE } from '../levels.js';
 import { ZONE } from '../schedules/format.js';
 import { replanAll } from '../schedules/plan.js';
 import { declare } from './declare.js';
@@ -7,7 +6,6 @@ import { declare } from './declare.js';
 /** Stores the offsets of a time zone, unless the state has the same or newer ones. */
 export const setZone = declare({
   number: 48,
-  level: SINCE.scheduleTimings,
   fields: ZONE,
   answers: 0,
   apply(state, zone) {

@@ -43,9 +43,7 @@ export const SPEC_FLAG = {
   payloadBlob: 4096,
   /** The retry policy is `ENDLESS_RETRY`, which is not written out. */
   endless: 8192,
-  /** Needs feature level 4. */
   key: 16384,
-  /** Needs `SINCE.relations`. */
   relations: 32768,
   /** Needs `SINCE.importTurns`. */
   turn: 1 << 24,

@@ -20,7 +20,7 @@ export function listOf(keyId: number, priority: PriorityRank): number {
  * consist of entries outside the job records, so that changing a list loads no page from disk. Entry 0 means none. Node-local.
  */
 export class Lanes {
-  /** For each list: its position in the `ListHeap` that contains it. */
+  /** For each list: its handle in the `ListHeap` that contains it. */
   places: Int32Array = new Int32Array(0);
   /** For each list: its first entry, then its size. */
   #lists: Int32Array = new Int32Array(0);

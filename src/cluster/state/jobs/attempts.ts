@@ -1,5 +1,5 @@
 import { NO_BYTES } from '../../../shared/base/bytes.js';
-import { backoffAfter } from '../../../shared/base/time/retries.js';
+import { backoffAfter } from '../../../shared/base/time/backoffs.js';
 import { refundStart } from '../flow/job-steps.js';
 import { TOTAL } from '../functions.js';
 import { SUPERSEDED } from '../groups/conditions.js';

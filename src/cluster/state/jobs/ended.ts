@@ -5,6 +5,7 @@ import { awaitedEnding, endingOf, isUnmet, noteEnding, outcomeWord } from '../gr
 import { noteGuestEnding, removeGuest } from '../groups/guests.js';
 import { endMember, mustKeep, reviewKept } from '../groups/members.js';
 import { SINCE } from '../levels.js';
+import { firstEnded } from '../old/eviction-order.js';
 import { repetitionDigestOfJob } from '../repeats/repetition.js';
 import type { State } from '../state.js';
 import { endSteps, lingerForChildren, removeSteps } from '../steps/ending.js';
@@ -14,10 +15,11 @@ import { FOLLOWED_RETENTION_MS_MIN, type QueueDefaults } from '../types.js';
 import { takeStanding } from '../unique/rivals.js';
 import { setTimer } from './due.js';
 import { awaitsRepair, countEnded, listEnded, unlistEnded } from './ended-lists.js';
-import { firstCounted, groupOverCount } from './eviction-order.js';
+import { groupOverCount } from './eviction-order.js';
 import { type EvictionCause, evictionsOf } from './evictions.js';
 import { NO_WAITERS } from './extras.js';
 import { CANCELLED, FAILED, FLAG_FOREGROUND, FLAG_KEPT, FLAG_SPARED, SUCCEEDED } from './fields.js';
+import { firstCounted } from './first-ended.js';
 import { addToTotal, clearRunner, enterState } from './lifecycle.js';
 import { type JobRecord, recordOf } from './record.js';
 import { type Group, SettledJobs } from './retained.js';
@@ -123,7 +125,7 @@ function retentionOf(state: State, job: JobRecord): number {
   return awaitsRepair(job) ? state.settings.failedRetentionMs : state.settings.retentionMs;
 }
 
-/** Evicts a job of the result of `groupOverCount`. At feature level 1, it evicts the job that ended first in the whole cluster. */
+/** Evicts a job of the result of `groupOverCount`. */
 export function evictOverCount(state: State, group: Group): void {
   if (state.level >= SINCE.evictionFromLargest) evictFrom(state, group, 'limits.retained-jobs-max');
   else deleteEnded(state, firstEnded(state));
@@ -175,17 +177,6 @@ function noteEvicted(state: State, job: JobRecord): void {
   }
   times.finishedWall = Math.max(times.finishedWall, finishedWall);
   times.dueWall = Math.max(times.dueWall, finishedWall + retentionOf(state, job));
-}
-
-function firstEnded(state: State): number {
-  const { endedDefault, endedFailed, endedCustom } = state;
-  return earlierEnd(state, earlierEnd(state, endedDefault.head, endedFailed.head), endedCustom.head);
-}
-
-/** Returns the job that ended first of the two. 0 stands for no job. */
-function earlierEnd(state: State, a: number, b: number): number {
-  if (a === 0 || b === 0) return a + b;
-  return recordOf(state, a).order < recordOf(state, b).order ? a : b;
 }
 
 /** Deletes a job at the end of its retention, unless a restore holds its function. */

@@ -1,7 +1,8 @@
 import { SINCE } from '../levels.js';
+import { oldGroupOverBytes, oldGroupOverCount } from '../old/eviction-order.js';
 import type { State } from '../state.js';
-import { recordOf } from './record.js';
-import { type Group, type RetainedJobs, SettledJobs } from './retained.js';
+import { fetchedWall, isFetched, SMALL } from './first-ended.js';
+import type { Group, RetainedJobs } from './retained.js';
 
 /*
  * Chooses the ended jobs that are deleted when `retainedJobsMax` or `retainedBytesMax` is exceeded. A large group loses its oldest job,
@@ -11,27 +12,6 @@ import { type Group, type RetainedJobs, SettledJobs } from './retained.js';
  * see `failure-room.ts`. Below `SINCE.failuresStay`, such jobs are evicted if they alone exceed a limit, and the other jobs keep a part
  * of that limit.
  */
-
-/** Time after the end of a job in which its caller is expected to fetch the result. */
-export const FETCH_MS = 60_000;
-/** Divisor of `retainedJobsMax`. A smaller group does not lose its old jobs for the fresh jobs of a larger one. */
-const SMALL = 100;
-
-/** The first job of a group that is not spared. */
-export function firstCounted(state: State, group: Group): number {
-  if (group instanceof SettledJobs) return group.first;
-  return group.lastSpared === 0 ? group.head : state.jobs.next(group, group.lastSpared);
-}
-
-/** Wall ms at which `firstCounted` ended. That job must exist. */
-export function firstEndedWall(state: State, group: Group): number {
-  if (group instanceof SettledJobs) return group.firstEndedWall;
-  if (group.lastSpared !== 0) return recordOf(state, firstCounted(state, group)).finishedWall;
-  if (group.firstEndedWall === 0) {
-    group.firstEndedWall = recordOf(state, group.head).finishedWall;
-  }
-  return group.firstEndedWall;
-}
 
 /** Number of ended jobs that count for `retainedJobsMax`. */
 export function endedCount(state: State): number {
@@ -53,13 +33,12 @@ export function groupOverCount(state: State): Group | null {
   if (endedCount(state) <= max) return null;
   const { functions, level } = state;
   const { byJobs } = state.retained;
-  if (level < SINCE.failedEvictedLast) return byJobs.largest(functions, 'failed');
-  const { guarded, rest, largest } = partsOf(state, byJobs, max);
+  if (level < SINCE.attentionEvictedLast) return oldGroupOverCount(state);
+  const { guarded, largest } = partsOf(state, byJobs, max);
   if (guarded !== null || largest === null) return guarded;
   if (isFetched(state, largest)) return largest;
   const isOld = (group: Group): boolean => isFetched(state, group);
   const old = byJobs.others.largestOf(functions, max / SMALL, isOld);
-  if (level < SINCE.attentionEvictedLast) return old ?? (rest > max / 2 ? largest : null);
   return byJobs.settled.largestOf(functions, max / SMALL, isOld) ?? old ?? largest;
 }
 
@@ -68,34 +47,25 @@ export function groupOverBytes(state: State): Group | null {
   const max = state.settings.retainedBytesMax;
   const { byBytes } = state.retained;
   if (max === 0 || endedBytes(state) <= max) return null;
-  if (state.level < SINCE.failedEvictedLast) return byBytes.largest(state.functions, 'failed');
+  if (state.level < SINCE.attentionEvictedLast) return oldGroupOverBytes(state);
   const { guarded, largest } = partsOf(state, byBytes, max);
   return fetchedWall(state, guarded) < fetchedWall(state, largest) ? guarded : largest;
 }
 
-/**
- * For an exceeded limit: the largest group of protected jobs if these alone exceed it, the amount of the other jobs, and their largest
- * group if they exceed their room. Below `SINCE.attentionEvictedLast` all failed jobs are protected, and the room is a tenth.
- */
+/** For an exceeded limit: the largest group of protected jobs if these alone exceed it, and that of the others if they exceed their room. */
 function partsOf(
   { functions, level }: State,
   measure: RetainedJobs['byJobs'],
   max: number,
-): { guarded: Group | null; rest: number; largest: Group | null } {
-  const { failed, others, attention, settled } = measure;
-  const isOlder = level < SINCE.attentionEvictedLast;
-  const last = isOlder ? failed : attention;
-  const guarded = level < SINCE.failuresStay && last.total > max ? last.largest(functions) : null;
-  const rest = others.total + (isOlder ? 0 : settled.total);
-  if (rest <= max / (isOlder ? 10 : 2)) return { guarded, rest, largest: null };
+): { guarded: Group | null; largest: Group | null } {
+  const { others, attention, settled } = measure;
   return {
-    guarded,
-    rest,
-    largest: isOlder ? others.largest(functions) : measure.largest(functions, 'settled'),
+    guarded: level < SINCE.failuresStay && attention.total > max ? attention.largest(functions) : null,
+    largest: others.total + settled.total > max / 2 ? measure.largest(functions, 'settled') : null,
   };
 }
 
-/** Size of the blobs that give way to new ones: those of jobs that need attention, beyond `retainedBytesMax`. Only at level 10. */
+/** Size of the blobs that give way to new ones: those of jobs that need attention, beyond `retainedBytesMax`. Only at the level of `SINCE.attentionEvictedLast`. */
 export function spareBlobBytes({ level, settings, retained }: State): number {
   const max = settings.retainedBytesMax;
   const givesWay = level >= SINCE.attentionEvictedLast && level < SINCE.failuresStay && max !== 0;
@@ -106,13 +76,4 @@ export function spareBlobBytes({ level, settings, retained }: State): number {
 export function groupOverFiles(state: State): Group | null {
   const isFull = state.blobs.bytes > state.settings.blobsTotalBytesMax;
   return isFull && spareBlobBytes(state) > 0 ? state.retained.files.largest(state.functions) : null;
-}
-
-function isFetched(state: State, group: Group): boolean {
-  return fetchedWall(state, group) <= state.wall;
-}
-
-/** Wall ms from which the first job of the group is no longer fresh. Infinity for null. */
-export function fetchedWall(state: State, group: Group | null): number {
-  return group === null ? Number.POSITIVE_INFINITY : firstEndedWall(state, group) + FETCH_MS;
 }

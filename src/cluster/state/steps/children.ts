@@ -1,4 +1,4 @@
-/** The jobs of steps that bulk changes and purges skip. Release 0.4.0 accepts a call with the id of such a job, so that stays. */
+/** The jobs of steps that bulk changes and purges skip. A call with the id of such a job is accepted. */
 import type { FunctionState } from '../functions.js';
 import type { Group } from '../groups/table.js';
 import { RUNNING } from '../jobs/fields.js';

@@ -1,9 +1,9 @@
 /** Types and bounds of durable steps. `state/types.ts` exports them too. */
 
 /**
- * Limits of a journal, for its steps and for its signals apart. A page of 256 jobs is loaded with all its journals. From
- * `SINCE.longSteps` on, the values of steps and messages beyond these sizes are blobs. Smaller journals have none, so that
- * workers of release 0.4.0 can read them.
+ * Limits of a journal, for its steps and for its signals apart. A page of 256 jobs is loaded with all its journals. From `SINCE.longSteps`
+ * on, the values of steps and messages beyond these sizes are blobs. Smaller journals have none, so that workers that read no blobs can use
+ * them.
  */
 export const JOURNAL_ENTRIES_MAX = 1_000;
 export const JOURNAL_BYTES_MAX = 256 * 1024;

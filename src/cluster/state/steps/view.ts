@@ -1,13 +1,11 @@
 /** The steps of a job with their ends, as workers and readers see them. */
 import type { JobRecord } from '../jobs/record.js';
-import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import { type Entry, entriesOf, groupIdOf, headOf } from './journal.js';
 import { roomOf } from './room.js';
 import type { EntryView, ReplayView } from './types.js';
 
-export function replayView(state: State, job: JobRecord, entries: readonly Entry[]): ReplayView | undefined {
-  if (state.level < SINCE.longSteps) return undefined;
+export function replayView(state: State, job: JobRecord, entries: readonly Entry[]): ReplayView {
   const { round, cleansUp } = headOf(job);
   const order = entries.filter(({ kind }) => kind === 'order').map(({ value }) => value);
   return { round, order, cleansUp, room: roomOf(state, job, entries) };

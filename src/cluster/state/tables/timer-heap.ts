@@ -4,7 +4,7 @@ import { invariant } from '../../../shared/base/invariant.js';
  * Timers sorted by due time, then by key. A key is the seq of a job, or negative for a session (elapsed timers) or a schedule
  * (wall timers). `add` returns a handle, so that a timer can be removed before it fires. Node-local, derived from the records.
  *
- * The heap also sorts jobs by their `order` (`RankedJobs`) and functions by their ended jobs (`RetainedJobs`); `due` is then the
+ * The heap also sorts jobs and lists by their `order` (`RankedJobs`, `ListHeap`) and functions by their ended jobs (`RetainedJobs`); `due` is then the
  * sort key.
  */
 export class TimerHeap {
@@ -80,9 +80,13 @@ export class TimerHeap {
     );
     const last = this.#heap[--this.#size]!;
     this.#heap[this.#size] = handle;
-    if (last === handle) return;
-    this.#up(place, last);
-    if (this.#place[last] === place) this.#down(place, last);
+    if (last !== handle) this.#settle(place, last);
+  }
+
+  /** Gives an existing timer another due time. */
+  move(handle: number, due: number): void {
+    this.#due[handle] = due;
+    this.#settle(this.#place[handle]!, handle);
   }
 
   /** The heap must not be empty. */
@@ -101,6 +105,11 @@ export class TimerHeap {
     const left = this.#due[a]!;
     const right = this.#due[b]!;
     return left < right || (left === right && this.#key[a]! < this.#key[b]!);
+  }
+
+  #settle(place: number, handle: number): void {
+    this.#up(place, handle);
+    if (this.#place[handle] === place) this.#down(place, handle);
   }
 
   #up(from: number, handle: number): void {

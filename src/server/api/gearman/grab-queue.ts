@@ -1,4 +1,3 @@
-import { SINCE } from '../../../cluster/state/levels.js';
 import type { Timer } from '../../../shared/base/time/clock.js';
 import type { Answer } from './answers.js';
 import type { Deps } from './deps.js';
@@ -68,16 +67,15 @@ export class GrabQueue {
    * or waits for one that returns to its queue. Otherwise answers with NO_JOB, at once or after the delay that `expectJob` has started.
    */
   noJobYet(mayWait = true): void {
-    const { api, clock, limits, reservations, wakeups } = this.#deps;
+    const { clock, limits, reservations, wakeups } = this.#deps;
     const { offered } = this.#worker;
     const nowMs = clock.monotonicMs();
     const other = reservations.oldest(offered);
-    const mayTakeOver = other !== null && api.featureLevel() >= SINCE.reservationAhead;
     const takeOverMs = TAKE_OVER_MS + wakeups.allowanceMs;
     const isReturning =
       nowMs - this.#waiting[0]!.sinceMs < limits.grabTimeoutMs && reservations.isReturning(offered);
-    if (mayTakeOver && nowMs - other.sinceMs >= takeOverMs) this.#worker.takeOver(other);
-    else if (mayTakeOver && mayWait) this.#after(takeOverMs + 1, () => this.noJobYet(false));
+    if (other !== null && nowMs - other.sinceMs >= takeOverMs) this.#worker.takeOver(other);
+    else if (other !== null && mayWait) this.#after(takeOverMs + 1, () => this.noJobYet(false));
     else if (isReturning) this.#after(TAKE_OVER_MS, () => this.noJobYet());
     else if (this.#jobExpectedUntilMs > nowMs) this.answerWithin(this.#jobExpectedUntilMs - nowMs);
     else this.answer(NO_JOB);

@@ -97,9 +97,8 @@ export const UNNAMED_PREFIX = 'gearman-';
 export const WAKE_GRACE_MS = 4;
 
 /**
- * Replaces `reserveMs` for a job that began for a GRAB_JOB, but arrived after the NO_JOB of `grabTimeoutMs`. Applies below
- * `SINCE.undeliveredJobReturns`, where the release of such a job moves it to the end of its queue. Also applies to a worker that has missed such
- * a job: in a slow cluster, a worker with a longer round trip than `reserveMs` would miss every job.
+ * Replaces `reserveMs` for a job that began for a GRAB_JOB, but arrived after the NO_JOB of `grabTimeoutMs`. Applies to a worker
+ * that has missed such a job: in a slow cluster, a worker with a longer round trip than `reserveMs` would miss every job.
  */
 export const BEGUN_RESERVE_MS = 1_000;
 

@@ -1,5 +1,4 @@
 import type { NodeApi } from '../../../cluster/node/contract/interface.js';
-import { SINCE } from '../../../cluster/state/levels.js';
 import { Counts } from '../../../shared/base/counts.js';
 import type { Clock, Timer } from '../../../shared/base/time/clock.js';
 import type { Outflow } from '../../../shared/base/transit/outflow.js';
@@ -8,7 +7,7 @@ import { BEGUN_RESERVE_MS, type GearmanLimits, WAKE_GRACE_MS } from './limits.js
 export const NO_GRAB = 'the worker did not send GRAB_JOB in time';
 
 interface ReservationParts {
-  readonly api: Pick<NodeApi, 'wakeWorkers' | 'featureLevel'>;
+  readonly api: Pick<NodeApi, 'wakeWorkers'>;
   readonly clock: Clock;
   readonly limits: GearmanLimits;
   readonly reservations: Reservations;
@@ -52,7 +51,7 @@ export class Reservation<Job extends ReservedJob = ReservedJob> {
     this.sinceMs = clock.monotonicMs();
     this.#all = reservations;
     if (!job.begun) reservations.add(this);
-    const waitsLong = job.begun && (worker.isLate || api.featureLevel() < SINCE.undeliveredJobReturns);
+    const waitsLong = job.begun && worker.isLate;
     this.#timer = clock.setTimer(
       waitsLong ? BEGUN_RESERVE_MS : limits.reserveMs + wakeups.allowanceMs,
       () => {

@@ -14,9 +14,6 @@ export interface Verdict {
   readonly leader?: string;
 }
 
-/** Returns a reason why a node that knows a leader is not ready, or null. */
-export type ReadinessObstacle = (view: ClusterView) => string | null;
-
 /** Interval between checks whether the node knows a leader. */
 const POLL_MS = 1_000;
 /** Time limit for the answer of the node. The node answers from memory, so it exceeds this limit only if it is faulty. */
@@ -36,12 +33,10 @@ const ANSWER_MAX_MS = 2_000;
 export class Probes {
   readonly #api: NodeApi;
   readonly #clock: Clock;
-  readonly #obstacle: ReadinessObstacle;
   readonly #watch: HealthWatch;
   #pollTimer: Timer | null = null;
 
-  constructor(api: NodeApi, clock: Clock, obstacle: ReadinessObstacle = () => null) {
-    this.#obstacle = obstacle;
+  constructor(api: NodeApi, clock: Clock) {
     this.#api = api;
     this.#clock = clock;
     this.#watch = new HealthWatch(api, clock);
@@ -86,7 +81,7 @@ export class Probes {
     if (this.#api.phase !== 'ready') return this.ready();
     this.#watch.observe(view);
     return {
-      ...this.#verdict(...readinessOf(this.#watch.health, this.#obstacle(view))),
+      ...this.#verdict(...readinessOf(this.#watch.health)),
       leader: view.leader,
     };
   }

@@ -23,7 +23,7 @@ import { type Answer, textAnswer } from './answer.js';
 import { BrowserChecks, type HttpNames } from './browser.js';
 import { type LiveSocketParts, liveSockets } from './live-sockets.js';
 import { PAGE_FILES, PageFiles } from './page-files.js';
-import { Probes, type ReadinessObstacle, type Verdict } from './probes.js';
+import { Probes, type Verdict } from './probes.js';
 import { RequestAccess, TLS_REQUIRED } from './request-access.js';
 import { HttpRequest, hasBody, normalizeTarget, pathOf, refuseUpgrade } from './upgrades.js';
 import { openApiDocument, PlainApi, type PlainMetrics, sendError, waitingCallsMax } from './v1/index.js';
@@ -31,7 +31,6 @@ import { openApiDocument, PlainApi, type PlainMetrics, sendError, waitingCallsMa
 export interface HttpOptions {
   /** The node without access checks, for the probes only. */
   readonly api: NodeApi;
-  readonly readinessObstacle?: ReadinessObstacle;
   readonly gate: Gate;
   readonly terminator: PortTerminator;
   readonly metrics: { readonly contentType: string; text(): Promise<string> } & PlainMetrics;
@@ -136,7 +135,7 @@ class NodeHttpServer implements HttpServer {
   constructor(options: HttpOptions) {
     this.#options = options;
     this.#limits = { ...DEFAULT_HTTP_LIMITS, ...options.limits };
-    this.#probes = new Probes(options.api, options.clock, options.readinessObstacle);
+    this.#probes = new Probes(options.api, options.clock);
     this.#access = new RequestAccess(options.gate, options.terminator);
     this.#browser = new BrowserChecks(
       options.names ?? { hosts: [], own: '', others: () => [] },

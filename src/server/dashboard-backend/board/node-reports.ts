@@ -44,7 +44,7 @@ export class NodeReports {
     return { ...this.#own, starts: [...this.#starts.counts] };
   }
 
-  /** Undefined for a node that is unreachable or runs an older release. */
+  /** Undefined for a node that is unreachable. */
   of(node: string): NodeReport | undefined {
     return this.#reports.get(node);
   }

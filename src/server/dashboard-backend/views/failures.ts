@@ -1,5 +1,4 @@
 import { errorSignature, exactSignature } from '../../../cluster/state/jobs/error-signature.js';
-import { SINCE } from '../../../cluster/state/levels.js';
 import type { FailureGroup } from '../../../cluster/state/types.js';
 import { cut } from '../../../shared/base/text/phrases.js';
 import type { FailureAction, FailureList, FailureRow, Query } from '../view-types.js';
@@ -28,7 +27,6 @@ export function* failures(context: ViewContext, query: Query & { view: 'failures
     unacknowledged: groups.reduce((sum, group) => sum + group.unacknowledged, 0),
     evicted,
     asOf: { lastJob: core.lastJob, index: core.appliedIndex },
-    hasActions: core.level >= SINCE.jobRepairs,
   };
 }
 
@@ -47,7 +45,7 @@ function groupTest(
     group.signature === signature && group.function === job.function && group.namespace === job.namespace;
 }
 
-function failureRow({ core, audience }: ViewContext, group: FailureGroup): FailureRow {
+function failureRow({ audience }: ViewContext, group: FailureGroup): FailureRow {
   const { namespace, function: fn, signature, jobs, unacknowledged, exampleId } = group;
   const actions: FailureAction[] =
     unacknowledged > 0
@@ -63,6 +61,6 @@ function failureRow({ core, audience }: ViewContext, group: FailureGroup): Failu
     lastAt: group.lastWall,
     error: { code: group.code, message: cut(group.message, MESSAGE_LENGTH) },
     exampleId,
-    actions: core.level >= SINCE.jobRepairs ? audience.offer('operate', group, ...actions) : [],
+    actions: audience.offer('operate', group, ...actions),
   };
 }

@@ -1,5 +1,4 @@
 import { GearmeshError } from '../../../cluster/state/errors.js';
-import { SINCE } from '../../../cluster/state/levels.js';
 import {
   DEFAULT_NAMES,
   type KeyView,
@@ -89,7 +88,7 @@ export function functionRow({ board, audience }: ViewContext, fn: FunctionFigure
 /** Sums by namespace. A page has room for the buttons of three. */
 export function backoffsOf({ core, audience }: ViewContext, some: readonly FunctionFigures[]): Backoff[] {
   const sums = new Map<string, number>();
-  for (const fn of core.level >= SINCE.retryInBackoff ? some : []) {
+  for (const fn of some) {
     if (fn.inBackoff > 0 && audience.offer('operate', fn, 'end-backoff').length > 0)
       sums.set(fn.namespace, (sums.get(fn.namespace) ?? 0) + fn.inBackoff);
   }
@@ -156,7 +155,7 @@ export function* functionDetail(context: ViewContext, name: FunctionName): Steps
       own: queue.defaults ?? {},
       declared: queue.declaredDefaults ?? {},
       cluster: audience.rights.somewhere('readCluster') ? clusterDefaults(core.settings) : {},
-      actions: core.level >= SINCE.queueDefaults ? audience.offer('operate', fn, 'defaults') : [],
+      actions: audience.offer('operate', fn, 'defaults'),
     },
   };
 }

@@ -1,6 +1,5 @@
 import { GearmeshError } from '../../../cluster/state/errors.js';
 import type { ListedGroup } from '../../../cluster/state/inspect/types.js';
-import { SINCE } from '../../../cluster/state/levels.js';
 import {
   type AfterView,
   BULK_STATES,
@@ -36,7 +35,7 @@ export function* groups({ core, audience }: ViewContext, query: GroupsQuery & Li
     core.inspector.groups(parent ? { namespace: namespace || 'default', id: parent } : undefined),
     visit,
   );
-  return { rows: fitting(rows), total, isSupported: core.level >= SINCE.relations };
+  return { rows: fitting(rows), total };
 }
 
 function groupRow(group: GroupView): GroupRow {

@@ -1,6 +1,5 @@
 import { GearmeshError } from '../../../cluster/state/errors.js';
 import { missingJob } from '../../../cluster/state/jobs/evictions.js';
-import { SINCE } from '../../../cluster/state/levels.js';
 import {
   type Attempt,
   ENDLESS_RETRY,
@@ -106,11 +105,8 @@ function errorText(error: JobError | null, length: number): ErrorText | null {
   return error === null ? null : { code: error.code, message: cut(error.message, length) };
 }
 
-function canUpdate({ core }: ViewContext, job: JobView): boolean {
-  return (
-    core.level >= SINCE.jobRepairs &&
-    (job.state === 'scheduled' || (job.state === 'queued' && job.token === 0))
-  );
+function canUpdate(job: JobView): boolean {
+  return job.state === 'scheduled' || (job.state === 'queued' && job.token === 0);
 }
 
 const STEPS_SHOWN = 100;
@@ -122,18 +118,14 @@ const TITLES: Readonly<Record<string, string>> = {
 };
 
 function actionsOf(context: ViewContext, job: JobView): JobAction[] {
-  const { audience, core } = context;
+  const { audience } = context;
   if (job.state === 'succeeded') return audience.offer('operate', job, 'delete');
   const retry: JobAction[] = job.after?.some(({ state }) => state === 'unmet') ? [] : ['retry'];
-  if (job.unacknowledged && core.level >= SINCE.jobRepairs)
-    return audience.offer('operate', job, ...retry, 'acknowledge', 'delete');
+  if (job.unacknowledged) return audience.offer('operate', job, ...retry, 'acknowledge', 'delete');
   if (job.finishedWall !== 0) return audience.offer('operate', job, ...retry, 'delete');
   if (job.cancelRequested) return [];
   const isDelayed =
-    job.state === 'scheduled' &&
-    job.dueWall !== 0 &&
-    awaitedSteps(job).length === 0 &&
-    canUpdate(context, job);
+    job.state === 'scheduled' && job.dueWall !== 0 && awaitedSteps(job).length === 0 && canUpdate(job);
   return [
     ...(isDelayed ? audience.offer('updateJobs', job, 'run-now') : []),
     ...audience.offer('cancel', job, 'cancel'),
@@ -149,7 +141,7 @@ function signalsOf(job: JobView, only?: 'receive'): string[] {
 function editsOf(context: ViewContext, job: JobView): JobEdit[] {
   const { audience, payloads } = context;
   if (signalsOf(job).length > 0) return audience.offer('submit', job, 'signal');
-  if (!canUpdate(context, job) || job.journal !== undefined) return [];
+  if (!canUpdate(job) || job.journal !== undefined) return [];
   return [
     ...audience.offer('updateJobs', job, 'update'),
     ...(payloads ? audience.offer('submit', job, 'update-payload') : []),

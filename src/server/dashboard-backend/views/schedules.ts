@@ -1,4 +1,3 @@
-import { SINCE } from '../../../cluster/state/levels.js';
 import { skipReason } from '../../../cluster/state/limits.js';
 import type { ScheduleView } from '../../../cluster/state/types.js';
 import { formatCalendar } from '../../../shared/base/time/calendar.js';
@@ -52,10 +51,7 @@ function lastRunAt({ lastJobId, lastWall }: ScheduleView): number {
 
 function scheduleRow({ core, board, audience }: ViewContext, schedule: ScheduleView): ScheduleRow {
   const { id, namespace, paused, fired, missed, skipped, skippedBy, overlapped } = schedule;
-  const controls: ScheduleAction[] =
-    core.level < SINCE.scheduleTimings
-      ? []
-      : ['trigger-schedule', paused ? 'resume-schedule' : 'pause-schedule'];
+  const controls: ScheduleAction[] = ['trigger-schedule', paused ? 'resume-schedule' : 'pause-schedule'];
   return {
     id,
     ...(schedule.set !== '' && { declaredAs: `${schedule.name} in the set ${schedule.set}` }),

@@ -2,7 +2,6 @@
 
 import type { PeerCheck } from '../../../cluster/peer/index.js';
 import { causeText, type Evictions } from '../../../cluster/state/jobs/evictions.js';
-import { SINCE } from '../../../cluster/state/levels.js';
 import { counted, roughly, whole } from '../../../shared/base/text/phrases.js';
 import type { LimitReading, PeerReading } from '../../metrics/index.js';
 import { isLimitNear, stuckProblem } from '../rules.js';
@@ -164,14 +163,9 @@ export function checkWorkers(slots: number, workers: readonly string[]): Finding
 /** `functions`: those that have recently lost the most jobs, as far as this node has seen the evictions. */
 export function checkRetention(
   evictions: readonly (Evictions & { readonly functions?: readonly string[] })[],
-  level: number,
   nowWall: number,
 ): Finding[] {
-  const { ok, unknown, warning } = findingsOf('retention');
-  if (level < SINCE.failedEvictedLast) {
-    const text = `evictions are recorded from feature level ${SINCE.failedEvictedLast} on`;
-    return [unknown(text, 'see the evicted failed jobs in "gearmesh queues get FUNCTION"')];
-  }
+  const { ok, warning } = findingsOf('retention');
   const problems = evictions.flatMap(({ cause, isFailed, jobs, lastWall, lastKeptMs, functions = [] }) => {
     const agoMs = Math.max(0, nowWall - lastWall);
     if (jobs === 0 || agoMs > REPORTED_MS[isFailed ? 'failed' : 'other']) return [];

@@ -23,8 +23,6 @@ const ABANDONED_MS = 60_000;
 const DELETED = { replicas: 0, pods: 0 };
 /** A smaller cluster loses its majority with each restart, so waiting does not help. */
 const NODES_MIN = 3;
-/** Versions whose nodes stop without this check. */
-const STOPS_AT_ONCE = /^0\.[12]\./;
 
 /** Resolves once the node can stop without taking the majority, or once the whole cluster is being stopped. */
 export async function safeToStop(
@@ -47,7 +45,7 @@ export async function safeToStop(
     if (!own.ok) return own;
     // A member that is removed while it runs hands over its workers and blobs, and never counts as a failed voter.
     if (isLeaving(node.name) && replicas >= NODES_MIN)
-      return { ok: false, reason: 'the leader has not removed it yet, which needs feature level 5' };
+      return { ok: false, reason: 'the leader has not removed it yet' };
     return turns.request(view.leader, leaving);
   };
   turns.signalled();
@@ -69,18 +67,4 @@ export async function safeToStop(
     const delayMs = CHECK_INTERVAL_MS - random.below(CHECK_INTERVAL_MS / 4);
     await new Promise<void>((resolve) => clock.setTimer(delayMs, resolve));
   }
-}
-
-/**
- * Returns why this node must not report ready, or null. The controller replaces the next pod only while all updated pods are
- * ready, so this protects a node of an older release that the majority needs. That node keeps serving the clients.
- */
-export function rolloutObstacle(view: View): string | null {
-  if (view.members.length < NODES_MIN) return null;
-  for (const { name, version, condition } of view.members) {
-    if (condition !== 'serving' || !STOPS_AT_ONCE.test(version)) continue;
-    const { ok, reason } = checkStop(view, name);
-    if (!ok) return `the node delays the update of ${name}, which runs version ${version}: ${reason}`;
-  }
-  return null;
 }

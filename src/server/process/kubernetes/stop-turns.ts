@@ -25,7 +25,7 @@ interface StopState {
   readonly claim: number;
 }
 
-/** `unknown`: the node runs a release up to 0.6.0, or is starting. */
+/** `unknown`: the node is starting. */
 type PeerState = StopState | 'unknown' | 'unreachable';
 
 /** Checks whether a majority remains without the node `name`. `absent`: further nodes that do not count, each with the reason. */
@@ -78,7 +78,6 @@ export class StopTurns {
       ok: false,
       reason: `the leader has not granted its turn: ${error.message}`,
     }));
-    // Releases up to 0.6.0 see only the status.
     if (check.ok) this.#node.engine?.startDraining();
     else this.#claim = 0;
     return check;
@@ -101,7 +100,7 @@ export class StopTurns {
       const answer = (await requests.request(leader, 'stop-turn', request, DECISION_MS)) as RestartCheck;
       return { ok: answer.ok === true, reason: String(answer.reason) };
     } catch (error) {
-      // A leader of an older release cannot decide. Two nodes that decide for themselves see each other's claims, and try again.
+      // A leader that is still starting cannot decide. Two nodes that decide for themselves see each other's claims, and try again.
       if (isUnknownTopic(error)) return this.#enqueue(name, request);
       throw error;
     }

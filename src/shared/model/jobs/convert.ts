@@ -2,7 +2,6 @@ import {
   NodeRole,
   type Cluster as WireCluster,
   NodeCondition as WireCondition,
-  type Node as WireNode,
 } from '../../../../proto/gen/gearmesh/v1/cluster.js';
 import {
   Attempts,
@@ -400,28 +399,16 @@ const CONDITIONS: { readonly [condition in WireCondition]?: NodeCondition } = {
   [WireCondition.UNREACHABLE]: 'unreachable',
 };
 
-/** Release 0.1.0 does not send the condition. It is then derived from the other fields. */
-function conditionOf(node: Omit<WireNode, 'diskPending' | 'erasure'>): NodeCondition {
-  const sent = CONDITIONS[node.condition];
-  if (sent !== undefined) return sent;
-  if (!node.reachable) return 'unreachable';
-  if (!node.up) return 'starting';
-  if (ROLES[node.role] === 'learner') return 'catching-up';
-  return node.stalled ? 'stalled' : 'serving';
-}
-
 export function fromCluster({ featureLevelRaiseIn, ...cluster }: WireCluster): ClusterInfo {
   return {
     ...cluster,
-    featureLevel: Math.max(1, cluster.featureLevel),
-    nextFeatureLevel: Math.max(1, cluster.nextFeatureLevel),
     lastBackupAt: fromTimestamp(cluster.lastBackupAt),
     featureLevelRaiseInMs: fromDuration(featureLevelRaiseIn),
     nodes: cluster.nodes.map(({ diskPending, erasure, ...node }) => ({
       ...node,
       role: ROLES[node.role] ?? 'unknown',
       reachableSince: fromTimestamp(node.reachableSince),
-      condition: conditionOf(node),
+      condition: CONDITIONS[node.condition] ?? (node.reachable ? 'starting' : 'unreachable'),
       diskPendingMs: fromDuration(diskPending) ?? 0,
       stuckSlots: node.stuckSlots ?? 0,
       ...(erasure && { erasure: { ...erasure, erasedBefore: fromTimestamp(erasure.erasedBefore) } }),

@@ -20,18 +20,15 @@ export interface JobDefaults<Input>
   /** Returns the unique key: while a job with this key waits or runs, a submission returns that job and creates none. */
   readonly uniqueKey?: ((input: Input) => string | number) | undefined;
   /**
-   * The job starts `ms` milliseconds after the last submission for which `by` returns the same value, and at most `maxMs` after the
-   * first. It gets the newest input. Needs feature level 5.
+   * The job starts `ms` milliseconds after the last submission for which `by` returns the same value, and at most `maxMs` after the first.
+   * It gets the newest input.
    */
   readonly debounce?:
     | { readonly by: (input: Input) => string | number; readonly ms: number; readonly maxMs?: number }
     | undefined;
-  /**
-   * For `ms` milliseconds after the acceptance of a job, submissions for which `by` returns the same value create no job. Needs
-   * feature level 5.
-   */
+  /** For `ms` milliseconds after the acceptance of a job, submissions for which `by` returns the same value create no job. */
   readonly throttle?: { readonly by: (input: Input) => string | number; readonly ms: number } | undefined;
-  /** Returns a key. For 24 hours, submissions with this key return the first job and create none. Needs feature level 5. */
+  /** Returns a key. For 24 hours, submissions with this key return the first job and create none. */
   readonly idempotencyKey?: ((input: Input) => string | number) | undefined;
 }
 

@@ -29,8 +29,8 @@ export interface Timing {
   /** Latest time, inclusive. */
   readonly endAt?: Date;
   /**
-   * Policy while another job of the schedule has not ended. `skip`: the time gets no job. `replace`: that job is cancelled, and the
-   * new one starts after its end (feature level 10). Default `allow`.
+   * Policy while another job of the schedule has not ended. `skip`: the time gets no job. `replace`: that job is cancelled, and the new one
+   * starts after its end. Default `allow`.
    */
   readonly overlap?: 'allow' | 'skip' | 'replace';
   /** Number of missed times that still get a job after an outage; the newest are chosen. 0 to 1,000. Default 1. */

@@ -7,21 +7,25 @@ import type {
   QueueDefaults,
   QueueInfo,
 } from '../../../sdk/client/index.js';
-import { showMs } from '../../../shared/base/time/durations.js';
 import {
   attemptsSpanning,
   backoffOf,
+  retriedForMs,
+  waitedBefore,
+} from '../../../shared/base/time/backoffs.js';
+import { showMs } from '../../../shared/base/time/durations.js';
+import {
   exceptionsText,
   type FunctionRetries,
-  fromPermille,
-  type RetryDefaults,
-  retriedForMs,
   retriesOfFunction,
   retriesText,
+} from '../../../shared/base/time/retry-sentences.js';
+import {
+  fromPermille,
+  type RetryDefaults,
   type SomeRetryValues,
   toPermille,
-  waitedBefore,
-} from '../../../shared/base/time/retries.js';
+} from '../../../shared/base/time/retry-values.js';
 import { defaultsJson } from '../../../shared/model/json-shapes.js';
 import { CliError } from '../cli-error.js';
 import { addClusterFlags, withClient } from '../cluster/cluster-client.js';

@@ -1,8 +1,9 @@
 /** The defaults of a function do not show which retries its jobs have: that depends on their submissions. Its newest jobs do. */
 
 import type { Client, GearmeshError, JobInfo } from '../../../sdk/client/index.js';
-import type { FunctionRetries, SomeRetryValues } from '../../../shared/base/time/retries.js';
-import { toPermille } from '../../../shared/base/time/retries.js';
+import type { FunctionRetries } from '../../../shared/base/time/retry-sentences.js';
+import type { SomeRetryValues } from '../../../shared/base/time/retry-values.js';
+import { toPermille } from '../../../shared/base/time/retry-values.js';
 import { counted } from '../output/plural.js';
 import { retryText } from '../output/retry-text.js';
 

@@ -1,8 +1,9 @@
 /** The description of a retry policy for people. */
 
 import type { RetryPolicy } from '../../../sdk/client/index.js';
+import { retriedForMs, SPANNING_ATTEMPTS_MAX } from '../../../shared/base/time/backoffs.js';
 import { longestUnit, showMs } from '../../../shared/base/time/durations.js';
-import { retriedForMs, SPANNING_ATTEMPTS_MAX, toPermille } from '../../../shared/base/time/retries.js';
+import { toPermille } from '../../../shared/base/time/retry-values.js';
 import { counted } from './plural.js';
 
 export const ATTEMPTS_MAX = 10_000;

@@ -63,6 +63,7 @@ export function status(fields: Partial<NodeStatus> = {}): NodeStatus {
     commitTerm: 0,
     commitMark: 0,
     commitTermFrom: 0,
+    memoryShare: 0,
     lastIndex: 0,
     logBytes: 0,
     diskLow: false,

@@ -13,12 +13,8 @@ import {
   type QueueDefaults,
   UNSTARTED_REASON,
 } from '../../../../src/cluster/state/types.js';
-import {
-  attemptsSpanning,
-  backoffAfter,
-  UNSET,
-  waitedBefore,
-} from '../../../../src/shared/base/time/retries.js';
+import { attemptsSpanning, backoffAfter, waitedBefore } from '../../../../src/shared/base/time/backoffs.js';
+import { UNSET } from '../../../../src/shared/base/time/retries.js';
 import { SeededRandom } from '../../../simulator/random.js';
 import { CoreFixture, complete, fail, release } from './fixture.js';
 

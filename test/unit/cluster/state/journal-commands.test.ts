@@ -2,9 +2,10 @@
 import { describe, expect, it } from 'vitest';
 import { changeJobs } from '../../../../src/cluster/state/commands/change-jobs.js';
 import { sendMessage, signalJob } from '../../../../src/cluster/state/commands/messages.js';
-import { extendJournal, recordStep, restartJob } from '../../../../src/cluster/state/commands/steps.js';
+import { extendJournal, restartJob } from '../../../../src/cluster/state/commands/steps.js';
 import { HAS_STEPS, updateJob } from '../../../../src/cluster/state/commands/update-job.js';
 import { SINCE, SUPPORTED_LEVEL } from '../../../../src/cluster/state/levels.js';
+import { recordStep } from '../../../../src/cluster/state/old/record-step.js';
 import { JOURNAL_ENTRIES_MAX } from '../../../../src/cluster/state/steps/types.js';
 import { BULK_STATES, type NewEntry, type Settings } from '../../../../src/cluster/state/types.js';
 import { NO_BYTES } from '../../../../src/shared/base/bytes.js';

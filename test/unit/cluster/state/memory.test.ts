@@ -1,7 +1,7 @@
 import { queryObjects, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
-import { recordStep } from '../../../../src/cluster/state/commands/steps.js';
+import { extendJournal } from '../../../../src/cluster/state/commands/steps.js';
 import { createCore, encodeEntry, encodeNodeUp } from '../../../../src/cluster/state/index.js';
 import { createBodyStore } from '../../../../src/cluster/storage/index.js';
 import { restored } from './failure-fixture.js';
@@ -86,7 +86,7 @@ it('a sleeping job holds no objects besides those of its page, also after a rest
           signals: null,
           error: null,
         } as const;
-        recordStep({ token, step }).encode(b);
+        extendJournal({ token, step, cleansUp: false }).encode(b);
         b.outcomes(0, 0, 0, [{ kind: 'suspend', seq, token, steps: ['rest'] }]);
       }
     });

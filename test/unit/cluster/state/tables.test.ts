@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { AckRing } from '../../../../src/cluster/state/tables/ack-ring.js';
+import { AckRing } from '../../../../src/cluster/state/old/ack-ring.js';
 import { mix32, mixId, mixSeq } from '../../../../src/cluster/state/tables/hash.js';
 import { HashIndex } from '../../../../src/cluster/state/tables/hash-index.js';
 import { TimerHeap } from '../../../../src/cluster/state/tables/timer-heap.js';

@@ -19,7 +19,7 @@ function watched(facts: Facts = {}) {
     nowMs = atMs;
     watch.observe({ leader, members: [] } as unknown as ClusterView);
     const { health } = watch;
-    return [readinessOf(health, null)[0], serviceLevelOf(health, 3_000), isMajorityLost(health.leaderless)];
+    return [readinessOf(health)[0], serviceLevelOf(health, 3_000), isMajorityLost(health.leaderless)];
   };
 }
 

@@ -8,7 +8,7 @@ import { defineJob, type QueueDefaults } from '../../../../src/sdk/client/index.
 import { Checker } from '../../../../src/server/api/common/checks/validate.js';
 import { checkJobSpec } from '../../../../src/server/api/common/checks/validate-job.js';
 import { showMs } from '../../../../src/shared/base/time/durations.js';
-import { retriesText } from '../../../../src/shared/base/time/retries.js';
+import { retriesText } from '../../../../src/shared/base/time/retry-sentences.js';
 import { toSpec } from '../../../../src/shared/model/jobs/convert.js';
 import { prepare } from '../../../../src/shared/model/jobs/prepare.js';
 import { defaultsReport } from '../../../../src/tools/cli/commands/queue-defaults.js';

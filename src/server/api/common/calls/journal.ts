@@ -25,7 +25,6 @@ import type { CallOptions, NodeApi } from '../../../../cluster/node/contract/int
 import { inDoubt } from '../../../../cluster/node/operations/in-doubt.js';
 import { deliverMessage, inlineOrBlob } from '../../../../cluster/node/operations/step-values.js';
 import type { GearmeshError } from '../../../../cluster/state/errors.js';
-import { SINCE } from '../../../../cluster/state/levels.js';
 import { limitName } from '../../../../cluster/state/limits.js';
 import { SETTING_BOUNDS } from '../../../../cluster/state/settings/setting-bounds.js';
 import {
@@ -189,20 +188,18 @@ export async function recordStep(
     );
     return { entry: undefined, error: undefined, lease: toLeaseStatus(api.leaseStatus(token)) };
   }
-  const mayBeBlob = readsBlobs && api.featureLevel() >= SINCE.longSteps;
   const hasStep = input.kind !== EntryKind.UNSPECIFIED || round === undefined;
   const step = hasStep
-    ? checkStep(checker, input, mayBeBlob ? STEP_VALUE_BYTES_MAX : JOURNAL_BYTES_MAX)
+    ? checkStep(checker, input, readsBlobs ? STEP_VALUE_BYTES_MAX : JOURNAL_BYTES_MAX)
     : undefined;
   const order = input.order?.length
     ? checkValue(checker, input.order, JOURNAL_BYTES_MAX, 'order')
     : undefined;
-  const named = input.lost && checkAwaited(checker, 'lost.steps', input.lost.steps, 0);
-  if (named && step?.kind !== 'run') checker.add('lost', 'needs the kind RUN');
+  const lost = input.lost && checkAwaited(checker, 'lost.steps', input.lost.steps, 0);
+  if (lost && step?.kind !== 'run') checker.add('lost', 'needs the kind RUN');
   checker.throwIfInvalid();
-  const lost = api.featureLevel() < SINCE.races ? undefined : named;
   const request = { token, round, step, order, cleansUp, awaited, lost };
-  const { entry, ended, position, room } = await (step && mayBeBlob
+  const { entry, ended, position, room } = await (step && readsBlobs
     ? inlineOrBlob(api, step.value, JOURNAL_BYTES_MAX, call, (value, blob) =>
         api.change('recordStep', blob ? { ...request, step: { ...step, value }, blob } : request, call),
       )

@@ -60,16 +60,11 @@ export function checkFunctions(
     checker.within(field, i);
     if (seen.has(fn.name)) checker.add('name', 'occurs more than once');
     seen.add(fn.name);
-    if (fn.steps && api.featureLevel() < SINCE.durableSteps) {
-      // A node that has not caught up may have missed a raise of the level.
-      if (api.phase !== 'ready') throw new GearmeshError('NO_LEADER');
-      checker.add('steps', `needs feature level ${SINCE.durableSteps}: upgrade the cluster`);
-    }
     const policy = checkPolicy(checker, fn, api);
     return {
       ...(policy && { policy }),
       ...(fn.steps && { steps: true as const }),
-      ...(fn.atMostOnce && api.featureLevel() >= SINCE.declaredDefaults && { atMostOnce: true as const }),
+      ...(fn.atMostOnce && { atMostOnce: true as const }),
       name: checker.name('name', fn.name),
       concurrency: checker.count('concurrency', fn.concurrency, 0, 1_000_000),
       runTimeoutMs: checker.duration('run_timeout', fn.runTimeout, 0, DURATION_MS_MAX, 0),

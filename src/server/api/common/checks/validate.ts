@@ -1,7 +1,7 @@
 import type { Duration } from '../../../../../proto/gen/google/protobuf/duration.js';
 import type { Timestamp } from '../../../../../proto/gen/google/protobuf/timestamp.js';
 import { type FieldViolation, GearmeshError } from '../../../../cluster/state/errors.js';
-import { toPermille } from '../../../../shared/base/time/retries.js';
+import { toPermille } from '../../../../shared/base/time/retry-values.js';
 import { isUlid } from '../../../../shared/common/ulid.js';
 import { NAME_BYTES_MAX } from '../limits.js';
 

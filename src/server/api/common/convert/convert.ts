@@ -35,7 +35,7 @@ import {
   type ScheduleView,
 } from '../../../../cluster/state/types.js';
 import { gearmanHandle } from '../../../../shared/base/gearman-handle.js';
-import { fromPermille } from '../../../../shared/base/time/retries.js';
+import { fromPermille } from '../../../../shared/base/time/retry-values.js';
 import type { Complete, Exhaustive } from '../../../../shared/common/fields.js';
 import { toJournal, toReplay } from '../calls/journal.js';
 import { toAfter } from './after-convert.js';

@@ -100,7 +100,6 @@ async function listJobs(deps: Deps, request: ListJobsRequest, call: Call): Promi
   const newestFirst = request.order === JobOrder.NEWEST_FIRST;
   const { function: fn, states, uniqueKey, key, scheduleId } = filter;
   const query: unknown[] = ['jobs', namespace, fn, states, uniqueKey, ...(newestFirst ? ['newest'] : [])];
-  // Without these filters, a token stays valid at nodes of earlier releases.
   if (key !== undefined || scheduleId !== undefined) query.push([key ?? '', scheduleId ?? '']);
   if (filtered) query.push(filter);
   const after = checkPageToken(checker, query, request.pageToken);

@@ -10,7 +10,6 @@ import {
 } from '../../../../../proto/gen/gearmesh/v1/payloads.js';
 import type { BlobWriter, JobReadOptions } from '../../../../cluster/node/contract/interface.js';
 import { GearmeshError } from '../../../../cluster/state/errors.js';
-import { SINCE } from '../../../../cluster/state/levels.js';
 import { limitReached } from '../../../../cluster/state/limits.js';
 import type { BlobRef, JobView } from '../../../../cluster/state/types.js';
 import type { Timer } from '../../../../shared/base/time/clock.js';
@@ -68,8 +67,7 @@ class Upload {
       const { api } = this.#deps;
       return {
         blob,
-        payloadBytesMax:
-          api.featureLevel() < SINCE.payloadInEitherForm ? undefined : api.settings().payloadBytesMax,
+        payloadBytesMax: api.settings().payloadBytesMax,
       };
     } catch (error) {
       this.#writer?.abort();

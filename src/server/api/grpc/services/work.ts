@@ -1,9 +1,7 @@
 import type { ServeFrame, WorkerHello, WorkFrame } from '../../../../../proto/gen/gearmesh/v1/worker.js';
 import type { SessionOutcome, WorkerSession } from '../../../../cluster/node/contract/interface.js';
 import { GearmeshError } from '../../../../cluster/state/errors.js';
-import { SINCE } from '../../../../cluster/state/levels.js';
 import { SETTING_BOUNDS } from '../../../../cluster/state/settings/setting-bounds.js';
-import { JOURNAL_BYTES_MAX } from '../../../../cluster/state/types.js';
 import type { Timer } from '../../../../shared/base/time/clock.js';
 import { Checker } from '../../common/checks/validate.js';
 import {
@@ -161,12 +159,7 @@ class WorkStream {
         functionsMax: settings.functionsPerSessionMax,
         frameBytesMax: limits.messageBytesMax,
         blobBytesMax: settings.blobBytesMax,
-        journalBytesMax:
-          api.featureLevel() < SINCE.durableSteps
-            ? undefined
-            : api.featureLevel() < SINCE.longSteps
-              ? JOURNAL_BYTES_MAX
-              : api.settings().journalBytesMax,
+        journalBytesMax: api.settings().journalBytesMax,
       },
       serverTime: toTimestamp(api.wallMs()),
     });

@@ -135,7 +135,7 @@ const evicted = (
   agoMs: number,
   cause: Evictions['cause'] = 'limits.retained-jobs-max',
 ): Finding[] =>
-  checkRetention([{ cause, isFailed, jobs: 1_200, lastWall: NOW - agoMs, lastKeptMs: 5 * HOUR }], 9, NOW);
+  checkRetention([{ cause, isFailed, jobs: 1_200, lastWall: NOW - agoMs, lastKeptMs: 5 * HOUR }], NOW);
 
 test.each<[string, Finding[], Finding[], RegExp]>([
   [

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { ClusterMember, ClusterView, NodeApi } from '../../../../../src/cluster/node/index.js';
-import { rolloutObstacle, safeToStop } from '../../../../../src/server/process/kubernetes/safe-stop.js';
+import { safeToStop } from '../../../../../src/server/process/kubernetes/safe-stop.js';
 import { DeletedError } from '../../../../../src/server/process/kubernetes/stateful-set.js';
 import { systemRandom } from '../../../../../src/shared/common/random.js';
 import { logTo } from '../../../../support/log.js';
@@ -116,14 +116,4 @@ describe('a node after SIGTERM', () => {
     expect(await waitsAfter(8)).toBe(true);
     expect(await waitsAfter(3)).toBe(false);
   });
-});
-
-it.each([
-  ['oos', false],
-  ['xos', true],
-  ['xss', false],
-  ['xooos', false],
-  ['xxoos', true],
-])('a node pauses the rollout only for an old node that is needed: %s', (letters, pauses) => {
-  expect(rolloutObstacle(viewOf(letters)) !== null).toBe(pauses);
 });
