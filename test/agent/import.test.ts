@@ -2,12 +2,11 @@
 import { chmodSync, chownSync, existsSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { dirname, join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import type { ScheduleInfo } from '../../src/sdk/client/index.js';
 import { CliProcess, type CliResult } from '../support/cli.js';
 import { freePorts } from '../support/ports.js';
-import { RealCluster } from '../support/real-cluster.js';
 import { ENTRY, ROOT } from '../support/root.js';
 import { ShellLine } from '../support/shell.js';
 import { codeBlocks, commandExamples, outputPattern } from '../support/shell-examples.js';
@@ -253,18 +252,6 @@ describe.skipIf(lacks('php'))('imports (tested only as root, with PHP)', () => {
     await host.lines('pid');
     await host.remove();
     expect(await at.client.get(jobId)).toMatchObject({ state: 'failed', error: { code: 'INTERRUPTED' } });
-  });
-
-  it('writes no file if the cluster cannot have sets of schedules', async () => {
-    const old = await RealCluster.start({ nodes: 1, flags: ['--feature-level-max', '4'] });
-    onTestFinished(() => old.remove());
-    const host = at.host();
-    const { stderr } = await run(
-      host,
-      ['crontab', '-', '--user', 'bin', '--endpoint', old.endpoints[0]!],
-      '@daily a',
-    );
-    expect([stderr, existsSync(host.file)]).toEqual([expect.stringContaining('feature level'), false]);
   });
 
   it('runs the programs of supervisord, and replaces only its own', async () => {

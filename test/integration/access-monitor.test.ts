@@ -170,13 +170,3 @@ describe('a monitor', () => {
     }
   });
 });
-
-it('the role needs feature level 10', async () => {
-  const old = await SecureCluster.start({ nodes: 1, flags: ['--feature-level-max', '9'] });
-  onTestFinished(() => old.remove());
-  await expect(old.grant('cert:a', [{ role: 'monitor' }])).rejects.toMatchObject({
-    reason: 'WRONG_STATE',
-    message: expect.stringContaining('the role monitor needs feature level 10'),
-  });
-  await old.grant('cert:a', [{ role: 'viewer' }]);
-});

@@ -1,4 +1,4 @@
-/** Goal: a real node serves a backup before feature level 5, and records it from that level on. */
+/** Goal: a real node serves a backup, and records it. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { gearmesh } from '../support/cli.js';
 import { GrpcCaller } from '../support/grpc-caller.js';
@@ -7,32 +7,23 @@ import { RealCluster, until, WAIT_MS } from '../support/real-cluster.js';
 const METRIC = 'gearmesh_last_backup_timestamp_seconds';
 const TIME = '2020-01-01T00:00:00.000Z';
 
-let old: RealCluster;
 let current: RealCluster;
 
 beforeAll(async () => {
-  [old, current] = await Promise.all([
-    RealCluster.start({ nodes: 1, flags: ['--feature-level-max', '4'] }),
-    RealCluster.start({ nodes: 1 }),
-  ]);
+  current = await RealCluster.start({ nodes: 1 });
 });
 
-afterAll(() => Promise.all([old?.remove(), current?.remove()]));
+afterAll(() => current?.remove());
 
-it('below level 5, state and log can be read, and the other calls name the level', async ({
-  onTestFinished,
-}) => {
-  const grpc = new GrpcCaller(old.node('n1').grpc);
+it('the log can be read from the index of the state on', async ({ onTestFinished }) => {
+  const grpc = new GrpcCaller(current.node('n1').grpc);
   onTestFinished(() => grpc.close());
   const { head } = await grpc.call<{ head: { clusterId: string; index: string } }>('BackupService/ReadState');
-  expect(head).toMatchObject({ clusterId: (await old.info()).id, featureLevel: 4 });
+  expect(head).toMatchObject({ clusterId: (await current.info()).id });
   const fromIndex = String(Number(head.index) + 1);
   await grpc.call('JobService/SubmitJob', { job: { function: 'f' } });
   const { first } = grpc.open('BackupService/ReadLog', { clusterId: head.clusterId, fromIndex });
   expect(await first).toHaveProperty('entries.0.index', fromIndex);
-  const tooLow = { code: 'WRONG_STATE', message: expect.stringContaining('needs feature level 5') };
-  await expect(grpc.call('BackupService/NoteBackup', { completeAt: TIME })).rejects.toMatchObject(tooLow);
-  await expect(grpc.call('QueueService/ResumeRestored')).rejects.toMatchObject(tooLow);
 });
 
 it('the status and the metrics show the time of the last backup', async ({ onTestFinished }) => {

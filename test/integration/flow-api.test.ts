@@ -1,12 +1,8 @@
-/** Goal: the gRPC calls and fields for limits and keys, before and after a real node reaches feature level 4. */
+/** Goal: the gRPC calls and fields for limits and keys, at a real node. */
 import type { JsonObject } from '@bufbuild/protobuf';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { GrpcCaller } from '../support/grpc-caller.js';
-import { PlainHttp } from '../support/plain-http.js';
 import { RealCluster, type RealNode, until, WAIT_MS } from '../support/real-cluster.js';
-
-const TOO_LOW = { message: expect.stringContaining('needs feature level 4, the cluster uses level 3') };
-const CREATED = { disposition: 'DISPOSITION_CREATED' };
 
 type Lease = { readonly jobId: string; readonly leaseToken: string };
 type Keys = { readonly keys?: readonly { readonly key: string }[]; readonly nextPageToken?: string };
@@ -16,7 +12,7 @@ let node: RealNode;
 let grpc: GrpcCaller;
 
 beforeAll(async () => {
-  cluster = await RealCluster.start({ nodes: 1, flags: ['--feature-level-max', '3'] });
+  cluster = await RealCluster.start({ nodes: 1 });
   node = cluster.node('n1');
   grpc = new GrpcCaller(node.grpc);
 });
@@ -43,80 +39,7 @@ const failure = ({ jobId, leaseToken }: Lease): JsonObject => ({
   error: { code: 'BUSY' },
 });
 
-describe('below level 4', () => {
-  it.each<[string, JsonObject]>([
-    ['QueueService/SetQueueFlow', { function: 'f', flow: { ordered: true } }],
-    ['QueueService/SetKeyLimits', { function: 'f', key: 'k', weight: 2 }],
-    ['QueueService/ListKeys', { function: 'f' }],
-    ['JobService/ListJobs', { key: 'k' }],
-    ['JobService/RunJob', { job: { function: 'f', key: 'k' } }],
-    ['ScheduleService/CreateSchedule', { calendar: { minute: '0' }, job: { function: 'f', key: 'k' } }],
-    ['WorkerService/FailJob', { ...failure({ jobId: '0'.repeat(26), leaseToken: '1' }), pauseKey: '1s' }],
-    ['ClusterService/ChangeSettings', { settings: { keysMax: 5 } }],
-  ])('%s names the level', async (method, request) => {
-    await expect(grpc.call(method, request)).rejects.toMatchObject({
-      ...TOO_LOW,
-      code: 'WRONG_STATE',
-      outcome: 'NOT_APPLIED',
-    });
-  });
-
-  it('a job with a key harms neither its frame nor its stream', async () => {
-    const jobs = ['', 'k', ''].map((key) => ({ function: 'mixed', key }));
-    const { stream, responses, ended } = grpc.open('JobService/SubmitStream', { jobs, allOrNothing: true });
-    stream.end({ jobs });
-    expect((await ended).code).toBe('OK');
-    const refused = { error: TOO_LOW };
-    expect(responses).toMatchObject([
-      { results: [refused, refused, refused] },
-      { results: [CREATED, refused, CREATED] },
-    ]);
-    expect(await new PlainHttp(`http://${node.http}`).call('POST submit/mixed?key=k')).toMatchObject({
-      status: 409,
-      json: TOO_LOW,
-    });
-    expect(await lease('mixed')).toHaveLength(2);
-  });
-
-  it('an outcome with a pause keeps its lease, and harms neither its frame nor its stream', async () => {
-    await submit('pausing', ['', '']);
-    const { stream, responses, first } = grpc.open('WorkerService/Work', {
-      hello: { workerName: 'w', functions: [{ name: 'pausing' }] },
-    });
-    const received = async (field: string, count: number): Promise<JsonObject[]> => {
-      const all = (): JsonObject[] => responses.flatMap((frame) => (frame[field] ?? []) as JsonObject[]);
-      await until(WAIT_MS, () => all().length === count);
-      return all();
-    };
-    await first;
-    stream.write({ credit: 2 });
-    const [a, b] = (await received('assignments', 2)).map((one) => ({
-      ...failure(one as Lease),
-      kind: 'OUTCOME_KIND_FAIL',
-    }));
-    stream.write({ outcomes: [{ ...a, pauseKey: '1s' }, b!] });
-    await received('outcomeResults', 2);
-    stream.write({ outcomes: [a!] });
-    expect((await received('outcomeResults', 3)).map(({ error }) => error)).toMatchObject([
-      TOO_LOW,
-      undefined,
-      undefined,
-    ]);
-    stream.cancel();
-  });
-});
-
-describe('after the raise', () => {
-  beforeAll(async () => {
-    grpc.close();
-    await node.end('SIGKILL');
-    node.flags = [];
-    node.start();
-    await node.ready();
-    grpc = new GrpcCaller(node.grpc);
-    await grpc.call('ClusterService/RaiseFeatureLevel');
-  });
-
+describe('limits and keys', () => {
   it.each<[string, JsonObject, string]>([
     ['SetQueueFlow', { flow: { all: {} } }, 'flow: must have'],
     ['SetQueueFlow', { flow: { all: { startsMax: 1 } } }, 'flow.all.per: is required'],

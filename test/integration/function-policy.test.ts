@@ -18,7 +18,7 @@ const warnings = (): string[] => emitWarning.mock.calls.map(([message]) => Strin
 beforeAll(async () => {
   [cluster, older] = await Promise.all([
     RealCluster.start({ nodes: 1, flags: ['--limits-retained-jobs-max', '20'] }),
-    RealCluster.start({ nodes: 1, flags: ['--feature-level-max', '9'] }),
+    RealCluster.start({ nodes: 1, flags: ['--feature-level-max', '10'] }),
   ]);
   client = cluster.client();
   http = new PlainHttp(`http://${cluster.node('n1').http}`);
@@ -127,34 +127,6 @@ it('attempts, a duration and at-most-once are one default at every edge', async 
   await expect(client.queues.setDefaults('one', { atMostOnce: false })).rejects.toThrow('or null');
   await client.queues.setDefaults('one', { atMostOnce: null });
   expect((await client.queues.get('one')).defaults).toEqual({});
-});
-
-it('below feature level 10, the newer defaults are rejected, --retry-for stores attempts, and a worker guards itself', async () => {
-  const old = older.client();
-  older.onRemove(() => old.close());
-  const charge = defineJob('charge', { retry: { atMostOnce: true } });
-  for (const call of [
-    old.queues.undeclareDefaults(charge),
-    old.queues.setDefaults('charge', { atMostOnce: true }),
-  ])
-    await expect(call).rejects.toMatchObject({
-      reason: 'WRONG_STATE',
-      message: expect.stringContaining('level 10'),
-    });
-  await cli(older, 'queues', 'defaults', 'charge', '--create', '--retry-for', '30ms', '--backoff', '10ms');
-  expect((await old.queues.get('charge')).defaults).toEqual({ maxAttempts: 3, initialBackoffMs: 10 });
-  expect((await cli(older, 'queues', 'defaults', 'f', '--create', '--retry-for', '60d')).stderr).toContain(
-    'spans only 34d',
-  );
-  let starts = 0;
-  await started(older, (worker) =>
-    worker.handle(charge, () => Promise.reject(new Error(`start ${++starts}`))),
-  );
-  await expect(old.run('charge').result).rejects.toThrow(/must not start twice/);
-  await expect(old.run('charge', '', { retry: { maxAttempts: 2 } }).result).rejects.toThrow(
-    /must not start twice/,
-  );
-  expect(starts).toBe(2);
 });
 
 it('after an eviction, a repeated idempotency key and the queue name the limit', async () => {

@@ -12,10 +12,9 @@ const PAYLOAD = Buffer.alloc(200_000, 'x');
 
 /**
  * Goal: the answers of LeaseJobs fit in the 4 MiB that a gRPC client accepts by default. The client would discard a larger
- * answer. The leases in that answer would expire, and jobs would fail without having reached a worker. A `feature-level-max` of 0
- * selects the newest level.
+ * answer. The leases in that answer would expire, and jobs would fail without having reached a worker.
  */
-describe.each([1, 0])('LeaseJobs with 6 MB of waiting jobs (feature-level-max %i)', (levelMax) => {
+describe('LeaseJobs with 6 MB of waiting jobs', () => {
   let cluster: RealCluster;
   const lease = async (fields: Partial<LeaseJobsRequest>): Promise<Assignment[]> => {
     const request = LeaseJobsRequest.fromPartial({ workerName: 'w', maxJobs: 50, ...fields });
@@ -24,7 +23,7 @@ describe.each([1, 0])('LeaseJobs with 6 MB of waiting jobs (feature-level-max %i
   };
 
   beforeAll(async () => {
-    cluster = await RealCluster.start({ nodes: 1, flags: ['--feature-level-max', `${levelMax}`] });
+    cluster = await RealCluster.start({ nodes: 1 });
   });
   afterAll(() => cluster.remove());
 

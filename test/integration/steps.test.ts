@@ -257,23 +257,6 @@ it('runs a first clean-up that follows the action during which the job was cance
   expect(refund).toHaveBeenCalledOnce();
 });
 
-it('runs races at feature level 6, and names the level that a message needs', async () => {
-  const old = await RealCluster.start({ nodes: 1, flags: ['--feature-level-max', '6'] });
-  const own = old.client();
-  onTestFinished(() => own.close().then(() => old.remove()));
-  await newWorker(old.endpoints)
-    .durable('race', (_, step) => step.race('race', { a: () => 1 }))
-    .durable('order', async (_, step) => {
-      const winner = await Promise.race([step.sleep('a', timeoutMs), step.sleep('b', 1).then(() => 'b')]);
-      if (step.patched('new')) await step.receive(`after-${winner}`, 'chat', { timeoutMs });
-    })
-    .start();
-  await expect(own.run('order', '', { retry: { maxAttempts: 1 } }).result).rejects.toThrow(
-    /after-b.*needs feature level 7/,
-  );
-  await expect(own.run('race', '').result).rejects.toThrow('a race needs feature level 8');
-});
-
 it('rejects a child that would wait behind its parent in an ordered key', async () => {
   await client.queues.limit('account', { ordered: true });
   await newWorker()
@@ -283,14 +266,4 @@ it('rejects a child that would wait behind its parent in an ordered key', async 
   await expect(client.run('account', 0, { key: 'k' }).result).rejects.toThrow(
     'step "inner": key: is ordered',
   );
-});
-
-it('refuses to start below feature level 6', async () => {
-  const old = await RealCluster.start({ nodes: 1, flags: ['--feature-level-max', '5'] });
-  onTestFinished(() => old.remove());
-  await expect(
-    newWorker(old.endpoints)
-      .durable('order', () => 1)
-      .start(),
-  ).rejects.toThrow('needs feature level 6');
 });

@@ -175,8 +175,7 @@ groups:
             full and the node exits.
           runbook_url: docs/operating/troubleshooting-resources.md#a-disk-is-full
 
-      # The counter is needed because the gauge can be 0 for less than a scrape interval. The gauge is needed for release 0.1.0,
-      # which has no counter.
+      # The counter is needed because the gauge can be 0 for less than a scrape interval. The gauge keeps the alert firing.
       - alert: GearmeshReplicasDiffer
         expr: |
           max by (job) (increase(gearmesh_state_hash_disagreements_total[1h])) > 0
@@ -362,7 +361,7 @@ groups:
             {{ $labels.instance }} cannot fetch {{ $value }} payloads or results that jobs refer to.
           runbook_url: docs/operating/troubleshooting-jobs.md#payloads-or-results-outside-the-log-are-missing
 
-      # The window joins the relapses of a node. Releases up to 0.7.0 export only the delay of the event loop.
+      # The window joins the relapses of a node. The delay of the event loop also shows a starved process.
       - alert: GearmeshNodeOverloaded
         expr: |
           max by (job, instance) (max_over_time(gearmesh_node_overloaded[1m])) == 1
@@ -467,7 +466,6 @@ groups:
       - alert: GearmeshBackupMissing
         expr: |
           max by (job) (gearmesh_last_backup_timestamp_seconds) == 0
-          and on (job) gearmesh_feature_level{of="cluster"} >= 5
           and on (job) (job_kind:gearmesh_backup_configured or max_over_time(gearmesh_last_backup_timestamp_seconds[7d]) > 0)
         for: 26h
         labels:
@@ -483,7 +481,6 @@ groups:
       - alert: GearmeshLogBackupStopped
         expr: |
           time() - max by (job) (gearmesh_last_log_backup_timestamp_seconds) > 600
-          and on (job) gearmesh_feature_level{of="cluster"} >= 6
           and on (job) (
             job_kind:gearmesh_backup_configured{kind="log"}
             or time() - (max_over_time(gearmesh_last_log_backup_timestamp_seconds[7d]) > 0) < 7 * 86400
@@ -514,6 +511,20 @@ groups:
             and group by (job) (gearmesh_limit_used)
             and group by (job) (gearmesh_blobs_missing)
             and group by (job) (gearmesh_event_loop_delay_seconds)
+            and group by (job) (gearmesh_access_mode)
+            and group by (job) (gearmesh_connections_refused_total)
+            and group by (job) (gearmesh_disk_pending_seconds)
+            and group by (job) (gearmesh_erased_timestamp_seconds)
+            and group by (job) (gearmesh_jobs_evicted_total)
+            and group by (job) (gearmesh_last_backup_timestamp_seconds)
+            and group by (job) (gearmesh_last_log_backup_timestamp_seconds)
+            and group by (job) (gearmesh_losses_tolerated)
+            and group by (job) (gearmesh_memory_used_ratio)
+            and group by (job) (gearmesh_node_overloaded)
+            and group by (job) (gearmesh_node_sick)
+            and group by (job) (gearmesh_node_stuck_slots)
+            and group by (job) (gearmesh_state_hash_disagreements_total)
+            and group by (job) (gearmesh_voters)
           )
           or on ()
           label_replace(absent(up{job=~"gearmesh(/.+)?"}), "job", "gearmesh", "", "")

@@ -1,5 +1,4 @@
 export { QueueBoard } from './calls/queue-board.js';
-export { levelObstacle } from './calls/running.js';
 export type * from './contract/interface.js';
 export {
   type CpuThrottling,

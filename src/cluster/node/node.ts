@@ -1,12 +1,12 @@
 import { GearmeshError } from '../state/errors.js';
-import { FIRST_LEVEL, SERVED_LEVEL } from '../state/levels.js';
+import { FIRST_LEVEL, levelObstacle, SERVED_LEVEL } from '../state/levels.js';
 import { type DataDirectory, openDataDirectory } from '../storage/index.js';
 import { ReplicaAccess } from './calls/access-source.js';
 import { NodeCalls } from './calls/calls.js';
 import { LeasePolls } from './calls/lease-polls.js';
 import { QueueBoard } from './calls/queue-board.js';
 import { RecentPollers } from './calls/recent-pollers.js';
-import { hasState, levelObstacle, loadedLevel, type Running } from './calls/running.js';
+import { hasState, loadedLevel, type Running } from './calls/running.js';
 import { ClusterRecovery } from './cluster/cluster-recovery.js';
 import { ClusterFormation } from './cluster/formation.js';
 import { formationMemory } from './cluster/promise.js';

@@ -204,3 +204,12 @@ const BEHAVIOURS = {
 
 /** The first level with each behaviour. `INTRODUCED` in settings.ts has the levels of the settings. */
 export const SINCE: Readonly<typeof BEHAVIOURS> = BEHAVIOURS;
+
+/** Why a node serves no call at this level of its state, where 0 stands for no state; null if the level is not the reason. */
+export function levelObstacle(level: number): string | null {
+  if (level === 0 || level >= SERVED_LEVEL) return null;
+  return (
+    `the cluster uses feature level ${level}, and this node serves from level ${SERVED_LEVEL} on: start a majority of the nodes ` +
+    'with this version, or remove feature-level-max and run gearmesh cluster upgrade at a node that still serves'
+  );
+}

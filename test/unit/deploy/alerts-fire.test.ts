@@ -61,10 +61,8 @@ function expected(name: string, { labels, value }: Fired): object {
 }
 
 /** Series of a cluster with the times of its backups. `kind`: what is declared as configured. */
-function backedUp(job: string, { base = '0x30', log = '0x30', kind = '', level = 6 }): InputSeries[] {
+function backedUp(job: string, { base = '0x30', log = '0x30', kind = '' }): InputSeries[] {
   return [
-    { series: `gearmesh_feature_level{job="${job}",of="cluster"}`, values: `${level}x30` },
-    { series: `gearmesh_feature_level{job="${job}",of="node"}`, values: '6x30' },
     { series: `gearmesh_last_backup_timestamp_seconds{job="${job}"}`, values: base },
     { series: `gearmesh_last_log_backup_timestamp_seconds{job="${job}"}`, values: log },
     ...(kind
@@ -562,7 +560,6 @@ const CASES: readonly Case[] = [
       ...backedUp('gearmesh', { kind: 'base', base: '0x29 104400' }),
       ...backedUp('gearmesh/restored', { base: '1 0x28 104400' }),
       ...backedUp('gearmesh/first-night', { kind: 'base', base: '0x24 86400x5' }),
-      ...backedUp('gearmesh/unrecorded', { kind: 'base', level: 4 }),
       ...backedUp('gearmesh/none', {}),
     ],
     seconds: 3_600,
@@ -580,7 +577,6 @@ const CASES: readonly Case[] = [
       ...backedUp('gearmesh/lost', { base: '1+60x30', log: '1 0x28 1800' }),
       ...backedUp('gearmesh/running', { log: '1+60x30', kind: 'log' }),
       ...backedUp('gearmesh/only-bases', { kind: 'base' }),
-      ...backedUp('gearmesh/unrecorded', { kind: 'log', level: 5 }),
     ],
     seconds: 60,
     at: 29,

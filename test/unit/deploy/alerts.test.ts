@@ -50,34 +50,12 @@ describe('the alert rules', () => {
     const others = [...new Set(read)].filter((metric) => !watched.includes(metric) && !metric.includes(':'));
     expect(others.sort()).toEqual(
       [
-        // Absent up to release 0.4.0.
-        'gearmesh_memory_used_ratio',
-        // Absent up to release 0.7.0.
-        'gearmesh_peer_cannot_catch_up',
-        'gearmesh_node_overloaded',
-        // Absent up to release 0.6.0.
-        'gearmesh_jobs_evicted_total',
-        'gearmesh_node_stuck_slots',
-        // Absent in release 0.2.0.
-        'gearmesh_last_backup_timestamp_seconds',
         // Absent in a cluster of one node.
         'gearmesh_peer_connected',
+        'gearmesh_peer_cannot_catch_up',
         'gearmesh_peer_clock_offset_seconds',
         'gearmesh_peer_log_conflict',
-        // Absent in release 0.1.0.
-        'gearmesh_state_hash_disagreements_total',
-        'gearmesh_connections_refused_total',
-        'gearmesh_access_mode',
-        'gearmesh_feature_level',
-        // Absent in releases 0.1.0 and 0.2.0.
-        'gearmesh_voters',
-        'gearmesh_losses_tolerated',
-        // Absent in releases up to 0.3.0.
-        'gearmesh_node_sick',
-        'gearmesh_last_log_backup_timestamp_seconds',
-        'gearmesh_disk_pending_seconds',
-        // Absent in releases up to 0.7.0, and the second without a deadline.
-        'gearmesh_erased_timestamp_seconds',
+        // Absent without a deadline.
         'gearmesh_erasure_deadline_seconds',
         // Absent without TLS.
         'gearmesh_tls_certificate_expiry_timestamp_seconds',

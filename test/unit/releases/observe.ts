@@ -234,7 +234,7 @@ async function jobs(samples: Samples, client: Client, worker: Worker): Promise<v
   await samples.run('jobs cancel', [waiting]);
   await samples.run('jobs delete', [waiting]);
   await samples.run('jobs move', ['--function', 'desk', '--key', 'absent', '--to', 'other']);
-  await samples.run('jobs import', ['/dev/null']);
+  await samples.run('jobs import', ['/dev/null', '--partial']);
   await samples.run('cluster erase', ['--timeout', '1s']);
 }
 

@@ -343,6 +343,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
     imports: [
       'base',
       'state/errors',
+      'state/levels',
       'state/access/types',
       'api/http/v1',
       'type dashboard-backend',
@@ -360,7 +361,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
   },
   'src/server/config': {
     purpose: 'the table of all settings, and how a node reads them',
-    imports: ['base', 'state/settings/setting-bounds', 'state/types'],
+    imports: ['base', 'state/levels', 'state/settings/setting-bounds', 'state/types'],
     packages: ['node:*', 'yaml'],
   },
   'src/server/metrics': {
@@ -414,7 +415,8 @@ export const MODULES: Readonly<Record<string, Module>> = {
     imports: [
       'base/text/command-line',
       'base/time/durations',
-      'base/time/retries',
+      'base/time/retry-sentences',
+      'base/time/retry-values',
       'base/text/other-errors',
       'dashboard-backend/protocol',
       'dashboard-backend/view-types',

@@ -22,12 +22,3 @@ export function loadedLevel(running: Running | null): number {
 export function hasState(running: Running): boolean {
   return loadedLevel(running) >= SERVED_LEVEL;
 }
-
-/** Why a node serves no call at this result of `loadedLevel`; null if the level is not the reason. */
-export function levelObstacle(level: number): string | null {
-  if (level === 0 || level >= SERVED_LEVEL) return null;
-  return (
-    `the cluster uses feature level ${level}, and this node serves from level ${SERVED_LEVEL} on: start a majority of the nodes ` +
-    'with this version, or remove feature-level-max and run gearmesh cluster upgrade at a node that still serves'
-  );
-}

@@ -4,6 +4,7 @@ import type { Core } from '../../state/interface.js';
 import { SERVED_LEVEL, SUPPORTED_LEVEL } from '../../state/levels.js';
 import type { FeatureLevelView } from '../contract/interface.js';
 import type { KnownCluster } from '../known/known-cluster.js';
+import type { Member } from '../known/members.js';
 import type { StatusBoard } from '../known/status.js';
 import type { PeerRequests } from './peer-requests.js';
 
@@ -25,7 +26,7 @@ export async function askSupported(
 }
 
 export interface FeatureLevelsParts {
-  readonly cluster: Pick<KnownCluster, 'ownName' | 'peerNames' | 'leaderName'>;
+  readonly cluster: Pick<KnownCluster, 'ownName' | 'members' | 'peerNames' | 'leaderName'>;
   /** Highest feature level that this node supports. */
   readonly supports: number;
   /** Time for which every member must support a higher level before the leader raises it. */
@@ -80,7 +81,7 @@ export class FeatureLevels {
   check(): void {
     const { core, clock, settleMs, propose } = this.#parts;
     if (core.level < SERVED_LEVEL) {
-      if (!this.#parts.cluster.peerNames.some((name) => this.#holdsBack(name))) propose(SERVED_LEVEL);
+      if (!this.#parts.cluster.members.some((member) => this.#holdsBack(member))) propose(SERVED_LEVEL);
       return;
     }
     const { next, waitsFor } = this.#survey();
@@ -96,9 +97,9 @@ export class FeatureLevels {
   }
 
   /** True if the member may not support `SERVED_LEVEL`. An absent or empty one does not count: only a cluster that serves can replace it. */
-  #holdsBack(name: string): boolean {
+  #holdsBack({ name, diskId }: Member): boolean {
     const { transport, board } = this.#parts;
-    if (!transport.isConnected(name) || !transport.hello(name)?.clusterId) return false;
+    if (!transport.isConnected(name) || transport.hello(name)?.diskId !== diskId) return false;
     return (board.current(name)?.status.supports ?? 0) < SERVED_LEVEL;
   }
 

@@ -15,9 +15,14 @@ export class ListHeap {
     return this.#heap.due;
   }
 
+  /** The list with the oldest job. The heap must not be empty. */
+  get first(): number {
+    return this.#heap.key;
+  }
+
   /** Seq of the oldest job. The heap must not be empty. */
   get seq(): number {
-    return this.#lanes.seq(this.#lanes.head(this.#heap.key));
+    return this.#lanes.seq(this.#lanes.head(this.first));
   }
 
   add(list: number): void {

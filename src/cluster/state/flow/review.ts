@@ -162,8 +162,8 @@ function setTurn(state: State, fn: FunctionState, key: Key, priority: PriorityRa
 export function announceKey(state: State, fn: FunctionState, key: Key): void {
   const { priority } = key;
   if (priority === -1 || fn.best() !== priority) return;
-  // Position 0 in its heap is that of the oldest list.
-  if (key === fn.flow!.keyless || state.lanes.places[listOf(key.id, priority)] === 0) markOpened(state, fn);
+  const { keyless, tiers } = fn.flow!;
+  if (key === keyless || tiers[priority].startable.first === listOf(key.id, priority)) markOpened(state, fn);
 }
 
 export function markOpened(state: State, fn: FunctionState): void {

@@ -1,5 +1,5 @@
 import type { ClusterView, NodeApi } from '../../../cluster/node/contract/interface.js';
-import { levelObstacle } from '../../../cluster/node/index.js';
+import { levelObstacle } from '../../../cluster/state/levels.js';
 import type { Clock, Timer } from '../../../shared/base/time/clock.js';
 import { HealthWatch } from '../../health/node-health.js';
 import { NOT_READY, readinessOf } from '../../health/verdicts.js';

@@ -223,15 +223,14 @@ describe('access in a cluster', () => {
   });
 
   it.each([
-    { checking: 'n1 n2 n3', featureLevelMax: 0, enforced: true },
-    { checking: 'n1 n2', featureLevelMax: 0, enforced: false },
-    { checking: 'n2 n3', featureLevelMax: 0, enforced: false },
-    { checking: 'n1 n2 n3', featureLevelMax: 2, enforced: false },
+    { checking: 'n1 n2 n3', enforced: true },
+    { checking: 'n1 n2', enforced: false },
+    { checking: 'n2 n3', enforced: false },
   ])(
-    'is enforced from the formation on only if all nodes check callers at level 3: %j',
-    async ({ checking, featureLevelMax, enforced }) => {
+    'is enforced from the formation on only if all nodes check callers: %j',
+    async ({ checking, enforced }) => {
       const fixture = await started((node) =>
-        Object.assign(node, { featureLevelMax, checksCallers: checking.includes(node.name) }),
+        Object.assign(node, { checksCallers: checking.includes(node.name) }),
       );
       await fixture.until(() => fixture.agree());
       expect(fixture.follower.node!.accessSource.tables!.enforced).toBe(enforced);
@@ -284,7 +283,7 @@ describe('the audit log of a cluster', () => {
       'queue.resume namespace=ns function=f OK',
       'queue.limit namespace=ns function=f high=1 normal=2 low=3 OK',
       'queue.flow namespace=ns function=f key_running=2 ordered=false OK',
-      'queue.key namespace=ns function=f key="a b" limit=reset pause_ms=5 OK',
+      'queue.key namespace=ns function=f key=true limit=reset pause_ms=5 OK',
       'queue.purge namespace=ns function=f states=queued,failed OK',
       'queue.drop namespace=ns function=g NOT_FOUND',
       'settings.change jobs_max=7 OK',
@@ -297,28 +296,5 @@ describe('the audit log of a cluster', () => {
     ]);
     const loggers = fixture.lines.flatMap((line) => /(\w+) access\.audit/.exec(line)?.[1] ?? []);
     expect(loggers).toEqual(lines.map(() => node.name));
-  });
-
-  it('begins with the raise to level 3; until then changes have no actor, and access cannot be managed', async () => {
-    const fixture = await started((node) =>
-      Object.assign(node, { featureLevelMax: node.name === 'n3' ? 2 : 0 }),
-    );
-    const [n1, , n3] = fixture.cluster.nodes as [SimNode, SimNode, SimNode];
-    await fixture.pass(1_000);
-    await fixture.settled(n1.node!.change('createQueue', { namespace: 'ns', fn: 'f' }, ADMIN));
-    await fixture.settled(n1.node!.transferLeadership('n2', ADMIN));
-    await expect(fixture.settled(n1.node!.change('setEnforced', { enforced: true }, ADMIN))).rejects.toThrow(
-      'managing access needs feature level 3, the cluster uses level 2: waiting for n3',
-    );
-    await fixture.settled(n3.stop(), 30_000);
-    n3.featureLevelMax = 0;
-    void n3.start();
-    await fixture.pass(3_000);
-    await fixture.settled(n1.node!.raiseLevel(ADMIN));
-    await fixture.settled(n1.node!.change('setEnforced', { enforced: true }, ADMIN));
-    expect(await auditLines(fixture)).toEqual([
-      'cluster.upgrade from_level=2 REQUESTED',
-      'enforce enforced=true OK',
-    ]);
   });
 });

@@ -460,19 +460,6 @@ describe('a recovery is refused', () => {
     });
   });
 
-  it('by a node of an older version, with a message that says so', async () => {
-    const fixture = await SimFixture.started(41);
-    const [n1] = fixture.cluster.nodes as [SimNode];
-    fixture.cluster.network.onSend = (frame) => {
-      // An older version does not know this request.
-      if (frame.type === 'ask' && frame.topic === 'recover')
-        Object.assign(frame, { topic: 'of a later version' });
-    };
-    expect(await refusal(recover(fixture, n1, 'n2', false))).toBe(
-      'WRONG_STATE n2 runs a version of gearmesh that cannot recover a cluster: update it',
-    );
-  });
-
   it('if no data was set aside, or if none of it is usable', async () => {
     const fixture = new SimFixture(37);
     const [n1, n2] = fixture.cluster.nodes as [SimNode, SimNode];

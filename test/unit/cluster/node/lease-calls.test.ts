@@ -71,15 +71,9 @@ describe('a lease without a request id', () => {
 describe('an answer with too little space for all jobs', () => {
   const PAYLOAD = Buffer.alloc(200_000);
 
-  /** A cluster with twelve large jobs. `featureLevelMax`: highest level that its nodes support; 0: the newest. */
-  async function filled(
-    seed: number,
-    featureLevelMax: number,
-  ): Promise<{ fixture: SimFixture; ids: string[] }> {
-    const fixture = new SimFixture(seed);
-    for (const node of fixture.cluster.nodes) node.featureLevelMax = featureLevelMax;
-    for (const node of fixture.cluster.nodes) void node.start();
-    await fixture.until(() => fixture.cluster.allReady(), 30_000);
+  /** A cluster with twelve large jobs. */
+  async function filled(seed: number): Promise<{ fixture: SimFixture; ids: string[] }> {
+    const fixture = await SimFixture.started(seed);
     const ids: string[] = [];
     for (let i = 0; i < 12; i++) ids.push(await fixture.submit(fixture.leader, { payload: PAYLOAD }));
     return { fixture, ids };
@@ -88,7 +82,7 @@ describe('an answer with too little space for all jobs', () => {
     lease(node, { maxJobs: 50, requestId });
 
   it('contains the jobs that fit, and the others are not leased', async () => {
-    const { fixture, ids } = await filled(1, 0);
+    const { fixture, ids } = await filled(1);
     const sizes: number[] = [];
     const got: string[] = [];
     while (got.length < ids.length) {
@@ -98,20 +92,6 @@ describe('an answer with too little space for all jobs', () => {
     }
     expect(sizes).toEqual([5, 5, 2]);
     expect(got).toEqual(ids);
-  });
-
-  it('rule: feature levels - below level 2, jobs that do not fit return to their queue, and the attempt does not count', async () => {
-    const { fixture, ids } = await filled(2, 1);
-    const node = fixture.leader;
-    const first = await fixture.settled(ask(node, 'r'));
-    expect(first.map(({ job }) => job.id)).toEqual(ids.slice(0, 5));
-    // A repeated request gets the same answer.
-    const again = await fixture.settled(ask(node, 'r'));
-    expect(again.map(({ token }) => token)).toEqual(first.map(({ token }) => token));
-    for (const id of ids.slice(5)) {
-      expect(fixture.core(node).findJob('default', id)).toMatchObject({ state: 'queued', attempt: 0 });
-    }
-    for (const size of [5, 2]) expect(await fixture.settled(ask(node))).toHaveLength(size);
   });
 });
 

@@ -130,16 +130,6 @@ describe('a call that leases jobs without a stream', () => {
     expect(answers).toEqual(['first CANCELLED NOT_APPLIED', 'again 7']);
   });
 
-  it('below feature level 9, returns a job that was assigned just before the abort', async () => {
-    const call = new AbortController();
-    lease('a', 1_000, call.signal);
-    await pass(world, 1);
-    held.push(7);
-    call.abort();
-    await pass(world, 1);
-    expect(answers).toEqual(['a 7']);
-  });
-
   it('has an unknown outcome if it was aborted and the end of its session is not confirmed', async () => {
     const call = new AbortController();
     lease('a', 1_000, call.signal);

@@ -1,25 +1,22 @@
 import { describe, expect, it } from 'vitest';
-import type { JobQuery } from '../../../../src/cluster/state/interface.js';
-import { SUPPORTED_LEVEL } from '../../../../src/cluster/state/levels.js';
-import { AT_MOST_ONCE, ENDLESS_RETRY, type Relations } from '../../../../src/cluster/state/types.js';
+import { checkHello } from '../../../../src/cluster/node/cluster/check-hello.js';
+import type { Hello } from '../../../../src/cluster/peer/types.js';
+import { SERVED_LEVEL, SUPPORTED_LEVEL } from '../../../../src/cluster/state/levels.js';
 import type { SimNode } from '../../../simulator/cluster.js';
-import { timingOf } from '../../../support/timings.js';
-import { jobSpec } from './parts.js';
 import { SimFixture } from './sim-fixture.js';
 
 const SETTLE_MS = 5_000;
-const FIRST_LEVEL = 1;
+const OLD = SERVED_LEVEL;
 
 /** Goal: when nodes are upgraded one after the other, the level rises only after all of them support the next one. */
 describe('the feature level of a cluster', () => {
   const levels = (fixture: SimFixture): (number | undefined)[] =>
     fixture.cluster.nodes.map((node) => node.node?.booted?.core.level);
 
-  /** Three nodes. Those that are not in `newer` support only the first level. */
+  /** Three nodes. Those that are not in `newer` support only the level of the previous release. */
   async function started(seed: number, newer: readonly string[] = []): Promise<SimFixture> {
     const fixture = new SimFixture(seed, { upgradeSettleMs: SETTLE_MS });
-    for (const node of fixture.cluster.nodes)
-      node.featureLevelMax = newer.includes(node.name) ? 0 : FIRST_LEVEL;
+    for (const node of fixture.cluster.nodes) node.featureLevelMax = newer.includes(node.name) ? 0 : OLD;
     for (const node of fixture.cluster.nodes) void node.start();
     await fixture.until(() => fixture.cluster.allReady(), 30_000);
     return fixture;
@@ -35,8 +32,8 @@ describe('the feature level of a cluster', () => {
 
   it('begins with the highest level that all founders support', async () => {
     expect(levels(await started(1, ['n1', 'n2', 'n3']))).toEqual(Array(3).fill(SUPPORTED_LEVEL));
-    expect(levels(await started(2, ['n1', 'n2']))).toEqual([1, 1, 1]);
-    expect(levels(await started(3, ['n2', 'n3']))).toEqual([1, 1, 1]);
+    expect(levels(await started(2, ['n1', 'n2']))).toEqual([OLD, OLD, OLD]);
+    expect(levels(await started(3, ['n2', 'n3']))).toEqual([OLD, OLD, OLD]);
   });
 
   it('is raised by the leader once every member has supported the next level for `upgradeSettleMs`', async () => {
@@ -44,13 +41,13 @@ describe('the feature level of a cluster', () => {
     for (const name of ['n1', 'n2'])
       await restart(fixture, fixture.cluster.nodes.find((node) => node.name === name)!);
     await fixture.pass(2 * SETTLE_MS);
-    expect(levels(fixture)).toEqual([1, 1, 1]);
+    expect(levels(fixture)).toEqual([OLD, OLD, OLD]);
     const view = fixture.leader.node!.engine!.duties.levels.view();
     expect(view).toMatchObject({
-      level: 1,
+      level: OLD,
       next: SUPPORTED_LEVEL,
       inMs: null,
-      waitsFor: ['n3 (supports level 1)'],
+      waitsFor: [`n3 (supports level ${OLD})`],
     });
     await restart(fixture, fixture.cluster.nodes[2]!);
     const since = fixture.world.now;
@@ -70,15 +67,15 @@ describe('the feature level of a cluster', () => {
     const last = fixture.cluster.nodes[2]!;
     last.kill();
     await fixture.pass(3 * SETTLE_MS);
-    expect(levels(fixture)).toEqual([1, 1, undefined]);
+    expect(levels(fixture)).toEqual([OLD, OLD, undefined]);
     const asked = fixture.settled(fixture.cluster.nodes[0]!.node!.raiseLevel({}));
     await expect(asked).rejects.toMatchObject({
       code: 'WRONG_STATE',
-      message: `the cluster stays at feature level 1: level ${SUPPORTED_LEVEL} is waiting for n3 (not connected)`,
+      message: `the cluster stays at feature level ${OLD}: level ${SUPPORTED_LEVEL} is waiting for n3 (not connected)`,
     });
     void last.start();
     await fixture.until(() => fixture.cluster.allReady(), 30_000);
-    expect(levels(fixture)).toEqual([1, 1, 1]);
+    expect(levels(fixture)).toEqual([OLD, OLD, OLD]);
   });
 
   it('rule: feature levels - a new leader waits the full `upgradeSettleMs` again', async () => {
@@ -89,7 +86,7 @@ describe('the feature level of a cluster', () => {
     const target = fixture.follower;
     await fixture.settled(fixture.leader.node!.transferLeadership(target.name, {}));
     await fixture.pass(SETTLE_MS * 0.7);
-    expect(levels(fixture)).toEqual([1, 1, 1]);
+    expect(levels(fixture)).toEqual([OLD, OLD, OLD]);
     await fixture.until(() => levels(fixture).every((level) => level === SUPPORTED_LEVEL));
   });
 
@@ -97,7 +94,7 @@ describe('the feature level of a cluster', () => {
     const fixture = await started(7);
     for (const node of fixture.cluster.nodes) await restart(fixture, node);
     await fixture.pass(1_000);
-    expect(levels(fixture)).toEqual([1, 1, 1]);
+    expect(levels(fixture)).toEqual([OLD, OLD, OLD]);
     const answer = await fixture.settled(fixture.follower.node!.raiseLevel({}));
     expect(answer.level).toBe(SUPPORTED_LEVEL);
     await fixture.until(() => levels(fixture).every((level) => level === SUPPORTED_LEVEL));
@@ -130,100 +127,21 @@ describe('the feature level of a cluster', () => {
     });
   });
 
-  const retry = { ...ENDLESS_RETRY, maxAttempts: AT_MOST_ONCE, fallbacks: 0 };
-
-  it.each([false, true])(
-    'keeps a job of a higher level out of the log (all or nothing: %s)',
-    async (allOrNothing) => {
-      const fixture = await started(10);
-      const api = fixture.leader.node!;
-      const specs = [jobSpec({ id: api.newJobId() }), jobSpec({ id: api.newJobId(), retry })];
-      const results = await fixture.settled(api.submit('default', specs, { allOrNothing }));
-      const refusal = expect.stringContaining('at-most-once needs feature level 6');
-      expect(results.map(({ error }) => error?.message)).toEqual([
-        allOrNothing ? refusal : undefined,
-        refusal,
-      ]);
-      expect(fixture.core(fixture.leader).counts().jobs).toBe(allOrNothing ? 0 : 1);
-    },
-  );
-
-  it('rejects a step of a fan-out below its level', async () => {
-    const fixture = await started(10);
-    const api = fixture.leader.node!;
-    const relations = { after: [{ isGroup: false, id: api.newJobId(), on: 'each' }] } as unknown as Relations;
-    const [result] = await fixture.settled(
-      api.submit('default', [jobSpec({ id: api.newJobId(), relations })], { allOrNothing: false }),
-    );
-    expect(result!.error?.message).toContain('a fan-out or an undo step needs feature level 6');
-  });
-
-  it('rejects a schedule with a job of a higher level', async () => {
-    const fixture = await started(10);
-    const api = fixture.leader.node!;
-    const schedules = [
-      { name: 'a', timing: timingOf('@daily'), paused: false, job: jobSpec({ id: api.newJobId(), retry }) },
-    ];
-    const set = { namespace: 'default', set: 'shop', schedules, requestId: api.newJobId(), dryRun: false };
-    await expect(fixture.settled(api.change('applySchedules', set, {}))).rejects.toThrow(
-      'at-most-once needs feature level 6',
-    );
-  });
-
-  it('rejects the outcomes of a higher level, keeps their leases, and applies the others', async () => {
-    const fixture = await started(11);
-    const { leader } = fixture;
-    for (let i = 0; i < 3; i++) await fixture.submit(leader);
-    const { session, got } = await fixture.worker(leader, 3);
-    await fixture.until(() => got.length === 3);
-    const lease = (at: number) => ({ token: got[at]!.token, jobId: got[at]!.job.id });
-    const snooze = { ...lease(0), kind: 'snooze', delayMs: 1_000 } as const;
-    const release = { ...lease(1), kind: 'release', reason: '' } as const;
-    const suspend = { ...lease(2), kind: 'suspend', steps: ['a'] } as const;
-    const results = await fixture.settled(session.settle([snooze, release, suspend], 0));
-    expect(results.map(({ token, error }) => [token, error?.message])).toEqual([
-      [snooze.token, expect.stringContaining('a snooze needs feature level 5')],
-      [release.token, undefined],
-      [suspend.token, expect.stringContaining('a step needs feature level 6')],
-    ]);
-    const single = leader.node!.settle('default', snooze.jobId, { ...snooze, seq: 0 }, {});
-    await expect(fixture.settled(single)).rejects.toThrow('a snooze needs feature level 5');
-    expect(got.slice(0, 3).map(({ token }) => leader.node!.leaseStatus(token) !== null)).toEqual([
-      true,
-      false,
-      true,
-    ]);
-  });
-
-  it.each([
-    [{ key: 'k' }, 'a filter by key or schedule needs feature level 4'],
-    [{ groupId: 'g' }, 'a filter by group needs feature level 5'],
-  ])('rejects a list of jobs with the filter %j of a higher level', async (filter, message) => {
-    const fixture = await started(12);
-    const query = { namespace: 'default', pageSize: 10, after: 0, budget: 10, ...filter } as JobQuery;
-    const listed = fixture.leader.node!.listJobs(query, { consistency: 'eventual', minRevision: 0 });
-    await expect(fixture.settled(listed)).rejects.toThrow(message);
-  });
+  const imported = { turn: { importId: 'i', position: 0, rememberMs: 60_000 } };
 
   it('rejects a call that needs a higher level, and names the node that prevents it', async () => {
     const fixture = await started(8, ['n1', 'n2']);
     await fixture.pass(1_000);
-    const asked = fixture.settled(
-      fixture.cluster.nodes[0]!.node!.change('changeSettings', { attemptsKept: 20 }, {}),
-    );
-    await expect(asked).rejects.toMatchObject({
+    const [first] = fixture.cluster.nodes as [SimNode];
+    await expect(fixture.submit(first, imported)).rejects.toMatchObject({
       code: 'WRONG_STATE',
-      message:
-        'the setting attempts_kept needs feature level 2, the cluster uses level 1: ' +
-        'waiting for n3 (0.0.0, supports level 1)',
+      message: `an import needs feature level 11, the cluster uses level ${OLD}: waiting for n3 (0.0.0, supports level ${OLD})`,
     });
+    expect(fixture.core(first).counts().jobs).toBe(0);
     await restart(fixture, fixture.cluster.nodes[2]!);
     await fixture.pass(1_000);
     await fixture.settled(fixture.leader.node!.raiseLevel({}));
-    await fixture.settled(fixture.cluster.nodes[0]!.node!.change('changeSettings', { attemptsKept: 20 }, {}));
-    await fixture.until(() =>
-      fixture.cluster.nodes.every((node) => node.node!.settings().attemptsKept === 20),
-    );
+    await fixture.submit(fixture.leader, imported);
   });
 
   /** Raises the level while a follower receives nothing. Returns that follower. */
@@ -233,7 +151,7 @@ describe('the feature level of a cluster', () => {
     const { leader, follower } = fixture;
     for (const other of fixture.others(follower)) fixture.cluster.network.cut(other.name, follower.name);
     await fixture.settled(leader.node!.raiseLevel({}));
-    expect(fixture.core(follower).level).toBe(FIRST_LEVEL);
+    expect(fixture.core(follower).level).toBe(OLD);
     return follower;
   }
 
@@ -243,37 +161,16 @@ describe('the feature level of a cluster', () => {
     late.kill();
     void late.start();
     await fixture.pass(2_000);
-    await expect(fixture.submit(late, { key: 'acme' })).rejects.toMatchObject({
+    await expect(fixture.submit(late, imported)).rejects.toMatchObject({
       code: 'NO_LEADER',
       outcome: 'NOT_APPLIED',
       retryable: true,
-      message: 'a key needs feature level 4, and this node has not caught up with its cluster',
+      message: 'an import needs feature level 11, and this node has not caught up with its cluster',
     });
     fixture.cluster.network.heal();
     await fixture.until(() => fixture.cluster.allReady(), 30_000);
-    const id = await fixture.submit(late, { key: 'acme' });
+    const id = await fixture.submit(late, { ...imported, key: 'acme' });
     expect(fixture.core(late).findJob('default', id)?.key).toBe('acme');
-  });
-
-  it('accepts limits right after a raise, also at a node that has not applied it yet', async () => {
-    const fixture = await started(22);
-    const late = await missRaise(fixture);
-    const changed = Promise.all([
-      late.node!.change(
-        'setQueueFlow',
-        { namespace: 'default', fn: 'mail', change: { all: { runningMax: 3 } } },
-        {},
-      ),
-      late.node!.change(
-        'setKeyLimits',
-        { namespace: 'default', fn: 'mail', key: 'acme', change: { weight: 2 } },
-        {},
-      ),
-    ]);
-    fixture.cluster.network.heal();
-    await fixture.settled(changed);
-    expect(fixture.core(late).queue('default', 'mail')?.flow?.all.runningMax).toBe(3);
-    expect(fixture.core(late).key('default', 'mail', 'acme').weight).toBe(2);
   });
 
   it('rule: feature levels - the identity has a newer format before a snapshot of a higher level is on disk', async () => {
@@ -283,7 +180,7 @@ describe('the feature level of a cluster', () => {
         ({ disk }) => /"formatVersion":(\d)/.exec(disk.contentOf('/data/identity').toString())![1]!,
       );
     for (const node of fixture.cluster.nodes) await restart(fixture, node);
-    expect(formats()).toEqual(['1', '1', '1']);
+    expect(formats()).toEqual(['8', '8', '8']);
     await fixture.pass(1_000);
     // The format in the identity file is raised before the snapshot is written. After a crash at any point, an older release
     // therefore cannot mistake that snapshot for damaged data.
@@ -291,7 +188,7 @@ describe('the feature level of a cluster', () => {
     for (const node of fixture.cluster.nodes) {
       const { before } = node.disk;
       node.disk.before = async (operation) => {
-        const isNewer = (node.node?.booted?.core.level ?? 1) > 1;
+        const isNewer = (node.node?.booted?.core.level ?? OLD) > OLD;
         if (isNewer && operation.path.includes('/snapshots/')) {
           snapshots.add(node.name);
           expect(node.disk.contentOf('/data/identity').toString()).toContain('"formatVersion":9');
@@ -305,4 +202,52 @@ describe('the feature level of a cluster', () => {
     expect(snapshots.size).toBe(3);
     expect(formats()).toEqual(['9', '9', '9']);
   });
+});
+
+/** Goal: a cluster with the data of an old release serves no call, raises its level by itself, and serves then. */
+describe('below the served level', () => {
+  const BELOW = SERVED_LEVEL - 1;
+  const states = ({ cluster }: SimFixture) =>
+    cluster.nodes.map(({ node }) => node && `${node.phase} at ${node.featureLevel()}`);
+  const [waits, serves] = [`catching-up at ${BELOW}`, `ready at ${SERVED_LEVEL}`];
+
+  /** Three nodes at the old level, of which only n3 still has a limit. */
+  async function withOldMember(seed: number): Promise<SimFixture> {
+    const fixture = new SimFixture(seed, { upgradeSettleMs: 3_600_000 });
+    for (const node of fixture.cluster.nodes) node.featureLevelMax = node.name === 'n3' ? BELOW : 0;
+    for (const node of fixture.cluster.nodes) void node.start();
+    await fixture.pass(20_000);
+    return fixture;
+  }
+
+  it('rule: feature levels - waits for a connected member that supports less, but not for an absent one', async () => {
+    const fixture = await withOldMember(1);
+    const [first, , last] = fixture.cluster.nodes as [SimNode, SimNode, SimNode];
+    expect(states(fixture)).toEqual([waits, waits, waits]);
+    await expect(fixture.submit(first)).rejects.toMatchObject({
+      code: 'NO_LEADER',
+      outcome: 'NOT_APPLIED',
+      message: expect.stringMatching(new RegExp(`uses feature level ${BELOW},.*gearmesh cluster upgrade`)),
+    });
+    last.kill();
+    await fixture.pass(20_000);
+    expect(states(fixture)).toEqual([serves, serves, null]);
+    await fixture.submit(first);
+    last.featureLevelMax = 0;
+    void last.start();
+    await fixture.until(() => fixture.cluster.allReady() && fixture.agree(), 30_000);
+    expect(fixture.core(last).counts().jobs).toBe(1);
+  });
+});
+
+it.each([
+  ['0.1.0', true],
+  ['0.6.0-dev', true],
+  ['0.7.0', true],
+  ['0.8.0', false],
+  ['0.10.0', false],
+])('a peer with the version %s is refused with the remedy: %s', (version, isRefused) => {
+  const own = { name: 'n1', clusterName: 'c', clusterId: null, members: null, configuration: 0 };
+  const hello = { ...own, name: 'n2', version, featureLevel: 1, diskId: 'a'.repeat(32) } as unknown as Hello;
+  expect(checkHello(own, hello)).toEqual(isRefused ? expect.stringContaining('stop them all') : null);
 });

@@ -51,23 +51,19 @@ it('rule: old disk - it gets no vote from a node that saw it go further, and no 
   await expectReplaced(f, restored, 6);
 });
 
-it.each([4, 5])(
-  'a leader at level %i finds a disk that lacks what it has just acknowledged',
-  async (newestLevel) => {
-    const f = await SimFixture.started(6, { newestLevel });
-    await f.pass(3_000);
-    const { follower } = f;
-    const copy = follower.disk.copy();
-    await submitFive(f);
-    await f.until(() => f.agree());
-    follower.kill();
-    expect(follower.disk.paths().includes('/data/notes/history')).toBe(newestLevel === 5);
-    follower.disk = copy;
-    follower.boot();
-    await f.until(() => logged(f, follower, 'disk.rolled_back'));
-    await expectReplaced(f, follower, 5);
-  },
-);
+it('a leader finds a disk that lacks what it has just acknowledged', async () => {
+  const f = await SimFixture.started(6);
+  await f.pass(3_000);
+  const { follower } = f;
+  const copy = follower.disk.copy();
+  await submitFive(f);
+  await f.until(() => f.agree());
+  follower.kill();
+  follower.disk = copy;
+  follower.boot();
+  await f.until(() => logged(f, follower, 'disk.rolled_back'));
+  await expectReplaced(f, follower, 5);
+});
 
 describe.each([
   ['a later term', false],

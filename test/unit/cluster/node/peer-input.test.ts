@@ -1,12 +1,9 @@
 /** Goal: a node rejects malformed content in the requests and answers of other nodes, and continues to work. */
 import { describe, expect, it } from 'vitest';
-import { collectPromises } from '../../../../src/cluster/node/cluster/founder.js';
 import { decodeMembers, readFormation } from '../../../../src/cluster/node/known/members.js';
 import { readStatus, readWall } from '../../../../src/cluster/node/known/status.js';
 import { JoinRequests } from '../../../../src/cluster/node/members/join-requests.js';
 import { Learners } from '../../../../src/cluster/node/members/learners.js';
-import { askSupported } from '../../../../src/cluster/node/replication/feature-levels.js';
-import { GearmeshError } from '../../../../src/cluster/state/errors.js';
 import type { SimNode } from '../../../simulator/cluster.js';
 import { newWorld, status } from './parts.js';
 import { SimFixture } from './sim-fixture.js';
@@ -97,25 +94,11 @@ describe('a member', () => {
   });
 });
 
-it('a node that rejects the question for its level supports the first one, unlike a node that does not answer', async () => {
-  const ask = (code: GearmeshError['code']) =>
-    askSupported({ request: () => Promise.reject(new GearmeshError(code)) }, 'n2', 1_000);
-  expect(await ask('INTERNAL')).toBe(1);
-  await expect(ask('OUTCOME_UNKNOWN')).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
-});
-
 it('a node keeps the 64 newest requests to join', () => {
   const requests = new JoinRequests(newWorld().clock(0));
   const names = Array.from({ length: 70 }, (_, i) => `n${100 + i}`);
   for (const name of names) requests.add({ name, peer: `${name}:7731` } as never);
   expect(requests.all().map(({ name }) => name)).toEqual(names.slice(6));
-});
-
-it('a founder rejects the promise of a release that ignores the proposed level', async () => {
-  const promise = (level: number) =>
-    collectPromises({ request: async () => ({}) } as never, ['n2'], { ...formation, level });
-  await promise(1);
-  await expect(promise(2)).rejects.toThrow('n2 does not support feature level 2');
 });
 
 it('a leader does not adopt a disk that has joined another cluster meanwhile', async () => {

@@ -1,4 +1,4 @@
-/** Goal: nodes supply the time zones of a set, respect the feature level, and audit only the applications that change it. */
+/** Goal: nodes supply the time zones of a set, and audit only the applications that change it. */
 import { expect, it } from 'vitest';
 import type { NodeApi } from '../../../../src/cluster/node/contract/interface.js';
 import type { SetRequest } from '../../../../src/cluster/node/operations/schedule-sets.js';
@@ -36,21 +36,6 @@ it('proposes all time zones with the set, and audits each change once', async ()
     'schedule.apply namespace=default set="my \\"shop\\"" removed="B/b"',
   ]);
   expect(schedulesCreatedBy(core, 'user:ada').map(({ id }) => id)).toEqual([ids[0]![1]]);
-});
-
-it('below level 5, the call names the level', async () => {
-  const fixture = new SimFixture(2);
-  for (const node of fixture.cluster.nodes) {
-    node.featureLevelMax = 4;
-    void node.start();
-  }
-  await fixture.until(() => fixture.cluster.allReady(), 30_000);
-  const api = fixture.leader.node!;
-  await fixture.settled(
-    expect(api.change('applySchedules', requestOf(api, ['UTC'], true), {})).rejects.toThrow(
-      'a set of schedules needs feature level 5, the cluster uses level 4',
-    ),
-  );
 });
 
 it('an error names the schedule and its position in the set', async () => {

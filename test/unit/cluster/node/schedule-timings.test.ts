@@ -1,4 +1,4 @@
-/** Goal: nodes supply time zone data, respect the feature level, and audit the changes of schedules. */
+/** Goal: nodes supply time zone data and audit the changes of schedules. */
 import { expect, it } from 'vitest';
 import type { ScheduleSpec } from '../../../../src/cluster/state/types.js';
 import { NO_CALENDAR } from '../../../../src/shared/base/time/calendar.js';
@@ -50,51 +50,6 @@ it('a leader extends the time zones in a new year', async () => {
   for (const node of fixture.cluster.nodes) node.setClock(forwardMs);
   await fixture.until(() => zone().changes.length > 0 && fixture.agree(), 120_000);
   expect(zone()).toMatchObject({ untilWall: Date.UTC(year + 14, 0), changes: [change], offsets: [0, HOUR] });
-});
-
-it('below level 4, the new calls name the level', async () => {
-  const fixture = new SimFixture(2);
-  for (const node of fixture.cluster.nodes) {
-    node.featureLevelMax = 3;
-    void node.start();
-  }
-  await fixture.until(() => fixture.cluster.allReady(), 30_000);
-  const api = fixture.leader.node!;
-  const spec = noon(fixture.leader);
-  const { job, calendar } = spec;
-  const request = { namespace: 'default', id: job.id, requestId: api.newJobId() };
-  const calls = [
-    api.change('createSchedule', { namespace: 'default', spec }, {}),
-    api.change('createSchedule', { namespace: 'default', spec: { job, calendar, paused: true } }, {}),
-    api.change('createSchedule', { namespace: 'default', spec: { job: { ...job, key: 'k' }, calendar } }, {}),
-    api.change('updateSchedule', { ...request, job, timing: null, expectedVersion: 0 }, {}),
-    api.change('pauseSchedule', request, {}),
-    api.change('triggerSchedule', request, {}),
-    api.change('backfillSchedule', { ...request, startWall: 1, endWall: 0 }, {}),
-  ];
-  const message = 'needs feature level 4, the cluster uses level 3';
-  await fixture.settled(Promise.all(calls.map((call) => expect(call).rejects.toThrow(message))));
-});
-
-it('below level 10, each call with the overlap policy replace names the level', async () => {
-  const fixture = new SimFixture(2);
-  for (const node of fixture.cluster.nodes) {
-    node.featureLevelMax = 9;
-    void node.start();
-  }
-  await fixture.until(() => fixture.cluster.allReady(), 30_000);
-  const api = fixture.leader.node!;
-  const timing = timingOf('@daily', { overlap: 'replace' });
-  const spec = { ...noon(fixture.leader), timing };
-  const request = { namespace: 'default', id: spec.job.id, requestId: api.newJobId() };
-  const schedules = [{ name: 'n', timing, paused: false, job: spec.job }];
-  const calls = [
-    api.change('createSchedule', { namespace: 'default', spec }, {}),
-    api.change('updateSchedule', { ...request, job: null, timing, expectedVersion: 0 }, {}),
-    api.change('applySchedules', { ...request, set: 's', schedules, dryRun: false }, {}),
-  ];
-  const message = 'the overlap policy replace needs feature level 10, the cluster uses level 9';
-  await fixture.settled(Promise.all(calls.map((call) => expect(call).rejects.toThrow(message))));
 });
 
 it('each change is audited once, and answered correctly within one batch', async () => {

@@ -1,9 +1,10 @@
 /** Goal: a poll whose caller has left keeps no job that nobody received, and returns no job that somebody did receive. */
+
 import { expect, it } from 'vitest';
 import { leaseWithdraw } from '../../../../src/cluster/state/commands/leases.js';
 import { SINCE } from '../../../../src/cluster/state/levels.js';
 import { AT_MOST_ONCE, ENDLESS_RETRY } from '../../../../src/cluster/state/types.js';
-import { CoreFixture, release } from '../state/fixture.js';
+import { CoreFixture, release, withOldLevels } from '../state/fixture.js';
 import { SimFixture } from './sim-fixture.js';
 
 const retry = { ...ENDLESS_RETRY, maxAttempts: AT_MOST_ONCE, fallbacks: 0 };
@@ -19,7 +20,6 @@ const POLL = {
 
 async function start() {
   const fixture = await SimFixture.started(5);
-  await fixture.until(() => fixture.core(fixture.follower).level >= SINCE.unsentJobsReturn, 600_000);
   const job = (id: string) => fixture.core(fixture.leader).findJob('default', id)!;
   return { fixture, job };
 }
@@ -79,6 +79,7 @@ it.each([
   [SINCE.unsentJobsReturn, 'queued'],
   [SINCE.unsentJobsReturn - 1, 'failed'],
 ])('rule: unsent - at level %i, the at-most-once job of a withdrawn poll is %s', (level, state) => {
+  withOldLevels();
   const f = new CoreFixture();
   f.do((b) => b.level(level));
   const seqs = [f.submit({ retry }), f.submit(), f.submit()];

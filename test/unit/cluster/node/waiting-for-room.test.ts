@@ -1,7 +1,6 @@
 /** Goal: a job that waits in its node for room loses no attempt, place or run time, however the wait ends. */
 import { expect, it } from 'vitest';
 import type { Assignment, SessionPort } from '../../../../src/cluster/node/index.js';
-import { SINCE } from '../../../../src/cluster/state/levels.js';
 import { AT_MOST_ONCE, ENDLESS_RETRY } from '../../../../src/cluster/state/types.js';
 import { SimFixture } from './sim-fixture.js';
 
@@ -21,7 +20,6 @@ const nothing = (): void => {};
 async function start() {
   const fixture = await SimFixture.started(5);
   const { follower } = fixture;
-  await fixture.until(() => fixture.core(follower).level >= SINCE.postponedLeases, 600_000);
   const ids: string[] = [];
   for (let i = 0; i < 4; i++) ids.push(await fixture.submit(follower, { retry, runTimeoutMs: 1_000 }));
   const job = (at: number) => fixture.core(follower).findJob('default', ids[at]!)!;

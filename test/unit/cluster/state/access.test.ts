@@ -7,7 +7,6 @@ import {
   type Role,
   TOKENS_MAX,
 } from '../../../../src/cluster/state/access/types.js';
-import { UnknownCommandError } from '../../../../src/cluster/state/index.js';
 import {
   accessContent,
   actorOf,
@@ -43,14 +42,8 @@ function addRecords(count: number): void {
 }
 
 describe('tokens and grants', () => {
-  it('do not exist below level 3, and add no page until they are used', () => {
+  it('add no page until they are used', () => {
     expect([...fixture.core.pageHashes().keys()]).toEqual(['meta', 'nodes', 'dedupe']);
-    fixture = new CoreFixture();
-    fixture.do((b) => b.level(2));
-    expect(() => addRecords(1)).toThrow(UnknownCommandError);
-    expect(() => changeAccess(fixture, { kind: 'token.used', name: 'a', wall: 1 })).toThrow(
-      UnknownCommandError,
-    );
   });
 
   it('refuse names and key ids in use, unknown objects and invalid fields', () => {
@@ -67,13 +60,6 @@ describe('tokens and grants', () => {
       grant(grantOf('cert:a', 'owner' as Role)),
     ]).toEqual(Array(5).fill('INVALID_FIELD'));
     expect(fixture.core.access.changes).toBe(1);
-  });
-
-  it('refuse the role monitor below level 10, as older nodes do', () => {
-    fixture.do((b) => b.level(9));
-    expect(grant(grantOf('cert:a', 'monitor'))).toBe('INVALID_FIELD');
-    fixture.do((b) => b.level(10));
-    expect(grant(grantOf('cert:a', 'monitor'))).toBe(1);
   });
 
   it('keep one replaced key for the overlap, but not beyond its own expiry', () => {

@@ -1,8 +1,9 @@
 /** Goal: each cell of the tables in docs/reference/combinations.md. */
+
 import { describe, expect, it } from 'vitest';
 import type { CommandResult, JobSpec, Settings } from '../../../../src/cluster/state/index.js';
 import { SINCE } from '../../../../src/cluster/state/levels.js';
-import { fail } from './fixture.js';
+import { fail, withOldLevels } from './fixture.js';
 import { heldBy, idOf, setFlow, setKey, settle, submitMany, take } from './flow-fixture.js';
 import { HOUR, MIDNIGHT, MINUTE, SECOND, TimingFixture } from './timing-fixture.js';
 
@@ -118,6 +119,7 @@ describe('ways into a queue', () => {
   });
 
   it('level 4 rejects the retry of a stopping job like any other', () => {
+    withOldLevels();
     for (const one of [UNIQUE, JOBS_MAX]) expect(enter('retry of a stopping job', one, 4)).toBe('rejected');
   });
 
@@ -135,6 +137,7 @@ describe('ways into a queue', () => {
     [4, 0],
     [5, 1],
   ])('at level %i, a unique job that is submitted during a purge leaves %i jobs', (level, left) => {
+    withOldLevels();
     const f = started(level);
     set(f, { sweepSteps: 100 });
     submitMany(f, 500, (i) => ({ uniqueKey: `u${i}` }));
@@ -148,6 +151,7 @@ describe('ways into a queue', () => {
     ['a unique key', {}, { uniqueKey: 'u' }, 'coalesced'],
     ['the overlap policy skip', { overlap: 'skip' }, {}, 'overlapped'],
   ] as const)('after an outage, a schedule with %s runs the newest time', (_, timing, job, counter) => {
+    withOldLevels();
     for (const [level, catchUpMax, lateMs, nominal, older] of [
       [5, 5, 30 * SECOND, 10, 4],
       [5, 1, SECOND, 10, 1],
@@ -233,6 +237,7 @@ describe('ways out of a queue', () => {
   });
 
   it('level 4 evicts a stopping job', () => {
+    withOldLevels();
     const f = started(4);
     const seq = stopKey(f);
     evict({ retainedJobsMax: 0 })(f, seq);
@@ -244,6 +249,7 @@ describe.each([4, 5])('between two attempts at level %i', (level) => {
   const retryPolicy = { maxAttempts: 99, initialBackoffMs: 1_000, maxBackoffMs: HOUR, jitterPermille: 0 };
 
   it('the backoff grows beyond attempt 64 from level 5 on, and a cancellation sets its own error', () => {
+    withOldLevels();
     const f = started(level);
     const seq = f.submit({ retry: { ...retryPolicy, multiplierPermille: 1_001 } });
     take(f, 99);

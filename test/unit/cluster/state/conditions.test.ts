@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { On } from '../../../../src/cluster/state/index.js';
 import { atRepairLevel, failure, restored } from './failure-fixture.js';
 import type { CoreFixture } from './fixture.js';
+import { withOldLevels } from './fixture.js';
 import { assigned, idOf, settle, submitMany, take } from './flow-fixture.js';
 import { cancelJob, dependent, failJob, fate, on, related, retryJob } from './group-fixture.js';
 
@@ -93,6 +94,7 @@ it.each([
   [5, null],
   [6, 'NOT_FOUND'],
 ])('a predecessor that was deleted at level %i gives another namespace the refusal %s', (level, refusal) => {
+  withOldLevels();
   const before = atRepairLevel();
   before.do((b) => b.level(level));
   const after = [on(before, before.submit())];
@@ -198,9 +200,9 @@ it('a failed job beyond the limit on failure groups stays out of the group of a 
   failWith('other');
   f.submit(related({ after: [on(f, 101, 'ended')] }));
   remove(101);
-  expect(f.core.failureGroups(() => true).filter(({ message }) => message === 'other')).toMatchObject([
-    { exampleId: idOf(f, 102), signature: expect.stringContaining('other') },
-  ]);
+  expect(
+    f.core.failureGroups(() => true).filter(({ signature }) => signature.includes('other')),
+  ).toMatchObject([{ exampleId: idOf(f, 102), jobs: 1 }]);
 });
 
 it('a revived job keeps its start time and its start deadline', () => {

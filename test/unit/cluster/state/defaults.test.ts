@@ -9,6 +9,7 @@ import {
 } from '../../../../src/cluster/state/index.js';
 import { atRepairLevel, failure, restored, run } from './failure-fixture.js';
 import type { CoreFixture } from './fixture.js';
+import { withOldLevels } from './fixture.js';
 import { idOf, settle, submitMany, take, withFlow } from './flow-fixture.js';
 
 const setDefaults = (f: CoreFixture, defaults: QueueDefaults, clear: DefaultName[] = []) =>
@@ -66,6 +67,7 @@ it.each([
   ],
   ['the policy of Gearman without defaults for retries', ENDLESS_RETRY, { runTimeoutMs: 1 }, ENDLESS],
 ])('a waiting job takes %s', (_title, retry, defaults, expected) => {
+  withOldLevels();
   const f = atRepairLevel();
   f.submit({ retry });
   f.schedule({}, { retry });
@@ -77,6 +79,7 @@ it.each([
 });
 
 it('fallbacks are not stored below the level', () => {
+  withOldLevels();
   const [plain, marked] = [OWN, { ...OWN, fallbacks: ALL_FALLBACKS }].map((retry) => {
     const f = withFlow();
     f.submit({ retry });

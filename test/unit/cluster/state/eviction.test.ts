@@ -7,7 +7,7 @@ import { missingJob } from '../../../../src/cluster/state/jobs/evictions.js';
 import { SINCE } from '../../../../src/cluster/state/levels.js';
 import { limitReached } from '../../../../src/cluster/state/limits.js';
 import { restored } from './failure-fixture.js';
-import { blob, CoreFixture, complete, fail } from './fixture.js';
+import { blob, CoreFixture, complete, fail, withOldLevels } from './fixture.js';
 
 const MINUTE = 60_000;
 const DAY = 86_400_000;
@@ -53,6 +53,7 @@ describe('failed jobs are evicted last', () => {
   ])(
     'at level %i, the successes of many functions leave %i of 50 failed jobs',
     (level, failures, results) => {
+      withOldLevels();
       const f = cluster({ retainedJobsMax: 200 }, level);
       const failed = run(f, 'invoice', 50, 'fail');
       const others = Array.from({ length: 20 }, (_, i) => run(f, `other-${i}`, 20, 'succeed')).flat();
@@ -61,6 +62,7 @@ describe('failed jobs are evicted last', () => {
   );
 
   it('failed jobs may fill the limit, and leave room for results', () => {
+    withOldLevels();
     const f = cluster({ retainedJobsMax: 100 });
     const failed = run(f, 'invoice', 100, 'fail');
     const results = run(f, 'mail', 70, 'succeed');
@@ -82,6 +84,7 @@ describe('failed jobs are evicted last', () => {
   });
 
   it('the same holds for the limit in bytes', () => {
+    withOldLevels();
     const f = cluster({ retainedBytesMax: 100_000 });
     const failed = run(f, 'invoice', 6, 'fail', 10_000);
     const results = Array.from({ length: 8 }, (_, i) => run(f, `other-${i}`, 1, 'succeed', 9_000)).flat();

@@ -3,6 +3,7 @@ import { acknowledgeJob, failuresDelivered } from '../../../../src/cluster/state
 import { SINCE } from '../../../../src/cluster/state/levels.js';
 import { atRepairLevel, failure, restored, run } from './failure-fixture.js';
 import type { CoreFixture } from './fixture.js';
+import { withOldLevels } from './fixture.js';
 import { idOf, settle, submitKeys, submitMany, take, withFlow } from './flow-fixture.js';
 
 const groups = (f: CoreFixture) =>
@@ -52,6 +53,7 @@ it('an acknowledgement holds only for the failure that was delivered', () => {
 });
 
 it('of the failures from below the level, only those of background jobs are unacknowledged', () => {
+  withOldLevels();
   const f = withFlow();
   failAll(f, ['background']);
   failAll(f, ['foreground'], true);

@@ -1,3 +1,4 @@
+import { onTestFinished } from 'vitest';
 import type { AuditRecord } from '../../../../src/cluster/state/access/types.js';
 import {
   type BlobCount,
@@ -19,6 +20,7 @@ import {
   type SpillOptions,
   type SpillStore,
 } from '../../../../src/cluster/state/index.js';
+import { FIRST_LEVEL, SERVED_LEVEL } from '../../../../src/cluster/state/levels.js';
 import { type CalendarFields, parseCalendar } from '../../../../src/shared/base/time/calendar.js';
 import { ulidFromBytes } from '../../../../src/shared/common/ulid.js';
 import { createTestBuilder, type TestBuilder } from './test-builder.js';
@@ -188,6 +190,16 @@ export class RecordedEffects implements Effects {
 
 export const START_WALL = 1_700_000_000_000;
 
+let firstLevel = SERVED_LEVEL;
+
+/** For a test of an old rule: its fixtures begin at the first feature level, so that it can raise them to any other. */
+export function withOldLevels(): void {
+  firstLevel = FIRST_LEVEL;
+  onTestFinished(() => {
+    firstLevel = SERVED_LEVEL;
+  });
+}
+
 /** A core with one node, driven by commands. Time stands still until `advance` is called. */
 export class CoreFixture {
   readonly payloads = new MapPayloads();
@@ -208,7 +220,13 @@ export class CoreFixture {
   #ids = 0;
 
   constructor(settings: Partial<Settings> = {}, spill?: SpillOptions) {
-    this.core = createCore({ payloads: this.payloads, settings, clusterName: 'test', spill });
+    this.core = createCore({
+      payloads: this.payloads,
+      settings,
+      clusterName: 'test',
+      spill,
+      level: firstLevel,
+    });
     this.startNode('n1', 1);
   }
 

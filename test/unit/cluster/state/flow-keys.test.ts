@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { NO_FLOW } from '../../../../src/cluster/state/index.js';
 import { flowViolations } from '../../../simulator/flow-invariants.js';
-import { CoreFixture, fail, release } from './fixture.js';
+import { type CoreFixture, fail, release } from './fixture.js';
 import {
   assigned,
   idOf,
@@ -64,13 +64,6 @@ describe('fairness', () => {
 });
 
 describe('keys', () => {
-  it('are refused below their feature level, like limits', () => {
-    const f = new CoreFixture();
-    const answers = [f.trySubmit({ key: 'a' }), setFlow(f, { ordered: true }), setKey(f, 'a', { weight: 2 })];
-    expect(answers.map(({ refusal }) => refusal)).toEqual(Array(3).fill('WRONG_STATE'));
-    expect(f.core.counts().functions).toBe(0);
-  });
-
   it('refuse invalid settings', () => {
     const f = withFlow();
     const answers = [

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { sharedLimitSet } from '../../../../src/cluster/state/commands/shared-limits.js';
 import { IN_PLACE_REASON } from '../../../../src/cluster/state/failure-types.js';
 import { SINCE } from '../../../../src/cluster/state/levels.js';
-import { type CoreFixture, complete, fail, MapSpill, release } from './fixture.js';
+import { type CoreFixture, complete, fail, MapSpill, release, withOldLevels } from './fixture.js';
 import { assigned, setFlow, setKey, settle, submitKeys, submitMany, take, withFlow } from './flow-fixture.js';
 
 it('rule: slots count leases - five idle Gearman workers get one reservation at a limit of 1', () => {
@@ -19,6 +19,7 @@ it('rule: the fast path also checks the gates - an idle worker gets a new job ex
 });
 
 it('rule: an opening gate announces its job - an older job goes before that of another function', () => {
+  withOldLevels();
   const f = withFlow();
   const session = f.open(0, ['f', 'g']);
   setKey(f, 'a', { pauseMs: 100 });
@@ -143,6 +144,7 @@ const inPlace = (seq: number, token: number) => ({ ...release(seq, token), reaso
 it.each(Object.keys(RATE_LIMITS))(
   'rule: a returned start is free - but only if the limit has counted it: %s',
   (kind) => {
+    withOldLevels();
     const start = (level: number) => {
       const f = withFlow();
       f.do((b) => b.level(level));

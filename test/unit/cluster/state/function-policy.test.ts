@@ -1,4 +1,5 @@
 /** Goal: the retries of a job depend on its function and on the choices of its submitter, never on the way of its submission. */
+
 import { describe, expect, it } from 'vitest';
 import { reserveAhead } from '../../../../src/cluster/state/commands/leases.js';
 import { declareDefaults, queueDefaults } from '../../../../src/cluster/state/commands/queues.js';
@@ -16,7 +17,7 @@ import {
 import { attemptsSpanning, backoffAfter, waitedBefore } from '../../../../src/shared/base/time/backoffs.js';
 import { UNSET } from '../../../../src/shared/base/time/retries.js';
 import { SeededRandom } from '../../../simulator/random.js';
-import { CoreFixture, complete, fail, release } from './fixture.js';
+import { CoreFixture, complete, fail, release, withOldLevels } from './fixture.js';
 
 const QUEUE = { namespace: 'default', fn: 'f' };
 const BACKOFF = {
@@ -235,6 +236,7 @@ describe('no tight loop', () => {
     [SINCE.noTightRetries, [1_000, 2_000, 4_000]],
     [SINCE.noTightRetries - 1, [0, 0, 0]],
   ])('at level %i, a Gearman job pauses for %j ms after its failures', (level, expected) => {
+    withOldLevels();
     const f = cluster(level);
     const session = f.open(10);
     const seq = f.submit(SUBMITTERS.gearman);

@@ -1,11 +1,12 @@
 /** The order in which a worker gets the jobs of several functions. */
+
 import { expect, it } from 'vitest';
 import { reserveAhead } from '../../../../src/cluster/state/commands/leases.js';
 import type { JobView } from '../../../../src/cluster/state/index.js';
 import { SINCE } from '../../../../src/cluster/state/levels.js';
 import type { PriorityRank } from '../../../../src/cluster/state/types.js';
 import { SeededRandom } from '../../../simulator/random.js';
-import { asFunction, CoreFixture, complete, SECRET } from './fixture.js';
+import { asFunction, CoreFixture, complete, SECRET, withOldLevels } from './fixture.js';
 
 const BOTH = ['photo', 'reset'];
 
@@ -37,6 +38,7 @@ it.each([
   [SINCE.absentFunctionFirst, 'photo photo reset'],
   [SINCE.absentFunctionFirst - 1, 'photo photo photo'],
 ])('a backlog leaves a slot to another function, from its level on: level %i', (level, expected) => {
+  withOldLevels();
   const f = withBacklog(level);
   const session = f.open(3, BOTH);
   f.submit({ function: 'reset', key: 'small' });

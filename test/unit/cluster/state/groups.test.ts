@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { GroupOptions, Settings } from '../../../../src/cluster/state/index.js';
 import { atRepairLevel, restored } from './failure-fixture.js';
 import type { CoreFixture } from './fixture.js';
+import { withOldLevels } from './fixture.js';
 import { idOf, settle, take } from './flow-fixture.js';
 import {
   createGroup,
@@ -188,6 +189,7 @@ it('a nested group holds its parent open from its creation to its end, for 8 lev
 });
 
 it('a submission that joins a job by its unique key adds no member', () => {
+  withOldLevels();
   const f = withGroup();
   f.submit({ uniqueKey: 'u' });
   f.submit(related({ groupId: 'g' }, { uniqueKey: 'u' }));

@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { describe, expect, it } from 'vitest';
 import type { JobState } from '../../../../src/cluster/state/types.js';
-import { CoreFixture, complete, fail, release } from './fixture.js';
+import { CoreFixture, complete, fail, release, withOldLevels } from './fixture.js';
 
 const UNKNOWN_ID = '7ZZZZZZZZZZZZZZZZZZZZZZZZZ';
 
@@ -151,6 +151,7 @@ describe('retention', () => {
   });
 
   it('deletes the jobs that ended first when there are too many', () => {
+    withOldLevels();
     const fixture = new CoreFixture({ retainedJobsMax: 2, maxAttempts: 1 });
     const session = fixture.open(10);
     const seqs = [

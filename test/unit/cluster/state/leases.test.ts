@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ENDLESS_RETRY } from '../../../../src/cluster/state/index.js';
 import { TokenTable } from '../../../../src/cluster/state/tables/token-table.js';
-import { CoreFixture, complete, fail, release } from './fixture.js';
+import { CoreFixture, complete, fail, release, withOldLevels } from './fixture.js';
 
 describe('outcomes', () => {
   it('complete a job with its result', () => {
@@ -82,6 +82,7 @@ describe('outcomes', () => {
   });
 
   it('lead to immediate retries without a limit under the policy ENDLESS_RETRY', () => {
+    withOldLevels();
     const fixture = new CoreFixture({ maxAttempts: 2, initialBackoffMs: 60_000 });
     const session = fixture.open(100);
     const seq = fixture.submit({ retry: { ...ENDLESS_RETRY }, delayMs: 0 });

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { SUPPORTED_LEVEL, UnknownCommandError } from '../../../../src/cluster/state/index.js';
 import { levelOfSetting, settingKeys } from '../../../../src/cluster/state/settings/settings.js';
 import { DEFAULT_SETTINGS, type Settings } from '../../../../src/cluster/state/types.js';
-import { CoreFixture, fail } from './fixture.js';
+import { CoreFixture, fail, withOldLevels } from './fixture.js';
 
 /** Goal: the replicated state depends on the feature level, and on nothing else that an upgrade changes. */
 describe('the feature level', () => {
@@ -15,6 +15,7 @@ describe('the feature level', () => {
     fixture.do((b) => b.settings(changes)).results.get(0)!.refusal;
 
   it('is 1 until a command raises it, and never decreases', () => {
+    withOldLevels();
     const fixture = new CoreFixture();
     expect(fixture.core.level).toBe(1);
     fixture.do((b) => b.level(2));
@@ -24,12 +25,14 @@ describe('the feature level', () => {
   });
 
   it('rule: feature levels - a node stops at a level that it does not support', () => {
+    withOldLevels();
     const fixture = new CoreFixture();
     expect(() => fixture.do((b) => b.level(SUPPORTED_LEVEL + 1))).toThrow(UnknownCommandError);
     expect(fixture.core.level).toBe(1);
   });
 
   it('is part of the state hash and of snapshots', () => {
+    withOldLevels();
     const [low, high] = [new CoreFixture(), raised()];
     low.do((b) => b.level(1));
     expect(low.core.appliedIndex).toBe(high.core.appliedIndex);
@@ -50,6 +53,7 @@ describe('the feature level', () => {
   });
 
   it('rule: feature levels - below level 2, encoding and behaviour are those of version 0.1.0', () => {
+    withOldLevels();
     // A setting of a later level has its default, whatever the options of the node are, and does not affect the state.
     const [plain, other] = [new CoreFixture(), new CoreFixture({ attemptsKept: 3 })];
     expect(other.core.settings.attemptsKept).toBe(10);

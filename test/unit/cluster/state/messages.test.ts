@@ -1,4 +1,5 @@
 /** Whatever a job has accepted is read, passed on or reported. */
+
 import { crc32 } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { sendMessage, sendOrStart, signalJob } from '../../../../src/cluster/state/commands/messages.js';
@@ -8,7 +9,7 @@ import { SINCE } from '../../../../src/cluster/state/levels.js';
 import type { JobSpec, NewEntry, Settings } from '../../../../src/cluster/state/types.js';
 import { ByteWriter, NO_BYTES } from '../../../../src/shared/base/bytes.js';
 import { restored, run, textOf } from './failure-fixture.js';
-import { asFunction, type CoreFixture, SECRET } from './fixture.js';
+import { asFunction, type CoreFixture, SECRET, withOldLevels } from './fixture.js';
 import { settle } from './flow-fixture.js';
 import { atStepLevel, cancelJob, failJob, fate, unique } from './group-fixture.js';
 
@@ -60,6 +61,7 @@ describe('a restart', () => {
     [SINCE.unreadMessages, ['late', '', 'no']],
     [SINCE.longSteps, ['', '', '']],
   ])('keeps the signals that have ended no wait (level %i)', (level, expected) => {
+    withOldLevels();
     const f = withWorker({}, level);
     const job = f.submit({ uniqueKey: 'ada' });
     step(f, job, { kind: 'wait', name: 'late' });
@@ -80,6 +82,7 @@ describe('the end of a job', () => {
     ],
     [SINCE.longSteps, ''],
   ])('reports what is unread (level %i)', (level, log) => {
+    withOldLevels();
     const f = withWorker({}, level);
     const job = f.submit({ uniqueKey: 'ada' });
     for (const text of '123') run(f, sendMessage(message(text)));
@@ -186,6 +189,7 @@ describe('the room of a journal', () => {
   }
 
   it('refuses the sender, and lets the handler read all accepted messages', () => {
+    withOldLevels();
     const [old, { f, job, sent, room }] = [filled(SINCE.longSteps), filled(SINCE.unreadMessages)];
     expect([old.room(), old.sent, room()]).toEqual([0, sent, 1_000]);
     for (let at = 0; at < sent; at++) expect(receive(f, job, `${at}`)).toHaveLength(1_000);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { CoreFixture, complete } from './fixture.js';
+import { CoreFixture, complete, withOldLevels } from './fixture.js';
 
 /** Limits of a single queue, and commands that create and drop functions. */
 
@@ -204,6 +204,7 @@ describe('the first two entries of a purge', () => {
     { level: 7, jobs: 128, removed: 64 },
     { level: 7, jobs: 129, removed: 4 },
   ])('remove $removed of $jobs jobs at level $level', ({ level, jobs, removed }) => {
+    withOldLevels();
     const f = purged(level, jobs).replica();
     f.do((b) => b.queueCreate('default', 'g'));
     expect(jobs - left(f)).toBe(removed);

@@ -1,10 +1,11 @@
 /** Goal: a repetition finds its job or schedule, and a declaration that differs is refused. */
+
 import { describe, expect, it } from 'vitest';
 import { ENDLESS_RETRY, type JobSpec } from '../../../../src/cluster/state/index.js';
 import { NO_CALENDAR } from '../../../../src/shared/base/time/calendar.js';
 import { nextTime } from '../../../../src/shared/base/time/cron-timing.js';
 import { timingOf } from '../../../support/timings.js';
-import { blob } from './fixture.js';
+import { blob, withOldLevels } from './fixture.js';
 import { DAY, HOUR, MIDNIGHT, MINUTE, TimingFixture } from './timing-fixture.js';
 
 const trace = (span: number): string => `00-0af7651916cd43dd8448eb211c80319c-b7ad6b716920333${span}-01`;
@@ -82,6 +83,7 @@ describe.each(CONTENTS)('a submission with %s', (_, content) => {
   );
 
   it('finds a job of level 4 after the raise; only a tombstone of level 4 needs its traceparent', () => {
+    withOldLevels();
     for (const fate of ['kept', 'deleted', 'coalesced']) {
       const repeat = submitted(fate, trace(0), 4);
       expect(repeat({})).toBe(true);
@@ -97,6 +99,7 @@ it.each([
 ])(
   'level %i decides alike about repetitions in one all-or-nothing batch and in two calls',
   (level, refusals) => {
+    withOldLevels();
     const f = atLevel(level);
     const changes = [{ traceparent: trace(1) }, { delayMs: 5 }];
     const spec = f.spec({ traceparent: trace(0) });
@@ -177,10 +180,12 @@ describe('when the clocks go back from 03:00 to 02:00', () => {
     ['30 * * * *', true, true],
     ['@hourly', true, true],
   ])('%s fires in the repeated hour: from level 4 %s, from level 5 %s', (expression, ...expected) => {
+    withOldLevels();
     expect([4, 5].map((level) => firesAgain(created(level, expression)))).toEqual(expected);
   });
 
   it('a stored schedule keeps its times until its expression changes', () => {
+    withOldLevels();
     const f = created(4, '*/30 0-6 * * *');
     f.update({ timing: timingOf('*/30 0-6 * * *', { ...ZONE, catchUpMax: 2 }) });
     expect(firesAgain(f)).toBe(false);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { JobSpec, PriorityRank } from '../../../../src/cluster/state/index.js';
-import { asFunction, CoreFixture, complete, fail, release, SECRET } from './fixture.js';
+import { asFunction, CoreFixture, complete, fail, release, SECRET, withOldLevels } from './fixture.js';
 
 /** Jobs that a session holds but has not started (rule "reserved jobs" in docs/internals/rules.md). */
 
@@ -129,6 +129,7 @@ describe('a reserved job', () => {
   });
 
   it('rule: reserved jobs - returns to its place before all waiting jobs, without a counted attempt, whatever ended the lease', () => {
+    withOldLevels();
     const ways: Record<string, (fixture: CoreFixture, session: number, seqs: readonly number[]) => void> = {
       released: (fixture, session, seqs) => {
         for (const seq of [...seqs].reverse()) fixture.outcome(session, release(seq, fixture.token(seq)));
@@ -214,6 +215,7 @@ describe('a reserved job', () => {
   });
 
   it('rule: reserved jobs - 1,000 jobs return in their order, and each takes one step of a sweep', () => {
+    withOldLevels();
     const fixture = new CoreFixture({ sweepSteps: 100, ackTimeoutMs: 50 });
     const session = reserving(fixture, 1_000);
     const seqs = Array.from({ length: 1_000 }, () => fixture.submit());

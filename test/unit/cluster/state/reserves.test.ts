@@ -4,7 +4,7 @@ import type { JobSpec } from '../../../../src/cluster/state/index.js';
 import { SINCE } from '../../../../src/cluster/state/levels.js';
 import { COMMON_LIMITS, type CommonLimit } from '../../../../src/cluster/state/settings/setting-types.js';
 import { restored } from './failure-fixture.js';
-import { asFunction, type CoreFixture, SECRET } from './fixture.js';
+import { asFunction, type CoreFixture, SECRET, withOldLevels } from './fixture.js';
 import { atStepLevel, related, unique } from './group-fixture.js';
 
 /** Adds one unit, and returns the limit that refuses it, or ''. */
@@ -35,6 +35,7 @@ const ADD: Record<CommonLimit, Add> = {
 };
 
 it.each(COMMON_LIMITS)('one namespace can use all of %s, and ten others a hundredth each', (limit) => {
+  withOldLevels();
   let f = atStepLevel({ [limit]: 200 });
   const fill = (namespace: string): number => {
     for (let count = 0; ; count++) {

@@ -1,4 +1,5 @@
 /** Goal: the state of a backup becomes a cluster that repeats no number, and starts no job until an operator allows it. */
+
 import { describe, expect, it } from 'vitest';
 import { noteBackup, noteFollow } from '../../../../src/cluster/state/commands/backups.js';
 import { pauseAll, resumeRestored } from '../../../../src/cluster/state/commands/pauses.js';
@@ -10,7 +11,7 @@ import {
 } from '../../../../src/cluster/state/index.js';
 import type { Timing } from '../../../../src/shared/base/time/cron-timing.js';
 import { accessContent, changeAccess, grantOf, keyOf } from './access-fixture.js';
-import { CoreFixture, complete } from './fixture.js';
+import { CoreFixture, complete, withOldLevels } from './fixture.js';
 import { createGroup, groupState, member, onGroup } from './group-fixture.js';
 import { DAY, HOUR, MIDNIGHT, MINUTE, TimingFixture } from './timing-fixture.js';
 
@@ -103,6 +104,7 @@ describe('a restored cluster', () => {
   });
 
   it('has the newest level, no old node or session, and running jobs back without a counted attempt', () => {
+    withOldLevels();
     const live = new CoreFixture();
     live.startNode('n2', 2);
     const session = live.open(1);

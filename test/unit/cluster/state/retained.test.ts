@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Settings } from '../../../../src/cluster/state/index.js';
-import { blob, CoreFixture, complete, fail } from './fixture.js';
+import { blob, CoreFixture, complete, fail, withOldLevels } from './fixture.js';
 
 const DAY = 86_400_000;
 const MINUTE = 60_000;
@@ -44,6 +44,7 @@ describe('ended jobs', () => {
   });
 
   it('are evicted in the order of their end at level 1, as in release 0.1.0', () => {
+    withOldLevels();
     const fixture = new CoreFixture({ retentionMs: DAY, retainedJobsMax: 20 });
     const nightly = run(fixture, 'nightly', 2);
     const busy = run(fixture, 'busy', 100);

@@ -1,8 +1,9 @@
 /** Goal: a job that returns without an attempt is not counted as started twice, and one that no worker received keeps its place. */
+
 import { describe, expect, it } from 'vitest';
 import type { JobSpec } from '../../../../src/cluster/state/index.js';
 import { atRepairLevel, restored } from './failure-fixture.js';
-import { asFunction, type CoreFixture, release, SECRET } from './fixture.js';
+import { asFunction, type CoreFixture, release, SECRET, withOldLevels } from './fixture.js';
 import { take } from './flow-fixture.js';
 
 const started = (f: CoreFixture): number => f.core.queue('default', 'f')!.totals.started;
@@ -19,6 +20,7 @@ it.each([
   [5, 3],
   [6, 2],
 ])('at level %i, two jobs count as %i starts if a worker resumes without one of them', (level, starts) => {
+  withOldLevels();
   const f = withTwoJobs(level);
   const session = f.open(1);
   f.do((b) => b.sessionAttach(session, SECRET, []));
@@ -41,6 +43,7 @@ describe.each(['', 'k'])('a job with the key "%s" that started for a waiting Gea
   ])(
     'returns after a $end at level $level, delivered: $isDelivered',
     ({ level, end, isDelivered, ...wanted }) => {
+      withOldLevels();
       const f = withTwoJobs(level, { key });
       const worker = { namespace: 'default', name: 'w', secretDigest: SECRET, functions: [asFunction('f')] };
       f.do((b) => b.sessionOpen({ ...worker, resumable: false, reserves: true, credit: 0 }));

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { asFunction, CoreFixture, complete, fail, release, SECRET } from './fixture.js';
+import { asFunction, CoreFixture, complete, fail, release, SECRET, withOldLevels } from './fixture.js';
 
 /** The rules of docs/internals/rules.md that the state machine implements. */
 
@@ -41,6 +41,7 @@ describe('a node that returns has missed effects', () => {
 
 describe('attach and detach race', () => {
   it('rule: attach and detach - detach, credit, acknowledgement and release of an old epoch do nothing', () => {
+    withOldLevels();
     const fixture = new CoreFixture({ ackTimeoutMs: 100 });
     const session = fixture.open(1);
     const seq = fixture.submit();
@@ -134,6 +135,7 @@ describe('an outcome is repeated', () => {
   });
 
   it('rule: outcome repeated - a lease that ended without an outcome stays lost', () => {
+    withOldLevels();
     const { fixture, session, seq, token } = setUp({ ackTimeoutMs: 100 });
     fixture.advanceElapsed(100);
     expect(fixture.outcome(session, complete(seq, token)).outcomes.get(0)!.refusal).toBe('LEASE_LOST');
@@ -296,6 +298,7 @@ describe('everything that apply reads is replicated', () => {
 
 describe('a stalled node', () => {
   it('rule: stalled node - a job returns to its queue if its assignment is not acknowledged in time, and the attempt does not count', () => {
+    withOldLevels();
     const fixture = new CoreFixture({ ackTimeoutMs: 1_000 });
     const session = fixture.open(1);
     const seq = fixture.submit();

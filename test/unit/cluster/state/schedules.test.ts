@@ -6,7 +6,7 @@ import {
   type ScheduleView,
 } from '../../../../src/cluster/state/index.js';
 import { MalformedBytesError } from '../../../../src/shared/base/bytes.js';
-import { blob, CoreFixture, complete, MapPayloads, START_WALL } from './fixture.js';
+import { blob, CoreFixture, complete, MapPayloads, START_WALL, withOldLevels } from './fixture.js';
 
 /**
  * Goal: a schedule creates one job for each of its minutes, unless a limit or a unique key prevents it. All replicas create the
@@ -398,6 +398,7 @@ describe('a list of schedules', () => {
 
 describe('many schedules that are due at once', () => {
   it('rule: bounded apply - fire with the following entries, in the order of their seqs', () => {
+    withOldLevels();
     const fixture = new CoreFixture({ sweepSteps: 10 });
     const seqs = Array.from({ length: 95 }, () => fixture.schedule());
     fixture.elapsedUs += MINUTE * 1000;

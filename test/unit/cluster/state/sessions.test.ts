@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { asFunction, CoreFixture, complete, SECRET } from './fixture.js';
+import { asFunction, CoreFixture, complete, SECRET, withOldLevels } from './fixture.js';
 
 describe('sessions', () => {
   it('have views with all their fields', () => {
@@ -28,6 +28,7 @@ describe('sessions', () => {
   });
 
   it('serve the highest priority first, then the oldest, across all their functions', () => {
+    withOldLevels();
     const fixture = new CoreFixture();
     const low = fixture.submit({ priority: 2 });
     const g = fixture.submit({ function: 'g' });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { JobSpec, Relations, Settings } from '../../../../src/cluster/state/index.js';
 import { failure, restored, textOf } from './failure-fixture.js';
-import { blob, type CoreFixture, complete } from './fixture.js';
+import { blob, type CoreFixture, complete, withOldLevels } from './fixture.js';
 import { idOf, settle, take } from './flow-fixture.js';
 import {
   atStepLevel,
@@ -152,6 +152,7 @@ describe('unique keys', () => {
   const keyed = (groupId: string, uniqueKey: string) => related({ groupId }, { uniqueKey });
 
   it('a member joins only a job of its group', () => {
+    withOldLevels();
     const f = withWorkflow();
     f.submit(keyed('', 'outside'));
     f.submit(keyed('w', 'inside'));
@@ -238,6 +239,7 @@ it.each([
 ])(
   'a member of the group %s joins the window of a deleted job that %s: objection "%s"',
   (groupId, end, limit) => {
+    withOldLevels();
     const f = withWorkflow();
     const window = unique({ windowMs: 60_000 }, { retentionMs: 0 });
     (end === 'failed' ? failJob : settle)(f, f.submit(window));

@@ -167,10 +167,6 @@ describe('a window', () => {
   });
 });
 
-it('rules for a unique key are refused below their feature level', () => {
-  expect(new CoreFixture().trySubmit(unique(NEWEST)).refusal).toBe('WRONG_STATE');
-});
-
 it('an all-or-nothing batch counts the job that follows an earlier one of the batch', () => {
   const f = atRepairLevel({ jobsMax: 1 });
   take(f, 9);

@@ -83,17 +83,6 @@ describe('failed jobs in the dashboard', () => {
     });
   });
 
-  it('offer no action that the feature level lacks', async () => {
-    const f = await started(new CoreFixture(), SINCE.jobRepairs - 1);
-    const [job] = failJobs(f, [{}]);
-    expect((await f.watch({ view: 'failures' })).seen).toMatchObject([
-      { hasActions: false, rows: [{ actions: [] }] },
-    ]);
-    expect((await f.watch({ view: 'job', job: job! })).seen).toMatchObject([
-      { actions: ['retry', 'delete'] },
-    ]);
-  });
-
   it('fit into a message with a stack that grows sixfold in JSON', async () => {
     const f = await started();
     const stack = Buffer.from(`first${'\x01'.repeat(16_000)}last`);

@@ -3,7 +3,6 @@ import { connect } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { SubmitResult } from '../../../../../src/cluster/node/contract/interface.js';
 import { GearmeshError } from '../../../../../src/cluster/state/errors.js';
-import { SINCE } from '../../../../../src/cluster/state/levels.js';
 import type { SessionView } from '../../../../../src/cluster/state/types.js';
 import { createGearmanServer, type GearmanServer } from '../../../../../src/server/api/gearman/index.js';
 import { PACKET_TYPE, packet, REQUEST_MAGIC } from '../../../../../src/server/api/gearman/packets.js';
@@ -467,25 +466,6 @@ describe('a worker', () => {
     await raw.expect('NOOP');
   });
 
-  it.each([
-    [999, 'JOB_ASSIGN', ['ack', [11]]],
-    [1_004, 'NO_JOB', ['settle', ['release 11'], 0]],
-  ] as const)('that asks after %i ms for a job that began after NO_JOB gets %s', async (ms, answer, call) => {
-    const gateway = await startGateway();
-    const { node, clock } = gateway;
-    const { raw, session, port } = await sleepingWorker(gateway);
-    port.assigned([assignment(11)]);
-    await raw.expect('NOOP');
-    clock.advance(5);
-    // Neither a worker that finds no job nor a wake-up takes the job, because it could not return to its place.
-    const other = (await gateway.open()).send('CAN_DO', 'resize');
-    await other.send('GRAB_JOB').expect('NO_JOB');
-    node.wakeWorkers('resize');
-    await clock.walk(ms - 5, 1);
-    await raw.send('GRAB_JOB').expect(answer);
-    expect(session.calls[1]).toEqual(call);
-  });
-
   it('that does not grab its reserved job in time loses the job, even if it repeats PRE_SLEEP', async () => {
     const gateway = await startGateway();
     const { raw, session, port } = await sleepingWorker(gateway);
@@ -604,7 +584,6 @@ describe('a worker', () => {
 
   it('with a long round trip gets a job although a slow cluster assigns each one after NO_JOB', async () => {
     const gateway = await startGateway();
-    gateway.node.featureLevel = () => SINCE.releaseUndoesStart;
     const { raw, session, port } = await sleepingWorker(gateway);
     for (const [token, answer] of [
       [11, 'NO_JOB'],

@@ -333,7 +333,7 @@ export class FakeNode implements NodeApi {
     return this.settingsNow;
   }
   featureLevel() {
-    return 5;
+    return 10;
   }
   newJobId() {
     return OTHER_ID;

@@ -54,9 +54,10 @@ async function start(limits: Partial<HttpLimits> = {}, manualClock?: ManualClock
     lastBackupWall: 0,
     featureLevel: { level: 1, next: 1, inMs: null, waitsFor: [] },
   });
-  const api: Pick<NodeApi, 'name' | 'phase' | 'diskSpace' | 'sickness' | 'cluster'> = {
+  const api: Pick<NodeApi, 'featureLevel' | 'name' | 'phase' | 'diskSpace' | 'sickness' | 'cluster'> = {
     sickness: '',
     name: 'n1',
+    featureLevel: () => 0,
     get phase() {
       return fake.phase;
     },

@@ -7,13 +7,12 @@ import { logTo } from '../../../../support/log.js';
 import { isPending } from '../../../../support/pending.js';
 import { ManualClock } from '../../api/grpc/manual-clock.js';
 
-/** One letter for each member: s serves, x is unreachable, l is a learner, o serves with release 0.2.0. */
+/** One letter for each member: s serves, x is unreachable, l is a learner. */
 function viewOf(letters: string, leader = 'g-0'): ClusterView {
   const members = [...letters].map((letter, i) => ({
     name: `g-${i}`,
     role: letter === 'l' ? 'learner' : 'follower',
     condition: letter === 'x' ? 'unreachable' : 'serving',
-    version: letter === 'o' ? '0.2.0-dev' : '0.20.0',
     appliedIndex: 1,
     commitIndex: 1,
   }));
