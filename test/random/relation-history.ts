@@ -17,10 +17,9 @@ import {
   type Core,
   JOB_STATES,
   type JobSpec,
-  ON,
   type Unique,
 } from '../../src/cluster/state/index.js';
-import { SINCE } from '../../src/cluster/state/levels.js';
+import { SERVED_LEVEL, SUPPORTED_LEVEL } from '../../src/cluster/state/levels.js';
 import type { RelationEvent } from '../checker/journal/relation-events.js';
 import { RelationModel } from '../checker/journal/relations.js';
 import { withListeners } from '../simulator/journal/journal.js';
@@ -72,7 +71,7 @@ export class RelationHistory extends History {
           event.type === 'ended' ? (event.isSuperseded ? 'superseded' : event.ending) : event.type,
         );
     };
-    fixture.do((b) => b.level(SINCE.relations));
+    fixture.do((b) => b.level(SERVED_LEVEL));
     const limits = {
       groupsMax: 6 + below(8),
       keptJobsMax: 8 + below(40),
@@ -82,10 +81,6 @@ export class RelationHistory extends History {
     fixture.do((b) => b.settings({ ...limits, sweepSteps: this.#pick([2, 10, 1_000, 1_000]) }));
     if (below(2) === 0)
       fixture.do((b) => b.queueFlow(namespace, 'f', { ordered: true, stopAfterFailure: below(2) === 0 }));
-  }
-
-  get #isRaised(): boolean {
-    return this.fixture.core.level >= SINCE.workflowRoles;
   }
 
   #pick<T>(items: readonly T[]): T {
@@ -101,8 +96,8 @@ export class RelationHistory extends History {
     const { fixture } = this;
     if (fixture.core.lastBatch(fixture.incarnation) < 0) this.run(this.#step(36));
     const kind = this.#below(100);
-    if (kind < 4) fixture.do((b) => b.level(this.#isRaised ? SINCE.guests : SINCE.workflowRoles));
-    if (kind > 96 && fixture.core.level >= SINCE.guests) fixture.do(makeRoom({ spared: 0 }).encode);
+    if (kind < 4) fixture.do((b) => b.level(SUPPORTED_LEVEL));
+    if (kind > 96) fixture.do(makeRoom({ spared: 0 }).encode);
     if (kind < 24) this.#submit();
     else if (kind < 36) this.#changeGroup();
     else if (kind < 54) this.#work();
@@ -122,7 +117,7 @@ export class RelationHistory extends History {
   #condition(): After {
     const isGroup = this.#below(3) === 0 || this.ids.length === 0;
     const id = isGroup ? this.#group() : this.#pick(this.ids.slice(-8));
-    return { isGroup, id, on: this.#pick(['succeeded', ...(this.#isRaised ? ALL_ON : ON)]) };
+    return { isGroup, id, on: this.#pick(['succeeded', ...ALL_ON]) };
   }
 
   #rule(): Unique {
@@ -146,7 +141,7 @@ export class RelationHistory extends History {
     );
     const groupId = below(2) === 0 ? this.#group() : '';
     const uniqueKey = unique !== null || below(8) === 0 ? `k${below(2)}` : '';
-    if (this.#isRaised && groupId !== '' && uniqueKey === '' && below(3) === 0) {
+    if (groupId !== '' && uniqueKey === '' && below(3) === 0) {
       const lists = jobsOf(this.fixture.core).filter((job) => job.namespace === namespace && job.attempt > 0);
       after.unshift({ isGroup: false, id: this.#pick(lists)?.id ?? '', on: 'each' });
     }
@@ -195,7 +190,7 @@ export class RelationHistory extends History {
       fingerprint: group.id < 'g' ? 'workflow' : undefined,
     };
     if (options.fingerprint) this.#scribe.workflowIds.add(group.id);
-    const cancel = this.#isRaised && below(2) === 0 ? groupWindDown : groupCancel;
+    const cancel = below(2) === 0 ? groupWindDown : groupCancel;
     this.#scribe.groupIds.add(group.id);
     if (kind === 10 && this.fixture.core.group(namespace, group.id)?.finishedWall === 0)
       this.#scribe.doomedIds.add(group.id);
@@ -237,7 +232,7 @@ export class RelationHistory extends History {
       if (kind < 5) b.retry(namespace, id);
       else if (kind === 5) b.cancel(namespace, id, 'because', this.#pick([0, 100]));
       else if (kind === 6) b.delete(namespace, id);
-      else if (kind >= 7 && fixture.core.level >= SINCE.movedJobs && below(2) === 0) {
+      else if (kind >= 7 && below(2) === 0) {
         const seqs = jobs.map(({ seq }) => seq);
         moveJobs({ namespace, fn: this.#pick(FUNCTIONS), to: this.#pick(FUNCTIONS), seqs }).encode(b);
       } else if (kind === 7) {

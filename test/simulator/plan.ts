@@ -56,10 +56,7 @@ const CLUSTER_FAULTS = [
   'upgrade',
 ] as const;
 
-/**
- * Faults of credentials. A run has access control if its plan has one of them. Tokens need the newest feature level, so `upgrade`
- * has no effect in such a run.
- */
+/** Faults of credentials. A run has access control if its plan has one of them. */
 export const ACCESS_FAULTS = [
   /** The token of a client or worker is revoked. */
   'revoke',
@@ -107,7 +104,7 @@ export const FAULT_KINDS = [
 ] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
-/** Additions to the basic load. They need feature level 4, from `repair` on level 5. With any of them, most jobs have keys. */
+/** Additions to the basic load. With any of them, most jobs have keys. */
 export const LOADS = [
   /** Concurrency limits of functions and keys. */
   'limits',
@@ -127,9 +124,9 @@ export const LOADS = [
   'relations',
   /** Bursts of short jobs for workers with one or two slots, so that jobs are reserved ahead. The plan draws it last. */
   'ahead',
-  /** A shared limit, with costs, corrections and pauses. It needs level 6, and is in the loads of every other seed. */
+  /** A shared limit, with costs, corrections and pauses. It is in the loads of every other seed. */
   'shared',
-  /** Durable steps and signals, in a namespace of their own. It needs level 6, and is in the loads of the remaining seeds. */
+  /** Durable steps and signals, in a namespace of their own. It is in the loads of the remaining seeds. */
   'steps',
   /** Jobs wait in their nodes for room. It is in the loads of every third seed. */
   'room',
@@ -171,8 +168,7 @@ export function planOf(seed: number): SimPlan {
   if (faults.length === 0) faults.push('crash');
   const clients = random.pick([3, 4, 6]);
   const workers = random.pick([3, 5, 8]);
-  // Half of all runs have access control, but fewer of those that would test upgrades.
-  if (random.chance(faults.includes('upgrade') ? 350 : 700)) faults.push(...ACCESS_FAULTS);
+  if (random.chance(700)) faults.push(...ACCESS_FAULTS);
   const loads: Load[] = random.chance(700)
     ? LOADS.filter(
         (load) => LOADS.indexOf(load) < LOADS.indexOf('ahead') && random.chance(LOAD_PERMILLE[load] ?? 600),

@@ -3,7 +3,6 @@ import { errorSignature, exactSignature } from '../../src/cluster/state/jobs/err
 import { attachmentsOf } from '../../src/cluster/state/jobs/extras.js';
 import type { JobPage } from '../../src/cluster/state/jobs/page.js';
 import { readJobPage } from '../../src/cluster/state/jobs/read-page.js';
-import { SINCE } from '../../src/cluster/state/levels.js';
 import type { BodyStore } from '../../src/cluster/state/stores.js';
 import { ByteReader, ByteWriter } from '../../src/shared/base/bytes.js';
 
@@ -19,10 +18,9 @@ const NO_BODIES: BodyStore = {
 
 /**
  * Compares the failure groups and the counters of unacknowledged jobs with the records, and returns the differences. Each signature
- * must have room for a group of its own. Below `SINCE.jobRepairs` it loads no page from disk, so that recorded runs stay the same.
+ * must have room for a group of its own.
  */
 export function failureViolations(core: Core): string[] {
-  if (core.level < SINCE.jobRepairs) return [];
   const counted = new Tally();
   const recounted = new Tally();
   for (const { namespace, function: fn, signature, jobs, unacknowledged } of core.failureGroups(() => true)) {

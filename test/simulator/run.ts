@@ -1,5 +1,4 @@
 import { DEFAULT_TIMINGS } from '../../src/cluster/node/index.js';
-import { FIRST_LEVEL, SINCE } from '../../src/cluster/state/levels.js';
 import { DEFAULT_SETTINGS, type Settings } from '../../src/cluster/state/types.js';
 import { checkAccess } from '../checker/access/check.js';
 import { examine, type Guarantees, Recorder } from '../checker/index.js';
@@ -14,6 +13,7 @@ import { startCalendarFaults } from './faults/calendar.js';
 import { FaultContext } from './faults/context.js';
 import { Resizer } from './faults/resize.js';
 import { FaultScheduler } from './faults/scheduler.js';
+import { installOldPrograms } from './faults/upgrade.js';
 import { HealthyNodes } from './healthy-nodes.js';
 import { InvariantChecker } from './invariant-checker.js';
 import { AheadScribe } from './journal/ahead-scribe.js';
@@ -64,12 +64,8 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
   const world = new World(plan.seed, onLine ?? null);
   // Some runs keep so little log that a node needs a snapshot from another one after a short absence.
   const logBytes = world.random.pick([256, 1024, 8192]) * 1024;
-  // The scenarios of the loads need their ended jobs, and lower feature levels do not count evictions.
-  const evicts =
-    plan.seed % 4 === 0 &&
-    plan.loads.length === 0 &&
-    (plan.level ?? Infinity) >= SINCE.failedEvictedLast &&
-    !plan.faults.includes('upgrade');
+  // The scenarios of the loads need their ended jobs.
+  const evicts = plan.seed % 4 === 0 && plan.loads.length === 0;
   const settings: Partial<Settings> = {
     // A job with unlimited attempts must get several of them within `LIVENESS_MS`.
     maxBackoffMs: 20_000,
@@ -127,30 +123,8 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
     faultContext.checkConditions();
   };
   const accessFaults = ACCESS_FAULTS.filter((kind) => plan.faults.includes(kind));
-  if (accessFaults.length > 0) {
-    for (const node of cluster.nodes) node.checksCallers = true;
-  } else if (plan.faults.includes('upgrade') && plan.loads.length > 0) {
-    // Only one node is old, so that the level of the loads is reached during the run.
-    const older = [
-      FIRST_LEVEL,
-      SINCE.keysAndLimits - 1,
-      SINCE.keysAndLimits,
-      SINCE.repetitionComparesOptions,
-      SINCE.scopeChecks,
-      SINCE.namespaceReserves,
-      SINCE.races,
-      SINCE.postponedLeases,
-      SINCE.erasure,
-    ].filter(
-      // A level that came after a recorded run must not change its choice.
-      (level) =>
-        level !== plan.level && level <= Math.max(SINCE.repetitionComparesOptions, plan.level ?? level),
-    );
-    world.random.pick(cluster.nodes).featureLevelMax = world.random.pick(older);
-  } else if (plan.faults.includes('upgrade')) {
-    // A run with upgrades starts with the first version.
-    for (const node of cluster.nodes) node.featureLevelMax = FIRST_LEVEL;
-  }
+  for (const node of cluster.nodes) node.checksCallers = accessFaults.length > 0;
+  if (plan.faults.includes('upgrade')) installOldPrograms(cluster, plan.loads.length > 0);
   for (const node of cluster.nodes) node.boot();
   if (!(await world.run(FORMATION_MS, () => cluster.allReady())))
     invariants.report('liveness', `the cluster did not form within ${FORMATION_MS} virtual ms`);
@@ -161,7 +135,7 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
     setScribe: journal?.setScribe,
     relationScribe: journal?.relationScribe,
   });
-  const access = accessFaults.length > 0 ? await workload.enableAccess(plan.level ?? Infinity) : null;
+  const access = accessFaults.length > 0 ? await workload.enableAccess() : null;
   workload.start();
   beforeFaults?.(cluster);
   const faults = new FaultScheduler(faultContext, plan, workload.firstClient);

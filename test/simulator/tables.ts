@@ -1,5 +1,4 @@
 import type { Core } from '../../src/cluster/state/interface.js';
-import { SINCE } from '../../src/cluster/state/levels.js';
 import type { JobView, QueueView } from '../../src/cluster/state/types.js';
 import { flowViolations } from './flow-invariants.js';
 import { failureViolations } from './repair-invariants.js';
@@ -42,7 +41,7 @@ export function checkTables(name: string, core: Core, report: Report): void {
     const key = JSON.stringify([job.namespace, job.function, job.uniqueKey]);
     const other = keys.get(key);
     // The retry of a job that stopped its key ignores the unique key. The checker of the history covers jobs with keys.
-    if (job.key && core.level >= SINCE.repetitionComparesOptions) continue;
+    if (job.key) continue;
     const isFollower = job.state === 'scheduled' && job.after?.[0]?.id === other;
     if (other !== undefined && !isFollower)
       report('unique-key', `${job.id} and ${other} are both live with the unique key ${job.uniqueKey} ${at}`);

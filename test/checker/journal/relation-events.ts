@@ -31,16 +31,14 @@ export interface GroupCreated {
   /** 0: none. */
   readonly parent: number;
   readonly failFast: boolean;
-  /** True for a group directly in a workflow, from feature level 6 on. */
+  /** True for a group directly in a workflow. */
   readonly isStep?: boolean;
 }
 
 export type RelationEvent =
   | JobAccepted
   | GroupCreated
-  /** The cluster has reached feature level 6. */
-  | { readonly type: 'raised' }
-  /** From feature level 7: the submission of a member has joined this job. */
+  /** The submission of a member has joined this job. */
   | { readonly type: 'joined'; readonly job: string; readonly group: number }
   /** `uniqueKey`: as in `JobAccepted`, which a move to another function outdates. */
   | { readonly type: 'leased'; readonly job: string; readonly payload: string; readonly uniqueKey?: string }

@@ -46,7 +46,6 @@ export class RelationModel {
   #totals = { blockedJobs: 0, windows: 0 };
   #index = 0;
   #isChecked = true;
-  #isRaised = false;
 
   apply({ index, elapsedUs, hasWorkLeft, events }: JournalEntry<RelationEvent>): void {
     this.#index = index;
@@ -81,7 +80,6 @@ export class RelationModel {
 
   #event(event: RelationEvent, nowUs: number): void {
     if (event.type === 'accepted') this.#accept(event, nowUs);
-    else if (event.type === 'raised') this.#isRaised = true;
     else if (event.type === 'totals') this.#totals = event;
     else if (event.type === 'created')
       this.#groups.set(event.group, new ModelGroup(event, this.#groups.get(event.parent)));
@@ -147,7 +145,6 @@ export class RelationModel {
     Object.assign(job, { ending: 'live', mayRun: false, ignoresUniqueKey: mayStopKey });
     this.#live.add(job);
     this.#skipped.delete(job);
-    if (!this.#isRaised) return;
     // The repair takes back the release of each reaction that has not started.
     const repaired = [job.job, ...(this.#groups.get(job.group)?.path ?? []).map(({ seq }) => seq)];
     for (const other of this.#live) {
@@ -172,14 +169,13 @@ export class RelationModel {
       this.#report('last-edit', `${job.job} was superseded, but no job has taken its place`);
     Object.assign(job, { ending, hasLease: false });
     this.#live.delete(job);
-    const isReplaced = isSuperseded && this.#isRaised;
     if (
-      isReplaced &&
+      isSuperseded &&
       group?.isDeleted === false &&
       !this.#rivals(job).some((other) => this.#groups.get(other.group)?.path.includes(group))
     )
       this.#report('group', `${job.job} was superseded by a job for which its group does not wait`);
-    group?.count('live', isReplaced || (job.isTemplate && ending === 'succeeded') ? null : ending);
+    group?.count('live', isSuperseded || (job.isTemplate && ending === 'succeeded') ? null : ending);
     const window = this.#windows.get(job.uniqueKey);
     if (window?.job !== job || !job.fromEnd) return;
     window.latestUs = nowUs + job.windowMs * 1000;
@@ -223,7 +219,7 @@ export class RelationModel {
   #checkSettled(): void {
     // A step of a workflow waits for all its predecessors, even if it will be skipped.
     const isOpen = (job: Job): boolean =>
-      this.#isRaised && job.group !== 0
+      job.group !== 0
         ? job.after.some((one) => this.#decisions({ after: [one] }).includes('open'))
         : this.#decisions(job).includes('open');
     const open = [...this.#live].filter((job) => !job.hasLease && isOpen(job));

@@ -46,8 +46,6 @@ export interface Firing {
   readonly nominalWall: number;
   /** False for the jobs of triggers and backfills. */
   readonly isRegular: boolean;
-  /** True from feature level 5 on: with the overlap policy `skip` or `replace`, only the newest due time gets a job. */
-  readonly prefersNewest?: boolean;
 }
 
 export type ScheduleEvent =

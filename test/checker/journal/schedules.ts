@@ -67,11 +67,7 @@ class ScheduleModel {
     return this.#replaced.get(job)?.find((one) => this.live.has(one));
   }
 
-  #whyWrong(
-    { nominalWall, isRegular, prefersNewest }: Firing,
-    zone: ZoneRules | undefined,
-    wall: number,
-  ): string | null {
+  #whyWrong({ nominalWall, isRegular }: Firing, zone: ZoneRules | undefined, wall: number): string | null {
     const { settings, live } = this;
     if (settings.overlap === 'skip' && live.size > 0) return `${[...live].join(', ')} had not ended`;
     const spared = settings.overlap === 'replace' ? [...live].filter((job) => !this.cancelling.has(job)) : [];
@@ -81,7 +77,7 @@ class ScheduleModel {
     if (!isTimeOf(settings, zone, nominalWall)) return 'this is none of its times';
     if (nominalWall + settings.delayMs > wall) return 'this time had not come';
     if (nominalWall <= this.#doneWall) return `its times up to ${this.#doneWall} were over`;
-    const mustBeNewest = prefersNewest === true && settings.overlap !== 'allow';
+    const mustBeNewest = settings.overlap !== 'allow';
     if (mustBeNewest && timesOf(settings, zone, nominalWall, wall - settings.delayMs).length > 0)
       return 'a newer time was due';
     // In a fold, local times may repeat. `isTimeOf` has checked that case.

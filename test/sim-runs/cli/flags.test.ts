@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { SERVED_LEVEL } from '../../../src/cluster/state/levels.js';
 import { FAULT_KINDS, planOf } from '../../simulator/plan.js';
 import { commandOf, flagsOf, planWith, UsageError } from './flags.js';
 import { firstWithAllFaults, seedOf, simulatedSources } from './source-seeds.js';
@@ -43,11 +44,12 @@ describe('flagsOf', () => {
 
   it.each([
     [['--from-sources', '--from', '3'], 'cannot be combined'],
-    [['--from-sources', '--seeds', '1'], 'too few'],
+    [['--from-sources', '--seeds', '0'], 'too few'],
     [['--seed', 'x'], 'whole number'],
     [['--seed', ''], 'whole number'],
     [['--seeds=-1'], 'whole number'],
     [['--clients', '0'], 'at least 1'],
+    [['--level', `${SERVED_LEVEL - 1}`], `--level must be a whole number of at least ${SERVED_LEVEL}`],
     [['--seed', '1', '--seeds', '2'], 'cannot be combined'],
     [['--trace'], '--trace requires --seed'],
     [['--seed', '1', '--frames'], '--frames requires --trace'],
@@ -67,7 +69,7 @@ describe('flagsOf', () => {
       own,
       { ...own, clients: 1 },
       { ...own, workers: 1, operations: 60, chaosMs: 1_250, nodes: own.nodes === 5 ? 3 : 5 },
-      { ...own, faults: [], loads: [], level: 3 },
+      { ...own, faults: [], loads: [], level: SERVED_LEVEL },
       { ...own, loads: ['rates', 'cron'] as const },
       { ...own, faults: [FAULT_KINDS[0], FAULT_KINDS[2]] },
     ];

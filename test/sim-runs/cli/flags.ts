@@ -1,5 +1,6 @@
 import { cpus } from 'node:os';
 import { parseArgs } from 'node:util';
+import { SERVED_LEVEL } from '../../../src/cluster/state/levels.js';
 import { FAULT_KINDS, LOADS, planOf, type SimPlan } from '../../simulator/plan.js';
 import { firstWithAllFaults, seedOf, simulatedSources } from './source-seeds.js';
 
@@ -35,9 +36,9 @@ The seed determines the parameters of a run. These flags override them:
 
   --nodes N --clients N --workers N --operations N
   --chaos-ms MS     duration of the fault phase in virtual milliseconds
-  --level N         highest feature level of the nodes
+  --level N         highest feature level of the nodes, at least ${SERVED_LEVEL}. With ${SERVED_LEVEL}, the fault "upgrade" has no effect
   --faults a,b      any of: ${wrapped(FAULT_KINDS)}
-                    or none. The kinds from "revoke" on turn access control on, which disables "upgrade"
+                    or none. The kinds from "revoke" on turn access control on
   --loads a,b       additions to the basic load, any of: ${wrapped(LOADS)}; or none
 
 Exit code 0: no violations; 1: a violation, different results of two runs of a seed, or a kind of fault without any effect in
@@ -103,15 +104,16 @@ export function flagsOf(args: readonly string[]): Flags {
   const override = (
     field: 'nodes' | 'clients' | 'workers' | 'operations' | 'chaosMs' | 'level',
     name: string,
+    least = 1,
   ): void => {
     const text = values[name as keyof typeof values] as string | undefined;
-    if (text !== undefined) overrides[field] = wholeNumber(name, text, 1, 1);
+    if (text !== undefined) overrides[field] = wholeNumber(name, text, least, least);
   };
   override('nodes', 'nodes');
   override('clients', 'clients');
   override('workers', 'workers');
   override('operations', 'operations');
-  override('level', 'level');
+  override('level', 'level', SERVED_LEVEL);
   override('chaosMs', 'chaos-ms');
   if (values.faults !== undefined) overrides.faults = namesOf('fault', FAULT_KINDS, values.faults);
   if (values.loads !== undefined) overrides.loads = namesOf('load', LOADS, values.loads);

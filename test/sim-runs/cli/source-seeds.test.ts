@@ -32,5 +32,4 @@ it.each([1_000, 2_000, 3_000, 4_000, 5_000])('three seeds from %i on have each k
   const first = firstWithAllFaults(from, 3)!;
   const faults = [0, 1, 2].map((i) => planOf(first + i).faults);
   expect(new Set(faults.flat())).toEqual(new Set(FAULT_KINDS));
-  expect(faults.some((kinds) => kinds.includes('upgrade') && !kinds.includes('revoke'))).toBe(true);
 });

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { FAULT_KINDS, type FaultKind, planOf, type SimPlan, withoutAccess } from '../../simulator/plan.js';
+import { FAULT_KINDS, type FaultKind, planOf } from '../../simulator/plan.js';
 import { ROOT } from '../../support/root.js';
 import { ImportGraph } from '../../unit/tidy/imports.js';
 
@@ -29,14 +29,8 @@ export function firstWithAllFaults(from: number, count: number): number | null {
   for (let first = from; first < from + TRIES; first++) {
     const kinds = new Set<FaultKind>();
     for (let seed = first; seed < first + count && kinds.size < FAULT_KINDS.length; seed++)
-      for (const kind of faultsOf(planOf(seed))) kinds.add(kind);
+      for (const kind of planOf(seed).faults) kinds.add(kind);
     if (kinds.size === FAULT_KINDS.length) return first;
   }
   return null;
-}
-
-/** Returns the kinds of faults that can have an effect. `upgrade` has none with access control. */
-function faultsOf(plan: SimPlan): FaultKind[] {
-  const hasAccess = withoutAccess(plan).faults.length < plan.faults.length;
-  return plan.faults.filter((kind) => kind !== 'upgrade' || !hasAccess);
 }

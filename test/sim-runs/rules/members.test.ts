@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { SUPPORTED_LEVEL } from '../../../src/cluster/state/levels.js';
+import { SERVED_LEVEL, SUPPORTED_LEVEL } from '../../../src/cluster/state/levels.js';
 import type { SimNode } from '../../simulator/cluster.js';
 import { content } from '../../unit/cluster/node/blob-fixture.js';
 import { MembersFixture } from '../members-fixture.js';
@@ -31,9 +31,9 @@ describe('additions', () => {
   it('a node below the level of the cluster is refused with the reason, and is added after its update', async () => {
     const f = await MembersFixture.started(1, { isScaled: true });
     const node = f.cluster.enter();
-    node.featureLevelMax = 6;
+    node.featureLevelMax = SERVED_LEVEL;
     node.boot();
-    const reason = `n-3 supports feature level 6, the cluster uses level ${SUPPORTED_LEVEL}: update it first`;
+    const reason = `n-3 supports feature level ${SERVED_LEVEL}, the cluster uses level ${SUPPORTED_LEVEL}: update it first`;
     expect(await f.settled(f.request('add', [node]))).toBe(reason);
     f.cluster.replicas = 4;
     await f.until(() => f.hasLogged(f.leader, `cluster.members_blocked ${reason}`));

@@ -5,7 +5,6 @@ import type { InvariantChecker } from '../invariant-checker.js';
 import type { SeededRandom } from '../random.js';
 import type { FaultContext } from './context.js';
 
-const MEMBERSHIP_LEVEL = 5;
 /** Ranges of the time between two changes, in virtual milliseconds. One is drawn per run. */
 const INTERVALS_MS = [
   [20, 1_500],
@@ -96,10 +95,8 @@ export class Resizer {
   }
 
   #mayBegin(): boolean {
-    const { nodes, leader } = this.#cluster;
-    const hasLevel = (leader?.node?.booted?.core.level ?? 0) >= MEMBERSHIP_LEVEL;
-    const hasClocks = nodes.every((node) => Math.abs(node.clockErrorMs) < CLOCK_ERROR_MS);
-    return hasLevel && hasClocks && this.#context.hasSoundDisks && this.#voters() !== null;
+    const hasClocks = this.#cluster.nodes.every((node) => Math.abs(node.clockErrorMs) < CLOCK_ERROR_MS);
+    return hasClocks && this.#context.hasSoundDisks && this.#voters() !== null;
   }
 
   /** Draws a change and begins it. Returns null if it is not possible now. */

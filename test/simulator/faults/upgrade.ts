@@ -1,12 +1,27 @@
-import { FIRST_LEVEL } from '../../../src/cluster/state/index.js';
+import { SERVED_LEVEL, SUPPORTED_LEVEL } from '../../../src/cluster/state/levels.js';
+import type { SimCluster } from '../cluster.js';
 import type { Fault, FaultContext } from './context.js';
 
-/** Probability that the fault is a downgrade to the first version, in permille. It applies until the feature level is raised. */
+/** Probability that the fault is a downgrade to the previous release, in permille. It applies until the feature level is raised. */
 const DOWNGRADE_PERMILLE = 150;
 
+function newestLevelOf({ options }: SimCluster): number {
+  return options.newestLevel || SUPPORTED_LEVEL;
+}
+
 /**
- * Restarts nodes with the newest version of the program. Until the feature level is raised, some restarts return to the first
- * version instead. `isLastStep`: only one node has an older version, and it is upgraded early in the run.
+ * Gives the nodes the program of the previous release, unless the run is limited to its level. `isLastStep`: only one node gets it,
+ * so that most of the run tests the newest level.
+ */
+export function installOldPrograms(cluster: SimCluster, isLastStep: boolean): void {
+  if (newestLevelOf(cluster) === SERVED_LEVEL) return;
+  for (const node of isLastStep ? [cluster.world.random.pick(cluster.nodes)] : cluster.nodes)
+    node.featureLevelMax = SERVED_LEVEL;
+}
+
+/**
+ * Restarts nodes with the newest version of the program. Until the feature level is raised, some restarts return to the previous
+ * release instead. `isLastStep`: only one node has the previous release, and it is upgraded early in the run.
  */
 export function upgradeFaults(context: FaultContext, isLastStep: boolean): Fault[] {
   const { cluster, coverage } = context;
@@ -15,7 +30,7 @@ export function upgradeFaults(context: FaultContext, isLastStep: boolean): Fault
   const states = new Map<string, { readonly level: number }>();
   const isRaised = (): boolean => {
     for (const { name, node } of cluster.nodes) if (node?.booted) states.set(name, node.booted.core);
-    return [...states.values()].some(({ level }) => level > FIRST_LEVEL);
+    return [...states.values()].some(({ level }) => level >= newestLevelOf(cluster));
   };
 
   const upgrade = (): boolean => {
@@ -23,7 +38,7 @@ export function upgradeFaults(context: FaultContext, isLastStep: boolean): Fault
     const isDowngrade = context.random.chance(DOWNGRADE_PERMILLE) && !isRaised() && !isLastStep;
     const node = isDowngrade ? context.pickNode() : older.length > 0 ? context.random.pick(older) : null;
     if (node === null) return false;
-    const next = isDowngrade ? FIRST_LEVEL : 0;
+    const next = isDowngrade ? SERVED_LEVEL : 0;
     if (node.featureLevelMax === next) return false;
     coverage.injected('upgrade');
     context.stopThen(node, () => {

@@ -42,9 +42,7 @@ export class NeighbourScribe implements Scribe<never> {
       others += queue.succeeded + queue.cancelled + queue.expired;
     }
     const max = core.settings.retainedJobsMax;
-    if (core.level < SINCE.attentionEvictedLast) {
-      if (state === 'failed' ? failed > max : failed + others > max && others > max / 10) return;
-    } else if (core.level >= SINCE.failuresStay) {
+    if (core.level >= SINCE.failuresStay) {
       if (!unacknowledged && failed - attention + others > max) return;
     } else if (state === 'failed' && attention > max) return;
     else if (!unacknowledged && failed + others > max && failed - attention + others > max / 2) return;
@@ -59,8 +57,6 @@ export class NeighbourScribe implements Scribe<never> {
     if (atMostOnce && attempt > 1 && core.level >= SINCE.noSecondStart)
       this.reports.violated('second-start', `the at-most-once job ${id} got attempt ${attempt}`);
     this.#leases.set(token, { name, session });
-    // Leases of a lower level are noted too, because they outlast the raise.
-    if (core.level < SINCE.absentFunctionFirst) return;
     const { namespace, resumable, reserves, functions } = core.session(session)!;
     const policy = functions.find((one) => one.name === name)?.policy;
     if ((policy?.atMostOnce && !atMostOnce) || (policy?.runTimeoutMs && !core.assignedJob(seq)!.runTimeoutMs))

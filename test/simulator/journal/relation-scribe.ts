@@ -1,5 +1,4 @@
 import type { Core } from '../../../src/cluster/state/interface.js';
-import { SINCE } from '../../../src/cluster/state/levels.js';
 import type { Effects, GroupView, JobEventKind, JobSpec, JobView } from '../../../src/cluster/state/types.js';
 import { endOf } from '../../../src/cluster/state/types.js';
 import type { JournalEntry } from '../../checker/journal/journal.js';
@@ -27,7 +26,6 @@ export class RelationScribe implements Scribe<RelationEvent> {
   /** Ids of the groups that users create with a fingerprint. */
   readonly workflowIds = new Set<string>();
   readonly #namespace: string;
-  #isRaised = false;
   /** By seq. */
   readonly #jobs = new Map<number, KnownJob>();
   /** By token. */
@@ -96,7 +94,7 @@ export class RelationScribe implements Scribe<RelationEvent> {
     const risen = [...this.#groups.values()].filter(
       ({ id, counts }) => counts.coalesced > (before.get(id)?.counts.coalesced ?? 0),
     );
-    if (risen.length > 0 && core.level >= SINCE.guests)
+    if (risen.length > 0)
       events.push({
         type: 'joined',
         job: this.#jobs.get(seq)!.job,
@@ -160,10 +158,6 @@ export class RelationScribe implements Scribe<RelationEvent> {
 
   /** Groups have no effects of their own, so they are read before each event that can depend on them. */
   #readGroups(core: Core, events: RelationEvent[]): void {
-    if (!this.#isRaised && core.level >= SINCE.workflowRoles) {
-      this.#isRaised = true;
-      events.push({ type: 'raised' });
-    }
     for (const id of this.groupIds) {
       const view = core.group(this.#namespace, id);
       let before = this.#groups.get(id);
@@ -182,7 +176,7 @@ export class RelationScribe implements Scribe<RelationEvent> {
           group,
           parent: this.#groups.get(view.parentId)?.seq ?? 0,
           failFast,
-          isStep: this.#isRaised && this.workflowIds.has(view.parentId),
+          isStep: this.workflowIds.has(view.parentId),
         });
       if (this.doomedIds.has(id) && !this.#doomed.has(group)) {
         this.#doomed.add(group);

@@ -1,5 +1,4 @@
 import type { Core } from '../../../src/cluster/state/interface.js';
-import { SINCE } from '../../../src/cluster/state/levels.js';
 import type { Effects, ScheduleView } from '../../../src/cluster/state/types.js';
 import type { JournalEntry } from '../../checker/journal/journal.js';
 import type { Firing, ScheduleEvent, ScheduleSettings } from '../../checker/journal/schedule-events.js';
@@ -12,9 +11,6 @@ interface KnownSchedule {
   settings: ScheduleSettings | null;
   version: number;
   skipped: number;
-  expression: string;
-  /** See `meaningOf`. */
-  countsMinutes: boolean;
 }
 
 /** Records the settings and the jobs of schedules with a timing, and the versions of the time zones. */
@@ -28,12 +24,10 @@ export class ScheduleScribe implements Scribe<ScheduleEvent> {
   readonly #firings = new Map<number, Firing>();
   /** The unfinished jobs, each with the jobs that it has replaced and that had not ended at its creation. */
   readonly #live = new Map<Firing, readonly Firing[]>();
-  /** Feature level at the last call of `finish`. */
-  #level = 0;
 
   /** Call it before the schedule is created. */
   follow(id: string): void {
-    this.#schedules.set(id, { settings: null, version: 0, skipped: 0, expression: '', countsMinutes: false });
+    this.#schedules.set(id, { settings: null, version: 0, skipped: 0 });
   }
 
   listen(core: Core, events: ScheduleEvent[]): Partial<Effects> {
@@ -65,17 +59,9 @@ export class ScheduleScribe implements Scribe<ScheduleEvent> {
       for (; known.skipped < view.skipped; known.skipped++) events.push({ type: 'rejected', schedule });
       if (view.version === known.version && view.paused === known.settings?.paused) continue;
       known.version = view.version;
-      const { expression, cron } = view.timing!;
-      // If the level has just been raised, only the stored timing shows whether the raise came first.
-      if (expression !== known.expression)
-        known.countsMinutes =
-          this.#level >= SINCE.repetitionComparesOptions ||
-          (core.level >= SINCE.repetitionComparesOptions && cron?.fixedHour === 0);
-      known.expression = expression;
-      known.settings = settingsOf(view, known.countsMinutes);
+      known.settings = settingsOf(view);
       events.push(known.settings);
     }
-    this.#level = core.level;
   }
 
   #accepted(core: Core, seq: number, events: ScheduleEvent[]): void {
@@ -89,14 +75,7 @@ export class ScheduleScribe implements Scribe<ScheduleEvent> {
         if ((event.type === 'cancelling' || event.type === 'ended') && event.schedule === schedule)
           this.onReplaced(event.job);
     const isRegular = job.slice(TIME_LENGTH) === schedule.slice(TIME_LENGTH);
-    const firing: Firing = {
-      type: 'fired',
-      schedule,
-      job,
-      nominalWall,
-      isRegular,
-      prefersNewest: core.level >= SINCE.repetitionComparesOptions,
-    };
+    const firing: Firing = { type: 'fired', schedule, job, nominalWall, isRegular };
     this.#firings.set(seq, firing);
     this.#live.set(firing, replaces ? [...this.#live.keys()].filter((one) => one.schedule === schedule) : []);
     events.push(firing);
@@ -113,15 +92,12 @@ export class ScheduleScribe implements Scribe<ScheduleEvent> {
   }
 }
 
-function settingsOf(
-  { id, timing, anchorWall, jitterDelayMs, paused }: ScheduleView,
-  countsMinutes: boolean,
-): ScheduleSettings {
+function settingsOf({ id, timing, anchorWall, jitterDelayMs, paused }: ScheduleView): ScheduleSettings {
   const { expression, everyMs, timeZone, gap, fold, overlap, endWall, catchUpMax, catchUpWindowMs } = timing!;
   return {
     type: 'schedule',
     schedule: id,
-    ...meaningOf(expression, countsMinutes),
+    ...meaningOf(expression),
     everyMs,
     anchorWall,
     zone: timeZone,

@@ -1,4 +1,3 @@
-import { SINCE } from '../../../src/cluster/state/levels.js';
 import type { SimNode } from '../cluster.js';
 import { appliedBy, SETTLE_MS, type Stage } from './stage.js';
 
@@ -13,7 +12,6 @@ const OBSERVED_MS = 3_000;
 export async function checkConflictingLog(stage: Stage): Promise<void> {
   const { context, cluster } = stage;
   const { random, coverage, world } = context;
-  if (cluster.nodes[0]!.node!.booted!.core.level < SINCE.logHistory) return;
   const { majority, others, spareVoters } = stage.split();
   const intact = majority.slice(0, spareVoters.length);
   const copied = majority.slice(spareVoters.length);

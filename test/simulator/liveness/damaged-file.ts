@@ -1,4 +1,3 @@
-import { SINCE } from '../../../src/cluster/state/levels.js';
 import type { SimNode } from '../cluster.js';
 import type { MemoryDisk } from '../memory-disk.js';
 import type { SeededRandom } from '../random.js';
@@ -50,13 +49,12 @@ export async function checkDamagedFiles(stage: Stage): Promise<void> {
   for (let round = 0; round < ROUNDS; round++) {
     const { majority, spareVoters } = stage.split();
     const node = random.pick(spareVoters);
-    const { level } = node.node!.booted!.core;
     stage.relyOn(majority);
     await stage.pass(random.between(500, 2_500));
     await stage.takeDown(node);
     context.damaged.add(node);
     context.allowFatal(node, SETTLE_MS);
-    const what = await damage(node, random.pick(majority), level, random);
+    const what = await damage(node, random.pick(majority), random);
     cluster.world.note(what);
     coverage.injected('damaged-file');
     node.boot();
@@ -77,7 +75,7 @@ export async function checkDamagedFiles(stage: Stage): Promise<void> {
 }
 
 /** Returns a description of the damage. */
-async function damage(node: SimNode, other: SimNode, level: number, random: SeededRandom): Promise<string> {
+async function damage(node: SimNode, other: SimNode, random: SeededRandom): Promise<string> {
   const { disk } = node;
   const filesOf = (one: MemoryDisk, place: string): string[] =>
     one.paths().filter((path) => path.startsWith(`/data/${place}`) && !/\/spare-|\.tmp$/.test(path));
@@ -86,9 +84,7 @@ async function damage(node: SimNode, other: SimNode, level: number, random: Seed
   // The newest segments have the end of the log.
   const path = random.pick(place === 'wal/' && random.chance(700) ? folder.slice(-2) : folder);
   const foreign = new Map(filesOf(other.disk, place).map((one) => [one, other.disk.contentOf(one)]));
-  // Below this level, a log shows neither its owner nor its last segment.
-  const isMarked = place !== 'wal/' || level >= SINCE.markedSegments;
-  const name = random.pick<Damage>(isMarked ? (Object.keys(DAMAGES) as Damage[]) : ['shortened', 'emptied']);
+  const name = random.pick(Object.keys(DAMAGES) as Damage[]);
   disk.before = null;
   await DAMAGES[name]({ disk, path, folder, foreign, random });
   return `${path} of ${node.name} was ${name}`;

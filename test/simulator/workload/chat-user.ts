@@ -1,7 +1,6 @@
 import type { CallOptions } from '../../../src/cluster/node/contract/interface.js';
 import type { Assignment, NodeApi } from '../../../src/cluster/node/index.js';
 import { deliverMessage } from '../../../src/cluster/node/operations/step-values.js';
-import { SINCE } from '../../../src/cluster/state/levels.js';
 import {
   CLEANED_UP,
   ENDLESS_RETRY,
@@ -55,7 +54,7 @@ export class ChatUser {
     };
     for (let number = 0; context.phase !== 'ended'; number++) {
       await context.world.sleep(this.#random.between(5, 200));
-      if (!context.hasLevel(SINCE.longSteps)) continue;
+      if (context.isOutage) continue;
       if (context.phase === 'active' && number % 12 === 0) await this.#submit({ function: 'chat' });
       const reply = await this.#call((node, call) =>
         node.leaseJobs({ ...poll, requestId: `chat.${number}` }, call),
@@ -125,7 +124,7 @@ export class ChatUser {
   /** Lets a `receive` lose a race, which must cost no message. Returns false if the job must be replayed. */
   async #loseRace(lease: Assignment): Promise<boolean> {
     const hasPassed = lease.job.journal?.some((entry) => isStep(entry) && entry.name !== 'loser');
-    if (hasPassed || !this.#context.hasLevel(SINCE.races)) return true;
+    if (hasPassed) return true;
     const loser = { kind: 'receive', name: 'loser', durationMs: MONTH_MS, signals: ['say'] } as const;
     if (!(await this.#step(lease, loser))) return false;
     await this.#context.world.sleep(this.#random.pick([0, 200]));

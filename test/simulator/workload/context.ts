@@ -1,6 +1,5 @@
 import type { CallOptions, NodeApi } from '../../../src/cluster/node/index.js';
 import { GearmeshError } from '../../../src/cluster/state/errors.js';
-import { SINCE } from '../../../src/cluster/state/levels.js';
 import type { Fate, HistoryEvent } from '../../checker/history.js';
 import type { Recorder } from '../../checker/recorder.js';
 import type { Gates, Login } from '../access/gates.js';
@@ -100,9 +99,9 @@ export class WorkloadContext {
     return this.phase === 'active' ? workMs : Math.min(workMs, QUIET_WORK_MS);
   }
 
-  /** True if a running node has reached the feature level of keys, limits and timings. Other nodes may still lag. */
-  get hasFlowLevel(): boolean {
-    return this.hasLevel(SINCE.keysAndLimits);
+  /** True while no node has loaded its state. Users with scenarios of their own begin none then. */
+  get isOutage(): boolean {
+    return !this.cluster.nodes.some(({ node }) => node?.booted);
   }
 
   /** True under the load `repair`. */
@@ -122,6 +121,7 @@ export class WorkloadContext {
     return new SimRoom(node, () => (isFull() ? random.between(1, random.pick(ROOM_MS)) : 0));
   }
 
+  /** True if a running node has reached this feature level. Other nodes may still lag. */
   hasLevel(level: number): boolean {
     return this.cluster.nodes.some(({ node }) => (node?.booted?.core.level ?? 0) >= level);
   }

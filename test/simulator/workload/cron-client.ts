@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { CallOptions, NodeApi } from '../../../src/cluster/node/index.js';
-import { SINCE } from '../../../src/cluster/state/levels.js';
 import type { ScheduleRequest } from '../../../src/cluster/state/schedules/types.js';
 import type { JobSpec, ScheduleView } from '../../../src/cluster/state/types.js';
 import { NO_CALENDAR } from '../../../src/shared/base/time/calendar.js';
@@ -67,7 +66,7 @@ export class CronClient {
     const context = this.#context;
     while (context.phase === 'active') {
       if (this.#schedules.length === SCHEDULES) await this.#act(this.#random.pick(this.#schedules));
-      else if (context.hasFlowLevel) await this.#create();
+      else if (!context.isOutage) await this.#create();
       await context.world.sleep(
         this.#random.between(1, this.#schedules.length === SCHEDULES ? ACTION_MS : 200),
       );
@@ -166,7 +165,7 @@ export class CronClient {
     );
     if (view === null) return null;
     const { id, timing, paused, version } = view;
-    // The parsed expression depends on the feature level. The journal checks the times that result from it.
+    // The cluster changes the parsed expression if its minute field begins with `*`. The journal checks the times that result from it.
     const seen = { id, timing: { ...timing, cron: schedule.timing.cron }, paused, version };
     if (!isDeepStrictEqual(seen, schedule) || view.jitterDelayMs > schedule.timing.jitterMs) {
       this.#context.violations.push(
@@ -177,7 +176,7 @@ export class CronClient {
   }
 
   #timing(): Timing {
-    return drawTiming(this.#random, this.#context.wall, this.#context.hasLevel(SINCE.replacingSchedules));
+    return drawTiming(this.#random, this.#context.wall);
   }
 
   #template(): JobSpec {

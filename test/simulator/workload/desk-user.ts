@@ -1,7 +1,6 @@
 import type { CallOptions } from '../../../src/cluster/node/contract/interface.js';
 import type { Assignment, NodeApi } from '../../../src/cluster/node/index.js';
 import { deliverMessage } from '../../../src/cluster/node/operations/step-values.js';
-import { SINCE } from '../../../src/cluster/state/levels.js';
 import {
   CLEANED_UP,
   ENDLESS_RETRY,
@@ -53,7 +52,7 @@ export class DeskUser {
     const poll = { namespace, worker: namespace, functions, maxJobs: 8, bytesMax: 1 << 20 };
     for (let number = 0; context.phase !== 'ended'; number++) {
       await context.world.sleep(this.#random.between(5, 100));
-      if (!context.hasLevel(SINCE.unreadMessages)) continue;
+      if (context.isOutage) continue;
       const request = { ...poll, waitMs: 300, durationMs: 2_000, requestId: `desk.${number}` };
       const reply = await this.#call((node, call) => node.leaseJobs(request, call));
       for (const lease of reply?.value ?? []) {
@@ -67,8 +66,7 @@ export class DeskUser {
     const context = this.#context;
     while (context.phase === 'active') {
       await context.world.sleep(this.#random.between(1, 1_000));
-      if (!context.hasLevel(SINCE.unreadMessages) || this.#sent - this.#readers.length >= UNREAD_MAX)
-        continue;
+      if (context.isOutage || this.#sent - this.#readers.length >= UNREAD_MAX) continue;
       const number = this.#sent + 1;
       const value = Buffer.alloc(number + (number % 7 === 0 ? LARGE : 0), '1');
       const start = {

@@ -73,7 +73,7 @@ export class ErasingUser {
     for (let number = 0; context.phase !== 'ended'; number++) {
       await context.world.sleep(this.#random.between(5, 100));
       for (const node of context.cluster.machines) this.#check(node);
-      if (!context.hasLevel(SINCE.erasure)) continue;
+      if (context.isOutage) continue;
       if (context.phase === 'finishing') for (const id of this.#open) await this.#close(id);
       const leases = await this.#call(-1, (node, call) =>
         node.leaseJobs({ ...poll, requestId: `erased.${number}` }, call),
@@ -90,7 +90,7 @@ export class ErasingUser {
     const usesBlobs = this.#random.chance(300);
     for (let number = 0; context.phase === 'active'; number++) {
       await context.world.sleep(this.#random.between(1, 300));
-      if (!context.hasLevel(SINCE.erasure)) continue;
+      if (context.isOutage) continue;
       context.runInBackground(USER, this.#submit(number, usesBlobs && this.#random.chance(100)));
       if (!this.#random.chance(60)) continue;
       const request = await this.#call(-1, (node, call) => node.change('requestErasure', {}, call));

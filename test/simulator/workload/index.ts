@@ -176,7 +176,7 @@ export class Workload {
    * Turns access control on and gives each user a token for its functions. Call it before `start`. A second role keeps the jobs
    * visible after the fault `ungrant`: a node reports invisible jobs as missing, which the checker would take for a loss.
    */
-  async enableAccess(level: number): Promise<AccessControl> {
+  async enableAccess(): Promise<AccessControl> {
     const users = new Map<string, readonly Right[]>([['operator', [ADMIN_RIGHT]]]);
     const add = (user: string, roles: readonly Role[], functions: readonly string[]): void => {
       users.set(
@@ -193,7 +193,7 @@ export class Workload {
       );
     for (const [i, worker] of this.#workers.entries()) add(`w${i}`, ['worker', 'viewer'], worker.functions);
     // Only the probe uses this token.
-    if (level >= SINCE.monitorRole) add('monitor', ['monitor'], FUNCTIONS);
+    add('monitor', ['monitor'], FUNCTIONS);
     const access = new AccessControl(this.#context, users);
     await access.start();
     return access;

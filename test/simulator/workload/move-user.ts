@@ -1,7 +1,6 @@
 import type { BulkStep } from '../../../src/cluster/node/contract/bulk.js';
 import type { CallOptions } from '../../../src/cluster/node/contract/interface.js';
 import type { Assignment, NodeApi } from '../../../src/cluster/node/index.js';
-import { SINCE } from '../../../src/cluster/state/levels.js';
 import { ENDLESS_RETRY } from '../../../src/cluster/state/types.js';
 import { NO_BYTES } from '../../../src/shared/base/bytes.js';
 import { IMPORT_KEY_PREFIX } from '../../../src/shared/base/text/import-key.js';
@@ -39,7 +38,7 @@ export class MoveUser {
     const poll = { namespace, worker: namespace, functions, maxJobs: 4, bytesMax: 1 << 20 };
     for (let number = 0; context.phase !== 'ended'; number++) {
       await context.world.sleep(this.#random.between(5, 400));
-      if (!context.hasLevel(SINCE.movedJobs)) continue;
+      if (context.isOutage) continue;
       const request = { ...poll, waitMs: 300, durationMs: 2_000, requestId: `move.${number}` };
       const reply = await this.#call((node, call) => node.leaseJobs(request, call));
       for (const lease of reply?.value ?? []) {
@@ -58,7 +57,7 @@ export class MoveUser {
     for (let round = 0; ; round++) {
       await context.world.sleep(random.between(1, 3_000));
       if (context.phase !== 'active') return;
-      if (!context.hasLevel(SINCE.movedJobs)) continue;
+      if (context.isOutage) continue;
       const [from, to] = random.chance(500) ? FUNCTIONS : FUNCTIONS.toReversed();
       if (random.chance(300))
         await this.#call((node, call) => node.change('pauseAllQueues', { namespace }, call));

@@ -62,7 +62,7 @@ export class RelationClient {
       this.#saga,
     ];
     while (context.phase === 'active') {
-      const scenario = context.hasLevel(SINCE.relations) ? this.#random.pick(scenarios) : this.#early;
+      const scenario = this.#random.pick(scenarios);
       this.#playing++;
       context.runInBackground(
         RELATION_USER,
@@ -70,16 +70,6 @@ export class RelationClient {
       );
       await this.#pause(SCENARIO_MS);
     }
-  }
-
-  /** Below the feature level, a condition must be refused, not ignored. At the level, this one is refused as unknown. */
-  async #early(): Promise<void> {
-    const spec = this.#spec({ after: [{ isGroup: true, id: 'unknown', on: 'ended' }] });
-    const reply = await this.#call((node, { signal }) =>
-      node.submit(namespace, [spec], { allOrNothing: false, signal: signal! }),
-    );
-    if (reply?.value?.[0]?.error === null)
-      this.#context.violations.push(`${reply.node} has ignored the condition of ${spec.id}`);
   }
 
   /** Edits one document several times, with or without a debounce. Its jobs never fail for good. */
@@ -114,7 +104,7 @@ export class RelationClient {
     const callbacks = ON.map((on) => this.#spec({ after: [{ isGroup: true, id, on }] }));
     await this.#submit(callbacks);
     const members: string[] = [];
-    if (this.#context.hasLevel(SINCE.guests) && random.chance(500)) {
+    if (random.chance(500)) {
       const uniqueKey = this.#name();
       const guest = this.#spec({}, { uniqueKey, delayMs: random.pick([0, 2_000]) });
       members.push(guest.id);
@@ -159,7 +149,6 @@ export class RelationClient {
 
   /** A computed fan-out with a delayed undo and a clean-up of two steps. The client repairs it, or cancels it with clean-up. */
   async #saga(): Promise<void> {
-    if (!this.#context.hasLevel(SINCE.workflowRoles)) return this.#workflow();
     const random = this.#random;
     const groupId = await this.#create('', { keep: true, failFast: random.chance(300), fingerprint: 'saga' });
     const after = ({ id }: JobSpec, on: On): After[] => [{ isGroup: false, id, on }];

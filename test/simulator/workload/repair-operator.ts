@@ -1,4 +1,3 @@
-import { SINCE } from '../../../src/cluster/state/levels.js';
 import { DEFAULT_NAMES, type QueueDefaults } from '../../../src/cluster/state/types.js';
 import type { SeededRandom } from '../random.js';
 import { ignoreReply, type WorkloadContext } from './context.js';
@@ -8,6 +7,14 @@ const USER = 'operator';
 /** Longest time between two actions, in milliseconds. */
 const ACTION_MS = 3_000;
 const READ = { consistency: 'linearizable', minRevision: 0 } as const;
+const ATTEMPTS: readonly QueueDefaults[] = [
+  {},
+  { maxAttempts: 1 },
+  { maxAttempts: 2 },
+  { maxAttempts: 8 },
+  { retryForMs: 2_500 },
+  { maxAttempts: 1, atMostOnce: true },
+];
 
 /** An operator that acknowledges single failures and changes the defaults of functions. */
 export class RepairOperator {
@@ -34,10 +41,8 @@ export class RepairOperator {
     const context = this.#context;
     const random = this.#random;
     const fn = random.pick(RESERVED_FUNCTIONS);
-    const canDeclare = context.hasLevel(SINCE.declaredDefaults);
-    const newer = canDeclare ? [{ retryForMs: 2_500 }, { maxAttempts: 1, atMostOnce: true }] : [];
     const values: QueueDefaults = {
-      ...random.pick([{}, { maxAttempts: 1 }, { maxAttempts: 2 }, { maxAttempts: 8 }, ...newer]),
+      ...random.pick(ATTEMPTS),
       initialBackoffMs: random.pick([undefined, 20]),
       maxBackoffMs: 1_000,
       runTimeoutMs: random.pick([undefined, undefined, 800]),
@@ -45,7 +50,7 @@ export class RepairOperator {
       failedRetentionMs: random.pick([undefined, 2_000, 3_600_000]),
     };
     const isRemoval = random.chance(200);
-    const isDeclared = canDeclare && random.chance(400);
+    const isDeclared = random.chance(400);
     const defaults = isRemoval ? {} : values;
     const { maxAttempts, retryForMs, atMostOnce, retentionMs, failedRetentionMs } = defaults;
     const queue = { namespace: NAMESPACE, fn };

@@ -1,5 +1,4 @@
 import type { SessionOutcome } from '../../../src/cluster/node/index.js';
-import { SINCE } from '../../../src/cluster/state/levels.js';
 import type { JobView } from '../../../src/cluster/state/types.js';
 import type { SeededRandom } from '../random.js';
 import type { WorkerConnection } from './connection.js';
@@ -62,11 +61,8 @@ export class Reporter {
     if (target !== null) await read(this.#context, this.#worker, target, jobId);
   }
 
-  /** Below the feature level, a few jobs count as long. Their checkpoints and snoozes must be refused. */
   #isLong({ job }: Lease): boolean {
-    const context = this.#context;
-    if (context.phase !== 'active' || !LONG_JOB.test(job)) return false;
-    return context.hasLevel(SINCE.jobRepairs) || this.#random.chance(200);
+    return this.#context.phase === 'active' && LONG_JOB.test(job);
   }
 
   async #save({ job, token }: Lease, number: number): Promise<void> {

@@ -190,7 +190,7 @@ export class SessionWorker {
   /** Rare, because the checker then knows less about the attempts of the function. */
   #definitionOf(fn: string): Pick<FunctionSpec, 'atMostOnce' | 'policy'> {
     const context = this.#context;
-    if (!context.repairs || !context.hasLevel(SINCE.declaredDefaults) || !this.#random.chance(50)) return {};
+    if (!context.repairs || !this.#random.chance(50)) return {};
     const policy = context.hasLevel(SINCE.workerPolicies) ? this.#random.pick(POLICIES) : undefined;
     const atMostOnce = policy === undefined || policy.atMostOnce === true;
     const call = { by: `${this.#name} ${context.world.now}`, node: '', begin: context.world.now, end: null };

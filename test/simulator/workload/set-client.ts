@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { SetRequest } from '../../../src/cluster/node/operations/schedule-sets.js';
-import { SINCE } from '../../../src/cluster/state/levels.js';
 import type { JobSpec } from '../../../src/cluster/state/types.js';
 import { parseCron } from '../../../src/shared/base/time/cron-parser.js';
 import { DEFAULT_TIMING } from '../../../src/shared/base/time/cron-timing.js';
@@ -44,7 +43,7 @@ export class SetClient {
     const context = this.#context;
     const random = this.#random;
     while (context.phase === 'active') {
-      if (context.hasLevel(SINCE.scheduleSets)) {
+      if (!context.isOutage) {
         const names = NAMES.filter(() => random.chance(850));
         await this.#deploy(Object.fromEntries(names.map((name) => [name, random.pick(PERIODS_MS)])));
         if (context.phase === 'active' && random.chance(300)) await this.#send(random.pick(this.#answered));

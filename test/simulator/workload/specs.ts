@@ -1,4 +1,3 @@
-import { SINCE } from '../../../src/cluster/state/levels.js';
 import { OWN_PAGE_BYTES } from '../../../src/cluster/state/stores.js';
 import {
   AT_MOST_ONCE,
@@ -32,8 +31,6 @@ export const LIMITED_FUNCTIONS = [...FUNCTIONS, PURGED_FUNCTION];
 /** Number of leading characters of a ULID that encode its time. */
 export const TIME_LENGTH = 10;
 
-/** Share of the jobs that get a key although the feature level is too low, in permille. They must be refused. */
-const EARLY_KEY_PERMILLE = 50;
 const SCHEDULED_RETENTION_MS = 86_400_000;
 const FILLER_MAX = 120;
 /** Retention periods of ended jobs, in milliseconds. The short ones end during the run. */
@@ -61,15 +58,13 @@ export class SpecSource {
 
   /** Creates a random specification and adds it to the ledger. `fields`: values that are not random. */
   next(fields: Partial<JobSpec> = {}): JobSpec {
-    const { loads, hasFlowLevel, world } = this.#context;
-    const hasKey = loads.length > 0 && (hasFlowLevel || this.#random.chance(EARLY_KEY_PERMILLE));
-    const key = hasKey ? drawKey(this.#random, world.now) : '';
+    const { loads, world } = this.#context;
+    const key = loads.length > 0 ? drawKey(this.#random, world.now) : '';
     // A key disappears only with the last record of its jobs.
     const retention = key.startsWith(GUEST) ? { retentionMs: this.#random.pick([200, 2_000]) } : {};
     const plain = this.create({ key, ...retention, ...fields });
-    const isTraced = plain.seed % 3 === 0 && this.#context.hasLevel(SINCE.repetitionComparesOptions);
-    let spec = isTraced ? withSpan(plain, 0) : plain;
-    if (spec.retry?.maxAttempts === 1 && spec.seed % 2 === 0 && this.#context.hasLevel(SINCE.atMostOnce))
+    let spec = plain.seed % 3 === 0 ? withSpan(plain, 0) : plain;
+    if (spec.retry?.maxAttempts === 1 && spec.seed % 2 === 0)
       spec = { ...spec, retry: { ...spec.retry, maxAttempts: AT_MOST_ONCE } };
     if (loads.includes('shared') && spec.seed % 5 > 0)
       spec = { ...spec, metadata: [[COST_KEY, `${spec.seed % 9}`]] };

@@ -1,6 +1,5 @@
 import type { CallOptions } from '../../../src/cluster/node/contract/interface.js';
 import type { Assignment, NodeApi } from '../../../src/cluster/node/index.js';
-import { SINCE } from '../../../src/cluster/state/levels.js';
 import {
   ENDLESS_RETRY,
   type EntryView,
@@ -53,7 +52,7 @@ export class StepUser {
     const context = this.#context;
     for (let number = 1; context.phase !== 'ended'; number++) {
       await context.world.sleep(this.#random.between(5, 200));
-      if (!context.hasLevel(SINCE.durableSteps)) continue;
+      if (context.isOutage) continue;
       if (context.phase === 'active' && number % 6 === 0) await this.#submit({ function: 'order' });
       const hasSteps = number % 5 !== 0;
       const functions = ['order', 'child'].map((name) => ({
@@ -123,7 +122,7 @@ export class StepUser {
       groupId: `${id}/child`,
     };
     const request = { action: 'retry' as const, filter, reason: '', graceMs: 0, dryRun: false };
-    if (!this.#context.hasLevel(SINCE.longSteps) || this.#context.phase !== 'active') return;
+    if (this.#context.phase !== 'active') return;
     const reply = await this.#call((node, call) =>
       node.changeJobs({ ...request, asOf: null, position: null }, call),
     );

@@ -14,8 +14,8 @@ const SECONDS: Readonly<Record<string, (second: number) => boolean>> = {
 };
 const FIXED_HOURS = '0-23';
 
-/** Draws a timing that fires every few seconds. `wall`: the current time. `mayReplace`: the cluster has that policy. */
-export function drawTiming(random: SeededRandom, wall: number, mayReplace: boolean): Timing {
+/** Draws a timing that fires every few seconds. `wall`: the current time. */
+export function drawTiming(random: SeededRandom, wall: number): Timing {
   const share = random.below(1_000);
   const minutesAndHours = `${share < 500 ? '0-59' : '*'} ${share < 700 ? FIXED_HOURS : '*'}`;
   const text = random.chance(150)
@@ -27,7 +27,7 @@ export function drawTiming(random: SeededRandom, wall: number, mayReplace: boole
     timeZone: random.chance(100) ? 'UTC' : random.pick(ZONE_NAMES),
     gap: random.pick(['run-after', 'skip'] as const),
     fold: random.pick(['first', 'both'] as const),
-    overlap: random.pick(['allow', 'allow', 'skip', mayReplace ? 'replace' : 'allow'] as const),
+    overlap: random.pick(['allow', 'allow', 'skip', 'replace'] as const),
     jitterMs: random.pick([0, 0, 2_500]),
     endWall: random.chance(100) ? wall + 30_000 : 0,
     catchUpMax: random.pick([0, 1, 2, 1_000]),
@@ -35,12 +35,9 @@ export function drawTiming(random: SeededRandom, wall: number, mayReplace: boole
   };
 }
 
-/** Returns the meaning of an expression from `drawTiming`. `countsMinutes`: it was stored at feature level 5 or higher. */
-export function meaningOf(
-  expression: string,
-  countsMinutes: boolean,
-): Pick<ScheduleSettings, 'seconds' | 'hasFixedHours'> {
+/** Returns the meaning of an expression from `drawTiming`. */
+export function meaningOf(expression: string): Pick<ScheduleSettings, 'seconds' | 'hasFixedHours'> {
   const [second = '', minutes, hours] = expression.split(' ');
   const seconds = Array.from({ length: 60 }, (_, i) => i).filter((i) => SECONDS[second]?.(i));
-  return { seconds, hasFixedHours: hours === FIXED_HOURS && !(countsMinutes && minutes === '*') };
+  return { seconds, hasFixedHours: hours === FIXED_HOURS && minutes !== '*' };
 }
