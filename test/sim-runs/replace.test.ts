@@ -142,6 +142,50 @@ describe('the replacement of a node', () => {
     await expectHealthy(fixture);
   });
 
+  it('does not return to the first new disk if the second one fails', async () => {
+    const fixture = await wipedNode(1);
+    const { world, wiped, leader } = fixture;
+    const { cluster, duties } = leader.node!.engine!;
+    const listedDisk = (): string => cluster.members.find(({ name }) => name === wiped.name)!.diskId;
+    const [announced] = duties.roster.parts.joinRequests.of(wiped.name);
+    await replaceUntilDone(fixture);
+    expect(listedDisk()).toBe(announced!.diskId);
+
+    // The second disk fails before it announces itself, and while the announcement of the first one is recent.
+    wiped.kill(true);
+    wiped.wipe();
+    await world.run(world.now + 50, () => false);
+    void wiped.start();
+    await world.run(world.now + 50, () => false);
+    const call = requestReplacement(fixture, leader);
+    expect(await world.run(world.now + 400, () => listedDisk() !== announced!.diskId)).toBe(true);
+    const second = listedDisk();
+    wiped.kill(true);
+    await world.run(world.now + 3_000, () => listedDisk() !== second);
+    expect([listedDisk(), call.isEnded]).toEqual([second, false]);
+  });
+
+  it('keeps the list of members of a new disk that is asked for a snapshot before it has a state', async () => {
+    const fixture = await wipedNode(1);
+    const { world, cluster, wiped, leader } = fixture;
+    const others = cluster.nodes.filter((node) => node !== wiped);
+    requestReplacement(fixture, leader);
+    expect(await world.run(world.now + 20_000, () => Boolean(wiped.node?.engine))).toBe(true);
+    for (const { name } of others) cluster.network.cut(name, wiped.name);
+    void wiped.node!.engine!.snapshots.take();
+    for (let restarts = 0; restarts < 2; restarts++) {
+      await world.run(world.now + 1_000, () => false);
+      wiped.kill(false);
+      void wiped.start();
+    }
+    await world.run(world.now + 1_000, () => false);
+    expect(wiped.node!.booted!.core.appliedIndex).toBe(0);
+    expect(wiped.node!.engine!.members.map(({ name }) => name)).toEqual(['n1', 'n2', 'n3']);
+    cluster.network.heal();
+    await replaceUntilDone(fixture);
+    await expectHealthy(fixture);
+  });
+
   it.each(['at once', 'later'] as const)(
     'lets a node that was down meanwhile follow the replaced node as its leader, if the two connect %s',
     async (when) => {
@@ -157,8 +201,10 @@ describe('the replacement of a node', () => {
         cluster.network.cut(away.name, wiped.name);
       }
       void away.start();
+      expect(await world.run(world.now + 10_000, () => (away.node?.booted ?? null) !== null)).toBe(true);
+      // The answer to an announcement would bring the new list of members too.
+      cluster.network.runningTransport(away.name)!.announce = async () => null;
       if (when === 'later') {
-        expect(await world.run(world.now + 10_000, () => (away.node?.booted ?? null) !== null)).toBe(true);
         await world.run(world.now + 1_000, () => false);
         cluster.network.heal();
       }

@@ -14,6 +14,7 @@ import { LIVENESS } from './liveness.js';
 import { MEMBERS } from './members.js';
 import { NEIGHBOURS } from './neighbours.js';
 import { NODE } from './node.js';
+import { REGRESSIONS } from './regressions.js';
 import { RELATED } from './relations.js';
 import { REPAIRS } from './repair.js';
 import { SAFE_DEFAULTS } from './safe-defaults.js';
@@ -49,4 +50,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...DELAYED,
   ...LIVENESS,
   ...SAFE_DEFAULTS,
+  ...REGRESSIONS,
 ];

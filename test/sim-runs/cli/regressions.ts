@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { FAULT_KINDS, LOADS, planOf, type SimPlan, withoutAccess } from '../../simulator/plan.js';
+import { SERVED_LEVEL } from '../../../src/cluster/state/levels.js';
+import { FAULT_KINDS, LOADS, planOf, type SimPlan } from '../../simulator/plan.js';
 import { ROOT } from '../../support/root.js';
 import type { Overrides } from './flags.js';
 
@@ -18,17 +19,14 @@ export function regressions(): Regression[] {
   return regressionsOf(readFileSync(join(ROOT, FILE), 'utf8'));
 }
 
-/**
- * Parses regressions. Each entry has a seed and the plan fields that differ from the seed's plan. `"access": false` removes the
- * faults of credentials, and thus access control.
- */
+/** Parses regressions. Each entry has a seed and the plan fields that differ from the seed's plan. */
 export function regressionsOf(text: string): Regression[] {
   const list: unknown = JSON.parse(text);
   if (!Array.isArray(list)) throw new Error(`${FILE} must contain a list`);
   return list.map((one: unknown, i) => {
     const invalid = (what: string): Error => new Error(`${FILE}, entry ${i + 1}: ${what}`);
     if (typeof one !== 'object' || one === null) throw invalid('must be an object');
-    const { defect, seed, faults, loads, access, ...rest } = one as Record<string, unknown>;
+    const { defect, seed, faults, loads, ...rest } = one as Record<string, unknown>;
     if (typeof defect !== 'string' || defect === '') throw invalid('"defect" must describe the defect');
     if (!Number.isSafeInteger(seed)) throw invalid('"seed" must be a whole number');
     const overrides: Record<string, unknown> = {};
@@ -48,8 +46,9 @@ export function regressionsOf(text: string): Regression[] {
       if (unknown !== undefined) throw invalid(`unknown ${what} "${String(unknown)}"`);
       overrides[`${what}s`] = names;
     }
-    if (access !== undefined && access !== false) throw invalid('"access" must be false or absent');
     const plan = { ...planOf(seed as number), ...(overrides as Overrides) };
-    return { defect, plan: access === false ? withoutAccess(plan) : plan };
+    if ((plan.level ?? SERVED_LEVEL) < SERVED_LEVEL)
+      throw invalid(`nodes serve only from level ${SERVED_LEVEL}: replace the run with a test`);
+    return { defect, plan };
   });
 }

@@ -61,13 +61,8 @@ describe('the reader of regressions.json', () => {
     ]);
   });
 
-  it('removes the faults of credentials from an entry without access control', () => {
-    const text = JSON.stringify([{ defect: 'x', seed: 5, access: false, faults: [ONE, 'revoke'] }]);
-    expect(regressionsOf(text)[0]!.plan.faults).toEqual([ONE]);
-  });
-
   it.each([
-    ['[{"defect": "x", "seed": 1, "access": "no"}]', '"access"'],
+    ['[{"defect": "x", "seed": 1, "level": 9}]', 'nodes serve only from level'],
     ['{}', 'must contain a list'],
     ['[{"seed": 1}]', '"defect"'],
     ['[{"defect": "x"}]', '"seed"'],

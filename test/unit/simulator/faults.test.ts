@@ -1,4 +1,5 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import { SERVED_LEVEL, SUPPORTED_LEVEL } from '../../../src/cluster/state/levels.js';
 import { SimCluster, type SimNode } from '../../simulator/cluster.js';
 import { Coverage } from '../../simulator/coverage.js';
 import { CoverageRecorder } from '../../simulator/coverage-recorder.js';
@@ -6,6 +7,7 @@ import { FaultContext } from '../../simulator/faults/context.js';
 import { diskFaults } from '../../simulator/faults/disk.js';
 import { oldEntriesFaults } from '../../simulator/faults/old-entries.js';
 import { Partition } from '../../simulator/faults/partition.js';
+import { installOldPrograms, upgradeFaults } from '../../simulator/faults/upgrade.js';
 import { World } from '../../simulator/world.js';
 
 function fixtureOf() {
@@ -97,5 +99,34 @@ describe('several faults on one disk', () => {
     expect(oldEntriesFaults(context)[0]!.inject()).toBe(true);
     context.end();
     expect(cluster.nodes.map((node) => node.syncTime.ms)).toEqual([usual, usual, usual]);
+  });
+});
+
+describe('a downgrade that finds all nodes down', () => {
+  it.each([
+    [SERVED_LEVEL, SERVED_LEVEL],
+    [SUPPORTED_LEVEL, 0],
+  ])('at the feature level %i sets the highest level of its node to %i', async (level, featureLevelMax) => {
+    const { world, cluster, context } = fixtureOf();
+    installOldPrograms(cluster, true);
+    for (const node of cluster.nodes) node.boot();
+    expect(await world.run(30_000, () => cluster.allReady())).toBe(true);
+    const old = cluster.nodes.find((node) => node.featureLevelMax !== 0)!;
+    const chosen = cluster.nodes.find((node) => node !== old)!;
+    vi.spyOn(context.random, 'chance').mockReturnValue(true);
+    vi.spyOn(context, 'pickNode').mockReturnValue(chosen);
+    const stopThen = vi.spyOn(context, 'stopThen').mockReturnValue();
+    expect(upgradeFaults(context, false)[0]!.inject()).toBe(true);
+
+    if (level === SUPPORTED_LEVEL) {
+      old.kill();
+      old.featureLevelMax = 0;
+      old.boot();
+    }
+    expect(await world.run(world.now + 30_000, () => chosen.node!.booted!.core.level === level)).toBe(true);
+    for (const node of cluster.nodes) node.kill();
+    const [, afterStop] = stopThen.mock.lastCall!;
+    afterStop();
+    expect(chosen.featureLevelMax).toBe(featureLevelMax);
   });
 });

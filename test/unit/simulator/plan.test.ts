@@ -30,8 +30,8 @@ it('more than a third of the plans have the load that reserves jobs ahead', () =
   expect(PLANS.filter(({ loads }) => loads.includes('ahead')).length / PLANS.length).toBeGreaterThan(0.42);
 });
 
-it('about half of the plans have access control', () => {
+it('about two thirds of the plans have access control', () => {
   const share = PLANS.filter(({ faults }) => faults.includes('revoke')).length / PLANS.length;
-  expect(share).toBeGreaterThan(0.44);
-  expect(share).toBeLessThan(0.56);
+  expect(share).toBeGreaterThan(0.64);
+  expect(share).toBeLessThan(0.76);
 });

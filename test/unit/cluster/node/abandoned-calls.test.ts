@@ -1,5 +1,5 @@
 /** Goal: a call that ends before its command is applied leaves nothing behind, and does not affect other calls. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { GearmeshError } from '../../../../src/cluster/state/errors.js';
 import { SimFixture } from './sim-fixture.js';
 
@@ -18,6 +18,27 @@ it('a session whose resumption was interrupted does not stay attached', async ()
   expect(await fixture.settled(attached)).toMatchObject({ outcome: 'UNKNOWN' });
   await fixture.until(() => fixture.core(follower).session(session.id)!.epoch > session.epoch);
   expect(sessions.size).toBe(0);
+});
+
+it('a cancelled poll reads no state if its node stops before the end of its session is applied', async () => {
+  const fixture = await SimFixture.started(3, { drainMs: 0 });
+  const { follower } = fixture;
+  const core = fixture.core(follower);
+  const functions = [{ name: 'f', concurrency: 0, runTimeoutMs: 0 }];
+  const poll = { namespace: 'default', worker: 'w', functions, requestId: 'r', maxJobs: 1, bytesMax: 0 };
+  const caller = new AbortController();
+  const leased = follower
+    .node!.leaseJobs({ ...poll, waitMs: 20_000, durationMs: 60_000 }, { signal: caller.signal })
+    .catch((error: unknown) => error);
+  await fixture.until(() => fixture.core(fixture.leader).sessionOfRequest('default', 'r') !== 0);
+  caller.abort();
+  expect(await fixture.settled(leased)).toMatchObject({ outcome: 'UNKNOWN' });
+  for (const { name } of fixture.others(follower)) fixture.cluster.network.cut(follower.name, name);
+  await fixture.until(() => core.sessionOfRequest('default', 'r') !== 0);
+
+  const read = vi.spyOn(core, 'heldTokens');
+  await fixture.settled(follower.stop(), 60_000);
+  expect(read).not.toHaveBeenCalled();
 });
 
 it('a lease request keeps waiting if a repetition of it gives up', async () => {
