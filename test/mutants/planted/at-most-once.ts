@@ -74,7 +74,7 @@ export const AT_MOST_ONCE: readonly Mutant[] = [
     [
       'an abandoned poll keeps its jobs',
       'unsent - the request id',
-      'isStopped && this.#returnUnsent(opened, o, mayReturn)',
+      'isStopped && this.#returnUnsent(opened, o)',
       'isStopped',
     ],
   ]),

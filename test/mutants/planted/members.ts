@@ -75,23 +75,5 @@ export const MEMBERS: readonly Mutant[] = [
       'if (clusterId === answer.clusterId) changed(answer);',
       'if (clusterId !== null) changed(answer);',
     ],
-    [
-      'commands change members below level 5',
-      'membership level - ',
-      'needsLevel(requireServing(), SINCE.memberChanges,',
-      'needsLevel(requireServing(), 1,',
-    ],
-    [
-      'the scale changes members below level 5',
-      'membership level - ',
-      'roster.parts.core.level < SINCE.memberChanges ||',
-      '',
-    ],
-    [
-      'a member moves below level 5',
-      'membership level - ',
-      'node !== null && core.level >= SINCE.memberChanges',
-      'node !== null',
-    ],
   ]),
 ];

@@ -10,12 +10,12 @@ function shownBy(file: string, name: string, rule: string, ...edits: Edit[]): Mu
 /** Bugs by which the jobs of one function harm those of another. */
 export const NEIGHBOURS: readonly Mutant[] = [
   shownBy(EVICTION, 'successes evict failed jobs', 'failed jobs are evicted last', {
-    text: "isOlder ? others.largest(functions) : measure.largest(functions, 'settled')",
-    replacement: "measure.largest(functions, 'failed')",
+    text: 'others.total > max / 10 ? others.largest(functions)',
+    replacement: 'others.total > max / 10 ? (failed.largest(functions) ?? others.largest(functions))',
   }),
   shownBy(EVICTION, 'failed jobs are evicted first', 'failed jobs are evicted last', {
-    text: 'last.total > max ?',
-    replacement: 'last.total > 0 ?',
+    text: 'failed.total > max ?',
+    replacement: 'failed.total > 0 ?',
   }),
   {
     name: 'a worker ignores the functions that it holds',
@@ -32,9 +32,18 @@ export const NEIGHBOURS: readonly Mutant[] = [
     replacement: 'false',
   }),
   shownBy(EVICTION, 'fresh results evicted first', 'old results are evicted before fresh ones', {
-    text: 'if (isFetched(state, largest)) return largest;',
-    replacement: 'return largest;',
+    text: 'if (isFetched(state, largest)) return largest; const isOld',
+    replacement: 'return largest; const isOld',
   }),
+  shownBy(
+    EVICTION,
+    'fresh results evicted first in an old log',
+    'old results are evicted before fresh ones',
+    {
+      text: 'if (isFetched(state, largest)) return largest; const old',
+      replacement: 'return largest; const old',
+    },
+  ),
   shownBy(
     'test/unit/cluster/state/flow-rules.test.ts',
     'an uncounted start is refunded',

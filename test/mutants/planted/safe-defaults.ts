@@ -11,7 +11,7 @@ export const SAFE_DEFAULTS: readonly Mutant[] = [
     rule: 'an unacknowledged failure stays for its whole retention',
     foundBy: 'eviction',
     edits: [
-      { text: 'level < SINCE.failuresStay && last.total > max', replacement: 'last.total > 0' },
+      { text: 'level < SINCE.failuresStay && attention.total > max', replacement: 'attention.total > 0' },
       { text: 'state.level < SINCE.failuresStay ? 0 : byJobs.attention.total', replacement: '0' },
     ],
   },

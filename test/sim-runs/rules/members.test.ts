@@ -229,23 +229,4 @@ describe('lists of members', () => {
     expect(answers).toBeGreaterThan(0);
     expect(f.members(node)).toBe('n1 n2 n3');
   });
-
-  it('rule: membership level - no command and no scale changes the members below level 5', async () => {
-    const f = await MembersFixture.started(13, { nodes: 4, newestLevel: 4, isScaled: true });
-    const { follower } = f;
-    const waiting = f.waiting(1);
-    expect(await f.settled(f.request('add', waiting))).toContain('feature level 5');
-    for (const kind of ['remove', 'promote'] as const)
-      expect(await f.settled(f.request(kind, [follower]))).toContain('feature level 5');
-    for (const replicas of [5, 3]) {
-      f.cluster.replicas = replicas;
-      await f.pass(3_000);
-    }
-    follower.kill();
-    follower.host = 'elsewhere';
-    follower.boot();
-    await f.pass(3_000);
-    expect(await f.settled(f.request('replace', [follower]))).toContain('feature level 5');
-    expect(f.members()).toBe('n-0 n-1 n-2 n-3');
-  });
 });

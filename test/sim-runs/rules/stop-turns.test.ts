@@ -116,7 +116,7 @@ describe('nodes after SIGTERM', () => {
     expect(pods.mostStopping).toBe(1);
   });
 
-  it.each(SEEDS)('followers take turns under a leader of an older release; seed %i', async (seed) => {
+  it.each(SEEDS)('followers take turns under a leader that is still starting; seed %i', async (seed) => {
     const pods = await Pods.started(seed);
     const { leader } = pods.f;
     leader.node!.answerStop = null;
@@ -125,7 +125,7 @@ describe('nodes after SIGTERM', () => {
     expect(pods.mostStopping).toBe(1);
   });
 
-  it('a follower of an older release counts for the majority, and sees a turn at once', async () => {
+  it('a follower that is still starting counts for the majority, and sees a turn at once', async () => {
     const pods = await Pods.started(4);
     const { leader, follower } = pods.f;
     follower.node!.answerStop = null;

@@ -55,7 +55,6 @@ export const RULES: Readonly<Record<string, string>> = {
   'three replicas': 'The scale removes no member while it is below three replicas',
   'newer list':
     'A node accepts only a newer list of the members of its own cluster. Otherwise a new learner that asks a lagging member would believe that it was removed',
-  'membership level': 'No member is added, removed, promoted or moved below feature level 5',
   'backup reads':
     'A snapshot for a backup contains all changes that were acknowledged before the call. The log after it leads to the state of the node, and is served only with all its blobs named',
   'backup holds':

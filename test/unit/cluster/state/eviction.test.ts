@@ -296,16 +296,19 @@ it('a queue shows how long its results last, as long as that is less than their 
   expect(eviction('mail')).toBeUndefined();
 });
 
-it('old results are evicted before fresh ones, except those of a small function', () => {
-  const f = cluster({ retainedJobsMax: 300 });
-  const nightly = run(f, 'nightly', 2, 'succeed');
-  const old = ['a', 'b', 'c'].flatMap((name) => run(f, name, 90, 'succeed'));
-  f.advance(MINUTE);
-  const burst = run(f, 'burst', 280, 'succeed');
-  expect(kept(f, nightly, old, burst)).toEqual([2, 18, 280]);
-  const more = run(f, 'burst', 100, 'succeed');
-  expect(kept(f, nightly, old, [...burst, ...more])).toEqual([2, 9, 289]);
-});
+it.each([SINCE.failedEvictedLast, SINCE.failuresStay])(
+  'old results are evicted before fresh ones, except those of a small function, at level %i',
+  (level) => {
+    const f = cluster({ retainedJobsMax: 300 }, level);
+    const nightly = run(f, 'nightly', 2, 'succeed');
+    const old = ['a', 'b', 'c'].flatMap((name) => run(f, name, 90, 'succeed'));
+    f.advance(MINUTE);
+    const burst = run(f, 'burst', 280, 'succeed');
+    expect(kept(f, nightly, old, burst)).toEqual([2, 18, 280]);
+    const more = run(f, 'burst', 100, 'succeed');
+    expect(kept(f, nightly, old, [...burst, ...more])).toEqual([2, 9, 289]);
+  },
+);
 
 it.each([SINCE.failedEvictedLast, LEVEL, SINCE.failuresStay])(
   'a restored replica evicts the same jobs at level %i',
