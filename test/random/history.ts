@@ -14,7 +14,7 @@ import {
   type SnapshotCursor,
 } from '../../src/cluster/state/index.js';
 import { JOBS_PER_PAGE } from '../../src/cluster/state/jobs/fields.js';
-import { SINCE } from '../../src/cluster/state/levels.js';
+import { FIRST_LEVEL } from '../../src/cluster/state/levels.js';
 import { parseCalendar } from '../../src/shared/base/time/calendar.js';
 import { accessContent, randomAccessChange } from '../unit/cluster/state/access-fixture.js';
 import { CoreChecker } from '../unit/cluster/state/core-checker.js';
@@ -79,8 +79,12 @@ export const step: fc.Arbitrary<Step> = fc.record({
   c: fc.nat(1000),
 });
 
+/** No log has keys below this level. */
+export const KEYS_LEVEL = 4;
+
+/** Begins at the first level, because replicas must also agree while they replay an old log. */
 export class History {
-  readonly fixture = new CoreFixture(SETTINGS);
+  readonly fixture = new CoreFixture(SETTINGS, undefined, FIRST_LEVEL);
   readonly checker = new CoreChecker(this.fixture.core);
   readonly followerPayloads = new MapPayloads();
   readonly followerSpill = new MapSpill();
@@ -196,7 +200,7 @@ export class History {
             : null,
       traceparent: s.a % 3 === 0 ? `span ${s.c}` : '',
       seed: s.b,
-      key: fixture.core.level < SINCE.keysAndLimits ? '' : KEYS[(s.a + s.c * 2) % KEYS.length],
+      key: fixture.core.level < KEYS_LEVEL ? '' : KEYS[(s.a + s.c * 2) % KEYS.length],
     };
   }
 
@@ -241,7 +245,7 @@ export class History {
               ...complete(seq, token, 'r'.repeat(s.c % 7 === 0 ? 700 : s.c % 5)),
               resultBlob: s.b % 4 === 0 ? this.#blob(s) : null,
             };
-    const pauseKeyMs = fixture.core.level >= SINCE.keysAndLimits && s.a % 7 === 0 ? s.b % 90 : 0;
+    const pauseKeyMs = fixture.core.level >= KEYS_LEVEL && s.a % 7 === 0 ? s.b % 90 : 0;
     this.outcomes.push({ session: session.id, outcome });
     fixture.do((b) =>
       b.outcomes(session.id, session.epoch, s.c % 12, [{ ...outcome, pauseKeyMs }], s.b % 2 === 0),

@@ -76,7 +76,13 @@ class Pair {
     this.random = seeded(seed);
     const { fixture, payloads } = this;
     const spill = { store: this.spill, memoryBytes };
-    this.disk = createCore({ payloads, spill, settings: SETTINGS, clusterName: 'test' });
+    this.disk = createCore({
+      payloads,
+      spill,
+      settings: SETTINGS,
+      clusterName: 'test',
+      level: this.fixture.core.level,
+    });
     const up = encodeNodeUp({ name: 'n1', nonce: 1, grpc: 'n1:1', http: 'n1:2', version: '1' });
     this.disk.apply(1, encodeEntry(fixture.elapsedUs, fixture.wall, [up]), new RecordedEffects());
     const apply = fixture.apply.bind(fixture);

@@ -2,9 +2,9 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { JOBS_PER_PAGE, M_FIELDS } from '../../src/cluster/state/jobs/fields.js';
 import { NO_MORE } from '../../src/cluster/state/jobs/page.js';
-import { SINCE, SUPPORTED_LEVEL } from '../../src/cluster/state/levels.js';
+import { SERVED_LEVEL, SUPPORTED_LEVEL } from '../../src/cluster/state/levels.js';
 import { byTier, PROPERTY_SEED } from '../support/tier.js';
-import { History, step } from './history.js';
+import { History, KEYS_LEVEL, step } from './history.js';
 
 /** Number of histories. */
 const RUNS = byTier(3, 40);
@@ -45,9 +45,7 @@ describe('random histories', () => {
       fc.property(fc.array(fc.noBias(step), { minLength: 150, maxLength: 250, size: 'max' }), (steps) => {
         const history = new History();
         const { fixture } = history;
-        fixture.do((b) =>
-          b.level([SINCE.keysAndLimits, SINCE.repetitionComparesOptions, SUPPORTED_LEVEL][steps.length % 3]!),
-        );
+        fixture.do((b) => b.level([KEYS_LEVEL, SERVED_LEVEL, SUPPORTED_LEVEL][steps.length % 3]!));
         fixture.do((b) => b.settings({ keysMax: 8 }));
         fixture.do((b) => b.queueFlow('default', 'f', { ordered: true }));
         for (const s of steps) {

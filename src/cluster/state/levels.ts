@@ -2,6 +2,8 @@
  * During an upgrade, replicas with different versions must stay equal. The *feature level* in the replicated state therefore alone
  * determines the format of that state and the behaviour of `apply`. A released level never changes: new behaviour gets an entry in
  * `SINCE` with the next level, and a condition on `state.level`.
+ *
+ * Up to `SERVED_LEVEL`, `SINCE` has only what old logs and files need. Each such rule is part of the stored format, and stays for ever.
  */
 
 /** Release 0.1.0. */
@@ -14,10 +16,6 @@ export const SERVED_LEVEL = 10;
 export const SUPPORTED_LEVEL = 11;
 
 const BEHAVIOURS = {
-  /** The command `dropUnused`. */
-  dropUnused: 2,
-  /** The command `leaseWithin`, for long polls with a limit in bytes. */
-  leaseWithin: 2,
   /** Above `retainedJobsMax`, the function with the most ended jobs loses its oldest one. Before: the oldest of all. */
   evictionFromLargest: 2,
   /** A change of settings is refused if `initialBackoffMs` would exceed `maxBackoffMs`. */
@@ -25,12 +23,7 @@ const BEHAVIOURS = {
   /** A purge closes its queue until the waiting jobs are removed. */
   purgeClosesQueue: 2,
 
-  /** The commands `actor` and `access`, and the pages `enforced`, `tokens/N`, `grants/N`, `audit/N` and `audit-end`. */
-  accessControl: 3,
-
   // Level 4 is that of release 0.2.0.
-  /** The commands `queueFlow` and `keyFlow`, the key of a submission, the outcome `pausesKey`, and the pages `cohorts/N` and `keys/N`. */
-  keysAndLimits: 4,
   /**
    * The commands `zone`, `scheduleSet` and `scheduleAct`, the extras of a schedule, and the pages `zones/N` and `schedule-totals`. Jobs
    * carry the id of their schedule, and a firing takes several steps of an entry.
@@ -38,8 +31,6 @@ const BEHAVIOURS = {
   scheduleTimings: 4,
 
   // Level 5 is that of release 0.3.0.
-  /** The commands `appendLog` and `saveCheckpoint`, the outcome `snooze`, and stacks. Pages of jobs can end with attachments. */
-  attemptDetails: 5,
   /**
    * The commands `changeJobs`, `updateJob`, `acknowledgeJob` and `failuresDelivered`. A retry keeps the history and the checkpoint.
    * Functions count their evicted failed jobs.
@@ -64,18 +55,12 @@ const BEHAVIOURS = {
   repetitionComparesOptions: 5,
   /** A new cron expression whose minute field begins with `*` ignores the policies for gaps and folds. */
   anyMinuteIgnoresClockChanges: 5,
-  /** The command `scheduleApply`, and the set and name of a schedule. */
-  scheduleSets: 5,
   /** The backoff keeps growing after attempt 64. */
   unboundedBackoff: 5,
   /** A job that is cancelled between two attempts has the error CANCELLED, not that of its last attempt. */
   cancellationReplacesError: 5,
   /** The commands `noteBackup` and `resumeRestored`, two times in `meta`, and the flag `pausedByRestore` of functions. */
   backupTimes: 5,
-  /** The commands `reserveAhead`, `returnAhead` and `passReserved`, and `FLAG_AHEAD` of jobs. */
-  reservationAhead: 5,
-  /** Members can be added, removed and moved. */
-  memberChanges: 5,
   /** Nodes store the history of their log, by which they recognise an old copy of a disk. */
   logHistory: 5,
 
@@ -84,16 +69,8 @@ const BEHAVIOURS = {
   releaseUndoesStart: 6,
   /** A job that started for a Gearman worker, but did not reach it, returns to its place and costs no attempt. */
   undeliveredJobReturns: 6,
-  /** The commands `leaseWithdraw` and `sessionAttachFrom`, for the calls of a sick node. */
-  lateCallsWithdrawn: 6,
-  /** Jobs with `AT_MOST_ONCE` attempts, which are never reserved, and fail where other jobs are released. */
-  atMostOnce: 6,
   /** The tombstone of a job has a digest of its namespace, which conditions check. The command `scheduleWithin`. */
   scopeChecks: 6,
-  /** The commands `recordStep` and `signalJob`, the outcome `suspend`, journals, owned groups, and `FunctionSpec.steps`. */
-  durableSteps: 6,
-  /** The commands `sharedLimitSet` and `sharedLimitDelete`, the outcome `usesLimit`, and the pages `limits`. */
-  sharedLimits: 6,
   /** The command `noteFollow`, and its time in `meta`. A restore forgets the recorded backups, and adds their age to the elapsed time. */
   followTime: 6,
   /** The conditions `each` and `undo`, the command `groupWindDown`, and the roles in ties and groups (`groups/roles.ts`). */
@@ -114,17 +91,13 @@ const BEHAVIOURS = {
   nodeTimesDeliveries: 7,
   /** A namespace that uses little of a common limit may exceed it (`reserves.ts`). */
   namespaceReserves: 7,
-  /** The command `makeRoom`. */
-  makeRoom: 7,
   /** Snapshots can have spill files as packs. */
   spillFilesAsPacks: 7,
-  /** All nodes recognise a repeated payload both in a message and in a blob. */
-  payloadInEitherForm: 7,
   /** Long purges are paced. */
   pacedPurges: 7,
   /** An open gate has a timer for the expiry of its starts. */
   openGateTimer: 7,
-  /** The commands `extendJournal`, `sendMessage` and `restartJob`: large values, messages, timeouts of children, and clean-up. */
+  /** A journal can have blobs, and `extendJournal` replaces `recordStep`. */
   longSteps: 7,
   /**
    * Children of steps: no bulk retry after their parent has continued, and no bulk deletion while it is unfinished. Their ended groups
@@ -133,20 +106,14 @@ const BEHAVIOURS = {
   protectedChildren: 7,
 
   // Level 8 is that of release 0.6.0.
-  /** The command `sendOrStart`, the entry `start` and the field `passesOn` in journals, and tombstones for the ids of its messages. */
-  sendOrStart: 8,
   /** A restart keeps each signal that has ended no wait. The end of a job logs what is unread, and that takes no room from steps. */
   unreadMessages: 8,
   /** A failed group of children becomes an ordinary group if its parent succeeds or is deleted without a further step. */
   freedChildren: 8,
-  /** The command `endRace`. */
-  races: 8,
   /** A job that is released with `IN_PLACE_REASON` returns to its place. */
   releaseInPlace: 8,
 
   // Level 9 is that of release 0.7.0.
-  /** The command `postponeLeases`. */
-  postponedLeases: 9,
   /** Failed jobs are evicted only if they alone exceed a limit, and old results before fresh ones. `meta` counts the evictions. */
   failedEvictedLast: 9,
   /** Within a priority, a session with several slots first gets a function of which it holds no job. */
@@ -169,14 +136,6 @@ const BEHAVIOURS = {
   attentionEvictedLast: 10,
   /** The command `requestErasure`, and its index and time in `meta`. */
   erasure: 10,
-  /** The overlap policy `replace`. */
-  replacingSchedules: 10,
-  /** Grants of the role `monitor`. */
-  monitorRole: 10,
-  /** The command `moveJobs`. */
-  movedJobs: 10,
-  /** The command `pauseAll`, and the flag `pausedWithAll` of functions. */
-  pauseAll: 10,
   /** The windows of imports have a mark, and `windowsMax` limits them apart from the others. */
   importWindows: 10,
 

@@ -8,6 +8,7 @@ import type { EvictionCause } from './jobs/evictions.js';
 import type { SetReport } from './schedules/sets.js';
 import type { ScheduleOptions, ScheduleStatus } from './schedules/types.js';
 import type { EntryView, ReplayView } from './steps/types.js';
+import type { Turn } from './turn.js';
 
 export * from './failure-types.js';
 export * from './flow/types.js';
@@ -101,15 +102,6 @@ export interface JobSpec {
   readonly relations?: Relations | undefined;
   /** Absent: the job is not part of an import. Needs `SINCE.importTurns`, and has no effect in an all-or-nothing command. */
   readonly turn?: Turn | undefined;
-}
-
-/** The place of a job in an import, which accepts its jobs only in their order, and each only once. */
-export interface Turn {
-  readonly importId: string;
-  /** Number of the jobs before this one. */
-  readonly position: number;
-  /** Time after this job for which the progress of the import is stored. */
-  readonly rememberMs: number;
 }
 
 /** The job that a schedule submits, and the times at which it submits one. */

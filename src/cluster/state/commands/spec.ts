@@ -10,14 +10,8 @@ import { type Format, readCount } from '../encoding/format.js';
 import { SUBMITTED_RETRY, TURN, withFallbacks } from '../encoding/shared-formats.js';
 import { RELATIONS } from '../groups/format.js';
 import type { JobId } from '../tables/hash.js';
-import {
-  ALL_FALLBACKS,
-  ENDLESS_RETRY,
-  type JobSpec,
-  type Relations,
-  type RetryPolicy,
-  type Turn,
-} from '../types.js';
+import type { Turn } from '../turn.js';
+import { ALL_FALLBACKS, ENDLESS_RETRY, type JobSpec, type Relations, type RetryPolicy } from '../types.js';
 
 /**
  * A submission as read from a command. See `JobSpec` for the fields without a comment. `read` overwrites all fields, so an

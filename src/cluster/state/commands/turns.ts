@@ -1,7 +1,7 @@
 /** Lets an import create each of its jobs once, and in their order. Its progress is one window, whatever the number of its jobs. */
 import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
-import type { Turn } from '../types.js';
+import type { Turn } from '../turn.js';
 import { refuseByLimit, setVerdict, type Verdict } from './verdict.js';
 
 /** Refuses a job that is not the next one of its import. `limitValue` is then the position of the next one. */

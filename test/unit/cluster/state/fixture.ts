@@ -219,13 +219,13 @@ export class CoreFixture {
   #batchNumber = 0;
   #ids = 0;
 
-  constructor(settings: Partial<Settings> = {}, spill?: SpillOptions) {
+  constructor(settings: Partial<Settings> = {}, spill?: SpillOptions, level = firstLevel) {
     this.core = createCore({
       payloads: this.payloads,
       settings,
       clusterName: 'test',
       spill,
-      level: firstLevel,
+      level,
     });
     this.startNode('n1', 1);
   }

@@ -18,7 +18,7 @@ export function withFlow(
 ): CoreFixture {
   const f = new CoreFixture({ ackTimeoutMs: 1e9 }, spill);
   f.do((b) => {
-    b.level(SINCE.keysAndLimits);
+    b.level(SINCE.scheduleTimings);
     b.settings(settings);
     b.queueFlow('default', 'f', flow);
   });

@@ -76,7 +76,7 @@ const suspend = (f: CoreFixture, job: number) =>
   settle(f, job, (seq, token) => ({ kind: 'suspend', seq, token, steps: ['a'] }));
 
 describe.each([
-  ['recordStep', SINCE.durableSteps, record],
+  ['recordStep', SINCE.longSteps - 1, record],
   ['extendJournal', SUPPORTED_LEVEL, extend],
 ])('%s', (_, level, add) => {
   it('keeps the first record of a name, and refuses another kind', () => {

@@ -22,7 +22,6 @@ const windowed = (uniqueKey: string) => ({
 
 function fixture(settings: Partial<Settings> = {}): CoreFixture {
   const f = atRepairLevel(settings, { ordered: true });
-  f.do((b) => b.level(SINCE.movedJobs));
   return f;
 }
 

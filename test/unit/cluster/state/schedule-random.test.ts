@@ -1,7 +1,6 @@
 /** Goal: schedules, keys and limits together behave alike on a restored replica, and do not change a running snapshot. */
 
 import { expect, it } from 'vitest';
-import { SINCE } from '../../../../src/cluster/state/levels.js';
 import { mix32 } from '../../../../src/cluster/state/tables/hash.js';
 import { NO_CALENDAR } from '../../../../src/shared/base/time/calendar.js';
 import { timingOf } from '../../../support/timings.js';
@@ -26,7 +25,7 @@ function randomCommand(fixture: TimingFixture, pick: Choose): Command {
   const timing = timingOf(pick('*/20 * * * * *', '* 0-23 * * *', '@every 7s'), {
     timeZone: pick('UTC', 'Test/Land'),
     jitterMs: pick(0, MINUTE),
-    overlap: core.level < SINCE.replacingSchedules ? pick('allow', 'skip') : pick('allow', 'replace'),
+    overlap: pick('allow', 'skip', 'replace'),
     catchUpMax: pick(0, 1, 3),
     endWall: pick(0, wall + 5 * MINUTE),
   });
@@ -56,7 +55,6 @@ it.each([1, 2, 3, 4, 5])('random changes of schedules and limits, seed %i', (see
   let draws = seed << 20;
   const pick: Choose = (...values) => values[(mix32(++draws) >>> 0) % values.length]!;
   const fixture = new TimingFixture({ sweepSteps: 40, ackTimeoutMs: 1e9 });
-  if (seed > 3) fixture.do((b) => b.level(SINCE.replacingSchedules));
   fixture.schedule();
   fixture.open(10_000);
   for (let round = 0; round < 40; round++) {

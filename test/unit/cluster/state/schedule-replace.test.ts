@@ -1,7 +1,6 @@
 /** Goal: with the overlap policy `replace`, one job of a schedule runs at a time, at most one waits, and that is the newest. */
 import { expect, it } from 'vitest';
 import { extendJournal } from '../../../../src/cluster/state/commands/steps.js';
-import { SINCE } from '../../../../src/cluster/state/levels.js';
 import { PROBLEM, REPLACED_MAX } from '../../../../src/cluster/state/schedules/types.js';
 import type { JobSpec, Settings } from '../../../../src/cluster/state/types.js';
 import { NO_BYTES } from '../../../../src/shared/base/bytes.js';
@@ -18,7 +17,6 @@ const REPLACING = timingOf('@every 1s', { overlap: 'replace' });
 
 function started(job: Partial<JobSpec> = {}, timing: Partial<Timing> = {}, settings: Partial<Settings> = {}) {
   const f = new TimingFixture({ cancelGraceMs: GRACE_MS, ...settings });
-  f.do((b) => b.level(SINCE.replacingSchedules));
   f.create('@every 1s', { overlap: 'replace', ...timing }, job);
   return f;
 }

@@ -1,7 +1,6 @@
 /** Goal: `scheduleApply` makes a set equal to its declaration, touches nothing else, and neither loses nor repeats a time. */
 import { expect, it } from 'vitest';
-import type { CommandResult, JobSpec, ScheduleView, Settings } from '../../../../src/cluster/state/index.js';
-import { SINCE } from '../../../../src/cluster/state/levels.js';
+import type { CommandResult, JobSpec, ScheduleView } from '../../../../src/cluster/state/index.js';
 import { BACKFILLS_MAX, PROBLEM } from '../../../../src/cluster/state/schedules/types.js';
 import { FALLBACK } from '../../../../src/cluster/state/types.js';
 import type { Timing } from '../../../../src/shared/base/time/cron-timing.js';
@@ -17,11 +16,6 @@ interface Wanted {
 type Request = Parameters<TimingFixture['builder']['scheduleApply']>[0];
 
 class SetFixture extends TimingFixture {
-  constructor(settings: Partial<Settings> = {}) {
-    super(settings);
-    this.do((b) => b.level(SINCE.scheduleSets));
-  }
-
   requestOf(wanted: Record<string, Wanted>, more: Partial<Request> = {}): Request {
     const { namespace = 'default' } = more;
     const schedules = Object.entries(wanted).map(

@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
 import { sharedLimitDelete, sharedLimitSet } from '../../../../src/cluster/state/commands/shared-limits.js';
-import { SINCE } from '../../../../src/cluster/state/levels.js';
 import { COST_KEY, type LimitUse, type SharedSettings } from '../../../../src/cluster/state/types.js';
 import { CoreFixture, complete } from './fixture.js';
 import { assigned, heldBy, settle } from './flow-fixture.js';
@@ -14,7 +13,6 @@ function set(f: CoreFixture, change: Partial<SharedSettings>, more: object = {})
 /** Each letter of `jobs` is the function of a job. */
 function limited(change: Partial<SharedSettings>, jobs = ''): CoreFixture {
   const f = new CoreFixture({ ackTimeoutMs: 1e9 });
-  f.do((b) => b.level(SINCE.sharedLimits));
   set(f, change);
   for (const fn of jobs) f.submit({ function: fn });
   return f;
