@@ -185,25 +185,13 @@ const PERFORMANCE: Tables = {
     ),
   ceiling: (r) =>
     table(
-      [
-        'system',
-        ...Object.values(QUOTAS).map((cores) => `with ${cores} cores, jobs/s`),
-        'ratio of the two',
-        'estimate for one core, jobs/s',
-      ],
+      ['system', ...Object.values(QUOTAS).map((cores) => `with ${cores} cores, jobs/s`), 'ratio of the two'],
       ['', 'stub', ...REPLICATED].map((side) => {
         const [less, more] = Object.keys(QUOTAS).map((load): Figure => [load, 'perSecond', side]) as [
           Figure,
           Figure,
         ];
-        const estimate = Number((r.median(more) / QUOTAS.W46b).toPrecision(2));
-        return [
-          NAMES[side]!,
-          r.range(less),
-          r.range(more),
-          (r.median(more) / r.median(less)).toFixed(1),
-          rounded(estimate),
-        ];
+        return [NAMES[side]!, r.range(less), r.range(more), (r.median(more) / r.median(less)).toFixed(1)];
       }),
     ),
   costs: (r) =>

@@ -107,16 +107,16 @@ test('the manual has at most 105,000 words that no script writes', () => {
   expect(byHand.length).toBeLessThanOrEqual(105_000);
 });
 
-test('the guides leave feature levels and releases to docs/reference/older-releases.md', () => {
+test('the guides leave feature levels and releases to docs/operating/upgrades.md', () => {
   const history = /feature[\s-]level|\blevels?\s\d|\breleases?\s\d+\.\d/i;
   const guides = pages.filter(({ path }) => path.startsWith('docs/using/'));
   expect(guides.filter(({ text }) => history.test(text)).map(({ path }) => path)).toEqual([]);
 });
 
-describe.each(pages.filter(({ path }) => path.startsWith('docs/operating/')))('$path', ({ text }) => {
-  test('is short enough, and names no release', () => {
+describe.each(pages.filter(({ path }) => path.startsWith('docs/operating/')))('$path', ({ path, text }) => {
+  test('is short enough, and leaves releases to the page on upgrades', () => {
     expect(text.match(/\S+/g)!.length).toBeLessThanOrEqual(1_200);
-    expect(text).not.toMatch(/(?<![\d.])0\.\d+\.0(?!\.?\d)/);
+    if (!path.endsWith('/upgrades.md')) expect(text).not.toMatch(/(?<![\d.])0\.\d+\.0(?!\.?\d)/);
   });
 });
 
