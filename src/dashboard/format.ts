@@ -1,5 +1,5 @@
 /** Numbers, durations and times as the pages show them. Times are in the browser's time zone, with 24 hours. */
-import { counted, whole } from '../shared/base/text/phrases.js';
+import { roughly, whole } from '../shared/base/text/phrases.js';
 
 const SMALL = new Intl.NumberFormat('en-US', { maximumSignificantDigits: 2 });
 const DAY = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' });
@@ -14,18 +14,7 @@ export function number(value: number): string {
 
 /** The space before the unit does not break. */
 export function duration(ms: number): string {
-  const of = (size: number, unit: string): string => `${number(ms / size)}\u00a0${unit}`;
-  if (ms < 1) return '<\u00a01\u00a0ms';
-  if (ms < 999.5) return of(1, 'ms');
-  if (ms < 59_500) return of(1_000, 's');
-  if (ms < 3_570_000) return of(60_000, 'min');
-  return ms < 172_800_000 ? of(3_600_000, 'h') : of(86_400_000, 'days');
-}
-
-export function bytes(size: number): string {
-  if (size < 1_024) return counted(size, 'byte');
-  const power = Math.min(4, Math.floor(Math.log2(size) / 10));
-  return `${number(size / 1_024 ** power)} ${'KMGT'[power - 1]}iB`;
+  return (ms < 1 ? '< 1 ms' : roughly(ms)).replaceAll(' ', '\u00a0');
 }
 
 /** Length of a time of day by its smallest unit, characters. */

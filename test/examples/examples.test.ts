@@ -280,7 +280,7 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   'gearmesh queues pause reverse': {},
   'gearmesh queues get reverse': { stdout: /^function +reverse\n[\s\S]*defaults +none/ },
   'gearmesh queues defaults mail --retry-for 2d --backoff-max 1h --create': {
-    stdout: /retried for about 2d/,
+    stdout: /retried for about 2 days/,
   },
   'gearmesh queues defaults mail --run-timeout 30s --backoff-max none': {
     stdout: /backoff-max +5m +cluster[\s\S]*run-timeout +30s +function/,

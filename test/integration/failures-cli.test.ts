@@ -233,11 +233,11 @@ it('jobs explain counts the jobs of other functions that may start earlier', asy
 it('queues defaults computes the attempts from the backoff in force, and removes values', async () => {
   const { jobId } = await client.submit('patient', 'x');
   expect(await cli('queues defaults patient')).toMatch(
-    /attempts +5 +cluster +36\n[\s\S]*definition have 36 attempts.*\nOther jobs .* about 15s\./,
+    /attempts +5 +cluster +36\n[\s\S]*definition have 36 attempts.*\nOther jobs .* about 15 s\./,
   );
   await cli('queues defaults patient --backoff 1h --keep-failed 30d');
   expect(await cli('queues defaults patient --retry-for 2d')).toMatch(
-    /attempts +49 +function[\s\S]*49 attempts.*about 2d\./,
+    /attempts +49 +function[\s\S]*49 attempts.*about 2 days\./,
   );
   expect((await client.get(jobId)).retry).toMatchObject({ maxAttempts: 49, maxBackoffMs: HOUR_MS });
   expect(await cli('queues list')).toContain('defaults: retry-for 2d, backoff 1h, keep-failed 30d');
@@ -252,8 +252,8 @@ it('queues defaults computes the attempts from the backoff in force, and removes
 });
 
 it.each([
-  [{ maxAttempts: 3 }, '3 attempts within about 3s'],
-  [{ maxBackoffMs: 10_000 }, '17284 attempts within about 2d'],
+  [{ maxAttempts: 3 }, '3 attempts within about 3 s'],
+  [{ maxBackoffMs: 10_000 }, '17284 attempts within about 2 days'],
 ])('queues defaults warns of jobs with the own values %j', async (retry, expected) => {
   const fn = `own-${Object.keys(retry)}`;
   const { jobId } = await client.submit(defineJob<object>(fn, { retry }), {});

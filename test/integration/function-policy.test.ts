@@ -98,7 +98,7 @@ it('a declaration keeps what an operator has set, and the operator can remove bo
   const { stdout } = await cli(cluster, 'queues', 'defaults', 'sync', '--retry-for', '2d');
   expect(stdout).toMatch(/^attempts +585 +function +60\n[\s\S]*^run-timeout +5s +definition\n/m);
   expect(stdout).toMatch(
-    /Background jobs have 60 attempts, .* about 2d.*\nForeground jobs have 585 attempts, .* about 2d/,
+    /Background jobs have 60 attempts, .* about 2 days.*\nForeground jobs have 585 attempts, .* about 2 days/,
   );
   expect((await declare())[0]!.overridden).toEqual(['max_attempts']);
   const id = await http.submit('sync');
@@ -139,7 +139,7 @@ it('after an eviction, a repeated idempotency key and the queue name the limit',
   await expect(repeat()).rejects.toThrow(limit);
   expect((await http.call('POST run/report', '', { 'idempotency-key': 'first' })).body).toMatch(limit);
   expect((await cli(cluster, 'queues', 'get', 'report')).stdout).toMatch(
-    /^results +last only \d+\w+.* limits\.retained-jobs-max$/m,
+    /^results +last only [\d.,]+ \w+.* limits\.retained-jobs-max$/m,
   );
   expect((await http.call('GET queues/report')).json.result_eviction).toMatchObject({
     cause: 'limits.retained-jobs-max',

@@ -8,12 +8,12 @@ import {
   PRIORITIES,
   type QueueDefaults,
 } from '../../server/dashboard-backend/view-types.js';
-import { labelOf, roughly } from '../../shared/base/text/phrases.js';
+import { labelOf, roughly, roughSize } from '../../shared/base/text/phrases.js';
 import { parseMs, showMs } from '../../shared/base/time/durations.js';
 import { retriesOfFunction, retriesText } from '../../shared/base/time/retry-sentences.js';
 import { fromPermille, toPermille } from '../../shared/base/time/retry-values.js';
 import { decoded, readContent } from '../content.js';
-import { bytes, localInput, shortId } from '../format.js';
+import { localInput, shortId } from '../format.js';
 import { functionHref, jobHref } from '../links.js';
 import type { Action } from './catalog.js';
 
@@ -46,7 +46,7 @@ export function jobEdits(job: JobDetail): Edit[] {
   const name = `job ${shortId(id)} of ${labelOf(job)}`;
   const subject = { namespace, job: id, revision };
   const check = jobHref(id, namespace);
-  const tooLarge = `The payload is too large to be edited here (${bytes(PAYLOAD_MAX)}). Use gearmesh jobs update --file.`;
+  const tooLarge = `The payload is too large to be edited here (${roughSize(PAYLOAD_MAX)}). Use gearmesh jobs update --file.`;
   const update: Edit = {
     label: 'Edit priority or time',
     title: `Change ${name}`,
@@ -106,7 +106,7 @@ export function jobEdits(job: JobDetail): Edit[] {
     change({ chosen, text = '' }) {
       if (chosen === undefined) throw new Error(`${label}: choose one.`);
       if (text !== '' && !(isJson(text) && new Blob([JSON.stringify(text)]).size <= PAYLOAD_MAX))
-        throw new Error(`Value: enter valid JSON of up to ${bytes(PAYLOAD_MAX)}, or nothing.`);
+        throw new Error(`Value: enter valid JSON of up to ${roughSize(PAYLOAD_MAX)}, or nothing.`);
       return {
         ask: { do: 'signal', namespace, job: id, name: chosen, text },
         command: {

@@ -1,10 +1,10 @@
 import type { VNode } from 'preact';
 import type { ClusterDetail, NodeRow, Problem } from '../../server/dashboard-backend/view-types.js';
-import { capitalized, counted } from '../../shared/base/text/phrases.js';
+import { capitalized, counted, roughSize } from '../../shared/base/text/phrases.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { nodeActions } from '../actions/catalog.js';
 import { connection } from '../connection.js';
-import { bytes, NONE, number } from '../format.js';
+import { NONE, number } from '../format.js';
 import { CommandLine } from '../parts/copy.js';
 import { Card, Count, Facts, Heading, Meter, State, Time, Verdict } from '../parts/layout.js';
 import { UnavailablePage } from '../parts/lists.js';
@@ -45,7 +45,7 @@ const NODE_COLUMNS: readonly Column<NodeRow>[] = [
     title: 'Log',
     kind: 'number',
     width: 6,
-    cell: ({ lag, logBytes }) => (lag === null ? NONE : bytes(logBytes)),
+    cell: ({ lag, logBytes }) => (lag === null ? NONE : roughSize(logBytes)),
   },
   {
     title: 'Free disk',
@@ -53,7 +53,7 @@ const NODE_COLUMNS: readonly Column<NodeRow>[] = [
     width: 6,
     cell: ({ diskFreeBytes: free, diskLow }) => (
       <>
-        {free === null ? NONE : bytes(free)} {diskLow && <State tone="bad">Low</State>}
+        {free === null ? NONE : roughSize(free)} {diskLow && <State tone="bad">Low</State>}
       </>
     ),
   },
@@ -168,7 +168,7 @@ export function ClusterPage({ problems, isLive }: { problems: readonly Problem[]
 
 function Limits({ of }: { of: ClusterDetail['limits'] }): VNode {
   const amount = (name: string, value: number): string =>
-    name.includes('bytes') ? bytes(value) : number(value);
+    name.includes('bytes') ? roughSize(value) : number(value);
   return (
     <Card title="Limits">
       <Table

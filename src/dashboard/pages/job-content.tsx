@@ -1,9 +1,8 @@
 import type { VNode } from 'preact';
 import { useEffect, useLayoutEffect, useMemo, useState } from 'preact/hooks';
 import type { JobDetail } from '../../server/dashboard-backend/view-types.js';
-import { capitalized } from '../../shared/base/text/phrases.js';
+import { capitalized, roughSize } from '../../shared/base/text/phrases.js';
 import { decoded, readContent } from '../content.js';
-import { bytes } from '../format.js';
 import { CommandLine, CopyButton } from '../parts/copy.js';
 import { Card } from '../parts/layout.js';
 import { useWelcome } from '../view.js';
@@ -68,8 +67,8 @@ export function JobContent({ job, part }: ContentProps): VNode {
     >
       <div class="card-body stack">
         <small>
-          {loaded !== null && `Loaded ${bytes(loaded)} of `}
-          {[bytes(size), contentType, shown?.isHex && 'not UTF-8, shown in hexadecimal']
+          {loaded !== null && `Loaded ${roughSize(loaded)} of `}
+          {[roughSize(size), contentType, shown?.isHex && 'not UTF-8, shown in hexadecimal']
             .filter(Boolean)
             .join(' · ')}
         </small>

@@ -1,10 +1,10 @@
 /** The stacks and logs of a job. */
+
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { AttemptRow, JobDetail } from '../../server/dashboard-backend/view-types.js';
-import { capitalized, cut } from '../../shared/base/text/phrases.js';
+import { capitalized, cut, roughSize } from '../../shared/base/text/phrases.js';
 import { type Part, readContent } from '../content.js';
-import { bytes } from '../format.js';
 import { CopyButton } from '../parts/copy.js';
 import { Card } from '../parts/layout.js';
 
@@ -131,7 +131,7 @@ export function Folded({
   return (
     <details onToggle={(event) => event.currentTarget.open && text === undefined && read()}>
       <summary>
-        {capitalized(kind)} <small>{bytes(size)}</small>
+        {capitalized(kind)} <small>{roughSize(size)}</small>
       </summary>
       {text === undefined ? <p class="muted">{failure ?? 'Loading…'}</p> : <Text kind={kind} text={text} />}
     </details>

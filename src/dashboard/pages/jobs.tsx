@@ -1,11 +1,11 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { JobList, JobRow, JobStateName } from '../../server/dashboard-backend/view-types.js';
-import { capitalized, counted, labelOf } from '../../shared/base/text/phrases.js';
+import { capitalized, counted, labelOf, roughSize } from '../../shared/base/text/phrases.js';
 import { ActionButtons } from '../actions/buttons.js';
 import { jobActions, selectionActions } from '../actions/catalog.js';
 import { connection } from '../connection.js';
-import { bytes, duration, localInput, NONE, number, shortId } from '../format.js';
+import { duration, localInput, NONE, number, shortId } from '../format.js';
 import { jobHref } from '../links.js';
 import { FirstSteps } from '../parts/first-steps.js';
 import { JOB_STATES, JobState } from '../parts/job-state.js';
@@ -98,7 +98,7 @@ const PAYLOAD: Column<JobRow> = {
   cell: ({ preview }) =>
     preview &&
     (preview.text === '' ? (
-      <span class="muted">{bytes(preview.bytes)}</span>
+      <span class="muted">{roughSize(preview.bytes)}</span>
     ) : (
       <code class="two-lines preview" title={preview.text}>
         {preview.text}

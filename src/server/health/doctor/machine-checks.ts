@@ -1,6 +1,6 @@
 /** Checks of the machine of a node: CPU, disk, clock, open files, connections, bytes in transit and memory. */
 
-import { counted, roughly, rounded, whole } from '../../../shared/base/text/phrases.js';
+import { counted, roughly, roughSize, rounded, whole } from '../../../shared/base/text/phrases.js';
 import type { TransitReading } from '../../../shared/base/transit/transit.js';
 import { FREE_SPACE, OVERLOADED_NODE, overloadProblem } from '../rules.js';
 import { type Finding, findingsOf, orElse } from './finding.js';
@@ -18,10 +18,6 @@ const REFUSAL_MINUTES = 10;
 const QUEUE_MS_MAX = 10_000;
 const MEMORY_SHARE = 0.9;
 const MIB = 2 ** 20;
-
-function size(bytes: number): string {
-  return bytes < 1_024 * MIB ? `${whole(bytes / MIB)} MiB` : `${whole(bytes / MIB / 1_024)} GiB`;
-}
 
 /** The action for a check that a busy node could not make. */
 export const LACKS_CPU = `the node lacks CPU time; correct that first, and repeat the command: ${OVERLOADED_NODE}`;
@@ -59,13 +55,16 @@ export interface SpaceFacts {
 
 export function checkSpace(node: string, { freeBytes, reserveBytes, growthBytes }: SpaceFacts): Finding[] {
   const { ok, warning, error } = findingsOf('disk-space', node);
-  const free = `${size(freeBytes)} free`;
+  const free = `${roughSize(freeBytes)} free`;
   if (freeBytes < reserveBytes)
-    return [error(`${free}, less than disk-reserve-bytes (${size(reserveBytes)})`, FREE_SPACE)];
+    return [error(`${free}, less than disk-reserve-bytes (${roughSize(reserveBytes)})`, FREE_SPACE)];
   const neededBytes = reserveBytes + growthBytes;
   if (freeBytes >= neededBytes) return [ok(free)];
   return [
-    warning(`${free}; the log, the next snapshot and the reserve can need ${size(neededBytes)}`, FREE_SPACE),
+    warning(
+      `${free}; the log, the next snapshot and the reserve can need ${roughSize(neededBytes)}`,
+      FREE_SPACE,
+    ),
   ];
 }
 
@@ -154,7 +153,7 @@ export function checkTransit(node: string, { shares, queues, cuts, cutAgoMs }: T
   }
   const use = shares
     .slice(0, 3)
-    .map(({ name, usedBytes, maxBytes }) => `${name} ${whole(usedBytes / MIB)} of ${size(maxBytes)}`);
+    .map(({ name, usedBytes, maxBytes }) => `${name} ${whole(usedBytes / MIB)} of ${roughSize(maxBytes)}`);
   return orElse(problems, ok(use.join(', ')));
 }
 
@@ -172,7 +171,7 @@ export function checkMemory(
   { limitBytes, residentBytes, jobsBytes, isLow }: MemoryFacts,
 ): Finding[] {
   const { ok, warning, error } = findingsOf('memory', node);
-  const use = `${size(residentBytes)} of ${size(limitBytes)}`;
+  const use = `${roughSize(residentBytes)} of ${roughSize(limitBytes)}`;
   const action = 'give the node more memory, or lower jobs-memory-bytes: docs/operating/sizes.md#memory';
   const problems: Finding[] = [];
   if (isLow)
@@ -184,7 +183,7 @@ export function checkMemory(
     );
   if (residentBytes > limitBytes * MEMORY_SHARE) problems.push(warning(`the process uses ${use}`, action));
   if (jobsBytes > limitBytes / 2) {
-    const text = `jobs-memory-bytes is ${size(jobsBytes)}, more than half of the memory of ${size(limitBytes)}`;
+    const text = `jobs-memory-bytes is ${roughSize(jobsBytes)}, more than half of the memory of ${roughSize(limitBytes)}`;
     problems.push(warning(`${text}: a long queue can exhaust it`, action));
   }
   return orElse(problems, ok(use));

@@ -24,7 +24,19 @@ export function rounded(value: number): number {
 export function roughly(ms: number): string {
   if (ms < 1) return 'less than 1 ms';
   const [unit, size] = longestUnit((size) => ms >= 2 * size, { d: 'days', m: 'min' });
-  return `${whole(ms / size)} ${unit}`;
+  return `${amount(ms / size)} ${unit}`;
+}
+
+/** An approximate size, in the largest binary unit of which it has at least one. */
+export function roughSize(bytes: number): string {
+  if (bytes < 1_024) return counted(bytes, 'byte');
+  const power = Math.min(4, Math.floor(Math.log2(bytes) / 10));
+  return `${amount(bytes / 1_024 ** power)} ${'KMGT'[power - 1]}iB`;
+}
+
+/** Has one decimal below 10. */
+function amount(value: number): string {
+  return value < 10 ? String(Math.round(value * 10) / 10) : whole(value);
 }
 
 /** Cuts a text to at most `length` characters, without splitting a surrogate pair. */

@@ -1,5 +1,6 @@
 import { OPTIONS } from '../../../server/config/index.js';
 import { EXIT_CODES } from '../../../shared/base/exit-codes.js';
+import { roughSize } from '../../../shared/base/text/phrases.js';
 import { isoTime } from '../../../shared/base/time/date-time.js';
 import { Archive, type Place } from '../../backup/archive.js';
 import type { WrittenBase } from '../../backup/base-writer.js';
@@ -26,10 +27,6 @@ const FLUSH_MS = 5_000;
 const BASE_MS = 86_400_000;
 
 const logOf = (context: CliContext) => (line: string) => printNotice(context, line);
-
-function sizeText(bytes: number): string {
-  return bytes < 2 ** 20 ? `${Math.ceil(bytes / 1024)} KiB` : `${(bytes / 2 ** 20).toFixed(1)} MiB`;
-}
 
 function baseJson({ name, time, jobs, level, bytes, lostBlobs }: WrittenBase) {
   return { name, time: isoTime(time), jobs, feature_level: level, bytes, lost_blobs: lostBlobs.length };
@@ -82,7 +79,7 @@ export function create(context: CliContext, flags: CreateFlags): Promise<void> {
     if (flags.json) return printJson(context, baseJson(base));
     print(
       context,
-      `backed up ${counted(base.jobs, 'job')} as of ${isoTime(base.time)} (${sizeText(base.bytes)})`,
+      `backed up ${counted(base.jobs, 'job')} as of ${isoTime(base.time)} (${roughSize(base.bytes)})`,
     );
   });
 }
@@ -110,7 +107,7 @@ export function list(context: CliContext, location: string, flags: SurveyFlags):
         damage: damage.map((error) => error.message),
       });
     } else {
-      const rows = bases.map((base) => [isoTime(base.time)!, base.jobs, sizeText(base.bytes)]);
+      const rows = bases.map((base) => [isoTime(base.time)!, base.jobs, roughSize(base.bytes)]);
       print(context, `cluster ${name} (${id})\n\n${table(['base', 'jobs', 'size'], rows)}\n`);
       printTimes(context, windows, lost);
     }
@@ -165,7 +162,7 @@ export function prune(context: CliContext, location: string, flags: PruneFlags):
       });
     print(
       context,
-      `${dryRun ? 'would delete' : 'deleted'} ${counted(bases, 'base')} (${counted(files, 'file')}, ${sizeText(bytes)}); ` +
+      `${dryRun ? 'would delete' : 'deleted'} ${counted(bases, 'base')} (${counted(files, 'file')}, ${roughSize(bytes)}); ` +
         `the oldest remaining base is from ${isoTime(kept[0]!.time)}`,
     );
   });

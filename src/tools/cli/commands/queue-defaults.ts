@@ -7,6 +7,7 @@ import type {
   QueueDefaults,
   QueueInfo,
 } from '../../../sdk/client/index.js';
+import { roughly } from '../../../shared/base/text/phrases.js';
 import {
   attemptsSpanning,
   backoffOf,
@@ -35,7 +36,7 @@ import { type CliContext, print, printJson, printNotice, table } from '../contex
 import { addRetryFlags, type RetryFlags, retryOfFlags } from '../flags/retry-flags.js';
 import { duration, ifAnyGiven, orNone, positiveDuration } from '../flags/values.js';
 import { addCreateFlag, type CreateFlags, requireQueueOrCreate } from '../known-queue.js';
-import { ATTEMPTS_MAX, roughDuration } from '../output/retry-text.js';
+import { ATTEMPTS_MAX } from '../output/retry-text.js';
 import { kindOf, newestJobs, ownRetriesText } from './queue-sample.js';
 
 type Value = number | 'none';
@@ -236,7 +237,7 @@ function attemptsFor(ms: number, retry: SomeRetryValues): number {
   if (attempts <= ATTEMPTS_MAX) return attempts;
   throw new CliError(
     'USAGE',
-    `--retry-for ${showMs(ms)}: the maximum of ${ATTEMPTS_MAX} attempts spans only ${roughDuration(waitedBefore(backoff, ATTEMPTS_MAX))}`,
+    `--retry-for ${showMs(ms)}: the maximum of ${ATTEMPTS_MAX} attempts spans only ${roughly(waitedBefore(backoff, ATTEMPTS_MAX))}`,
     'lengthen the backoff with --backoff-max, --backoff or --backoff-multiplier',
   );
 }
@@ -280,7 +281,7 @@ export function defaultsReport(queue: WithDefaults, cluster: QueueDefaults): str
   });
   const fourth = rows.some((row) => row.length > 3) ? [declared ? 'background' : 'definitions'] : [];
   const defaults = { ...inPermille(own), isDeclared: declared !== undefined };
-  const sentences = retriesText(defaults, inPermille(cluster), roughDuration);
+  const sentences = retriesText(defaults, inPermille(cluster), roughly);
   return [
     table(['default', 'value', 'set by', ...fourth], rows),
     ...sentences,

@@ -1,5 +1,6 @@
 import { JOB_STATES } from '../../../cluster/state/types.js';
 import type { Client, JobState, QueueInfo } from '../../../sdk/client/index.js';
+import { roughly } from '../../../shared/base/text/phrases.js';
 import { queueJson } from '../../../shared/model/json-shapes.js';
 import { addClusterFlags, type ClusterFlags, nextCommand, withClient } from '../cluster/cluster-client.js';
 import type { CliCommand } from '../command.js';
@@ -9,7 +10,6 @@ import { fieldsText, print, printJson, table } from '../context.js';
 import { someOf } from '../flags/values.js';
 import { addCreateFlag, type CreateFlags, requireQueue, requireQueueOrCreate } from '../known-queue.js';
 import { counted } from '../output/plural.js';
-import { roughDuration } from '../output/retry-text.js';
 import { timeText } from '../output/terminal.js';
 import { defaultsCommand, defaultsText } from './queue-defaults.js';
 import { keyCommand, keysCommand, limitCommand, limitFields } from './queue-limits.js';
@@ -132,7 +132,7 @@ function queueText(context: CliContext, flags: ClusterFlags, queue: QueueInfo): 
 function evictionText({ resultEviction }: QueueInfo): string {
   if (resultEviction === undefined) return '';
   const { keptForMs, cause } = resultEviction;
-  return `last only ${roughDuration(Math.max(1_000, keptForMs))} so far: older ones were evicted because of ${cause}`;
+  return `last only ${roughly(Math.max(1_000, keptForMs))} so far: older ones were evicted because of ${cause}`;
 }
 
 interface PauseFlags extends CreateFlags {

@@ -3,6 +3,7 @@
 import type { AttemptInfo, BlobInfo, JobInfo } from '../../../sdk/client/index.js';
 import { awaitedSteps, entryText } from '../../../server/dashboard-backend/journal-text.js';
 import type { Command } from '../../../shared/base/text/command-line.js';
+import { roughly } from '../../../shared/base/text/phrases.js';
 import { showMs } from '../../../shared/base/time/durations.js';
 import { cutText } from '../../../shared/common/cut-text.js';
 import { printable } from '../../../shared/common/printable.js';
@@ -13,7 +14,7 @@ import { isHanging } from './explain.js';
 import type { Formats } from './formats.js';
 import { HELD_BY } from './limit-text.js';
 import { counted } from './plural.js';
-import { ATTEMPTS_MAX, retryText, roughDuration } from './retry-text.js';
+import { ATTEMPTS_MAX, retryText } from './retry-text.js';
 
 /** Of a payload, a result, a checkpoint and the details of an error. */
 const CONTENT_BYTES_MAX = 2_048;
@@ -134,7 +135,7 @@ function stepTable({ journal, finishedAt }: JobInfo, { time }: Formats): string 
     return [
       time(startedAt),
       endedAt && !['signal', 'message', 'cancel'].includes(kind)
-        ? roughDuration(endedAt.getTime() - startedAt.getTime())
+        ? roughly(endedAt.getTime() - startedAt.getTime())
         : '',
       kind,
       entry.name,
@@ -157,7 +158,7 @@ function attemptTable(attempts: readonly AttemptInfo[], { time }: Formats): stri
   const rows = attempts.map(({ number, startedAt, endedAt, worker, node, error }) => [
     number,
     time(startedAt),
-    startedAt && endedAt ? roughDuration(Math.max(0, endedAt.getTime() - startedAt.getTime())) : '',
+    startedAt && endedAt ? roughly(Math.max(0, endedAt.getTime() - startedAt.getTime())) : '',
     worker,
     node,
     errorLine(error) || (endedAt === undefined ? 'running' : 'succeeded'),

@@ -7,12 +7,12 @@ import { ENDLESS_RETRY } from '../../../../src/cluster/state/types.js';
 import { defineJob, type QueueDefaults } from '../../../../src/sdk/client/index.js';
 import { Checker } from '../../../../src/server/api/common/checks/validate.js';
 import { checkJobSpec } from '../../../../src/server/api/common/checks/validate-job.js';
+import { roughly } from '../../../../src/shared/base/text/phrases.js';
 import { showMs } from '../../../../src/shared/base/time/durations.js';
 import { retriesText } from '../../../../src/shared/base/time/retry-sentences.js';
 import { toSpec } from '../../../../src/shared/model/jobs/convert.js';
 import { prepare } from '../../../../src/shared/model/jobs/prepare.js';
 import { defaultsReport } from '../../../../src/tools/cli/commands/queue-defaults.js';
-import { roughDuration } from '../../../../src/tools/cli/output/retry-text.js';
 import { SeededRandom } from '../../../simulator/random.js';
 import { CoreFixture, fail } from '../../cluster/state/fixture.js';
 
@@ -81,7 +81,7 @@ it.each(SEEDS)('the values shown are those in force: seed %i', async (seed) => {
   const cluster = draw(random, true);
   const own = seed === 0 ? {} : draw(random, false);
   const report = defaultsReport({ defaults: own }, cluster);
-  const sentences = retriesText(stored(own), stored(cluster), roughDuration);
+  const sentences = retriesText(stored(own), stored(cluster), roughly);
   for (const kind of KINDS) {
     const { backoffs, keptMs } = await observe(kind, own, cluster);
     const shown = (label: string): string => cell(report, label, kind);
@@ -101,7 +101,7 @@ it.each(SEEDS)('the values shown are those in force: seed %i', async (seed) => {
     }
     const sentence = sentences.at(kind === 'definitions' ? 0 : -1)!;
     expect(report).toContain(sentence);
-    expect(sentence).toContain(exact.length === 0 ? 'not retried' : `about ${roughDuration(sum(exact))}.`);
+    expect(sentence).toContain(exact.length === 0 ? 'not retried' : `about ${roughly(sum(exact))}.`);
   }
   if (own.maxAttempts === undefined) expect(report).toContain('the Gearman port');
   else
@@ -127,5 +127,5 @@ it.each(SEEDS)(
 it('without the settings of the cluster, only the jobs of a definition have known values', () => {
   const report = defaultsReport({ defaults: { maxBackoffMs: 60_000 } }, {});
   expect(KINDS.map((kind) => cell(report, 'attempts', kind))).toEqual(['36', '?']);
-  expect(report).toMatch(/36 attempts, and are retried for about 30m 3s\.\nOther jobs depend on settings/);
+  expect(report).toMatch(/36 attempts, and are retried for about 30 min\.\nOther jobs depend on settings/);
 });
