@@ -37,7 +37,11 @@ export class Application {
   }
 
   /** `entry`: path of the console of the framework. */
-  static async open(cluster: RealCluster, entry: string, test: TestContext): Promise<Application> {
+  static async open(
+    cluster: RealCluster,
+    entry: string,
+    test: Pick<TestContext, 'onTestFailed' | 'onTestFinished'>,
+  ): Promise<Application> {
     const app = new Application(cluster, entry);
     await once(app.#gate.listen(0, '127.0.0.1'), 'listening');
     app.environment.GATE = `http://127.0.0.1:${(app.#gate.address() as AddressInfo).port}`;

@@ -21,6 +21,8 @@ export const LEVELS: Readonly<Record<string, number>> = {
   '0.7.0': 9,
   '0.8.0': 10,
 };
+/** The only release whose program, SDKs and interfaces are recorded. The others have only data. */
+export const LAST_RELEASE = Object.keys(LEVELS).at(-1)!;
 /** File with the packed program of a release. */
 export const PROGRAM = 'program';
 /** File with the packed data directories of a cluster. Each directory has the name of its node. */

@@ -66,6 +66,11 @@ export function replay(path: string, nodeName: string, indexes: readonly number[
   );
 }
 
+/** Returns the index of the last entry in the log of a data directory. */
+export function lastIndexOf(path: string, nodeName: string): Promise<number> {
+  return withBooted(path, nodeName, ({ consensus }) => consensus.status().lastIndex);
+}
+
 /** The bytes of each page of a snapshot in hexadecimal, by key. */
 type Pages = Record<string, string>;
 
