@@ -14,7 +14,7 @@ lint:
   ignore:
     - proto/google
     - proto/grpc
-# Compared with the protos of each release, in test/fixtures/releases.
+# Compared with the protos of the last release, in test/fixtures/releases.
 breaking:
   use:
     - FILE

@@ -70,24 +70,23 @@ noting_skips() {
   return "$status"
 }
 
-# audit: fails if a dependency has a security advisory. Passes if the registry returns no report, for example a mirror without
-# advisories, because this is no fault of the change.
-audit() {
-  local report
-  report=$(npm audit --json 2>/dev/null)
-  node -e '
+# advisories: a step that fails if a dependency has a security advisory. It is skipped if the registry returns no report, as some
+# mirrors do.
+advisories() {
+  local report=$logs/advisories.json reason
+  npm audit --json >"$report" 2>/dev/null
+  reason=$(node -e '
     let report = null;
-    try { report = JSON.parse(require("node:fs").readFileSync(0, "utf8")); } catch {}
-    const counts = report?.metadata?.vulnerabilities;
-    if (counts === undefined) {
-      console.log("skipped: the registry returned no advisory report: " + (report?.message ?? "no message"));
-    } else {
-      console.log(JSON.stringify(counts));
-      if (counts.total > 0) {
-        for (const [name, v] of Object.entries(report.vulnerabilities)) console.log(name + ": " + v.severity);
-        process.exitCode = 1;
-      }
-    }' <<<"$report"
+    try { report = require(process.argv[1]); } catch {}
+    if (!report?.metadata?.vulnerabilities) console.log(report?.message || "no message");' "$report")
+  if [ -n "$reason" ]; then
+    skip advisories "the registry returned no advisory report: $reason"
+  else
+    step advisories node -e '
+      const { metadata, vulnerabilities = {} } = require(process.argv[1]);
+      for (const [name, { severity }] of Object.entries(vulnerabilities)) console.log(name + ": " + severity);
+      process.exitCode = Number(metadata.vulnerabilities.total > 0);' "$report"
+  fi
 }
 
 # limited COMMAND…: runs the command, and ends it if it hangs.

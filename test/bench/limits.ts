@@ -79,10 +79,11 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     { figure: 'javaManyRatio', unit: ' × Go', least: 0.75 },
     { figure: 'memoryRatio', unit: ' × after a tenth of the jobs', most: 1.1 },
   ],
-  W47: [
-    { figure: 'threadsRatio', unit: ' × 0.7.0', least: 1.8 },
-    ...['threadRatio', 'slotRatio'].map((figure) => ({ figure, unit: ' × 0.7.0', least: 0.95 })),
-  ],
+  W47: ['threadRatio', 'slotRatio', 'threadsRatio'].map((figure) => ({
+    figure,
+    unit: ' × the last release',
+    least: 0.95,
+  })),
   W37: [
     { figure: 'oneRatio', unit: ' × Redis', least: 1 },
     { figure: 'threeRatio', unit: ' × Redis', least: 0.8 },

@@ -70,7 +70,7 @@ size is given. Other installed systems run the same workloads in turn.
   W37  one worker of Laravel: rate relative to Redis with appendfsync always; memory over a hundredth of --scale jobs
   W39  one worker with plain gRPC calls, and one with HTTP: rate with one call for each job, relative to two
   W45  one job of 500 turns, with children or with messages: time of its last tenth relative to its first
-  W47  the Java library relative to that of 0.7.0: submissions from 64 threads and from one, and a worker with one slot
+  W47  the Java library relative to that of the last release: submissions from 64 threads and from one, and a worker with one slot
 `;
 
 const APPS = [...APPLICATIONS.map(({ workload }) => workload), 'W33', 'W38'];

@@ -1,13 +1,13 @@
 /**
- * Goal: a program written for the SDK of a release compiles and works with the SDK of this checkout, installed as a
+ * Goal: a program written for the SDK of the last release compiles and works with the SDK of this checkout, installed as a
  * package with its exports and declarations.
  */
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ADMIN } from '../support/releases/contents.js';
-import { prepareAdministered, RELEASES, releases } from '../support/releases/recorded.js';
+import { prepareAdministered, sdkPrograms } from '../support/releases/recorded.js';
 import { ROOT } from '../support/root.js';
 
 /** Compiler options of a user project. They do not depend on those of this repository. */
@@ -16,8 +16,9 @@ const PROJECT = {
   include: ['*.ts'],
 };
 
-/** The programs of these releases need a cluster. Later ones start their own node. */
-const NEED_CLUSTER = ['0.1.0', '0.2.0'];
+const PROGRAMS = sdkPrograms('.ts');
+/** The other programs start their own node. */
+const NEEDS_CLUSTER = 'basics';
 
 let project: string;
 
@@ -48,11 +49,8 @@ beforeAll(async () => {
   symlinkSync(ROOT, join(project, 'node_modules/gearmesh'), 'dir');
   writeFileSync(join(project, 'package.json'), '{"type":"module"}');
   writeFileSync(join(project, 'tsconfig.json'), JSON.stringify(PROJECT));
-  for (const version of releases())
-    writeFileSync(
-      join(project, `${version}.ts`),
-      upgraded(readFileSync(join(RELEASES, version, 'sdk/program.ts'), 'utf8')),
-    );
+  for (const path of PROGRAMS)
+    writeFileSync(join(project, basename(path)), upgraded(readFileSync(path, 'utf8')));
   await run([join(ROOT, 'node_modules/typescript/bin/tsc'), '-p', project]);
 });
 
@@ -60,12 +58,13 @@ afterAll(() => {
   rmSync(project, { recursive: true, force: true });
 });
 
-it.concurrent.each(releases())('the program of release %s compiles and works', async (version) => {
-  const cluster = NEED_CLUSTER.includes(version) ? await prepareAdministered({}) : null;
-  await cluster?.launch();
-  const environment = { GEARMESH_ENDPOINT: cluster?.endpoints.join() ?? '', ADMIN_TOKEN: ADMIN.token };
-  const output = await run([join(project, `out/${version}.js`)], environment).finally(() =>
-    cluster?.remove(),
-  );
-  expect(output).toContain('everything works');
-});
+it.concurrent.each(PROGRAMS.map((path) => basename(path, '.ts')))(
+  'the program %s compiles and works',
+  async (name) => {
+    const cluster = name === NEEDS_CLUSTER ? await prepareAdministered({}) : null;
+    await cluster?.launch();
+    const environment = { GEARMESH_ENDPOINT: cluster?.endpoints.join() ?? '', ADMIN_TOKEN: ADMIN.token };
+    const output = await run([join(project, `out/${name}.js`)], environment).finally(() => cluster?.remove());
+    expect(output).toContain('everything works');
+  },
+);

@@ -33,7 +33,7 @@ import {
 import { CliProcess } from '../support/cli.js';
 import { submitMany } from '../support/jobs.js';
 import { RealCluster } from '../support/real-cluster.js';
-import { unpackProgram } from '../support/releases/recorded.js';
+import { LAST_RELEASE, LEVELS, unpackProgram } from '../support/releases/recorded.js';
 import { ENTRY } from '../support/root.js';
 import { NO_SEAWEED, Seaweed } from '../support/seaweed.js';
 import { gearmesh } from '../unit/tools/cli/context.js';
@@ -293,18 +293,17 @@ describe('an encrypted store with a base, a log and a wrong purge', () => {
   });
 });
 
-it('backs up a stopped node of release 0.2.0, and the upgraded node below level 5', {
+it('backs up a stopped node of the last release, and the upgraded node', {
   tags: 'long',
 }, async () => {
-  const cluster = await RealCluster.start({ nodes: 1, program: unpackProgram('0.2.0', at('0.2.0')) });
+  const cluster = await RealCluster.start({
+    nodes: 1,
+    program: unpackProgram(LAST_RELEASE, at(LAST_RELEASE)),
+  });
   const [client, node] = [clientOf(cluster), cluster.node('n1')];
   for (const payload of ['small', randomBytes(LARGE_BYTES)]) await client.submit('mail', payload);
   const payloads = await payloadsOf(client);
   const create = (...flags: string[]) => backup(['create', '--to', at('old'), ...flags]);
-  expect(await create('--endpoint', node.grpc)).toMatchObject({
-    code: 7,
-    err: expect.stringContaining('a release without backups'),
-  });
   expect(await create('--data-dir', node.directory)).toMatchObject({
     code: 7,
     err: expect.stringContaining('is in use'),
@@ -321,27 +320,10 @@ it('backs up a stopped node of release 0.2.0, and the upgraded node below level 
   await cluster.launch();
   await client.submit('mail', 'after the upgrade');
   const created = await create('--endpoint', node.grpc, '--json');
-  expect(JSON.parse(created.out)).toMatchObject({ jobs: 3, feature_level: 4 });
+  expect(JSON.parse(created.out)).toMatchObject({ jobs: 3, feature_level: LEVELS[LAST_RELEASE] });
   expect(await backupJson(['restore', at('old'), '--data-dir', at('upgraded'), '--id', 'n1'])).toMatchObject({
     jobs: 3,
   });
-});
-
-it('reads from the upgraded node of a cluster with two releases', async () => {
-  const cluster = await RealCluster.start({ nodes: 2, program: unpackProgram('0.2.0', at('mixed-program')) });
-  await clientOf(cluster).submit('mail', 'x');
-  const upgraded = cluster.node('n2');
-  await upgraded.end('SIGKILL');
-  upgraded.program = ENTRY;
-  upgraded.start();
-  await cluster.ready();
-  // Whichever node leads, one of the two orders begins with the old node.
-  for (const first of ['n1', 'n2']) {
-    const endpoints = cluster.endpointsFrom(first).join(',');
-    expect(await backupJson(['create', '--to', at('mixed'), '--endpoint', endpoints])).toMatchObject({
-      jobs: 1,
-    });
-  }
 });
 
 it('fails after it has left out a payload file that the cluster has lost, and keeps jobs on disk while it loads a base', {

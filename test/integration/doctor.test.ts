@@ -13,7 +13,7 @@ import {
   until,
   WAIT_MS,
 } from '../support/real-cluster.js';
-import { unpackProgram } from '../support/releases/recorded.js';
+import { LAST_RELEASE, LEVELS, unpackProgram } from '../support/releases/recorded.js';
 import { SecureCluster } from '../support/secure-cluster.js';
 import { whyNoStrace } from '../support/strace.js';
 
@@ -310,23 +310,18 @@ describe('gearmesh doctor', () => {
     await finds([n1, n2], /error endpoints -: .*expired/, /error peers n1: n2 .*no connection: .*expired/);
   });
 
-  it('checks a cluster with nodes of release 0.2.0, and names what it could not check', async () => {
+  it('checks a cluster with a node of the last release', async () => {
     const cluster = await prepared({ nodes: 2 });
     const [n1, n2] = cluster.nodes as [RealNode, RealNode];
-    n2.program = unpackProgram('0.2.0', join(cluster.directory, 'release'));
+    n2.program = unpackProgram(LAST_RELEASE, join(cluster.directory, 'release'));
     await cluster.launch();
-    const common = [
-      /ok members -: serving: n1, n2/,
-      /warning versions -: .* on n1; 0.2.0\S* on n2/,
-      /unknown nodes n2: not checked: .*version 0.2.0\S* has no such checks/,
-    ];
-    await finds(
-      [n1],
-      ...common,
-      /warning feature-level -: 4; level \d+ waits for n2/,
-      /disk-space n1/,
-      /ok limits/,
-    );
-    await finds([n2], ...common, /unknown nodes n1: .* → add its address to --endpoint/, /unknown limits/);
+    for (const node of [n1, n2])
+      await finds(
+        [node],
+        /ok members -: serving: n1, n2/,
+        new RegExp(`warning versions -: .* on n1; ${LAST_RELEASE} on n2`),
+        new RegExp(`warning feature-level -: ${LEVELS[LAST_RELEASE]}; level \\d+ waits for n2`),
+        /ok limits/,
+      );
   });
 });

@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { NO_HELM } from '../support/kubernetes/control-plane.js';
 import { testRules, whyNoPromtool } from '../support/promtool.js';
+import { LAST_RELEASE, RELEASES } from '../support/releases/recorded.js';
 import { ROOT } from '../support/root.js';
 import { life, SCRAPE_SECONDS, scraped } from '../support/scraped-cluster.js';
 import { faults, type Tree } from '../unit/deploy/manifests.js';
@@ -215,11 +216,11 @@ describe.skipIf(NO_HELM)('the chart', () => {
     });
   });
 
-  it('is the same as a dependency of another chart, and with the defaults of release 0.3.0', () => {
+  it('is the same as a dependency of another chart, and with the defaults of the last release', () => {
     const parent = join(folder, 'parent');
     const chart = join(parent, 'charts/gearmesh');
     cpSync(join(ROOT, 'k8s/chart'), chart, { recursive: true });
-    cpSync(join(ROOT, 'test/fixtures/releases/0.3.0/chart/values.yaml'), join(chart, 'values.yaml'));
+    cpSync(join(RELEASES, LAST_RELEASE, 'chart/values.yaml'), join(chart, 'values.yaml'));
     const dependencies = [
       { name: 'gearmesh', version: '>0.0.0-0', alias: 'jobs', condition: 'jobs.enabled' },
     ];

@@ -1,5 +1,5 @@
 // @module-tag long/clusters
-/** Goal: the chart of release 0.3.0 is upgraded under load. The result accepts all values, and suits tools that only render it. */
+/** Goal: the chart of the last release is upgraded under load. The result accepts all values, and suits tools that only render it. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -8,11 +8,11 @@ import { UPGRADE, useCluster } from '../support/kubernetes/cluster.js';
 import { NO_KUBERNETES, until } from '../support/kubernetes/control-plane.js';
 import { SOURCES } from '../support/releases/chart-facts.js';
 import { unpackTree } from '../support/releases/packed-tree.js';
-import { RELEASES } from '../support/releases/recorded.js';
+import { LAST_RELEASE, RELEASES } from '../support/releases/recorded.js';
 
 const RENDER = 'helm -n $ns template gearmesh k8s/chart -f values.yaml';
 
-describe.skipIf(NO_KUBERNETES)('a cluster with the chart of release 0.3.0', () => {
+describe.skipIf(NO_KUBERNETES)('a cluster with the chart of the last release', () => {
   const cluster = useCluster();
 
   /** Runs the hook as Argo CD does, while only the first `pods` names resolve. Returns its result. */
@@ -36,8 +36,13 @@ describe.skipIf(NO_KUBERNETES)('a cluster with the chart of release 0.3.0', () =
   });
 
   it('is upgraded with the defaults of that release', async () => {
-    unpackTree(readFileSync(join(RELEASES, '0.3.0/chart', SOURCES)), join(cluster.folder, 'released'));
-    await cluster.run('helm -n $ns install gearmesh released -f values.yaml --set image.tag=0.3.0 --wait');
+    unpackTree(
+      readFileSync(join(RELEASES, LAST_RELEASE, 'chart', SOURCES)),
+      join(cluster.folder, 'released'),
+    );
+    await cluster.run(
+      `helm -n $ns install gearmesh released -f values.yaml --set image.tag=${LAST_RELEASE} --wait`,
+    );
     cluster.startLoad();
     await cluster.run('helm -n $ns upgrade gearmesh k8s/chart --reuse-values --set image.tag=v1 --wait');
     expect(cluster.tags()).toBe('v1 v1 v1');
@@ -75,8 +80,6 @@ describe.skipIf(NO_KUBERNETES)('a cluster with the chart of release 0.3.0', () =
   });
 
   it('runs the Deployment of k8s/workers', async () => {
-    // The role of KEDA's token is newer than the release.
-    await cluster.run('admin cluster upgrade');
     await cluster.follow('token create shop');
     await cluster.follow('checksum-keda');
     await cluster.run('kubectl -n $app apply -f k8s/workers/deployment.yaml');

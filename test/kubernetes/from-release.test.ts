@@ -1,13 +1,15 @@
 // @module-tag long/clusters
-/** Goal: a cluster with the manifests and the program of release 0.2.0 is updated with Kustomize, and then adopted by Helm. */
+/** Goal: a cluster with the manifests and the program of the last release is updated with Kustomize, and then adopted by Helm. */
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { FAST, REPOSITORY, UPGRADE, useCluster } from '../support/kubernetes/cluster.js';
 import { NO_KUBERNETES, until } from '../support/kubernetes/control-plane.js';
-import { RELEASES } from '../support/releases/recorded.js';
+import { LAST_RELEASE, RELEASES } from '../support/releases/recorded.js';
 
-describe.skipIf(NO_KUBERNETES)('a cluster of release 0.2.0', () => {
+const ALL_RELEASED = Array(3).fill(LAST_RELEASE).join(' ');
+
+describe.skipIf(NO_KUBERNETES)('a cluster of the last release', () => {
   const cluster = useCluster();
 
   function writeOverlay(base: string, newTag: string): void {
@@ -30,37 +32,21 @@ describe.skipIf(NO_KUBERNETES)('a cluster of release 0.2.0', () => {
   }
 
   it('runs with the released manifests', async () => {
-    cpSync(join(RELEASES, '0.2.0/k8s'), join(cluster.folder, 'k8s/released'), { recursive: true });
-    writeOverlay('released', '0.2.0');
+    cpSync(join(RELEASES, LAST_RELEASE, 'k8s'), join(cluster.folder, 'k8s/released'), { recursive: true });
+    writeOverlay('released', LAST_RELEASE);
     await cluster.follow('rollout status statefulset/gearmesh --timeout');
-    expect(cluster.tags()).toBe('0.2.0 0.2.0 0.2.0');
+    expect(cluster.tags()).toBe(ALL_RELEASED);
     cluster.startLoad();
-  });
-
-  it('is not scaled by the chart', async () => {
-    cluster.writeValues({ replicas: 5 });
-    const { stderr } = await cluster.attempt(
-      'helm -n $ns install gearmesh k8s/chart -f values.yaml --take-ownership',
-    );
-    expect(stderr).toContain('Upgrade with replicas = 3 first');
   });
 
   it('is updated by kubectl apply, which pauses while an old node is needed', async () => {
     writeOverlay('base', 'v1');
     const fewest = await cluster.fewestRunning(async () => {
-      cluster.kubelet.beforeReady('gearmesh-2', async () => {
-        await cluster.takeDown(0);
-        await updateIsDelayed();
-      });
-      await cluster.follow('--for=condition=Ready pod -l');
-      await until(() => cluster.kubelet.down.size > 0);
-      await updateIsDelayed();
-      const { code } = await cluster.attempt(
-        'kubectl -n $ns rollout status statefulset/gearmesh --timeout 4s',
-      );
-      expect(code).toBe(1);
+      cluster.kubelet.beforeReady('gearmesh-2', () => cluster.takeDown(0));
+      await cluster.run('kubectl apply -k k8s/overlays/YOURS');
+      await until(() => cluster.node(1)!.log.includes('waiting for gearmesh-0'));
       await cluster.expectIntact();
-      expect(cluster.tags()).toBe('- 0.2.0 -');
+      expect(cluster.tags()).toBe('- - v1');
 
       cluster.kubelet.down.clear();
       await cluster.follow('rollout status statefulset/gearmesh --timeout');
@@ -80,16 +66,10 @@ describe.skipIf(NO_KUBERNETES)('a cluster of release 0.2.0', () => {
   });
 
   it('returns to the release with the present manifests', async () => {
-    expect(await cluster.fewestRunning(() => cluster.run(`${UPGRADE} --set image.tag=0.2.0`))).toBe(2);
-    expect(cluster.tags()).toBe('0.2.0 0.2.0 0.2.0');
+    expect(await cluster.fewestRunning(() => cluster.run(`${UPGRADE} --set image.tag=${LAST_RELEASE}`))).toBe(
+      2,
+    );
+    expect(cluster.tags()).toBe(ALL_RELEASED);
     await cluster.expectIntact();
   });
-
-  function updateIsDelayed(): Promise<boolean> {
-    return until(async () => {
-      // The node logs the reason when a probe fails.
-      const { ok } = await fetch(`http://${cluster.node(2)!.address}:7732/readyz`, { method: 'HEAD' });
-      return !ok && cluster.node(2)!.log.includes('delays the update of gearmesh-1');
-    });
-  }
 });

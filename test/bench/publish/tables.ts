@@ -253,12 +253,8 @@ const PERFORMANCE: Tables = {
     ),
   java: (r) =>
     table(
-      ['Java library', 'jobs/s', 'ratio to a call for each job'],
-      Object.entries(JAVA_LOADS).map(([name, { text }]) => [
-        text,
-        one(r, 'W47', name),
-        r.median(['W47', `${name}Ratio`]).toFixed(2),
-      ]),
+      ['Java library', 'jobs/s'],
+      Object.entries(JAVA_LOADS).map(([name, { text }]) => [text, one(r, 'W47', name)]),
     ),
   laravel: (r) =>
     table(

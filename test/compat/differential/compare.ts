@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import { releases } from '../../support/releases/recorded.js';
+import { LAST_RELEASE } from '../../support/releases/recorded.js';
 import type { Language } from '../../support/releases/sdk-sources.js';
 import { exceptionsOf } from './exceptions.js';
 
 /** Stands for the SDK of this checkout, in place of a version. */
 export const PRESENT = 'present';
-export const LAST_RELEASE = releases().at(-1)!;
+export { LAST_RELEASE };
 
 /** What has arrived in each case, or null if an SDK has rejected it. The name of a case is `KIND #VARIANT`. */
 export type Observed = Readonly<Record<string, string | null>>;

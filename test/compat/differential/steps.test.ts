@@ -1,6 +1,6 @@
 /**
  * Goal: a random program of steps, with `catch`, `finally`, effects outside steps and late awaits, has the effects that it had with
- * each release, also if a released and a present worker share its job.
+ * the last release, also if a released and a present worker share its job.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,18 +11,13 @@ import { SeededRandom } from '../../simulator/random.js';
 import { GO_ENVIRONMENT, go, hasGo } from '../../support/go.js';
 import { HAS_PYTHONS, KEEP_BYTECODE, PYTHONS } from '../../support/python.js';
 import { RealCluster } from '../../support/real-cluster.js';
-import { toRun } from '../../support/releases/recorded.js';
-import { releasesWithSdk, unpackSdk } from '../../support/releases/sdk-sources.js';
+import { unpackSdk } from '../../support/releases/sdk-sources.js';
 import { REQUIRED } from '../../support/required.js';
 import { ROOT } from '../../support/root.js';
 import { seeds } from '../../support/tier.js';
-import { PRESENT } from './compare.js';
+import { LAST_RELEASE, PRESENT } from './compare.js';
 
 const FOLDER = join(ROOT, 'test/compat/differential/steps');
-/** The releases with durable steps. */
-const WITH_STEPS = releasesWithSdk('go').slice(releasesWithSdk('go').indexOf('0.4.0'));
-/** The present TypeScript SDK with the option `unwind`. */
-const UNWINDING = 'unwinding';
 
 interface Program {
   readonly kind: string;
@@ -66,16 +61,9 @@ beforeAll(async () => {
 afterAll(() => cluster.remove());
 
 const COMMANDS = {
-  async typescript(sdk: string | undefined, version: string): Promise<Command> {
+  async typescript(sdk?: string): Promise<Command> {
     const entry = sdk ? join(sdk, 'sdk.mjs') : join(ROOT, 'dist/src/sdk/worker/index.js');
-    return {
-      args: [
-        process.execPath,
-        join(FOLDER, 'program.mjs'),
-        entry,
-        version === UNWINDING ? 'unwind' : 'default',
-      ],
-    };
+    return { args: [process.execPath, join(FOLDER, 'program.mjs'), entry] };
   },
   async python(sdk = join(ROOT, 'sdk/python/src')): Promise<Command> {
     return { args: [PYTHONS.newest, join(FOLDER, 'program.py')], env: { ...KEEP_BYTECODE, PYTHONPATH: sdk } };
@@ -139,68 +127,32 @@ async function observe(
   return { effects, shared };
 }
 
-function without(effects: Effects, pattern: RegExp): Effects {
-  return Object.fromEntries(
-    Object.entries(effects).map(([seed, all]) => [seed, all.filter((one) => !pattern.test(one))]),
-  );
-}
-
 const IS_INSTALLED = { typescript: true, python: HAS_PYTHONS, go: hasGo() };
 
 for (const [language, ...tags] of [['typescript'], ['python'], ['go', 'long']] as const)
   describe.runIf(IS_INSTALLED[language] || REQUIRED)(`step programs in ${language}`, { tags }, () => {
     const commands: Record<string, Command> = {};
     const alone: Record<string, Effects> = {};
-    const isTypeScript = language === 'typescript';
-    const released = toRun(WITH_STEPS);
-    const comparesUnwinding = isTypeScript && released.includes('0.5.0');
-    /** What a release has done right. */
-    const right = (release: string, effects: Effects) =>
-      isTypeScript && release === '0.5.0' ? without(effects, /^outside|^unhandled/) : effects;
 
     beforeAll(async () => {
-      for (const version of [...released, PRESENT, ...(comparesUnwinding ? [UNWINDING] : [])]) {
+      for (const version of [LAST_RELEASE, PRESENT]) {
         const folder = join(cluster.directory, `${language}-${version}`);
-        const sdk = released.includes(version) ? unpackSdk(version, language, folder) : undefined;
+        const sdk = version === PRESENT ? undefined : unpackSdk(version, language, folder);
         commands[version] = await COMMANDS[language](sdk, version);
         alone[version] = (await observe(`${language}-${version}`, [commands[version]])).effects;
       }
     });
 
-    it.each(released)('have the effects that they had with release %s', (release) => {
-      const kinds = Object.values(alone[release]!).flat().join();
+    it('have the effects that they had with the last release', () => {
+      const kinds = Object.values(alone[LAST_RELEASE]!).flat().join();
       for (const kind of ['succeeded', 'inside', 'outside catch', 'outside finally'])
         expect(kinds).toContain(kind);
-      expect(right(release, alone[PRESENT]!)).toEqual(right(release, alone[release]!));
+      expect(alone[PRESENT]).toEqual(alone[LAST_RELEASE]);
     });
 
-    it.each(released)('move between workers of release %s and present ones', async (release) => {
-      const { effects, shared } = await observe(`${language}-${release}-mixed`, [
-        commands[release]!,
-        commands[PRESENT]!,
-      ]);
-      expect(right(release, effects)).toEqual(right(release, alone[PRESENT]!));
+    it('move between workers of the last release and present ones', async () => {
+      const { effects, shared } = await observe(`${language}-mixed`, Object.values(commands));
+      expect(effects).toEqual(alone[PRESENT]);
       expect(shared).toBeGreaterThan(0);
-    });
-
-    if (!comparesUnwinding) return;
-
-    it('show that release 0.5.0 ran catch after a passing failure, and ended its process', () => {
-      const [before, after] = [alone['0.4.0']!, alone['0.5.0']!];
-      const added = Object.entries(after).flatMap(([seed, all]) =>
-        all.filter((one) => !before[seed]!.includes(one)),
-      );
-      expect(added).toEqual(
-        expect.arrayContaining([expect.stringMatching(/^outside catch/), 'unhandled rejection']),
-      );
-    });
-
-    it('have the effects of release 0.5.0 with the option unwind, except for the end of the process', () => {
-      const [unwinding, before] = [alone[UNWINDING]!, alone['0.5.0']!];
-      expect(right('0.5.0', unwinding)).toEqual(right('0.5.0', before));
-      expect(unwinding.process).toEqual(['runs']);
-      for (const [seed, program] of PROGRAMS)
-        if (!/"(all|late)"/.test(JSON.stringify(program)))
-          expect(unwinding[seed], `${seed}`).toEqual(before[seed]);
     });
   });

@@ -2,7 +2,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { SINCE } from '../../../src/cluster/state/levels.js';
 import type { Client } from '../../../src/sdk/client/index.js';
 import { hasGo } from '../../support/go.js';
 import { HAS_PYTHONS } from '../../support/python.js';
@@ -75,8 +74,8 @@ describe.each(sampled(releasesWith('handlers')))('the waiting handlers of releas
       await client.cluster.raiseFeatureLevel();
       await client.signal({ function: 'order', uniqueKey: 'approval' }, 'approval', 'late');
       await client.limits.set('packers', { pauseMs: 0 });
-      const hasChats = LEVELS[version]! >= SINCE.longSteps;
-      const hasDesk = LEVELS[version]! >= SINCE.races;
+      const hasChats = LEVELS[version]! >= LEVELS['0.5.0']!;
+      const hasDesk = LEVELS[version]! >= LEVELS['0.6.0']!;
       const results: Record<string, unknown> = {};
       await withWorker(folder, language, ROOT, cluster.endpoints[0]!, async () => {
         for await (const { id, uniqueKey } of client.list({ function: 'order' }))

@@ -12,11 +12,10 @@ import { useDeclarations, useMoves, usePauseAll } from '../../support/releases/l
 import { useRaces } from '../../support/releases/races.js';
 import {
   administrator,
+  LAST_RELEASE,
   LEVELS,
   prepareAdministered,
   readRecorded,
-  releases,
-  toRun,
   unpackProgram,
 } from '../../support/releases/recorded.js';
 import { useRelations } from '../../support/releases/relations.js';
@@ -25,21 +24,20 @@ import { attemptAt, useRepairs } from '../../support/releases/repairs.js';
 const CALLERS = 4;
 const CALLS = 100;
 
-/** Calls that use features, each with the feature level that it needs. */
-const FEATURES: readonly (readonly [number, (admin: Administrator) => Promise<unknown>])[] = [
-  [1, failOneJob],
-  [3, useAccess],
-  [4, useKeys],
-  [4, async (admin) => admin.client.schedules.pause(await useTimings(admin))],
-  [5, useRepairs],
-  [5, useRelations],
-  [6, useJournals],
-  [8, useRaces],
-  [9, useRefunds],
-  [9, useTurns],
-  [10, useDeclarations],
-  [10, (admin) => admin.client.queues.pause('origin').then(() => useMoves(admin))],
-  [10, usePauseAll],
+const FEATURES: readonly ((admin: Administrator) => Promise<unknown>)[] = [
+  failOneJob,
+  useAccess,
+  useKeys,
+  async (admin) => admin.client.schedules.pause(await useTimings(admin)),
+  useRepairs,
+  useRelations,
+  useJournals,
+  useRaces,
+  useRefunds,
+  useTurns,
+  useDeclarations,
+  (admin) => admin.client.queues.pause('origin').then(() => useMoves(admin)),
+  usePauseAll,
 ];
 
 async function failOneJob(admin: Administrator): Promise<void> {
@@ -62,48 +60,39 @@ function knownTo(version: string, contents: Contents): unknown {
  * Goal: a release and the present program read each other's log commands alike. Recorded logs cannot show that, because they
  * contain nothing that the present program has written.
  */
-it.each(toRun(releases()))(
-  'a node of release %s and a present node reach the same state from the calls at both',
-  async (version) => {
-    const level = LEVELS[version]!;
-    const cluster = await prepareAdministered({});
-    onTestFinished(() => cluster.remove());
-    cluster.node('n2').program = unpackProgram(version, join(cluster.directory, 'program'));
-    // Release 0.1.0 has no administrator token.
-    if (level === 1) cluster.node('n2').flags = ['--insecure'];
-    await cluster.launch();
-    const useFeatures = async (node: string): Promise<void> => {
-      const admin = administrator(cluster, node, node);
-      for (const [needed, use] of FEATURES) if (level >= needed) await use(admin);
-      await admin.client.close();
-    };
-    await Promise.all(['n1', 'n2'].map(useFeatures));
-    expect((await cluster.info()).featureLevel).toBe(level);
-    await cluster.agreedHash();
-    const [present, released] = await Promise.all(cluster.endpoints.slice(0, 2).map(readContents));
-    expect(differences(knownTo(version, released!), present)).toEqual([]);
+it('a node of the last release and a present node reach the same state from the calls at both', async () => {
+  const cluster = await prepareAdministered({});
+  onTestFinished(() => cluster.remove());
+  cluster.node('n2').program = unpackProgram(LAST_RELEASE, join(cluster.directory, 'program'));
+  await cluster.launch();
+  const useFeatures = async (node: string): Promise<void> => {
+    const admin = administrator(cluster, node, node);
+    for (const use of FEATURES) await use(admin);
+    await admin.client.close();
+  };
+  // In turn, because a change of any limit ends the refunds that `useRefunds` expects.
+  for (const node of ['n1', 'n2']) await useFeatures(node);
+  expect((await cluster.info()).featureLevel).toBe(LEVELS[LAST_RELEASE]);
+  await cluster.agreedHash();
+  const [present, released] = await Promise.all(cluster.endpoints.slice(0, 2).map(readContents));
+  expect(differences(knownTo(LAST_RELEASE, released!), present)).toEqual([]);
 
-    for (const node of ['n1', 'n2']) {
-      const { client: defined } = administrator(cluster, 'defined', node);
-      const { jobId } = await defined.submit(defineJob('patient'));
-      const { retry } = await defined.get(jobId).finally(() => defined.close());
-      expect(retry, node).toMatchObject({ maxAttempts: 36, maxBackoffMs: 3_600_000 });
-    }
+  for (const node of ['n1', 'n2']) {
+    const { client: defined } = administrator(cluster, 'defined', node);
+    const { jobId } = await defined.submit(defineJob('patient'));
+    const { retry } = await defined.get(jobId).finally(() => defined.close());
+    expect(retry, node).toMatchObject({ maxAttempts: 36, maxBackoffMs: 3_600_000 });
+  }
 
-    // The SDK uses RunJob at a node of a release before 0.3.0.
-    const { client } = administrator(cluster, 'order', 'n2');
-    await expectOrderOfSubmissions(client, 'in-order', level >= 4 ? 'k' : undefined).finally(() =>
-      client.close(),
-    );
+  const { client } = administrator(cluster, 'order', 'n2');
+  await expectOrderOfSubmissions(client, 'in-order', 'k').finally(() => client.close());
 
-    const work = new RandomWork(cluster, new SeededRandom(1));
-    work.level = level;
-    const call = async (): Promise<void> => {
-      for (let i = 0; i < CALLS; i++) await work.step();
-    };
-    await Promise.all(Array.from({ length: CALLERS }, call));
-    await work.close();
-    expect(work.answers.get('')).toBeGreaterThan((CALLERS * CALLS) / 2);
-    await cluster.agreedHash();
-  },
-);
+  const work = new RandomWork(cluster, new SeededRandom(1));
+  const call = async (): Promise<void> => {
+    for (let i = 0; i < CALLS; i++) await work.step();
+  };
+  await Promise.all(Array.from({ length: CALLERS }, call));
+  await work.close();
+  expect(work.answers.get('')).toBeGreaterThan((CALLERS * CALLS) / 2);
+  await cluster.agreedHash();
+});

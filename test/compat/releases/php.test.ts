@@ -8,8 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { installApplication, PHP_MISSING } from '../../support/php.js';
 import { RealCluster } from '../../support/real-cluster.js';
 import { installReleased, PHP_JOBS, type StoredPhpJob } from '../../support/releases/php.js';
-import { RELEASES, releasesWith, toRun } from '../../support/releases/recorded.js';
-import { releasesWithSdk } from '../../support/releases/sdk-sources.js';
+import { LAST_RELEASE, RELEASES, releasesWith } from '../../support/releases/recorded.js';
 import { REQUIRED } from '../../support/required.js';
 import { Application } from '../php/application.js';
 
@@ -36,7 +35,7 @@ const FRAMEWORKS = [
   },
 ];
 
-describe.skipIf(!REQUIRED && PHP_MISSING).each(toRun(releasesWithSdk('php')))(
+describe.skipIf(!REQUIRED && PHP_MISSING).each([LAST_RELEASE])(
   'the PHP programs of release %s',
   (version) => {
     let cluster: RealCluster;

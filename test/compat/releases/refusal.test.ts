@@ -5,17 +5,17 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { SUPPORTED_LEVEL } from '../../../src/cluster/state/levels.js';
 import { RealCluster, type RealNode } from '../../support/real-cluster.js';
 import { digestOfTree, unpackTree } from '../../support/releases/packed-tree.js';
-import { DATA, LEVELS, RELEASES, releases, toRun, unpackProgram } from '../../support/releases/recorded.js';
+import { DATA, LAST_RELEASE, LEVELS, RELEASES, unpackProgram } from '../../support/releases/recorded.js';
 import { ENTRY } from '../../support/root.js';
 
-/** The message with which a release refuses newer data. Release 0.1.0 has the first wording. */
-const ADVICE = /start the newer version that wrote it|newer version of gearmesh: start that version/;
+/** The message with which a release refuses newer data. */
+const ADVICE = /start the newer version that wrote it/;
 
 /**
  * Goal: a rollback to an older program never damages newer data. The older program must recognise a newer format by the
  * file `identity`, exit with a message that tells the operator what to do, and change no file.
  */
-describe.concurrent.each(toRun(releases()))('release %s', (version) => {
+describe.concurrent.each([LAST_RELEASE])('release %s', (version) => {
   let cluster: RealCluster;
   beforeEach(async () => {
     cluster = await RealCluster.prepare({ nodes: 1, flags: ['--insecure'] });

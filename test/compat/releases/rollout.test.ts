@@ -10,7 +10,7 @@ import { Load } from '../../support/load.js';
 import { parseMetrics } from '../../support/prometheus.js';
 import { refusal } from '../../support/raw.js';
 import { RealCluster, type RealNode, until } from '../../support/real-cluster.js';
-import { forProcedure, unpackProgram } from '../../support/releases/recorded.js';
+import { LAST_RELEASE, unpackProgram } from '../../support/releases/recorded.js';
 import { ENTRY } from '../../support/root.js';
 import { SecureCluster } from '../../support/secure-cluster.js';
 
@@ -32,7 +32,7 @@ interface Application {
 /**
  * Goal: the rollout in docs/operating/move-to-tls.md works without downtime, and its two metrics show when the next step is safe.
  */
-describe.concurrent.each(forProcedure())(
+describe.concurrent.each([LAST_RELEASE])(
   'a plain-text cluster of release %s',
   { tags: 'long/releases' },
   (version) => {

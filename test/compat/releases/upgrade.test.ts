@@ -11,7 +11,7 @@ import { longestGap } from '../../chaos/summary.js';
 import { examine } from '../../checker/index.js';
 import { SeededRandom } from '../../simulator/random.js';
 import { findDivergence, RealCluster, type RealNode, until } from '../../support/real-cluster.js';
-import { forProcedure, LEVELS, unpackProgram } from '../../support/releases/recorded.js';
+import { LAST_RELEASE, LEVELS, unpackProgram } from '../../support/releases/recorded.js';
 import { ENTRY } from '../../support/root.js';
 import { byTier } from '../../support/tier.js';
 
@@ -28,7 +28,7 @@ const END_MS = 120_000;
  * continue meanwhile, and nodes are killed between the restarts. Afterwards the checker verifies the history of all
  * clients and workers.
  */
-describe.each(forProcedure())('a cluster of release %s', (version) => {
+describe.each([LAST_RELEASE])('a cluster of release %s', (version) => {
   let directory: string;
   let cluster: RealCluster;
   /**

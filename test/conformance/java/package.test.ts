@@ -7,7 +7,7 @@
 import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, dirname, join } from 'node:path';
+import { basename, delimiter, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { buildJava, hasMaven, javaClassPath, maven, QUICK_JVM } from '../../support/java.js';
@@ -16,8 +16,7 @@ import { NO_POSTGRES, Postgres } from '../../support/postgres.js';
 import { type RealCluster, until, WAIT_MS } from '../../support/real-cluster.js';
 import { ADMIN } from '../../support/releases/contents.js';
 import { compareApi, jdk, releasedJar } from '../../support/releases/java.js';
-import { prepareAdministered, RELEASES, toRun } from '../../support/releases/recorded.js';
-import { releasesWithSdk } from '../../support/releases/sdk-sources.js';
+import { LAST_RELEASE, prepareAdministered, sdkPrograms } from '../../support/releases/recorded.js';
 import { REQUIRED } from '../../support/required.js';
 import { ENTRY, ROOT } from '../../support/root.js';
 import { ShellLine } from '../../support/shell.js';
@@ -282,7 +281,7 @@ describe.skipIf(isMissing)(`the Java library${isMissing ? ' (skipped: Maven is n
     ]);
   });
 
-  describe.each(toRun(releasesWithSdk('java')))('after release %s', (version) => {
+  describe.each([LAST_RELEASE])('after release %s', (version) => {
     let released: string;
     beforeAll(async () => {
       released = await releasedJar(version, join(folder, version));
@@ -290,21 +289,25 @@ describe.skipIf(isMissing)(`the Java library${isMissing ? ' (skipped: Maven is n
 
     it('keeps its public classes and members', { timeout: BUILD_MS }, () => compareApi(released));
 
-    it('compiles its program, and runs it as the release has compiled it', async () => {
-      const present = await javaClassPath();
-      const classes = join(folder, version, 'program');
-      // The upgrade step of the changelog removes this call.
-      const recorded = readFileSync(join(RELEASES, version, 'sdk/Program.java'), 'utf8');
-      const source = write(`${version}/Program.java`, recorded.replace(/^.*\.declareDefaults\(.*$/m, ''));
-      for (const libraries of [present, released + delimiter + present])
-        await jdk('javac', ['-cp', libraries, '-d', classes, source]);
-      const output = await jdk('java', ['-cp', classes + delimiter + present, 'Program'], {
-        GEARMESH_ENDPOINT: cluster.endpoints.join(),
-        GEARMESH_NAMESPACE: `release-${version}`,
-        ADMIN_TOKEN: ADMIN.token,
-      });
-      expect(output).toBe('everything works\n');
-    });
+    const programs = sdkPrograms('.java').map((path) => [basename(path, '.java'), path] as const);
+    it.each(programs)(
+      'compiles the program %s, and runs it as the release has compiled it',
+      async (name, path) => {
+        const present = await javaClassPath();
+        const classes = join(folder, version, name);
+        // The upgrade step of the changelog removes this call.
+        const recorded = readFileSync(path, 'utf8');
+        const source = write(`${version}/${name}.java`, recorded.replace(/^.*\.declareDefaults\(.*$/m, ''));
+        for (const libraries of [present, released + delimiter + present])
+          await jdk('javac', ['-cp', libraries, '-d', classes, source]);
+        const output = await jdk('java', ['-cp', classes + delimiter + present, name], {
+          GEARMESH_ENDPOINT: cluster.endpoints.join(),
+          GEARMESH_NAMESPACE: `release-${name}`,
+          ADMIN_TOKEN: ADMIN.token,
+        });
+        expect(output).toBe('everything works\n');
+      },
+    );
   });
 
   for (const spring of SPRING)

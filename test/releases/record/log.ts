@@ -1,6 +1,5 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { SINCE } from '../../../src/cluster/state/levels.js';
 import { Worker } from '../../../src/sdk/worker/index.js';
 import { SeededRandom } from '../../simulator/random.js';
 import { stallDisk, stallEnvironment } from '../../support/disk-stall.js';
@@ -17,8 +16,8 @@ import { issueJwt, rareWork } from './rare-work.js';
 import { RandomWorker } from './workers.js';
 
 const ROUNDS = 110;
-/** The cluster begins at feature level 1, and reaches the next level after this many rounds. */
-const ROUNDS_PER_LEVEL = 10;
+/** The cluster begins at the level of the previous release, and is raised to that of the recorded one after this many rounds. */
+const ROUNDS_BEFORE_RAISE = 40;
 const CALLS_PER_ROUND = 30;
 /** Number of parallel callers, and of workers. */
 const PARALLEL = 3;
@@ -51,13 +50,13 @@ const FLAGS = [
 ].flatMap((pair) => pair.map(String));
 
 /**
- * Records the log of random work on three nodes at each feature level, and the state hashes that the nodes computed meanwhile. The data directory of
+ * Records the log of random work on three nodes at both levels that the release serves, and the state hashes that the nodes computed meanwhile. The data directory of
  * the first node is recorded, and its log must reach back to the start of the cluster. That node is therefore never replaced. Nor
  * is it leader while another node is replaced, because it might have to take a snapshot for that node.
  */
 export async function recordLog(
   program: string,
-  highestLevel: number,
+  [servedLevel, highestLevel]: readonly [number, number],
   seed: number,
   folder: string,
   print: (line: string) => void,
@@ -76,7 +75,8 @@ export async function recordLog(
   });
   const { flags, jwt } = await issueJwt(cluster.directory);
   // `raiseLevel` replaces the last flag.
-  for (const node of cluster.nodes) node.flags = [...node.flags, ...flags, '--feature-level-max=1'];
+  for (const node of cluster.nodes)
+    node.flags = [...node.flags, ...flags, `--feature-level-max=${servedLevel}`];
   await cluster.launch();
   try {
     const kept = cluster.nodes[0]!;
@@ -88,12 +88,10 @@ export async function recordLog(
       workers.push(await RandomWorker.start(`worker ${i}`, cluster, random.fork()));
     }
     const durable = new Worker({ endpoints: cluster.endpoints, name: 'durable', printFailures: false });
-    durable.durable(DURABLE, randomSteps(random.fork(), FUNCTIONS[0]!, work));
+    durable.durable(DURABLE, randomSteps(random.fork(), FUNCTIONS[0]!));
+    await durable.start();
     for (let round = 0; round < ROUNDS; round++) {
-      if (round > 0 && round % ROUNDS_PER_LEVEL === 0 && work.level < highestLevel) {
-        work.level = await raiseLevel(cluster, work.level + 1);
-        if (work.level === SINCE.durableSteps) await durable.start();
-      }
+      if (round === ROUNDS_BEFORE_RAISE) await raiseLevel(cluster, highestLevel);
       const calls = async (): Promise<void> => {
         for (let i = 0; i < CALLS_PER_ROUND / PARALLEL; i++) await work.step();
       };
@@ -159,8 +157,8 @@ async function disturb(
   }
 }
 
-/** Restarts the nodes with a higher limit, and raises the feature level to it. Returns the new level. */
-async function raiseLevel(cluster: RealCluster, level: number): Promise<number> {
+/** Restarts the nodes with a higher limit, and raises the feature level to it. */
+async function raiseLevel(cluster: RealCluster, level: number): Promise<void> {
   for (const node of cluster.nodes) {
     node.flags = [...node.flags.slice(0, -1), `--feature-level-max=${level}`];
     await restart(node, 'SIGTERM', 0);
@@ -168,7 +166,6 @@ async function raiseLevel(cluster: RealCluster, level: number): Promise<number> 
   const client = cluster.client({ as: ADMIN });
   await until(REPLACE_MS, async () => (await client.cluster.raiseFeatureLevel()).featureLevel === level);
   await client.close();
-  return level;
 }
 
 /** Suspends a node until the leader marks it as stalled, but not as down. */

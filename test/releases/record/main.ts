@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { KILLED } from '../../support/releases/killed.js';
 import { packTree } from '../../support/releases/packed-tree.js';
-import { LEVELS, OPENAPI, PROGRAM, RELEASES } from '../../support/releases/recorded.js';
+import { LAST_RELEASE, LEVELS, OPENAPI, PROGRAM, RELEASES } from '../../support/releases/recorded.js';
 import { RULE_LOGS } from '../../support/releases/rule-logs.js';
 import { ROOT } from '../../support/root.js';
 import { recordBackups } from './backups.js';
@@ -25,7 +25,7 @@ const HELP = `Records a release, so that later versions can be tested against it
     npm run release:record -- --commit REV --version V
 
   --commit REV    revision of the release: a tag, a branch or a hash
-  --version V     version of the release, as in LEVELS; the recording is written to test/fixtures/releases/V
+  --version V     version of the release, the last one in LEVELS; the recording is written to test/fixtures/releases/V
   --seed N        seed of the random work in the recorded log (1)
   --only PARTS    records only these parts: program, one, three, torn, killed, backup, outbox, chart, imports, handlers, sdk-sources,
                   php, openapi, rules, log
@@ -34,7 +34,7 @@ The nodes of the release run as separate processes on loopback. The release is b
 If its dependencies differ, its own packages are installed. The part outbox needs PostgreSQL, chart needs Helm,
 handlers needs Go and the environments of the Python SDK, php needs Laravel and Symfony, and log needs Linux and a C compiler.
 `;
-/** The parts of a recording, each a file or folder. A recording has only those that its release supports. */
+/** The parts of a recording, each a file or folder. */
 const PARTS = [
   // The bundled server, with which tests start nodes of the release.
   'program',
@@ -62,7 +62,7 @@ const PARTS = [
   'openapi',
   // A short log for each old rule of the state machine, and the state hashes that the release computed.
   'rules',
-  // A log of random work on three nodes at each feature level, and the state hashes that the release computed.
+  // A log of random work on three nodes at the levels that the release serves, and the state hashes that the release computed.
   'log',
 ] as const;
 
@@ -85,11 +85,12 @@ async function main(): Promise<number> {
   const { commit, version, seed, only } = values;
   const parts = only.split(',');
   const isWrong =
-    commit === '' || !(version in LEVELS) || !/^\d+$/.test(seed) || parts.some((part) => !isPart(part));
+    commit === '' || version !== LAST_RELEASE || !/^\d+$/.test(seed) || parts.some((part) => !isPart(part));
   if (values.help || isWrong) {
     process.stdout.write(HELP);
     return values.help ? 0 : 2;
   }
+  const [servedLevel, level] = Object.values(LEVELS).slice(-2) as [number, number];
   const folder = join(RELEASES, version);
   const directory = mkdtempSync(join(tmpdir(), 'gearmesh-release-'));
   try {
@@ -103,7 +104,7 @@ async function main(): Promise<number> {
     if (parts.includes('torn')) await recordTorn(program, join(folder, 'torn'));
     if (parts.includes('killed')) await recordKilled(program, join(folder, KILLED));
     if (parts.includes('backup')) await recordBackups(program, join(folder, 'backup'));
-    if (parts.includes('outbox')) await recordOutbox(program, LEVELS[version]!, join(folder, 'outbox'));
+    if (parts.includes('outbox')) await recordOutbox(program, level, join(folder, 'outbox'));
     if (parts.includes('chart')) recordChart(join(CHECKOUT, 'k8s/chart'), join(folder, 'chart'));
     if (parts.includes('imports')) await recordImports(program, join(folder, 'imports'));
     if (parts.includes('handlers')) await recordHandlers(program, join(folder, 'handlers'));
@@ -113,7 +114,7 @@ async function main(): Promise<number> {
     if (parts.includes('openapi'))
       cpSync(join(CHECKOUT, 'docs/reference/openapi.json'), join(folder, OPENAPI));
     if (parts.includes('log'))
-      await recordLog(program, LEVELS[version]!, Number(seed), join(folder, 'log'), print);
+      await recordLog(program, [servedLevel, level], Number(seed), join(folder, 'log'), print);
   } finally {
     removeCheckout();
     rmSync(directory, { recursive: true, force: true });

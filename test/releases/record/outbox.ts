@@ -2,8 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Postgres } from '../../support/postgres.js';
 import { insertRows, JOBS, nodeAt, relayRows, TABLE } from '../../support/releases/outbox-rows.js';
-import { sdkFolderOf } from '../../support/releases/sdk-sources.js';
-import { CHECKOUT, importReleased, outputOf } from './program.js';
+import { importReleased, outputOf } from './program.js';
 
 /** Records the table as the release creates it, with rows of its SDK and a row that its relay has rejected, and the jobs of these rows. */
 export async function recordOutbox(program: string, level: number, folder: string): Promise<void> {
@@ -15,7 +14,7 @@ export async function recordOutbox(program: string, level: number, folder: strin
     await db.query(await outputOf(program, ['outbox', 'schema']));
     await db.query(`INSERT INTO gearmesh_outbox (function, options) VALUES ('rejected', '{"priority": 5}')`);
     await relayRows(database, cluster, 'rejected', recordedAt);
-    await insertRows(await importReleased(`${sdkFolderOf(CHECKOUT)}/client/index.ts`), db, recordedAt, level);
+    await insertRows(await importReleased('src/sdk/client/index.ts'), db, recordedAt, level);
     mkdirSync(folder, { recursive: true });
     writeFileSync(join(folder, TABLE), await postgres.dump());
     const jobs = await relayRows(database, cluster, 'recorded', recordedAt);

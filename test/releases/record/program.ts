@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { cpSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { CliProcess } from '../../support/cli.js';
@@ -32,8 +32,6 @@ export function bundleProgram(directory: string): string {
   const bundle = join(CHECKOUT, 'build/bundle');
   run(process.execPath, ['scripts/bundle.mjs', '--out', bundle], CHECKOUT);
   for (const name of ['gearmesh.mjs', 'program.mjs', 'proto']) {
-    // The bundle of 0.1.0 is a single file.
-    if (name === 'program.mjs' && !existsSync(join(bundle, name))) continue;
     cpSync(join(bundle, name), join(directory, name), { recursive: true });
   }
   return join(directory, 'gearmesh.mjs');

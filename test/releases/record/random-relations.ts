@@ -4,7 +4,7 @@ import type { SeededRandom } from '../../simulator/random.js';
 const GROUPS = ['g1', 'g2', 'g3', 'g4'];
 const ENDINGS = ['succeeded', 'ended', 'failed'] as const;
 
-/** Returns random rules of feature level 5 for a submission. Times are short, so that windows and groups end during the work. */
+/** Returns random rules for a submission. Times are short, so that windows and groups end during the work. */
 export function randomRules(random: SeededRandom, key: string, jobId: string): JobOptions {
   const ms = 1 + random.below(1_500);
   const groupId = random.pick(GROUPS);
@@ -20,7 +20,7 @@ export function randomRules(random: SeededRandom, key: string, jobId: string): J
   ]);
 }
 
-/** Makes a random call of feature level 5 that is not a submission. */
+/** Makes a random change of jobs or groups. */
 export function randomChange(
   random: SeededRandom,
   client: Client,

@@ -1,4 +1,3 @@
-import { SINCE } from '../../../src/cluster/state/levels.js';
 import type { Client } from '../../../src/sdk/client/index.js';
 import type { DurableHandler } from '../../../src/sdk/worker/index.js';
 import type { SeededRandom } from '../../simulator/random.js';
@@ -6,14 +5,9 @@ import type { SeededRandom } from '../../simulator/random.js';
 export const DURABLE = 'stepping';
 
 /** Returns a handler that takes each kind of step, and fails at random. `child` is the function of its children. */
-export function randomSteps(
-  random: SeededRandom,
-  child: string,
-  cluster: { readonly level: number },
-): DurableHandler {
+export function randomSteps(random: SeededRandom, child: string): DurableHandler {
   return async (_job, step) => {
-    const isLong = cluster.level >= SINCE.longSteps;
-    if (isLong) step.onCancel(() => step.run('undo', () => random.below(100)));
+    step.onCancel(() => step.run('undo', () => random.below(100)));
     await step.run('run', () =>
       random.chance(200) ? Promise.reject(new Error('by chance')) : random.below(100),
     );
@@ -21,22 +15,19 @@ export function randomSteps(
       step.sleep('sleep', 1 + random.below(300)),
       step.wait('go', { timeoutMs: 1 + random.below(1_000) }),
     ]);
-    if (isLong) {
-      const message = await step.receive('next', 'said', { timeoutMs: 1 + random.below(500) });
-      if (!message.timedOut) await step.restart('again');
-    }
-    if (cluster.level >= SINCE.races)
-      await step.race('race', {
-        child: () => step.call('racing', child, 'r'),
-        message: () => step.receive('interruption', 'said', { timeoutMs: 1 + random.below(1_000) }),
-        rest: () => step.sleep('patience', 1 + random.below(500)),
-      });
-    await step.map('children', child, ['a', 'b'], isLong ? { timeoutMs: 1 + random.below(2_000) } : {});
+    const message = await step.receive('next', 'said', { timeoutMs: 1 + random.below(500) });
+    if (!message.timedOut) await step.restart('again');
+    await step.race('race', {
+      child: () => step.call('racing', child, 'r'),
+      message: () => step.receive('interruption', 'said', { timeoutMs: 1 + random.below(1_000) }),
+      rest: () => step.sleep('patience', 1 + random.below(500)),
+    });
+    await step.map('children', child, ['a', 'b'], { timeoutMs: 1 + random.below(2_000) });
   };
 }
 
-/** Makes a random call of feature level 6, or sends a message of level 7 or 8. */
-export function randomCallOfLevel6(
+/** Makes a random call for durable jobs, shared limits or workflows. */
+export function randomDurableCall(
   random: SeededRandom,
   client: Client,
   fn: string,

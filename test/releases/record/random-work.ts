@@ -7,7 +7,6 @@ import {
   ReleaseJobRequest,
   WorkerServiceService,
 } from '../../../proto/gen/gearmesh/v1/worker.js';
-import { SINCE } from '../../../src/cluster/state/levels.js';
 import {
   type Client,
   GearmeshError,
@@ -24,7 +23,7 @@ import { rawCall } from '../../support/raw.js';
 import type { RealCluster } from '../../support/real-cluster.js';
 import { sleep } from './hash-log.js';
 import { randomChange, randomRules } from './random-relations.js';
-import { randomCallOfLevel6 } from './random-steps.js';
+import { randomDurableCall } from './random-steps.js';
 
 export const FUNCTIONS = ['alpha', 'beta', 'gamma'];
 /** Time limit of a call. Timeouts are expected, because nodes are killed during the calls. */
@@ -35,10 +34,6 @@ const KEYS = ['red', 'green', 'blue'];
 const DAYS = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun'];
 const PRIORITIES = ['high', 'normal', 'low'] as const;
 const ZONES = ['UTC', 'Europe/Berlin', 'America/Sao_Paulo'];
-/** First feature level with keys, limits and timings. */
-const KEY_LEVEL = 4;
-/** First feature level with groups, conditions, rules for unique keys and bulk changes. */
-const RELATION_LEVEL = 5;
 const DAY_MS = 86_400_000;
 const ms = (value: number) => ({ seconds: Math.floor(value / 1_000), nanos: (value % 1_000) * 1e6 });
 
@@ -55,8 +50,6 @@ export class RandomWork {
   readonly #schedules: string[] = [];
   /** Number of calls for each error reason. The key '' counts the successful calls. */
   readonly answers = new Map<string, number>();
-  /** Feature level of the cluster. */
-  level = 1;
   /** Calls, each with its weight: the relative frequency. */
   readonly #operations: readonly Operation[] = [
     [40, () => this.#submit()],
@@ -82,26 +75,14 @@ export class RandomWork {
     [2, () => this.#changeSettings()],
     [5, () => this.#gearman()],
     [4, () => this.#follow()],
-    [4, () => this.#from(KEY_LEVEL, () => this.#limitFlow())],
-    [4, () => this.#from(KEY_LEVEL, () => this.#limitKey())],
-    [2, () => this.#from(KEY_LEVEL, () => this.#timedSchedule())],
-    [6, () => this.#from(KEY_LEVEL, () => this.#changeSchedule())],
-    [16, () => this.#from(RELATION_LEVEL, () => this.#submitRelated())],
-    [
-      16,
-      () =>
-        this.#from(RELATION_LEVEL, () =>
-          randomChange(this.#random, this.#client, this.#function(), this.#job()),
-        ),
-    ],
-    [
-      30,
-      () =>
-        this.#from(SINCE.durableSteps, () =>
-          randomCallOfLevel6(this.#random, this.#client, this.#function(), this.#job()),
-        ),
-    ],
-    [10, () => this.#from(SINCE.movedJobs, () => this.#callOfLevel10())],
+    [4, () => this.#limitFlow()],
+    [4, () => this.#limitKey()],
+    [2, () => this.#timedSchedule()],
+    [6, () => this.#changeSchedule()],
+    [16, () => this.#submitRelated()],
+    [16, () => randomChange(this.#random, this.#client, this.#function(), this.#job())],
+    [30, () => randomDurableCall(this.#random, this.#client, this.#function(), this.#job())],
+    [10, () => this.#administer()],
     [3, () => sleep(this.#random.below(150))],
   ];
 
@@ -161,7 +142,7 @@ export class RandomWork {
       ...(random.chance(150) ? { delayMs: random.below(1_500) } : {}),
       ...(random.chance(20) ? { runAt: new Date(Date.now() + DAY_MS), delayMs: undefined } : {}),
       ...(random.chance(150) ? { uniqueKey: random.pick(KEYS) } : {}),
-      ...(this.level >= KEY_LEVEL && random.chance(500) ? { key: random.pick(KEYS) } : {}),
+      ...(random.chance(500) ? { key: random.pick(KEYS) } : {}),
       ...(random.chance(200)
         ? { metadata: { color: random.pick(KEYS), size: String(random.below(100)) } }
         : {}),
@@ -271,11 +252,7 @@ export class RandomWork {
     this.#schedules.push(made.scheduleId);
   }
 
-  #from(level: number, call: () => Promise<unknown>): Promise<unknown> {
-    return this.level >= level ? call() : this.#submit();
-  }
-
-  #callOfLevel10(): Promise<unknown> {
+  #administer(): Promise<unknown> {
     const { queues } = this.#client;
     const random = this.#random;
     const fn = this.#function();

@@ -9,7 +9,6 @@ import { healDisk, stallDisk } from '../../support/disk-stall.js';
 import { rawCall } from '../../support/raw.js';
 import { type RealCluster, until } from '../../support/real-cluster.js';
 import { ADMIN } from '../../support/releases/contents.js';
-import { survivesEviction, useCorrections } from '../../support/releases/corrections.js';
 import { useAccess, useKeys, useTimings } from '../../support/releases/features.js';
 import { useJournals } from '../../support/releases/journals.js';
 import { useRefunds, useTurns } from '../../support/releases/level-9.js';
@@ -19,6 +18,7 @@ import { useRaces } from '../../support/releases/races.js';
 import { administrator, callerOf } from '../../support/releases/recorded.js';
 import { useRelations } from '../../support/releases/relations.js';
 import { useRepairs } from '../../support/releases/repairs.js';
+import { evictBesideStoppedKey, useCorrections } from './corrections.js';
 import { evictByCount, evictBySize, useBackoffs, useBulkRetries, useRetentions } from './failures.js';
 import { sleep } from './hash-log.js';
 import { crowdMemory, ignoreAssignment } from './pressure.js';
@@ -93,7 +93,7 @@ export async function rareWork(
     useDeclarations,
     useMoves,
     useCorrections,
-    survivesEviction,
+    evictBesideStoppedKey,
   ]) {
     await use(admin);
     await hashed();

@@ -1,15 +1,10 @@
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buildSync } from 'esbuild';
 import { packTree } from '../../support/releases/packed-tree.js';
 import { RELEASES } from '../../support/releases/recorded.js';
-import {
-  extractCommit,
-  type Language,
-  SDK_SOURCES,
-  sdkFolderOf,
-} from '../../support/releases/sdk-sources.js';
+import { extractCommit, type Language, SDK_SOURCES } from '../../support/releases/sdk-sources.js';
 
 const ENTRY = `export * as client from './client/index.ts';
 export * as worker from './worker/index.ts';`;
@@ -29,7 +24,7 @@ export function recordSdkSources(version: string, commit: string): void {
   try {
     extractCommit(commit, ['.', ':!test', ':!*_test.go', ':!sdk/go/conformance'], sources);
     buildSync({
-      stdin: { contents: ENTRY, resolveDir: join(sources, sdkFolderOf(sources)) },
+      stdin: { contents: ENTRY, resolveDir: join(sources, 'src/sdk') },
       absWorkingDir: sources,
       outfile: join(FOLDERS.typescript, 'sdk.mjs'),
       bundle: true,
@@ -39,8 +34,7 @@ export function recordSdkSources(version: string, commit: string): void {
       keepNames: true,
     });
     for (const [language, path] of Object.entries(FOLDERS))
-      if (existsSync(join(sources, path)))
-        writeFileSync(join(folder, language), packTree(join(sources, path)));
+      writeFileSync(join(folder, language), packTree(join(sources, path)));
   } finally {
     rmSync(sources, { recursive: true, force: true });
   }

@@ -44,7 +44,7 @@ export class RandomWorker {
 
   async #work(ctx: JobContext): Promise<string> {
     // Of 100 attempts, 30 report progress, and 5 of those are slow. Another 30 fail: 10 with the normal backoff, 10 with their
-    // own retry delay, and 10 without a retry. Of the others, 5 snooze. Some store a log or a checkpoint, from feature level 5 on.
+    // own retry delay, and 10 without a retry. Of the others, 5 snooze. Some store a log or a checkpoint.
     const dice = this.#random.below(100);
     await sleep(this.#random.below(dice < 5 ? 3_000 : 30));
     if (dice < 30) ctx.progress(dice, 100);

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect } from 'vitest';
 import { Client } from '../../../src/sdk/client/index.js';
 import { Load } from '../load.js';
-import { unpackProgram } from '../releases/recorded.js';
+import { LAST_RELEASE, unpackProgram } from '../releases/recorded.js';
 import { ENTRY, ROOT } from '../root.js';
 import { ShellLine, type ShellResult } from '../shell.js';
 import { codeBlocks, outputPattern } from '../shell-examples.js';
@@ -86,7 +86,7 @@ class KubernetesCluster {
   readonly #shells = new Map<ShellLine, string>();
   readonly #clients: Client[] = [];
 
-  /** The tags `v1` to `v4` have the current program, a version has that release, and the program of `broken` exits at once. */
+  /** The tags `v1` to `v4` have the current program, `LAST_RELEASE` has that release, and the program of `broken` exits at once. */
   async start(): Promise<void> {
     const { folder } = this;
     mkdirSync(folder, { mode: 0o700 });
@@ -97,8 +97,7 @@ class KubernetesCluster {
     await this.run(`'${process.execPath}' '${ROOT}/scripts/bundle.mjs' --out bundle`);
     const programs = {
       ...Object.fromEntries(['v1', 'v2', 'v3', 'v4'].map((tag) => [tag, bundle])),
-      '0.2.0': dirname(unpackProgram('0.2.0', join(folder, '0.2.0'))),
-      '0.3.0': dirname(unpackProgram('0.3.0', join(folder, '0.3.0'))),
+      [LAST_RELEASE]: dirname(unpackProgram(LAST_RELEASE, join(folder, LAST_RELEASE))),
       broken: join(folder, 'broken'),
     };
     const images = new Map(Object.entries(programs).map(([tag, path]) => [`${REPOSITORY}:${tag}`, path]));

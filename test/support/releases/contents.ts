@@ -30,7 +30,6 @@ import {
   QueueServiceService,
 } from '../../../proto/gen/gearmesh/v1/queue.js';
 import { ListSchedulesRequest, ScheduleServiceService } from '../../../proto/gen/gearmesh/v1/schedule.js';
-import { SINCE } from '../../../src/cluster/state/levels.js';
 import { channelOf, rawCall } from '../raw.js';
 import { until, WAIT_MS } from '../real-cluster.js';
 
@@ -38,7 +37,6 @@ import { until, WAIT_MS } from '../real-cluster.js';
 export const ADMIN = { token: 'the-administrator-of-recorded-releases' };
 
 const CALL_MS = 20_000;
-const ACCESS_LEVEL = 3;
 /** Values of up to this many bytes are recorded as text. For longer values, size and digest are recorded. */
 const SHOWN_BYTES = 64;
 /** Requests a list that is short enough for one page. */
@@ -55,9 +53,7 @@ export interface Contents {
   readonly jobs: readonly Plain[];
   /** The keys of each queue, in the order of `queues`. */
   readonly keys: readonly Plain[];
-  /** Empty below feature level 5. */
   readonly groups: readonly Plain[];
-  /** The fields from here to `enforced` are empty below feature level 3. */
   readonly tokens: readonly Plain[];
   readonly grants: readonly Plain[];
   readonly audit: readonly Plain[];
@@ -114,12 +110,11 @@ async function readAll(endpoint: string): Promise<Contents> {
       queue.keys === 0 ? [] : plain((await callOnce(endpoint, QueueServiceService.listKeys, request)).keys),
     );
   }
-  const { featureLevel } = await clusterAt(endpoint);
   const jobs: Plain[] = [];
   const groups: Plain[] = [];
   const blobs: Record<string, string> = {};
   for (const namespace of new Set(queues.map((queue) => queue.namespace))) {
-    if (featureLevel >= SINCE.relations) groups.push(...(await readGroups(endpoint, namespace)));
+    groups.push(...(await readGroups(endpoint, namespace)));
     let pageToken = '';
     do {
       const request = ListJobsRequest.fromPartial({
@@ -150,9 +145,7 @@ async function readAll(endpoint: string): Promise<Contents> {
     blobs,
     keys,
     groups,
-    ...(featureLevel >= ACCESS_LEVEL
-      ? await readAccess(endpoint)
-      : { tokens: [], grants: [], audit: [], enforced: false }),
+    ...(await readAccess(endpoint)),
   };
 }
 

@@ -8,7 +8,6 @@ import { KEEP_BYTECODE, PYTHONS } from '../python.js';
 import { until, WAIT_MS } from '../real-cluster.js';
 import { ROOT } from '../root.js';
 import { ShellLine } from '../shell.js';
-import { sdkFolderOf } from './sdk-sources.js';
 
 /** Extensions of the files `worker.*`. Each is also the namespace of that worker's jobs. */
 export const LANGUAGES = ['ts', 'py', 'go'] as const;
@@ -69,7 +68,7 @@ async function commandOf(file: string, sources: string, output: string): Promise
     return [output];
   }
   const outfile = `${output}.mjs`;
-  const alias = { gearmesh: join(sources, sdkFolderOf(sources)) };
+  const alias = { gearmesh: join(sources, 'src/sdk') };
   await build({
     entryPoints: [file],
     outfile,

@@ -79,9 +79,12 @@ export function releasesWith(part: string): string[] {
   return releases().filter((version) => existsSync(join(RELEASES, version, part)));
 }
 
-/** Returns the `versions` whose programs a costly test runs: the newest, and in the long tier all. */
-export function toRun(versions: readonly string[]): readonly string[] {
-  return byTier(versions.slice(-1), versions);
+/** Returns the paths of the programs that use the SDK of the last release, and whose names have this ending. */
+export function sdkPrograms(ending: string): string[] {
+  const folder = join(RELEASES, LAST_RELEASE, 'sdk');
+  const names = readdirSync(folder).filter((name) => name.endsWith(ending));
+  if (names.length === 0) throw new Error(`${folder} has no program that ends with ${ending}`);
+  return names.map((name) => join(folder, name));
 }
 
 /** Returns the `versions` whose data a costly test opens: the oldest and the newest, and in the long tier all. */
@@ -90,12 +93,6 @@ export function sampled(versions: readonly string[]): readonly string[] {
     versions.filter((version) => version === versions[0] || version === versions.at(-1)),
     versions,
   );
-}
-
-/** Returns the releases with which an operator's procedure is tested: the newest, and in the long tier also the oldest. */
-export function forProcedure(): readonly string[] {
-  const [oldest, newest] = [releases()[0]!, releases().at(-1)!];
-  return byTier([newest], [oldest, newest]);
 }
 
 /** Returns the names of the recordings of data directories of a release. */

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { ROOT } from '../root.js';
 import { unpackTree } from './packed-tree.js';
@@ -9,11 +9,6 @@ export type Language = 'typescript' | 'python' | 'go' | 'php' | 'java';
 
 /** Folder of a recording with one packed SDK for each language. */
 export const SDK_SOURCES = 'sdk-sources';
-
-/** Returns the folder of a checkout that contains `client` and `worker`. Up to release 0.6.0, it is `src`. */
-export function sdkFolderOf(checkout: string): string {
-  return existsSync(join(checkout, 'src/sdk')) ? 'src/sdk' : 'src';
-}
 
 /** Returns the versions that have an SDK in this language, oldest first. */
 export function releasesWithSdk(language: Language): string[] {

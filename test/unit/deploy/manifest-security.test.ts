@@ -57,9 +57,10 @@ describe('the rules for TLS and credentials in k8s/', () => {
       'new: old and new pods cannot connect',
       'new: Prometheus cannot scrape the old pods',
     ]);
-    expect(moveFaults([['old', resourcesOf('test/fixtures/releases/0.1.0/k8s')]])).toEqual([
-      'the last step still accepts plain text',
-    ]);
+    const mixed = resourcesOf('k8s/base');
+    const nodes = mixed.find(({ kind }) => String(kind) === 'StatefulSet')!;
+    set('spec.template.spec.containers.0.args', ['--insecure'])(nodes);
+    expect(moveFaults([['mixed', mixed]])).toEqual(['the last step still accepts plain text']);
   });
 });
 

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { LAST_RELEASE } from '../../support/releases/recorded.js';
 import { faults, faultsAfter, objects, replaceArgument, resourcesOf, set, type Tree } from './manifests.js';
 import { script } from './scripts.js';
 
@@ -262,14 +263,14 @@ describe('the rules for k8s/', () => {
 });
 
 describe('an upgrade of k8s/base', () => {
-  const released = (): Tree[] => resourcesOf('test/fixtures/releases/0.1.0/k8s');
+  const released = (): Tree[] => resourcesOf(`test/fixtures/releases/${LAST_RELEASE}/k8s`);
   const upgrade = (kind: string, change: (object: Tree) => void): string[] => {
     const list = resourcesOf('k8s/base');
     change(list.find((one) => String(one.kind) === kind)!);
     return upgradeFaults(released(), list);
   };
 
-  it('can be applied over release 0.1.0', () => {
+  it('can be applied over the last release', () => {
     expect(upgradeFaults(released(), resourcesOf('k8s/base'))).toEqual([]);
   });
 

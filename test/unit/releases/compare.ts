@@ -23,8 +23,8 @@ export function broken(released: Surface, today: Surface): string[] {
     ...missing('environment variable', released.environment, today.environment),
     ...missing('environment variable of gearmesh work', released.workEnvironment, today.workEnvironment),
     ...missing('HTTP path', released.http, today.http),
-    ...(released.httpApi === undefined ? [] : brokenHttpApi(released.httpApi, today.httpApi!)),
-    ...(released.agentFile === undefined ? [] : brokenAgentFile(released.agentFile, today.agentFile!)),
+    ...brokenHttpApi(released.httpApi, today.httpApi),
+    ...brokenAgentFile(released.agentFile, today.agentFile),
   ];
 }
 

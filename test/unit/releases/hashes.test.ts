@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { COMMANDS } from '../../../src/cluster/state/apply.js';
-import { SINCE } from '../../../src/cluster/state/levels.js';
 import { unpackTree } from '../../support/releases/packed-tree.js';
 import {
   DATA,
@@ -17,6 +16,9 @@ import {
 } from '../../support/releases/recorded.js';
 import { replay, rewriteSnapshot } from '../../support/releases/replay.js';
 import { FORMATS } from './formats.js';
+
+/** First level whose snapshots can link spill files. */
+const LINKED_SPILL_LEVEL = 7;
 
 /** Collects the numbers of the commands that are applied until the end of the test. */
 function watchCommands(): Set<number> {
@@ -32,7 +34,7 @@ function watchCommands(): Set<number> {
 }
 
 /**
- * Goal: nodes of two versions can run in one cluster, because they compute the same state from the same log. The tests apply
+ * Goal: the present version computes the same state from the same log as each release. The tests apply
  * recorded logs with the present state machine and compare the hashes with those of the release.
  */
 describe.each(releases())('the present state machine and that of release %s', (version) => {
@@ -56,7 +58,7 @@ describe.each(releases())('the present state machine and that of release %s', (v
     expect([...found].sort((a, b) => a - b)).toEqual(FORMATS[version]!.commands);
   });
 
-  it.runIf(LEVELS[version]! >= SINCE.spillFilesAsPacks)(
+  it.runIf(LEVELS[version]! >= LINKED_SPILL_LEVEL)(
     'are compared on a snapshot that links spill files',
     () => {
       unpackTree(read('one', DATA), directory);

@@ -22,8 +22,7 @@ export interface Observed {
   readonly workEnvironment: readonly string[];
   /** Paths that the HTTP listener serves. */
   readonly http: readonly string[];
-  /** Missing in release 0.1.0. */
-  readonly httpApi?: HttpApi;
+  readonly httpApi: HttpApi;
   /** Values of labels with a fixed set of values, by metric and label. */
   readonly labelValues: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>>;
 }

@@ -14,6 +14,8 @@ import { ROOT } from '../../support/root.js';
 type Rule = keyof typeof SINCE;
 
 const STATE = join(ROOT, 'src/cluster/state');
+/** These files begin a new cluster from a restored or damaged state. No replica replays that. */
+const NOT_REPLAYED = ['new-cluster.ts', join('groups', 'rebuild.ts')];
 const LOGS = releasesWith(RULE_LOGS).flatMap(
   (version) => JSON.parse(readFileSync(join(RELEASES, version, RULE_LOGS), 'utf8')) as RuleLog[],
 );
@@ -21,7 +23,7 @@ const LOGS = releasesWith(RULE_LOGS).flatMap(
 /** Returns the entries of `SINCE` up to `SERVED_LEVEL` that the state machine compares with a level. */
 function oldRules(): Rule[] {
   const sources = readdirSync(STATE, { recursive: true, encoding: 'utf8' })
-    .filter((file) => file.endsWith('.ts'))
+    .filter((file) => file.endsWith('.ts') && !NOT_REPLAYED.includes(file))
     .map((file) => readFileSync(join(STATE, file), 'utf8'));
   const compared = /(?<=[<>]=?\s+SINCE\.)\w+|(?<=SINCE\.)\w+(?=\s+[<>])/g;
   const names = new Set(sources.join('').match(compared) as Rule[]);
@@ -29,15 +31,17 @@ function oldRules(): Rule[] {
 }
 
 const differs = (log: RuleLog): boolean => firstDifference(createCore, log) >= 0;
+/** A log that differs with all rules would seem to notice each removal. */
+const DIFFERENT = LOGS.filter(differs);
 
 it('the recorded logs of the old rules lead to the hashes of their release', () => {
   expect(oldRules()).toContain('absentFunctionFirst');
-  expect(LOGS.filter(differs).map(({ source }) => source)).toEqual([]);
+  expect(DIFFERENT.map(({ source }) => source)).toEqual([]);
 });
 
 it.each(oldRules())('a recorded log leads to another hash without the old rule of %s', (rule) => {
   const level = SINCE[rule];
   Object.assign(SINCE, { [rule]: 1 });
   onTestFinished(() => void Object.assign(SINCE, { [rule]: level }));
-  expect(LOGS.some(differs)).toBe(true);
+  expect(LOGS.some((log) => !DIFFERENT.includes(log) && differs(log))).toBe(true);
 });

@@ -1,26 +1,23 @@
 /**
- * Goal: everything that a release offered works in all later releases. The tests compare the recorded surface of each release
+ * Goal: everything that the last release offered still works. The tests compare its recorded surface
  * (its settings, commands, exit codes, errors, metrics, HTTP API and agent's file) with that of this checkout. Additions are
  * allowed.
  */
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { differences as differentValues } from '../../support/releases/contents.js';
-import { ROOT } from '../../support/root.js';
+import { LAST_RELEASE, RELEASES, releasesWith } from '../../support/releases/recorded.js';
 import { agentValues } from './agent.js';
 import { broken, changedDefaults } from './compare.js';
 import { fieldsOf } from './fields.js';
 import { type Surface, surface } from './surface.js';
 
 /**
- * Defaults that were changed intentionally since a release. The key is a setting, or a command with its flag. The value is the
+ * Defaults that were changed intentionally since the last release. The key is a setting, or a command with its flag. The value is the
  * new default.
  */
-const CHANGED_DEFAULTS: Readonly<Record<string, string>> = {
-  'jobs.retention-ms': '1d',
-  'limits.payload-bytes-max': '512KiB',
-};
+const CHANGED_DEFAULTS: Readonly<Record<string, string>> = {};
 
 /** Parts of a release that were removed intentionally. The changelog has an upgrade step for each. */
 const WITHDRAWN = ['response POST /v1/run/FUNCTION 202: missing'];
@@ -28,12 +25,7 @@ const WITHDRAWN = ['response POST /v1/run/FUNCTION 202: missing'];
 /** Commands whose JSON requires separate processes: the tests of the command line, the agent and the outbox check it. */
 const NOT_OBSERVED = ['gearmesh dev', 'gearmesh agent status', 'gearmesh outbox status'];
 
-const RELEASES = join(ROOT, 'test/fixtures/releases');
-const versions = readdirSync(RELEASES).filter((name) => /^\d/.test(name));
-const releases = versions.map((version) => ({
-  version,
-  released: JSON.parse(readFileSync(join(RELEASES, version, 'surface.json'), 'utf8')) as Surface,
-}));
+const released = JSON.parse(readFileSync(join(RELEASES, LAST_RELEASE, 'surface.json'), 'utf8')) as Surface;
 
 /** The observation runs every command, which takes minutes on a busy machine. */
 const OBSERVE_MS = 600_000;
@@ -43,40 +35,33 @@ beforeAll(async () => {
   today = await surface();
 }, OBSERVE_MS);
 
-describe.each(releases)('release $version', ({ released }) => {
-  test('nothing is missing and no type has changed', () => {
-    expect(broken(released, today).filter((line) => !WITHDRAWN.includes(line))).toEqual([]);
-  });
+test('nothing of the last release is missing, and no type has changed', () => {
+  expect(broken(released, today).filter((line) => !WITHDRAWN.includes(line))).toEqual([]);
 });
 
-describe.each(releases.filter(({ released }) => released.agentFile !== undefined))(
-  "the agent's file of release $version",
-  ({ version, released }) => {
-    const folder = join(RELEASES, version, 'agent');
-    const recorded: unknown = JSON.parse(readFileSync(join(folder, 'values.json'), 'utf8'));
+const recordedValues = (version: string): unknown =>
+  JSON.parse(readFileSync(join(RELEASES, version, 'agent/values.json'), 'utf8'));
 
-    test('yields the same values', () => {
-      expect(differentValues(recorded, agentValues(join(folder, 'agent.yaml')))).toEqual([]);
-    });
+test.each(releasesWith('agent'))("the agent's file of release %s yields the same values", (version) => {
+  const values = agentValues(join(RELEASES, version, 'agent/agent.yaml'));
+  expect(differentValues(recordedValues(version), values)).toEqual([]);
+});
 
-    test('uses every key', () => {
-      const used = Object.keys(fieldsOf([recorded]));
-      const isUsed = (key: string): boolean =>
-        used.some((path) => new RegExp(`^${key.replaceAll('*', '[^.]+')}$`).test(path));
-      expect(Object.keys(released.agentFile!).filter((key) => !isUsed(key))).toEqual([]);
-    });
-  },
-);
+test("the agent's file of the last release uses every key", () => {
+  const used = Object.keys(fieldsOf([recordedValues(LAST_RELEASE)]));
+  const isUsed = (key: string): boolean =>
+    used.some((path) => new RegExp(`^${key.replaceAll('*', '[^.]+')}$`).test(path));
+  expect(Object.keys(released.agentFile).filter((key) => !isUsed(key))).toEqual([]);
+});
 
 test('the surface includes a successful response of every route', () => {
-  const { routes, responses } = today.httpApi!;
+  const { routes, responses } = today.httpApi;
   const successes = Object.keys(responses).flatMap((name) => /^(.*) 2\d\d$/.exec(name)?.[1] ?? []);
   expect(new Set(successes)).toEqual(new Set(Object.keys(routes)));
 });
 
 test('only the listed defaults have changed', () => {
-  const changed = releases.map(({ released }) => changedDefaults(released, today));
-  expect(Object.assign({}, ...changed)).toEqual(CHANGED_DEFAULTS);
+  expect(changedDefaults(released, today)).toEqual(CHANGED_DEFAULTS);
 });
 
 test('the surface includes the JSON of every command', () => {
@@ -138,39 +123,39 @@ describe('the comparison of surfaces finds', () => {
     ],
     ['environment variable GEARMESH_CONFIG: missing', (s) => s.environment.shift()],
     ['HTTP path /startupz: missing', (s) => s.http.splice(s.http.indexOf('/startupz'), 1)],
-    ['route POST /v1/lease: missing', (s) => delete s.httpApi!.routes['POST /v1/lease']],
+    ['route POST /v1/lease: missing', (s) => delete s.httpApi.routes['POST /v1/lease']],
     [
       'route GET /v1/jobs/ID: option wait: missing',
-      (s) => s.httpApi!.routes['GET /v1/jobs/ID']!.options.shift(),
+      (s) => s.httpApi.routes['GET /v1/jobs/ID']!.options.shift(),
     ],
     [
       'route POST /v1/lease: role worker: missing',
-      (s) => (s.httpApi!.routes['POST /v1/lease']!.permission = 'operate'),
+      (s) => (s.httpApi.routes['POST /v1/lease']!.permission = 'operate'),
     ],
     [
       'route POST /v1/jobs/ID/done: takes no body now',
-      (s) => (s.httpApi!.routes['POST /v1/jobs/ID/done']!.takesBody = false),
+      (s) => (s.httpApi.routes['POST /v1/jobs/ID/done']!.takesBody = false),
     ],
-    ['response POST /v1/lease 204: missing', (s) => delete s.httpApi!.responses['POST /v1/lease 204']],
+    ['response POST /v1/lease 204: missing', (s) => delete s.httpApi.responses['POST /v1/lease 204']],
     [
       'response POST /v1/lease 200: header cache-control: no-store: missing',
-      (s) => s.httpApi!.responses['POST /v1/lease 200']!.headers.shift(),
+      (s) => s.httpApi.responses['POST /v1/lease 200']!.headers.shift(),
     ],
     [
       'response GET /v1/jobs/ID 200: field held.per_ms: missing',
-      (s) => delete s.httpApi!.responses['GET /v1/jobs/ID 200']!.json['held.per_ms'],
+      (s) => delete s.httpApi.responses['GET /v1/jobs/ID 200']!.json['held.per_ms'],
     ],
-    ['HTTP status of NO_LEADER: was 503, is 500', (s) => (s.httpApi!.statuses.NO_LEADER = 500)],
-    ['agent key functions.*.keep.age: missing', (s) => delete s.agentFile!['functions.*.keep.age']],
+    ['HTTP status of NO_LEADER: was 503, is 500', (s) => (s.httpApi.statuses.NO_LEADER = 500)],
+    ['agent key functions.*.keep.age: missing', (s) => delete s.agentFile['functions.*.keep.age']],
     [
       'agent key functions.*.keep: type boolean: missing',
-      (s) => s.agentFile!['functions.*.keep']!.types.shift(),
+      (s) => s.agentFile['functions.*.keep']!.types.shift(),
     ],
     [
       'agent key functions.*.at-once: max was 1000, is 9',
-      (s) => (s.agentFile!['functions.*.at-once']!.max = 9),
+      (s) => (s.agentFile['functions.*.at-once']!.max = 9),
     ],
-    ['agent key functions.*.as: is required now', (s) => (s.agentFile!['functions.*.as']!.required = true)],
+    ['agent key functions.*.as: is required now', (s) => (s.agentFile['functions.*.as']!.required = true)],
     ['metric gearmesh_agent_connected: missing', (s) => delete s.metrics.gearmesh_agent_connected],
   ])('%s', (difference, change) => {
     expect(differences(change)).toEqual([difference]);

@@ -64,8 +64,8 @@ export interface Surface extends Omit<Observed, 'labelValues'> {
   readonly exitCodes: Readonly<Record<string, string>>;
   readonly reasons: Readonly<Record<string, ReasonSurface>>;
   readonly metrics: Readonly<Record<string, MetricSurface>>;
-  /** Keys of the agent's file, by path. Missing in release 0.1.0. */
-  readonly agentFile?: Readonly<Record<string, AgentKey>>;
+  /** Keys of the agent's file, by path. */
+  readonly agentFile: Readonly<Record<string, AgentKey>>;
 }
 
 /** Returns the surface of this checkout, from the tables in the sources and the output of a running node. */

@@ -52,7 +52,10 @@ it.each([
   ['{"metadata":{"vulnerabilities":{"total":0}}}', 0, ['=== 0 skipped']],
   ['{"metadata":{"vulnerabilities":{"total":1}},"vulnerabilities":{}}', 1, ['=== 0 skipped']],
 ])('judges the audit %s', (report, failed, lines) => {
-  expect(summaryOf(`npm() { echo '${report}'; }; partly advisories audit`)).toEqual({
+  const steps = report.includes('metadata') ? 1 : 0;
+  expect(
+    summaryOf(`npm() { echo '${report}'; }; advisories; [ $(wc -l <"$steps") -eq ${steps} ] || exit 9`),
+  ).toEqual({
     status: failed,
     lines: [...lines, `0 passed, ${failed} failed`],
   });
