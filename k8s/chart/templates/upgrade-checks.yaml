@@ -30,10 +30,6 @@ The nodes then still keep their majority, by delaying their stops, and shrink-ch
     {{- fail "restore.from: the cluster runs, and a restore needs empty volumes. Remove the values of \"restore\", or follow docs/operating/kubernetes-backups.md#restore" }}
   {{- end }}
 
-  {{- if and (ne $after $before) (gt $before 0) (not (contains "GEARMESH_SCALE_WITH" (toJson $set.spec.template))) }}
-    {{- fail (printf "replicas = %d: the running nodes cannot change their members. Upgrade with replicas = %d first, and then run: %s cluster upgrade" $after $before $admin) }}
-  {{- end }}
-
   {{- /* A removed node runs and is not ready, while the remaining nodes are ready. */}}
   {{- if and (lt $after 3) (lt $after $before) }}
     {{- $leaving := list }}
