@@ -117,6 +117,7 @@ it('imports nothing of an input with a bad line, a payload above the limit, or m
     [[...lines, '{'], 'line 4: is not JSON'],
     [lines.slice(0, 2), 'lacks the last line'],
     [lines.slice(1), 'has 2 of the 3 lines'],
+    [[lines[0], lines[0], lines[2]], 'line 1: id: line 2 is a copy'],
     [[], 'is empty'],
   ] as const)
     expect(await attempt(line, input.join('\n'))).toMatchObject({

@@ -83,6 +83,11 @@ export async function eraseBytes(
         );
     if (flags.json) printJson(context, { ...more, erased: lines.length === 0, nodes });
     else print(context, lines.join('\n') || `erased on ${nodes.map(({ name }) => name).join(', ')}`);
+    if (left.length > 0)
+      printNotice(
+        context,
+        'the nodes continue; repeat the command with a longer --timeout to see them finish',
+      );
     if (lines.length > 0) context.exitCode = EXIT_CODES[left.length > 0 ? 'TIMEOUT' : 'CONFLICT'].code;
     return;
   }

@@ -47,10 +47,10 @@ export function eraseKeyCommand(context: CliContext): CliCommand {
             `this command needs feature level ${SINCE.ancestorKeys}`,
             'upgrade the cluster',
           );
+        const place = `in the namespace ${printable(namespaceOf(context, flags))}`;
         if (!flags.yes) {
           let jobs = 0;
           for await (const _ of client.list({ key, withDescendants: true, pageSize: 1_000, ...call })) jobs++;
-          const place = `in the namespace ${printable(namespaceOf(context, flags))}`;
           await confirm(
             context,
             `erase ${counted(jobs, 'job')} ${place}, and the schedules and limits of their key`,
@@ -60,6 +60,7 @@ export function eraseKeyCommand(context: CliContext): CliCommand {
         const schedules = await eraser.deleteSchedules();
         const jobs = await eraser.deleteJobs();
         await eraser.removeLimits();
+        if (jobs === 0) printNotice(context, `no job ${place} has this key`);
         if (!flags.json)
           print(
             context,

@@ -43,13 +43,14 @@ export async function checkInput(
       counts.bad > SHOWN_LINES_MAX ? 'further such lines are only counted' : `line ${line}: ${problem}`,
     );
   };
-  const uniqueLines = new UniqueLines();
+  const [uniqueKeys, ids] = [new UniqueLines(), new UniqueLines()];
   // The jobs of `submit --lines` share their options.
   let template: { options: JobOptions; spec: JobSpec } | undefined;
   const take = (job: LineJob, line: number): void => {
     const { options, payload } = job;
     if (options !== template?.options) template = { options, spec: checkedSpec(job) };
-    if (options.uniqueKey) uniqueLines.add(job.function, options.uniqueKey, line);
+    if (options.uniqueKey) uniqueKeys.add(`${job.function}\0${options.uniqueKey}`, line);
+    if (job.origin) ids.add(job.origin, line);
     counts.jobs++;
     if (counts.bad === 0) spool?.add({ ...template.spec, payload }, line, job.origin);
   };
@@ -72,8 +73,10 @@ export async function checkInput(
   } finally {
     showStatus(context, '');
   }
-  for (const [line, later] of uniqueLines.repeated())
+  for (const [line, later] of uniqueKeys.repeated())
     report(line, `unique_key: line ${later} has the same one; remove the stale line, or that field`);
+  for (const [line, later] of ids.repeated())
+    report(line, `id: line ${later} is a copy of the same job; remove one of them, or that field`);
   return counts;
 }
 

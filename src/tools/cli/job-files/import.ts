@@ -103,6 +103,7 @@ function send(context: CliContext, flags: ImportFlags, spool: Spool, counts: Cou
 /** The error of an import that has stopped before a line. */
 function stopped(error: GearmeshError, line: number, hasChanged: boolean): CliError {
   const { exit, message, hint } = cliError(error);
+  const isKeyInUse = message.includes('unique_key');
   const editing =
     error.outcome === 'UNKNOWN'
       ? 'Do not edit it: some later lines may have their jobs too'
@@ -111,7 +112,11 @@ function stopped(error: GearmeshError, line: number, hasChanged: boolean): CliEr
     // The exit code UNAVAILABLE promises that nothing was changed.
     exit === 'UNAVAILABLE' && hasChanged ? 'UNKNOWN' : exit,
     `the import has stopped at line ${line}: ${withFieldName(message.replace(/jobs?(\[\d+\])?\./g, ''))}`,
-    [hint, `to add the missing jobs, repeat the command with the same input. ${editing}`]
+    [
+      hint,
+      isKeyInUse && 'wait until that job has ended, or remove this line too',
+      `to add the missing jobs, repeat the command with the same input. ${editing}`,
+    ]
       .filter(Boolean)
       .join('\n'),
   );

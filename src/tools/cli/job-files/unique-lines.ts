@@ -1,21 +1,21 @@
 import { hash } from 'node:crypto';
 
-/** Finds the lines that have the same function and unique key. Needs about 30 bytes for each line with such a key. */
+/** Finds the lines that have the same text in a field. Needs about 30 bytes for each line. */
 export class UniqueLines {
   #digests = new BigUint64Array(1_024);
   readonly #lines: number[] = [];
 
-  add(fn: string, uniqueKey: string, line: number): void {
+  add(text: string, line: number): void {
     const at = this.#lines.push(line) - 1;
     if (at === this.#digests.length) {
       const larger = new BigUint64Array(2 * at);
       larger.set(this.#digests);
       this.#digests = larger;
     }
-    this.#digests[at] = hash('sha256', `${fn}\0${uniqueKey}`, 'buffer').readBigUInt64LE();
+    this.#digests[at] = hash('sha256', text, 'buffer').readBigUInt64LE();
   }
 
-  /** Yields each line whose key a later line has too, with that line. */
+  /** Yields each line whose text a later line has too, with that line. */
   *repeated(): Generator<[line: number, later: number]> {
     const digests = this.#digests.subarray(0, this.#lines.length);
     const repeated = new Set(digests.toSorted().filter((one, at, all) => one === all[at + 1]));
