@@ -58,7 +58,7 @@ async function leaseNext(
   return next === null ? [] : api.leaseJobs({ ...next, waitMs: 0, isNext: true }, call).catch(() => []);
 }
 
-/** For a call that fails. With a request id, the worker can still get the jobs, or already has them from another node. */
+/** For a call that fails or is rejected. With a request id, the worker can still get the jobs, or already has them from another node. */
 function releaseNext(api: NodeApi, next: LeaseRequest | null, jobs: Promise<readonly Assignment[]>): void {
   if (next?.requestId === '') void jobs.then((leased) => releaseAll(api, leased));
 }
@@ -67,36 +67,16 @@ function releaseNext(api: NodeApi, next: LeaseRequest | null, jobs: Promise<read
  * True if the outcome is proposed in this turn, and likely accepted. A request for jobs then shares its entry. Otherwise that request
  * must wait for the answer, because the payloads of leased jobs are valid only for one turn.
  */
-function isPrompt(api: NodeApi, outcome: Outcome | SessionOutcome): boolean {
+function isPrompt(api: NodeApi, outcome: SessionOutcome): boolean {
   return (
     api.leaseStatus(outcome.token) !== null && (outcome.kind !== 'complete' || outcome.resultBlob === null)
   );
 }
 
-/** Applies an outcome, and leases the jobs for `next`. Throws if the outcome is rejected. */
-export async function settleAndLease(
-  api: NodeApi,
-  job: { readonly namespace: string; readonly id: string },
-  outcome: Outcome,
-  next: LeaseRequest | null,
-  call: CallOptions,
-): Promise<{ revision: number; jobs: readonly Assignment[] }> {
-  const isLikely = next !== null && isPrompt(api, outcome);
-  const settled = api.settle(job.namespace, job.id, outcome, call);
-  const early = isLikely ? leaseNext(api, next, call) : null;
-  try {
-    const { revision, error } = await settled;
-    if (error !== null) throw error;
-    return { revision, jobs: await (early ?? leaseNext(api, next, call)) };
-  } catch (error) {
-    if (early !== null) releaseNext(api, next, early);
-    throw error;
-  }
-}
-
 /**
- * Applies many outcomes, and leases the jobs for `next`, in one entry. Each answer is a revision, or the error for which that outcome
+ * Applies outcomes, and leases the jobs for `next`, in one entry. Each answer is a revision, or the error for which that outcome
  * was rejected; an error in `outcomes` is its own answer. Throws if the node itself fails, so that clients repeat the call.
+ * `leasesIf` is `accepted` for a call whose response has no jobs after a rejection.
  */
 export async function settleAll(
   api: NodeApi,
@@ -104,26 +84,30 @@ export async function settleAll(
   outcomes: readonly (SessionOutcome | GearmeshError)[],
   next: LeaseRequest | null,
   call: CallOptions,
+  leasesIf: 'accepted' | 'answered',
 ): Promise<{ answers: readonly (number | GearmeshError)[]; jobs: readonly Assignment[] }> {
-  if (call.signal !== undefined) shareListener(call.signal);
+  if (call.signal !== undefined && outcomes.length > 1) shareListener(call.signal);
   const failures: unknown[] = [];
   const answerOf = ({ revision, error }: OutcomeResult): number | GearmeshError => error ?? revision;
-  const failed = (error: unknown): number | GearmeshError => {
-    if (error instanceof GearmeshError && error.code === 'WRONG_STATE') return error;
+  const failed = (error: unknown): number => {
     failures.push(error);
     return 0;
   };
-  const settled = outcomes.map((one) =>
-    one instanceof GearmeshError
-      ? one
-      : api.settle(namespace, one.jobId, { ...one, seq: 0 } as Outcome, call).then(answerOf, failed),
-  );
+  const settled = outcomes.map((one) => {
+    if (one instanceof GearmeshError) return one;
+    const { jobId, ...outcome } = one;
+    return api.settle(namespace, jobId, { ...outcome, seq: 0 } as Outcome, call).then(answerOf, failed);
+  });
+  const allowsErrors = leasesIf === 'answered';
   const isLikely =
-    next !== null && outcomes.every((one) => one instanceof GearmeshError || isPrompt(api, one));
+    next !== null &&
+    outcomes.every((one) => (one instanceof GearmeshError ? allowsErrors : isPrompt(api, one)));
   const early = isLikely ? leaseNext(api, next, call) : null;
   const answers = await Promise.all(settled);
-  if (failures.length === 0) return { answers, jobs: await (early ?? leaseNext(api, next, call)) };
+  if (failures.length === 0 && (allowsErrors || answers.every((answer) => typeof answer === 'number')))
+    return { answers, jobs: await (early ?? leaseNext(api, next, call)) };
   if (early !== null) releaseNext(api, next, early);
+  if (failures.length === 0) return { answers, jobs: [] };
   const mayBeApplied =
     answers.some((answer) => typeof answer === 'number' && answer > 0) ||
     failures.some((error) => error instanceof GearmeshError && error.outcome === 'UNKNOWN');

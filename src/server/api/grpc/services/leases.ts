@@ -29,10 +29,9 @@ import {
 import type { Duration } from '../../../../../proto/gen/google/protobuf/duration.js';
 import type { Assignment, LeaseRequest } from '../../../../cluster/node/contract/interface.js';
 import { GearmeshError } from '../../../../cluster/state/errors.js';
-import type { Outcome } from '../../../../cluster/state/types.js';
 import type { Complete } from '../../../../shared/common/fields.js';
 import { listInputs } from '../../common/calls/inputs.js';
-import { releaseAll, settleAll, settleAndLease } from '../../common/calls/job-steps.js';
+import { releaseAll, settleAll } from '../../common/calls/job-steps.js';
 import { recordSteps } from '../../common/calls/journal.js';
 import { Checker } from '../../common/checks/validate.js';
 import {
@@ -237,12 +236,10 @@ async function settle(
     deps.api.settings(),
   );
   if (checked instanceof GearmeshError) throw checked;
-  const { jobId: id, ...rest } = checked;
-  const outcome = { ...rest, seq: 0 } as Outcome;
-  const { revision, jobs } = await settleAndLease(deps.api, { namespace, id }, outcome, next, {
-    signal: call.signal,
-    room: call,
-  });
+  const options = { signal: call.signal, room: call };
+  const { answers, jobs } = await settleAll(deps.api, namespace, [checked], next, options, 'accepted');
+  const revision = answers[0]!;
+  if (revision instanceof GearmeshError) throw revision;
   const leased = next !== null && jobs.length > 0 ? await toLeased(deps, next, jobs, call) : undefined;
   return { revision: toRevision(revision), next: leased };
 }
@@ -303,10 +300,8 @@ async function reportOutcomes(
     checker.within('outcomes', i);
     return checkOutcome(checker, outcome, settings);
   });
-  const { answers, jobs } = await settleAll(api, namespace, checked, next, {
-    signal: call.signal,
-    room: call,
-  });
+  const options = { signal: call.signal, room: call };
+  const { answers, jobs } = await settleAll(api, namespace, checked, next, options, 'answered');
   return {
     results: answers.map((answer, i) => {
       const { leaseToken } = outcomes[i]!;

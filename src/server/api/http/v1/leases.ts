@@ -18,7 +18,7 @@ import {
   STACK_BYTES_MAX,
 } from '../../../../cluster/state/types.js';
 import { headline } from '../../../../shared/base/text/report-text.js';
-import { findJob, releaseAll, settleAndLease } from '../../common/calls/job-steps.js';
+import { findJob, releaseAll, settleAll } from '../../common/calls/job-steps.js';
 import {
   checkCheckpoint,
   checkFunctions,
@@ -103,7 +103,7 @@ export function lease(call: Call): Promise<Reply | null> {
 type Take = (step: CallOptions) => Promise<readonly Assignment[]>;
 
 /** Releases jobs that are not sent. With `once`, the worker can still get their leases by repeating its call. */
-export function giveBack(
+function giveBack(
   { api }: Call,
   request: LeaseRequest | null,
   jobs: readonly Assignment[],
@@ -156,12 +156,10 @@ export function toOutcome({ options, api, target }: Call, fields: Partial<JobOut
 }
 
 function settle(call: Call, outcome: SessionOutcome, next: LeaseRequest | null): Promise<Reply | null> {
-  const job = { namespace: call.namespace, id: call.target };
   return sendJob(call, next, async (step) => {
-    const { jobs } = await settleAndLease(call.api, job, { ...outcome, seq: 0 }, next, {
-      ...step,
-      checksJobId: true,
-    });
+    const options = { ...step, checksJobId: true };
+    const { answers, jobs } = await settleAll(call.api, call.namespace, [outcome], next, options, 'accepted');
+    if (answers[0] instanceof GearmeshError) throw answers[0];
     return jobs;
   });
 }

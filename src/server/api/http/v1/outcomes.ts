@@ -14,7 +14,6 @@ import { bytesOf, type Item, isItem, optionsOf, readItems, stringOf } from './it
 import {
   asksForNext,
   failureFields,
-  giveBack,
   readCode,
   readLeaseRequest,
   readToken,
@@ -121,14 +120,16 @@ export async function reportOutcomes(call: Call): Promise<Reply> {
   options.throwIfInvalid();
   let errors: (GearmeshError | null)[] = [];
   const jobs = await takeJobs(call, next, async (step) => {
-    // If an outcome may well be rejected, the request for jobs waits for the answers.
-    const early = leases.includes(null) ? null : next;
-    const settled = await settleAll(api, namespace, outcomes, early, { ...step, checksJobId: true });
+    const settled = await settleAll(
+      api,
+      namespace,
+      outcomes,
+      next,
+      { ...step, checksJobId: true },
+      'accepted',
+    );
     errors = settled.answers.map((answer) => (answer instanceof GearmeshError ? answer : null));
-    if (!errors.some(Boolean))
-      return early === next ? settled.jobs : (await settleAll(api, namespace, [], next, step)).jobs;
-    giveBack(call, next, settled.jobs);
-    return [];
+    return settled.jobs;
   });
   return json(errors.some(Boolean) ? 422 : 200, {
     outcomes: errors.map((error) => ({ accepted: error === null, error: error && errorBody(error) })),
