@@ -10,22 +10,6 @@ export async function writeSdkFormats(dist) {
   await writeCommonJs(dist);
   writeBundlerEntries(join(dist, 'bundlers'));
   await writeWsForWebpack(dist);
-  for (const name of ENTRIES) writeReleasedPaths(dist, name);
-}
-
-/** Programs import the SDK of a checkout by the paths that it has in the releases up to 0.6.0. */
-function writeReleasedPaths(dist, name) {
-  const present = `'../sdk/${name}/index.js'`;
-  const exported = `export * from ${present};\n`;
-  for (const [format, code] of [
-    ['src', exported],
-    ['commonjs/src', `module.exports = require(${present});\n`],
-  ]) {
-    const folder = join(dist, format, name);
-    mkdirSync(folder, { recursive: true });
-    writeFileSync(join(folder, 'index.js'), code);
-    writeFileSync(join(folder, 'index.d.ts'), exported);
-  }
 }
 
 /**
