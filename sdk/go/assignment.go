@@ -145,11 +145,11 @@ func (a *Assignment) untilCutOff(parent context.Context) (context.Context, func(
 }
 
 // call repeats a call after each timeout, until the context ends. A stall of the cluster thus does not fail the attempt.
-func (a *Assignment) call(leased context.Context, method string, request, response proto.Message, need string) *Error {
+func (a *Assignment) call(leased context.Context, method string, request, response proto.Message) *Error {
 	leased, cancel := a.untilCutOff(leased)
 	defer cancel()
 	for inDoubt := false; ; {
-		err := a.worker.client.call(leased, method, request, response, need)
+		err := a.worker.client.call(leased, method, request, response)
 		if err == nil {
 			return nil
 		}
@@ -236,8 +236,7 @@ func (a *Assignment) SaveCheckpoint(ctx context.Context, value any) error {
 		Checkpoint: &pb.Checkpoint{Value: content.Data, ContentType: content.ContentType},
 		Number:     a.checkpoints.Add(1),
 	}
-	const need = "checkpoints need feature level 5"
-	return a.leaseError(a.call(ctx, "WorkerService/SaveCheckpoint", request, new(pb.SaveCheckpointResponse), need))
+	return a.leaseError(a.call(ctx, "WorkerService/SaveCheckpoint", request, new(pb.SaveCheckpointResponse)))
 }
 
 // LoadCheckpoint decodes the latest checkpoint of an earlier attempt into the value to which target points. Without a checkpoint,
@@ -281,7 +280,7 @@ func (a *Assignment) inputs(ctx context.Context, step *string) iter.Seq2[*Predec
 		request := &pb.ListInputsRequest{LeaseToken: a.wire.LeaseToken, Step: step}
 		for {
 			page := new(pb.ListInputsResponse)
-			if err := a.call(ctx, "WorkerService/ListInputs", request, page, needsLevel5); err != nil {
+			if err := a.call(ctx, "WorkerService/ListInputs", request, page); err != nil {
 				yield(nil, a.leaseError(err.withOutcome(false)))
 				return
 			}

@@ -96,7 +96,7 @@ func digestOf(input Payload) string {
 
 // inOrderOf returns the child of each input, also if the inputs have another order than at the submission.
 func inOrderOf[In any](inputs []In, children []*Predecessor) ([]*Predecessor, error) {
-	// Release 0.4.0 stored no digest for a single child.
+	// A stored single child can lack its digest.
 	if children[0].Metadata[inputDigestKey] == "" {
 		return children, nil
 	}

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"sync/atomic"
 
 	"google.golang.org/protobuf/proto"
 
@@ -24,10 +23,6 @@ type Client struct {
 	ids        ids
 	submitter  submitter
 	middleware []SubmitMiddleware
-	// level is the highest feature level that the cluster is known to have. It never decreases.
-	level atomic.Int32
-	// checking admits one check of the level at a time.
-	checking chan struct{}
 	// recorder replaces the cluster in the client of gearmeshtest.
 	recorder standin.Cluster
 }
@@ -39,7 +34,7 @@ func Connect(config Config) (*Client, error) {
 	if err != nil {
 		return nil, newError(ErrInvalidField, "%w", err)
 	}
-	c := &Client{pool: newPool(context.Background(), s), middleware: slices.Clone(config.Middleware), checking: make(chan struct{}, 1)}
+	c := &Client{pool: newPool(context.Background(), s), middleware: slices.Clone(config.Middleware)}
 	patient := *s
 	patient.timeout = max(s.timeout, stallMax)
 	c.transfers = newPool(c.pool.open, &patient)
@@ -155,11 +150,9 @@ func (c *Client) deliver(ctx context.Context, submissions []*Submission, atomic 
 	jobs := make([]*pending, len(submissions))
 	for i, s := range submissions {
 		job := &pending{submission: s}
-		if job.spec, job.err = s.spec(); job.err == nil {
-			job.err = c.require(ctx, job.spec)
-		}
+		job.spec, job.err = s.spec()
 		jobs[i] = job
-		if job.err != nil && (atomic || job.spec != nil) {
+		if job.err != nil && atomic {
 			return failAll(len(jobs), job.err)
 		}
 	}
@@ -299,72 +292,21 @@ func (c *Client) correct(job *pending) bool {
 	return false
 }
 
-// require checks that the cluster has the feature level of a job. An older node would ignore the key or the rules of the job.
-// The check lists keys or groups, because a submitter may not be permitted to read the status of the cluster.
-func (c *Client) require(ctx context.Context, spec *pb.JobSpec) *Error {
-	var level int32
-	if spec.Unique != nil || spec.GroupId != "" || len(spec.After) > 0 {
-		level = 5
-	} else if spec.Key != nil {
-		level = 4
-	}
-	if level <= c.level.Load() || c.recorder != nil {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, c.pool.timeout)
-	defer cancel()
-	select {
-	case c.checking <- struct{}{}:
-		defer func() { <-c.checking }()
-	case <-ctx.Done():
-		return endedError(ctx, nil)
-	}
-	if level <= c.level.Load() {
-		return nil
-	}
-	var err *Error
-	namespace, eventual := c.pool.namespace, pb.Consistency_CONSISTENCY_EVENTUAL
-	if level == 5 {
-		request := &pb.ListGroupsRequest{Namespace: namespace, PageSize: 1, Consistency: eventual}
-		const need = "debounce, throttle, idempotency keys, groups and After need feature level 5"
-		err = c.call(ctx, "GroupService/ListGroups", request, new(pb.ListGroupsResponse), need)
-	} else {
-		request := &pb.ListKeysRequest{Namespace: namespace, Function: spec.Function, PageSize: 1, Consistency: eventual}
-		err = c.call(ctx, "QueueService/ListKeys", request, new(pb.ListKeysResponse), "keys need feature level 4")
-		if err != nil && (err.Reason == ErrInvalidField || err.Reason == ErrPermissionDenied) {
-			// The submission will be rejected for the same reason, with a more precise message.
-			return nil
-		}
-	}
-	if err != nil && err.Reason != ErrNotFound {
-		return err.withOutcome(false)
-	}
-	c.level.Store(level)
-	return nil
-}
-
-const (
-	needsLevel5 = "this call needs feature level 5"
-	needsLevel6 = "this call needs feature level 6"
-	needsLevel7 = "this call needs feature level 7"
-	needsLevel8 = "this call needs feature level 8"
-)
-
-// call sends a unary call. need explains the error of a node whose release lacks the method.
-func (c *Client) call(ctx context.Context, method string, request, response proto.Message, need string) *Error {
+// call sends a unary call.
+func (c *Client) call(ctx context.Context, method string, request, response proto.Message) *Error {
 	if c.recorder != nil {
 		return c.answer(method, request, response)
 	}
 	err := c.pool.call(ctx, method, request, response)
-	if err != nil && err.code == codeUnimplemented && need != "" {
-		return newError(ErrWrongState, "%s, and the node runs an older release: upgrade all nodes", need).withOutcome(err.OutcomeUnknown)
+	if err != nil && err.code == codeUnimplemented {
+		return newError(ErrWrongState, "the endpoint does not have this call: upgrade all nodes, and check any proxy (%s)", err.Message).withOutcome(err.OutcomeUnknown)
 	}
 	return err
 }
 
 // read sends a call that changes nothing.
-func (c *Client) read(ctx context.Context, method string, request, response proto.Message, need string) error {
-	if err := c.call(ctx, method, request, response, need); err != nil {
+func (c *Client) read(ctx context.Context, method string, request, response proto.Message) error {
+	if err := c.call(ctx, method, request, response); err != nil {
 		return err.withOutcome(false)
 	}
 	return nil

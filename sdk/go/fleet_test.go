@@ -61,7 +61,7 @@ func TestAQueuedHandshakeKeepsItsPlace(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	if err := client.call(t.Context(), "JobService/CancelJob", new(pb.CancelJobRequest), new(pb.CancelJobResponse), ""); err != nil {
+	if err := client.call(t.Context(), "JobService/CancelJob", new(pb.CancelJobRequest), new(pb.CancelJobResponse)); err != nil {
 		t.Fatal(err)
 	}
 }

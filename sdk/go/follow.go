@@ -146,29 +146,20 @@ type follower struct {
 	subscription *subscription
 
 	accepted bool
-	// nextChunk is the number of the next data chunk of the lease. Attempts can repeat their numbers, but nodes of older releases
-	// send no lease. isRunning is true from the start of that lease until its end.
+	// nextChunk is the number of the next data chunk of the lease. Attempts can repeat their numbers.
 	lease, nextChunk uint64
-	attempt          uint32
-	isRunning        bool
+	// isRunning is true from the start of that lease until its end.
+	isRunning bool
 	// failed is the latest failure.
 	failed *pb.JobEvent
 }
 
 // enter counts from 0 if the message belongs to a later lease. It returns false for an earlier one.
 func (f *follower) enter(m *pb.JobEvent) bool {
-	order := cmp.Compare(m.Attempt, f.attempt)
-	if m.GetLease() != 0 && f.lease != 0 {
-		order = cmp.Compare(m.GetLease(), f.lease)
-	} else if m.Kind == pb.JobEventKind_JOB_EVENT_KIND_STARTED && (!f.isRunning || order != 0) {
-		order = 1
+	if m.GetLease() > f.lease {
+		f.lease, f.nextChunk, f.isRunning = m.GetLease(), 0, false
 	}
-	if order > 0 {
-		f.lease, f.attempt, f.nextChunk, f.isRunning = m.GetLease(), m.Attempt, 0, false
-	} else if order == 0 {
-		f.lease = max(f.lease, m.GetLease())
-	}
-	return order >= 0
+	return m.Lease == nil || m.GetLease() == f.lease
 }
 
 func (f *follower) isNewFailure(m *pb.JobEvent) bool {

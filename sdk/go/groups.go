@@ -92,7 +92,7 @@ func (c *Client) CloseGroup(ctx context.Context, id string) (*GroupInfo, error) 
 // for a failure or for any end within the group, and the members after those.
 func (c *Client) CancelGroup(ctx context.Context, id string) (*GroupInfo, error) {
 	request, group := &pb.WindDownGroupRequest{Namespace: c.pool.namespace, GroupId: id}, new(pb.Group)
-	if err := c.call(ctx, "GroupService/WindDownGroup", request, group, needsLevel6); err != nil {
+	if err := c.call(ctx, "GroupService/WindDownGroup", request, group); err != nil {
 		return nil, err
 	}
 	return groupOf(group), nil
@@ -111,7 +111,7 @@ func (c *Client) CancelGroupWithoutCleanUp(ctx context.Context, id string) (*Gro
 // Group reads a group.
 func (c *Client) Group(ctx context.Context, id string) (*GroupInfo, error) {
 	request, group := &pb.GetGroupRequest{Namespace: c.pool.namespace, GroupId: id}, new(pb.Group)
-	if err := c.read(ctx, "GroupService/GetGroup", request, group, needsLevel5); err != nil {
+	if err := c.read(ctx, "GroupService/GetGroup", request, group); err != nil {
 		return nil, err
 	}
 	return groupOf(group), nil
@@ -147,7 +147,7 @@ func (c *Client) WatchGroup(ctx context.Context, id string) iter.Seq2[*GroupInfo
 
 func (c *Client) changeGroup(ctx context.Context, method string, request proto.Message) (*GroupInfo, error) {
 	group := new(pb.Group)
-	if err := c.call(ctx, "GroupService/"+method, request, group, needsLevel5); err != nil {
+	if err := c.call(ctx, "GroupService/"+method, request, group); err != nil {
 		return nil, err
 	}
 	return groupOf(group), nil

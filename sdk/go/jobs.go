@@ -10,8 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"gearmesh.invalid/sdk/go/internal/pb"
 )
 
@@ -139,7 +137,7 @@ func (c *Client) Job(ctx context.Context, id string) (*JobInfo, error) {
 func (c *Client) fullJob(ctx context.Context, id string) (*pb.Job, error) {
 	job := new(pb.Job)
 	request := &pb.GetJobRequest{Namespace: c.pool.namespace, JobId: id, View: pb.JobView_JOB_VIEW_FULL}
-	return job, c.read(ctx, "JobService/GetJob", request, job, "")
+	return job, c.read(ctx, "JobService/GetJob", request, job)
 }
 
 // Input reads the input of a job of the function. It does not call Validate, so it also returns an input that has failed its job.
@@ -192,7 +190,7 @@ func jobInfo(job *pb.Job) *JobInfo {
 // the job. The error is [ErrWrongState] if the job has succeeded, failed or expired.
 func (c *Client) Cancel(ctx context.Context, id, reason string) error {
 	request := &pb.CancelJobRequest{Namespace: c.pool.namespace, JobId: id, Reason: fitText(reason, messageTextMax)}
-	return plain(c.call(ctx, "JobService/CancelJob", request, new(pb.CancelJobResponse), ""))
+	return plain(c.call(ctx, "JobService/CancelJob", request, new(pb.CancelJobResponse)))
 }
 
 // JobFilter selects the jobs of [Client.Jobs]. Omit a field to match all jobs. A field that is set to an empty value, such as the
@@ -250,9 +248,6 @@ func (f JobFilter) request() (*pb.ListJobsRequest, error) {
 	if c.err != nil {
 		return nil, newError(ErrInvalidField, "JobFilter.%w", c.err)
 	}
-	if proto.Equal(filter, &pb.JobFilter{Function: filter.Function, States: filter.States}) {
-		return &pb.ListJobsRequest{Function: filter.GetFunction(), States: filter.States}, nil
-	}
 	return &pb.ListJobsRequest{Filter: filter}, nil
 }
 
@@ -263,11 +258,7 @@ func (c *Client) Jobs(ctx context.Context, filter JobFilter) iter.Seq2[*JobInfo,
 		for err == nil {
 			request.Namespace = c.pool.namespace
 			page := new(pb.ListJobsResponse)
-			if err = c.read(ctx, "JobService/ListJobs", request, page, ""); err != nil {
-				break
-			}
-			if request.Filter != nil && !page.Filtered {
-				err = newError(ErrWrongState, "the node runs an older release, which ignores this filter: upgrade all nodes")
+			if err = c.read(ctx, "JobService/ListJobs", request, page); err != nil {
 				break
 			}
 			for _, job := range page.Jobs {
@@ -287,11 +278,11 @@ func (c *Client) Jobs(ctx context.Context, filter JobFilter) iter.Seq2[*JobInfo,
 // After [Error.OutcomeUnknown], read the job before you repeat the call.
 func (c *Client) Retry(ctx context.Context, id string) error {
 	request := &pb.RetryJobRequest{Namespace: c.pool.namespace, JobId: id}
-	return plain(c.call(ctx, "JobService/RetryJob", request, new(pb.RetryJobResponse), ""))
+	return plain(c.call(ctx, "JobService/RetryJob", request, new(pb.RetryJobResponse)))
 }
 
 // Delete removes a job and its result. The error is [ErrWrongState] if the job has not ended.
 func (c *Client) Delete(ctx context.Context, id string) error {
 	request := &pb.DeleteJobRequest{Namespace: c.pool.namespace, JobId: id}
-	return plain(c.call(ctx, "JobService/DeleteJob", request, new(pb.DeleteJobResponse), ""))
+	return plain(c.call(ctx, "JobService/DeleteJob", request, new(pb.DeleteJobResponse)))
 }

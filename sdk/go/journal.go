@@ -73,12 +73,6 @@ func (a *Assignment) sendStep(leased context.Context, record *pb.StepRecord) (*p
 		case err := <-queued.done:
 			if err == nil {
 				a.hasStepped.CompareAndSwap(false, record.Name != "")
-			}
-			// A node of an older release rejects the new kinds, and ignores the timeout.
-			if err == nil && record.Timeout != nil && queued.result.Room == nil || err != nil && strings.Contains(err.Message, "RUN, SLEEP, WAIT or CALL") {
-				return nil, invalidStep("Receive, Restart, OnCancel and the timeout of children need feature level 7")
-			}
-			if err == nil {
 				return queued.result, a.loadValues(leased, queued.result.Entry)
 			}
 			if err.Reason != ErrTimedOut {
@@ -129,7 +123,7 @@ func (c *Client) loadValues(ctx context.Context, jobID string, entries []*pb.Jou
 		for _, entry := range missing {
 			request.ValueIds = append(request.ValueIds, *entry.ValueId)
 		}
-		if err := c.read(ctx, "PayloadService/ReadStepValues", request, response, needsLevel7); err != nil {
+		if err := c.read(ctx, "PayloadService/ReadStepValues", request, response); err != nil {
 			return err
 		}
 		for _, value := range response.Values {
@@ -145,7 +139,7 @@ func (j *journalWriter) write(client *Client) {
 		for _, queued := range batch {
 			request.Steps = append(request.Steps, queued.record)
 		}
-		failure := client.call(client.pool.open, "WorkerService/RecordSteps", request, response, needsLevel6)
+		failure := client.call(client.pool.open, "WorkerService/RecordSteps", request, response)
 		if failure == nil && len(response.Results) != len(batch) {
 			failure = newError(errOther, "the node has answered %d of %d steps", len(response.Results), len(batch))
 		}

@@ -24,7 +24,7 @@ type SharedLimit struct {
 }
 
 // SetSharedLimit creates a limit, or changes the settings that are not zero. A negative Running, Starts or Cost removes that
-// maximum. The counts and the pause stay, so a program can repeat the call at each start. It needs feature level 6.
+// maximum. The counts and the pause stay, so a program can repeat the call at each start.
 func (c *Client) SetSharedLimit(ctx context.Context, limit SharedLimit) error {
 	var fields converter
 	change := func(field string, n int) *uint32 {
@@ -48,7 +48,7 @@ func (c *Client) SetSharedLimit(ctx context.Context, limit SharedLimit) error {
 	if fields.err != nil {
 		return newError(ErrInvalidField, "SharedLimit.%w", fields.err)
 	}
-	return plain(c.call(ctx, "QueueService/SetSharedLimit", request, new(pb.SetSharedLimitResponse), needsLevel6))
+	return plain(c.call(ctx, "QueueService/SetSharedLimit", request, new(pb.SetSharedLimitResponse)))
 }
 
 // SharedLimits returns the settings of the limits, with the functions that the caller may see. A maximum that is not set is zero.
@@ -56,7 +56,7 @@ func (c *Client) SharedLimits(ctx context.Context) ([]SharedLimit, error) {
 	var limits []SharedLimit
 	for request := (&pb.ListQueuesRequest{Namespace: c.pool.namespace}); ; {
 		page := new(pb.ListQueuesResponse)
-		if err := c.read(ctx, "QueueService/ListQueues", request, page, ""); err != nil {
+		if err := c.read(ctx, "QueueService/ListQueues", request, page); err != nil {
 			return nil, err
 		}
 		for _, queue := range page.Queues {
@@ -83,7 +83,7 @@ func (c *Client) SharedLimits(ctx context.Context) ([]SharedLimit, error) {
 // DeleteSharedLimit removes a limit. Its functions keep their own limits.
 func (c *Client) DeleteSharedLimit(ctx context.Context, name string) error {
 	request := &pb.DeleteSharedLimitRequest{Namespace: c.pool.namespace, Name: name}
-	return plain(c.call(ctx, "QueueService/DeleteSharedLimit", request, new(pb.DeleteSharedLimitResponse), needsLevel6))
+	return plain(c.call(ctx, "QueueService/DeleteSharedLimit", request, new(pb.DeleteSharedLimitResponse)))
 }
 
 // Cost sets the estimated cost of each attempt, for the [SharedLimit] of the function. It is the metadata "gearmesh-cost".

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
 	"slices"
 	"strconv"
 	"sync"
@@ -441,44 +440,4 @@ func TestAnEndpointThatNeverAnswersIsNamed(t *testing.T) {
 			return
 		}
 	}
-}
-
-// TestRelease needs the program of release 0.2.0.
-func TestRelease(t *testing.T) {
-	program := os.Getenv("GEARMESH_TEST_RELEASE")
-	if program == "" {
-		t.Skip("GEARMESH_TEST_RELEASE is not set")
-	}
-	t.Setenv("GEARMESH_TEST_PROGRAM", program)
-	ctx := t.Context()
-	client := connect(t, gearmesh.Config{Endpoints: []string{gearmeshtest.StartNode(t).Endpoint}, Timeout: patient})
-	worker := gearmesh.NewWorker(client, gearmesh.WorkerConfig{Logger: logger(t)})
-	count.Handle(worker, double)
-	echo.Handle(worker, func(ctx context.Context, job *gearmesh.Job[[]byte]) ([]byte, error) {
-		if len(job.Input) > 0 {
-			return nil, job.SaveCheckpoint(ctx, 1)
-		}
-		return nil, gearmesh.Snooze(0)
-	})
-	gearmeshtest.RunWorker(t, worker)
-	must(client.SubmitMany(ctx, count.Submission(1), count.Submission(2)))
-	equal(t, must(count.Run(ctx, client, 2, gearmesh.Retention(0))), 4)
-	_, err := echo.Run(ctx, client, nil, gearmesh.Attempts(1))
-	contains(t, err, "SNOOZE_UNSUPPORTED")
-	_, err = echo.Run(ctx, client, make([]byte, 1<<20), gearmesh.Attempts(1))
-	contains(t, err, "checkpoints need feature level 5")
-	_, err = count.Submit(ctx, client, 1, gearmesh.IdempotencyKey("a"))
-	is(t, err, gearmesh.ErrWrongState)
-	once := gearmesh.Function[int, int]("once", gearmesh.AtMostOnce())
-	once.Handle(worker, func(context.Context, *gearmesh.Job[int]) (int, error) { return 0, errors.New("down") })
-	_, err = gearmesh.Function[int, int]("once").Run(ctx, client, 1, gearmesh.Retry(gearmesh.RetryPolicy{InitialBackoff: time.Millisecond}))
-	// This node assigns the job again, so the worker must refuse the second start.
-	equal(t, as[*gearmesh.JobError](t, err).Code, "INTERRUPTED")
-	_, err = client.CreateGroup(ctx, gearmesh.GroupConfig{})
-	is(t, err, gearmesh.ErrWrongState)
-	_, err = client.ApplySchedules(ctx, gearmesh.ScheduleSet{Name: "shop", AllowEmpty: true})
-	is(t, err, gearmesh.ErrWrongState)
-	durable := gearmesh.NewWorker(client, gearmesh.WorkerConfig{Logger: logger(t)})
-	count.Handle(durable, double, gearmesh.HandleDurable())
-	contains(t, durable.Run(ctx), "durable steps need feature level 6")
 }

@@ -100,8 +100,7 @@ func Attempts(attempts int) Option {
 	}
 }
 
-// AtMostOnce prevents a second start. The job has one attempt, and fails if that is interrupted, for example by a deploy. It needs
-// feature level 6.
+// AtMostOnce prevents a second start. The job has one attempt, and fails if that is interrupted, for example by a deploy.
 func AtMostOnce() Option { return Retry(RetryPolicy{AtMostOnce: true}) }
 
 // Metadata adds a pair for the worker and for operators.
@@ -181,9 +180,9 @@ const (
 	// OnFailure waits until the job, or the first member of the group, has failed, has expired or was cancelled.
 	OnFailure
 	// OnEach waits for the success of a job whose result is a list. In place of the waiting job, its group then gets one job for
-	// each element, with the element as its input. It needs [InGroup] and feature level 6.
+	// each element, with the element as its input. It needs [InGroup].
 	OnEach
-	// OnUndo is like OnFailure. Once the waiting job has started, the predecessor cannot be retried. It needs feature level 6.
+	// OnUndo is like OnFailure. Once the waiting job has started, the predecessor cannot be retried.
 	OnUndo
 )
 

@@ -94,12 +94,6 @@ func (w *Worker) replace(o *outcome, err *Error) {
 		o.uploading = true
 		go w.uploadAgain(o, proto.CloneOf(o.message))
 		return
-	case o.message.Kind == pb.OutcomeKind_OUTCOME_KIND_SNOOZE && o.message.Suspension == nil:
-		next = failureInstead(o.message, "SNOOZE_UNSUPPORTED", "a snooze needs feature level 5, so this attempt counts: upgrade the cluster")
-		next.Retryable, next.RetryAfter, next.PauseKey = true, o.message.RetryAfter, o.message.PauseKey
-	case o.message.PauseKey != nil && err.Reason == ErrWrongState:
-		next = proto.CloneOf(o.message)
-		next.PauseKey = nil
 	case o.message.ResultBlob != nil && err.Reason == ErrPayloadTooLarge:
 		next = tooLarge(o.message, err)
 	case o.message.ResultBlob != nil:

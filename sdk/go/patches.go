@@ -140,7 +140,7 @@ func (s *step) prepare() error {
 		return err
 	}
 	s.mu.Lock()
-	announces := s.mustAnnounce && s.room != nil && s.record.Kind == pb.EntryKind_ENTRY_KIND_RUN
+	announces := s.mustAnnounce && s.record.Kind == pb.EntryKind_ENTRY_KIND_RUN
 	s.mustAnnounce = false
 	s.mu.Unlock()
 	if !announces || slices.Contains(s.announced, s.record.Name) {

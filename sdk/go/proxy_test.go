@@ -34,7 +34,7 @@ func callThrough(t *testing.T, config Config, refuse func(*http.Request) int) *E
 		t.Fatal(err)
 	}
 	defer client.Close()
-	return client.call(t.Context(), "JobService/CancelJob", new(pb.CancelJobRequest), new(pb.CancelJobResponse), needsLevel5)
+	return client.call(t.Context(), "JobService/CancelJob", new(pb.CancelJobRequest), new(pb.CancelJobResponse))
 }
 
 func TestPermanentHTTPStatusesHaveAnUnknownOutcome(t *testing.T) {

@@ -51,7 +51,7 @@ type racer struct {
 
 // Race is a step that runs each function in a goroutine, as [Parallel] does. It returns the index and the error of the one that
 // finishes first, which is the same in each replay. The others stop at their current steps, and the contexts of their actions end.
-// From feature level 8 on, their children are cancelled, and a message of such a step is unread again.
+// Their children are cancelled, and a message of such a step is unread again.
 //
 // The functions must wait only in steps. The index is -1 while the job waits.
 func Race(ctx context.Context, name string, functions ...func(ctx context.Context) error) (int, error) {
@@ -159,14 +159,14 @@ func (s *step) outlastsRivals() bool {
 		l.waiting = append(l.waiting, name)
 		l.arrive()
 	}
-	canAsk := s.room != nil
 	countRunning(s.racers, -1)
 	s.mu.Unlock()
 	var ended []*pb.JournalEntry
-	for canAsk && len(ended) == 0 && sleep(held, askPeriod) {
+	for len(ended) == 0 && sleep(held, askPeriod) {
 		result, err := s.write(&pb.StepRecord{Awaited: &pb.Suspension{Steps: []string{name}}})
 		if ended = result.GetEnded().GetEntries(); err != nil || s.job.loadValues(s.leased, ended...) != nil {
-			ended, canAsk = nil, false
+			ended = nil
+			break
 		}
 	}
 	s.mu.Lock()

@@ -68,7 +68,7 @@ type replay struct {
 	seen map[string]bool
 	// end replaces the result of the handler. Once it is set, no step begins.
 	end error
-	// room is nil below feature level 7, and before the first record of a job. capacity is then unknown.
+	// room is nil before the first record of a job. capacity is then unknown.
 	room *pb.JournalRoom
 	// count is the number of steps with those that have begun, and recorded that without them.
 	count, recorded, capacity int
@@ -112,18 +112,8 @@ type step struct {
 	recordedBefore, position int
 }
 
-func stepsUnsupported() *Error {
-	return newError(ErrWrongState, "durable steps need feature level 6: upgrade the cluster, and start the worker again")
-}
-
 func durable(next HandlerFunc) HandlerFunc {
 	return func(ctx context.Context, a *Assignment) error {
-		a.worker.mu.Lock()
-		welcome := a.worker.session.welcome
-		a.worker.mu.Unlock()
-		if welcome != nil && welcome.Limits.GetJournalBytesMax() == 0 {
-			return stepsUnsupported()
-		}
 		leased, cancel := a.whileLeased(context.WithoutCancel(ctx))
 		defer cancel()
 		if err := a.loadValues(leased, a.wire.Journal.GetEntries()...); err != nil {

@@ -28,7 +28,7 @@ type Schedule struct {
 	// SkipOverlap omits a time while a job of the schedule has not ended.
 	SkipOverlap bool
 	// ReplaceOverlap cancels the unfinished job of the schedule at each time, and starts the new job after its end. It excludes
-	// SkipOverlap, and needs feature level 10.
+	// SkipOverlap.
 	ReplaceOverlap bool
 	// SkipGap omits local times that do not exist because the clocks go forward. By default they get one job after the gap.
 	SkipGap bool
@@ -70,11 +70,11 @@ func (c *Client) ApplySchedules(ctx context.Context, set ScheduleSet) (*Schedule
 	}
 	response := new(pb.ApplySchedulesResponse)
 	request.RequestId = c.ids.next()
-	err := c.call(ctx, "ScheduleService/ApplySchedules", request, response, needsLevel5)
+	err := c.call(ctx, "ScheduleService/ApplySchedules", request, response)
 	if err != nil && (err.Reason == ErrIDTooOld || err.Reason == ErrIDInFuture) {
 		// The local clock is wrong, so the node chooses the id. A repetition still leaves the same set.
 		request.RequestId = ""
-		err = c.call(ctx, "ScheduleService/ApplySchedules", request, response, needsLevel5)
+		err = c.call(ctx, "ScheduleService/ApplySchedules", request, response)
 	}
 	if err != nil {
 		return nil, err

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -130,9 +129,7 @@ func (w *Worker) serve(s *stream) (attachedAt time.Time, err *Error) {
 	}()
 	helpers.Go(func() { timedOut = quiet.watch(s) })
 	helpers.Go(func() { w.extendGrace(s) })
-	first := w.hello()
-	needsSteps := first.Hello.Resume == nil && slices.ContainsFunc(first.Hello.Functions, (*pb.WorkerFunction).GetSteps)
-	s.send(first)
+	s.send(w.hello())
 	renewing, moving := false, false
 	var drains atomic.Bool
 	for {
@@ -143,9 +140,6 @@ func (w *Worker) serve(s *stream) (attachedAt time.Time, err *Error) {
 		quiet.reset(silenceMax)
 		welcomed := frame.Welcome != nil && attachedAt.IsZero()
 		if welcomed {
-			if needsSteps && frame.Welcome.Limits.GetJournalBytesMax() == 0 {
-				return attachedAt, stepsUnsupported()
-			}
 			attachedAt = time.Now()
 			w.attach(frame.Welcome, s.conn.node.address)
 		}

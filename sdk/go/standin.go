@@ -14,7 +14,7 @@ import (
 func init() {
 	standin.Detach = func(client any, cluster standin.Cluster) { client.(*Client).recorder = cluster }
 	standin.Call = func(ctx context.Context, client any, method string, request, response proto.Message) error {
-		return plain(client.(*Client).call(ctx, method, request, response, ""))
+		return plain(client.(*Client).call(ctx, method, request, response))
 	}
 	standin.Namespace = func(client any) string { return client.(*Client).pool.namespace }
 	standin.Attempt = func(ctx context.Context, worker any, assignment *pb.Assignment) []*pb.WorkFrame {

@@ -17,7 +17,7 @@ import (
 )
 
 // HandleDurable makes a handler durable: it can pass its context to [RunStep], [Sleep], [WaitSignal], [Definition.Call],
-// [Definition.Map], [Receive], [Parallel] and [Race]. It needs feature level 6.
+// [Definition.Map], [Receive], [Parallel] and [Race].
 //
 // After a wait or a failure, the handler starts again, and each recorded step returns its stored value. I/O, time and randomness
 // therefore belong inside steps. Each step needs a name of its own, of up to 200 bytes.
@@ -232,7 +232,7 @@ func (d *Definition[In, Out]) SendOrStart(ctx context.Context, client *Client, i
 		response := new(pb.SendOrStartResponse)
 		if err == nil {
 			request := &pb.SendOrStartRequest{Namespace: message.Namespace, Job: spec, Name: name, Value: message.Value, Id: id}
-			err = client.call(ctx, "JobService/SendOrStart", request, response, needsLevel8)
+			err = client.call(ctx, "JobService/SendOrStart", request, response)
 		}
 		result := SubmitResult{ID: response.Message.GetJobId(), Disposition: Coalesced, Err: plain(err)}
 		if response.Started {
@@ -269,9 +269,9 @@ func (c *Client) signal(ctx context.Context, request *pb.SignalJobRequest, value
 	}
 	response := new(pb.SignalJobResponse)
 	if id == "" {
-		err = plain(c.call(ctx, "JobService/SignalJob", request, response, needsLevel6))
+		err = plain(c.call(ctx, "JobService/SignalJob", request, response))
 	} else {
-		err = plain(c.call(ctx, "JobService/SendMessage", &pb.SendMessageRequest{Message: request, Id: id}, response, needsLevel7))
+		err = plain(c.call(ctx, "JobService/SendMessage", &pb.SendMessageRequest{Message: request, Id: id}, response))
 	}
 	return response.Step, err
 }

@@ -112,10 +112,9 @@ func (s *step) readChildren() error {
 		}
 	}
 	request, page := &pb.ListInputsRequest{LeaseToken: s.job.wire.LeaseToken, Calls: &pb.Suspension{Steps: names}}, new(pb.ListInputsResponse)
-	if err := s.job.call(s.leased, "WorkerService/ListInputs", request, page, needsLevel5); err != nil {
+	if err := s.job.call(s.leased, "WorkerService/ListInputs", request, page); err != nil {
 		return s.job.leaseError(err.withOutcome(false))
 	}
-	// A node of release 0.5.0 returns the predecessors of the job instead.
 	groups := map[string][]*pb.Input{}
 	for _, input := range page.Inputs {
 		groups[input.GroupId] = append(groups[input.GroupId], input)

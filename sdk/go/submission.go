@@ -100,10 +100,6 @@ func (s *Submission) spec() (*pb.JobSpec, *Error) {
 	}
 	if s.Retention != nil {
 		spec.ResultRetention = cmp.Or(c.duration("Retention", *s.Retention), new(durationpb.Duration))
-		if s.follower != nil {
-			// The caller must find the result after a lost connection. Nodes that follow jobs apply the same minimum.
-			spec.ResultRetention = durationpb.New(max(*s.Retention, 10*time.Second))
-		}
 	}
 	if rule := s.Unique; rule != (UniqueRule{Key: rule.Key}) {
 		spec.Unique = &pb.Unique{

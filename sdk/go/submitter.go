@@ -289,8 +289,7 @@ func (s *submitter) settle(result *pb.SubmitFrameResult, resend bool) {
 		} else if answer == nil {
 			err = newError(errOther, "the answer has fewer results than jobs").withOutcome(true)
 		}
-		// Older nodes do not follow jobs, and send no limit.
-		if err == nil && frame.follow != nil && frame.follow[i] != 0 && result.PayloadBytesMax > 0 {
+		if err == nil && frame.follow != nil && frame.follow[i] != 0 {
 			s.attach(frame.follow[i], job)
 		}
 		if !job.waiting {
@@ -301,7 +300,7 @@ func (s *submitter) settle(result *pb.SubmitFrameResult, resend bool) {
 		case err != nil && resend && needsNewStream(err):
 			job.inDoubt = job.inDoubt || err.OutcomeUnknown
 		case job.spec == nil:
-			// Older nodes reject an empty frame, but return their time.
+			// The answer to an empty frame has no result.
 			job.settle(nil, nil)
 		default:
 			job.settle(answer, err)

@@ -256,19 +256,19 @@ func TestRepeatedEventsAreReportedOnce(t *testing.T) {
 	var seen []string
 	f := follower{observe: func(e Event) { seen = append(seen, fmt.Sprint(e.Kind, e.Attempt, string(e.Data))) }}
 	kind := func(name string, attempt uint32) *pb.JobEvent {
-		return &pb.JobEvent{Kind: pb.JobEventKind(pb.JobEventKind_value["JOB_EVENT_KIND_"+name]), Attempt: attempt}
+		return &pb.JobEvent{Kind: pb.JobEventKind(pb.JobEventKind_value["JOB_EVENT_KIND_"+name]), Attempt: attempt, Lease: new(uint64(attempt))}
 	}
 	data := func(attempt uint32, first uint64, chunks string) *pb.JobEvent {
-		return &pb.JobEvent{Kind: pb.JobEventKind_JOB_EVENT_KIND_DATA, Attempt: attempt, DataFirst: first, Data: bytes.Split([]byte(chunks), nil)}
+		return &pb.JobEvent{Kind: pb.JobEventKind_JOB_EVENT_KIND_DATA, Attempt: attempt, Lease: new(uint64(attempt)), DataFirst: first, Data: bytes.Split([]byte(chunks), nil)}
 	}
 	for _, m := range []*pb.JobEvent{
 		kind("ACCEPTED", 0), kind("STARTED", 1), data(1, 0, "x"), kind("ATTEMPT_FAILED", 1), kind("STARTED", 2), data(2, 0, "ab"),
 		kind("ACCEPTED", 2), kind("ATTEMPT_FAILED", 1), kind("STARTED", 2), kind("DATA_GAP", 2), data(2, 1, "bc"),
-		kind("QUEUED", 1), kind("STARTED", 2), data(2, 0, "d"), {Kind: 99}, kind("ENDED", 2),
+		kind("QUEUED", 2), kind("STARTED", 3), data(3, 0, "d"), {Kind: 99}, kind("ENDED", 3),
 	} {
 		f.read(m)
 	}
-	want := "accepted0 started1 data1x attempt-failed1 started2 data2a data2b data2c queued1 started2 data2d ended2"
+	want := "accepted0 started1 data1x attempt-failed1 started2 data2a data2b data2c queued2 started3 data3d ended3"
 	if got := strings.ReplaceAll(strings.Join(seen, ","), " ", ""); got != strings.ReplaceAll(want, " ", ",") {
 		t.Error(got)
 	}

@@ -62,14 +62,12 @@ func start(t testing.TB, program string, flags []string) (*Node, string) {
 	addresses := freeAddresses(t, 3)
 	command := exec.Command(program, append([]string{
 		"server", "--id", "n1", "--data-dir", t.TempDir(), "--log-format", "json",
-		"--listen-grpc", addresses[0], "--listen-peer", addresses[1], "--listen-http", addresses[2], "--listen-gearman=",
+		"--listen-grpc", addresses[0], "--listen-peer", addresses[1], "--listen-http", addresses[2], "--listen-gearman=", "--grow-segments",
 		// A single node has no rival that could depose it, so its election can be short.
 		"--election-timeout-ms", "100", "--heartbeat-ms", "25",
 	}, flags...)...)
 	// The variables of the application must not configure the node.
 	command.Env = slices.DeleteFunc(os.Environ(), func(pair string) bool { return strings.HasPrefix(pair, "GEARMESH_") })
-	// An older program would reject the flag, but only warns about the variable.
-	command.Env = append(command.Env, "GEARMESH_GROW_SEGMENTS=true")
 	log := &nodeLog{elected: make(chan struct{})}
 	command.Stdout, command.Stderr, command.WaitDelay = log, log, time.Second
 	untie, err := startTied(command)

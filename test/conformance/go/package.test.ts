@@ -3,16 +3,7 @@
  * of the guides work as printed in an empty project outside the checkout.
  */
 import { execFile } from 'node:child_process';
-import {
-  chmodSync,
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -20,7 +11,6 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { SDK_VERSION } from '../../../src/sdk/worker/version.js';
 import { GO_ENVIRONMENT, go, hasGo } from '../../support/go.js';
 import { RealCluster } from '../../support/real-cluster.js';
-import { unpackProgram } from '../../support/releases/recorded.js';
 import { REQUIRED } from '../../support/required.js';
 import { ENTRY, ROOT } from '../../support/root.js';
 import { codeBlocks } from '../../support/shell-examples.js';
@@ -67,12 +57,10 @@ describe.skipIf(!REQUIRED && !hasGo()).concurrent('the Go SDK', () => {
     await promisify(execFile)(process.execPath, [join(ROOT, 'scripts/proto-go.mjs'), '--check'], { env });
   });
 
-  it('passes its own tests, also with a node of release 0.2.0', async () => {
-    const release = unpackProgram('0.2.0', join(folder, 'release'));
-    chmodSync(release, 0o755);
-    const programs = { GEARMESH_TEST_PROGRAM: ENTRY, GEARMESH_TEST_RELEASE: release };
+  it('passes its own tests', async () => {
+    const programs = { GEARMESH_TEST_PROGRAM: ENTRY };
     const output = await go(SDK, ['test', '-v', '-vet=off', '-count=1', '-parallel=8', './...'], programs);
-    expect(output).toContain('--- PASS: TestRelease');
+    expect(output).toContain('--- PASS');
     expect(output).not.toContain('--- SKIP');
   });
 
