@@ -10,11 +10,11 @@ from datetime import date, timedelta
 
 import pytest
 import shop
-from conftest import GEARMESH, WAIT, until
+from conftest import WAIT, until
 
 import gearmesh
 from gearmesh import PermanentError, StepError, Steps
-from gearmesh.testing import local_node, run_handler, run_steps
+from gearmesh.testing import run_handler, run_steps
 
 DAY = timedelta(days=1)
 child = gearmesh.App().declare("child", int, int)
@@ -391,15 +391,6 @@ def test_a_correction_frees_the_shared_budget(app):
     for changes in {"costs": 1}, {"functions": "ask"}, {"running": -1}:
         with pytest.raises((TypeError, ValueError), match=f"^{min(changes)}: "):
             app.set_limit("llm", **changes)
-
-
-def test_a_durable_worker_needs_level_6():
-    with (
-        local_node(shop.app, command=GEARMESH, flags=["--feature-level-max", "5"]),
-        pytest.raises(gearmesh.GearmeshError, match="feature level 6"),
-        gearmesh.Worker(shop.app),
-    ):
-        pass
 
 
 @pytest.mark.parametrize("is_async", [False, True])

@@ -291,7 +291,7 @@ class Context:
     def _fill(self, group_id: str, jobs: Sequence[Submission]) -> None:
         """Submits the children of a step, and closes their group."""
         with self._until_lost(changes=True) as tries:
-            Submitter(self._transport, 6, self._transport.stall_seconds, tries.stop).submit(jobs)
+            Submitter(self._transport, self._transport.stall_seconds, tries.stop).submit(jobs)
             for job in jobs:
                 # The child of an earlier attempt stays, even if a deploy has changed its input.
                 if job._error is not None and job._error.reason != "ID_REUSED":

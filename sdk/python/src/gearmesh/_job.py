@@ -413,26 +413,19 @@ def _attempt(attempt: common_pb2.Attempt) -> Attempt:
 
 
 class _Position:
-    """How far the events of a job were delivered. Attempts can repeat their numbers, but older nodes send no lease."""
+    """How far the events of a job were delivered. Attempts can repeat their numbers."""
 
     def __init__(self) -> None:
-        self.lease = self.attempt = self.next_chunk = 0
+        self.lease = self.next_chunk = 0
         #: True from the start of that lease until its end.
         self.is_running = False
         self.failed = JobEvent()
 
     def enter(self, event: JobEvent) -> bool:
         """Counts from 0 if the event belongs to a later lease. Returns false for an earlier one."""
-        order = event.attempt - self.attempt
-        if event.lease and self.lease:
-            order = event.lease - self.lease
-        elif event.kind == job_pb2.JOB_EVENT_KIND_STARTED and (order or not self.is_running):
-            order = 1
-        if order > 0:
-            self.lease, self.attempt, self.next_chunk, self.is_running = event.lease, event.attempt, 0, False
-        elif order == 0:
-            self.lease = event.lease or self.lease
-        return order >= 0
+        if event.lease > self.lease:
+            self.lease, self.next_chunk, self.is_running = event.lease, 0, False
+        return event.lease in (0, self.lease)
 
     def is_new_failure(self, event: JobEvent) -> bool:
         now, before = event.failed_at.ToMilliseconds(), self.failed.failed_at.ToMilliseconds()

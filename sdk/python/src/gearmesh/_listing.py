@@ -4,7 +4,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime
 from typing import Any, TypedDict
 
-from gearmesh._errors import GearmeshError
 from gearmesh._job import STATES, JobInfo, State, info_of
 from gearmesh._transport import Transport
 from gearmesh._values import choice, key_text, strings, text, timestamp
@@ -53,15 +52,10 @@ def pages(transport: Transport, given: Filter, newest_first: bool) -> Iterator[l
         raise TypeError(f"{min(unknown)}: unknown filter; expected {', '.join(_CONVERSIONS)}")
     fields = {name: _CONVERSIONS[name](name, value) for name, value in given.items()}
     fields["states"] = fields.pop("state", ())
-    # All releases know these three outside `filter`.
-    if not fields.keys() <= {"function", "states", "unique_key"}:
-        fields = {"filter": job_pb2.JobFilter(**fields)}
     order = job_pb2.JOB_ORDER_NEWEST_FIRST if newest_first else job_pb2.JOB_ORDER_OLDEST_FIRST
-    request = job_pb2.ListJobsRequest(namespace=transport.settings.namespace, order=order, **fields)
+    request = job_pb2.ListJobsRequest(namespace=transport.settings.namespace, order=order, filter=fields)
     while True:
         page = transport.call("JobService/ListJobs", request, job_pb2.ListJobsResponse)
-        if "filter" in fields and not page.filtered:
-            raise GearmeshError("this filter needs nodes of release 0.3.0: upgrade them", "WRONG_STATE")
         yield [info_of(job) for job in page.jobs]
         if not page.next_page_token:
             return

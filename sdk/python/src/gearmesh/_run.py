@@ -30,8 +30,6 @@ def start(submitter: Submitter, job: Submission, deadline: float | None, stop: S
             try:
                 accepted = next(events)
             except GearmeshError as error:
-                # Up to release 0.3.0, a node that stops after the submission claims NOT_APPLIED.
-                error.in_doubt |= error.reason == "SHUTTING_DOWN"
                 if not submitter.repair(job, error, tries.in_doubt):
                     tries.failed(error)
                 elif not job._spec.id:

@@ -45,7 +45,7 @@ def error_of_call(failed: grpc.RpcError, endpoint: str) -> GearmeshError:
     if code == grpc.StatusCode.DEADLINE_EXCEEDED:
         return TimedOut(f"{endpoint} did not answer in time", "TIMED_OUT", in_doubt=True)
     if code == grpc.StatusCode.UNIMPLEMENTED:
-        message = f"{endpoint} runs an older release that lacks this feature: upgrade all nodes ({details})"
+        message = f"{endpoint} does not have this call: upgrade all nodes, and check any proxy ({details})"
         return GearmeshError(message, "WRONG_STATE", in_doubt=not details.startswith(_NO_METHOD))
     for key, value in cast("tuple[tuple[str, bytes], ...]", call.trailing_metadata() or ()):
         if key == "grpc-status-details-bin":

@@ -15,7 +15,7 @@ from gearmesh._threads import Stop, spawn
 from gearmesh._transport import Transport, Tries
 from gearmesh._unset import MARK, without_marks, without_unset
 from gearmesh._values import ulids
-from gearmesh.v1 import common_pb2, group_pb2, job_pb2, queue_pb2
+from gearmesh.v1 import job_pb2
 
 Disposition = Literal["created", "same-id", "coalesced", "replaced"]
 DISPOSITIONS: dict[int, Disposition] = {1: "created", 2: "same-id", 3: "coalesced", 4: "replaced"}
@@ -92,14 +92,10 @@ class Submitter:
     #: True if it also takes the jobs that are meant for the outbox.
     is_recorder = False
 
-    def __init__(
-        self, transport: Transport, level: int = 1, timeout: float | None = None, stop: Stop | None = None
-    ) -> None:
+    def __init__(self, transport: Transport, timeout: float | None = None, stop: Stop | None = None) -> None:
         self.transport = transport
         self._stop = stop
         self._timeout = timeout
-        #: Feature level that the cluster is known to have.
-        self._level = level
         self._queued: deque[tuple[Sequence[Submission], Future[None]]] = deque()
         self._changed = threading.Condition()
         self._has_thread = False
@@ -213,12 +209,10 @@ class Submitter:
     def prepare(
         self, jobs: list[Submission], tries: Tries, *, atomic: bool, allows_medium: bool = True
     ) -> list[Submission]:
-        """Checks the feature level, uploads large payloads and assigns ids. Returns the jobs to send."""
+        """Uploads large payloads and assigns ids. Returns the jobs to send."""
         for job in jobs:
             spec = job._spec
             try:
-                if self._level < 5:
-                    self._require_level(spec)
                 if job._upload is None and spec.ByteSize() > INLINE_BYTES:
                     fits = INLINE_BYTES < len(spec.payload) <= self.transport.medium_bytes
                     if fits and allows_medium and not job._is_medium:
@@ -258,40 +252,6 @@ class Submitter:
             spec.ClearField("payload_blob")
             return job._reuploads <= 3
         return False
-
-    def _require_level(self, spec: job_pb2.JobSpec) -> None:
-        """An older node would accept the job and ignore its key or rules. Submitters may call both lists."""
-        transport, eventual = self.transport, common_pb2.CONSISTENCY_EVENTUAL
-        namespace = transport.settings.namespace
-        if spec.group_id or spec.after or spec.HasField("unique"):
-            groups = group_pb2.ListGroupsRequest(namespace=namespace, page_size=1, consistency=eventual)
-            with _explained("Unique, Debounce, group and after need feature level 5"):
-                transport.call("GroupService/ListGroups", groups, group_pb2.ListGroupsResponse)
-            self._level = 5
-        elif spec.key and self._level < 4:
-            keys = queue_pb2.ListKeysRequest(
-                namespace=namespace, function=spec.function, page_size=1, consistency=eventual
-            )
-            try:
-                with _explained("keys need feature level 4"):
-                    transport.call("QueueService/ListKeys", keys, queue_pb2.ListKeysResponse)
-            except GearmeshError as error:
-                # The job itself will be rejected for the same reason, with a more precise message.
-                if error.reason in ("INVALID_FIELD", "PERMISSION_DENIED"):
-                    return
-                if error.reason != "NOT_FOUND":
-                    raise
-            self._level = 4
-
-
-@contextlib.contextmanager
-def _explained(need: str) -> Iterator[None]:
-    try:
-        yield
-    except GearmeshError as error:
-        if error.reason == "WRONG_STATE":
-            error.args = (f"{need}: {error}",)
-        raise
 
 
 def _use_earlier_payload(job: Submission) -> bool:

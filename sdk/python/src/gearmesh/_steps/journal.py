@@ -6,7 +6,7 @@ import threading
 from collections.abc import Container
 
 from gearmesh._context import Context
-from gearmesh._errors import Interrupted, StepError
+from gearmesh._errors import Interrupted
 from gearmesh._status import error_of_status
 from gearmesh._steps.order import Order
 from gearmesh._steps.patches import ANNOUNCED, NEW_CODE, OLD_CODE, Patches
@@ -23,7 +23,6 @@ from gearmesh.v1.worker_pb2 import RecordStepsRequest, RecordStepsResponse, Step
 
 #: Limit of one call.
 _RECORDS_MAX = 64
-_NEEDS_LEVEL_7 = "receive, restart, on_cancel and the timeout of children need feature level 7"
 
 
 class Journal:
@@ -52,7 +51,7 @@ class Journal:
         self.news: list[JournalEntry] = []
         #: Records that wait for `flush`. A failure is stored only if the handler continues.
         self.queued: list[StepRecord] = []
-        #: None below feature level 7, and before the first record of a job.
+        #: None before the first record of a job.
         self.room: JournalRoom | None = wire.replay.room if wire.HasField("replay") else None
         #: Number of steps with those that have begun, and the most that the journal can have.
         self._count = len(self.stored)
@@ -106,7 +105,7 @@ class Journal:
             while records := self.queued[:_RECORDS_MAX]:
                 self._record_all(records)
                 del self.queued[: len(records)]
-            if self._announcing and self.room:
+            if self._announcing:
                 self.record(StepRecord(order=json.dumps([ANNOUNCED + self._announcing]).encode()))
             self._announcing = ""
 
@@ -126,23 +125,16 @@ class Journal:
         return list(map(self._recorded, steps, response.results))
 
     def _recorded(self, step: StepRecord, result: StepResult) -> JournalEntry:
-        room = result.room if result.HasField("room") else None
-        # A node of an older release rejects the new kinds, and ignores the timeout.
-        if "RUN, SLEEP, WAIT or CALL" in result.error.message:
-            raise ValueError(_NEEDS_LEVEL_7)
         if result.HasField("error"):
             error = error_of_status(result.error)
             raise Interrupted("lease-lost", "the lease has ended") if error.reason == "LEASE_LOST" else error
-        if step.HasField("timeout") and not room:
-            raise ValueError(_NEEDS_LEVEL_7)
-        if step.HasField("lost") and not result.withdrawn:
-            raise StepError(step.name, "INVALID_STEP", "a race needs feature level 8: upgrade the cluster")
+        # The answer to a restart has no room.
+        room = result.room if result.HasField("room") else None
         self.values.load([result.entry, *result.ended.entries])
         with self._counting:
             if step.name and step.name not in self.positions:
-                position = result.position if room else len(self.positions)
-                self._order.is_shuffled |= position != len(self.positions)
-                self.positions[step.name] = position
+                self._order.is_shuffled |= result.position != len(self.positions)
+                self.positions[step.name] = result.position
             if room and not self.room:
                 self._capacity = max(result.position + bool(step.name), len(self.positions)) + room.steps
             self.room = room or self.room

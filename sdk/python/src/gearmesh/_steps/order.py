@@ -112,14 +112,14 @@ class Order:
         ranked = self._first_ranked()
         return name if ranked is None or self._ranks[ranked.name] >= self.late[name][1] else None
 
-    def due(self, can_save: bool) -> list[Step]:
+    def due(self) -> list[Step]:
         """Removes the step that continues the handler now. Returns it with the failures that follow it."""
         if self.having("loading"):
             return []
         if ranked := self._first_ranked():
             due = [] if ranked.phase == "active" else [ranked]
         else:
-            for step in (due := self._choose(can_save)):
+            for step in (due := self._choose()):
                 self._ranks[step.name] = len(self._ranks)
                 self._unsaved.append(step.name)
                 is_plain = step.phase == "ready" and step.kind == ENTRY_KIND_RUN and not self.is_shuffled
@@ -147,10 +147,10 @@ class Order:
         events, self._unsaved, self.must_save = self._unsaved, [], False
         return json.dumps(events, ensure_ascii=False, separators=(",", ":")).encode()
 
-    def _choose(self, can_save: bool) -> list[Step]:
+    def _choose(self) -> list[Step]:
         first = min(self.having("ready"), key=lambda step: (step.end_ms, step.position), default=None)
-        is_active = self.having("active")
-        running = is_active + [s for s in self.having("ready", "waiting") if s.kind == ENTRY_KIND_CALL]
+        calls = [s for s in self.having("ready", "waiting") if s.kind == ENTRY_KIND_CALL]
+        running = self.having("active") + calls
         free = [
             s for s in self.having("held") if all(are_rivals(s.racers, other.racers) for other in running)
         ]
@@ -159,9 +159,9 @@ class Order:
             if first is None:
                 return replayed or held
             is_earlier = any(s.kind == ENTRY_KIND_CALL and s.end_ms <= first.end_ms for s in held)
-            if can_save and is_earlier and not replayed:
+            if is_earlier and not replayed:
                 return held
-        return [first] if first and (can_save or first.kind == ENTRY_KIND_RUN or not is_active) else []
+        return [first] if first else []
 
     def _pass(self, step: Step) -> None:
         del self.pending[step.name]

@@ -312,7 +312,7 @@ class AsyncReplay(Replay):
             for step in released:
                 self._start(step)
             return True
-        elif due := order.due(journal.room is not None):
+        elif due := order.due():
             for step in due:
                 self._queue_failure(step.name)
             self._may_leave |= due[0].kind not in (ENTRY_KIND_RUN, ENTRY_KIND_CALL) and bool(order.pending)
@@ -333,7 +333,7 @@ class AsyncReplay(Replay):
         if not self._active and self._order.having("deferred"):
             self._leave_unknown_patch()
         if self._active:
-            if waiting and self.journal.room and self.ctx._ending is None:
+            if waiting and self.ctx._ending is None:
                 dues = [self.journal.entries[s.name].due_at for s in waiting if s.kind != ENTRY_KIND_CALL]
                 left = min((due.ToMilliseconds() / 1000 - time.time() for due in dues), default=_ASK)
                 period = _RACE if any(step.racers for step in waiting) else _ASK

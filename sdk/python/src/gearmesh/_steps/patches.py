@@ -12,7 +12,7 @@ from gearmesh.v1.common_pb2 import JournalEntry
 
 OLD_CODE, NEW_CODE = b'{"patched":false}', b'{"patched":true}'
 #: An action can have effects before it is recorded, so the first one after a marker is *announced* in the
-#: order, with this prefix. No step has such a name, so release 0.5.0 ignores it.
+#: order, with this prefix. No step has such a name.
 ANNOUNCED = "\n"
 
 

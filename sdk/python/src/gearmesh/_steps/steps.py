@@ -149,7 +149,7 @@ class Steps:
         """Runs all functions, and records the one that finishes first. Returns its keyword and its value.
 
         The others are cancelled at their current steps: actions are not retried, children are cancelled, and
-        a message of such a step is unread again. Needs feature level 8.
+        a message of such a step is unread again.
         """
         return self._replay.claimed(ENTRY_KIND_RUN, name, run_race(self._replay, name, functions))
 

@@ -88,7 +88,6 @@ class StoredValues:
             lease_token=self._ctx.lease_token, calls={"steps": [step.name for step in steps]}
         )
         groups: dict[str, list[Input]] = {}
-        # A node of release 0.5.0 returns the predecessors of the job instead.
         for child in self._ctx._call("ListInputs", request, ListInputsResponse).inputs:
             groups.setdefault(child.group_id, []).append(child)
         for step in steps:

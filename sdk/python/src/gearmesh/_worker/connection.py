@@ -191,7 +191,6 @@ class Connection:
         session = self._session
         stream.received_at = time.monotonic()
         if frame.HasField("welcome"):
-            session.check_level(frame.welcome)
             verb = "opened" if session.welcome is None else "resumed"
             log.info("%s session %d at %s", verb, frame.welcome.session_id, stream.endpoint)
             stream.is_welcomed = True

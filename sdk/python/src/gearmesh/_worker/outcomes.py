@@ -26,7 +26,7 @@ def snoozed(job: Assignment, seconds: float) -> JobOutcome:
 
 
 def failed(job: Assignment, code: str, message: str, *, retryable: bool, stack: str = "") -> JobOutcome:
-    """Cuts the texts, because nodes of release 0.2.0 reject those above their limits."""
+    """Cuts the texts to the sizes that a node stores."""
     code = re.sub(r"[\x00-\x1f\x7f-\x9f]", " ", code) or "ERROR"
     return JobOutcome(
         lease_token=job.lease_token,

@@ -35,7 +35,6 @@ log = logging.getLogger("gearmesh.worker")
 #: Size of the unsent data above which `Context.send` waits.
 _DATA_BYTES = 1 << 20
 _REPAIRS_MAX = 3
-_SNOOZE_UNSUPPORTED = "a snooze needs feature level 5, so this attempt counts: upgrade the cluster"
 _OVERLAP = "job %s of %s starts again while its earlier handler still runs: end a handler that is interrupted"
 #: Time after the end of its lease from which a running handler is stuck.
 _STUCK_SECONDS = 10.0
@@ -118,11 +117,6 @@ class Session:
         send_queue.functions = list(self._functions.values()) if is_repeated else None
         send_queue.take(frame)
         return frame
-
-    def check_level(self, welcome: Welcome) -> None:
-        """Without a journal, the first step would run in every attempt."""
-        if not welcome.limits.journal_bytes_max and any(one.steps for one in self._functions.values()):
-            raise GearmeshError("durable steps need feature level 6: upgrade the cluster", "WRONG_STATE")
 
     def welcomed(self, welcome: Welcome) -> None:
         self.welcome = welcome
@@ -416,11 +410,7 @@ class Session:
             self.running[lease.token] = lease
             self._begin_upload(lease, outcome)
             return
-        if outcome.kind == worker_pb2.OUTCOME_KIND_SNOOZE and not outcome.HasField("suspension"):
-            outcome.MergeFrom(outcomes.failed(job, "SNOOZE_UNSUPPORTED", _SNOOZE_UNSUPPORTED, retryable=True))
-        elif outcome.HasField("pause_key"):
-            outcome.ClearField("pause_key")
-        elif outcome.kind == worker_pb2.OUTCOME_KIND_COMPLETE and error.reason == "PAYLOAD_TOO_LARGE":
+        if outcome.kind == worker_pb2.OUTCOME_KIND_COMPLETE and error.reason == "PAYLOAD_TOO_LARGE":
             outcome.ClearField("result_blob")
             outcome.result, outcome.result_content_type = invalid_result(str(error))
         elif outcome.error.details:

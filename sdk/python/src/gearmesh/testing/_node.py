@@ -33,8 +33,7 @@ def local_node(
     # The variables of the application must configure neither the node nor its clients.
     environment = {name: value for name, value in os.environ.items() if not name.startswith("GEARMESH_")}
     with contextlib.ExitStack() as cleanup:
-        # An older program would reject the flag, but only warns about the variable.
-        endpoint = _start(cleanup, command, flags, {**environment, "GEARMESH_GROW_SEGMENTS": "true"})
+        endpoint = _start(cleanup, command, ["--grow-segments", *flags], environment)
         cleanup.enter_context(
             mock.patch.dict(os.environ, {**environment, "GEARMESH_ENDPOINT": endpoint}, clear=True)
         )
