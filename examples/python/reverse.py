@@ -33,7 +33,7 @@ CALL_SECONDS = 10
 # Longest pause before a repetition. It is shorter for the calls that extend or end a lease.
 PAUSE_SECONDS = 5
 LEASE_PAUSE_SECONDS = 1
-# The default duration of a lease. Older nodes do not report the remaining time.
+# The default duration of a lease, for an answer without a remaining time.
 LEASE_SECONDS = 60
 EXTEND_SECONDS = 5
 # Time for which a job may continue after SIGTERM.

@@ -60,7 +60,7 @@ def ulid
 end
 
 CHUNK_BYTES = 128 * 1024
-# The default duration of a lease. Older nodes do not report the remaining time.
+# The default duration of a lease, for an answer without a remaining time.
 LEASE = { remaining: { seconds: 60 } }.freeze
 EXTEND_SECONDS = 5
 # Time for which a job may continue after SIGTERM.

@@ -30,7 +30,7 @@ type Content = (Vec<u8>, Option<Blob>);
 
 /// A larger payload or result is uploaded in chunks of this size.
 const CHUNK_BYTES: usize = 128 * 1024;
-/// The default duration of a lease. Older nodes do not report the remaining time.
+/// The default duration of a lease, for an answer without a remaining time.
 const LEASE: Duration = Duration::from_secs(60);
 const EXTEND_EVERY: Duration = Duration::from_secs(5);
 /// Time for which a job may continue after SIGTERM.

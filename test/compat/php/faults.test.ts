@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, type TestContext } from 'vitest';
 import { installApplication, PHP_MISSING } from '../../support/php.js';
 import { RealCluster, until, WAIT_MS } from '../../support/real-cluster.js';
-import { unpackProgram } from '../../support/releases/recorded.js';
 import { REQUIRED } from '../../support/required.js';
 import { ROOT } from '../../support/root.js';
 import { Application } from './application.js';
@@ -205,22 +204,6 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
       await app.start(...WORK).ended;
       expect([runs(app), new Set(await states(app))]).toEqual([ALL, new Set(['succeeded 1'])]);
     });
-
-    it.for([
-      ['release 0.5.0', () => ({ program: unpackProgram('0.5.0', join(cluster.directory, 'released')) })],
-      ['feature level 7', () => ({ flags: ['--feature-level-max', '7'] })],
-    ] as const)(
-      'is not sent with %s, where a withdrawn job would lose its place',
-      async ([, options], test) => {
-        const older = await RealCluster.start({ nodes: 1, ...options() });
-        test.onTestFinished(() => older.remove());
-        const app = await Application.open(older, join(cluster.directory, 'app/artisan.php'), test);
-        await app.eval('Queue::bulk(array_map(fn ($i) => new Task("job$i"), range(1, 40)))');
-        // The second success of a worker is the first that can carry a request.
-        for (const jobs of [2, 2, 2, 10, 24]) await app.run(...WORK, `--max-jobs=${jobs}`);
-        expect(runs(app)).toEqual(ALL);
-      },
-    );
 
     it('is withdrawn while the worker pauses, which then runs each job once', async (test) => {
       const { app, worker } = await interrupt(test, 'posix_kill(getmypid(), SIGUSR2)');

@@ -40,11 +40,11 @@ const CALM_STEPS = [
 const quoted = (text: string): string => `'${text.replace(/['\\]/g, '\\$&')}'`;
 const list = (items: readonly string[]): string => `[${items.join(', ')}]`;
 
-/**
- * `breaksBatch`: one batch throws while it is encoded. `lockS`: seconds after which a lock expires. `retry_after` is longer, as
- * Laravel's manual demands.
- */
-export function laravelPlan(seed: number, kind: Kind, breaksBatch: boolean, lockS = 3): LaravelPlan {
+/** Seconds after which a lock expires. `retry_after` is longer, as Laravel's manual demands. */
+const LOCK_S = 3;
+
+/** `breaksBatch`: one batch throws while it is encoded. */
+export function laravelPlan(seed: number, kind: Kind, breaksBatch: boolean): LaravelPlan {
   const random = new SeededRandom(seed);
   const some = <T>(low: number, high: number, make: () => T): T[] =>
     Array.from({ length: random.between(low, high) }, make);
@@ -53,7 +53,7 @@ export function laravelPlan(seed: number, kind: Kind, breaksBatch: boolean, lock
   const [waiting, outlasting]: [string[], string[]] = [[], []];
   let count = 0;
   const lock = (name: string): string =>
-    `(new Illuminate\\Queue\\Middleware\\WithoutOverlapping('${name}'))->expireAfter(${lockS})`;
+    `(new Illuminate\\Queue\\Middleware\\WithoutOverlapping('${name}'))->expireAfter(${LOCK_S})`;
 
   function task(name = `job${++count}`): string {
     const child = `dispatch(new App\\Task(uniqid('${name}.'), ['${THROW}']))->onQueue(${queue()})`;
@@ -149,7 +149,7 @@ export function laravelPlan(seed: number, kind: Kind, breaksBatch: boolean, lock
     work: ['queue:work', '--queue=high,low', '--sleep=0.2', `--tries=${random.pick([1, 2, 3])}`, ...flags],
     connection: {
       queue: 'low',
-      retry_after: kind === 'blocked' ? 1 : lockS + 3,
+      retry_after: kind === 'blocked' ? 1 : LOCK_S + 3,
       after_commit: random.chance(300),
       block_for: isRough && random.chance(300) ? 1 : null,
     },

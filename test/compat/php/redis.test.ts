@@ -12,8 +12,7 @@ import { isListening } from '../../support/listening.js';
 import { installApplication, PHP, PHP_MISSING } from '../../support/php.js';
 import { freePorts } from '../../support/ports.js';
 import { RealCluster, until, WAIT_MS } from '../../support/real-cluster.js';
-import { unpackProgram } from '../../support/releases/recorded.js';
-import { unpackSdk } from '../../support/releases/sdk-sources.js';
+import { releases, unpackProgram } from '../../support/releases/recorded.js';
 import { REQUIRED } from '../../support/required.js';
 import { byTier, seeds } from '../../support/tier.js';
 import { Application } from './application.js';
@@ -25,7 +24,6 @@ const HAS_REDIS =
   spawnSync('redis-server', ['--version']).status === 0 && (HAS_EXTENSION || PHP[0] !== 'php');
 /** Exit code of a worker that an observer has ended. */
 const DRAINED = 42;
-const OLDEST_NODES = '0.5.0';
 
 /** The lines of each job, chain and batch. */
 type Lines = Record<string, string[]>;
@@ -137,12 +135,12 @@ async function runLaravel(app: Application, driver: string, plan: LaravelPlan, s
   );
 }
 
-async function compareLaravel(seed: number, kind: Kind, test: TestContext, folder = 'app', lockS?: number) {
+async function compareLaravel(seed: number, kind: Kind, test: TestContext) {
   // With Predis, a batch has no transaction.
-  const plan = laravelPlan(seed, kind, HAS_EXTENSION, lockS);
+  const plan = laravelPlan(seed, kind, HAS_EXTENSION);
   const [gearmesh, judge] = await Promise.all(
     ['gearmesh', 'redis'].map(async (driver) =>
-      runLaravel(await open(seed, `${folder}/artisan.php`, test), driver, plan, seed, kind),
+      runLaravel(await open(seed, 'app/artisan.php', test), driver, plan, seed, kind),
     ),
   );
   return { gearmesh: gearmesh!, judge: judge!, plan };
@@ -169,7 +167,7 @@ describe.skipIf(!REQUIRED && (PHP_MISSING !== null || !HAS_REDIS))('compared wit
   beforeAll(async () => {
     const flags = ['--retry-initial-backoff-ms', '10'];
     present = await RealCluster.start({ nodes: 1, flags });
-    const program = unpackProgram(OLDEST_NODES, join(present.directory, 'released'));
+    const program = unpackProgram(releases().at(-1)!, join(present.directory, 'released'));
     const [port] = (await freePorts(1)) as [number];
     const server = spawn('redis-server', ['--bind', '127.0.0.1', '--port', `${port}`, '--save', ''], {
       cwd: present.directory,
@@ -212,22 +210,4 @@ describe.skipIf(!REQUIRED && (PHP_MISSING !== null || !HAS_REDIS))('compared wit
       test.expect(gearmesh, plan.code).toEqual(judge);
     },
   );
-
-  it('finds the lost job and the partial batch of release 0.5.0', { tags: 'long/php' }, async (test) => {
-    unpackSdk('0.5.0', 'php', join(present.directory, 'package'));
-    await installApplication(
-      join(present.directory, 'old'),
-      'composer config repositories.gearmesh path ../package; composer require gearmesh/gearmesh:@dev',
-    );
-    const { gearmesh, judge } = await compareLaravel(1, 'rough', test, 'old', 20);
-    const runs = (record: Lines, name: string): number =>
-      record[name]?.filter((line) => line === 'runs').length ?? 0;
-    const names = Object.keys(judge);
-    const lost = names.filter(
-      (name) => runs(gearmesh, name) < runs(judge, name) && gearmesh[name]?.includes('failed') === false,
-    );
-    const extra = names.filter((name) => runs(gearmesh, name) > 0 && judge[name]!.at(-1) === 'JobQueued');
-    expect(lost).not.toEqual([]);
-    expect(extra).not.toEqual([]);
-  });
 });

@@ -14,8 +14,6 @@ use Gearmesh\GearmeshException;
  */
 final class NextRequest
 {
-    /** Below this feature level, the job of a withdrawn request would go to the end of its queue. */
-    public const FEATURE_LEVEL = 8;
     /** Well below the time after which the heartbeat withdraws the request. */
     private const CLAIM_SECONDS = 0.5;
 

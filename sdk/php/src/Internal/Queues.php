@@ -128,10 +128,9 @@ final class Queues
             $this->retried += $retryMs !== null && $retryMs <= 0 ? [rawurldecode($response->header('Gearmesh-Function')) => true] : [];
         };
         $shortUntil = Connection::now() + self::SHORT_CYCLE - $pause;
-        $level = (int) $response->header('Gearmesh-Feature-Level');
-        $next = function () use ($connection, $heartbeat, $slot, $query, $shortUntil, $level): ?NextRequest {
+        $next = function () use ($connection, $heartbeat, $slot, $query, $shortUntil): ?NextRequest {
             $this->lastSuccess = [$slot, $now = Connection::now()];
-            if ($now >= $shortUntil || $level < NextRequest::FEATURE_LEVEL || isset($this->next[(int) getmypid()])) {
+            if ($now >= $shortUntil || isset($this->next[(int) getmypid()])) {
                 return null;
             }
             $query['once'] = $this->requestIds[$slot][0] ??= Client::newId();

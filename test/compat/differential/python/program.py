@@ -123,10 +123,6 @@ def attempt(call, *args):
 def observe(worker):
     app = gearmesh.App(timeout=120)
     submits = cases(app, worker, vat=19)
-    if worker == "0.3.0":
-        submits = {
-            kind: submit for kind, submit in submits.items() if not kind.startswith(("step", "children"))
-        }
     jobs = {kind: [attempt(submit, seed) for seed in SEEDS] for kind, submit in submits.items()}
 
     def result(job):

@@ -1,5 +1,5 @@
-// Runs the programs of steps.test.ts. Arguments: the SDK, `unwind` or `default`, and the functions.
-const [sdk, mode, ...functions] = process.argv.slice(2);
+// Runs the programs of steps.test.ts. Arguments: the SDK and the functions.
+const [sdk, ...functions] = process.argv.slice(2);
 const loaded = await import(sdk);
 const { NonRetryableError, Worker } = loaded.worker ?? loaded;
 
@@ -54,7 +54,7 @@ function handler(job, step, ctx) {
 }
 
 const worker = new Worker({ endpoints: process.env.GEARMESH_ENDPOINT, concurrency: 4, printFailures: false });
-for (const name of functions) worker.durable(name, handler, mode === 'unwind' ? { unwind: true } : {});
+for (const name of functions) worker.durable(name, handler);
 await worker.start();
 console.log('ready');
 process.stdin

@@ -39,7 +39,7 @@ public class Reverse {
       Set.of(Code.UNAVAILABLE, Code.ABORTED, Code.DEADLINE_EXCEEDED, Code.UNKNOWN, Code.INTERNAL, Code.CANCELLED);
   /** A larger payload or result is uploaded in chunks of this size. */
   static final int CHUNK_BYTES = 128 * 1024;
-  /** The default duration of a lease. Older nodes do not report the remaining time. */
+  /** The default duration of a lease, for an answer without a remaining time. */
   static final Duration LEASE = Duration.newBuilder().setSeconds(60).build();
   static final long EXTEND_MS = 5_000;
   /** Longest pause before a repetition. It is shorter for the calls that extend or end a lease. */

@@ -41,7 +41,7 @@ final class Attempt {
     extendAt = endsAt - LEASE_MS + EXTEND_MS;
   }
 
-  /** Applies the answer to a request that was sent at {@code askedAt}. Answers can overtake each other. Older nodes report no status. */
+  /** Applies the answer to a request that was sent at {@code askedAt}. Answers can overtake each other. */
   synchronized void update(LeaseStatus status, long askedAt, long toleranceMs) {
     if (status.getCancelRequested()) stop(Stop.CANCELLED);
     if (askedAt < latestAskedAt) return;

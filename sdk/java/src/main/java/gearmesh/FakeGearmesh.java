@@ -6,19 +6,13 @@ import gearmesh.v1.ApplySchedulesResponse;
 import gearmesh.v1.Assignment;
 import gearmesh.v1.Blob;
 import gearmesh.v1.Disposition;
-import gearmesh.v1.GroupServiceGrpc;
 import gearmesh.v1.JobError;
 import gearmesh.v1.JobServiceGrpc;
 import gearmesh.v1.JobSpec;
 import gearmesh.v1.LeaseJobsRequest;
 import gearmesh.v1.LeaseJobsResponse;
-import gearmesh.v1.ListGroupsRequest;
-import gearmesh.v1.ListGroupsResponse;
-import gearmesh.v1.ListKeysRequest;
-import gearmesh.v1.ListKeysResponse;
 import gearmesh.v1.PayloadServiceGrpc;
 import gearmesh.v1.Progress;
-import gearmesh.v1.QueueServiceGrpc;
 import gearmesh.v1.ScheduleServiceGrpc;
 import gearmesh.v1.SubmitJobsRequest;
 import gearmesh.v1.SubmitJobsResponse;
@@ -76,7 +70,7 @@ public final class FakeGearmesh implements AutoCloseable {
     try {
       server = InProcessServerBuilder.forName(name).directExecutor()
           .addServices(List.of(JobServiceGrpc.bindService(calls), WorkerServiceGrpc.bindService(calls), PayloadServiceGrpc.bindService(calls),
-              QueueServiceGrpc.bindService(calls), GroupServiceGrpc.bindService(calls), ScheduleServiceGrpc.bindService(calls))).build().start();
+              ScheduleServiceGrpc.bindService(calls))).build().start();
     } catch (IOException e) {
       throw new UncheckedIOException(e);
     }
@@ -130,7 +124,7 @@ public final class FakeGearmesh implements AutoCloseable {
   }
 
   private final class Calls implements JobServiceGrpc.AsyncService, WorkerServiceGrpc.AsyncService, PayloadServiceGrpc.AsyncService,
-      QueueServiceGrpc.AsyncService, GroupServiceGrpc.AsyncService, ScheduleServiceGrpc.AsyncService {
+      ScheduleServiceGrpc.AsyncService {
     @Override
     public void submitJobs(SubmitJobsRequest request, StreamObserver<SubmitJobsResponse> call) {
       var response = SubmitJobsResponse.newBuilder();
@@ -174,16 +168,6 @@ public final class FakeGearmesh implements AutoCloseable {
     @Override
     public void applySchedules(ApplySchedulesRequest request, StreamObserver<ApplySchedulesResponse> call) {
       answer(call, ApplySchedulesResponse.getDefaultInstance());
-    }
-
-    @Override
-    public void listKeys(ListKeysRequest request, StreamObserver<ListKeysResponse> call) {
-      answer(call, ListKeysResponse.getDefaultInstance());
-    }
-
-    @Override
-    public void listGroups(ListGroupsRequest request, StreamObserver<ListGroupsResponse> call) {
-      answer(call, ListGroupsResponse.getDefaultInstance());
     }
   }
 }

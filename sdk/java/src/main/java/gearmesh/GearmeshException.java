@@ -100,6 +100,7 @@ public class GearmeshException extends RuntimeException {
     // The description of a failed connection is only "io exception".
     String cause = status.getCause() == null ? "" : status.getCause().toString();
     if (cause.contains("First received frame was not SETTINGS")) cause = "(the endpoint is no gRPC port of a node)";
+    if (status.getCode() == Status.Code.UNIMPLEMENTED) cause = "(the endpoint does not have this call: upgrade all nodes, and check any proxy)";
     details = details.toBuilder().setMessage((details.getMessage() + " " + cause).strip()).build();
     return of(details, thrown);
   }

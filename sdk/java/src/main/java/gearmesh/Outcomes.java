@@ -25,7 +25,7 @@ import org.jspecify.annotations.Nullable;
 final class Outcomes {
   private static final int BATCH_MAX = 1_000;
   private static final int BATCH_BYTES = 1 << 20;
-  /** Time for which a call is repeated, and for which outcomes are then sent singly. An older node or a proxy may not know the call. */
+  /** Time for which a call is repeated, and for which outcomes are then sent singly. A proxy may not pass the call on. */
   private static final long TRIAL_MS = 30_000;
 
   private final Nodes nodes;

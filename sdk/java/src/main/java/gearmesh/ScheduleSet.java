@@ -6,7 +6,6 @@ import gearmesh.v1.ApplySchedulesResponse;
 import gearmesh.v1.DeclaredSchedule;
 import gearmesh.v1.ScheduleServiceGrpc;
 import gearmesh.v1.Timing;
-import io.grpc.Status.Code;
 import java.time.Duration;
 import java.time.ZoneId;
 import java.time.ZoneOffset;
@@ -74,11 +73,6 @@ public final class ScheduleSet {
   }
 
   private ApplySchedulesResponse send(ApplySchedulesRequest message) {
-    try {
-      return client.call().run(channel -> ScheduleServiceGrpc.newBlockingStub(channel).applySchedules(message));
-    } catch (GearmeshException e) {
-      if (e.code != Code.UNIMPLEMENTED) throw e;
-      throw new GearmeshException(Code.FAILED_PRECONDITION, "WRONG_STATE", "sets of schedules need feature level 5: upgrade the cluster", e);
-    }
+    return client.call().run(channel -> ScheduleServiceGrpc.newBlockingStub(channel).applySchedules(message));
   }
 }

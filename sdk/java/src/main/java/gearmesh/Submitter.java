@@ -1,19 +1,12 @@
 package gearmesh;
 
 import com.google.protobuf.ByteString;
-import gearmesh.v1.GroupServiceGrpc;
 import gearmesh.v1.JobSpec;
-import gearmesh.v1.ListGroupsRequest;
-import gearmesh.v1.ListKeysRequest;
-import gearmesh.v1.QueueServiceGrpc;
 import gearmesh.v1.RetryPolicy;
 import gearmesh.v1.SubmitJobsRequest;
 import gearmesh.v1.SubmitResult;
-import io.grpc.Status.Code;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.Nullable;
 
 /** Sends submissions. Each job keeps its id in all repetitions, so the cluster creates it once. */
@@ -55,8 +48,6 @@ final class Submitter {
   private final Nodes nodes;
   private final long timeoutMs;
   private final Ids ids = new Ids();
-  /** Features that a node has shown to know. */
-  private final Set<String> features = ConcurrentHashMap.newKeySet();
   private @Nullable SharedCalls shared;
 
   Submitter(Nodes nodes, long timeoutMs) {
@@ -78,7 +69,6 @@ final class Submitter {
   /** Gives each item its result or its error. Each batch is tried for {@code limitMs}. After its failure, later ones are not sent. */
   void submit(List<Item> items, long limitMs) {
     try {
-      items.forEach(item -> requireFeatures(item.spec));
       for (int from = 0, to = 0; from < items.size(); from = to) {
         for (long bytes = 0; to < items.size() && to - from < BATCH_JOBS && bytes < BATCH_BYTES; to++) {
           bytes += items.get(to).spec.build().getSerializedSize();
@@ -164,31 +154,5 @@ final class Submitter {
         ? error.is("NOT_FOUND") && error.info != null && !error.info.containsMetadata("field")
         : error.is("PAYLOAD_TOO_LARGE") && !item.payload.isEmpty();
     return item.needsUpload;
-  }
-
-  /** Nodes of earlier releases would ignore these fields. They also lack the calls that came with them. */
-  private void requireFeatures(JobSpec.Builder spec) {
-    if (!spec.getKey().isEmpty()) {
-      var request = ListKeysRequest.newBuilder().setNamespace(nodes.namespace).setFunction(spec.getFunction()).setPageSize(1).build();
-      require("keys", channel -> QueueServiceGrpc.newBlockingStub(channel).listKeys(request));
-    }
-    if (spec.hasUnique() || spec.getAfterCount() > 0 || !spec.getGroupId().isEmpty()) {
-      var request = ListGroupsRequest.newBuilder().setNamespace(nodes.namespace).setPageSize(1).build();
-      require("groups and rules for unique keys", channel -> GroupServiceGrpc.newBlockingStub(channel).listGroups(request));
-    }
-  }
-
-  private void require(String feature, Call.Send<?> probe) {
-    if (features.contains(feature)) return;
-    try {
-      new Call(nodes, timeoutMs).run(probe);
-    } catch (GearmeshException e) {
-      if (e.code == Code.UNIMPLEMENTED) {
-        throw new GearmeshException(Code.FAILED_PRECONDITION, "WRONG_STATE", "the node does not know " + feature + ": upgrade the cluster", e);
-      }
-      // Any other refusal shows that the node has the call.
-      if (e.info == null || Call.isTemporary(e) || e.code == Code.UNAUTHENTICATED) throw e;
-    }
-    features.add(feature);
   }
 }

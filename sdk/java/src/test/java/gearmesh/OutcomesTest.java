@@ -110,8 +110,8 @@ class OutcomesTest {
   }
 
   @Test
-  void asksAnOlderNodeOnceAndThenUsesSingleCalls() throws Exception {
-    node.isOld = true;
+  void asksAProxyWithoutTheCallOnceAndThenUsesSingleCalls() throws Exception {
+    node.lacksReportOutcomes = true;
     for (int i = 0; i < 50; i++) node.add("job " + i);
     client.worker(4).handle(F, (text, job) -> text).start();
     node.await(CompleteJobRequest.class, 50);

@@ -11,10 +11,10 @@ class ScheduleSetTest {
   private static final Submission<Void> JOB = JobType.of("f", String.class, Void.class).job("a");
 
   @Test
-  void namesTheLevelThatAnOldNodeLacks() throws IOException {
+  void explainsACallThatTheEndpointLacks() throws IOException {
     try (var node = new ScriptedNode()) {
       ScheduleSet set = node.client(Gearmesh.builder(), null).schedules("set").every("a", Duration.ofHours(1), JOB);
-      assertTrue(assertThrows(GearmeshException.class, set::apply).getMessage().startsWith("WRONG_STATE: sets of schedules need feature level 5"));
+      assertTrue(assertThrows(GearmeshException.class, set::apply).getMessage().contains("does not have this call: upgrade all nodes"));
     }
   }
 

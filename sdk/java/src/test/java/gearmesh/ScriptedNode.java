@@ -41,7 +41,7 @@ final class ScriptedNode implements AutoCloseable, JobServiceGrpc.AsyncService, 
   volatile Function<JobSpec, SubmitResult> submission = spec -> SubmitResult.newBuilder().setJobId(spec.getId()).build();
   volatile Function<Long, LeaseExtension> extension = token -> LeaseExtension.getDefaultInstance();
   /** True: the node lacks ReportOutcomes. */
-  volatile boolean isOld;
+  volatile boolean lacksReportOutcomes;
   private final String name = InProcessServerBuilder.generateName();
   private final Server server;
   private final List<Gearmesh> clients = new ArrayList<>();
@@ -160,7 +160,7 @@ final class ScriptedNode implements AutoCloseable, JobServiceGrpc.AsyncService, 
     var response = ReportOutcomesResponse.newBuilder();
     requests.add(request);
     try {
-      if (isOld) throw Code.UNIMPLEMENTED.toStatus().asRuntimeException();
+      if (lacksReportOutcomes) throw Code.UNIMPLEMENTED.toStatus().asRuntimeException();
       response.setNext(lease(request.getNext(), false));
       hook.accept(request);
       for (JobOutcome outcome : request.getOutcomesList()) apply(single(outcome), response.addResultsBuilder());

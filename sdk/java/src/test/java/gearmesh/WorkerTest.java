@@ -274,8 +274,8 @@ class WorkerTest {
   }
 
   @Test
-  void reportsWhatAHandlerThrowsToAnOlderNode() throws Exception {
-    node.isOld = true;
+  void reportsWhatAHandlerThrowsInSingleCalls() throws Exception {
+    node.lacksReportOutcomes = true;
     reportsWhatAHandlerThrows();
   }
 
