@@ -71,7 +71,7 @@ export interface ScriptOptions {
   readonly count?: number;
   /** True: `Work` is passed to the real node too. */
   readonly passesWork?: boolean;
-  /** True: the nodes offer `WatchFitness`. By default they lack it, as release 0.3.0 does. */
+  /** True: the nodes offer `WatchFitness`. By default they lack it, as a proxy may. */
   readonly reportsFitness?: boolean;
   readonly heartbeatMs?: number;
   readonly graceMs?: number;

@@ -49,7 +49,6 @@ import { type Calls, unary } from './connection/calls.js';
 import { Credentials } from './connection/credentials.js';
 import { Cursor, EndpointPool } from './connection/endpoints.js';
 import { withEnvironment } from './connection/environment.js';
-import { LevelCheck, unaryOfLevel5 } from './connection/feature-level.js';
 import { routeOf } from './connection/leader.js';
 import { toRead, toView } from './connection/reads.js';
 import { allowsWebSockets } from './connection/websocket-offer.js';
@@ -118,7 +117,6 @@ export class Client {
   readonly access: Access;
   readonly #pool: EndpointPool;
   readonly #calls: Calls;
-  readonly #level: LevelCheck;
   readonly #ids = new JobIdGenerator();
   readonly #large: LargePayloads;
   readonly #submissions: Submissions;
@@ -153,11 +151,9 @@ export class Client {
     const standIn = (options as { [STAND_IN]?: StandIn })[STAND_IN];
     if (standIn !== undefined) this.#pool.close();
     this.#calls = { cursor: new Cursor(this.#pool, 0, route), timeoutMs, standIn };
-    this.#level = new LevelCheck(this.#calls, this.namespace);
     const connections = Math.ceil(positive('connections', options.connections ?? 1));
     this.#large = new LargePayloads(
       new Cursor(this.#pool, connections, route),
-      this.#level,
       this.#ids,
       this.namespace,
       timeoutMs,
@@ -167,7 +163,6 @@ export class Client {
     this.#submissions = new Submissions({
       calls: this.#calls,
       cursors: Array.from({ length: connections }, (_, group) => new Cursor(this.#pool, group, route, group)),
-      level: this.#level,
       ids: this.#ids,
       large: this.#large,
       namespace: this.namespace,
@@ -185,7 +180,7 @@ export class Client {
     this.limits = new Limits(this.#calls, this.namespace);
     this.#groupsHost = { calls: this.#calls, namespace: this.namespace, ids: this.#ids, members };
     this.groups = new Groups(this.#groupsHost);
-    this.schedules = new Schedules(this.#calls, this.#level, this.#ids, this.namespace);
+    this.schedules = new Schedules(this.#calls, this.#ids, this.namespace);
     this.cluster = new Cluster(this.#calls);
     this.access = new Access(this.#calls, this.namespace);
   }
@@ -299,7 +294,6 @@ export class Client {
       {
         ...this.#groupsHost,
         groups: this.groups,
-        level: this.#level,
         submit,
       },
       name,
@@ -399,8 +393,7 @@ export class Client {
   }
 
   /**
-   * Changes the priority, the time or the payload of a scheduled or queued job. Rejects with WRONG_STATE for other jobs, and
-   * below feature level 5.
+   * Changes the priority, the time or the payload of a scheduled or queued job. Rejects with WRONG_STATE for other jobs.
    *
    * @example
    * await client.update(jobId, { delayMs: 0 }); // runs the job now, even during its backoff
@@ -410,29 +403,27 @@ export class Client {
       rejectUnknown('options', options, CALL_OPTIONS);
       return { namespace: this.namespace, jobId, ...toUpdate(changes) };
     });
-    return unaryOfLevel5(this.#calls, JobServiceService.updateJob, request, options, 'once');
+    return unary(this.#calls, JobServiceService.updateJob, request, options, 'once');
   }
 
   /** Marks a failed job as dealt with, so that it no longer counts as a problem. Rejects with WRONG_STATE for other jobs. */
   async acknowledge(jobId: string, options: CallOptions = {}): Promise<Change> {
     checkOptions(options, CALL_OPTIONS);
     const request = { namespace: this.namespace, jobId };
-    return unaryOfLevel5(this.#calls, JobServiceService.acknowledgeJob, request, options, 'repeatable');
+    return unary(this.#calls, JobServiceService.acknowledgeJob, request, options, 'repeatable');
   }
 
   /** Returns the failed jobs in groups by function and error signature. */
   async failures(options: FailuresOptions = {}): Promise<Failures> {
     checkOptions(options, FAILURES_OPTIONS);
     const request = { namespace: this.namespace, function: options.function ?? '', ...toRead(options) };
-    return fromFailures(
-      await unaryOfLevel5(this.#calls, JobServiceService.listFailures, request, options, 'read'),
-    );
+    return fromFailures(await unary(this.#calls, JobServiceService.listFailures, request, options, 'read'));
   }
 
   /**
    * Cancels the scheduled, queued and running jobs that the filter selects, and starts none of them. Like `retryMany` and
    * `deleteMany`, it continues at another node if one fails. It rejects with INVALID_FIELD if the filter has no condition, or one
-   * without a value, and with WRONG_STATE below feature level 5.
+   * without a value.
    *
    * @example
    * await client.cancelMany({ function: 'mail', key: 'acme' }, { reason: 'account closed' });
@@ -464,7 +455,7 @@ export class Client {
   }
 
   /**
-   * Gives the waiting jobs that the filter selects to the function `to` (feature level 10). They keep their ids. Jobs with steps or
+   * Gives the waiting jobs that the filter selects to the function `to`. They keep their ids. Jobs with steps or
    * with ties to other jobs are skipped. An ordered function must be paused, and `to` ordered.
    */
   moveMany(

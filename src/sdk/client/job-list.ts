@@ -2,10 +2,9 @@ import { JobOrder, JobServiceService, ListJobsRequest } from '../../../proto/gen
 import { converted, fromJob, timestampMs } from '../../shared/model/jobs/convert.js';
 import { checkOptions } from '../../shared/model/known-options.js';
 import type { JobInfo } from '../../shared/model/types.js';
-import { hasNewCondition, toFilter } from './administration/job-filter.js';
+import { toFilter } from './administration/job-filter.js';
 import { LIST_OPTIONS, type ListOptions } from './client-options.js';
 import { type Calls, unary } from './connection/calls.js';
-import { olderNodeError } from './connection/feature-level.js';
 import { pages, toRead, toView } from './connection/reads.js';
 
 /** See `Client.list`. */
@@ -15,10 +14,8 @@ export async function* listJobs(
   options: ListOptions,
 ): AsyncGenerator<JobInfo, void, undefined> {
   checkOptions(options, LIST_OPTIONS);
-  const filter = converted(() => toFilter(options));
-  const needsFilter = hasNewCondition(options);
   const request = ListJobsRequest.create({
-    ...(needsFilter ? { filter } : filter),
+    filter: converted(() => toFilter(options)),
     namespace,
     pageSize: options.pageSize ?? 0,
     view: toView(options),
@@ -28,13 +25,7 @@ export async function* listJobs(
   const read = (pageToken: string) =>
     unary(calls, JobServiceService.listJobs, { ...request, pageToken }, options, 'read');
   for await (const page of pages(read)) {
-    if (needsFilter && !page.filtered) throw olderNodeError('this filter needs release 0.3.0');
-    for (const job of page.jobs) {
-      // An older node ignores these filters, and returns all jobs without the fields.
-      if (!needsFilter && ((options.key && job.key === '') || (options.scheduleId && job.scheduleId === '')))
-        throw olderNodeError();
-      yield fromJob(job);
-    }
+    for (const job of page.jobs) yield fromJob(job);
     if (page.evictedUntil !== undefined) options.onEvicted?.(new Date(timestampMs(page.evictedUntil)));
   }
 }

@@ -5,13 +5,7 @@ import {
   GroupServiceService,
   GroupState,
 } from '../../../proto/gen/gearmesh/v1/group.js';
-import {
-  JobEvent,
-  JobEventKind,
-  JobServiceService,
-  type JobSpec,
-  type SignalJobRequest,
-} from '../../../proto/gen/gearmesh/v1/job.js';
+import { JobEvent, JobEventKind, type JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
 import { AbortedError, closedError, GearmeshError } from '../../shared/model/errors.js';
 import { toTimestamp } from '../../shared/model/jobs/convert.js';
 import type { PayloadStream } from '../../shared/model/payload.js';
@@ -81,9 +75,6 @@ export class Recorder implements StandIn {
 
   call(path: string, request: unknown): unknown {
     const { createGroup, closeGroup } = GroupServiceService;
-    // A workflow checks the feature level with this call.
-    if (path === JobServiceService.signalJob.path && (request as SignalJobRequest).name === 'level-check')
-      throw new GearmeshError('NOT_FOUND', 'NOT_FOUND', 'the job does not exist');
     if (path !== createGroup.path && path !== closeGroup.path) throw unsupported(path.split('/').at(-1)!);
     const wanted = request as CreateGroupRequest;
     const { groupId: id } = wanted;

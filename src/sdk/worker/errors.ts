@@ -47,9 +47,8 @@ export class RetryAfter extends Error {
 }
 
 /**
- * Thrown by a handler to run the job again after a delay, without counting the attempt. Below feature level 5 the attempt fails
- * instead, with the code SNOOZE_UNSUPPORTED and the same delay. The constructor throws RangeError unless `delayMs` is a finite
- * number of at least 0.
+ * Thrown by a handler to run the job again after a delay, without counting the attempt. The constructor throws RangeError unless
+ * `delayMs` is a finite number of at least 0.
  *
  * @example
  * if (!(await isExportReady(id))) throw new Snooze(60_000);
@@ -128,10 +127,9 @@ const KINDS = Object.keys(DECISIVE) as Kind[];
 const KIND = Symbol.for('gearmesh.outcome');
 for (const kind of KINDS) Object.defineProperty(DECISIVE[kind].prototype, KIND, { value: kind });
 
-/** Copies of releases up to 0.3.0 have no mark, so their errors are recognised by their names. */
 function kindOf(value: unknown): Kind | undefined {
   if (!isError(value)) return undefined;
-  const name = property(value, KIND) ?? property(value, 'name');
+  const name = property(value, KIND);
   return KINDS.find((kind) => kind === name);
 }
 

@@ -56,10 +56,6 @@ export class Functions {
     return this.#all.size;
   }
 
-  get hasDurable(): boolean {
-    return [...this.#all.values()].some(({ steps }) => steps);
-  }
-
   /** Returns the handler of a job inside the middleware. */
   handler(assignment: Assignment): Handler | undefined {
     const handled = this.#all.get(assignment.function);

@@ -219,7 +219,7 @@ export interface JobContext {
   data(chunk: Uint8Array | string): Promise<void>;
   /**
    * Adds a line to the log of the attempt. Formats its arguments as `console.log` does, and never throws. The cluster keeps the
-   * newest 64 KiB. Lines are sent once a second and before the outcome. Below feature level 5 they are dropped.
+   * newest 64 KiB. Lines are sent once a second and before the outcome.
    */
   log(...values: unknown[]): void;
   /**
@@ -227,7 +227,7 @@ export interface JobContext {
    * on a majority of the nodes. While nodes fail, the call tries others.
    *
    * Rejects with a GearmeshError whose `reason` is LEASE_LOST if the attempt has ended or the worker is disconnected beyond its
-   * grace period, PAYLOAD_TOO_LARGE above the limit, or WRONG_STATE below feature level 5. Rejects with TypeError if the value cannot
+   * grace period, or PAYLOAD_TOO_LARGE above the limit. Rejects with TypeError if the value cannot
    * be encoded. A rejection that is not awaited is ignored. A cancellation or a stop of the worker does not end the call.
    *
    * @example

@@ -1,9 +1,8 @@
 import { doubledMs } from '../../shared/common/doubling.js';
 import { GearmeshError } from '../../shared/model/errors.js';
 import { delay } from '../client/connection/backoff.js';
-import type { RetrySafety } from '../client/connection/calls.js';
+import { type RetrySafety, unary } from '../client/connection/calls.js';
 import type { Cursor } from '../client/connection/endpoints.js';
-import { unaryOfLevel5 } from '../client/connection/feature-level.js';
 import { isRetryable } from '../client/connection/status.js';
 import type { Method } from '../client/connection/stream.js';
 
@@ -41,7 +40,7 @@ export async function callWithLease<Q, R>(
   while (!signal.aborted) {
     const { endpoint } = cursor;
     try {
-      return await unaryOfLevel5({ cursor, timeoutMs }, method, request, { signal }, retrySafety);
+      return await unary({ cursor, timeoutMs }, method, request, { signal }, retrySafety);
     } catch (thrown) {
       const error = thrown as GearmeshError;
       if (error.outcome === 'UNKNOWN') outcome = 'UNKNOWN';

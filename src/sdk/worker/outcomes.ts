@@ -8,8 +8,6 @@ import type { SendQueue } from './send-queue.js';
 import { readThrown } from './thrown.js';
 import type { JobReport } from './types.js';
 
-const SNOOZE_UNSUPPORTED = 'a snooze needs feature level 5, so this attempt counts: upgrade the cluster';
-
 /** An outcome that the cluster has not answered yet. */
 interface Unanswered {
   readonly outcome: JobOutcome;
@@ -82,7 +80,7 @@ export class Outcomes {
         continue;
       }
       this.#unanswered.delete(result.leaseToken);
-      if (refusal === null) this.#accepted(entry, result.jobEnded);
+      if (refusal === null) this.#accepted(entry, result.jobEnded === true);
       else if (refusal.reason === 'LEASE_LOST' || entry.replaced) this.#lost(entry, refusal);
       else if (refusal.metadata.limit === INLINE_LIMIT) void this.#upload(entry, refusal);
       else this.#replace(entry, refusal);
@@ -106,31 +104,19 @@ export class Outcomes {
     this.#host.uploadEnded();
   }
 
-  /**
-   * Replaces an outcome that the cluster rejected, e.g. because a field is invalid. The job fails with that error.
-   * A rejected snooze becomes a retry with the same delay.
-   */
-  #replace(entry: Unanswered, refusal: GearmeshError): void {
-    const { leaseToken, jobId, dataCount, kind, retryAfter, pauseKey } = entry.outcome;
-    const isSnooze = kind === OutcomeKind.SNOOZE;
-    const code = isSnooze ? 'SNOOZE_UNSUPPORTED' : refusal.reason;
-    const message = isSnooze ? SNOOZE_UNSUPPORTED : refusal.message;
+  /** Replaces an outcome that the cluster rejected, e.g. because a field is invalid. The job fails with that error. */
+  #replace({ running, outcome: { leaseToken, jobId, dataCount } }: Unanswered, refusal: GearmeshError): void {
     const outcome: JobOutcome = {
       ...bareOutcome(leaseToken, jobId, OutcomeKind.FAIL, dataCount),
-      error: { code, message, details: new Uint8Array(0), stack: '' },
-      ...(isSnooze && { retryable: true, retryAfter, pauseKey }),
+      error: { code: refusal.reason, message: refusal.message, details: new Uint8Array(0), stack: '' },
     };
-    const error = isSnooze ? Object.assign(new Error(message), { code, stack: '' }) : refusal;
-    const { running } = entry;
-    this.#unanswered.set(leaseToken, { outcome, running, type: 'failed', error, replaced: true });
+    this.#unanswered.set(leaseToken, { outcome, running, type: 'failed', error: refusal, replaced: true });
     this.#sendQueue.outcome(outcome);
   }
 
-  /** Nodes up to release 0.6.0 do not send `jobEnded`. */
-  #accepted({ running, outcome, type, error }: Unanswered, jobEnded: boolean | undefined): void {
+  #accepted({ running, type, error }: Unanswered, jobEnded: boolean): void {
     const report = reportOf(running, type, error);
-    const final = jobEnded ?? (!outcome.retryable || running.attempt >= running.maxAttempts);
-    this.#host.settled(type === 'failed' ? { ...report, final } : report);
+    this.#host.settled(type === 'failed' ? { ...report, final: jobEnded } : report);
   }
 
   #lost({ running }: Unanswered, refusal: GearmeshError): void {

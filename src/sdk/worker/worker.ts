@@ -13,7 +13,6 @@ import { rejectUnknown } from '../../shared/model/known-options.js';
 import type { PayloadInput, PayloadStream } from '../../shared/model/payload.js';
 import { Cursor, type EndpointPool } from '../client/connection/endpoints.js';
 import { withEnvironment } from '../client/connection/environment.js';
-import { olderNodeError } from '../client/connection/feature-level.js';
 import { routeOf } from '../client/connection/leader.js';
 import { INLINE_BYTES } from '../client/submission/large.js';
 import { Connection } from './connection.js';
@@ -190,7 +189,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
   }
 
   /**
-   * As `handle`, for a handler with durable steps. Call it before `start`, which rejects below feature level 6.
+   * As `handle`, for a handler with durable steps.
    *
    * @example
    * worker.durable(order, async (job, step) => step.run('charge', ({ id }) => bank.charge(job.input, id)), { unwind: false });
@@ -356,8 +355,6 @@ export class Worker extends EventEmitter<WorkerEvents> {
   }
 
   #attached(welcome: Welcome, resumed: boolean, endpoint: string): void {
-    if (!welcome.limits?.journalBytesMax && this.#functions.hasDurable)
-      this.#connectionFailed(olderNodeError('durable steps need feature level 6'), true);
     this.#running.setCutOff(false);
     this.#host.payloadBytesMax = welcome.limits?.payloadBytesMax || INLINE_BYTES;
     this.#host.blobBytesMax = welcome.limits?.blobBytesMax || Infinity;

@@ -15,7 +15,6 @@ import { isSlowReader, messages } from '../../sdk/client/payloads/download.js';
 import { GearmeshError } from '../../shared/model/errors.js';
 import { toTimestamp } from '../../shared/model/jobs/convert.js';
 import type { ClusterName } from './archive.js';
-import { BackupError } from './errors.js';
 
 /** Longest wait for a message of a stream. A node that writes its snapshot sends nothing meanwhile. */
 const IDLE_MS = 60_000;
@@ -39,8 +38,6 @@ export interface SourceOptions {
 export class ClusterSource {
   readonly #options: SourceOptions;
   readonly #cursor: Cursor;
-  /** The endpoints whose nodes cannot serve a backup. */
-  readonly #oldNodes = new Set<number>();
   #isFirst = true;
 
   constructor(options: SourceOptions) {
@@ -114,8 +111,6 @@ export class ClusterSource {
       return null;
     } catch (error) {
       if (!(error instanceof GearmeshError)) throw error;
-      // Feature level 5 has one time for bases and log.
-      if (continuous && wall !== 0 && error.reason === 'WRONG_STATE') return this.note(wall);
       return `the cluster has not recorded the backup for its metrics: ${error.message}`;
     }
   }
@@ -136,16 +131,6 @@ export class ClusterSource {
     const stream = serverStream(await pool.link(endpoint, 0).open(), method, request);
     try {
       yield* messages(stream, { idleMs, signal });
-    } catch (error) {
-      if ((error as GearmeshError).code !== 'UNIMPLEMENTED') throw error;
-      const message = `the node at ${pool.addresses[endpoint]} runs a release without backups`;
-      if (this.#oldNodes.add(endpoint).size < pool.addresses.length)
-        throw new GearmeshError('UNAVAILABLE', 'OTHER', message);
-      throw new BackupError(
-        'CONFLICT',
-        message,
-        'name an upgraded node with --endpoint, or stop one node and read its disk with "gearmesh backup create --data-dir DIR"',
-      );
     } finally {
       stream.cancel();
     }

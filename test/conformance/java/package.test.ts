@@ -71,7 +71,7 @@ const WEB =
 const KOTLIN =
   dependency('com.fasterxml.jackson.module:jackson-module-kotlin') +
   dependency('org.jetbrains.kotlin:kotlin-compiler-embeddable', `\${kotlin.version}`);
-/** What Classes.kt prints with and without the module for Kotlin. Release 0.7.0 has written the same names, but dropped `isExpress`. */
+/** What Classes.kt prints with and without the module for Kotlin. */
 const KOTLIN_VALUES = [
   "{'table':'users','dryRun':true,'xpos':1} AllDefaults(table=users, isDryRun=true, xPos=1)",
   "{'isDryRun':true,'xPos':1} AllDefaults(table=, isDryRun=true, xPos=1)",

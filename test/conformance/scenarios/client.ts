@@ -136,26 +136,6 @@ export const CLIENT: Record<string, Scenario> = {
     expect(await adapter.run('bad')).toMatchObject({ is: 'error', reason: 'NO_FILE' });
   },
 
-  async 'feature-level'(scene) {
-    const nodes = await scene.scripted();
-    const adapter = await scene.adapter(nodes.environment);
-    const missing = ['listKeys', 'listGroups'];
-    nodes.onRequest = (call) => {
-      if (missing.includes(call.method))
-        call.fail({ code: status.UNIMPLEMENTED, message: 'unknown', details: [] });
-    };
-    const refused = { is: 'error', reason: 'WRONG_STATE' };
-    expect(await adapter.submit()).toMatchObject({ is: 'done' });
-    await scene.rule(async () => expect(await adapter.submit({ key: 'acme' })).toMatchObject(refused));
-    missing.shift();
-    expect(await adapter.submit({ key: 'acme' })).toMatchObject({ is: 'done' });
-    await scene.rule(async () => expect(await adapter.submit({ debounce: 'page' })).toMatchObject(refused));
-    missing.shift();
-    expect(await adapter.submit({ debounce: 'page' })).toMatchObject({ is: 'done' });
-    const jobs = await scene.jobs();
-    expect(jobs.map(({ key, uniqueKey }) => key + uniqueKey).sort()).toEqual(['', 'acme', 'page']);
-  },
-
   async fork(scene) {
     const adapter = await scene.adapter((await scene.scripted()).environment);
     for (const fork of [undefined, true, true, undefined] as const)

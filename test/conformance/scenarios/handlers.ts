@@ -183,18 +183,13 @@ export const HANDLERS: Record<string, Scenario> = {
 
   async 'rejected-outcome'(scene) {
     const w = await Working.start(scene);
-    w.nodes.onOutcome = ({ kind, pauseKey }) => {
-      if (kind === COMPLETE) return refusal(status.INVALID_ARGUMENT, 'INVALID_FIELD');
-      return kind === SNOOZE || pauseKey ? refusal(status.FAILED_PRECONDITION, 'WRONG_STATE') : undefined;
-    };
-    const retry = { kind: FAIL, retryable: true, retryAfter: DELAY, pauseKey: undefined };
-    const snoozed = await outcomeOf(w, { how: 'snooze', ms: DELAY_MS });
-    await scene.rule(async () => expect(await w.stream.outcome(snoozed.leaseToken, 1)).toMatchObject(retry));
-    // A worker may omit `pause_key` for a job without a key. Jobs with a key exist only at levels that accept it.
-    const paused = await outcomeOf(w, { how: 'retry', ms: DELAY_MS, pause_key: true });
-    expect(paused.pauseKey ? await w.stream.outcome(paused.leaseToken, 1) : paused).toMatchObject(retry);
-    const completed = await outcomeOf(w, { how: 'return', result: '' });
-    expect((await w.stream.outcome(completed.leaseToken, 1)).kind).toBe(FAIL);
+    w.nodes.onOutcome = ({ kind }) =>
+      kind === FAIL ? undefined : refusal(status.INVALID_ARGUMENT, 'INVALID_FIELD');
+    for (const { leaseToken } of [
+      await outcomeOf(w, { how: 'return', result: '' }),
+      await outcomeOf(w, { how: 'snooze', ms: DELAY_MS }),
+    ])
+      await scene.rule(async () => expect((await w.stream.outcome(leaseToken, 1)).kind).toBe(FAIL));
   },
 
   async 'job-fields'(scene) {

@@ -70,9 +70,6 @@ function replacing(...faults: ((call: Call) => void)[]): Scenario {
   };
 }
 
-/** End of RunJob at a stopping node of release 0.3.0 or earlier, also after the submission. */
-const EARLIER_STOP = refusal(status.UNAVAILABLE, 'SHUTTING_DOWN', { metadata: { outcome: 'NOT_APPLIED' } });
-
 const FOREIGN_INFO = {
   typeUrl: 'type.googleapis.com/google.rpc.ErrorInfo',
   value: ErrorInfo.encode({
@@ -100,7 +97,7 @@ export const OUTCOMES: Record<string, Scenario> = {
     await scene.rule(() => expect(reported).toEqual(expect.arrayContaining(jobs.map(({ id }) => id))));
   },
 
-  'lost-answer': replacing((call) => call.fail(call.method === 'runJob' ? EARLIER_STOP : undefined)),
+  'lost-answer': replacing((call) => call.fail()),
 
   'foreign-status': replacing(
     (call) => call.fail({ code: status.RESOURCE_EXHAUSTED, message: 'proxy', details: [] }),

@@ -77,7 +77,6 @@ export const GO_BUGS: Record<string, Edit[]> = {
       'if !open { return nil, connectionLost("lost") }; if f.read(event) {',
     ),
   ],
-  'feature-level': [edit('client.go', 'if level <= c.level.Load() || c.recorder != nil {', 'if true {')],
   json: [edit('function.go', 'Code: "INVALID_INPUT", Permanent: true', 'Code: "INVALID_INPUT"')],
   upload: [edit('large.go', 'r.moveOn(err) } else if !r.retry(ctx, err) {', 'r.moveOn(err) } else {')],
   'medium-payload': [edit('client.go', 'job.medium = true', '')],

@@ -12,7 +12,7 @@ export const JAVA: Sdk = {
   }),
   only: [
     ...['job-id', 'clock', 'reasons', 'lost-answer', 'foreign-status', 'late-answer', 'follow'],
-    ...['feature-level', 'at-most-once', 'json', 'upload', 'download', 'checksum', 'environment', 'tls'],
+    ...['at-most-once', 'json', 'upload', 'download', 'checksum', 'environment', 'tls'],
     ...['plain-token', 'proxy', 'killed-nodes', 'paused-node', 'paused-worker'],
     ...['worker-policy', 'swallowed-error', 'namespace-variable', 'rejected-batch'],
     ...['no-transaction', 'changed-value', 'large-integer', 'invalid-result'],

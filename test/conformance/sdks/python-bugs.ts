@@ -94,11 +94,10 @@ export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
   'job-id': [submit('job._spec.id = ulid', 'pass')],
   clock: [submit('transport.observe(response.server_time)', 'pass')],
   reasons: [edit('_status')('"OUTCOME_UNKNOWN",', '"WRONG_STATE",')],
-  'lost-answer': [edit('_run')('error.reason == "SHUTTING_DOWN"', 'False')],
+  'lost-answer': [edit('_transport')('(self.in_doubt or error.in_doubt)', 'error.in_doubt')],
   'foreign-status': [edit('_status')('else "OTHER", in_doubt=True', 'else "OTHER"')],
   'late-answer': [edit('_status')('"TIMED_OUT", in_doubt=True', '"TIMED_OUT"')],
   follow: [edit('_run')('yield from watch(transport, job_id, deadline, stop)', 'raise')],
-  'feature-level': [submit('self._require_level(spec)', 'pass')],
   fork: [
     edit('_values')('os.urandom(16 * count)', 'bytes(16 * count)'),
     edit('_values')('int(now * 1000)', 'int(now // 100) * 100_000'),

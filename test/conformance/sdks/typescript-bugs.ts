@@ -105,7 +105,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
     ['src/shared/model/jobs/convert.ts', 'atMostOnce ? Attempts.AT_MOST_ONCE', 'atMostOnce ? 1'],
   ],
   delays: [inWorker('running', "pausesKey && this.job.key !== '' ? retryAfter : undefined", 'undefined')],
-  'rejected-outcome': [inWorker('outcomes', '...(isSnooze && { retryable: true, retryAfter, pauseKey }),')],
+  'rejected-outcome': [inWorker('outcomes', '|| entry.replaced', '|| true')],
   'job-fields': [
     inWorker('job', 'fromTimestamp(assignment.nominalAt)', 'fromTimestamp(assignment.createdAt)'),
   ],
@@ -119,24 +119,21 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   'job-id': [
     inClient(
       'submission/submitter',
-      'if (batch.jobs.length > 0) this.#queue.putBack(batch);',
-      `for (const job of batch.jobs) job.spec = { ...job.spec, id: this.#host.ids.next() };
-       if (batch.jobs.length > 0) this.#queue.putBack(batch);`,
+      'else this.#queue.putBack(batch);',
+      `else {
+         for (const job of batch.jobs) job.spec = { ...job.spec, id: this.#host.ids.next() };
+         this.#queue.putBack(batch);
+       }`,
     ),
   ],
   clock: [inClient('submission/ulid', 'this.#skewMs = skew;')],
   reasons: [inClient('connection/status', "'OUTCOME_UNKNOWN',")],
-  'lost-answer': [inClient('submission/run', 'outcomeOfSteps(error)', 'error.outcome')],
+  'lost-answer': [
+    inClient('submission/run', 'this.#job?.ended(error.outcome);', "this.#job?.ended('NOT_APPLIED');"),
+  ],
   'foreign-status': [inClient('connection/status', "isMissing ? 'NOT_APPLIED' : 'UNKNOWN'", "'NOT_APPLIED'")],
   'late-answer': [inClient('submission/submitter', 'job.sent();')],
   follow: [inClient('submission/submit-channel', 'this.#detachAll(error ?? endedEarlyError());')],
-  'feature-level': [
-    inClient(
-      'connection/feature-level',
-      'this.#confirmed = Math.max(this.#confirmed, 4);',
-      'this.#confirmed = 5;',
-    ),
-  ],
 
   json: [inWorker('defined-handler', 'error instanceof MismatchError', 'false')],
   upload: [inClient('payloads/upload', 'isTransient || isRetryable(error) ||', 'isTransient ||')],

@@ -42,7 +42,7 @@ const STATUS_OR_TERM = new RegExp(
 const PARTIAL_STATUS = /\b([1-5]\d?)(?:\*{1,2}|x{1,2})(?![\w*])/gi;
 
 /** In a filter, this prefix selects only the errors with exactly the signature after it. */
-export const EXACT = '=';
+const EXACT = '=';
 
 /** Replaces numbers, ids and addresses by `*`, except for statuses if `terms` is `STATUS_OR_TERM`. A second call changes nothing. */
 function masked(message: string, terms: RegExp): string {

@@ -46,7 +46,6 @@ const MODES: Readonly<Partial<Record<AccessMode, CallerInfo['mode']>>> = {
 
 /**
  * API tokens, grants and the audit log. Available as `client.access`. Except for `whoAmI`, the calls need the role `admin`.
- * Changes reject with WRONG_STATE below feature level 3.
  *
  * @example
  * const { secret } = await admin.access.createToken('billing');

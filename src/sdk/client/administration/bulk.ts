@@ -14,7 +14,6 @@ import {
 } from '../../../shared/model/known-options.js';
 import type { CallOptions, CancelOptions } from '../../../shared/model/types.js';
 import { type Calls, unary } from '../connection/calls.js';
-import { olderNodeError } from '../connection/feature-level.js';
 import { JOB_FILTER, type JobFilter, toFilter } from './job-filter.js';
 
 /** `timeoutMs` applies to each step of up to 250 jobs. `signal` stops the change; changed jobs stay changed. */
@@ -70,9 +69,7 @@ export async function changeMany(
     }
   };
   for (let pageToken = ''; ; ) {
-    const { nextPageToken, ...answer } = await step(pageToken).catch((thrown: GearmeshError) => {
-      const error =
-        thrown.code === 'UNIMPLEMENTED' ? olderNodeError('bulk changes need feature level 5') : thrown;
+    const { nextPageToken, ...answer } = await step(pageToken).catch((error: GearmeshError) => {
       // NOT_APPLIED promises that the whole call has changed nothing.
       throw hasChanged || !isExact ? error.inDoubt() : error;
     });

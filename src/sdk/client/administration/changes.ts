@@ -57,14 +57,14 @@ export function toDefaults(changes: DefaultsChanges): Pick<SetQueueDefaultsReque
   if (typeof (atMostOnce ?? false) !== 'boolean')
     throw new TypeError('defaults.atMostOnce: expected true or false, or null to remove it');
   const retryFor = toDuration(given('retryForMs'));
-  // Older nodes reject the 0, and so do not ignore the newer fields.
-  const maxAttempts = atMostOnce || retryFor ? 0 : toCount('maxAttempts', given('maxAttempts'));
-  if (atMostOnce === false && maxAttempts === undefined)
+  const maxAttempts = atMostOnce || retryFor ? undefined : toCount('maxAttempts', given('maxAttempts'));
+  const setsAttempts = atMostOnce || retryFor !== undefined || maxAttempts !== undefined;
+  if (atMostOnce === false && !setsAttempts)
     throw new TypeError(
       'defaults.atMostOnce: false needs maxAttempts or retryForMs; or null removes all three',
     );
   const isRemoved = (name: keyof QueueDefaults): boolean =>
-    changes[name] === null && (DEFAULT_FIELDS[name] !== 'max_attempts' || maxAttempts === undefined);
+    changes[name] === null && (DEFAULT_FIELDS[name] !== 'max_attempts' || !setsAttempts);
   return {
     defaults: {
       maxAttempts,

@@ -9,9 +9,8 @@ import { CALL_OPTIONS, checkOptions, READ_OPTIONS } from '../../../shared/model/
 import type { CallOptions, ClusterInfo, ReadOptions, RecoveryInfo } from '../../../shared/model/types.js';
 import { type Calls, callOnce, serverStream, unary } from '../connection/calls.js';
 import { Delivery } from '../connection/delivery.js';
-import { olderNodeError, unaryOfLevel10 } from '../connection/feature-level.js';
 import { toRead } from '../connection/reads.js';
-import { type CallStatus, errorOfCall, isRetryable, outcomeOfSteps } from '../connection/status.js';
+import { type CallStatus, errorOfCall, isRetryable } from '../connection/status.js';
 import { timerMs } from '../connection/timers.js';
 import { type ClusterSettings, fromSettings, toSettings } from './settings.js';
 
@@ -108,11 +107,11 @@ export class Cluster {
 
   /**
    * Makes each node remove the bytes of the jobs that were deleted before this call from its files. Resolves at once: a node of `get`
-   * is done when the `index` of its `erasure` has reached the returned one. Needs feature level 10.
+   * is done when the `index` of its `erasure` has reached the returned one.
    */
   async requestErasure(options: CallOptions = {}): Promise<{ readonly index: number }> {
     checkOptions(options, CALL_OPTIONS);
-    return unaryOfLevel10(this.#calls, ClusterServiceService.requestErasure, {}, options, 'repeatable');
+    return unary(this.#calls, ClusterServiceService.requestErasure, {}, options, 'repeatable');
   }
 
   /**
@@ -135,8 +134,11 @@ export class Cluster {
       began + (timeoutMs ?? RECOVER_MS),
       signal,
     );
-    if (confirm && dropTokens && !tokensDropped)
-      throw olderNodeError('the cluster was recovered, but you must delete its API tokens', 'UNKNOWN');
+    if (confirm && dropTokens && !tokensDropped) {
+      const message =
+        'the cluster was recovered, but you must delete its API tokens: the node runs an older release, which keeps them';
+      throw new GearmeshError('FAILED_PRECONDITION', 'WRONG_STATE', message, { outcome: 'UNKNOWN' });
+    }
     return { ...found, asOf: fromTimestamp(asOf) };
   }
 
@@ -185,7 +187,7 @@ export class Cluster {
         return await followChange(serverStream(client, method, request), until, options);
       } catch (error) {
         if (!(error instanceof GearmeshError)) throw error;
-        delivery.ended(outcomeOfSteps(error));
+        delivery.ended(error.outcome);
         // The endpoints often include the node that waits to be added.
         if (error.outcome === 'UNKNOWN' || !isRetryable(error) || tries >= cursor.endpoints)
           return fail(error);

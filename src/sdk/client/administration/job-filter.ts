@@ -49,22 +49,6 @@ export const JOB_FILTER: Known<JobFilter> = {
   unacknowledged: 'condition',
 };
 
-/** True if the filter has a condition that nodes of releases 0.1.0 and 0.2.0 do not have. */
-export function hasNewCondition({
-  groupId,
-  errorCode,
-  errorSignature,
-  metadata,
-  since,
-  until,
-  unacknowledged,
-  withDescendants,
-}: JobFilter): boolean {
-  return [groupId, errorCode, errorSignature, metadata, since, until, unacknowledged, withDescendants].some(
-    (condition) => condition !== undefined,
-  );
-}
-
 /** Throws TypeError or RangeError. */
 export function toFilter(filter: JobFilter): Complete<WireFilter> {
   const { metadata = {} } = filter;

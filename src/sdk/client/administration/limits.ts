@@ -11,8 +11,7 @@ import {
 } from '../../../shared/model/known-options.js';
 import type { Limit, SharedLimitInfo } from '../../../shared/model/limit-types.js';
 import type { CallOptions, Change, ReadOptions } from '../../../shared/model/types.js';
-import type { Calls } from '../connection/calls.js';
-import { unaryOfLevel6 } from '../connection/feature-level.js';
+import { type Calls, unary } from '../connection/calls.js';
 import { Queues } from './queues.js';
 
 /** Changes of a shared limit. Absent fields keep their values. */
@@ -38,7 +37,7 @@ const CHANGES: Known<SharedLimitChanges> = {
 };
 
 /**
- * Management of the limits that several functions share. Available as `client.limits`. Changes need feature level 6.
+ * Management of the limits that several functions share. Available as `client.limits`.
  *
  * @example
  * await client.limits.set('llm', { functions: ['summarise', 'translate'], running: 20, cost: 190_000, perMs: 60_000 });
@@ -70,13 +69,13 @@ export class Limits {
         pause: toDuration(changes.pauseMs),
       };
     });
-    return unaryOfLevel6(this.#calls, QueueServiceService.setSharedLimit, request, options, 'repeatable');
+    return unary(this.#calls, QueueServiceService.setSharedLimit, request, options, 'repeatable');
   }
 
   /** Deletes a limit, and lets the jobs start that it holds. Rejects with NOT_FOUND. */
   async delete(name: string, options: CallOptions = {}): Promise<Change> {
     const request = converted(() => this.#named(name, options));
-    return unaryOfLevel6(this.#calls, QueueServiceService.deleteSharedLimit, request, options, 'consuming');
+    return unary(this.#calls, QueueServiceService.deleteSharedLimit, request, options, 'consuming');
   }
 
   /** Returns the limits of the namespace, each with those of its functions that the caller may see. */

@@ -33,7 +33,6 @@ import type {
   ReadOptions,
 } from '../../../shared/model/types.js';
 import { type Calls, countingUnary, unary } from '../connection/calls.js';
-import { olderNodeError, unaryOfLevel4, unaryOfLevel5, unaryOfLevel10 } from '../connection/feature-level.js';
 import { allItems, pages, toRead } from '../connection/reads.js';
 import { toDefaults } from './changes.js';
 
@@ -166,7 +165,7 @@ export class Queues {
   }
 
   /**
-   * Changes the limits of a function. `FlowLimits` delay the start of jobs, and need feature level 4. `JobsMax` rejects
+   * Changes the limits of a function. `FlowLimits` delay the start of jobs. `JobsMax` rejects
    * submissions. A call that names only one of the two kinds leaves the other unchanged. A call with both makes two changes.
    *
    * @example
@@ -190,13 +189,7 @@ export class Queues {
     }));
     const request = { namespace: this.#namespace, function: functionName(fn), flow };
     const jobsMax = { ...limits };
-    const change = await unaryOfLevel4(
-      this.#calls,
-      QueueServiceService.setQueueFlow,
-      request,
-      options,
-      'repeatable',
-    );
+    const change = await unary(this.#calls, QueueServiceService.setQueueFlow, request, options, 'repeatable');
     if (!namesJobsMax) return change;
     return this.#limitJobs(fn, jobsMax, options).catch((error: GearmeshError) => {
       throw error.inDoubt(); // the first change was applied
@@ -235,12 +228,11 @@ export class Queues {
       if (limit.startsMax === undefined) limit.per ??= toDuration(before.perMs || undefined);
       limit.startsMax ??= before.starts;
     }
-    return unaryOfLevel4(this.#calls, QueueServiceService.setKeyLimits, request, options, 'repeatable');
+    return unary(this.#calls, QueueServiceService.setKeyLimits, request, options, 'repeatable');
   }
 
   /**
    * Changes the defaults of a function. They apply wherever a submission has set no value, also to jobs that already wait.
-   * Needs feature level 5.
    *
    * @example
    * await client.queues.setDefaults('mail', { maxAttempts: 600, runTimeoutMs: null });
@@ -254,15 +246,7 @@ export class Queues {
       rejectUnknown('options', options, CALL_OPTIONS);
       return { namespace: this.#namespace, function: functionName(fn), ...toDefaults(changes) };
     });
-    const { setQueueDefaults } = QueueServiceService;
-    return unaryOfLevel5(this.#calls, setQueueDefaults, request, options, 'repeatable').catch(
-      (error: GearmeshError) => {
-        const isNewer = changes.atMostOnce || typeof changes.retryForMs === 'number';
-        if (!isNewer || !error.violations?.some(({ field }) => field === 'defaults.max_attempts'))
-          throw error;
-        throw olderNodeError('the defaults atMostOnce and retryForMs need feature level 10', error.outcome);
-      },
-    );
+    return unary(this.#calls, QueueServiceService.setQueueDefaults, request, options, 'repeatable');
   }
 
   /** Removes the defaults that release 0.8.0 or the RPC DeclareQueueDefaults has declared for a function. */
@@ -270,7 +254,7 @@ export class Queues {
     checkOptions(options, CALL_OPTIONS);
     const request = { namespace: this.#namespace, function: functionName(fn), defaults: undefined };
     const method = QueueServiceService.declareQueueDefaults;
-    const { revision } = await unaryOfLevel10(this.#calls, method, request, options, 'repeatable');
+    const { revision } = await unary(this.#calls, method, request, options, 'repeatable');
     return { revision };
   }
 
@@ -306,7 +290,7 @@ export class Queues {
       ...toRead(options),
     };
     const read = (pageToken: string) =>
-      unaryOfLevel4(this.#calls, QueueServiceService.listKeys, { ...request, pageToken }, options, 'read');
+      unary(this.#calls, QueueServiceService.listKeys, { ...request, pageToken }, options, 'read');
     for await (const page of pages(read)) yield* page.keys.map(fromKey);
   }
 

@@ -7,8 +7,7 @@ import { writeJson } from '../../../shared/model/jobs/schema.js';
 import { CALL_OPTIONS, checkOptions, rejectUnknown } from '../../../shared/model/known-options.js';
 import type { SendOrStartResult, SignalResult } from '../../../shared/model/step-types.js';
 import type { CallOptions } from '../../../shared/model/types.js';
-import type { Calls } from '../connection/calls.js';
-import { unaryOfLevel6, unaryOfLevel7, unaryOfLevel8 } from '../connection/feature-level.js';
+import { type Calls, unary } from '../connection/calls.js';
 import type { JobInput, SubmitPipeline } from '../submission/pipeline.js';
 
 /** The id of a job, or the function and unique key of an unfinished one. */
@@ -54,13 +53,7 @@ export async function sendSignal(
   options: CallOptions,
 ): Promise<SignalResult> {
   checkOptions(options, CALL_OPTIONS);
-  return unaryOfLevel6(
-    calls,
-    JobServiceService.signalJob,
-    requestOf(namespace, signal),
-    options,
-    'repeatable',
-  );
+  return unary(calls, JobServiceService.signalJob, requestOf(namespace, signal), options, 'repeatable');
 }
 
 export async function sendMessage(
@@ -70,7 +63,7 @@ export async function sendMessage(
   options: SendOptions,
 ): Promise<SignalResult> {
   const id = converted(() => messageId(options));
-  return unaryOfLevel7(
+  return unary(
     calls,
     JobServiceService.sendMessage,
     { message: requestOf(namespace, message), id },
@@ -92,13 +85,7 @@ export async function sendOrStart(
   const own = { ...options };
   return pipeline.stageTemplate(job, own, async (spec) => {
     const method = JobServiceService.sendOrStart;
-    const { message, started } = await unaryOfLevel8(
-      calls,
-      method,
-      { ...request, job: spec },
-      own,
-      'repeatable',
-    );
+    const { message, started } = await unary(calls, method, { ...request, job: spec }, own, 'repeatable');
     return { ...message!, started };
   });
 }

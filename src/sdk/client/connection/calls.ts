@@ -1,5 +1,5 @@
 import type { ClientReadableStream, Client as GrpcClient, ServiceError } from '@grpc/grpc-js';
-import { AbortedError, type GearmeshError, timedOut } from '../../../shared/model/errors.js';
+import { AbortedError, GearmeshError, timedOut } from '../../../shared/model/errors.js';
 import type { CallOptions } from '../../../shared/model/types.js';
 import { Delivery } from './delivery.js';
 import type { Cursor } from './endpoints.js';
@@ -55,7 +55,7 @@ export async function unary<Q, R>(
       cursor.succeeded(endpoint);
       return answer;
     } catch (thrown) {
-      const error = thrown as GearmeshError;
+      const error = explainMissing(thrown as GearmeshError);
       delivery.ended(error.outcome);
       if (endpoint < 0 || (retrySafety === 'once' && error.outcome === 'UNKNOWN'))
         throw delivery.withOutcome(error);
@@ -65,6 +65,13 @@ export async function unary<Q, R>(
       if (performance.now() >= until) throw delivery.withOutcome(error);
     }
   }
+}
+
+/** A node that has a call, in a cluster below the feature level of that call, answers with WRONG_STATE too. */
+function explainMissing(error: GearmeshError): GearmeshError {
+  if (error.code !== 'UNIMPLEMENTED') return error;
+  const message = `the endpoint does not have this call: upgrade all nodes, and check any proxy (${error.message})`;
+  return new GearmeshError('FAILED_PRECONDITION', 'WRONG_STATE', message, { outcome: error.outcome });
 }
 
 /** Sends a consuming call whose answer counts its effects. `isExact` is false if an earlier transmission may have had effects too. */

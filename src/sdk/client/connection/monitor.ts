@@ -65,7 +65,7 @@ export class Monitor {
   /** Time since the next report of a fit node was due, milliseconds. */
   #lateMs = 0;
   #idleMs = 0;
-  /** Time until reports are requested, milliseconds. Infinity: the node offers none. */
+  /** Time until reports are requested, milliseconds. Infinity: a proxy does not pass them on. */
   #opensInMs = LINGER_MS;
 
   constructor(host: MonitorHost) {

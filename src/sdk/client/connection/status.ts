@@ -94,11 +94,6 @@ export function errorOfCall(status: CallStatus): GearmeshError {
   });
 }
 
-/** Outcome of a call that a node executes in steps. Up to release 0.3.0, a node that stops between them claims NOT_APPLIED. */
-export function outcomeOfSteps(error: GearmeshError): Outcome {
-  return error.reason === 'SHUTTING_DOWN' ? 'UNKNOWN' : error.outcome;
-}
-
 /** Returns the error for a stream that a node has ended before the end of a job that it follows. */
 export function endedEarlyError(): GearmeshError {
   return new GearmeshError('UNAVAILABLE', 'CONNECTION_LOST', 'the stream ended before the job did', {

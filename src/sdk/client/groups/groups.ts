@@ -24,8 +24,7 @@ import {
 } from '../../../shared/model/known-options.js';
 import type { CallOptions, Change, ReadOptions } from '../../../shared/model/types.js';
 import { delay, settledWithin } from '../connection/backoff.js';
-import type { Calls } from '../connection/calls.js';
-import { unaryOfLevel5, unaryOfLevel6 } from '../connection/feature-level.js';
+import { type Calls, unary } from '../connection/calls.js';
 import { pages, toRead } from '../connection/reads.js';
 import type { Members } from '../submission/members.js';
 import { insertClosing, type SqlConnection } from '../submission/outbox.js';
@@ -70,12 +69,11 @@ export async function createGroup(
   const { createGroup: method } = GroupServiceService;
   // The caller begins again, so it will repeat the submissions that were rejected.
   members.forget(group.groupId);
-  return fromGroup(await unaryOfLevel5(calls, method, { ...group, namespace }, options, 'repeatable'));
+  return fromGroup(await unary(calls, method, { ...group, namespace }, options, 'repeatable'));
 }
 
 /**
- * Management of groups: sets of jobs with a common end. Available as `client.groups`. Below feature level 5, all calls reject with
- * WRONG_STATE.
+ * Management of groups: sets of jobs with a common end. Available as `client.groups`.
  *
  * @example
  * const { id: groupId } = await client.groups.create();
@@ -115,7 +113,7 @@ export class Groups {
     const { calls, members } = this.#host;
     const request = this.#request(groupId, options, { ...CALL_OPTIONS, ignoreRejected: true });
     if (await this.#settle(groupId, options)) await this.#waitForRows(groupId, options);
-    const group = await unaryOfLevel5(calls, GroupServiceService.closeGroup, request, options, 'repeatable');
+    const group = await unary(calls, GroupServiceService.closeGroup, request, options, 'repeatable');
     members.forget(groupId);
     return fromGroup(group);
   }
@@ -176,9 +174,7 @@ export class Groups {
     const cleanUp = converted(() => flag('cleanUp', options.cleanUp ?? true));
     // In nodes of 0.8.0, CancelGroup always stops the clean-up.
     const method = cleanUp ? GroupServiceService.windDownGroup : GroupServiceService.cancelGroup;
-    return fromGroup(
-      await unaryOfLevel6(this.#host.calls, method, { ...request, cleanUp }, options, 'repeatable'),
-    );
+    return fromGroup(await unary(this.#host.calls, method, { ...request, cleanUp }, options, 'repeatable'));
   }
 
   /**
@@ -187,15 +183,13 @@ export class Groups {
    */
   async delete(groupId: string, options: CallOptions = {}): Promise<Change> {
     const request = this.#request(groupId, options, CALL_OPTIONS);
-    return unaryOfLevel5(this.#host.calls, GroupServiceService.deleteGroup, request, options, 'consuming');
+    return unary(this.#host.calls, GroupServiceService.deleteGroup, request, options, 'consuming');
   }
 
   /** Returns a group. Rejects with NOT_FOUND. `client.list({ groupId })` returns its members. */
   async get(groupId: string, options: ReadOptions = {}): Promise<GroupInfo> {
     const request = { ...this.#request(groupId, options, READ_OPTIONS), ...toRead(options) };
-    return fromGroup(
-      await unaryOfLevel5(this.#host.calls, GroupServiceService.getGroup, request, options, 'read'),
-    );
+    return fromGroup(await unary(this.#host.calls, GroupServiceService.getGroup, request, options, 'read'));
   }
 
   /** Iterates over groups, newest first. Pages are fetched on demand; `timeoutMs` applies to each page. */
@@ -215,7 +209,7 @@ export class Groups {
       };
     });
     const read = (pageToken: string) =>
-      unaryOfLevel5(calls, GroupServiceService.listGroups, { ...request, pageToken }, options, 'read');
+      unary(calls, GroupServiceService.listGroups, { ...request, pageToken }, options, 'read');
     for await (const page of pages(read)) yield* page.groups.map(fromGroup);
   }
 

@@ -23,7 +23,6 @@ import {
 import { isStream, type PayloadInput } from '../../../shared/model/payload.js';
 import type { JobRules, On } from '../../../shared/model/rule-types.js';
 import type { CallOptions, JobOptions, SubmitResult } from '../../../shared/model/types.js';
-import type { LevelCheck } from '../connection/feature-level.js';
 import { createGroup, type Groups, type GroupsHost } from './groups.js';
 
 export interface WorkflowOptions extends Pick<GroupOptions, 'failFast' | 'retentionMs'> {
@@ -68,7 +67,6 @@ const AFTER_CHARS_MAX = 500;
 
 interface WorkflowHost extends GroupsHost {
   readonly groups: Groups;
-  readonly level: LevelCheck;
   submit(specs: readonly JobSpec[], options: CallOptions): Promise<(SubmitResult | GearmeshError)[]>;
 }
 
@@ -140,7 +138,7 @@ export class Workflow {
    * Declares a step with one job for each payload, in a nested group with the id `WORKFLOW/STEP`. The jobs get the metadata `step`,
    * `after` and `index`, which is the position of their payload.
    *
-   * In place of the payloads, pass an earlier step of one job whose handler returns them as an array. That needs feature level 6.
+   * In place of the payloads, pass an earlier step of one job whose handler returns them as an array.
    */
   map<Input = PayloadInput>(
     step: string,
@@ -180,14 +178,6 @@ export class Workflow {
     this.#isFixed = true;
     if (this.#checks.length > 0) await Promise.all(this.#checks);
     const steps = [...this.#steps.values()];
-    // Otherwise the earlier steps would run without their undo or their fan-out.
-    const newer = steps.find(({ after }) => after.some(({ on }) => on === 'undo' || on === 'each'));
-    if (newer)
-      await this.#host.level.requireLevel6(
-        (newer.template ?? newer.specs[0]!).function,
-        `step ${JSON.stringify(newer.name)}`,
-        options,
-      );
     try {
       let group = await createGroup(
         this.#host,
@@ -299,13 +289,11 @@ export class Workflow {
       const wanted = toNewGroup(step.groupId, { name: step.name, parentId: this.id });
       let nested = await createGroup(this.#host, wanted, options);
       if (nested.state === 'open') {
-        await this.#submit(jobsOf(step), options).catch((error: GearmeshError) => {
-          // Below feature level 6, a template is rejected.
-          if (!isEmpty(step) || !['WRONG_STATE', 'INVALID_FIELD'].includes(error.reason)) throw error;
-        });
+        await this.#submit(jobsOf(step), options);
         nested = await close(nested.id);
       }
       this.#requireComplete(nested, [step]);
+      // A stored workflow can have an empty map that was closed without a template.
       if (isEmpty(step) && nested.functions.length === 0) withoutTemplate.add(step);
     }
     await this.#submit(batch, options);

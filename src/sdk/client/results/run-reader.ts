@@ -17,7 +17,7 @@ const NO_ERROR = { code: '', message: '', details: new Uint8Array(0), stack: '' 
  */
 export class EventReader {
   #accepted = false;
-  /** Lease and attempt whose chunks are counted. Attempts can repeat their numbers, but nodes of older releases send no lease. */
+  /** Lease and attempt whose chunks are counted. Attempts can repeat their numbers. */
   #lease = 0;
   #attempt = 0;
   /** Number of the next expected chunk. */
@@ -124,15 +124,12 @@ export class EventReader {
   }
 
   /** Counts from 0 if the event belongs to a later lease. Returns false for an earlier one. */
-  #enter({ lease = 0, attempt }: JobEvent, isStart = false): boolean {
-    let order = attempt - this.#attempt;
-    if (lease !== 0 && this.#lease !== 0) order = lease - this.#lease;
-    else if (isStart && !(this.#isRunning && order === 0)) order = 1;
-    if (order < 0) return false;
-    if (order > 0)
-      [this.#attempt, this.#nextChunk, this.#progress, this.#isRunning] = [attempt, 0, '', false];
-    if (order > 0 || lease !== 0) this.#lease = lease;
-    return true;
+  #enter({ lease = this.#lease, attempt }: JobEvent): boolean {
+    if (lease > this.#lease) {
+      [this.#lease, this.#attempt] = [lease, attempt];
+      [this.#nextChunk, this.#progress, this.#isRunning] = [0, '', false];
+    }
+    return lease === this.#lease;
   }
 
   #isNewFailure({ attempt, failedAt }: JobEvent): boolean {
@@ -143,7 +140,7 @@ export class EventReader {
   }
 
   #emitStarted(event: JobEvent, emit: (event: RunEvent) => void): void {
-    if (!this.#enter(event, true) || this.#isRunning) return;
+    if (!this.#enter(event) || this.#isRunning) return;
     this.#isRunning = true;
     emit({ type: 'started', attempt: event.attempt, worker: event.worker });
   }

@@ -51,7 +51,6 @@ import type {
 } from '../../../shared/model/schedules/schedule-types.js';
 import type { CallOptions, Change, ReadOptions } from '../../../shared/model/types.js';
 import { type Calls, type RetrySafety, unary } from '../connection/calls.js';
-import { type LevelCheck, unaryOfLevel4, unaryOfLevel5 } from '../connection/feature-level.js';
 import { pages, toRead, toView } from '../connection/reads.js';
 import type { Method } from '../connection/stream.js';
 import type { JobIdGenerator } from '../submission/ulid.js';
@@ -75,31 +74,26 @@ const APPLY_OPTIONS: Known<ApplySchedulesOptions> = { ...CALL_OPTIONS, dryRun: t
 const CREATE_OPTIONS: Known<ScheduleOptions> = { ...TEMPLATE_OPTIONS, ...CALL_OPTIONS, paused: true };
 const RUN_OPTIONS: Known<ScheduleRunOptions> = { ...CALL_OPTIONS, requestId: true };
 
-/** Sent with each timing. A node that ignores the timing rejects this calendar, instead of submitting a job every minute. */
-const CALENDAR_OF_TIMING: Calendar = { minute: 'timing' };
 /** Number of tries of an update that conflicts with other updates. */
 const UPDATE_TRIES_MAX = 10;
 
 /**
- * Management of schedules, which submit recurring jobs. Available as `client.schedules`. Below feature level 4, a schedule needs
- * a `Calendar` and cannot be changed.
+ * Management of schedules, which submit recurring jobs. Available as `client.schedules`.
  */
 export class Schedules {
   readonly #calls: Calls;
-  readonly #level: LevelCheck;
   readonly #ids: JobIdGenerator;
   readonly #namespace: string;
 
-  constructor(calls: Calls, level: LevelCheck, ids: JobIdGenerator, namespace: string) {
+  constructor(calls: Calls, ids: JobIdGenerator, namespace: string) {
     this.#calls = calls;
-    this.#level = level;
     this.#ids = ids;
     this.#namespace = namespace;
   }
 
   /**
    * Makes the schedules of a set exactly these: creates, changes and deletes schedules, all or none. Every instance of a program
-   * can call it at its start. Schedules outside the set are not affected. Needs feature level 5.
+   * can call it at its start. Schedules outside the set are not affected.
    *
    * @example
    * await client.schedules.apply('shop', [
@@ -131,7 +125,7 @@ export class Schedules {
     const declared = await fields.schedules;
     return this.#withId('requestId', undefined, (requestId, retrySafety) => {
       const request = { ...fields, schedules: declared, requestId };
-      return unaryOfLevel5(this.#calls, ScheduleServiceService.applySchedules, request, options, retrySafety);
+      return unary(this.#calls, ScheduleServiceService.applySchedules, request, options, retrySafety);
     });
   }
 
@@ -162,10 +156,8 @@ export class Schedules {
     if (timing !== undefined) converted(() => rejectTimingFields(options));
     checkOptions(options, CREATE_OPTIONS);
     if (!isTiming(times)) checkOptions(times, CALENDAR, 'calendar');
-    const calendar = toCalendar(isTiming(times) ? CALENDAR_OF_TIMING : times);
+    const calendar = isTiming(times) ? undefined : toCalendar(times);
     const job = await templateOf(fn, payload, rest, 'schedule');
-    if (timing !== undefined || paused || job.key !== undefined)
-      await this.#level.require(job.function, options);
     const made = await this.#withId('scheduleId', id, (scheduleId, retrySafety) => {
       const request = { namespace: this.#namespace, scheduleId, calendar, timing, job, paused };
       return unary(this.#calls, ScheduleServiceService.createSchedule, request, options, retrySafety);
@@ -252,7 +244,7 @@ export class Schedules {
       after: toTimestamp('after', options.after),
       count: toCount('count', options.count) ?? 0,
     }));
-    const { times } = await unaryOfLevel4(
+    const { times } = await unary(
       this.#calls,
       ScheduleServiceService.previewSchedule,
       request,
@@ -270,20 +262,17 @@ export class Schedules {
       set: 'condition',
       pageSize: true,
     });
-    const { set = '' } = options;
     const request = {
       namespace: options.allNamespaces ? '' : this.#namespace,
       allNamespaces: options.allNamespaces ?? false,
-      set,
+      set: options.set ?? '',
       view: toView(options),
       ...toRead(options),
       pageSize: options.pageSize ?? 0,
     };
     const read = (pageToken: string) =>
       unary(this.#calls, ScheduleServiceService.listSchedules, { ...request, pageToken }, options, 'read');
-    // An older node ignores `set`.
-    const isWanted = (schedule: WireSchedule): boolean => set === '' || schedule.set === set;
-    for await (const page of pages(read)) yield* page.schedules.filter(isWanted).map(fromSchedule);
+    for await (const page of pages(read)) yield* page.schedules.map(fromSchedule);
   }
 
   /** Returns a schedule. Rejects with NOT_FOUND. */
@@ -311,7 +300,7 @@ export class Schedules {
   ): Promise<R> {
     return this.#withId('requestId', options.requestId, (requestId, retrySafety) => {
       const request = { ...fields, namespace: this.#namespace, requestId } as Q;
-      return unaryOfLevel4(this.#calls, method, request, options, retrySafety);
+      return unary(this.#calls, method, request, options, retrySafety);
     });
   }
 

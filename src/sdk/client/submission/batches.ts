@@ -72,14 +72,14 @@ export class BatchQueue {
     this.#returned = 0;
   }
 
-  /** Removes the jobs of the next frame, up to the first job that `accepts` rejects. Skips settled jobs. Null: no job. */
-  take(accepts: (job: PendingJob) => boolean): Batch | null {
+  /** Removes the jobs of the next frame. Skips settled jobs. Null: no job. */
+  take(): Batch | null {
     const jobs: PendingJob[] = [];
     let bytes = 0;
     while (this.#batches.length > 0) {
       const head = this.#batches[0]!;
       if (head.atomic) {
-        if (jobs.length > 0 || !accepts(head.jobs[0]!)) break;
+        if (jobs.length > 0) break;
         this.#batches.shift();
         this.#size -= head.jobs.length;
         if (head.jobs.every((job) => job.settled)) continue;
@@ -94,7 +94,7 @@ export class BatchQueue {
               jobs[0]!.isMedium ||
               jobs.length >= FRAME_JOBS_MAX ||
               bytes + job.bytes > FRAME_BYTES_MAX);
-          if (isFull || !accepts(job)) break;
+          if (isFull) break;
           jobs.push(job);
           bytes += job.bytes;
         }

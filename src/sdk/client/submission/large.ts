@@ -10,7 +10,6 @@ import type { SubmitResult } from '../../../shared/model/types.js';
 import { callOnce } from '../connection/calls.js';
 import type { Delivery } from '../connection/delivery.js';
 import type { Cursor, Opened } from '../connection/endpoints.js';
-import { type LevelCheck, levelOf } from '../connection/feature-level.js';
 import { FullDisks } from '../connection/full-disks.js';
 import { Renewal } from '../connection/renewal.js';
 import { errorOfStatus, isRetryable } from '../connection/status.js';
@@ -126,7 +125,6 @@ async function tryNodes<R>(
 /** Transfers payloads and results that are too large for messages. */
 export class LargePayloads {
   readonly #cursor: Cursor;
-  readonly #level: LevelCheck;
   readonly #ids: JobIdGenerator;
   readonly #namespace: string;
   readonly #timeoutMs: number;
@@ -137,16 +135,8 @@ export class LargePayloads {
   /** Largest payload that the cluster is expected to accept in a message, bytes. Lower until a node has answered. */
   safeBytesMax = SAFE_BYTES;
 
-  constructor(
-    cursor: Cursor,
-    level: LevelCheck,
-    ids: JobIdGenerator,
-    namespace: string,
-    timeoutMs: number,
-    bytesMax: number,
-  ) {
+  constructor(cursor: Cursor, ids: JobIdGenerator, namespace: string, timeoutMs: number, bytesMax: number) {
     this.#cursor = cursor;
-    this.#level = level;
     this.#ids = ids;
     this.#namespace = namespace;
     this.#timeoutMs = timeoutMs;
@@ -163,18 +153,16 @@ export class LargePayloads {
     return true;
   }
 
-  /** Adopts the limit in the result of a frame. Older nodes send 0. */
+  /** Adopts the limit in the result of a frame. */
   confirmInlineLimit(limit: number): void {
-    if (limit > 0) this.inlineBytesMax = Math.min(limit, INLINE_BYTES);
-    this.safeBytesMax = this.inlineBytesMax;
+    this.inlineBytesMax = this.safeBytesMax = Math.min(limit, INLINE_BYTES);
   }
 
   /** Uploads a payload and submits its job. An id of the SDK is renewed after the upload, during which it could expire. */
   submit(job: PendingJob, source: Source): Promise<SubmitResult> {
-    const { spec, call, ticket } = job;
+    const { call, ticket } = job;
     const transfer = { ...call, ticket, onUploaded: this.medium.uploaded };
     return uploadAndUse(this.#cursor, source, transfer, job, async (opened, payloadBlob, until) => {
-      if (this.#level.isNeededFor(spec)) await this.#level.require(spec.function, call, levelOf(spec));
       job.renewId(this.#ids);
       for (;;) {
         job.sent();

@@ -94,7 +94,7 @@ export class Order {
   }
 }
 
-export function lineOf({ function: fn, key = '' }: JobSpec): string {
+function lineOf({ function: fn, key = '' }: JobSpec): string {
   return `${fn}\0${key}`;
 }
 

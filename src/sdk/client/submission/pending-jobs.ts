@@ -136,8 +136,8 @@ export interface Follower {
   event(event: JobEvent): void;
   /** The stream delivers no further events. Without an error, its node can still be used. */
   detached(opened: Opened, error: GearmeshError | null): void;
-  /** Submits the job with RunJob, once any `source` is uploaded and any ticket of the job is due. Settles the job. */
-  runApart(source: Source | null): void;
+  /** Submits the job with RunJob, once `source` is uploaded and any ticket of the job is due. Settles the job. */
+  runApart(source: Source): void;
 }
 
 /** A submission with its own promise. */

@@ -2,7 +2,6 @@ import type { JobSpec } from '../../../../proto/gen/gearmesh/v1/job.js';
 import type { PayloadStream } from '../../../shared/model/payload.js';
 import type { Change } from '../../../shared/model/types.js';
 import type { Cursor } from '../connection/endpoints.js';
-import type { LevelCheck } from '../connection/feature-level.js';
 import type { toRead } from '../connection/reads.js';
 import type { JobResult } from '../results/result.js';
 import type { LargePayloads } from './large.js';
@@ -16,7 +15,6 @@ export interface RunHost {
   readonly ids: JobIdGenerator;
   readonly namespace: string;
   readonly large: LargePayloads;
-  readonly level: LevelCheck;
   /** Submits a job behind the earlier ones of the client. `stream` is its payload. */
   submit(job: ForegroundJob, stream: PayloadStream | null): void;
   cancel(jobId: string, reason: string): Promise<Change>;

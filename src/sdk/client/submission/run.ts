@@ -11,18 +11,11 @@ import { timestampMs } from '../../../shared/model/jobs/convert.js';
 import type { Change, SubmitResult } from '../../../shared/model/types.js';
 import { serverStream } from '../connection/calls.js';
 import type { Opened } from '../connection/endpoints.js';
-import { levelOf } from '../connection/feature-level.js';
 import { FullDisks } from '../connection/full-disks.js';
 import { Renewal } from '../connection/renewal.js';
-import {
-  type CallStatus,
-  endedEarlyError,
-  errorOfCall,
-  isRetryable,
-  outcomeOfSteps,
-} from '../connection/status.js';
+import { type CallStatus, endedEarlyError, errorOfCall, isRetryable } from '../connection/status.js';
 import { timerMs } from '../connection/timers.js';
-import { bytesSource, type Source } from '../payloads/source.js';
+import type { Source } from '../payloads/source.js';
 import { isUploadRetryable, uploadError } from '../payloads/upload.js';
 import { endError, explainJoin, JobResult } from '../results/result.js';
 import { EventBacklog } from '../results/run-backlog.js';
@@ -74,7 +67,7 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
   /** Settles when a job that waits for its schema or for middleware was submitted, or has failed. */
   #staged: Promise<unknown> | null = null;
   #jobId: string;
-  /** Payload to upload before each attempt to submit. Null if the payload is part of the message. */
+  /** Payload to upload before each attempt to submit. Null unless the job is sent apart. */
   #source: Source | null = null;
   #stream: ClientReadableStream<JobEvent> | null = null;
   #settled = false;
@@ -192,25 +185,17 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
     this.#job = null;
   }
 
-  async #runApart(source: Source | null): Promise<void> {
-    const { level, cursor } = this.#host;
-    const job = this.#job!;
-    job.isApart = true;
+  async #runApart(source: Source): Promise<void> {
+    this.#job!.isApart = true;
     this.#source = source;
-    if (source?.repeatable === false) await cursor.pool.updateCredentials();
-    if (level.isNeededFor(job.spec)) {
-      const limits = { timeoutMs: job.call.timeoutMs, signal: this.#signal };
-      await level.require(job.spec.function, limits, levelOf(job.spec));
-    }
-    await this.#follow(null, source === null ? job.until : undefined);
+    if (!source.repeatable) await this.#host.cursor.pool.updateCredentials();
+    await this.#follow();
   }
 
   /** Submits or watches the job with calls of its own. `lost`: the shared stream that has followed the job so far. */
-  async #follow(
-    lost: (Interruption & { readonly opened: Opened }) | null = null,
-    until = performance.now() + this.#start.call.timeoutMs,
-  ): Promise<void> {
+  async #follow(lost: (Interruption & { readonly opened: Opened }) | null = null): Promise<void> {
     const { timeoutMs } = this.#start.call;
+    let until = performance.now() + timeoutMs;
     const renewal = new Renewal(this.#host.cursor);
     const full = new FullDisks(this.#host.cursor.endpoints);
     const extend = (): void => {
@@ -230,8 +215,7 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
           tries = 0;
           renewal.accepted();
         }
-        this.#job?.ended(outcomeOfSteps(error));
-        if (this.#switchToUpload(error)) continue;
+        this.#job?.ended(error.outcome);
         if ((this.#job === null || this.#source?.repeatable !== false) && renewal.shouldRepeat(error))
           continue;
         const canRetry = this.#isRetryable(error) || this.#mayFitElsewhere(full, error, opened.endpoint);
@@ -292,17 +276,6 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
     return this.#job === null || this.#source === null ? error : uploadError(error, this.#source);
   }
 
-  /**
-   * Returns true if the cluster rejected the payload as too large for a message. The payload is then uploaded before the next
-   * submission.
-   */
-  #switchToUpload(error: GearmeshError): boolean {
-    if (this.#job === null || this.#source !== null || !this.#host.large.learnInlineLimit(error))
-      return false;
-    this.#source = bytesSource(this.#job.spec.payload);
-    return true;
-  }
-
   /** Reads one stream to its end. `payloadBlob` replaces the payload. Throws if the stream cannot be opened. */
   #readStream(opened: Opened, until: number, payloadBlob: Blob | undefined): Promise<Interruption> {
     if (this.#settled) throw closedError('NOT_APPLIED');
@@ -315,12 +288,12 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
       stream = serverStream(opened.client, JobServiceService.watchJob, request, true);
     } else {
       job.renewId(ids);
-      const spec = payloadBlob === undefined ? job.spec : { ...job.spec, payload: NO_BYTES, payloadBlob };
+      const spec = { ...job.spec, payload: NO_BYTES, payloadBlob };
       stream = serverStream(
         opened.client,
         JobServiceService.runJob,
         { namespace, job: spec },
-        this.#source?.repeatable ?? true,
+        this.#source!.repeatable,
       );
       job.sent();
     }

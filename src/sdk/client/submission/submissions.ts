@@ -4,7 +4,6 @@ import type { PayloadStream } from '../../../shared/model/payload.js';
 import type { CallOptions, ReadOptions, SubmitOptions, SubmitResult } from '../../../shared/model/types.js';
 import type { Calls } from '../connection/calls.js';
 import type { Cursor } from '../connection/endpoints.js';
-import { type LevelCheck, levelOf } from '../connection/feature-level.js';
 import { toRead } from '../connection/reads.js';
 import { bytesSource, type Source, toBytesOrSource } from '../payloads/source.js';
 import type { LargePayloads } from './large.js';
@@ -26,7 +25,7 @@ export interface SubmitManyOptions extends CallOptions {
 }
 
 /** Parts of the client that its submissions use. */
-interface SubmissionsHost extends Pick<RunHost, 'level' | 'ids' | 'large' | 'namespace' | 'cancel'> {
+interface SubmissionsHost extends Pick<RunHost, 'ids' | 'large' | 'namespace' | 'cancel'> {
   readonly calls: Calls;
   readonly members: Members;
   /** One cursor for each connection that carries submissions. */
@@ -50,7 +49,6 @@ const NO_TICKETS: readonly Ticket[] = [];
  * The order costs time: the third job of the example waits for the whole upload if it has the same function and key.
  */
 export class Submissions {
-  readonly #level: LevelCheck;
   readonly #ids: JobIdGenerator;
   readonly #large: LargePayloads;
   readonly #timeoutMs: number;
@@ -64,10 +62,9 @@ export class Submissions {
   #currentSubmitter: Submitter | null = null;
   #closed = false;
 
-  constructor({ calls, cursors, level, ids, large, namespace, members, cancel }: SubmissionsHost) {
+  constructor({ calls, cursors, ids, large, namespace, members, cancel }: SubmissionsHost) {
     this.#members = members;
     this.#predecessors = new Predecessors(this.#order, cursors.length);
-    this.#level = level;
     this.#ids = ids;
     this.#large = large;
     this.#timeoutMs = calls.timeoutMs;
@@ -92,7 +89,6 @@ export class Submissions {
       ids,
       namespace,
       large,
-      level,
       cancel,
       submit: (job, stream) => this.#submit(job, stream, this.#register(job)),
       ended: (run) => this.#runs.delete(run as Run<unknown>),
@@ -246,8 +242,8 @@ export class Submissions {
 
   #submitAtomic(jobs: PendingJob[]): void {
     const send = (): void => {
-      const submitter = this.#pickSubmitter(jobs.some((job) => levelOf(job.spec) > 1));
-      for (const job of jobs) this.#admit(submitter, job, jobs);
+      const submitter = this.#pickSubmitter(jobs.some((job) => keepsOrder(job.spec)));
+      for (const job of jobs) job.generation = this.#order.enterSubmitter();
       submitter.addAtomic(jobs);
     };
     // The jobs are recorded afterwards, because they must not wait for each other.
@@ -298,28 +294,16 @@ export class Submissions {
 
   #enterSubmitter(job: PendingJob): void {
     if (job.settled) return;
-    const submitter = this.#pickSubmitter(levelOf(job.spec) > 1);
-    this.#admit(submitter, job, null);
-    submitter.add(job);
-  }
-
-  /**
-   * Counts a job as unsettled in `Order`. If it is unknown whether the cluster has the feature level that the job needs, the submitter
-   * pauses until a probe has answered. If the level is too low, the job fails, and with it all jobs of `list`.
-   */
-  #admit(submitter: Submitter, job: PendingJob, list: readonly PendingJob[] | null): void {
     job.generation = this.#order.enterSubmitter();
-    if (!this.#level.isNeededFor(job.spec)) return;
-    const probe = this.#level.probe(job.spec.function, job.until - performance.now(), levelOf(job.spec));
-    void submitter.hold(probe, list ?? [job]);
+    this.#pickSubmitter(keepsOrder(job.spec)).add(job);
   }
 
   /**
    * Jobs with a key or rules use the first submitter, so that they keep their order. All others of one turn of the event loop use the
    * same submitter, so that they share frames. Each turn picks the one with the fewest unanswered jobs.
    */
-  #pickSubmitter(keepsOrder: boolean): Submitter {
-    if (keepsOrder || this.#submitters.length === 1) return this.#submitters[0]!;
+  #pickSubmitter(usesFirst: boolean): Submitter {
+    if (usesFirst || this.#submitters.length === 1) return this.#submitters[0]!;
     if (this.#currentSubmitter !== null) return this.#currentSubmitter;
     let best = this.#submitters[0]!;
     for (const submitter of this.#submitters) if (submitter.load < best.load) best = submitter;
@@ -329,6 +313,11 @@ export class Submissions {
     });
     return best;
   }
+}
+
+/** True if a job has a key or rules, for which its order matters. */
+function keepsOrder({ key, unique, groupId, after }: JobSpec): boolean {
+  return key !== undefined || unique !== undefined || groupId !== '' || after.length > 0;
 }
 
 /** Rejects a job when the signal of its call is aborted, possibly at once. */

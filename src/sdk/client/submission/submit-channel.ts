@@ -24,8 +24,8 @@ export interface ChannelListener {
 /** One SubmitStream: passes the results of frames to its submitter, and the events of followed jobs to their runs. */
 export class SubmitChannel {
   readonly opened: Opened;
-  /** True if the node can follow jobs on this stream. Undefined before the first result. */
-  canFollow: boolean | undefined;
+  /** True after the first result. */
+  hasAnswered = false;
   /** True while the stream's buffer is full. */
   isBlocked = false;
   readonly #stream: Stream<SubmitFrame>;
@@ -48,7 +48,7 @@ export class SubmitChannel {
     this.#stream.on('data', (result: SubmitFrameResult) => {
       for (const event of result.events) this.#deliver(event);
       if (result.events.length > 0) return;
-      this.canFollow ??= result.payloadBytesMax > 0;
+      this.hasAnswered = true;
       this.#stream.monitor.answered();
       this.#listener?.result(result);
     });

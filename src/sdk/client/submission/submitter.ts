@@ -7,7 +7,6 @@ import { Renewal } from '../connection/renewal.js';
 import { errorOfStatus, isRetryable } from '../connection/status.js';
 import { timerMs } from '../connection/timers.js';
 import { type Batch, BatchQueue, expire, FRAME_BYTES_MAX, sizeOf } from './batches.js';
-import { lineOf } from './order.js';
 import type { PendingJob } from './pending-jobs.js';
 import { SubmitChannel } from './submit-channel.js';
 import type { JobIdGenerator } from './ulid.js';
@@ -21,7 +20,6 @@ const FRAMES_IN_FLIGHT_MAX = 32;
 const ANSWER_MS_MAX = 10_000;
 
 interface Frame {
-  /** Has no jobs if the frame only finds out whether the node can follow jobs. */
   readonly batch: Batch;
   readonly follow: readonly number[];
   readonly sentAt: number;
@@ -31,14 +29,11 @@ interface Frame {
 export interface SubmitterHost {
   readonly ids: JobIdGenerator;
   readonly namespace: string;
-  /** A node has answered with its limit for payloads in messages, bytes; 0 from an older node. */
+  /** A node has answered with its limit for payloads in messages, bytes. */
   answered(payloadBytesMax: number): void;
   /** Takes over a job if an upload avoids the error, otherwise returns false. Null: the stream was lost or too slow. */
   upload(job: PendingJob, error: GearmeshError | null): boolean;
 }
-
-const isAny = (): boolean => true;
-const isBackground = (job: PendingJob): boolean => job.follower === null;
 
 /**
  * Sends the submissions of one connection group (see `EndpointPool`) over a long-lived SubmitStream to one endpoint.
@@ -47,7 +42,7 @@ const isBackground = (job: PendingJob): boolean => job.follower === null;
  * are pipelined. If the stream breaks, all unanswered jobs are sent to the next endpoint, in the same order and with
  * the same ids. For an id that was accepted before, the server returns the existing job.
  *
- * The stream also carries foreground jobs. For a node of release 0.1.0 or 0.2.0, the submitter pauses while they use RunJob.
+ * The stream also carries foreground jobs.
  *
  *   idle --add--> scheduled --turn ends--> opening --connected--> open --broken--> opening …
  */
@@ -64,8 +59,6 @@ export class Submitter {
   /** True if `#flush` will run at the end of this turn. */
   #scheduled = false;
   #closed = false;
-  /** Number of unsettled conditions of `hold`. */
-  #holds = 0;
   #nextFrameId = 1;
   #nextFollowNumber = 1;
   #timer: NodeJS.Timeout | null = null;
@@ -100,17 +93,6 @@ export class Submitter {
     this.#added(jobs[0]!.until);
   }
 
-  /** Sends nothing until the condition has settled, so that all jobs keep their order. If it rejects, `jobs` fail. */
-  async hold(condition: Promise<void>, jobs: readonly PendingJob[]): Promise<void> {
-    this.#holds++;
-    try {
-      await condition;
-    } catch (error) {
-      for (const job of jobs) job.fail(error);
-    }
-    if (--this.#holds === 0) this.#schedule();
-  }
-
   /** Closes the stream. All jobs must be settled. */
   close(): void {
     this.#closed = true;
@@ -139,7 +121,6 @@ export class Submitter {
       void this.#open();
       return;
     }
-    if (this.#holds > 0) return;
     const mustMove = this.#cursor.distantLeader >= 0 || this.#isRefusedForDisk;
     // The submitter moves or repeats jobs only after all answers have arrived, so that jobs keep their order.
     if ((mustMove || this.#queue.hasReturned) && this.#inFlight.size > 0) return;
@@ -149,14 +130,10 @@ export class Submitter {
       return;
     }
     while (!channel.isBlocked && this.#inFlight.size < FRAMES_IN_FLIGHT_MAX) {
-      const batch = this.#queue.take(channel.canFollow ? isAny : isBackground);
+      const batch = this.#queue.take();
       if (batch === null) break;
       this.#send(channel, batch);
     }
-    if (this.#queue.size === 0 || this.#inFlight.size > 0 || channel.canFollow) return;
-    // The next job is a foreground job.
-    if (channel.canFollow === undefined) this.#send(channel, { jobs: [], atomic: false });
-    else this.#runApart();
   };
 
   #switchEndpoint(): void {
@@ -165,17 +142,6 @@ export class Submitter {
     this.#channel?.leave('end');
     this.#channel = null;
     void this.#open();
-  }
-
-  /** Submits the next foreground jobs with RunJob. Concurrent calls can overtake each other, so each line gets only one. */
-  #runApart(): void {
-    const lines = new Set<string>();
-    const isNext = (job: PendingJob): boolean =>
-      job.follower !== null && lines.size < lines.add(lineOf(job.spec)).size;
-    for (const job of this.#queue.take(isNext)?.jobs ?? []) {
-      void this.hold(new Promise((resolve) => job.whenSettled(() => resolve())), []);
-      job.follower!.runApart(null);
-    }
   }
 
   #send(channel: SubmitChannel, batch: Batch): void {
@@ -242,7 +208,6 @@ export class Submitter {
     const { batch } = frame;
     this.#inFlightJobs -= batch.jobs.length;
     if (this.#queue.size > 0) this.#schedule();
-    if (batch.jobs.length === 0) return;
     const error = result.error === undefined ? null : errorOfStatus(result.error);
     this.#rejection = error;
     if (error !== null) for (const job of batch.jobs) job.ended(error.outcome);
@@ -341,19 +306,14 @@ export class Submitter {
     // The server ends the stream if a message exceeds its size limit. Only the largest batch fails then.
     const oversized = final && error.code === 'RESOURCE_EXHAUSTED' ? this.#oversized() : null;
     // Unanswered batches may have been applied, unless the node has refused the stream itself.
-    const isRefused = (final || renews) && channel.canFollow === undefined && oversized === null;
+    const isRefused = (final || renews) && !channel.hasAnswered && oversized === null;
     if (first !== null) this.#queue.putBack(first);
     for (const { batch } of this.#inFlight.values()) {
       const isUnread = batch === oversized && error?.metadata.limit === 'message-bytes-max';
       for (const job of batch.jobs)
         job.ended(isUnread ? 'NOT_APPLIED' : isRefused ? error.outcome : 'UNKNOWN');
-      if (final && (oversized === null || batch === oversized)) {
-        for (const job of batch.jobs) job.fail(error);
-        // The queued jobs have waited for the answer to this empty frame.
-        if (batch.jobs.length === 0) this.#failQueued(error);
-        continue;
-      }
-      if (batch.jobs.length > 0) this.#queue.putBack(batch);
+      if (final && (oversized === null || batch === oversized)) for (const job of batch.jobs) job.fail(error);
+      else this.#queue.putBack(batch);
     }
     this.#inFlight.clear();
     this.#inFlightJobs = 0;

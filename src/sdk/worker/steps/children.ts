@@ -79,7 +79,7 @@ function hashOf({ payload }: Encoded): string {
   return hash('sha256', payload).slice(0, 16);
 }
 
-/** For each payload, the index of its child. A child without a hash is gone, or from release 0.4.0, and fits any payload. */
+/** For each payload, the index of its child. A child without a hash is gone or was stored without one, and fits any payload. */
 function placesOf(step: string, before: readonly (string | undefined)[], now: readonly string[]): number[] {
   const unused = new Map(before.map((one) => [one, [] as number[]]));
   for (const [index, one] of before.entries()) unused.get(one)!.push(index);

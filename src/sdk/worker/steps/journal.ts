@@ -6,7 +6,6 @@ import {
 } from '../../../../proto/gen/gearmesh/v1/common.js';
 import type { StepRecord, StepResult } from '../../../../proto/gen/gearmesh/v1/worker.js';
 import type { Running } from '../running.js';
-import { invalid } from './endings.js';
 import type { Order, Place } from './order.js';
 import { ANNOUNCED, NEW_CODE, OLD_CODE, Patches } from './patches.js';
 import type { StepStore } from './types.js';
@@ -29,7 +28,7 @@ export class AttemptJournal {
   readonly #ctx: Running;
   readonly #order: Order<Place>;
   readonly #onEnded: (entry: JournalEntry) => void;
-  /** Undefined below feature level 7, and before the first record of a job. */
+  /** Undefined before the first record of a job. */
   #room: JournalRoom | undefined;
   /** Number of steps that the journal can have, and that it has with those that have begun. */
   #capacity = Infinity;
@@ -59,10 +58,6 @@ export class AttemptJournal {
     this.#onEnded = onEnded;
     this.#count = this.stored.size;
     this.#noteRoom(replay?.room, this.#count);
-  }
-
-  get hasLevel7(): boolean {
-    return this.#room !== undefined;
   }
 
   hasEndedBeforeCancel(name: string): boolean {
@@ -104,13 +99,14 @@ export class AttemptJournal {
     this.#mustAnnounce = false;
     if (!announces) return this.flush();
     const order = Buffer.from(JSON.stringify([ANNOUNCED + name]));
-    return Promise.resolve(this.flush()).then(() => (this.hasLevel7 ? this.record({ order }) : null));
+    return Promise.resolve(this.flush()).then(() => this.record({ order }));
   }
 
   /** Stores the queued records, and the order with the first of them. */
   flush(): Promise<unknown> | undefined {
     const records = this.queued.splice(0);
-    if (this.#order.mustSave && this.hasLevel7) records[0] = { ...records[0], order: this.#order.take() };
+    if (this.#order.mustSave && this.#room !== undefined)
+      records[0] = { ...records[0], order: this.#order.take() };
     const send = () => Promise.all(records.map((one) => this.record(one)));
     if (records.length > 0) this.#flushed = this.#flushed?.then(send) ?? send();
     return this.#flushed;
@@ -152,17 +148,8 @@ export class AttemptJournal {
       restart,
       lost,
     };
-    let result: StepResult;
-    try {
-      result = await this.store.record(record);
-    } catch (error) {
-      // A node of an older release rejects the new kinds, and ignores the timeout.
-      throw (error as Error).message.includes('RUN, SLEEP, WAIT or CALL') ? needsLevel7() : error;
-    }
+    const result = await this.store.record(record);
     const { room, position = this.positions.size, entry } = result;
-    if (timeout !== undefined && room === undefined) throw needsLevel7();
-    if (lost !== undefined && !result.withdrawn)
-      throw invalid(name, 'a race needs feature level 8: upgrade the cluster');
     if (name !== '') this.#ctx.attempt = 1;
     if (name !== '' && !this.positions.has(name)) {
       this.#order.isShuffled ||= position !== this.positions.size;
@@ -178,10 +165,4 @@ export class AttemptJournal {
     if (this.#room === undefined) this.#capacity = Math.max(used, this.positions.size) + room.steps;
     this.#room = room;
   }
-}
-
-function needsLevel7(): TypeError {
-  return new TypeError(
-    'receive, restart, onCancel and the timeout of children need feature level 7: upgrade the cluster',
-  );
 }

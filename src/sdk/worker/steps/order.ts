@@ -105,10 +105,10 @@ export class Order<Step extends Place> {
   }
 
   /** Removes and returns the step that continues the handler now. `onDue` gets each failure that is no longer held. */
-  next(canSave: boolean, onDue: (step: Step) => void): Step | undefined {
+  next(onDue: (step: Step) => void): Step | undefined {
     if (this.has('loading') || !this.has('ready', 'held')) return undefined;
     const ranked = this.#firstRanked();
-    const due = ranked === undefined ? this.#choose(canSave) : ranked.phase === 'active' ? [] : [ranked];
+    const due = ranked === undefined ? this.#choose() : ranked.phase === 'active' ? [] : [ranked];
     for (const step of due) {
       if (step.phase === 'held') {
         this.#ahead.add(step.name);
@@ -139,7 +139,7 @@ export class Order<Step extends Place> {
     return Buffer.from(JSON.stringify(this.#unsaved.splice(0)));
   }
 
-  #choose(canSave: boolean): Step[] {
+  #choose(): Step[] {
     const ready = this.in('ready');
     if (ready.length === 1 && this.pending.size === 1) return ready;
     const first = least(ready, (a, b) => a.endMs - b.endMs || a.position - b.position);
@@ -152,15 +152,12 @@ export class Order<Step extends Place> {
       const replayed = held.filter(({ name }) => this.#ahead.has(name));
       if (first === undefined) return replayed.length > 0 ? replayed : held;
       if (
-        canSave &&
         replayed.length === 0 &&
         held.some(({ kind, endMs }) => kind === EntryKind.CALL && endMs <= first.endMs)
       )
         return held;
     }
-    return first !== undefined && (canSave || first.kind === EntryKind.RUN || !this.has('active'))
-      ? [first]
-      : [];
+    return first === undefined ? [] : [first];
   }
 
   #pass(step: Step): void {

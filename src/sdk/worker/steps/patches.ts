@@ -9,7 +9,7 @@ export const [OLD_CODE, NEW_CODE] = [Buffer.from('{"patched":false}'), Buffer.fr
 
 /**
  * An action can have effects before it is recorded, so the first one after a marker is *announced* in the order, with this prefix.
- * No step has such a name, so release 0.5.0 ignores it.
+ * No step has such a name.
  */
 export const ANNOUNCED = '\n';
 

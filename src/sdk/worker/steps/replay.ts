@@ -404,7 +404,7 @@ export class Replay {
       this.#checkIdle();
       return;
     }
-    const next = order.next(this.journal.hasLevel7, (step) => this.#queueFailure(step));
+    const next = order.next((step) => this.#queueFailure(step));
     if (next !== undefined) {
       this.#deliver(next);
       return;
@@ -451,7 +451,7 @@ export class Replay {
 
   #askLater(waiting: readonly Step[]): void {
     clearTimeout(this.#askTimer);
-    if (waiting.length === 0 || !this.journal.hasLevel7 || this.ctx.aborted !== null) return;
+    if (waiting.length === 0 || this.ctx.aborted !== null) return;
     // The record of the action reports a lasting error.
     const ask = () =>
       this.journal

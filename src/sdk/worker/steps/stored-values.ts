@@ -81,7 +81,6 @@ export class ChildReader {
       .filter((one) => one.kind === EntryKind.CALL && one.endedAt && !one.errorCode && this.#lacks(one));
     const steps = [first, ...later].slice(0, CALLS_MAX);
     const groups = new Map(steps.map(({ groupId }) => [groupId, [] as Input[]]));
-    // A node of release 0.5.0 returns the predecessors of the job instead.
     for (const input of (await this.#list(steps.map(({ name }) => name))).inputs)
       groups.get(input.groupId)?.push(input);
     for (const step of steps) {

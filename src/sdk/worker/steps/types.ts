@@ -90,7 +90,7 @@ export interface Steps<Next = unknown> {
   /**
    * Runs all functions, and records the one that finishes first. Returns its key and its value, or rejects with its error. The others stop
    * at their current steps: actions are aborted and not retried, children are cancelled, and a message of such a step is unread again.
-   * The race ends when those actions have returned. Needs feature level 8.
+   * The race ends when those actions have returned.
    *
    * While the job waits for a retry, no function finishes. A stop that is sent before a race wins it, although the other actions may
    * begin. To stop only one turn of a chat, put the number of that turn into the name of the signal.

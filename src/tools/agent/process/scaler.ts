@@ -80,9 +80,7 @@ export class Scaler {
     const client = this.#clients.get(namespace) ?? new Client({ ...this.#options, namespace });
     this.#clients.set(namespace, client);
     const options = { consistency: 'eventual', timeoutMs: READ_MS_MAX } as const;
-    const { demand, running, waiting, held, paused } = await client.queues.get(name, options);
-    if (demand !== undefined) return demand - running;
-    // Nodes up to release 0.3.0 report no demand.
-    return paused ? 0 : Math.max(0, waiting.high + waiting.normal + waiting.low - held);
+    const { demand = 0, running } = await client.queues.get(name, options);
+    return demand - running;
   }
 }

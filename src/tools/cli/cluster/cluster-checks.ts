@@ -1,6 +1,5 @@
 /** Checks of the status of a cluster. They work with the status of every release. */
 
-import { SINCE } from '../../../cluster/state/levels.js';
 import type { ClusterInfo } from '../../../sdk/client/index.js';
 import { type Finding, findingsOf } from '../../../server/health/doctor/finding.js';
 import { canLose } from '../../../server/health/restart-check.js';
@@ -133,14 +132,8 @@ function checkLevel(cluster: ClusterInfo): Finding[] {
   return [ok(`${level}; level ${next} ${when}, no rollback after it`)];
 }
 
-function checkBackup({ lastBackupAt, featureLevel }: ClusterInfo, nowWall: number): Finding {
-  const { ok, unknown, warning } = findingsOf('backup');
-  if (featureLevel < SINCE.backupTimes) {
-    return unknown(
-      `backups are recorded from feature level ${SINCE.backupTimes} on`,
-      'run "gearmesh backup list STORE"',
-    );
-  }
+function checkBackup({ lastBackupAt }: ClusterInfo, nowWall: number): Finding {
+  const { ok, warning } = findingsOf('backup');
   if (lastBackupAt === undefined)
     return warning(
       'no backup is recorded',

@@ -1,6 +1,5 @@
 import { ADMIN } from '../../../cluster/state/access/types.js';
 import type { Client } from '../../../sdk/client/index.js';
-import { readCaller } from '../access/caller.js';
 import { counted } from '../output/plural.js';
 
 /**
@@ -17,9 +16,7 @@ export async function leaderlessStatus(client: Client, signal?: AbortSignal): Pr
 
 /** True if the caller may read the status and the settings. Checks the grants, because nodes log and count every denied call. */
 export async function mayReadCluster(client: Client, signal?: AbortSignal): Promise<boolean> {
-  const caller = await readCaller(client, signal);
-  if (caller === null) return true;
-  const { principal, mode, grants } = caller;
+  const { principal, mode, grants } = await client.access.whoAmI({ signal });
   if (mode === 'off' || principal === ADMIN) return true;
   // The node executes the call, and counts all other calls of this caller too.
   if (mode === 'count' && grants.length === 0) return true;

@@ -39,7 +39,7 @@ export interface Examination {
   readonly explain: (error: GearmeshError) => { readonly message: string; readonly hint: string };
 }
 
-/** A report, or only the status of a node that has no checks or did not finish them in time. */
+/** A report, or only the status of a node that did not finish its checks in time. */
 interface Answer extends Omit<NodeReport, 'cluster'> {
   readonly cluster: ClusterInfo | undefined;
 }
@@ -87,14 +87,9 @@ function judge(answers: readonly Answer[]): Finding[] {
   );
   const unchecked = (best?.nodes ?? [])
     .filter(({ name }) => !reports.some(({ node }) => node === name))
-    .map(({ name, version, reachable, overload }) => {
+    .map(({ name, reachable, overload }) => {
       const { unknown } = findingsOf('nodes', name);
       const skipped = 'not checked: peers, clock, disk, open files, memory, certificates and access';
-      if (/^0\.[12]\./.test(version))
-        return unknown(
-          `${skipped}; version ${version} has no such checks`,
-          'upgrade the node, or rely on the alerts',
-        );
       const action = reachable
         ? 'add its address to --endpoint, or repeat the command'
         : 'see the findings on members';
@@ -141,11 +136,11 @@ async function ask(
       for (const report of reports)
         add({ ...report, cluster: report.cluster && fromCluster(report.cluster) });
     } catch (error) {
-      const { code } = error as GearmeshError;
-      if (code !== 'UNIMPLEMENTED' && code !== 'DEADLINE_EXCEEDED') throw error;
-      const cluster = await status;
-      add({ node: cluster.answeredBy, cluster, findings: [] });
-      if (code === 'DEADLINE_EXCEEDED') throw error;
+      if ((error as GearmeshError).code === 'DEADLINE_EXCEEDED') {
+        const cluster = await status;
+        add({ node: cluster.answeredBy, cluster, findings: [] });
+      }
+      throw error;
     }
   } finally {
     pool.close();

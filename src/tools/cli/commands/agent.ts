@@ -199,8 +199,7 @@ async function ask(
 }
 
 function printStatus(context: CliContext, status: AgentStatus): void {
-  // An agent that was started before an upgrade reports no programs.
-  const { name, state, node, error, functions, programs = [], refused = [], gearman } = status;
+  const { name, state, node, error, functions, programs, refused, gearman } = status;
   print(context, printable(`agent ${name}: ${state}${node && `, node ${node}`}${error && `: ${error}`}`));
   const rows = functions.map((one) => [
     one.name,

@@ -69,7 +69,7 @@ function statusCommand(context: CliContext): CliCommand {
     );
 }
 
-/** Returns the feature level and the next one, e.g. "feature level 1; level 2 in 7 min". */
+/** Returns the feature level and the next one, e.g. "feature level 11; level 12 in 7 min". */
 function levelText(info: ClusterInfo): string {
   const { featureLevel, nextFeatureLevel, featureLevelRaiseInMs, featureLevelWaitsFor } = info;
   const now = `feature level ${featureLevel}`;

@@ -14,7 +14,7 @@ export const NOTICE_MS = 3_000;
 const NOTES = `The nodes rewrite their files one after the other, and keep serving. Exit code 0: no node has the bytes of a job that was deleted
 before this command. Exit code 5: the time has passed, and the nodes that may still have such bytes are printed. They continue without the
 command, also after a restart. Exit code 7: a node has data that was set aside, which only you can delete. Backups, the audit log and
-some other places are not changed (docs/operating/personal-data.md). Needs feature level 10.
+some other places are not changed (docs/operating/personal-data.md).
 With --json: {"erased","nodes":[{"name","erased","obstacle","set_aside"}]}.`;
 
 function obstacleOf({ reachable, condition, erasure }: NodeInfo): string {

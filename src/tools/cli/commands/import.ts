@@ -1,5 +1,4 @@
 import { version } from '../../../server/process/version.js';
-import { readCaller } from '../access/caller.js';
 import { CliError } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, namespaceOf, withClient } from '../cluster/cluster-client.js';
 import type { CliCommand } from '../command.js';
@@ -120,7 +119,8 @@ async function importGearmand(context: CliContext, flags: GearmandFlags): Promis
   await withClient(context, flags, async (client) => {
     // If the cluster is unreachable, this call fails before any job is taken from the gearmand.
     const importedJobs = await findImportedJobs(client, wanted, jobList.lost, context.signal);
-    requireSubmitPermission(await readCaller(client, context.signal), namespaceOf(context, flags), wanted);
+    const caller = await client.access.whoAmI({ signal: context.signal });
+    requireSubmitPermission(caller, namespaceOf(context, flags), wanted);
     const total = rows.reduce((sum, one) => sum + one.total, 0);
     let reported = 0;
     const importer = new JobImporter({

@@ -1,11 +1,9 @@
 import { BULK_STATES, type BulkAction, bulkStatesOf, WHY_NOT_RETRIED } from '../../../cluster/state/types.js';
-import { hasNewCondition } from '../../../sdk/client/administration/job-filter.js';
 import type {
   BulkOptions,
   BulkResult,
   Change,
   Client,
-  GearmeshError,
   JobFilter,
   JobInfo,
 } from '../../../sdk/client/index.js';
@@ -20,7 +18,6 @@ import { print, printJson, printNotice } from '../context.js';
 import { addFilterFlags, type FilterFlags, filterOf } from '../flags/filter-flags.js';
 import { duration } from '../flags/values.js';
 import { requireQueue } from '../known-queue.js';
-import { changeOneByOne, type Totals } from '../one-by-one.js';
 import { counted } from '../output/plural.js';
 import { showStatus } from '../output/terminal.js';
 
@@ -30,6 +27,8 @@ interface ChangeFlags extends ClusterFlags, FilterFlags {
   readonly reason?: string;
   readonly grace?: number;
 }
+
+type Totals = Omit<BulkResult, 'asOf'>;
 
 /** How a command changes one job, and many. */
 interface Action {
@@ -289,13 +288,14 @@ async function changeMany(
   const { signal } = context;
   const { name } = action;
   const { dryRun = false } = flags;
-  // Scripts rely on the forms of earlier releases: these never ask, and work at every feature level.
-  const isReleased =
-    (name === 'cancel' || (name === 'retry' && !filter.states?.includes('scheduled'))) &&
-    !hasNewCondition(filter);
-  const destroys = name === 'cancel' || name === 'delete';
+  const { groupId, errorCode, errorSignature, metadata, since, until, unacknowledged } = filter;
+  // Scripts cancel by function, state, key or schedule without --yes.
+  const isSearch = [groupId, errorCode, errorSignature, metadata, since, until, unacknowledged].some(
+    (condition) => condition !== undefined,
+  );
+  const asks = name === 'delete' || (name === 'cancel' && isSearch);
   let asOf: string | undefined;
-  if (!isReleased && destroys && !dryRun && !flags.yes) {
+  if (asks && !dryRun && !flags.yes) {
     const found = await action.many(client, filter, { dryRun: true, signal });
     if (found.changed === 0) return found;
     await confirm(
@@ -304,16 +304,8 @@ async function changeMany(
     );
     asOf = found.asOf;
   }
-  try {
-    return await withProgress(context, name, dryRun, (onProgress) =>
-      action.many(client, filter, { dryRun, asOf, onProgress, signal }),
-    );
-  } catch (error) {
-    if (!isReleased || (error as GearmeshError).reason !== 'WRONG_STATE') throw error;
-  }
-  const order = name === 'cancel' ? 'newest-first' : 'oldest-first';
-  return changeOneByOne(client, { states: BULK_STATES[name], ...filter, order, signal }, async (id) =>
-    dryRun ? { revision: '' } : action.one(client, id, signal),
+  return withProgress(context, name, dryRun, (onProgress) =>
+    action.many(client, filter, { dryRun, asOf, onProgress, signal }),
   );
 }
 

@@ -1,4 +1,3 @@
-import { EXACT, errorSignature } from '../../../cluster/state/jobs/error-signature.js';
 import type { FailureGroup } from '../../../sdk/client/index.js';
 import type { Flags } from '../../../shared/base/text/command-line.js';
 import { OTHER_ERRORS } from '../../../shared/base/text/other-errors.js';
@@ -61,33 +60,21 @@ export function failuresCommand(context: CliContext): CliCommand {
     );
 }
 
-/**
- * Returns the filter for the jobs of a group. For a node of release 0.7.0, each `*` also stands for a status unless the filter has
- * `EXACT`. Older nodes do not know that prefix, so it is added only where a status could stand.
- */
-function filterOf({ errorSignature: signature, errorCode: code, errorMessage }: FailureGroup): string {
-  const isOwn = (message: string): boolean => errorSignature({ code, message }) === signature;
-  const withStatus = signature.slice(code.length + 1).replaceAll('*', '503');
-  return isOwn(errorMessage) && !isOwn(withStatus) ? EXACT + signature : signature;
-}
-
 function groupText(group: FailureGroup, { time, command }: Formats): string {
   const { errorSignature: signature, unacknowledged, exampleJobId } = group;
   const latest = errorLine({ code: group.errorCode, message: group.errorMessage });
-  const selection: Flags = { function: group.function, state: 'failed', signature: filterOf(group) };
-  // Nodes up to release 0.7.0 have no filter for the group of other errors, and return no signature for it.
-  const change = (name: string): string =>
-    signature === '' ? '' : command({ name: `jobs ${name}`, flags: selection });
+  const selection: Flags = { function: group.function, state: 'failed', signature };
+  const change = (name: string): string => command({ name: `jobs ${name}`, flags: selection });
   const fields = fieldsText({
     jobs: `${group.jobs} (${unacknowledged} unacknowledged)`,
     first: time(group.firstAt),
     last: time(group.lastAt),
     'latest error': latest === signature ? '' : latest,
     example: exampleJobId === '' ? '' : command({ name: 'jobs get', args: [exampleJobId] }),
-    list: exampleJobId === '' || signature === '' ? command({ name: 'jobs list', flags: selection }) : '',
+    list: exampleJobId === '' ? change('list') : '',
     retry: change('retry'),
     acknowledge: unacknowledged === 0 ? '' : change('acknowledge'),
     delete: signature === OTHER_ERRORS ? '' : change('delete'),
   });
-  return `${printable(`${group.function}: ${signature || OTHER_ERRORS}`)}\n${indented(fields)}`;
+  return `${printable(`${group.function}: ${signature}`)}\n${indented(fields)}`;
 }

@@ -90,7 +90,7 @@ function listCommand(context: CliContext): CliCommand {
     .example('gearmesh jobs list --json --order newest --limit 1', 'Print the job that was accepted last')
     .action((flags: ListFlags) =>
       withClient(context, flags, async (client) => {
-        // Scripts written for release 0.1.0 expect the oldest job first in JSON.
+        // Scripts expect the oldest job first in JSON.
         const order = flags.order ?? (flags.json ? 'oldest' : 'newest');
         const query = {
           ...filterOf(flags),

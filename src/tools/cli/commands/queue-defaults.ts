@@ -66,7 +66,7 @@ const LABELS: Readonly<Record<Name, string>> = {
 const NAMES = Object.keys(LABELS) as Name[];
 
 const SAME_BACKOFF =
-  'below feature level 10, --retry-for cannot fit all jobs, because their backoffs differ. Add --backoff and --backoff-max to give all the same.';
+  'above 365d, --retry-for cannot fit all jobs, because their backoffs differ. Add --backoff and --backoff-max to give all the same.';
 const DECLARED_ONCE =
   'the attempts are stored, but not in force, because the definition has declared at-most-once.';
 
@@ -175,7 +175,7 @@ function changed(before: QueueDefaults, changes: DefaultsChanges): QueueDefaults
 /** Longest `retryForMs` that a node accepts. */
 const RETRY_FOR_MS_MAX = 365 * 86_400_000;
 
-/** Below feature level 10, or above the longest duration, the attempts that the newest jobs would need take the place of `retryForMs`. */
+/** Above the longest duration, the attempts that the newest jobs would need take the place of `retryForMs`. */
 async function setDefaults(
   client: Client,
   fn: string,
@@ -184,12 +184,7 @@ async function setDefaults(
   signal: AbortSignal,
 ): Promise<Change> {
   const { retryForMs, ...others } = changes;
-  try {
-    if ((retryForMs ?? 0) <= RETRY_FOR_MS_MAX)
-      return await client.queues.setDefaults(fn, changes, { signal });
-  } catch (error) {
-    if (!retryForMs || (error as GearmeshError).reason !== 'WRONG_STATE') throw error;
-  }
+  if ((retryForMs ?? 0) <= RETRY_FOR_MS_MAX) return client.queues.setDefaults(fn, changes, { signal });
   const before = await client.queues.get(fn, { signal }).catch((error: GearmeshError) => {
     if (error.reason !== 'NOT_FOUND') throw error;
     return null;

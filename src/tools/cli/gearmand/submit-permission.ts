@@ -9,11 +9,11 @@ import { CliError } from '../cli-error.js';
  * loses an attempt there.
  */
 export function requireSubmitPermission(
-  caller: CallerInfo | null,
+  caller: CallerInfo,
   namespace: string,
   functions: readonly string[],
 ): void {
-  if (caller?.mode !== 'enforce' || caller.principal === ADMIN) return;
+  if (caller.mode !== 'enforce' || caller.principal === ADMIN) return;
   const grants = caller.grants.filter(
     (grant) => ['submitter', 'admin'].includes(grant.role) && matches(grant.namespace, namespace),
   );

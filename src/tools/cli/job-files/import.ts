@@ -59,10 +59,7 @@ function send(context: CliContext, flags: ImportFlags, spool: Spool, counts: Cou
   return withClient(context, flags, async (client) => {
     const head = { namespace: client.namespace, importId, total, remember: toDuration(flags.remember) };
     const sender = new Sender(client[CALLS], spool, head, context.signal);
-    let progress = await sender.ask().catch((error: GearmeshError) => {
-      if (error.code !== 'UNIMPLEMENTED') throw error;
-      throw new CliError('CONFLICT', 'an import needs feature level 11', 'upgrade all nodes');
-    });
+    let progress = await sender.ask();
     const known = progress.created;
     if (spool.largest.bytes > progress.blobBytesMax) {
       const limit = `the cluster setting limits.blob-bytes-max (${progress.blobBytesMax} bytes)`;

@@ -72,8 +72,7 @@ function fieldsOf(job: JobInfo, formats: Formats): Record<string, string> {
     'unique key': job.uniqueKey,
     group: job.groupId,
     state: end === undefined ? state : `${state} (${end})`,
-    // Nodes without signatures have no acknowledgements either.
-    acknowledged: state === 'failed' && job.errorSignature !== '' && (job.unacknowledged ? 'no' : 'yes'),
+    acknowledged: state === 'failed' && (job.unacknowledged ? 'no' : 'yes'),
     'held by': held && `${HELD_BY[held.reason]} ${held.blockedBy}`.trim(),
     'held until': time(held?.until),
     cancellation: job.cancelReason || (job.cancelRequested && 'requested'),

@@ -50,8 +50,7 @@ export function boardJson({ status, overview, functions, cluster, node }: Board)
       workers: row.workers,
       paused: row.paused,
       problem: row.problem,
-      // Nodes of release 0.2.0 do not send this number.
-      unacknowledged: row.unacknowledged ?? null,
+      unacknowledged: row.unacknowledged,
     })),
     more: functions.total > functions.rows.length,
   };
@@ -62,8 +61,7 @@ function figuresJson(figures: Figures): object {
     waiting: figures.waiting,
     held: figures.held,
     scheduled: figures.scheduled,
-    // Nodes up to release 0.3.0 do not send this number.
-    in_backoff: figures.inBackoff ?? null,
+    in_backoff: figures.inBackoff,
     running: figures.running,
     oldest_waiting_since: isoTime(figures.oldestAt),
     accepted_per_second: figures.acceptedPerSecond,

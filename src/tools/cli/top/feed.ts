@@ -28,7 +28,7 @@ const FINAL_CLOSES: Readonly<Record<number, ExitName>> = {
 const HTTP_FAILURES: Readonly<Record<number, readonly [ExitName, string]>> = {
   401: ['PERMISSION', 'the node requires a credential'],
   403: ['PERMISSION', 'the node refuses access'],
-  404: ['UNAVAILABLE', 'the node runs an older release, or its dashboard is off'],
+  404: ['UNAVAILABLE', 'the dashboard of the node is off'],
 };
 
 export interface FeedEvents {

@@ -42,8 +42,7 @@ interface Column {
   readonly value: (row: FunctionRow, now: number) => string;
 }
 
-// Nodes up to release 0.3.0 do not send this number.
-const BACKOFF: Column = { title: 'Backoff', width: 9, value: (row) => whole(row.inBackoff ?? 0) };
+const BACKOFF: Column = { title: 'Backoff', width: 9, value: (row) => whole(row.inBackoff) };
 
 const COLUMNS: readonly Column[] = [
   { sort: 'waiting', title: 'Waiting', width: 11, value: (row) => whole(row.waiting) },

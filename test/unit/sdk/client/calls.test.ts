@@ -62,8 +62,8 @@ test('get returns enum fields as strings', async () => {
 });
 
 test('list fetches pages during the iteration', async () => {
-  a.unary.set('listJobs', ({ pageToken, states }: ListJobsRequest) => {
-    expect(states).toEqual([JobState.QUEUED]);
+  a.unary.set('listJobs', ({ pageToken, filter }: ListJobsRequest) => {
+    expect(filter?.states).toEqual([JobState.QUEUED]);
     if (pageToken === '') return { jobs: [Job.fromPartial({ id: '1' })], nextPageToken: 't' };
     if (pageToken === 't') return { jobs: [], nextPageToken: 'u' };
     return { jobs: [Job.fromPartial({ id: '2' })], nextPageToken: '' };
@@ -206,21 +206,22 @@ test('every status without the ErrorInfo of a node has an unknown outcome', () =
   }
 });
 
-test('the error for an older node keeps the unknown outcome of an earlier attempt', async () => {
+test('the error for a call that a node lacks keeps the unknown outcome of an earlier attempt', async () => {
   const message = 'The server does not implement the method';
   a.unary.set('cancelGroup', throws({ code: status.UNAVAILABLE, message: 'lost', details: [] }));
   b.unary.set('cancelGroup', throws({ code: status.UNIMPLEMENTED, message, details: [] }));
   await expect(client.groups.cancel('g', { cleanUp: false })).rejects.toMatchObject({
     reason: 'WRONG_STATE',
     outcome: 'UNKNOWN',
+    message: expect.stringContaining('upgrade all nodes'),
   });
 });
 
-test('a change of the members that a stopping node has ended continues, with an unknown outcome', async () => {
+test('a change of the members that a stopping node has refused continues at the next one', async () => {
   const removed = client.cluster.remove(['n3']);
   (await a.removals.next()).fail(refusal(status.UNAVAILABLE, 'SHUTTING_DOWN'));
   (await b.removals.next()).fail(refusal(status.NOT_FOUND, 'NOT_FOUND'));
-  await expect(removed).rejects.toMatchObject({ reason: 'NOT_FOUND', outcome: 'UNKNOWN' });
+  await expect(removed).rejects.toMatchObject({ reason: 'NOT_FOUND', outcome: 'NOT_APPLIED' });
 });
 
 test('a call that is reset for excessive load has an unknown outcome, and is not repeated', async () => {

@@ -5,9 +5,8 @@ import { status } from '@grpc/grpc-js';
 import * as v from 'valibot';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { z } from 'zod';
-import { Group, ListGroupsResponse } from '../../../../proto/gen/gearmesh/v1/group.js';
+import { Group } from '../../../../proto/gen/gearmesh/v1/group.js';
 import type { JobSpec } from '../../../../proto/gen/gearmesh/v1/job.js';
-import { ListKeysResponse } from '../../../../proto/gen/gearmesh/v1/queue.js';
 import { Client, decodeText, defineJob, GearmeshError } from '../../../../src/sdk/client/index.js';
 import { answersOf } from '../../../../src/shared/model/errors.js';
 import { Gate } from '../../../support/gate.js';
@@ -20,9 +19,6 @@ let sent: JobSpec[];
 
 beforeEach(async () => {
   node = await ScriptedNode.start();
-  node.canFollow = true;
-  node.unary.set('listGroups', () => ListGroupsResponse.create());
-  node.unary.set('listKeys', () => ListKeysResponse.create());
   client = new Client({ endpoints: node.address });
   sent = [];
   answer(sent).catch(() => {});
@@ -156,7 +152,7 @@ describe('options', () => {
     );
   });
 
-  test('a background job is retried for about a day, in fields that older nodes read too', async () => {
+  test('a background job is retried for about a day', async () => {
     await client.submit(defineJob('f'));
     const { maxAttempts, initialBackoff, maxBackoff, multiplier, fallbacks } = sent[0]!.retry!;
     const delays = Array.from({ length: maxAttempts - 1 }, (_, i) =>

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { Disposition, type SubmitJobsRequest } from '../../../../proto/gen/gearmesh/v1/job.js';
 import { Client, type GearmeshError } from '../../../../src/sdk/client/index.js';
 import { useSteadyTime } from '../../../support/steady-time.js';
-import { accepted, created, refusal, ScriptedNode } from './scripted-node.js';
+import { accepted, created, refusal, ScriptedNode, UPLOADED } from './scripted-node.js';
 
 useSteadyTime();
 
@@ -125,9 +125,9 @@ describe('other calls that one node rejects because its disk is full', () => {
   });
 
   test('a run moves to the next node', async () => {
-    const run = client.run('f', 'x');
-    (await a.runs.next()).fail(full());
-    const { request } = await b.runs.next();
+    const run = client.run('f', UPLOADED);
+    (await a.uploadedRun()).fail(full());
+    const { request } = await b.uploadedRun();
     expect(request.job!.id).toBe(run.jobId);
     run.close();
   });

@@ -1,7 +1,7 @@
 /** Goal: a rule of a job is sent as given or rejected, never dropped, and a successor stays behind its predecessor. */
 import { status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { Group, GroupState, ListGroupsResponse } from '../../../../proto/gen/gearmesh/v1/group.js';
+import { Group, GroupState } from '../../../../proto/gen/gearmesh/v1/group.js';
 import type { SubmitJobsRequest } from '../../../../proto/gen/gearmesh/v1/job.js';
 import { Client, toMermaid, type Workflow } from '../../../../src/sdk/client/index.js';
 import { ulidTimeMs } from '../../../../src/shared/common/ulid.js';
@@ -15,8 +15,6 @@ let client: Client;
 
 beforeEach(async () => {
   node = await ScriptedNode.start();
-  node.canFollow = true;
-  node.unary.set('listGroups', () => ListGroupsResponse.create());
   client = new Client({ endpoints: node.address });
 });
 

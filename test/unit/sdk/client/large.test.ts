@@ -21,7 +21,7 @@ import {
   PayloadStreamError,
 } from '../../../../src/sdk/client/index.js';
 import { useSteadyTime } from '../../../support/steady-time.js';
-import { created, noLeader, refusal, ScriptedNode } from './scripted-node.js';
+import { created, noLeader, refusal, ScriptedNode, UPLOADED } from './scripted-node.js';
 
 useSteadyTime();
 
@@ -464,8 +464,8 @@ describe('a run', () => {
   test('fetches a large result on demand, and continues after an error', async () => {
     const result = randomBytes(LARGE_BYTES);
     const sha256 = createHash('sha256').update(result).digest();
-    const run = client.run('f', 'x');
-    const stream = await a.runs.next();
+    const run = client.run('f', UPLOADED);
+    const stream = await a.uploadedRun();
     stream.send(accepted(run.jobId));
     const resultBlob = { id: 'c'.repeat(32), size: LARGE_BYTES, sha256 };
     stream.send({ kind: Kind.ENDED, jobId: run.jobId, attempt: 1, state: JobState.SUCCEEDED, resultBlob });
@@ -520,8 +520,8 @@ describe('a run', () => {
   });
 
   test('rejects a result that is too large for memory, and one with a wrong checksum', async () => {
-    const run = client.run('f', 'x');
-    const stream = await a.runs.next();
+    const run = client.run('f', UPLOADED);
+    const stream = await a.uploadedRun();
     stream.send(accepted(run.jobId));
     const resultBlob = { id: 'c'.repeat(32), size: (1 << 20) + 1, sha256: Buffer.alloc(32) };
     stream.send({ kind: Kind.ENDED, jobId: run.jobId, attempt: 1, state: JobState.SUCCEEDED, resultBlob });

@@ -8,7 +8,7 @@ import {
 } from '../../../../proto/gen/gearmesh/v1/cluster.js';
 import type { SubmitJobsRequest } from '../../../../proto/gen/gearmesh/v1/job.js';
 import { Client } from '../../../../src/sdk/client/index.js';
-import { accepted, created, ScriptedNode } from './scripted-node.js';
+import { accepted, created, ScriptedNode, UPLOADED } from './scripted-node.js';
 
 const LONG_MS = 30 * 86_400_000;
 
@@ -34,8 +34,8 @@ test('submissions, uploads, streams and connections wait for their answers', asy
   await upload.take();
   expect((await large).disposition).toBe('created');
 
-  const run = client.run('f');
-  const followed = await node.runs.next();
+  const run = client.run('f', UPLOADED);
+  const followed = await node.uploadedRun();
   await new Promise((later) => setTimeout(later, 20));
   expect(node.runs.size).toBe(0);
   followed.end();
@@ -44,7 +44,7 @@ test('submissions, uploads, streams and connections wait for their answers', asy
   await client.close();
 });
 
-test('a unary call has a deadline that servers of release 0.1.0 support', async () => {
+test('a unary call has a deadline that servers with grpc-js support', async () => {
   const server = new Server();
   const remainingMs: number[] = [];
   server.addService(

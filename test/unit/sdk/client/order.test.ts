@@ -22,7 +22,6 @@ let client: Client;
 beforeEach(async () => {
   [a, b] = await Promise.all([ScriptedNode.start(), ScriptedNode.start()]);
   for (const node of [a, b]) {
-    node.canFollow = true;
     node.unary.set('submitJobs', ({ jobs }: SubmitJobsRequest) => ({
       results: jobs.map(({ id }) => created(id)),
     }));
@@ -45,7 +44,6 @@ const ENDED = { kind: Kind.ENDED, state: JobState.SUCCEEDED, attempt: 1 };
 
 describe('an upload', () => {
   test('delays the later jobs of its function and key, and no others', async () => {
-    a.unary.set('listKeys', () => ({ keys: [], nextPageToken: '', revision: '' }));
     const all = [
       client.submit('f', LARGE),
       client.submit('f', 'later'),
@@ -226,24 +224,5 @@ describe('foreground jobs', () => {
     expect(a.calls).toEqual([]);
     stream.send(accepted(frame));
     expect(await cancelled).toEqual({ revision: 'r' });
-  });
-
-  test('use RunJob at an older node, one at a time for each function', async () => {
-    a.canFollow = b.canFollow = false;
-    for (const [fn, text] of [
-      ['f', '1'],
-      ['g', '2'],
-      ['f', '3'],
-    ])
-      client.run(fn!, text);
-    const text = ({ request }: Awaited<ReturnType<typeof a.runs.next>>): string =>
-      Buffer.from(request.job!.payload).toString();
-    const [first, second] = [await a.runs.next(), await a.runs.next()];
-    second.send(ACCEPTED);
-    first.fail(noLeader());
-    const again = await b.runs.next();
-    expect([text(first), text(second), text(again), a.runs.size]).toEqual(['1', '2', '1', 0]);
-    again.send(ACCEPTED);
-    expect(text(await b.runs.next())).toBe('3');
   });
 });

@@ -9,7 +9,6 @@ let client: Client;
 
 beforeEach(async () => {
   node = await ScriptedNode.start();
-  node.canFollow = true;
   client = new Client({ endpoints: node.address });
 });
 

@@ -36,9 +36,3 @@ it('tells repeated attempts apart by their leases, also after a change of the no
     'attempt-failed started a queued b started c started d gap e attempt-failed',
   );
 });
-
-it('follows the turns at a node that sends no lease', () => {
-  expect(shown(TWO_TURNS.map((event) => ({ ...event, lease: undefined })))).toBe(
-    'attempt-failed started a queued b started c',
-  );
-});

@@ -14,7 +14,7 @@ import {
 } from '../../../../src/sdk/client/index.js';
 import { ulidTimeMs } from '../../../../src/shared/common/ulid.js';
 import { useSteadyTime } from '../../../support/steady-time.js';
-import { noLeader, refusal, ScriptedNode } from './scripted-node.js';
+import { noLeader, refusal, ScriptedNode, UPLOADED } from './scripted-node.js';
 
 useSteadyTime();
 
@@ -55,9 +55,9 @@ const ended = { kind: Kind.ENDED, attempt: 1, state: JobState.SUCCEEDED, result:
 
 describe('a run with one stream', () => {
   test('reports all events and the result', async () => {
-    const run = client.run('reverse', { text: 'abc' }, { priority: 'high' });
+    const run = client.run('reverse', { text: UPLOADED }, { priority: 'high' });
     const events = all(run);
-    const { request, send } = await a.runs.next();
+    const { request, send } = await a.uploadedRun();
     expect(request.job).toMatchObject({ function: 'reverse', contentType: 'application/json', priority: 1 });
     const jobId = request.job!.id;
     expect(jobId).toBe(run.jobId);
@@ -85,9 +85,9 @@ describe('a run with one stream', () => {
   });
 
   test('reports failed attempts, and rejects with the last error', async () => {
-    const run = client.run('f');
+    const run = client.run('f', UPLOADED);
     const events = all(run);
-    const { request, send } = await a.runs.next();
+    const { request, send } = await a.uploadedRun();
     const jobId = request.job!.id;
     const error = { code: 'E', message: 'why', details: bytes('d'), stack: 's' };
     send({ kind: Kind.ACCEPTED, jobId, state: JobState.QUEUED });
@@ -119,16 +119,16 @@ describe('a run with one stream', () => {
     [JobState.CANCELLED, JobCancelledError],
     [JobState.EXPIRED, JobExpiredError],
   ])('rejects with the error class of state %i', async (state, type) => {
-    const run = client.run('f');
-    const { request, send } = await a.runs.next();
+    const run = client.run('f', UPLOADED);
+    const { request, send } = await a.uploadedRun();
     send({ kind: Kind.ENDED, jobId: request.job!.id, state });
     await expect(run.result).rejects.toBeInstanceOf(type);
   });
 
   test('throws from both `result` and the event iterator if the cluster rejects the job', async () => {
-    const run = client.run('f');
+    const run = client.run('f', UPLOADED);
     const events = all(run);
-    const { fail } = await a.runs.next();
+    const { fail } = await a.uploadedRun();
     fail(refusal(status.RESOURCE_EXHAUSTED, 'LIMIT_REACHED', { metadata: { limit: 'limits.jobs-max' } }));
     await expect(run.result).rejects.toMatchObject({ reason: 'LIMIT_REACHED', outcome: 'NOT_APPLIED' });
     await expect(events).rejects.toBeInstanceOf(GearmeshError);
@@ -138,11 +138,11 @@ describe('a run with one stream', () => {
     const run = client.watch('j');
     const events = all(run);
     const { send } = await a.watches.next();
-    send({ kind: Kind.ACCEPTED, jobId: 'j', state: JobState.RUNNING, attempt: 1, worker: 'w1' });
-    send({ kind: Kind.DATA, jobId: 'j', attempt: 1, dataFirst: 0, data: [bytes('x')] });
+    send({ kind: Kind.ACCEPTED, jobId: 'j', state: JobState.RUNNING, attempt: 1, lease: 1, worker: 'w1' });
+    send({ kind: Kind.DATA, jobId: 'j', attempt: 1, lease: 1, dataFirst: 0, data: [bytes('x')] });
     send({ kind: Kind.QUEUED, jobId: 'j', attempt: 0, state: JobState.QUEUED });
-    send({ kind: Kind.STARTED, jobId: 'j', attempt: 1, worker: 'w2' });
-    send({ kind: Kind.DATA, jobId: 'j', attempt: 1, dataFirst: 0, data: [bytes('x')] });
+    send({ kind: Kind.STARTED, jobId: 'j', attempt: 1, lease: 2, worker: 'w2' });
+    send({ kind: Kind.DATA, jobId: 'j', attempt: 1, lease: 2, dataFirst: 0, data: [bytes('x')] });
     send({ ...ended, jobId: 'j', dataCount: 1 });
     expect(summary(await events)).toEqual([
       'accepted running',
@@ -176,12 +176,12 @@ test('watch reports earlier failures before the running attempt', async () => {
 
 describe('a run whose stream fails', () => {
   test('continues with WatchJob, drops repeated events and reports lost chunks as gaps', async () => {
-    const run = client.run('f');
+    const run = client.run('f', UPLOADED);
     const iterator = run[Symbol.asyncIterator]();
-    const first = await a.runs.next();
+    const first = await a.uploadedRun();
     const jobId = first.request.job!.id;
     first.send({ kind: Kind.ACCEPTED, jobId, state: JobState.QUEUED });
-    first.send({ kind: Kind.STARTED, jobId, attempt: 1, worker: 'w' });
+    first.send({ kind: Kind.STARTED, jobId, attempt: 1, lease: 1, worker: 'w' });
     first.send({ kind: Kind.DATA, jobId, attempt: 1, dataFirst: 0, data: [bytes('0'), bytes('1')] });
     const events: RunEvent[] = [];
     while (events.length < 4) events.push((await iterator.next()).value); // wait until all sent events have arrived
@@ -210,26 +210,26 @@ describe('a run whose stream fails', () => {
   });
 
   test('submits a job again with the same id if it was not accepted', async () => {
-    const run = client.run('f', 'x');
-    const first = await a.runs.next();
+    const run = client.run('f', UPLOADED);
+    const first = await a.uploadedRun();
     a.kill();
-    const second = await b.runs.next();
+    const second = await b.uploadedRun();
     expect(second.request.job).toEqual(first.request.job);
     second.send({ ...ended, jobId: second.request.job!.id });
     await run.result;
   });
 
   test('skips a node that has no leader', async () => {
-    const run = client.run('f');
-    (await a.runs.next()).fail(noLeader());
-    const second = await b.runs.next();
+    const run = client.run('f', UPLOADED);
+    (await a.uploadedRun()).fail(noLeader());
+    const second = await b.uploadedRun();
     second.send({ ...ended, jobId: second.request.job!.id });
     await run.result;
   });
 
   test('follows a coalesced job by the id of the existing job', async () => {
-    const run = client.run('f', 'x', { uniqueKey: 'k' });
-    const first = await a.runs.next();
+    const run = client.run('f', UPLOADED, { uniqueKey: 'k' });
+    const first = await a.uploadedRun();
     const disposition = Disposition.COALESCED;
     first.send({ kind: Kind.ACCEPTED, jobId: 'other', state: JobState.QUEUED, disposition });
     const [event] = await Promise.all([run[Symbol.asyncIterator]().next()]);
@@ -243,8 +243,8 @@ describe('a run whose stream fails', () => {
   });
 
   test('has the outcome UNKNOWN if it cannot follow an accepted job', async () => {
-    const run = client.run('f');
-    const first = await a.runs.next();
+    const run = client.run('f', UPLOADED);
+    const first = await a.uploadedRun();
     const jobId = first.request.job!.id;
     first.send({ kind: Kind.ACCEPTED, jobId, state: JobState.QUEUED });
     await run[Symbol.asyncIterator]().next();
@@ -257,30 +257,30 @@ describe('a run whose stream fails', () => {
   test('submits the job with a new id if the cluster rejects the timestamp in the first id', async () => {
     const serverTime = { seconds: 4_000_000_000, nanos: 0 };
     a.unary.set('submitJobs', () => ({ results: [], serverTime }));
-    const run = client.run('f');
-    (await a.runs.next()).fail(refusal(status.FAILED_PRECONDITION, 'ID_TOO_OLD'));
+    const run = client.run('f', UPLOADED);
+    (await a.uploadedRun()).fail(refusal(status.FAILED_PRECONDITION, 'ID_TOO_OLD'));
     const jobId = (await a.runs.next()).request.job!.id;
     expect(ulidTimeMs(jobId) / 1e12).toBeCloseTo(4);
     run.close();
     await expect(run.result).rejects.toMatchObject({ outcome: 'UNKNOWN', metadata: { jobId } });
   });
 
-  test.each([
-    ['SHUTTING_DOWN', 'UNKNOWN'],
-    ['NO_LEADER', 'NOT_APPLIED'],
-  ])('after %s of RunJob, a refusal has the outcome %s', async (reason, outcome) => {
-    const run = client.run('f');
-    (await a.runs.next()).fail(refusal(status.UNAVAILABLE, reason));
-    (await b.runs.next()).fail(refusal(status.FAILED_PRECONDITION, 'WRONG_STATE'));
-    await expect(run.result).rejects.toMatchObject({ reason: 'WRONG_STATE', outcome });
-  });
+  test.each(['UNKNOWN', 'NOT_APPLIED'])(
+    'a refusal keeps the outcome %s of an earlier RunJob',
+    async (outcome) => {
+      const run = client.run('f', UPLOADED);
+      (await a.uploadedRun()).fail(refusal(status.UNAVAILABLE, 'SHUTTING_DOWN', { metadata: { outcome } }));
+      (await b.uploadedRun()).fail(refusal(status.FAILED_PRECONDITION, 'WRONG_STATE'));
+      await expect(run.result).rejects.toMatchObject({ reason: 'WRONG_STATE', outcome });
+    },
+  );
 });
 
 describe('the end of a run', () => {
   test('a signal ends the run and its stream, not the job', async () => {
     const abort = new AbortController();
-    const run = client.run('f', 'x', { signal: abort.signal });
-    const { cancelled } = await a.runs.next();
+    const run = client.run('f', UPLOADED, { signal: abort.signal });
+    const { cancelled } = await a.uploadedRun();
     abort.abort(new Error('enough'));
     const metadata = { jobId: run.jobId };
     await expect(run.result).rejects.toMatchObject({ name: 'AbortError', outcome: 'UNKNOWN', metadata });

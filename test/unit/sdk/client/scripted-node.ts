@@ -72,10 +72,9 @@ export class ScriptedStream<Q, R> {
   readonly ended: Promise<void>;
   readonly #call: ServerDuplexStream<Q, R>;
 
-  /** @param answered returns true for a frame that the test need not answer */
-  constructor(call: ServerDuplexStream<Q, R>, answered = (_frame: Q): boolean => false) {
+  constructor(call: ServerDuplexStream<Q, R>) {
     this.#call = call;
-    call.on('data', (frame: Q) => answered(frame) || this.frames.push(frame));
+    call.on('data', (frame: Q) => this.frames.push(frame));
     call.on('error', () => {});
     this.ended = new Promise((resolve) => {
       call.on('end', resolve);
@@ -160,6 +159,9 @@ export class Upload {
 
 type Handler = (request: never) => unknown;
 
+/** A payload that is uploaded. Its foreground job uses RunJob, and not the stream of submissions. */
+export const UPLOADED = 'x'.repeat(300 << 10);
+
 export class ScriptedNode {
   readonly submits = new Inbox<ScriptedStream<SubmitFrame, SubmitFrameResult>>();
   readonly runs = new Inbox<ScriptedResponse<RunJobRequest>>();
@@ -174,8 +176,6 @@ export class ScriptedNode {
   readonly calls: string[] = [];
   /** Header `authorization` of all received calls and streams; '' if absent. */
   readonly headers: string[] = [];
-  /** False: the node acts as one of release 0.2.0, so that clients use RunJob. */
-  canFollow = false;
   readonly #credentials: ServerCredentials;
   #server!: Server;
   #port = 0;
@@ -192,6 +192,12 @@ export class ScriptedNode {
 
   get address(): string {
     return `127.0.0.1:${this.#port}`;
+  }
+
+  /** Takes the upload of a large foreground job, and resolves with its call of RunJob. */
+  async uploadedRun(): Promise<ScriptedResponse<RunJobRequest>> {
+    await (await this.uploads.next()).take();
+    return this.runs.next();
   }
 
   /** Breaks all connections and refuses new ones. */
@@ -217,9 +223,7 @@ export class ScriptedNode {
     this.#server = server;
     const methods: Record<string, UntypedHandleCall> = {
       submitStream: ((call: ServerDuplexStream<SubmitFrame, SubmitFrameResult>) =>
-        this.submits.push(
-          new ScriptedStream(call, (frame) => this.#answerProbe(call, frame)),
-        )) as UntypedHandleCall,
+        this.submits.push(new ScriptedStream(call))) as UntypedHandleCall,
       runJob: follow(this.runs, (event) => JobEvent.fromPartial(event)),
       watchJob: follow(this.watches, (event) => JobEvent.fromPartial(event)),
       removeNodes: follow(this.removals, (progress) => progress),
@@ -251,14 +255,6 @@ export class ScriptedNode {
         error === null ? resolve(port) : reject(error),
       );
     });
-  }
-
-  /** Answers the empty frame with which a client finds out whether the stream can follow jobs. */
-  #answerProbe(call: ServerDuplexStream<SubmitFrame, SubmitFrameResult>, frame: SubmitFrame): boolean {
-    if (frame.jobs.length > 0 || frame.unfollow.length > 0) return false;
-    const error = refusal(status.INVALID_ARGUMENT, 'INVALID_FIELD');
-    call.write(accepted(frame, this.canFollow ? { payloadBytesMax: 256 << 10 } : { error }));
-    return true;
   }
 
   #plain(name: string): UntypedHandleCall {
@@ -351,5 +347,5 @@ export function created(jobId: string, more: Partial<SubmitResult> = {}): Submit
 /** Creates the answer that accepts every job of a frame. */
 export function accepted(frame: SubmitFrame, more: Partial<SubmitFrameResult> = {}): SubmitFrameResult {
   const results = frame.jobs.map((job) => created(job.id));
-  return SubmitFrameResult.create({ frameId: frame.frameId, results, ...more });
+  return SubmitFrameResult.create({ frameId: frame.frameId, results, payloadBytesMax: 256 << 10, ...more });
 }

@@ -8,7 +8,7 @@ import { JobEventKind, SubmitJobsResponse } from '../../../../proto/gen/gearmesh
 import { Credentials } from '../../../../src/sdk/client/connection/credentials.js';
 import { Client } from '../../../../src/sdk/client/index.js';
 import { Worker } from '../../../../src/sdk/worker/index.js';
-import { accepted, created, ScriptedNode, unauthenticated } from './scripted-node.js';
+import { accepted, created, ScriptedNode, UPLOADED, unauthenticated } from './scripted-node.js';
 
 const OLD_THEN_NEW = ['Bearer old', 'Bearer new'];
 const token = vi.fn<() => string | Promise<string>>();
@@ -180,8 +180,8 @@ describe('after UNAUTHENTICATED,', () => {
   });
 
   async function interruptedRun(): Promise<unknown> {
-    const run = client.run('f');
-    const stream = await node.runs.next();
+    const run = client.run('f', UPLOADED);
+    const stream = await node.uploadedRun();
     stream.send({ kind: JobEventKind.ACCEPTED, jobId: 'j', state: JobState.QUEUED });
     stream.fail(unauthenticated());
     return run.result;

@@ -52,17 +52,6 @@ test('a relay stays at an unfit node while its worker has a job', async () => {
   await expect.poll(() => hasSearched, { timeout: 30_000 }).toBe(true);
 });
 
-test('a program does not get the error with which an earlier release rejects the question', async () => {
-  const asked = new Gate();
-  const client = await connect(() => {
-    asked.open();
-    return response(T.ERROR, ['UNKNOWN_OPTION', 'unknown option']);
-  });
-  await client.send('ECHO_REQ', 'a').expect('ECHO_RES');
-  await asked.passed;
-  expect(await client.send('ECHO_REQ', 'b').expect('ECHO_RES')).toBe('b');
-});
-
 test('no part of an HTTP request reaches a node', async () => {
   let received = '';
   const address = await listen((socket) => socket.on('data', (chunk) => (received += chunk)));

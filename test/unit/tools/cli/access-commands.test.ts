@@ -19,9 +19,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import type { AuditRecord } from '../../../../src/cluster/state/access/types.js';
 import { GearmeshError } from '../../../../src/cluster/state/errors.js';
-import { Client } from '../../../../src/sdk/client/index.js';
 import type { Gate } from '../../../../src/server/access/types.js';
-import { leaderlessStatus } from '../../../../src/tools/cli/cluster/cluster-status.js';
 import { clusterTrouble } from '../../../../src/tools/cli/cluster/cluster-trouble.js';
 import { ADMIN_TOKEN, MemoryAccessSource, testGate } from '../../../support/access.js';
 import { FakeNode } from '../../server/api/grpc/fake-node.js';
@@ -228,13 +226,6 @@ test('the check of a slow command reads the status of the cluster only if the ca
   source.grant('token:a', 'viewer');
   await expect.poll(() => clusterTrouble(connection), { timeout: 20_000 }).toMatch(/^no leader: /);
   expect(gate.counts().filter(({ refused }) => refused > 0)).toEqual([]);
-});
-
-test('the status is read from a node of release 0.1.0, which cannot name its caller', async () => {
-  node.clusterNow = { ...node.clusterNow, leader: '' };
-  const client = new Client({ endpoints: fixture.server.address, token: ADMIN_TOKEN });
-  vi.spyOn(client.access, 'whoAmI').mockRejectedValue({ code: 'UNIMPLEMENTED' });
-  expect(await leaderlessStatus(client).finally(() => client.close())).toMatch(/reachable$/);
 });
 
 test('a token that the SDK rejects is a usage error', async () => {

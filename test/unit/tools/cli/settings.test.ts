@@ -97,16 +97,16 @@ describe('gearmesh cluster settings set', () => {
 
   test('reports a feature level that is too low', async () => {
     fixture.node.answers.changeSettings = async () => {
-      const message = 'the setting attempts_kept needs feature level 2, the cluster uses level 1';
+      const message = 'the setting attempts_kept needs feature level 11, the cluster uses level 10';
       throw new GearmeshError('WRONG_STATE', { message });
     };
     const done = await settings('set', 'retry.attempts-kept=3');
     expect(done).toMatchObject({ code: 7, out: '' });
-    expect(done.err).toContain('the setting retry.attempts-kept needs feature level 2');
+    expect(done.err).toContain('the setting retry.attempts-kept needs feature level 11');
   });
 
   test('changes nothing if the node does not know one of the settings', async () => {
-    // A node of release 0.1.0 would ignore retry.attempts-kept and change limits.jobs-max. The stand-in does not implement
+    // Such a node would ignore retry.attempts-kept and change limits.jobs-max. The stand-in does not implement
     // ChangeSettings, so an attempt to change anything would cause a different error.
     const old = await standInCluster();
     const args = ['retry.attempts-kept=3', 'limits.jobs-max=7', '--endpoint', old.address];
