@@ -141,7 +141,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   'lowered-limit': [inWorker('outcomes', 'refusal.metadata.limit === INLINE_LIMIT', 'false')],
   download: [inClient('payloads/download', '{ ...target, part, offset }', '{ ...target, part, offset: 0 }')],
   checksum: [inClient('payloads/download', '!hash.digest().equals(sha256)', 'false')],
-  environment: [inClient('connection/environment', '?? environment.GEARMESH_NAMESPACE')],
+  environment: [inClient('connection/environment', '|| environment.GEARMESH_NAMESPACE')],
   tls: [
     inClient(
       'connection/tls',
