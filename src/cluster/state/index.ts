@@ -12,7 +12,7 @@ export {
 } from './encoding/codec.js';
 export * from './errors.js';
 export type * from './interface.js';
-export { FIRST_LEVEL, SUPPORTED_LEVEL } from './levels.js';
+export { SUPPORTED_LEVEL } from './levels.js';
 export { NO_EFFECTS } from './new-cluster.js';
 export { levelOfPage } from './state.js';
 export type * from './stores.js';

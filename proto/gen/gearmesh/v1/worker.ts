@@ -56,7 +56,7 @@ export enum OutcomeKind {
   FAIL = 2,
   /** RELEASE - The job returns to its queue, and the attempt does not count. */
   RELEASE = 3,
-  /** SNOOZE - As SnoozeJob. The lease then continues. */
+  /** SNOOZE - As SnoozeJob. */
   SNOOZE = 4,
 }
 
