@@ -148,6 +148,15 @@ export function count(fallback: number, o: Common & Range & { readonly unit?: 'p
   };
 }
 
+/** Accepts 0 beside the values of the option. */
+export function orZero(option: Option<number>): Option<number> {
+  return {
+    ...option,
+    expected: `0, or ${option.expected}`,
+    parse: (value) => (value === '0' ? 0 : option.parse(value)),
+  };
+}
+
 const BYTE_UNITS: readonly (readonly [string, number])[] = [
   ['GiB', 2 ** 30],
   ['MiB', 2 ** 20],

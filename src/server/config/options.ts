@@ -4,7 +4,20 @@ import { SETTING_BOUNDS } from '../../cluster/state/settings/setting-bounds.js';
 import { DEFAULT_SETTINGS, type Settings } from '../../cluster/state/types.js';
 import { DASHBOARD_OPTIONS } from './dashboard-options.js';
 import type { Option } from './option.js';
-import { address, bytes, choice, count, ms, name, onOff, optionalAddress, peers, text } from './option.js';
+import {
+  address,
+  bytes,
+  choice,
+  count,
+  ms,
+  name,
+  onOff,
+  optionalAddress,
+  orZero,
+  peers,
+  text,
+} from './option.js';
+import { PEER_OPTIONS } from './peer-options.js';
 import { RELATION_OPTIONS } from './relation-options.js';
 import { SECURITY_OPTIONS } from './security-options.js';
 
@@ -21,13 +34,6 @@ const initial: Settings = {
   retainedBytesMax: 512 * MiB,
   payloadBytesMax: SETTING_BOUNDS.payloadBytesMax.max,
 };
-
-const levelMax = count(0, {
-  section: 'Cluster',
-  min: SERVED_LEVEL,
-  max: 1_000_000,
-  help: 'Highest feature level that the cluster may reach while this node is a member. 0: no limit.',
-});
 
 /**
  * Table of all settings of a server. The key is the name in YAML, where a dot is one level of nesting. The names of the flag
@@ -176,11 +182,14 @@ export const OPTIONS = {
     max: 365 * DAY,
     help: 'Time that the leader waits before it raises the feature level. The wait begins once all nodes support the next level. After the raise, the nodes cannot return to the older version.',
   }),
-  'feature-level-max': {
-    ...levelMax,
-    expected: `0, or a whole number from ${SERVED_LEVEL}, because this version serves no lower level`,
-    parse: (value) => (value === '0' ? 0 : levelMax.parse(value)),
-  } satisfies Option<number>,
+  'feature-level-max': orZero(
+    count(0, {
+      section: 'Cluster',
+      min: SERVED_LEVEL,
+      max: 1_000_000,
+      help: 'Highest feature level that the cluster may reach while this node is a member. 0: no limit.',
+    }),
+  ),
   'pending-bytes-max': bytes(64 * MiB, {
     section: 'Cluster',
     min: 2 * MiB,
@@ -235,24 +244,7 @@ export const OPTIONS = {
     help: 'Free disk space below which the node hands over leadership and rejects uploads. If at least half of the voters have less free space than this, all nodes reject new jobs.',
   }),
 
-  'peer-control-queue-bytes': bytes(4 * MiB, {
-    section: 'Peers',
-    min: 4 * MiB,
-    max: GiB,
-    help: 'Size of the queue of votes and heartbeats for each peer. When the queue is full, further messages are dropped and sent again later.',
-  }),
-  'peer-data-queue-bytes': bytes(64 * MiB, {
-    section: 'Peers',
-    min: 32 * MiB,
-    max: 4 * GiB,
-    help: 'Size of the queue of log entries and job events for each peer. When the queue is full, further messages are dropped. Log entries are sent again later; watchers can miss data chunks and progress reports.',
-  }),
-  'peer-bulk-queue-bytes': bytes(8 * MiB, {
-    section: 'Peers',
-    min: 8 * MiB,
-    max: 4 * GiB,
-    help: 'Size of the queue of snapshots and blobs for each peer. When the queue is full, sending waits.',
-  }),
+  ...PEER_OPTIONS,
 
   'log-level': choice('info', ['debug', 'info', 'warn', 'error'], {
     section: 'Logs',

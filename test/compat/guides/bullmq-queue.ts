@@ -66,7 +66,7 @@ async function pausing(
 
 export const QUEUE: readonly BullComparison[] = [
   {
-    rows: { 'attempts by default': '36 in about a day' },
+    rows: { 'attempts by default': 'retries for about a day' },
     theirs: 1,
     ours: 36,
     bullmq: async (b) => (await endedJobs(b)) && b.runs.filter((data) => data === 'bad').length,

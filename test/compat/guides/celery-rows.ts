@@ -9,7 +9,7 @@ export const CELERY: Readonly<Record<string, Comparison>> = {
     theirs: ['failed', 1],
     ours: ['succeeded', 2],
   },
-  exception: { rows: { 'an exception': '36 attempts' }, theirs: ['failed', 1], ours: 'retried' },
+  exception: { rows: { 'an exception': 'retries for about a day' }, theirs: ['failed', 1], ours: 'retried' },
   max_retries: { rows: { '`max_retries=3`': '`attempts=4`' }, both: ['failed', 4] },
   'default delay': {
     rows: { '`default_retry_delay`, by default 180 seconds': 'Backoff(initial=180, multiplier=1, jitter=0)' },

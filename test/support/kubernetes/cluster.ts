@@ -21,7 +21,6 @@ const MANUAL = [
   'docs/operating/kubernetes-updates.md',
   'docs/operating/kubernetes-backups.md',
   'docs/operating/autoscaling.md',
-  'docs/reference/older-releases.md',
 ]
   .map((path) => readFileSync(join(ROOT, path), 'utf8'))
   .join('\n');

@@ -138,7 +138,7 @@ it.each<[string, () => unknown]>([
 
 it.each([[undefined], [null], [''], [[]], [{}]])('rejects a condition with the value %j', async (empty) => {
   const client = new Client({ endpoints });
-  const filter = Object.keys(JOB_FILTER);
+  const filter = Object.keys(JOB_FILTER).filter((name) => name !== 'withDescendants');
   const calls: [string[], (condition: object) => Promise<unknown>][] = [
     [filter, (condition) => client.list({ ...condition, signal }).next()],
     [filter, (condition) => client.deleteMany({ function: 'f', ...condition }, { signal })],

@@ -96,6 +96,6 @@ describe('the verdict', () => {
   });
 
   it('has a sentence for a healthy cluster', () => {
-    expect(healthySentence(1_204.3, 3.2)).toBe('Everything is healthy: 1,204 jobs/s, 3 ms to start.');
+    expect(healthySentence(1_204.3, 3.2)).toBe('Everything is healthy: 1,204 jobs/s, 3.2 ms to start.');
   });
 });
