@@ -9,7 +9,7 @@ import { DATA, LAST_RELEASE, LEVELS, RELEASES, unpackProgram } from '../../suppo
 import { ENTRY } from '../../support/root.js';
 
 /** The message with which a release refuses newer data. */
-const ADVICE = /start the newer version that wrote it/;
+const ADVICE = /was written by a newer version of gearmesh: start that version/;
 
 /**
  * Goal: a rollback to an older program never damages newer data. The older program must recognise a newer format by the

@@ -21,7 +21,7 @@ const isFitAnswer = (piece: Piece): boolean =>
 /** The questions on the connection of a relay. At most one is unanswered. */
 export class FitnessCheck {
   readonly #node: Outlet;
-  #state: 'answered' | 'asked' = 'answered';
+  #state: 'answered' | 'asked' | 'unsupported' = 'answered';
   /** Time since the last answer of a fit node, milliseconds. */
   #sinceFitMs = 0;
   /** Bytes in both directions up to the last answer. */
@@ -34,11 +34,12 @@ export class FitnessCheck {
     node.socket.once('close', () => clearInterval(timer));
   }
 
-  /** Returns true if the packet answers the question. */
+  /** Returns true if the packet answers the question. A node with `node-sick-ms` 0 rejects the option. */
   take(piece: Piece): boolean {
-    if (this.#state !== 'asked' || piece.type !== T.OPTION_RES || !firstArgument(piece).endsWith(FIT_OPTION))
-      return false;
-    this.#state = 'answered';
+    if (this.#state !== 'asked' || (piece.type !== T.OPTION_RES && piece.type !== T.ERROR)) return false;
+    const text = firstArgument(piece);
+    if (!text.endsWith(FIT_OPTION) && text !== 'UNKNOWN_OPTION') return false;
+    this.#state = piece.type === T.ERROR ? 'unsupported' : 'answered';
     this.#answeredBytes = this.#bytes;
     this.#sinceFitMs = isFitAnswer(piece) ? 0 : Math.max(this.#sinceFitMs, INTERVAL_MS + UNFIT_MS);
     return true;
@@ -50,7 +51,8 @@ export class FitnessCheck {
 
   #tick(): boolean {
     const { socket, isInsidePacket } = this.#node;
-    if (isInsidePacket || socket.isPaused() || !socket.writable) return false;
+    if (this.#state === 'unsupported' || isInsidePacket || socket.isPaused() || !socket.writable)
+      return false;
     this.#sinceFitMs += TICK_MS;
     const hasBacklog = this.#bytes - this.#answeredBytes > BACKLOG_BYTES;
     if (this.#state === 'answered' && (this.#sinceFitMs >= INTERVAL_MS || hasBacklog)) {
