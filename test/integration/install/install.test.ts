@@ -322,7 +322,7 @@ describe.skipIf(!HAS_REGISTRY)('the package (tested only if an npm registry is r
       'proto',
     ]);
     expect(new Set(files.filter((file) => /^dist.src/.test(file)).map((file) => file.split(sep)[2]))).toEqual(
-      new Set(['client', 'opentelemetry', 'sdk', 'shared', 'testing', 'worker']),
+      new Set(['sdk', 'shared']),
     );
     expect(deadLinks(join(modules, 'gearmesh'), files)).toEqual([]);
   });

@@ -20,7 +20,13 @@ import { type Surface, surface } from './surface.js';
 const CHANGED_DEFAULTS: Readonly<Record<string, string>> = {};
 
 /** Parts of a release that were removed intentionally. The changelog has an upgrade step for each. */
-const WITHDRAWN = ['response POST /v1/run/FUNCTION 202: missing'];
+const WITHDRAWN = [
+  'response POST /v1/run/FUNCTION 202: missing',
+  // They counted the lines that an import skipped. An import now stops at such a line.
+  ...['unique_key_in_use', 'not_whole', 'rejected', 'unknown'].map(
+    (field) => `output of gearmesh jobs import: field ${field}: missing`,
+  ),
+];
 
 /** Commands whose JSON requires separate processes: the tests of the command line, the agent and the outbox check it. */
 const NOT_OBSERVED = ['gearmesh dev', 'gearmesh agent status', 'gearmesh outbox status'];

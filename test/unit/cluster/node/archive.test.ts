@@ -1,9 +1,11 @@
 /** Goal: a reader gets the exact state and log of a node, and what the node keeps for it is limited in time and size. */
+
 import { describe, expect, it } from 'vitest';
 import { BETWEEN_CALLS_MS, BLOB_LAG_MS } from '../../../../src/cluster/node/archive/holds.js';
 import type { ArchivedEntry, LogPart, StateHead } from '../../../../src/cluster/node/contract/backup.js';
 import { applyEntry } from '../../../../src/cluster/node/replication/apply-entry.js';
 import { type BlobRef, type Core, createCore, NO_EFFECTS } from '../../../../src/cluster/state/index.js';
+import { SERVED_LEVEL } from '../../../../src/cluster/state/levels.js';
 import { createBodyStore } from '../../../../src/cluster/storage/index.js';
 import type { SimClusterOptions, SimNode } from '../../../simulator/cluster.js';
 import { BlobFixture, content } from './blob-fixture.js';
@@ -99,7 +101,7 @@ describe('a backup', () => {
 
   it.each<[string, Partial<SimClusterOptions>]>([
     ['the newest level', {}],
-    ['level 1', { newestLevel: 1 }],
+    ['the level of the last release', { newestLevel: SERVED_LEVEL }],
     ['jobs on disk', { jobsMemoryBytes: 0 }],
   ])(
     'rule: backup reads - has all acknowledged jobs, and its log leads to the same state: %s',

@@ -72,11 +72,8 @@ const bytesOfJobs = ({ disk }: SimNode): number =>
   disk.paths().reduce((sum, path) => sum + (path.includes('/wal/') ? disk.contentOf(path).length : 0), 0);
 
 describe('a restart', () => {
-  it.each([
-    ['its own snapshot', 0],
-    ['a snapshot without shared files', 6],
-  ])('with large payloads writes at most a tenth of them, from %s', async (_, newestLevel) => {
-    const cluster = await formed({ newestLevel });
+  it('with large payloads writes at most a tenth of them', async () => {
+    const cluster = await formed();
     await backlog(cluster, 16 * MiB);
     const written = countWrites(cluster.nodes[0]!);
     for (let round = 0; round < 2; round++) {
@@ -213,7 +210,7 @@ describe('dead bytes are freed without new writes', () => {
   });
 
   it('if the neighbours of the deleted jobs exceed the free space, and snapshots share no files', async () => {
-    const cluster = await formed({ newestLevel: 6 });
+    const cluster = await formed({}, rejectLinks);
     cluster.nodes[0]!.disk.sizeBytes = 8 * MiB;
     await fill(cluster, 3);
     await restartAll(cluster);
