@@ -72,7 +72,9 @@ export class FlowModel {
     const open = this.keys.filter(({ fn }) => this.#admits(this.flows.get(fn)!.all, (key) => key.fn === fn));
     const firsts = open.flatMap((key) => this.#first(key) ?? []);
     const priority = Math.min(...firsts.map((job) => job.priority));
-    const best = firsts.filter((job) => job.priority === priority);
+    const urgent = firsts.filter((job) => job.priority === priority);
+    const absent = urgent.filter((job) => !this.running.some(({ key }) => key.fn === job.key.fn));
+    const best = absent.length > 0 ? absent : urgent;
     const oldest = this.waiting.find(
       (job) => job.priority === priority && best.some(({ key }) => key === job.key),
     );
