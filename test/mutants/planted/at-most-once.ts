@@ -15,6 +15,7 @@ export const AT_MOST_ONCE: readonly Mutant[] = [
   {
     name: 'the policy of a worker is not stored',
     rule: 'a job takes the policy of its worker',
+    plan: { loads: ['repair'] },
     foundBy: 'worker-policy',
     edits: [{ text: 'job.ensureExtras().workerPolicy = policy;', replacement: 'void policy;' }],
   },
