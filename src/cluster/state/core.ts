@@ -71,6 +71,7 @@ import {
   type ScheduleView,
   type SessionView,
   type Settings,
+  type StepsView,
 } from './types.js';
 import { seqOfUnique } from './unique/holders.js';
 
@@ -223,6 +224,10 @@ class StateMachine implements Core {
 
   job(seq: number, withBodies = true): JobView | null {
     return views.jobView(this.#state, seq, withBodies);
+  }
+
+  steps(seq: number, names: ReadonlySet<string>): StepsView {
+    return views.stepsView(this.#state, seq, names);
   }
 
   assignedJob(seq: number, withPayload = true): AssignedJob | null {

@@ -34,6 +34,7 @@ import type {
   ScheduleView,
   SessionView,
   Settings,
+  StepsView,
 } from './types.js';
 
 /**
@@ -244,6 +245,8 @@ export interface Core {
   job(seq: number, withBodies?: boolean): JobView | null;
   /** The fields of `job` that a worker receives. Cheaper than `job`. `withPayload` false leaves out all that is stored with it. */
   assignedJob(seq: number, withPayload?: boolean): AssignedJob | null;
+  /** The steps with these names. The job must exist. */
+  steps(seq: number, names: ReadonlySet<string>): StepsView;
   /** Id of a job, also of one that `endedJob` returns; '' for others. */
   idOf(seq: number): string;
   /** The function of a job, as the same object for all its jobs. Null if there is no such job. */

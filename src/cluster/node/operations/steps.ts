@@ -70,6 +70,7 @@ type Recorded = {
   readonly ended: readonly EntryView[];
   readonly position: number;
   readonly room: JournalRoom | undefined;
+  readonly mayWait?: boolean;
 };
 
 const record: Operation<Extension, Recorded> = {
@@ -91,19 +92,24 @@ const record: Operation<Extension, Recorded> = {
         const room = { steps: limitValue, limit: limit as JournalRoom['limit'] };
         const hasEntry = step !== undefined && (isNew === 0 || step.kind !== 'run');
         if (!hasEntry && awaited.length === 0) return { entry: null, ended: [], position, room };
-        const journal = after.assignedJob(seq, false)!.journal ?? [];
+        const names = new Set(awaited);
+        const { entries: journal, mayWait } = after.steps(
+          seq,
+          hasEntry ? new Set(awaited).add(step.name) : names,
+        );
         const withSignal = (entry: EntryView): EntryView => {
           const signal =
             entry.kind === 'wait' &&
             journal.find(({ kind, name }) => kind === 'signal' && name === entry.signal);
           return signal ? { ...entry, value: signal.value } : entry;
         };
-        const [steps, names] = [journal.filter(isStep), new Set(awaited)];
+        const steps = journal.filter(isStep);
         return {
           entry: hasEntry ? withSignal(steps.find(({ name }) => name === step.name)!) : null,
           ended: steps.filter(({ name, state }) => state === 'ended' && names.has(name)).map(withSignal),
           position,
           room,
+          mayWait,
         };
       },
     };

@@ -4,7 +4,7 @@ import { start } from '../jobs/leases.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
 import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
-import { type Entry, groupIdOf, storeEntries } from '../steps/journal.js';
+import { type Entry, groupIdOf, type Prefix, storeEntries } from '../steps/journal.js';
 import type { Refused } from '../steps/room.js';
 import type { NewEntry } from '../steps/types.js';
 import { limitRefusal, refuse } from './result.js';
@@ -26,9 +26,14 @@ export function isNews(known: Entry | undefined, step: NewEntry): boolean {
   return known === undefined || (known.kind === 'call' && known.error === null && step.error !== null);
 }
 
-export function storeProgress(state: State, job: JobRecord, entries: readonly Entry[]): void {
+export function storeProgress(
+  state: State,
+  job: JobRecord,
+  entries: readonly Entry[],
+  prefix?: Prefix,
+): void {
   if (job.isReserved) start(state, job);
-  storeEntries(state, job, entries);
+  storeEntries(state, job, entries, prefix);
   // Each step has all attempts of the job.
   job.attempt = 1;
   job.extras!.startDeadlineWall = 0;

@@ -13,8 +13,12 @@ import {
   type Entry,
   entriesOf,
   headOf,
+  mayHaveName,
   NEW_ENTRY,
+  NO_PREFIX,
   ownedGroup,
+  type Prefix,
+  prefixOf,
   storeEntries,
   toEntry,
   VALUE,
@@ -22,7 +26,8 @@ import {
 import { carriedOver, receiverOf, takeMessage } from '../steps/messages.js';
 import { withdrawSteps } from '../steps/races.js';
 import { claimRefusal, orderRefusal, type Refused, roomOf, stepRefusal } from '../steps/room.js';
-import { isStep } from '../steps/types.js';
+import { tallyOf } from '../steps/tally.js';
+import { type EntryKind, isStep } from '../steps/types.js';
 import { declare } from './declare.js';
 import { answer, refuse } from './result.js';
 import { createOwned, isNews, leasedJob, storeProgress } from './step-parts.js';
@@ -61,12 +66,27 @@ export const endRace = declare({
   apply: extend,
 });
 
-function extend(state: State, extension: ReadOf<typeof EXTENSION> & { lost?: readonly string[] }) {
+type Extension = ReadOf<typeof EXTENSION> & { readonly lost?: readonly string[] };
+
+/** The kinds of steps whose first record depends on no other entry. */
+const INDEPENDENT: ReadonlySet<EntryKind> = new Set(['run', 'sleep', 'wait', 'call']);
+
+/** The whole journal if the record can only add entries, otherwise nothing. */
+function unaffected(job: JobRecord, { step, lost }: Extension): Prefix {
+  if (lost !== undefined || step?.message || (step && !INDEPENDENT.has(step.kind))) return NO_PREFIX;
+  const whole = prefixOf(job);
+  return whole.tally.hasTimeouts || step?.timeoutMs !== undefined || (step && mayHaveName(whole, step.name))
+    ? NO_PREFIX
+    : whole;
+}
+
+function extend(state: State, extension: Extension) {
   const { token, round, step, order, cleansUp, lost } = extension;
   const job = leasedJob(state, token);
   if (job === null) return;
   if (round !== undefined && round !== headOf(job).round) return refuse(state, 'LEASE_LOST');
-  const entries = entriesOf(job);
+  const prefix = unaffected(job, extension);
+  const entries = prefix === NO_PREFIX ? entriesOf(job) : [];
   const steps = entries.filter(isStep);
   const at = steps.findIndex(({ name }) => name === step?.name);
   const known = at < 0 ? undefined : steps[at];
@@ -74,31 +94,32 @@ function extend(state: State, extension: ReadOf<typeof EXTENSION> & { lost?: rea
   const isNew = step !== undefined && isNews(known, step);
   if (order !== undefined) entries.push(toEntry({ kind: 'order', value: order }, state.wall));
   const refusal =
-    (order && orderRefusal(state, entries)) ??
-    (isNew ? addStep(state, job, entries, known, extension) : null);
+    (order && orderRefusal(state, tallyOf(entries, prefix.tally))) ??
+    (isNew ? addStep(state, job, prefix, entries, known, extension) : null);
   if (refusal !== null) return answer(state, refusal);
-  if (isNew) storeProgress(state, job, entries);
-  else if (order !== undefined) storeEntries(state, job, entries);
+  if (isNew) storeProgress(state, job, entries, prefix);
+  else if (order !== undefined) storeEntries(state, job, entries, prefix);
   if (isNew && lost !== undefined) withdrawSteps(state, job, entries, lost);
   if (cleansUp) changeHead(state, job, { cleansUp, hasSteps: true });
   expireChildren(state, job, entries);
-  const { steps: limitValue, limit } = roomOf(state, job, entries);
+  const { steps: limitValue, limit } = roomOf(state, job, tallyOf(entries, prefix.tally));
   answer(state, {
     seq: job.seq,
     value: Number(isNew),
-    epoch: at < 0 ? steps.length : at,
+    epoch: at < 0 ? prefix.tally.steps + steps.length : at,
     limit,
     limitValue,
   });
 }
 
-/** Changes `entries`, or returns the refusal. */
+/** Changes `entries`, which follow the prefix, or returns the refusal. */
 function addStep(
   state: State,
   job: JobRecord,
+  prefix: Prefix,
   entries: Entry[],
   known: Entry | undefined,
-  { step, claim, round }: ReadOf<typeof EXTENSION>,
+  { step, claim, round }: Extension,
 ): Refused {
   const { kind, name, error, signals } = step!;
   if (known !== undefined) {
@@ -112,7 +133,7 @@ function addStep(
   if (kind === 'receive' && receiverOf(state, job, entries, signals ?? [name]) !== null)
     return { refusal: 'INVALID_FIELD', limit: 'receiver' };
   const refusal =
-    stepRefusal(state, job, entries, entry) ??
+    stepRefusal(state, job, tallyOf(entries, prefix.tally), entry) ??
     claimRefusal(state, claim) ??
     (kind === 'call' && error === null ? createOwned(state, job, name) : null);
   if (refusal !== null) return refusal;

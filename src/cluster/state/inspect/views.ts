@@ -18,6 +18,7 @@ import type { Session } from '../matching/class.js';
 import { ALIAS, Dedupe } from '../repeats/dedupe.js';
 import type { State } from '../state.js';
 import { entriesOf } from '../steps/journal.js';
+import type { StepsView } from '../steps/types.js';
 import { journalView, replayView } from '../steps/view.js';
 import {
   type AssignedJob,
@@ -148,6 +149,21 @@ export function assignedJob(state: State, seq: number, withPayload = true): Comp
     replay: entries && replayView(state, job, entries),
     snoozes: extras?.snoozes || undefined,
     groupId: job.ties?.groupId || undefined,
+  };
+}
+
+export function stepsView(state: State, seq: number, names: ReadonlySet<string>): StepsView {
+  const job = findRecord(state, seq)!;
+  const { flow, paused } = job.fn;
+  return {
+    entries: journalView(state, job, entriesOf(job), names),
+    mayWait: !(
+      flow?.isLimited ||
+      job.key?.limit ||
+      paused ||
+      isBeingCancelled(job) ||
+      assignedTimeoutMs(state, job) > 0
+    ),
   };
 }
 

@@ -22,7 +22,10 @@ import type { Extras } from '../jobs/extras.js';
 import type { JobRecord } from '../jobs/record.js';
 import type { State } from '../state.js';
 import type { BlobRef } from '../types.js';
-import { ENTRY_KINDS, isStep, type NewEntry } from './types.js';
+import { NO_TALLY, type Tally, tallyOf } from './tally.js';
+import { ENTRY_KINDS, type Entry } from './types.js';
+
+export type { Entry };
 
 /** Reads a view, not a copy. */
 export const VALUE: Format<Uint8Array> = {
@@ -44,29 +47,12 @@ export const NEW_ENTRY = record(
 );
 const ENTRY = record(NEW_ENTRY, { wall: f64 });
 
-export interface Entry extends NewEntry {
-  /** Time of the record. */
-  readonly wall: number;
-  readonly stored: Uint8Array;
-  /** Set when the timeout of a `call` has cancelled its children. */
-  readonly hasExpired?: true | undefined;
-  /** `digest`: CRC-32 of the value. `takenBy`: name of the `receive`; '' for one of an earlier round; null: unread. */
-  readonly message?:
-    | { readonly id: string; readonly digest: number; readonly takenBy: string | null }
-    | undefined;
-  /**
-   * Set for a message that goes to the next job with the unique key, which the entry `start` describes: if this job ends without
-   * reading it, or always, because this job was already cancelled.
-   */
-  readonly passesOn?: 'ifUnread' | 'always' | undefined;
-}
-
 export function journalBytes({ page, extras }: JobRecord): Uint8Array {
   return page.attachments.get(extras?.journal?.id ?? 0) ?? NO_BYTES;
 }
 
 /**
- * Each step reads its journal several times, and changes little but its end. These are the long journals that were read last, by the
+ * A message or a wait reads its journal several times, and changes little but its end. These are the long journals that were read last, by the
  * seq of their job. They count only as far as their bytes are equal, so they do not affect the state.
  */
 const recent = new Map<number, { readonly bytes: Buffer; readonly entries: readonly Entry[] }>();
@@ -163,17 +149,50 @@ export function changeHead(state: State, job: JobRecord, change: Partial<Head>):
   job.ensureExtras().journal = { ...headOf(job), ...change };
 }
 
-export function storeEntries(state: State, job: JobRecord, entries: readonly Entry[]): void {
-  const { page, seq } = job;
-  state.pages.touch(page);
-  page.attachments.release(headOf(job).id);
+/** The first entries of a journal, which a change keeps without reading them. */
+export interface Prefix {
+  readonly bytes: Uint8Array;
+  readonly tally: Tally;
+}
+
+export const NO_PREFIX: Prefix = { bytes: NO_BYTES, tally: NO_TALLY };
+
+/** By the content of an attachment, which is never modified. Shorter journals are read again. */
+const tallies = new WeakMap<Uint8Array, Tally>();
+const TALLIED_BYTES_MIN = 512;
+
+/** The whole journal. */
+export function prefixOf(job: JobRecord): Prefix {
+  const bytes = journalBytes(job);
+  return { bytes, tally: tallies.get(bytes) ?? tallyOf(entriesOf(job)) };
+}
+
+/** False only if no entry has this name. */
+export function mayHaveName({ bytes }: Prefix, name: string): boolean {
   scratch.reset();
+  text.write(scratch, name);
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).includes(scratch.view());
+}
+
+export function storeEntries(
+  state: State,
+  job: JobRecord,
+  entries: readonly Entry[],
+  prefix = NO_PREFIX,
+): void {
+  const { page, seq } = job;
+  const tally = tallyOf(entries, prefix.tally);
+  state.pages.touch(page);
+  scratch.reset();
+  scratch.raw(prefix.bytes);
   for (const { stored } of entries) scratch.raw(stored);
+  page.attachments.release(headOf(job).id);
   changeHead(state, job, {
     id: page.attachments.add(seq - page.first, scratch.view()),
-    hasSteps: job.hasSteps || entries.some(isStep),
-    blobBytes: entries.reduce((sum, { blob }) => sum + (blob?.size ?? 0), 0),
+    hasSteps: job.hasSteps || tally.steps > 0,
+    blobBytes: tally.blobBytes,
   });
+  if (tally.inlineBytes >= TALLIED_BYTES_MIN) tallies.set(journalBytes(job), tally);
   job.revision = state.index;
 }
 

@@ -7,9 +7,9 @@ import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import type { CommandResult } from '../types.js';
 import type { Entry } from './journal.js';
+import { NO_TALLY, type Size, type Tally, tallyOf } from './tally.js';
 import {
   CLEAN_UP_STEPS,
-  isStep,
   JOURNAL_BYTES_MAX,
   JOURNAL_ENTRIES_MAX,
   type JournalRoom,
@@ -25,14 +25,8 @@ const BYTES_PER_STEP = 512;
 /** Bytes in the attachment of a full journal for the actions that have begun, and again for a clean-up. */
 const SPARE_BYTES = 64 * 1024;
 
-function inlineBytes(entries: readonly Entry[]): number {
-  return entries.reduce((sum, { stored }) => sum + stored.length, 0);
-}
-
-function inlineRefusal(counted: readonly Entry[], limitValue: number): Refused {
-  return inlineBytes(counted) > limitValue
-    ? { refusal: 'LIMIT_REACHED', limit: 'journalInlineBytesMax', limitValue }
-    : null;
+function inlineRefusal(bytes: number, limitValue: number): Refused {
+  return bytes > limitValue ? { refusal: 'LIMIT_REACHED', limit: 'journalInlineBytesMax', limitValue } : null;
 }
 
 /** Checks the fixed limits: those of signals, and those of steps below `SINCE.longSteps`. */
@@ -40,56 +34,41 @@ export function fixedRefusal(entries: readonly Entry[], ofSignals: boolean): Ref
   const counted = entries.filter(({ kind }) => (kind === 'signal') === ofSignals);
   if (counted.length > JOURNAL_ENTRIES_MAX)
     return { refusal: 'LIMIT_REACHED', limit: 'journalEntriesMax', limitValue: JOURNAL_ENTRIES_MAX };
-  return inlineRefusal(counted, ofSignals ? SIGNAL_BYTES_MAX : JOURNAL_BYTES_MAX);
+  return inlineRefusal(tallyOf(counted).inlineBytes, ofSignals ? SIGNAL_BYTES_MAX : JOURNAL_BYTES_MAX);
 }
 
-/** The room for steps. With `hasBegun`, the sizes have a margin, so that the values of running actions are not lost. */
-export function roomOf(
-  state: State,
-  job: JobRecord,
-  entries: readonly Entry[],
-  hasBegun = false,
-): JournalRoom {
-  return roomBeside(
-    state,
-    job,
-    state.level < SINCE.unreadMessages ? entries : withoutEarly(entries),
-    hasBegun,
-  );
-}
-
-/** Leaves out what was sent while no step waited for it. The limits of the senders bound that, and it must not fail the job. */
-function withoutEarly(entries: readonly Entry[]): Entry[] {
-  const receivers = new Set<string | null>();
-  return entries.filter(({ kind, name, message }) => {
-    if (kind === 'receive') receivers.add(name);
-    return message === undefined ? kind !== 'signal' && kind !== 'start' : receivers.has(message.takenBy);
-  });
+/**
+ * The room for steps. With `hasBegun`, the sizes have a margin, so that the values of running actions are not lost. What was sent early does
+ * not count: the limits of the senders bound it, and it must not fail the job.
+ */
+export function roomOf(state: State, job: JobRecord, tally: Tally, hasBegun = false): JournalRoom {
+  return roomBeside(state, job, tally, state.level < SINCE.unreadMessages ? NO_TALLY : tally.early, hasBegun);
 }
 
 function roomBeside(
   { settings }: State,
   job: JobRecord | null,
-  entries: readonly Entry[],
+  tally: Tally,
+  uncounted: Size,
   hasBegun: boolean,
 ): JournalRoom {
   const { journalStepsMax, journalBytesMax } = settings;
   const margins = Number(hasBegun) + (job?.hasBegunCleanUp ? 2 : 0);
-  const inline = inlineBytes(entries);
-  if (entries.reduce((sum, { blob }) => sum + (blob?.size ?? 0), inline) >= journalBytesMax * (1 + margins))
+  const inline = tally.inlineBytes - uncounted.inlineBytes;
+  if (inline + tally.blobBytes - uncounted.blobBytes >= journalBytesMax * (1 + margins))
     return { steps: 0, limit: 'journalBytesMax' };
   const inlineMax =
     JOURNAL_BYTES_MAX + 2 * SIGNAL_BYTES_MAX + journalStepsMax * BYTES_PER_STEP + margins * SPARE_BYTES;
-  const steps = journalStepsMax + (job?.hasBegunCleanUp ? CLEAN_UP_STEPS : 0) - entries.filter(isStep).length;
+  const steps = journalStepsMax + (job?.hasBegunCleanUp ? CLEAN_UP_STEPS : 0) - tally.steps;
   return { steps: inline < inlineMax ? Math.max(0, steps) : 0, limit: 'journalStepsMax' };
 }
 
 /** Checks a new step. After the limit `journalInlineBytesMax`, the node sends the value again as a blob. */
-export function stepRefusal(state: State, job: JobRecord, entries: readonly Entry[], entry: Entry): Refused {
-  const { steps, limit } = roomOf(state, job, entries, true);
+export function stepRefusal(state: State, job: JobRecord, tally: Tally, entry: Entry): Refused {
+  const { steps, limit } = roomOf(state, job, tally, true);
   if (steps === 0) return limitRefusal(state, limit);
   return entry.value.length > SMALL_BYTES
-    ? inlineRefusal([...entries.filter(isStep), entry], JOURNAL_BYTES_MAX)
+    ? inlineRefusal(tally.stepBytes + entry.stored.length, JOURNAL_BYTES_MAX)
     : null;
 }
 
@@ -103,17 +82,18 @@ export function messageRefusal(
   const messages = [...entries.filter(({ message }) => message && message.takenBy !== ''), entry];
   if (!entry.message!.takenBy) {
     const stored = entries.filter(({ kind }) => kind !== 'start');
-    const { steps, limit } = roomBeside(state, job, stored, false);
+    const { steps, limit } = roomBeside(state, job, tallyOf(stored), NO_TALLY, false);
     if (steps === 0) return limitRefusal(state, limit);
     if (messages.length > state.settings.journalStepsMax) return limitRefusal(state, 'journalStepsMax');
   }
-  return entry.value.length > SMALL_BYTES ? inlineRefusal(messages, SIGNAL_BYTES_MAX) : null;
+  return entry.value.length > SMALL_BYTES
+    ? inlineRefusal(tallyOf(messages).inlineBytes, SIGNAL_BYTES_MAX)
+    : null;
 }
 
 /** Checks the records of the order. They have room of their own, because the last permitted step can need one. */
-export function orderRefusal(state: State, entries: readonly Entry[]): Refused {
-  const bytes = inlineBytes(entries.filter(({ kind }) => kind === 'order'));
-  return bytes > SPARE_BYTES + (state.settings.journalStepsMax * BYTES_PER_STEP) / 2
+export function orderRefusal(state: State, { orderBytes }: Tally): Refused {
+  return orderBytes > SPARE_BYTES + (state.settings.journalStepsMax * BYTES_PER_STEP) / 2
     ? limitRefusal(state, 'journalStepsMax')
     : null;
 }

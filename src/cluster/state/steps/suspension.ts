@@ -17,9 +17,7 @@ export function wakeWall(state: State, job: JobRecord, awaited: readonly string[
   const entries = entriesOf(job);
   const expired = new Set(entries.filter(({ hasExpired }) => hasExpired).map(({ name }) => name));
   const names = new Set(awaited);
-  const waiting = journalView(state, job, entries).filter(
-    (step) => step.state === 'waiting' && names.has(step.name),
-  );
+  const waiting = journalView(state, job, entries, names).filter((step) => step.state === 'waiting');
   if (waiting.length < names.size) return state.wall;
   const first = Math.min(...waiting.map(({ name, dueWall }) => (!expired.has(name) && dueWall) || Infinity));
   return first === Infinity ? 0 : first;

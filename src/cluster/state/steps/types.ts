@@ -55,6 +55,23 @@ export interface NewEntry {
   readonly blob?: { readonly id: string; readonly size: number; readonly digest: Uint8Array } | undefined;
 }
 
+export interface Entry extends NewEntry {
+  /** Time of the record. */
+  readonly wall: number;
+  readonly stored: Uint8Array;
+  /** Set when the timeout of a `call` has cancelled its children. */
+  readonly hasExpired?: true | undefined;
+  /** `digest`: CRC-32 of the value. `takenBy`: name of the `receive`; '' for one of an earlier round; null: unread. */
+  readonly message?:
+    | { readonly id: string; readonly digest: number; readonly takenBy: string | null }
+    | undefined;
+  /**
+   * Set for a message that goes to the next job with the unique key, which the entry `start` describes: if this job ends without
+   * reading it, or always, because this job was already cancelled.
+   */
+  readonly passesOn?: 'ifUnread' | 'always' | undefined;
+}
+
 /** `open`: the group of a `call` lacks members. `ended`: the handler can continue. */
 export type EntryState = 'open' | 'waiting' | 'ended';
 
@@ -83,4 +100,10 @@ export interface ReplayView {
   readonly order: readonly Uint8Array[];
   readonly cleansUp: boolean;
   readonly room: JournalRoom;
+}
+
+/** Some steps of a running job, and all its signals. `mayWait`: see `StepResult` in worker.proto. */
+export interface StepsView {
+  readonly entries: readonly EntryView[];
+  readonly mayWait: boolean;
 }

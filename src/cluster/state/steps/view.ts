@@ -3,21 +3,30 @@ import type { JobRecord } from '../jobs/record.js';
 import type { State } from '../state.js';
 import { type Entry, entriesOf, groupIdOf, headOf } from './journal.js';
 import { roomOf } from './room.js';
-import type { EntryView, ReplayView } from './types.js';
+import { tallyOf } from './tally.js';
+import { type EntryView, isStep, type ReplayView } from './types.js';
 
 export function replayView(state: State, job: JobRecord, entries: readonly Entry[]): ReplayView {
   const { round, cleansUp } = headOf(job);
   const order = entries.filter(({ kind }) => kind === 'order').map(({ value }) => value);
-  return { round, order, cleansUp, room: roomOf(state, job, entries) };
+  return { round, order, cleansUp, room: roomOf(state, job, tallyOf(entries)) };
 }
 
-/** A message that a step has taken appears only as the value of that step. */
-export function journalView(state: State, job: JobRecord, all = entriesOf(job)): EntryView[] {
+/** A message that a step has taken appears only as the value of that step. `names` limits the steps. */
+export function journalView(
+  state: State,
+  job: JobRecord,
+  all = entriesOf(job),
+  names?: ReadonlySet<string>,
+): EntryView[] {
   const taken = new Map<string, Entry>();
   const entries: Entry[] = [];
   for (const entry of all) {
     if (typeof entry.message?.takenBy === 'string') taken.set(entry.message.takenBy, entry);
-    else if (entry.kind !== 'order' && entry.kind !== 'start') entries.push(entry);
+    else if (
+      isStep(entry) ? (names?.has(entry.name) ?? true) : entry.kind !== 'order' && entry.kind !== 'start'
+    )
+      entries.push(entry);
   }
   const cancelAt = entries.findIndex(({ kind }) => kind === 'cancel');
   const signalAt = new Map<string, number>();

@@ -9,6 +9,7 @@ import { recordStep } from '../../../../src/cluster/state/old/record-step.js';
 import { JOURNAL_ENTRIES_MAX } from '../../../../src/cluster/state/steps/types.js';
 import { BULK_STATES, type NewEntry, type Settings } from '../../../../src/cluster/state/types.js';
 import { NO_BYTES } from '../../../../src/shared/base/bytes.js';
+import { SeededRandom } from '../../../simulator/random.js';
 import { failure, restored, run, textOf } from './failure-fixture.js';
 import { asFunction, blob, type CoreFixture, SECRET } from './fixture.js';
 import { assigned, idOf, setFlow, settle, take } from './flow-fixture.js';
@@ -305,4 +306,35 @@ it('a job reads the results of the children of a step', () => {
   const read = (step: string) => f.core.listInputs({ token: f.token(parent), condition: 0, after: 0, step });
   expect(read('a')).toMatchObject({ jobs: [{ seq: child }], next: null });
   expect(() => read('unknown')).toThrow('is no longer stored');
+});
+
+it('gives a step that is only appended the position and the room that the whole journal has', () => {
+  const f = withWorker({ journalStepsMax: 150, journalBytesMax: 1 << 20 });
+  const job = f.submit();
+  const names: string[] = [];
+  const random = new SeededRandom(7);
+  for (let turn = 0; turn < 400; turn++) {
+    if (random.chance(50)) send(f, job, `${turn}`);
+    const name = `s${random.below(200)}`;
+    const kind = (['run', 'call', 'run', 'sleep'] as const)[Number(name.slice(1)) % 4]!;
+    // The value contains the encoded name of another step.
+    const value = Buffer.concat([Buffer.from([3, 0, 0, 0]), Buffer.from(`s${random.below(99)}`)]);
+    const order = random.chance(100) ? Buffer.from('[]') : undefined;
+    const result = extend(f, job, { kind, name, value }, { order });
+    const isNew = !names.includes(name);
+    if (isNew && names.length === 150) {
+      expect(result).toMatchObject({ refusal: 'LIMIT_REACHED', limit: 'journalStepsMax' });
+      continue;
+    }
+    if (isNew) names.push(name);
+    const { steps } = f.core.assignedJob(job)!.replay!.room;
+    expect(result).toMatchObject({ value: Number(isNew), epoch: names.indexOf(name), limitValue: steps });
+    expect(steps).toBe(150 - names.length);
+  }
+  expect(names).toHaveLength(150);
+  expect(
+    journalOf(restored(f), job)
+      .map((text) => text.split('=')[0])
+      .filter((name) => name !== 'chat'),
+  ).toEqual(names);
 });
