@@ -267,3 +267,31 @@ it('rejects a child that would wait behind its parent in an ordered key', async 
     'step "inner": key: is ordered',
   );
 });
+
+it.each([
+  ['a free slot', 2, undefined, {}, true],
+  ['no free slot', 1, undefined, {}, false],
+  ['a rate limit', 2, { all: { starts: 1_000, perMs: 1_000 } }, {}, false],
+  ['a run timeout', 2, undefined, { runTimeoutMs: timeoutMs }, false],
+])(
+  'a long journal with %s is replayed as seldom as its settings permit',
+  async (name, concurrency, limits, options, stays) => {
+    const fn = name.replaceAll(' ', '-');
+    if (limits) await client.queues.limit(fn, limits);
+    let runs = 0;
+    const worker = newWorker();
+    worker.setConcurrency(concurrency);
+    await worker
+      .handle(`${fn}.double`, (job) => 2 * job.json<number>())
+      .durable(fn, async (_, step) => {
+        runs++;
+        await Promise.all(Array.from({ length: 900 }, (_, i) => step.run(`s${i}`, () => i)));
+        let sum = 1;
+        for (let i = 0; i < 8; i++) sum = Number(await step.call(`c${i}`, `${fn}.double`, sum));
+        return sum;
+      })
+      .start();
+    expect(await resultOf((await client.submit(fn, {}, options)).jobId)).toBe(256);
+    expect(runs < 9).toBe(stays);
+  },
+);

@@ -82,6 +82,7 @@ async function run(program: Program, dies: () => boolean) {
     const store: StepStore = {
       journal: journal.journal,
       load: () => journal.load(),
+      hasFreeSlot: () => false,
       children: (name) => journal.children(name),
       record: (record) => guarded(() => journal.record(record)),
       fill: (...all) => guarded(() => journal.fill(...all)),

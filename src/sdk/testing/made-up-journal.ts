@@ -122,6 +122,10 @@ export class MadeUpJournal implements StepStore {
   /** All values are in the entries. */
   async load(): Promise<void> {}
 
+  hasFreeSlot(): boolean {
+    return false;
+  }
+
   async record(record: Omit<StepRecord, 'leaseToken'>): Promise<StepResult> {
     const { name, errorCode, errorMessage, order, restart, awaited = { steps: [] } } = record;
     if (order !== undefined) this.#order.push(order);

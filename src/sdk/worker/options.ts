@@ -95,7 +95,7 @@ export function hostOf(
   options: WorkerOptions,
   pool: EndpointPool,
   route: ReturnType<typeof routeOf>,
-  output: Pick<RunningHost, 'sendQueue' | 'produced'>,
+  output: Pick<RunningHost, 'sendQueue' | 'produced' | 'hasFreeSlot'>,
 ): RunningHost {
   return {
     ...output,

@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import { type Assignment, type JobOutcome, OutcomeKind } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { cutText } from '../../shared/common/cut-text.js';
 import { isTransferred } from '../../shared/common/free-bytes.js';
@@ -55,6 +56,7 @@ export interface RunningHost {
   readonly cursor: Cursor;
   /** Called when the send queue has new content. */
   produced(): void;
+  hasFreeSlot(): boolean;
 }
 
 /** A job on this worker, from its assignment until its handler has finished. The lease may already be lost. */
@@ -191,10 +193,14 @@ export class Running implements JobContext {
     const lease = this.#lease();
     const waits = this.#waits();
     const journal = this.#journal ?? { entries: [] };
-    const reader = steps.childReader(lease, journal.entries);
+    const reader = steps.childReader(lease);
     return {
       journal,
-      load: (entries) => waits.race(steps.load(lease, this.job, entries)),
+      hasFreeSlot: this.#host.hasFreeSlot,
+      load: (entries) => {
+        reader.expect(entries);
+        return waits.race(steps.load(lease, this.job, entries));
+      },
       record: (step) => waits.race(steps.record(lease, Object.assign(step, { leaseToken: this.leaseToken }))),
       fill: (groupId, jobs) => waits.race(steps.fill(lease, groupId, jobs)),
       children: (step) =>
@@ -308,6 +314,8 @@ export class Running implements JobContext {
 
   #inactiveSignal(): AbortSignal {
     this.#inactive ??= new AbortController();
+    // Each call of the parallel steps listens to it.
+    setMaxListeners(0, this.#inactive.signal);
     if (!this.live) this.#inactive.abort();
     return this.#inactive.signal;
   }

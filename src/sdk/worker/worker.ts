@@ -110,6 +110,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
     this.#host = hostOf(options, this.#pool, route, {
       sendQueue: this.#sendQueue,
       produced: () => this.#schedule(),
+      hasFreeSlot: () => this.#phase === 'running' && this.#running.size < this.#concurrency,
     });
     this.#running = new RunningJobs(this.#host, this.#reporter);
     this.#outcomes = new Outcomes(this.#sendQueue, {

@@ -1033,7 +1033,14 @@ export interface StepResult {
     | LeaseStatus
     | undefined;
   /** True if `lost` has taken effect. */
-  withdrawn?: boolean | undefined;
+  withdrawn?:
+    | boolean
+    | undefined;
+  /**
+   * True if no limit, pause, run timeout or cancellation depends on the end of this attempt. The worker may then ask for a waiting step
+   * for a few milliseconds instead of suspending the job, which saves a replay. Present only with `entry` or `awaited`.
+   */
+  mayWait?: boolean | undefined;
 }
 
 function createBaseWorkFrame(): WorkFrame {
@@ -6537,6 +6544,7 @@ function createBaseStepResult(): StepResult {
     ended: undefined,
     lease: undefined,
     withdrawn: undefined,
+    mayWait: undefined,
   };
 }
 
@@ -6562,6 +6570,9 @@ export const StepResult: MessageFns<StepResult> = {
     }
     if (message.withdrawn !== undefined) {
       writer.uint32(56).bool(message.withdrawn);
+    }
+    if (message.mayWait !== undefined) {
+      writer.uint32(64).bool(message.mayWait);
     }
     return writer;
   },
@@ -6635,6 +6646,14 @@ export const StepResult: MessageFns<StepResult> = {
             message.withdrawn = reader.bool();
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.mayWait = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6669,6 +6688,7 @@ export const StepResult: MessageFns<StepResult> = {
       ? LeaseStatus.fromPartial(object.lease)
       : undefined;
     message.withdrawn = object.withdrawn ?? undefined;
+    message.mayWait = object.mayWait ?? undefined;
     return message;
   },
 };

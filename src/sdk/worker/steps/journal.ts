@@ -36,6 +36,8 @@ export class AttemptJournal {
   #flushed: Promise<unknown> | undefined;
   /** True if the latest step is a marker of new code. */
   #mustAnnounce = false;
+  /** The latest `StepResult.may_wait`. */
+  #nodeAllowsWait = false;
 
   /** `onEnded` gets the entry of a waiting step that has ended. */
   constructor(
@@ -58,6 +60,11 @@ export class AttemptJournal {
     this.#onEnded = onEnded;
     this.#count = this.stored.size;
     this.#noteRoom(replay?.room, this.#count);
+  }
+
+  /** True if neither the cluster nor the worker needs this attempt to end while it waits. */
+  get mayWait(): boolean {
+    return this.#nodeAllowsWait && this.store.hasFreeSlot();
   }
 
   hasEndedBeforeCancel(name: string): boolean {
@@ -151,6 +158,7 @@ export class AttemptJournal {
     const result = await this.store.record(record);
     const { room, position = this.positions.size, entry } = result;
     if (name !== '') this.#ctx.attempt = 1;
+    this.#nodeAllowsWait = result.mayWait ?? this.#nodeAllowsWait;
     if (name !== '' && !this.positions.has(name)) {
       this.#order.isShuffled ||= position !== this.positions.size;
       this.positions.set(name, position);

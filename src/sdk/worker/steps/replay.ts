@@ -20,6 +20,7 @@ import { AttemptJournal } from './journal.js';
 import { Order } from './order.js';
 import { hasLost, mustStop, type Race, type Racer } from './racers.js';
 import { type Scope, StepPromise, scope } from './scope.js';
+import { Stay } from './stay.js';
 import { ASK_MS, askMs, newStep, type Resumption, type Step } from './step.js';
 import { StepError } from './types.js';
 
@@ -45,6 +46,7 @@ export class Replay {
   readonly #root: Scope = { attempt: { isUnwound: false }, racers: [] };
   readonly #abandoned: Abandoned;
   readonly #order: Order<Step>;
+  readonly #stay = new Stay();
   /** Undefined until the first `receive`. */
   #inbox: Inbox | undefined;
   /** Names that no further step may have, and all names so far. They differ in a clean-up. */
@@ -410,14 +412,23 @@ export class Replay {
       return;
     }
     const waiting = order.in('waiting');
-    if (order.has('active', 'loading')) this.#askLater(waiting);
+    if (order.has('active', 'loading')) this.#askLater(Math.min(...waiting.map(askMs)));
     else if (patch?.isPassed) this.stop({ error: leaveJob(this.ctx, patch.name) });
-    else if (waiting.length > 0) this.stop({ error: new Suspension(waiting.map(({ name }) => name)) });
+    else if (waiting.length > 0) this.#wait(waiting);
     else if (this.#isBeforeCleanUp && order.pending.size > 0) this.#cleanUp();
+  }
+
+  #wait(waiting: readonly Step[]): void {
+    const { journal } = this;
+    const ms =
+      journal.mayWait && this.ctx.aborted === null ? this.#stay.askMs(journal.positions.size, waiting) : null;
+    if (ms === null) this.stop({ error: new Suspension(waiting.map(({ name }) => name)) });
+    else this.#askLater(ms);
   }
 
   #deliver(step: Step): void {
     const resumption = step.resumption!;
+    this.#stay.continued();
     this.#turns++;
     this.#beginTurn();
     this.#hasWinner ||=
@@ -449,15 +460,15 @@ export class Replay {
     return true;
   }
 
-  #askLater(waiting: readonly Step[]): void {
+  #askLater(ms: number): void {
     clearTimeout(this.#askTimer);
-    if (waiting.length === 0 || this.ctx.aborted !== null) return;
+    if (ms === Infinity || this.ctx.aborted !== null) return;
     // The record of the action reports a lasting error.
     const ask = () =>
       this.journal
         .recordAndAsk({})
         .catch(() => {})
         .then(() => this.#checkIdle());
-    this.#askTimer = setTimeout(ask, Math.min(...waiting.map(askMs)));
+    this.#askTimer = setTimeout(ask, ms);
   }
 }

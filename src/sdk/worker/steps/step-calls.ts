@@ -71,8 +71,8 @@ export class StepCalls {
     for (const { valueId, value } of missing) this.#cache.set(`${jobId} ${valueId}`, value);
   }
 
-  childReader(lease: Lease, entries: readonly JournalEntry[]): ChildReader {
-    return new ChildReader(this.#cache, entries, (steps) => {
+  childReader(lease: Lease): ChildReader {
+    return new ChildReader(this.#cache, (steps) => {
       const request = { leaseToken: lease.leaseToken, pageToken: '', calls: { steps } };
       return callWithLease(
         lease,

@@ -39,20 +39,21 @@ export class ValueCache {
 /** Reads the children of a step together with those of the later steps of one attempt. */
 export class ChildReader {
   readonly #cache: ValueCache;
-  readonly #entries: readonly JournalEntry[];
+  /** The ended steps whose children were not asked for yet, in the order of the journal. */
+  readonly #expected = new Set<JournalEntry>();
   readonly #list: (steps: string[]) => Promise<ListInputsResponse>;
   /** By the id of the group, until their step takes them. */
   readonly #read = new Map<string, Input[]>();
   #reading: Promise<unknown> = Promise.resolve();
 
-  constructor(
-    cache: ValueCache,
-    entries: readonly JournalEntry[],
-    list: (steps: string[]) => Promise<ListInputsResponse>,
-  ) {
+  constructor(cache: ValueCache, list: (steps: string[]) => Promise<ListInputsResponse>) {
     this.#cache = cache;
-    this.#entries = entries;
     this.#list = list;
+  }
+
+  expect(entries: readonly JournalEntry[]): void {
+    for (const one of entries)
+      if (one.kind === EntryKind.CALL && one.endedAt && !one.errorCode) this.#expected.add(one);
   }
 
   /** Undefined: they must be read page by page. */
@@ -63,6 +64,7 @@ export class ChildReader {
       this.#reading = reading.catch(() => {});
       await reading;
     }
+    this.#expected.delete(step);
     const read = this.#read.get(step.groupId);
     if (this.#read.delete(step.groupId)) return read;
     const cached = this.#cache.get(keyOf(step));
@@ -76,9 +78,7 @@ export class ChildReader {
   }
 
   async #readFrom(first: JournalEntry): Promise<void> {
-    const later = this.#entries
-      .slice(this.#entries.indexOf(first) + 1 || Infinity)
-      .filter((one) => one.kind === EntryKind.CALL && one.endedAt && !one.errorCode && this.#lacks(one));
+    const later = [...this.#expected].filter((one) => one !== first && this.#lacks(one));
     const steps = [first, ...later].slice(0, CALLS_MAX);
     const groups = new Map(steps.map(({ groupId }) => [groupId, [] as Input[]]));
     for (const input of (await this.#list(steps.map(({ name }) => name))).inputs)

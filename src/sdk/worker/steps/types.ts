@@ -150,4 +150,6 @@ export interface StepStore {
   /** Submits the members of a group, and closes it. */
   fill(groupId: string, jobs: readonly JobInput[], fn: string | JobDefinition): Promise<void>;
   children(step: JournalEntry): AsyncIterable<Input>;
+  /** True if the worker could start a child beside this job. */
+  hasFreeSlot(): boolean;
 }

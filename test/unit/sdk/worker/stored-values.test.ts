@@ -30,7 +30,8 @@ it('reads the children of parallel steps in one call, and again only if they can
   const cache = new ValueCache();
   for (const seconds of [1, 2]) {
     const steps = [callOf('same'), callOf('failed'), callOf('retried', seconds)];
-    const reader = new ChildReader(cache, steps, list);
+    const reader = new ChildReader(cache, list);
+    reader.expect(steps);
     const children = await Promise.all(steps.map((step) => reader.of(step)));
     expect(children.map((inputs) => inputs![0]!.groupId)).toEqual(['same', 'failed', 'retried']);
   }

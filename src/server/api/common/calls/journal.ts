@@ -199,7 +199,7 @@ export async function recordStep(
   if (lost && step?.kind !== 'run') checker.add('lost', 'needs the kind RUN');
   checker.throwIfInvalid();
   const request = { token, round, step, order, cleansUp, awaited, lost };
-  const { entry, ended, position, room } = await (step && readsBlobs
+  const { entry, ended, position, room, mayWait } = await (step && readsBlobs
     ? inlineOrBlob(api, step.value, JOURNAL_BYTES_MAX, call, (value, blob) =>
         api.change('recordStep', blob ? { ...request, step: { ...step, value }, blob } : request, call),
       )
@@ -210,6 +210,7 @@ export async function recordStep(
     room: room && toRoom(room),
     position: room && position,
     withdrawn: lost && true,
+    mayWait,
     ended: ended.length === 0 ? undefined : toJournal(ended, true),
     lease: toLeaseStatus(api.leaseStatus(token)),
   };
