@@ -18,6 +18,7 @@ const FILES = [
   'job',
   'worker',
   'payloads',
+  'calls',
   'fitness',
   'queue',
   'schedule',

@@ -492,6 +492,7 @@ const ROWS: Readonly<Record<string, Row>> = {
   'AccessService/SetEnforced': { ...ADMIN, request: () => ({ enforced: true }) },
   'AccessService/WhoAmI': { roles: 'authenticated' },
   'AccessService/ListAudit': ADMIN,
+  'CallService/ShareCalls': { roles: 'authenticated' },
   'FitnessService/WatchFitness': { roles: 'everybody' },
   'grpc.health.v1.Health/Check': { roles: 'everybody' },
   'grpc.health.v1.Health/List': { roles: 'everybody' },

@@ -1,6 +1,7 @@
 /** The cells with large answers. Each call is in one of them or in `SMALL_ANSWERS`, which a test checks. */
 
 import { BackupServiceService as Backups } from '../../../proto/gen/gearmesh/v1/backup.js';
+import { CallServiceService as Calls } from '../../../proto/gen/gearmesh/v1/calls.js';
 import { JobView } from '../../../proto/gen/gearmesh/v1/common.js';
 import {
   GetJobRequest,
@@ -207,6 +208,18 @@ export const ANSWER_CELLS: readonly Cell[] = [
         rpc(Jobs.getJob, GetJobRequest.fromPartial({ jobId: await finished(stage), view: JobView.FULL })),
         2 * SIZE,
       ),
+  },
+  {
+    name: 'ShareCalls',
+    answersOf: ['ShareCalls'],
+    async prepare(stage) {
+      const { path, requestSerialize } = Jobs.getJob;
+      const request = requestSerialize(
+        GetJobRequest.fromPartial({ jobId: await finished(stage), view: JobView.FULL }),
+      );
+      const calls = times(stage.rounds, (id) => ({ id, path, request, timeoutMs: 0 }));
+      return all(rpc(Calls.shareCalls, { calls, cancelled: [] }), stage.rounds * 2 * SIZE);
+    },
   },
   {
     name: 'ListJobs',

@@ -1,12 +1,13 @@
-import type { ClientReadableStream, Client as GrpcClient, ServiceError } from '@grpc/grpc-js';
+import { type ClientReadableStream, type Client as GrpcClient, status } from '@grpc/grpc-js';
 import { AbortedError, GearmeshError, timedOut } from '../../../shared/model/errors.js';
 import type { CallOptions } from '../../../shared/model/types.js';
 import { Delivery } from './delivery.js';
 import type { Cursor } from './endpoints.js';
 import { FullDisks } from './full-disks.js';
-import { countLongCall, metadataFor, monitorOf } from './link.js';
+import { countLongCall, metadataFor, monitorOf, shareCall } from './link.js';
 import { Renewal } from './renewal.js';
-import { errorOfCall, isRetryable } from './status.js';
+import type { SharedCall } from './shared-calls.js';
+import { type CallStatus, errorOfCall, isRetryable } from './status.js';
 import type { Method } from './stream.js';
 import { timerMs } from './timers.js';
 
@@ -103,25 +104,60 @@ export function callOnce<Q, R>(
   return new Promise((resolve, reject) => {
     const monitor = canMove ? monitorOf(client) : undefined;
     monitor?.wake(request.length);
+    const leftMs = timerMs(Math.max(1, Math.ceil(until - performance.now())));
     const onAbort = (): void => call.cancel();
-    const call = client.makeUnaryRequest(
-      method.path,
-      identity,
-      method.responseDeserialize,
-      request,
-      metadataFor(client),
-      { deadline: Date.now() + timerMs(Math.max(0, until - performance.now())) },
-      (error: ServiceError | null, value?: R) => {
-        signal?.removeEventListener('abort', onAbort);
-        if (error === null) resolve(value as R);
-        else if (signal?.aborted) reject(new AbortedError(signal, 'UNKNOWN'));
-        else if (performance.now() >= until - 1) reject(timedOut('the call', 'UNKNOWN', errorOfCall(error)));
-        else reject(errorOfCall(error));
-      },
-    );
+    const settle = (error: CallStatus | null, value?: R): void => {
+      signal?.removeEventListener('abort', onAbort);
+      if (error === null) resolve(value as R);
+      else if (signal?.aborted) reject(new AbortedError(signal, 'UNKNOWN'));
+      else if (performance.now() >= until - 1) reject(timedOut('the call', 'UNKNOWN', errorOfCall(error)));
+      else reject(errorOfCall(error));
+    };
+    const shared = canMove ? shareCall(client, method, request, leftMs) : null;
+    if (shared !== null) awaitAnswer(shared, leftMs, settle);
+    const call =
+      shared ??
+      client.makeUnaryRequest(
+        method.path,
+        identity,
+        method.responseDeserialize,
+        request,
+        metadataFor(client),
+        { deadline: Date.now() + leftMs },
+        settle,
+      );
     monitor?.add(call);
     signal?.addEventListener('abort', onAbort, { once: true });
   });
+}
+
+function awaitAnswer<R>(
+  call: SharedCall<R>,
+  timeoutMs: number,
+  settle: (error: CallStatus | null, value?: R) => void,
+): void {
+  let answer: R;
+  const timer = setTimeout(
+    () => call.cancelWithStatus(status.DEADLINE_EXCEEDED, 'Deadline exceeded'),
+    timeoutMs,
+  );
+  call.on('data', (value: R) => (answer = value));
+  call.on('status', (ended: CallStatus) => {
+    clearTimeout(timer);
+    settle(ended.code === status.OK ? null : ended, answer);
+  });
+}
+
+/** As `serverStream` with `canMove`, on a shared stream if there is one. */
+export function watchStream<Q, R>(
+  client: GrpcClient,
+  method: Method<Q, R>,
+  request: Q,
+): ClientReadableStream<R> | SharedCall<R> {
+  const shared = shareCall(client, method, method.requestSerialize(request));
+  if (shared === null) return serverStream(client, method, request, true);
+  monitorOf(client)?.add(shared);
+  return shared;
 }
 
 /**

@@ -11,6 +11,7 @@ import { Keepalive } from './keepalive.js';
 import { withLateCancel } from './late-cancel.js';
 import { type Fitness, Monitor, PATIENCE_MS, type Reports, TICK_MS, type Waiting } from './monitor.js';
 import { type Goal, HANDSHAKE_MS } from './search.js';
+import { type SharedCall, SharedCalls } from './shared-calls.js';
 import { SlowName } from './slow-name.js';
 import type { Method, Stream } from './stream.js';
 import { timerMs } from './timers.js';
@@ -85,6 +86,8 @@ interface Usage {
   readonly handshakes: Handshakes;
   readonly keepalive: Keepalive;
   readonly monitor: Monitor;
+  /** Null if each call must be one of gRPC. */
+  readonly shared: SharedCalls | null;
   /** Number of open long-running calls. */
   longCalls: number;
   /** True if the link no longer offers the connection. */
@@ -106,6 +109,16 @@ export function metadataFor(client: Client): Metadata {
 /** Undefined for a connection that belongs to no link. */
 export function monitorOf(client: Client): Monitor | undefined {
   return usages.get(client)?.monitor;
+}
+
+/** See `SharedCalls.begin`. */
+export function shareCall<Q, R>(
+  client: Client,
+  method: Method<Q, R>,
+  request: Buffer,
+  timeoutMs = 0,
+): SharedCall<R> | null {
+  return usages.get(client)?.shared?.begin(method, request, metadataFor(client), timeoutMs) ?? null;
 }
 
 /** Null if the channel is not ready, because a call would make it connect. */
@@ -143,6 +156,7 @@ type Replace = (goal: Goal, patienceMs: number) => boolean;
 function closeClient(client: Client): void {
   clearTimeout(usages.get(client)!.unusedTimer);
   monitorOf(client)!.stop();
+  usages.get(client)!.shared?.retire();
   closeChannel(client);
 }
 
@@ -379,9 +393,10 @@ export class Link {
     const keepalive = new Keepalive(transport.options);
     const handshakes: Handshakes = new Handshakes(transport.credentials, (socket, tcp) => {
       keepalive.addSocket(socket, tcp);
+      usages.get(client)!.shared?.retire();
       this.#name.connected(tcp, handshakes.lookUpMs!);
     });
-    const client = new Client(remembered ?? this.address, handshakes.credentials, {
+    const client: Client = new Client(remembered ?? this.address, handshakes.credentials, {
       ...keepalive.options,
       callInvocationTransformer: (given) => {
         const properties = channelOptions.callInvocationTransformer?.(given) ?? given;
@@ -400,6 +415,9 @@ export class Link {
       handshakes,
       keepalive,
       monitor,
+      shared: this.#options.allowsWebSockets
+        ? new SharedCalls(client, (stream) => countLongCall(client, stream))
+        : null,
       longCalls: 0,
       isRetired: false,
     });

@@ -9,10 +9,11 @@ import {
 import { AbortedError, closedError, GearmeshError, timedOut } from '../../../shared/model/errors.js';
 import { timestampMs } from '../../../shared/model/jobs/convert.js';
 import type { Change, SubmitResult } from '../../../shared/model/types.js';
-import { serverStream } from '../connection/calls.js';
+import { serverStream, watchStream } from '../connection/calls.js';
 import type { Opened } from '../connection/endpoints.js';
 import { FullDisks } from '../connection/full-disks.js';
 import { Renewal } from '../connection/renewal.js';
+import { SharedCall } from '../connection/shared-calls.js';
 import { type CallStatus, endedEarlyError, errorOfCall, isRetryable } from '../connection/status.js';
 import { timerMs } from '../connection/timers.js';
 import type { Source } from '../payloads/source.js';
@@ -23,6 +24,8 @@ import { EventBuffer, type RunEvent } from '../results/run-events.js';
 import { EventReader } from '../results/run-reader.js';
 import { type Follower, ForegroundJob } from './pending-jobs.js';
 import type { RunHost, RunStart } from './run-types.js';
+
+type EventStream = ClientReadableStream<JobEvent> | SharedCall<JobEvent>;
 
 /** End of one try to submit or follow the job. `hasEvents` is true if at least one event arrived. */
 interface Interruption {
@@ -69,7 +72,7 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
   #jobId: string;
   /** Payload to upload before each attempt to submit. Null unless the job is sent apart. */
   #source: Source | null = null;
-  #stream: ClientReadableStream<JobEvent> | null = null;
+  #stream: EventStream | null = null;
   #settled = false;
 
   /** Created by `client.run` and `client.watch`. */
@@ -78,10 +81,10 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
     this.#start = start;
     this.#jobId = start.jobId;
     this.#buffer = new EventBuffer(
-      () => (this.#stream ?? this.#backlog).pause(),
+      () => (this.#ownStream ?? this.#backlog).pause(),
       () => {
         this.#backlog.resume();
-        this.#stream?.resume();
+        this.#ownStream?.resume();
       },
     );
     const result = new Promise<JobResult>((resolve, reject) => {
@@ -129,6 +132,10 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
 
   [Symbol.asyncIterator](): AsyncIterator<RunEvent> {
     return this.#buffer.iterate();
+  }
+
+  get #ownStream(): ClientReadableStream<JobEvent> | null {
+    return this.#stream instanceof SharedCall ? null : this.#stream;
   }
 
   /** Aborted when the run ends. */
@@ -282,10 +289,10 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
     const { namespace, cursor, ids } = this.#host;
     const { read } = this.#start;
     const job = this.#job;
-    let stream: ClientReadableStream<JobEvent>;
+    let stream: EventStream;
     if (job === null) {
       const request = { namespace, jobId: this.#jobId, ...read };
-      stream = serverStream(opened.client, JobServiceService.watchJob, request, true);
+      stream = watchStream(opened.client, JobServiceService.watchJob, request);
     } else {
       job.renewId(ids);
       const spec = { ...job.spec, payload: NO_BYTES, payloadBlob };
@@ -325,11 +332,13 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
           clearTimeout(timer);
           cursor.succeeded(opened.endpoint);
         }
-        this.#handleEvent(event);
+        if (stream instanceof SharedCall) this.#backlog.push(event);
+        else this.#handleEvent(event);
       });
       stream.on('error', () => {}); // the 'status' event always follows, with the same error
       stream.on('status', (status: CallStatus) => {
         if (this.#stream !== stream) return;
+        this.#backlog.flush();
         end(status.code === 0 ? endedEarlyError() : errorOfCall(status));
       });
     });

@@ -1,6 +1,7 @@
 import { getChannelzServiceDefinition } from '@grpc/grpc-js';
 import { AccessServiceService } from '../../../../proto/gen/gearmesh/v1/access.js';
 import { BackupServiceService } from '../../../../proto/gen/gearmesh/v1/backup.js';
+import { CallServiceService } from '../../../../proto/gen/gearmesh/v1/calls.js';
 import { ClusterServiceService } from '../../../../proto/gen/gearmesh/v1/cluster.js';
 import { DiagnosisServiceService } from '../../../../proto/gen/gearmesh/v1/diagnosis.js';
 import { FitnessServiceService } from '../../../../proto/gen/gearmesh/v1/fitness.js';
@@ -66,6 +67,8 @@ const OWN_ROWS: readonly Row[] = [
     reportProgress: 'work',
     sendData: 'work',
   }),
+  // Each of its calls needs its own permission.
+  ...rows(CallServiceService, { shareCalls: 'connect' }),
   ...rows(PayloadServiceService, {
     uploadPayload: 'upload',
     downloadPayload: 'readPayload',

@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import { getChannelzServiceDefinition, type MethodDefinition, Server } from '@grpc/grpc-js';
 import { AccessServiceService } from '../../../../proto/gen/gearmesh/v1/access.js';
 import { BackupServiceService } from '../../../../proto/gen/gearmesh/v1/backup.js';
+import { CallServiceService } from '../../../../proto/gen/gearmesh/v1/calls.js';
 import { ClusterServiceService } from '../../../../proto/gen/gearmesh/v1/cluster.js';
 import { DiagnosisServiceService, type NodeReport } from '../../../../proto/gen/gearmesh/v1/diagnosis.js';
 import { FitnessServiceService } from '../../../../proto/gen/gearmesh/v1/fitness.js';
@@ -39,6 +40,7 @@ import { payloadHandlers } from './services/payloads.js';
 import { queueHandlers } from './services/queues.js';
 import { Reflection } from './services/reflection.js';
 import { scheduleHandlers } from './services/schedules.js';
+import { sharedCallHandlers } from './services/shared-calls.js';
 import { addService, type ServiceHost } from './transport/add-service.js';
 import { Admission } from './transport/admission.js';
 import { Connections } from './transport/connections.js';
@@ -129,7 +131,11 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
   const methods = new Map<string, StreamMethod>();
   const unaryMethods = new Map<string, UnaryMethod>();
   const streamLimits = new StreamLimits(systemClock, limits.streamsPerConnectionMax);
-  addServices({ server, deps, permissions, streamLimits, methods, unaryMethods }, health, options.diagnose);
+  addServices(
+    { server, deps, permissions, streamLimits, methods, unaryMethods, sharedMethods: new Map() },
+    health,
+    options.diagnose,
+  );
 
   const authenticatorOf = (socket: Socket): Authenticator =>
     gate.connect('grpc', terminator.remoteOf(socket));
@@ -200,6 +206,7 @@ function addServices(host: ServiceHost, health: Health, diagnose: GrpcServerOpti
   addService(host, JobServiceService, jobHandlers);
   addService(host, GroupServiceService, groupHandlers);
   addService(host, WorkerServiceService, workerHandlers);
+  addService(host, CallServiceService, sharedCallHandlers(host));
   addService(host, PayloadServiceService, payloadHandlers);
   addService(host, QueueServiceService, queueHandlers);
   addService(host, ClusterServiceService, clusterHandlers);
@@ -228,6 +235,7 @@ const SERVICES = [
   JobServiceService,
   GroupServiceService,
   WorkerServiceService,
+  CallServiceService,
   PayloadServiceService,
   QueueServiceService,
   ClusterServiceService,

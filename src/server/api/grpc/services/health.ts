@@ -22,6 +22,7 @@ const NEEDS: ReadonlyMap<string, number> = new Map([
   ['gearmesh.v1.ClusterService', SERVES.diagnosis],
   ['gearmesh.v1.DiagnosisService', SERVES.diagnosis],
   ['gearmesh.v1.FitnessService', SERVES.diagnosis],
+  ['gearmesh.v1.CallService', SERVES.workers],
   ['gearmesh.v1.WorkerService', SERVES.workers],
   ['gearmesh.v1.QueueService', SERVES.workers],
   ['gearmesh.v1.AccessService', SERVES.workers],

@@ -5,6 +5,8 @@ import type {
   UntypedHandleCall,
   UntypedServiceImplementation,
 } from '@grpc/grpc-js';
+import { JobServiceService } from '../../../../../proto/gen/gearmesh/v1/job.js';
+import { isSharedService } from '../../../../shared/common/shared-calls.js';
 import type { Deps } from '../../common/deps.js';
 import type { MethodPermissions } from '../method-permissions.js';
 import { depsOfCallers } from './admission.js';
@@ -53,6 +55,8 @@ export interface ServiceHost {
   readonly methods: Map<string, StreamMethod>;
   /** Gets the unary methods, by path. */
   readonly unaryMethods: Map<string, UnaryMethod>;
+  /** Gets the methods that `ShareCalls` carries, by path. */
+  readonly sharedMethods: Map<string, UnaryMethod>;
 }
 
 /**
@@ -61,7 +65,7 @@ export interface ServiceHost {
  * method has no permission.
  */
 export function addService<S extends object>(
-  { server, deps, permissions, streamLimits, methods, unaryMethods }: ServiceHost,
+  { server, deps, permissions, streamLimits, methods, unaryMethods, sharedMethods }: ServiceHost,
   service: S,
   handlers: Handlers<S>,
 ): void {
@@ -89,8 +93,16 @@ export function addService<S extends object>(
       methods.set(method.path, { decode, serve: implementation[name] as StreamMethod['serve'] });
     else if (!method.requestStream)
       unaryMethods.set(method.path, { decode, serve: implementation[name] as UnaryMethod['serve'] });
+    if (isShared(method))
+      sharedMethods.set(method.path, { decode, serve: implementation[name] as UnaryMethod['serve'] });
   }
   server.addService(definition as ServiceDefinition, implementation as UntypedServiceImplementation);
+}
+
+function isShared({ path, requestStream, responseStream }: AnyMethod): boolean {
+  return (
+    isSharedService(path) && !requestStream && (!responseStream || path === JobServiceService.watchJob.path)
+  );
 }
 
 function decodeOrMalformed(method: AnyMethod): (bytes: Buffer) => unknown {

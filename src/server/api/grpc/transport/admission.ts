@@ -159,11 +159,7 @@ export class Admission {
     if (caller instanceof Promise) return null;
     const { session, socket, stream, blobUse } = origin;
     return {
-      metadata: withCaller(
-        new Metadata(),
-        caller,
-        new Link(this.#deps.transit, permission, socket, stream, blobUse),
-      ),
+      metadata: callerMetadata(caller, new Link(this.#deps.transit, permission, socket, stream, blobUse)),
       session,
       handOver: (serve) => {
         this.#arriving = origin;
@@ -178,7 +174,7 @@ export class Admission {
     try {
       const permission = this.#permissions.get(path) as Permission;
       const caller = await admit(identify(credential), permission);
-      return withCaller(new Metadata(), caller, new Link(this.#deps.transit, permission, socket));
+      return callerMetadata(caller, new Link(this.#deps.transit, permission, socket));
     } catch (error) {
       return this.#countRejection(path, error);
     }
@@ -224,6 +220,11 @@ export class Admission {
     // The connection accepts no further calls. It still delivers this status, and running calls continue.
     if (origin.authenticator.isExhausted) origin.session.close();
   }
+}
+
+/** The metadata of an admitted call that grpc-js does not know. */
+export function callerMetadata(caller: Caller, link: Link): Metadata {
+  return withCaller(new Metadata(), caller, link);
 }
 
 function withCaller(metadata: Metadata, caller: Caller | null, link: Link): Metadata {

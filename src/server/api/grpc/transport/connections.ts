@@ -1,6 +1,7 @@
 import type { Http2Session, IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
 import { type ConnectionInjector, type Server, ServerCredentials } from '@grpc/grpc-js';
+import { CallServiceService } from '../../../../../proto/gen/gearmesh/v1/calls.js';
 import { ClusterServiceService } from '../../../../../proto/gen/gearmesh/v1/cluster.js';
 import { DiagnosisServiceService } from '../../../../../proto/gen/gearmesh/v1/diagnosis.js';
 import { FitnessServiceService } from '../../../../../proto/gen/gearmesh/v1/fitness.js';
@@ -44,6 +45,7 @@ const WAITING_PATHS: ReadonlySet<string> = new Set([
   SUBMIT_PATH,
   UPLOAD_PATH,
   PayloadServiceService.downloadPayload.path,
+  CallServiceService.shareCalls.path,
   JobServiceService.runJob.path,
   JobServiceService.watchJob.path,
   QueueServiceService.watchQueues.path,

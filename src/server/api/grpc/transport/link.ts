@@ -23,6 +23,8 @@ export class Link {
   readonly #permission: string;
   #outflow: Outflow | null = null;
   #isClaimed = false;
+  /** Null if the call has `stream` to itself. */
+  #inner: { isClosed: boolean } | null = null;
 
   /** The defaults are those of a WebSocket, which only SDKs open. */
   constructor(
@@ -43,10 +45,23 @@ export class Link {
     if (this.#outflow !== null) return this.#outflow;
     const outflow = new Outflow(this.transit, this.#user, this.#client(readerAt(this.socket, this.stream)));
     this.#outflow = outflow;
-    this.transit.tlsWrites.divide(this.socket, this.stream);
-    if (this.stream.destroyed) outflow.close();
-    else this.stream.once('close', () => outflow.close());
+    if (this.#inner === null) this.transit.tlsWrites.divide(this.socket, this.stream);
+    if (this.stream.destroyed || this.#inner?.isClosed) outflow.close();
+    else if (this.#inner === null) this.stream.once('close', () => outflow.close());
     return outflow;
+  }
+
+  /** The link of a call that this one carries. The caller must close it. */
+  inner(permission: string): Link {
+    const link = new Link(this.transit, permission, this.socket, this.stream, this.blobUse);
+    link.#inner = { isClosed: false };
+    return link;
+  }
+
+  /** Returns the bytes of an inner link. */
+  close(): void {
+    this.#inner!.isClosed = true;
+    this.#outflow?.close();
   }
 
   /** The handler, the admission and grpc-js can each end a call. Returns true only to the first caller, which counts the status. */

@@ -48,7 +48,7 @@ test('the health service lists the whole server and every service in proto/gearm
   const folder = join(ROOT, 'proto/gearmesh/v1');
   const texts = readdirSync(folder).map((file) => readFileSync(join(folder, file), 'utf8'));
   const services = texts.flatMap((text) => [...text.matchAll(/^service (\w+) /gm)].map(([, name]) => name));
-  expect(services).toHaveLength(11);
+  expect(services).toHaveLength(12);
   const names = ['', ...services.map((name) => `gearmesh.v1.${name}`)];
   expect(Object.keys(await statuses()).sort()).toEqual(names.sort());
   for (const name of names) expect(await check(name)).toBe('SERVING');
@@ -64,6 +64,7 @@ test('if its disk is full and other nodes have space, a node is SERVING only for
     'gearmesh.v1.ScheduleService': 'NOT_SERVING',
     'gearmesh.v1.AccessService': 'SERVING',
     'gearmesh.v1.BackupService': 'NOT_SERVING',
+    'gearmesh.v1.CallService': 'SERVING',
     'gearmesh.v1.ClusterService': 'SERVING',
     'gearmesh.v1.DiagnosisService': 'SERVING',
     'gearmesh.v1.FitnessService': 'SERVING',
@@ -140,6 +141,7 @@ test('reflection lists the services and returns files with their dependencies', 
   expect(services).toEqual([
     'gearmesh.v1.AccessService',
     'gearmesh.v1.BackupService',
+    'gearmesh.v1.CallService',
     'gearmesh.v1.ClusterService',
     'gearmesh.v1.DiagnosisService',
     'gearmesh.v1.FitnessService',
