@@ -156,20 +156,40 @@ export function readSubmission(body: Uint8Array): Submission {
   return { contentType, traceparent, metadata, payload: reader.raw(reader.left) };
 }
 
-/** Value of one entry of the metadata; null unless it consists of 1 to `digitsMax` digits. Allocates nothing. */
-export function numberIn(body: Uint8Array, name: Uint8Array, digitsMax: number): number | null {
-  if (body.length === 0 || shortType(body) !== null) return null;
-  const metaEnd = Math.min(afterString(body, 0), body.length);
+/** Number of bytes of the meta that are written in full. */
+export function metaLength(body: Uint8Array): number {
+  return body.length === 0 || shortType(body) !== null ? 0 : u32At(body, 0);
+}
+
+function isStringAt(body: Uint8Array, at: number, text: Uint8Array): boolean {
+  if (u32At(body, at) !== text.length) return false;
+  for (let i = 0; i < text.length; i++) if (body[at + 4 + i] !== text[i]) return false;
+  return true;
+}
+
+/** Position of the value of an entry of the metadata, with its length; 0: none. Allocates nothing. */
+function valueAt(body: Uint8Array, name: Uint8Array): number {
+  const metaEnd = Math.min(4 + metaLength(body), body.length);
+  if (metaEnd <= 4) return 0;
   // The entries follow the content type, the traceparent and their count.
   for (let at = afterString(body, afterString(body, 4)) + 4; at < metaEnd; ) {
-    let same = 0;
-    while (same < name.length && body[at + 4 + same] === name[same]) same++;
-    const isWanted = same === name.length && same === u32At(body, at);
-    const start = afterString(body, at) + 4;
-    at = afterString(body, start - 4);
-    if (isWanted) return at > start && at - start <= digitsMax ? decimalAt(body, start, at) : null;
+    const value = afterString(body, at);
+    if (isStringAt(body, at, name)) return value;
+    at = afterString(body, value);
   }
-  return null;
+  return 0;
+}
+
+export function hasEntry(body: Uint8Array, name: Uint8Array, value: Uint8Array): boolean {
+  const at = valueAt(body, name);
+  return at !== 0 && isStringAt(body, at, value);
+}
+
+/** Value of one entry of the metadata; null unless it consists of 1 to `digitsMax` digits. */
+export function numberIn(body: Uint8Array, name: Uint8Array, digitsMax: number): number | null {
+  const at = valueAt(body, name);
+  const digits = at === 0 ? 0 : u32At(body, at);
+  return digits > 0 && digits <= digitsMax ? decimalAt(body, at + 4, at + 4 + digits) : null;
 }
 
 function decimalAt(body: Uint8Array, start: number, end: number): number | null {

@@ -1,7 +1,7 @@
 /** The one filter of lists and bulk changes, and the search for the jobs that it selects. */
 
 import { OTHER_ERRORS } from '../../../shared/base/text/other-errors.js';
-import { readSubmission } from '../encoding/bodies.js';
+import { hasEntry, metaLength } from '../encoding/bodies.js';
 import { converted, u32 } from '../encoding/format.js';
 import { ancestorKeysOf, digestOfKey } from '../groups/ancestors.js';
 import { endingOf } from '../groups/conditions.js';
@@ -13,6 +13,7 @@ import { findRecord, type JobRecord, recordIn } from '../jobs/record.js';
 import { needsOwnRetry } from '../jobs/repeat.js';
 import type { State } from '../state.js';
 import { JOB_STATES, type JobState } from '../types.js';
+import { Sieve } from './sieve.js';
 
 /** A job must meet all conditions. A condition that is absent, '', 0 or an empty list selects all jobs. */
 export interface JobFilter {
@@ -73,7 +74,9 @@ export interface SeqPage {
 
 /** Costs of reading the message of an error, and the metadata of a job, in records of `JobQuery.budget`. */
 const MESSAGE_COST = 20;
-const METADATA_COST = 10;
+const METADATA_COST = 1;
+/** Bytes of metadata that cost as much as one record. */
+const METADATA_BYTES = 128;
 /** Bytes from disk that cost as much as one record. */
 const READ_BYTES = 256;
 
@@ -104,6 +107,8 @@ export class Matcher {
   readonly #hasError: ReturnType<typeof errorTest>;
   /** Of the key whose descendants are selected; '': none. */
   readonly #keyDigest: string;
+  /** The wanted entries of the metadata, in UTF-8. */
+  readonly #metadata: readonly (readonly [Buffer, Buffer])[];
 
   constructor(state: State, filter: Conditions) {
     this.#state = state;
@@ -113,7 +118,8 @@ export class Matcher {
     this.guests = new Set(guests.flatMap(({ seq, ending }) => (ending === 'succeeded' ? [] : seq)));
     this.states = stateMask(filter.states.length === 0 ? JOB_STATES : filter.states);
     this.#keyDigest = filter.withDescendants && filter.key ? digestOfKey(filter.key) : '';
-    const { errorCode = '', errorSignature = '' } = filter;
+    const { errorCode = '', errorSignature = '', metadata = [] } = filter;
+    this.#metadata = metadata.map(([name, value]) => [Buffer.from(name), Buffer.from(value)]);
     this.#hasError = errorTest(errorCode, errorSignature === OTHER_ERRORS ? '' : errorSignature);
   }
 
@@ -169,7 +175,7 @@ export class Matcher {
   }
 
   #hasTexts(job: JobRecord): boolean {
-    const { uniqueKey, errorSignature, metadata } = this.#filter;
+    const { uniqueKey, errorSignature } = this.#filter;
     const { extras } = job;
     if (uniqueKey !== '' && extras?.uniqueKey !== uniqueKey) return false;
     const error = extras?.error ?? null;
@@ -180,12 +186,15 @@ export class Matcher {
       (job.state !== FAILED || !this.#state.failureGroups.isAmongOthers(job))
     )
       return false;
-    if (metadata === undefined || metadata.length === 0) return true;
-    const body = job.body(PAYLOAD);
-    if (body === 0) return false;
-    const pairs = readSubmission(this.#state.payloads.get(body)).metadata;
-    this.cost += METADATA_COST * (1 + pairs.length) + this.#state.payloads.bytesOnDisk(body) / READ_BYTES;
-    return metadata.every(([name, value]) => pairs.some((pair) => pair[0] === name && pair[1] === value));
+    if (this.#metadata.length === 0) return true;
+    const handle = job.body(PAYLOAD);
+    if (handle === 0) return false;
+    const { payloads } = this.#state;
+    const body = payloads.get(handle);
+    this.cost +=
+      METADATA_COST + metaLength(body) / METADATA_BYTES + payloads.bytesOnDisk(handle) / READ_BYTES;
+    for (const [name, value] of this.#metadata) if (!hasEntry(body, name, value)) return false;
+    return true;
   }
 }
 
@@ -194,6 +203,9 @@ export function selectJobs(state: State, query: JobQuery): SeqPage {
   const { jobs } = state;
   const matcher = new Matcher(state, query);
   const seqs: number[] = [];
+  // A group has its own range of seqs. The state machine reads groups too, and must not depend on what a node has summarized.
+  const sieve = query.groupId ? null : new Sieve(state, query, matcher.states);
+  if (sieve?.passesNone) return { seqs, next: 0 };
   const step = query.newestFirst ? -1 : 1;
   const group = query.groupId ? state.groups.find(query.namespace, query.groupId) : null;
   const guests = [...matcher.guests];
@@ -208,8 +220,11 @@ export function selectJobs(state: State, query: JobQuery): SeqPage {
     if (page === null) continue;
     const last = page.first + JOBS_PER_PAGE - 1;
     if (step === 1 ? page.first > seqMax : last < seqMin) break;
-    if (page.spilledTo !== null && (matcher.states & page.statesOnDisk) === 0) {
-      matcher.cost += page.count;
+    const isOnDisk = page.spilledTo !== null;
+    const isSkipped =
+      sieve === null ? isOnDisk && (matcher.states & page.statesOnDisk) === 0 : !sieve.passes(page);
+    matcher.cost += sieve?.takeCost() ?? (isSkipped ? page.count : 0);
+    if (isSkipped) {
       if (matcher.cost >= query.budget) return { seqs, next: step === 1 ? last : page.first };
       continue;
     }

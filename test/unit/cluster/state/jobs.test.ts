@@ -1,6 +1,8 @@
 import { setFlagsFromString } from 'node:v8';
 import { describe, expect, it } from 'vitest';
+import type { JobQuery } from '../../../../src/cluster/state/inspect/job-filter.js';
 import type { JobState } from '../../../../src/cluster/state/types.js';
+import { SeededRandom } from '../../../simulator/random.js';
 import { CoreFixture, complete, fail, release, withOldLevels } from './fixture.js';
 
 const UNKNOWN_ID = '7ZZZZZZZZZZZZZZZZZZZZZZZZZ';
@@ -304,6 +306,54 @@ describe('listJobs', () => {
     const page = { ...query, after: 0, budget: 10_000 };
     expect(fixture.core.listJobs({ ...page, states: ['failed'] })).toEqual({ jobs: [], next: 0 });
     expect(fixture.core.listJobs({ ...page, namespace: 'other' })).toEqual({ jobs: [], next: 0 });
+  });
+
+  it('skips the pages without a match, and finds each match after any change', () => {
+    const fixture = new CoreFixture();
+    const random = new SeededRandom(3);
+    const submit = (i: number, fn: string) =>
+      fixture.submit({
+        function: fn,
+        uniqueKey: i % 9 === 0 ? `u${i}` : '',
+        metadata: [
+          ['a', 'b'],
+          ['n', `${i}`],
+        ],
+        ...(i % 2 === 0 && { key: 'k' }),
+      });
+    const seqs = Array.from({ length: 1_500 }, (_, i) => submit(i, i === 1_400 ? 'rare' : 'f'));
+    const all = {
+      namespace: 'default',
+      function: '',
+      states: [],
+      uniqueKey: '',
+      after: 0,
+      pageSize: 9_999,
+      budget: 1e6,
+    };
+    const list = (query: Partial<JobQuery>) => fixture.core.selectJobs({ ...all, ...query }).seqs;
+    for (const query of [{ function: 'rare' }, { uniqueKey: 'u1404' }]) {
+      expect(list(query)).toHaveLength(1);
+      expect(list({ ...query, budget: 400 })).toHaveLength(1);
+    }
+    for (let turn = 0; turn < 60; turn++) {
+      const i = 9 * random.below(166);
+      const { id } = fixture.core.job(seqs[i]!)!;
+      if (random.chance(700)) fixture.do((b) => b.cancel('default', id, '', 0));
+      else seqs.push(submit(i, `g${random.below(40)}`));
+      const jobs = seqs
+        .map((seq) => fixture.core.job(seq)!)
+        .filter((job, at) => seqs.indexOf(job.seq) === at);
+      const where = (test: (job: (typeof jobs)[number]) => boolean) =>
+        jobs.filter(test).map(({ seq }) => seq);
+      const fn = jobs.at(-1)!.function;
+      expect(list({ states: ['cancelled'] })).toEqual(where(({ state }) => state === 'cancelled'));
+      expect(list({ function: fn })).toEqual(where((job) => job.function === fn));
+      expect(list({ uniqueKey: `u${i}` })).toEqual(where(({ uniqueKey }) => uniqueKey === `u${i}`));
+      expect(list({ metadata: [['n', `${i}`]] })).toEqual(
+        where(({ metadata }) => metadata[1]![1] === `${i}`),
+      );
+    }
   });
 
   it('creates all views with one hidden class, because separate ones make a long list 1,000 times slower', () => {
