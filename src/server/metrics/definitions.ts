@@ -89,7 +89,7 @@ const jobs: readonly ScrapedMetric[] = [
   ),
   metric(
     'gearmesh_jobs_evicted_total',
-    'Ended jobs that were deleted before the end of their retention. cause: limits.retained-jobs-max, limits.retained-bytes-max or memory. state: failed or other; an acknowledged failure is other. Cluster-wide total from feature level 9 on, the same on every node.',
+    'Ended jobs that were deleted before the end of their retention. cause: limits.retained-jobs-max, limits.retained-bytes-max or memory. state: failed or other; an acknowledged failure is other. Cluster-wide total, the same on every node.',
     ['cause', 'state'],
     ({ state }) =>
       (state?.evictions ?? []).map(({ cause, isFailed, jobs: value }) => ({

@@ -747,7 +747,7 @@ export interface FailureGroup {
   /** Name of the function. */
   function: string;
   /**
-   * `error_signature` of the jobs. A node tells apart 100 signatures for each function, and 2,000 in total. The further jobs of
+   * `error_signature` of the jobs. A node distinguishes 100 signatures for each function, and 2,000 in total. The further jobs of
    * a function form the group `various other errors`.
    */
   errorSignature: string;

@@ -77,7 +77,7 @@ export const keyFlow = declare({
 /** Refuses an invalid command. */
 function isRefused(state: State, isValid: boolean): boolean {
   if (isValid) return false;
-  refuse(state, isValid ? 'WRONG_STATE' : 'INVALID_FIELD');
+  refuse(state, 'INVALID_FIELD');
   return true;
 }
 
