@@ -104,7 +104,7 @@ const compiledImports: Plugin = {
 /** Tests of the build. Unit tests use it only with `--mode built`, so that a single one runs without a build. */
 const BUILT = {
   globalSetup: 'test/support/build.ts',
-  server: { deps: { external: [/\/dist\/(src|proto|test)\//] } },
+  server: { deps: { external: [/\/dist\/(src|esm|proto|test)\//] } },
 };
 
 /** A project without the files that the lists above assign to others. Groups run one after the other, in ascending order. */

@@ -9,7 +9,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
 import { billOfMaterials, licences, packageFolders, unwanted } from './bundle-contents.mjs';
 import { bundleDashboard } from './bundle-dashboard.mjs';
-import { cacheKey, compile, EXPORT, exportsOf } from './program-loader.mjs';
+import { cacheOf, compile, EXPORT, exportsOf } from './program-format.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 
@@ -89,6 +89,7 @@ export const channelz = (protos) => ({
  */
 const PROGRAM = './program.mjs';
 const PROGRAM_EXPORTS = `export const cli = () => import('./src/tools/cli/main.js');
+export const commands = async () => (await import('./src/tools/cli/program.js')).program({ environment: {} });
 export const agent = () => import('./src/tools/agent/process/main.js');
 export const server = () => import('./src/server/process/server-main.js');
 export const worker = () => import('./src/sdk/worker/index.js');`;
@@ -164,17 +165,13 @@ export async function bundleServer({ out, protos, withMap = false }) {
   replaceFile(join(out, 'sbom.cdx.json'), billOfMaterials(root, packageFolders(inputs)), 0o644);
 }
 
-/** Writes program.cache beside the program in the folder `out`. It contains the functions that run while the modules load. */
+/** Writes program.cache beside the program in the folder `out`. It contains the functions that run during a start. */
 export async function cacheProgram(out) {
   const url = pathToFileURL(join(out, PROGRAM));
   const source = readFileSync(url, 'utf8');
   const script = compile(url, source);
   for (const load of Object.values(exportsOf(url, script.runInThisContext()))) await load();
-  replaceFile(
-    join(out, 'program.cache'),
-    Buffer.concat([cacheKey(source), script.createCachedData()]),
-    0o644,
-  );
+  replaceFile(join(out, 'program.cache'), cacheOf(source, script), 0o644);
 }
 
 /** Replaces a file atomically, because a cluster that runs from it may start a node at any time. */

@@ -1,9 +1,8 @@
 // Preloaded into each process of `npm run coverage`. Appends the parts of Gearmesh that have run to a file of the process, one line of
 // JSON at a time. NODE_V8_COVERAGE would write megabytes for each process, and nothing for a killed one.
 const { ChildProcess } = require('node:child_process');
-const fs = require('node:fs');
+const { appendFileSync, statSync } = require('node:fs');
 const { Session } = require('node:inspector');
-const { syncBuiltinESMExports } = require('node:module');
 const { join } = require('node:path');
 const { isMainThread } = require('node:worker_threads');
 
@@ -15,7 +14,6 @@ const ANSWER_MS = 2000;
 /** A process that is killed by another program than Node.js loses at most this time. */
 const PERIOD_MS = 5000;
 
-const { appendFileSync, readFileSync, statSync } = fs;
 const fileOf = (pid, ending) => join(process.env.COVERAGE_FOLDER, `${pid}.${ending}`);
 /** This file gets a byte after each complete write. */
 const writesOf = (pid) => statSync(fileOf(pid, 'writes'), { throwIfNoEntry: false })?.size;
@@ -108,10 +106,5 @@ if (isMainThread && process.env.COVERAGE_FOLDER !== undefined) {
   };
 
   // Cached bytecode has no counters.
-  fs.readFileSync = (path, options) => {
-    if (String(path).endsWith('/program.cache'))
-      throw new Error('the cache is not used while coverage is measured');
-    return readFileSync(path, options);
-  };
-  syncBuiltinESMExports();
+  process.env.NODE_DISABLE_COMPILE_CACHE = '1';
 }

@@ -3,4 +3,4 @@ import { loadTs } from './load-ts.mjs';
 import { writePage } from './page.mjs';
 
 const { cliPage } = await loadTs('src/tools/cli/docs.ts');
-writePage('docs/reference/cli.md', cliPage());
+writePage('docs/reference/cli.md', await cliPage());

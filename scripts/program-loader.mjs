@@ -1,50 +1,42 @@
-// Part of gearmesh.mjs that loads program.mjs. The default export of that file is a function that returns the exports of the program.
+// Part of gearmesh.mjs that loads program.mjs.
 //
-// A command spends half of its time in the parser. The build of a checkout therefore writes program.cache with the bytecode of
-// that function. The package and the image have no such file, because it fits only one build of Node.js.
+// Without cached bytecode, a command spends half of its time in the parser. Bytecode fits only one build of Node.js. So the build of
+// a checkout writes program.cache, and an installed command writes a cache for its user.
 import { readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
-import { dirname } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { Script } from 'node:vm';
+import { ifPossible } from '../src/tools/agent/launcher/tools.js';
+import { UserCache } from '../src/tools/cli/user-cache.js';
+import { bytecodeIn, cacheOf, compile, exportsOf } from './program-format.mjs';
 
-/** Beginning of program.mjs. The rest is an expression. */
-export const EXPORT = 'export default ';
+const url = new URL('program.mjs', import.meta.url);
 
-/** Returns the beginning of a cache for this source, whose last line is its digest. V8 itself compares only the length. */
-export function cacheKey(source) {
-  return Buffer.from(
-    `${process.version} ${process.platform} ${process.arch}${source.slice(source.lastIndexOf('\n'))}`,
-  );
+/** Returns the function of the program, or null if no cache can be read or written. */
+function withCache(mayUseHome) {
+  if (process.env.NODE_DISABLE_COMPILE_CACHE) return null;
+  const built = ifPossible(() => readFileSync(new URL('program.cache', url)));
+  const source = built && readFileSync(url, 'utf8');
+  const bytecode = built && bytecodeIn(built, source);
+  if (bytecode) return compile(url, source, bytecode).runInThisContext();
+  // V8 rejects bytecode that was compiled with other flags.
+  const subject = [url, process.version, ...process.execArgv, process.env.NODE_OPTIONS].join('\0');
+  const cache = mayUseHome ? UserCache.open(subject, process.env) : null;
+  return cache && withUserCache(cache, source ?? readFileSync(url, 'utf8'));
 }
 
-export function compile(url, source, cachedData) {
-  return new Script(source.slice(EXPORT.length), { filename: url.href, cachedData });
+function withUserCache(cache, source) {
+  const bytecode = bytecodeIn(cache.read(), source);
+  const script = compile(url, source, bytecode);
+  // At the exit, the bytecode also has the functions that the command has used.
+  if (bytecode === undefined || script.cachedDataRejected)
+    process.once('exit', () => cache.write(() => cacheOf(source, script)));
+  return script.runInThisContext();
 }
 
-export function exportsOf(url, program) {
-  const path = fileURLToPath(url);
-  return program(createRequire(url), path, dirname(path), url.href);
+async function load(mayUseHome) {
+  return exportsOf(url, withCache(mayUseHome) ?? (await import(url.href)).default);
 }
 
-/** Returns the function of the program, or null without a usable cache. */
-function fromCache(url) {
-  let cache;
-  try {
-    cache = readFileSync(new URL('program.cache', url));
-  } catch {
-    return null;
-  }
-  const source = readFileSync(url, 'latin1');
-  const key = cacheKey(source);
-  if (!key.equals(cache.subarray(0, key.length))) return null;
-  return compile(url, source, cache.subarray(key.length)).runInThisContext();
-}
+// Nodes and agents start rarely, and write only to the folders that they are given.
+const isService = ['server', 'agent'].includes(process.argv[2]);
 
-async function load() {
-  const url = new URL('program.mjs', import.meta.url);
-  return exportsOf(url, fromCache(url) ?? (await import(url.href)).default);
-}
-
-export const main = async (entry) => (await (await load()).cli()).main(entry);
-export const runAgentProcess = async () => (await (await load()).agent()).runAgentProcess();
+export const main = async (entry) => (await (await load(!isService)).cli()).main(entry);
+export const runAgentProcess = async () => (await (await load(false)).agent()).runAgentProcess();

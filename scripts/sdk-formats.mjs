@@ -1,4 +1,4 @@
-// Writes the SDK for loaders that cannot use its ES modules as they are. The conditions in package.json select a format.
+// Writes the SDK in the formats of the package. The conditions in package.json select a format.
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, relative, sep } from 'node:path';
 import { build } from 'esbuild';
@@ -7,9 +7,51 @@ import { reachable } from './bundle-contents.mjs';
 const ENTRIES = ['client', 'worker', 'opentelemetry', 'testing'];
 
 export async function writeSdkFormats(dist) {
+  await writeEsModules(dist);
   await writeCommonJs(dist);
   writeBundlerEntries(join(dist, 'bundlers'));
   await writeWsForWebpack(dist);
+}
+
+/**
+ * Joins the modules into a few files, because Node.js needs more time to find and link a module than to run it. The entries share
+ * their common code, so a program has one copy of each class. grpc-js stays outside, because users pass objects of it to the SDK.
+ */
+async function writeEsModules(dist) {
+  const { dependencies, optionalDependencies, peerDependencies } = JSON.parse(
+    readFileSync(join(dist, '../package.json'), 'utf8'),
+  );
+  const packages = Object.keys({ ...dependencies, ...optionalDependencies, ...peerDependencies });
+  const { outputFiles } = await build({
+    absWorkingDir: dist,
+    entryPoints: ENTRIES.map((name) => `src/sdk/${name}/index.js`),
+    // Each entry is as deep in dist/ as its source, which finds the command by a relative path.
+    outbase: 'src',
+    outdir: 'esm',
+    chunkNames: 'sdk/shared-[hash]',
+    bundle: true,
+    splitting: true,
+    format: 'esm',
+    platform: 'node',
+    // The SDK uses only a few small modules of this package. THIRD-PARTY-LICENSES has its licence.
+    external: ['#ws', ...packages.filter((name) => name !== '@bufbuild/protobuf')],
+    write: false,
+  });
+  const all = outputFiles.map(({ text }) => text).join('');
+  for (const { path, text } of outputFiles) {
+    mkdirSync(join(path, '..'), { recursive: true });
+    writeFileSync(path, withClassNames(text, all));
+  }
+}
+
+/**
+ * esbuild numbers names that occur twice, so stack traces would show `Client10`. An exported class gets its name back from a
+ * property. The option `keepNames` would instead slow down the creation of each closure.
+ */
+function withClassNames(text, all) {
+  return text.replace(/^var (([A-Za-z]+)\d+) = (class\b.*?^\});$/gms, (whole, numbered, name, body) =>
+    all.includes(`${numbered} as ${name}`) ? `var ${numbered} = { ${name}: ${body} }.${name};` : whole,
+  );
 }
 
 /**
@@ -53,7 +95,7 @@ function writeBundlerEntries(folder) {
     "try { require('@grpc/grpc-js'); require('#ws'); } finally { if (isMissing) delete globalThis.require; }",
   );
   for (const name of ENTRIES)
-    write(`${name}.js`, "import './load-grpc.cjs';", `export * from '../src/sdk/${name}/index.js';`);
+    write(`${name}.js`, "import './load-grpc.cjs';", `export * from '../esm/sdk/${name}/index.js';`);
 }
 
 /**

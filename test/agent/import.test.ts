@@ -336,7 +336,7 @@ redirect_stderr=true
           expect(await outputOf(line), line).toMatch(outputPattern(shown));
       }
       if (guide === 'from-cron') create(localize('/etc/crontab'), '@daily root true\n');
-      const examples = commandExamples().filter((line) =>
+      const examples = (await commandExamples()).filter((line) =>
         line.includes(`gearmesh import ${guide.slice('from-'.length)}`),
       );
       expect(examples.length).toBeGreaterThan(0);

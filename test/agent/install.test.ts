@@ -82,7 +82,9 @@ describe.skipIf(lacks('php', 'ruby', 'python3', 'convert', 'tini', 'systemd-anal
 
       const lines = [
         /^ExecReload=(.*)/m.exec(unit)![1]!,
-        ...commandExamples().filter((line) => /^gearmesh agent \w/.test(line) && !line.endsWith(' mailer')),
+        ...(await commandExamples()).filter(
+          (line) => /^gearmesh agent \w/.test(line) && !line.endsWith(' mailer'),
+        ),
       ];
       const { stdout } = await run('sh', ['-ec', lines.join('\n')], {
         cwd: host.folder,

@@ -507,8 +507,8 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-describe('the examples of the command line', () => {
-  const lines = commandExamples();
+describe('the examples of the command line', async () => {
+  const lines = await commandExamples();
 
   it('include those of docs/reference/cli.md, and this test has an expectation for each', () => {
     const page = shellCommands(readFileSync(join(ROOT, 'docs/reference/cli.md'), 'utf8'));

@@ -17,5 +17,5 @@ export const ROOT = find();
 /** Entry file of the bundled program, which the package and the image contain. It starts twice as fast as `UNBUNDLED_ENTRY`. */
 export const ENTRY = join(ROOT, 'dist/gearmesh.mjs');
 
-/** Entry file of the program with one module for each source file, which `npm start` runs. */
+/** Entry file of the program with one module for each source file, whose profiles name the files. */
 export const UNBUNDLED_ENTRY = join(ROOT, 'dist/cmd/gearmesh.js');

@@ -3,9 +3,9 @@ import type { CliCommand } from '../../src/tools/cli/command.js';
 import { program } from '../../src/tools/cli/program.js';
 
 /** Returns the example lines of all commands as shown by `--help`, including command groups and the program itself. */
-export function commandExamples(): string[] {
+export async function commandExamples(): Promise<string[]> {
   const stream = new PassThrough();
-  const root = program({
+  const root = await program({
     stdin: stream,
     stdout: stream,
     stderr: stream,

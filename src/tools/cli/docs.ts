@@ -66,7 +66,7 @@ TLS problem exit code 4, and a rejected credential or a missing role exit code 6
 `;
 
 /** Returns the page docs/reference/cli.md. */
-export function cliPage(): string {
+export async function cliPage(): Promise<string> {
   const nowhere: CliContext = {
     stdin: new PassThrough(),
     stdout: new PassThrough(),
@@ -77,7 +77,7 @@ export function cliPage(): string {
     exitCode: 0,
   };
   const codes = Object.values(EXIT_CODES).map(({ code, meaning }) => `| ${code} | ${meaning} |`);
-  const root = program(nowhere);
+  const root = await program(nowhere);
   const parts = (root.commands as readonly CliCommand[]).flatMap((c) => sections(c, 'gearmesh'));
   return `${HEAD}${codes.join('\n')}\n\n${parts.join('\n\n')}\n`;
 }

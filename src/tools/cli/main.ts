@@ -19,9 +19,9 @@ import { replaceProcess } from './replace-process.js';
 export async function run(args: readonly string[], context: CliContext): Promise<number> {
   try {
     requireUtf8(args);
-    const root = program(context);
-    const words = upToUnknownCommand(withHelp(withoutSelf(args, context.entry)), root);
-    await root.parseAsync(words, { from: 'user' });
+    const words = withHelp(withoutSelf(args, context.entry));
+    const root = await program(context, words[0]);
+    await root.parseAsync(upToUnknownCommand(words, root), { from: 'user' });
     return context.exitCode;
   } catch (error) {
     return report(error, context);

@@ -2,38 +2,43 @@ import { version } from '../../server/process/version.js';
 import { printableLines } from '../../shared/common/printable.js';
 import type { CliCommand } from './command.js';
 import { command } from './command.js';
-import { accessCommand } from './commands/access.js';
-import { agentCommand } from './commands/agent.js';
-import { backupCommand } from './commands/backup.js';
-import { benchCommand } from './commands/bench.js';
-import { certsCommand } from './commands/certs.js';
-import { clusterCommand } from './commands/cluster.js';
-import { completionCommand } from './commands/completion.js';
-import { demoCommand } from './commands/demo.js';
-import { devCommand } from './commands/dev.js';
-import { doctorCommand } from './commands/doctor.js';
-import { groupsCommand } from './commands/groups.js';
-import { importCommand } from './commands/import.js';
-import { jobsCommand } from './commands/jobs.js';
-import { limitsCommand } from './commands/limits.js';
-import { outboxCommand } from './commands/outbox.js';
-import { queuesCommand } from './commands/queues.js';
-import { schedulesCommand } from './commands/schedules.js';
-import { serverCommand } from './commands/server.js';
-import { statusCommand } from './commands/status.js';
-import { submitCommand } from './commands/submit.js';
-import { topCommand } from './commands/top.js';
-import { versionCommand } from './commands/version.js';
-import { whoamiCommand } from './commands/whoami.js';
-import { workCommand } from './commands/work.js';
 import type { CliContext } from './context.js';
 import { rejectLostValues } from './flags/lost-values.js';
 
 const NO_TOKEN_FLAG =
   "error: unknown option '--token': use --token-file FILE, or the variable GEARMESH_TOKEN\n";
 
-/** Returns the command `gearmesh` with all subcommands. */
-export function program(context: CliContext): CliCommand {
+/** The subcommands, in the order of the help. Each loads its modules only if it is needed. */
+const COMMANDS: Record<string, (context: CliContext, root: CliCommand) => Promise<CliCommand>> = {
+  server: async (context) => (await import('./commands/server.js')).serverCommand(context),
+  dev: async (context) => (await import('./commands/dev.js')).devCommand(context),
+  demo: async (context) => (await import('./commands/demo.js')).demoCommand(context),
+  submit: async (context) => (await import('./commands/submit.js')).submitCommand(context),
+  work: async (context) => (await import('./commands/work.js')).workCommand(context),
+  agent: async (context) => (await import('./commands/agent.js')).agentCommand(context),
+  status: async (context) => (await import('./commands/status.js')).statusCommand(context),
+  top: async (context) => (await import('./commands/top.js')).topCommand(context),
+  jobs: async (context) => (await import('./commands/jobs.js')).jobsCommand(context),
+  groups: async (context) => (await import('./commands/groups.js')).groupsCommand(context),
+  queues: async (context) => (await import('./commands/queues.js')).queuesCommand(context),
+  limits: async (context) => (await import('./commands/limits.js')).limitsCommand(context),
+  schedules: async (context) => (await import('./commands/schedules.js')).schedulesCommand(context),
+  outbox: async (context) => (await import('./commands/outbox.js')).outboxCommand(context),
+  cluster: async (context) => (await import('./commands/cluster.js')).clusterCommand(context),
+  doctor: async (context) => (await import('./commands/doctor.js')).doctorCommand(context),
+  backup: async (context) => (await import('./commands/backup.js')).backupCommand(context),
+  access: async (context) => (await import('./commands/access.js')).accessCommand(context),
+  whoami: async (context) => (await import('./commands/whoami.js')).whoamiCommand(context, 'gearmesh whoami'),
+  certs: async (context) => (await import('./commands/certs.js')).certsCommand(context),
+  import: async (context) => (await import('./commands/import.js')).importCommand(context),
+  bench: async (context) => (await import('./commands/bench.js')).benchCommand(context),
+  completion: async (context, root) =>
+    (await import('./commands/completion.js')).completionCommand(context, () => root),
+  version: async (context) => (await import('./commands/version.js')).versionCommand(context),
+};
+
+/** Returns the command `gearmesh`. If `only` names a subcommand that does not depend on the others, they are left out. */
+export async function program(context: CliContext, only?: string): Promise<CliCommand> {
   const root = command('gearmesh', 'A clustered, highly available job server.')
     .version(version(), '-V, --version', 'Show the version.')
     .helpCommand('help [command...]', 'Show the help of a command.')
@@ -41,30 +46,9 @@ export function program(context: CliContext): CliCommand {
     .example('gearmesh dev --nodes 3', 'Start a cluster of three nodes on this machine')
     .example("gearmesh submit reverse 'Hello World!' --wait", 'Submit a job and wait for its result')
     .example('gearmesh work reverse -- rev', 'Start a worker that runs the command "rev" for each job');
-  root.addCommand(serverCommand(context));
-  root.addCommand(devCommand(context));
-  root.addCommand(demoCommand(context));
-  root.addCommand(submitCommand(context));
-  root.addCommand(workCommand(context));
-  root.addCommand(agentCommand(context));
-  root.addCommand(statusCommand(context));
-  root.addCommand(topCommand(context));
-  root.addCommand(jobsCommand(context));
-  root.addCommand(groupsCommand(context));
-  root.addCommand(queuesCommand(context));
-  root.addCommand(limitsCommand(context));
-  root.addCommand(schedulesCommand(context));
-  root.addCommand(outboxCommand(context));
-  root.addCommand(clusterCommand(context));
-  root.addCommand(doctorCommand(context));
-  root.addCommand(backupCommand(context));
-  root.addCommand(accessCommand(context));
-  root.addCommand(whoamiCommand(context, 'gearmesh whoami'));
-  root.addCommand(certsCommand(context));
-  root.addCommand(importCommand(context));
-  root.addCommand(benchCommand(context));
-  root.addCommand(completionCommand(context, () => root));
-  root.addCommand(versionCommand(context));
+  const isEnough = only !== undefined && only !== 'completion' && Object.hasOwn(COMMANDS, only);
+  for (const name of isEnough ? [only] : Object.keys(COMMANDS))
+    root.addCommand(await COMMANDS[name]!(context, root));
   prepare(root, context);
   return root;
 }

@@ -310,6 +310,7 @@ describe.skipIf(!HAS_REGISTRY)('the package (tested only if an npm registry is r
         'dist/bundlers',
         'dist/commonjs',
         'dist/dashboard',
+        'dist/esm',
         'dist/gearmesh.mjs',
         'dist/program.mjs',
         'dist/proto',

@@ -1,5 +1,15 @@
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  cpSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join, posix, win32 } from 'node:path';
@@ -205,6 +215,75 @@ describe('the bundle', () => {
     );
     expect(helpWith(changed)).not.toContain('TIME within');
     expect(helpWith(`${changed.slice(0, -1)}x`)).toContain('TIME within');
+  });
+
+  describe('with the cache of a user', () => {
+    const MARK = 'Submit a job and wait for its result';
+    /** Caches a copy of the command, and then changes its help but not its digest. So the old help shows the use of the cache. */
+    function cached() {
+      const home = mkdtempSync(join(tmpdir(), 'gearmesh-home-'));
+      onTestFinished(() => rmSync(home, { recursive: true }));
+      for (const name of ['gearmesh.mjs', 'program.mjs']) cpSync(join(out, name), join(home, name));
+      const run = (args: string[], env: NodeJS.ProcessEnv = {}): string => {
+        const options = { encoding: 'utf8', env: { HOME: home, ...env } } as const;
+        const done = spawnSync(process.execPath, [join(home, 'gearmesh.mjs'), ...args], options);
+        expect([done.status, done.stderr]).toEqual([0, '']);
+        return done.stdout;
+      };
+      run(['--help']);
+      const program = join(home, 'program.mjs');
+      writeFileSync(program, readFileSync(program, 'utf8').replaceAll(MARK, MARK.toUpperCase()));
+      const folder = join(home, '.cache/gearmesh');
+      const usesCache = (env?: NodeJS.ProcessEnv): boolean => run(['--help'], env).includes(MARK);
+      return { home, folder, program, file: join(folder, readdirSync(folder)[0]!), run, usesCache };
+    }
+
+    it('runs from it, unless it is turned off or others can write to its path', () => {
+      const { home, folder, file, usesCache } = cached();
+      expect([folder, file].map((path) => statSync(path).mode & 0o777)).toEqual([0o700, 0o600]);
+      expect(usesCache({ NODE_DISABLE_COMPILE_CACHE: '1' })).toBe(false);
+      for (const path of [home, folder]) {
+        chmodSync(path, 0o770);
+        expect(usesCache(), path).toBe(false);
+        chmodSync(path, 0o700);
+      }
+      expect(usesCache()).toBe(true);
+      chmodSync(file, 0o666);
+      expect(usesCache()).toBe(false);
+    });
+
+    it.skipIf(process.getuid?.() !== 0)('neither reads nor creates it in the home of another user', () => {
+      const { home, usesCache } = cached();
+      chownSync(home, 65_534, 65_534);
+      expect(usesCache()).toBe(false);
+      rmSync(join(home, '.cache'), { recursive: true });
+      usesCache();
+      expect(readdirSync(home)).not.toContain('.cache');
+    });
+
+    it('replaces a damaged file, and removes the oldest files', () => {
+      const { folder, file, usesCache } = cached();
+      const damaged = readFileSync(file).fill(0, 100_000, 200_000);
+      writeFileSync(file, damaged);
+      for (let i = 0; i < 10; i++) writeFileSync(join(folder, `${i}.bytecode`), '');
+      expect(usesCache()).toBe(false);
+      expect(readFileSync(file).equals(damaged)).toBe(false);
+      expect(readdirSync(folder)).toHaveLength(8);
+    });
+
+    it('does not run the bytecode of another release', () => {
+      const { program, usesCache } = cached();
+      writeFileSync(program, `${readFileSync(program, 'utf8').slice(0, -1)}x`);
+      expect(usesCache()).toBe(false);
+    });
+
+    it('runs without a usable home, and creates nothing for a node', () => {
+      const { home, program, run, usesCache } = cached();
+      rmSync(join(home, '.cache'), { recursive: true });
+      for (const HOME of [undefined, program, join(home, 'missing')]) expect(usesCache({ HOME })).toBe(false);
+      run(['server', '--check']);
+      expect(readdirSync(home).sort()).toEqual(['gearmesh.mjs', 'program.mjs']);
+    });
   });
 
   it('contains only the server, the dashboard, the protos, the licences and the package for checksums', () => {

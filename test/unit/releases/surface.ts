@@ -73,7 +73,7 @@ export async function surface(): Promise<Surface> {
   const { labelValues, ...observed } = await observe();
   return {
     settings: mapped(OPTIONS, settingSurface),
-    commands: Object.fromEntries(commands(program(testContext().context), '')),
+    commands: Object.fromEntries(commands(await program(testContext().context), '')),
     exitCodes: Object.fromEntries(Object.entries(EXIT_CODES).map(([name, { code }]) => [code, name])),
     reasons: mapped(ERRORS, (reason, { retryable }) => ({
       grpc: status[GRPC_STATUS[reason as ErrorCode]],

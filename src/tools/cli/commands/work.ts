@@ -130,9 +130,11 @@ async function runWorker(
   const running = new Set<RunningCommand>();
   /** Commands that were ended because the worker stops. Their output may be incomplete even with exit code 0. */
   let interrupted: readonly RunningCommand[] = [];
+  // Copied once, because each read of the environment of the process is slow.
+  const environment = withoutIdentity(context.environment);
   worker.handle(fn, (job, ctx) => {
     ctx.resultContentType = flags.contentType;
-    const run = runFor(context, commandLine, flags, job, ctx);
+    const run = runFor(environment, commandLine, flags, job, ctx);
     const forget = (): boolean => running.delete(run);
     running.add(run);
     const ended = run.result.then(forget, forget);
@@ -196,7 +198,7 @@ async function startTimeout(timeoutMs: number | undefined): Promise<void> {
 }
 
 function runFor(
-  context: CliContext,
+  environment: CliContext['environment'],
   commandLine: readonly string[],
   flags: WorkFlags,
   job: Job,
@@ -206,10 +208,7 @@ function runFor(
     command: commandLine[0]!,
     args: commandLine.slice(1),
     input: job.stream(),
-    environment: {
-      ...withoutIdentity(context.environment),
-      ...jobVariables(jobFacts(job, ctx)),
-    },
+    environment: { ...environment, ...jobVariables(jobFacts(job, ctx)) },
     signal: ctx.signal,
     killGraceMs: flags.killGrace,
     log: ctx.log,

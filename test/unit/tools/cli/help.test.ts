@@ -18,7 +18,8 @@ function every(
   ];
 }
 
-const commands = every(program(testContext().context));
+const commands = every(await program(testContext().context));
+const page = await cliPage();
 
 test('the list of commands is complete', () => {
   expect(commands.map((c) => c.path.join(' '))).toEqual([
@@ -217,7 +218,6 @@ test('every setting is a flag of the server', async () => {
 });
 
 test('docs/reference/cli.md contains every command and every exit code', () => {
-  const page = cliPage();
   for (const { path, command } of commands) {
     if (command.commands.length === 0) expect(page).toContain(`## \`gearmesh ${path.join(' ')}\``);
   }
@@ -232,7 +232,6 @@ test.each(['bash', 'zsh', 'fish'])('the completion for %s contains commands and 
 });
 
 test('docs/reference/cli.md describes common flags once, and a command that has a subcommand', () => {
-  const page = cliPage();
   for (const text of ['| `--token-file <FILE>`', '| `-e, --endpoint', '## `gearmesh access audit`']) {
     expect(page.split(text), text).toHaveLength(2);
   }
@@ -249,7 +248,6 @@ test.each([
 });
 
 test('docs/reference/cli.md shows defaults as users write them, and no empty ones', () => {
-  const page = cliPage();
   expect(page).toContain(
     '| `--kill-grace <DURATION>` | Time between SIGTERM and SIGKILL when a command is stopped. Default: `5s`. |',
   );

@@ -25,9 +25,9 @@ const SAMPLES = [
 ];
 
 /** Calls `visit` for each flag. `parse` returns the value after these arguments, and the messages that they have caused. */
-function eachFlag(
+async function eachFlag(
   visit: (option: Option, title: string, parse: (...args: string[]) => [unknown, string]) => void,
-): void {
+): Promise<void> {
   const { context } = testContext();
   let printed = '';
   context.stderr.write = (text: string) => {
@@ -50,7 +50,7 @@ function eachFlag(
       });
     for (const child of command.commands) walk(child as CliCommand, `${path} ${child.name()}`);
   };
-  walk(program(context), 'gearmesh');
+  walk(await program(context), 'gearmesh');
 }
 
 function accepts(option: Option, text: string, before?: unknown): boolean {
@@ -77,9 +77,9 @@ function expected(option: Option): string {
   }
 }
 
-test('each repeated flag keeps both values, or is reported', () => {
+test('each repeated flag keeps both values, or is reported', async () => {
   const counts = { kept: 0, reported: 0 };
-  eachFlag((option, title, parse) => {
+  await eachFlag((option, title, parse) => {
     if (!option.required && !option.optional) return;
     const [first, second] = valuesOf(option);
     expect(first, `${title}: add a sample`).toBeDefined();
@@ -130,9 +130,9 @@ test('the launcher of the agent leaves a repeated flag to the command', () => {
   expect(launcherFlags(['--config', 'a', '--config', 'b'])).toBeNull();
 });
 
-test('each flag for a time rejects an ambiguous day', () => {
+test('each flag for a time rejects an ambiguous day', async () => {
   let count = 0;
-  eachFlag((option, title, parse) => {
+  await eachFlag((option, title, parse) => {
     if (!/[<-](TIME|DATE)>/.test(option.flags)) return;
     expect(parse(`${option.long}=04/03/2030`)[1], title).toContain('YEAR-MONTH-DAY');
     expect(accepts(option, '04/03/2030'), title).toBe(false);
@@ -141,9 +141,9 @@ test('each flag for a time rejects an ambiguous day', () => {
   expect(count).toBeGreaterThan(10);
 });
 
-test('each flag for a duration needs a unit', () => {
+test('each flag for a duration needs a unit', async () => {
   let count = 0;
-  eachFlag((option, title) => {
+  await eachFlag((option, title) => {
     if (!option.flags.includes('DURATION') || title.startsWith('gearmesh server ')) return;
     expect([accepts(option, '3600s'), accepts(option, '3600'), accepts(option, '3000')], title).toEqual([
       true,
