@@ -15,6 +15,7 @@ from gearmesh._codec import Codec, exactly, untyped
 from gearmesh._errors import OF_WORKER, GearmeshError, Interrupted, InvalidPayload
 from gearmesh._job import STATES, Job, State, failure_of
 from gearmesh._payloads import download
+from gearmesh._step_calls import StepCalls
 from gearmesh._submit import Submission, Submitter
 from gearmesh._threads import Cancellable, Stop, in_thread
 from gearmesh._transport import Transport, Tries
@@ -88,13 +89,20 @@ class Context:
         "_assignment",
         "_host",
         "_transport",
+        "_step_calls",
         "_event",
         "_lost",
         "_saves",
         "_task",
     )
 
-    def __init__(self, assignment: worker_pb2.Assignment, host: Host, transport: Transport) -> None:
+    def __init__(
+        self,
+        assignment: worker_pb2.Assignment,
+        host: Host,
+        transport: Transport,
+        step_calls: StepCalls | None = None,
+    ) -> None:
         self._ending: Interrupted | None = None
         #: True if the handler could have noticed an interruption, so that a return may mean it has given up.
         self._is_aware = False
@@ -105,6 +113,7 @@ class Context:
         self._assignment = assignment
         self._host = host
         self._transport = transport
+        self._step_calls = step_calls
         #: Created at first use, because most handlers never wait.
         self._event: threading.Event | None = None
         #: Set when the lease is lost or in doubt, also after another interruption. Created at first use.
@@ -314,6 +323,9 @@ class Context:
         stop = Stop(self._interrupted())
         try:
             tries = Tries(self._transport, changes=False, timeout=math.inf, stop=stop)
+            is_shared = isinstance(request, worker_pb2.RecordStepsRequest)
+            if self._step_calls and is_shared and (shared := self._step_calls.record(request, tries)):
+                return cast(M, shared)
             return self._transport.call(f"WorkerService/{method}", request, response, tries)
         except GearmeshError as error:
             if self.interruption is None and error.reason != "LEASE_LOST":

@@ -7,21 +7,22 @@ import inspect
 from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar, Unpack, cast
 
-from gearmesh import _outbox, _run
+from gearmesh import _outbox
 from gearmesh._client import Client
 from gearmesh._codec import Codec
 from gearmesh._context import Context, current
 from gearmesh._detached import Detached, made_current
-from gearmesh._errors import BatchError, GearmeshError, JobFailed
+from gearmesh._errors import BatchError
 from gearmesh._handler import Arguments, Definition, Handlers
-from gearmesh._job import Job, deadline_of, result_of, send_message, send_signal, start_request
+from gearmesh._job import Job, deadline_of, send_message, send_signal, start_request
 from gearmesh._options import Options, Template, merged
 from gearmesh._outbox_row import Row, row_of
 from gearmesh._policy import Policy
+from gearmesh._run import Run
 from gearmesh._schedules import Schedule, Timing
 from gearmesh._steps.steps import Steps
 from gearmesh._submit import Submission, wrapped
-from gearmesh._threads import Stop, in_thread
+from gearmesh._threads import in_thread
 from gearmesh._values import Seconds, key_text, text
 from gearmesh.v1.job_pb2 import JobSpec
 
@@ -155,13 +156,23 @@ class Function(Generic[In, Out]):
     @takes_arguments("timeout")
     def run(self, input: In = _NONE, /, *, timeout: Seconds | None = None) -> Out:
         """Submits a foreground job and returns its result. Raises JobFailed, or TimedOut after `timeout`."""
-        return self._run(self._spec(input, foreground=True), deadline_of(timeout), Stop())
+        spec, deadline = self._spec(input, foreground=True), deadline_of(timeout)
+        self._client._before_submit(self.name)
+        run = Run(self._client._submitter(), spec, deadline)
+        with run.running():
+            with wrapped([run.job], self._client._submit_middleware):
+                run.start()
+            return cast(Out, run.result(self._result_codec))
 
     @takes_arguments("timeout")
     async def arun(self, input: In = _NONE, /, *, timeout: Seconds | None = None) -> Out:
         await self._client._abefore_submit(self.name)
-        spec, deadline, stop = self._spec(input, foreground=True), deadline_of(timeout), Stop()
-        return await in_thread(lambda: self._run(spec, deadline, stop), stop)
+        spec, deadline = self._spec(input, foreground=True), deadline_of(timeout)
+        run = Run(self._client._submitter(), spec, deadline)
+        with run.running():
+            with wrapped([run.job], self._client._submit_middleware):
+                await run.astart()
+            return cast(Out, await run.aresult(self._result_codec))
 
     def job(self, id: str) -> Job[Out]:
         """Returns the job of an earlier submission. Makes no call."""
@@ -254,22 +265,6 @@ class Function(Generic[In, Out]):
         with wrapped([job], self._client._submit_middleware):
             self._client._submitter().send_or_start(job, request)
         return self._job(job)
-
-    def _run(self, spec: JobSpec, deadline: float | None, stop: Stop) -> Out:
-        self._client._before_submit(self.name)
-        submitter = self._client._submitter()
-        job = Submission(submitter.transport.settings.namespace, spec)
-        with wrapped([job], self._client._submit_middleware):
-            events = _run.start(submitter, job, deadline, stop)
-        if job._error is not None:
-            raise job._error
-        try:
-            return cast(Out, result_of(submitter.transport, events, self._result_codec))
-        except GearmeshError as error:
-            # The job exists, so a repetition without its id would run it a second time.
-            error.in_doubt = not isinstance(error, JobFailed) and error.reason != "INVALID_RESULT"
-            error.metadata.setdefault("job_id", job.job_id)
-            raise
 
     def _job(self, job: Submission) -> Job[Out]:
         if job._error is not None:

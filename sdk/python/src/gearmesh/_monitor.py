@@ -110,7 +110,10 @@ class Link:
 
     def begin_call(self, size: int, is_idle: Idleness | None) -> None:
         self._calls.append(is_idle)
-        if size >= _LARGE_BYTES and self._opens_in < math.inf:
+        self.sending(size)
+
+    def sending(self, size: int) -> None:
+        if self._calls and size >= _LARGE_BYTES and self._opens_in < math.inf:
             self.request_reports()
 
     def end_call(self, is_idle: Idleness | None) -> None:

@@ -29,13 +29,14 @@ _MESSAGE_SECONDS = 2.5
 
 
 def upload(transport: Transport, data: bytes, tries: Tries) -> Blob:
-    """After a failure, begins again at the next node."""
+    """After a failure, or if the node reports another SHA-256, begins again at the next node."""
 
     def requests() -> Iterator[bytes]:
         for at in range(0, len(data), _CHUNK_BYTES):
             size = len(data) if at == 0 else 0
             yield UploadPayloadRequest(size=size, data=data[at : at + _CHUNK_BYTES]).SerializeToString()
 
+    digest = hashlib.sha256(data).digest()
     while True:
         start = time.perf_counter()
         try:
@@ -49,6 +50,8 @@ def upload(transport: Transport, data: bytes, tries: Tries) -> Blob:
                     response = UploadPayloadResponse.FromString(call.result())
                 finally:
                     call.cancel()
+            if response.blob.sha256 != digest:
+                raise connection_lost("the node has received other bytes than were uploaded")
             speed = len(data) / (time.perf_counter() - start)
             room = speed * min(_MESSAGE_SECONDS, transport.settings.timeout / 4)
             transport.medium_bytes = min(response.payload_bytes_max, int(room))

@@ -10,6 +10,7 @@ from typing import Literal
 from gearmesh._codec import JSON
 from gearmesh._errors import GearmeshError
 from gearmesh._payloads import INLINE_BYTES, upload
+from gearmesh._run_stream import SharedRuns
 from gearmesh._status import error_of_status, is_local_to_node, is_temporary
 from gearmesh._threads import Stop, spawn
 from gearmesh._transport import Transport, Tries
@@ -94,6 +95,7 @@ class Submitter:
 
     def __init__(self, transport: Transport, timeout: float | None = None, stop: Stop | None = None) -> None:
         self.transport = transport
+        self.runs = SharedRuns(transport)
         self._stop = stop
         self._timeout = timeout
         self._queued: deque[tuple[Sequence[Submission], Future[None]]] = deque()
@@ -229,11 +231,15 @@ class Submitter:
                     raise
                 reject(job, error, tries.in_doubt)
         ready = [job for job in jobs if job._error is None]
-        nameless = [job for job in ready if not job._spec.id]
+        self.name(ready)
+        return ready
+
+    def name(self, jobs: Sequence[Submission]) -> None:
+        """Gives an id to each job that has none."""
+        nameless = [job for job in jobs if not job._spec.id]
         for job, ulid in zip(nameless, ulids(self.transport.now(), len(nameless)), strict=True):
             job._spec.id = ulid
             job._renewals -= 1
-        return ready
 
     def repair(self, job: Submission, error: GearmeshError, in_doubt: bool) -> bool:
         """Changes a rejected job so that `prepare` makes it acceptable, or returns false."""

@@ -170,6 +170,12 @@ class Transport:
             with self._lock:
                 link.end_call(is_idle)
 
+    def sending(self, link: Link, size: int) -> None:
+        """Precedes a further message of a call."""
+        # The call itself reports a closed channel.
+        with self._lock, contextlib.suppress(ValueError):
+            link.sending(size)
+
     def connect_next(
         self, link: Link, proposed: Sequence[int], stop: threading.Event, may_leave: Callable[[bool], bool]
     ) -> int | None:
@@ -413,6 +419,17 @@ class Tries:
             raise TimedOut(message, "TIMED_OUT", in_doubt=self.in_doubt) from error
         if self.stop.event.wait(pause):
             raise error
+
+    def failed_with_others(self, shared: GearmeshError, *, is_sent: bool = True) -> None:
+        """Like `failed`, for a try that several callers have shared.
+
+        A lasting error may be that of another caller, so it only counts when a call of its own gets it.
+        """
+        in_doubt = shared.in_doubt and is_sent
+        if is_temporary(shared):
+            self.failed(type(shared)(str(shared), shared.reason, in_doubt=in_doubt, metadata=shared.metadata))
+        else:
+            self.in_doubt |= self._changes and in_doubt
 
     def _has_new_credentials(self, error: GearmeshError) -> bool:
         try:

@@ -8,6 +8,7 @@ from collections.abc import Container
 from gearmesh._context import Context
 from gearmesh._errors import Interrupted
 from gearmesh._status import error_of_status
+from gearmesh._step_calls import RECORDS_MAX
 from gearmesh._steps.order import Order
 from gearmesh._steps.patches import ANNOUNCED, NEW_CODE, OLD_CODE, Patches
 from gearmesh._steps.stored_values import StoredValues
@@ -20,9 +21,6 @@ from gearmesh.v1.common_pb2 import (
     JournalRoom,
 )
 from gearmesh.v1.worker_pb2 import RecordStepsRequest, RecordStepsResponse, StepRecord, StepResult
-
-#: Limit of one call.
-_RECORDS_MAX = 64
 
 
 class Journal:
@@ -102,7 +100,7 @@ class Journal:
 
     def flush(self) -> None:
         with self._flushing:
-            while records := self.queued[:_RECORDS_MAX]:
+            while records := self.queued[:RECORDS_MAX]:
                 self._record_all(records)
                 del self.queued[: len(records)]
             if self._announcing:

@@ -17,6 +17,7 @@ from gearmesh._codec import INVALID_RESULT
 from gearmesh._context import Context, Host, current
 from gearmesh._errors import OF_WORKER, Interrupted, PermanentError, control_of
 from gearmesh._handler import Definition, Handlers
+from gearmesh._step_calls import StepCalls
 from gearmesh._threads import spawn
 from gearmesh._transport import Transport
 from gearmesh._worker import outcomes
@@ -53,6 +54,7 @@ class Runner:
         self.middleware = handlers.middleware
         self._host = host
         self._transport = transport
+        self._step_calls = StepCalls(transport)
         self._contexts: dict[int, Context] = {}
         self.threads = _Threads(threads_max)
         self._loop = loop
@@ -73,7 +75,7 @@ class Runner:
             yield
 
     def context(self, job: Assignment) -> Context:
-        ctx = self._contexts[job.lease_token] = Context(job, self._host, self._transport)
+        ctx = self._contexts[job.lease_token] = Context(job, self._host, self._transport, self._step_calls)
         return ctx
 
     def start(self, jobs: Sequence[Assignment]) -> None:
