@@ -156,6 +156,39 @@ for _ in range(200 if "TEST_LONG" in os.environ else 3):
     assert start("-c", script).wait(WAIT) == 0
 
 
+def test_forks_directly_after_concurrent_runs(start):
+    script = """
+import asyncio, os, shop
+async def runs():
+    await asyncio.gather(*(shop.pid.arun(timeout=0.05) for _ in range(5)), return_exceptions=True)
+for _ in range(200 if "TEST_LONG" in os.environ else 3):
+    asyncio.run(runs())
+    if os.fork() == 0:
+        shop.pid.submit()
+        asyncio.run(runs())
+        os._exit(0)
+    assert os.wait()[1] == 0
+"""
+    assert start("-c", script).wait(WAIT) == 0
+
+
+def test_ctrl_c_ends_a_program_whose_runs_share_a_stream(app, start):
+    script = """
+import shop, signal, threading, time
+signal.signal(signal.SIGINT, signal.default_int_handler)
+for _ in range(2):
+    threading.Thread(target=shop.pid.run, daemon=True).start()
+while len(list(shop.app.jobs())) < 2:
+    time.sleep(0.02)
+shop.pid.run()
+"""
+    program = start("-c", script)
+    until(lambda: len(list(app.jobs())) == 3)
+    program.send_signal(signal.SIGINT)
+    assert program.wait(WAIT) == -signal.SIGINT
+    assert program.output().strip().endswith("KeyboardInterrupt")
+
+
 def test_a_program_can_end_without_stopping_its_worker(start):
     assert (
         start("-c", "import gearmesh, shop; gearmesh.Worker(shop.app, processes=1).start()").wait(WAIT) == 0

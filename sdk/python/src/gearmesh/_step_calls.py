@@ -14,8 +14,7 @@ RECORDS_MAX = 64
 _BYTES_MAX = 512 << 10
 #: A larger request has its own call, which could be slow.
 _SHARED_BYTES_MAX = 64 << 10
-#: Records wait, and others join them, while this many calls are in progress, but only for the given time.
-_CALLS_MAX = 1
+#: Longest time for which a batch waits for the calls in progress, and collects further records.
 _PATIENCE_SECONDS = 0.01
 
 
@@ -24,7 +23,9 @@ class _Batch:
         self.link = link
         self.steps: list[StepRecord] = []
         self.size = 0
-        self.ended = threading.Event()
+        #: Held until there is an outcome. Unlike an event, it wakes one thread at a time.
+        self.gate = threading.Lock()
+        self.gate.acquire()
         self.outcome: Sequence[StepResult] | GearmeshError = connection_lost("the call was interrupted")
 
 
@@ -59,7 +60,8 @@ class StepCalls:
         if at == 0:
             self._send(batch, tries)
         else:
-            batch.ended.wait()
+            with batch.gate:
+                pass
         if isinstance(batch.outcome, GearmeshError):
             tries.failed_with_others(batch.outcome)
             return None
@@ -70,7 +72,7 @@ class StepCalls:
         try:
             with self._changed:
                 try:
-                    self._changed.wait_for(lambda: self._calls < _CALLS_MAX, _PATIENCE_SECONDS)
+                    self._changed.wait_for(lambda: not self._calls, _PATIENCE_SECONDS)
                 finally:
                     if self._open is batch:
                         self._open = None
@@ -83,7 +85,7 @@ class StepCalls:
             batch.outcome = error
         finally:
             tries.is_single = False
-            batch.ended.set()
+            batch.gate.release()
             with self._changed:
                 self._calls -= is_counted
                 self._changed.notify()

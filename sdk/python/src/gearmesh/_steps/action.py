@@ -6,6 +6,7 @@ import inspect
 import time
 from collections.abc import Awaitable, Callable
 from concurrent import futures
+from types import FunctionType
 from typing import Any
 
 from gearmesh._annotations import annotated, resolved
@@ -145,6 +146,9 @@ class Action:
 def _codec_of(action: Any) -> Codec:
     """Without a usable annotation, the result must be plain JSON data."""
     try:
+        # `inspect.signature` costs a sixth of a step. It follows the attributes of a wrapper.
+        if isinstance(action, FunctionType) and not vars(action) and not action.__annotations__:
+            return exactly(Any)
         kind = action if isinstance(action, type) else inspect.signature(action).return_annotation
         return exactly(in_json(resolved(annotated(action), kind)))
     except Exception:
