@@ -277,6 +277,21 @@ def test_gunicorn(flags, tasks, start):
         assert default_task_backend.app.job(get("/enqueue/4")["id"]).result(WAIT) == 5
 
 
+def test_greenlets_share_their_calls(app, start):
+    pytest.importorskip("gevent")
+    script = """
+import gevent.monkey; gevent.monkey.patch_all()
+import gearmesh, gevent.pool
+app = gearmesh.App()
+@app.function("same")
+def same(number: int, step: gearmesh.Steps) -> int:
+    return step.run("one", lambda: number)
+with gearmesh.Worker(app, concurrency=5):
+    assert gevent.pool.Pool(5).map(same.run, range(20)) == list(range(20))
+"""
+    assert start("-c", script).wait(WAIT) == 0
+
+
 def test_a_task_with_a_new_argument_waits_for_a_new_worker(tasks, start):
     work(start)
     newer = [tasks.add.enqueue(1, 2, 3), tasks.shout.enqueue("a", times=2), tasks.book.enqueue(1, note="")]
