@@ -323,9 +323,10 @@ class Context:
         stop = Stop(self._interrupted())
         try:
             tries = Tries(self._transport, changes=False, timeout=math.inf, stop=stop)
-            is_shared = isinstance(request, worker_pb2.RecordStepsRequest)
-            if self._step_calls and is_shared and (shared := self._step_calls.record(request, tries)):
-                return cast(M, shared)
+            if self._step_calls and isinstance(request, worker_pb2.RecordStepsRequest):
+                shared = self._step_calls.record(request, tries)
+                if shared is not None:
+                    return cast(M, shared)
             return self._transport.call(f"WorkerService/{method}", request, response, tries)
         except GearmeshError as error:
             if self.interruption is None and error.reason != "LEASE_LOST":
