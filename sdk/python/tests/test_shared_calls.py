@@ -23,6 +23,8 @@ class Line:
     def __init__(self, endpoint):
         self.change = lambda data: data
         self.listener = socket.create_server(("127.0.0.1", 0))
+        self.is_silent = False
+        self.endpoint = f"127.0.0.1:{self.listener.getsockname()[1]}"
         self._sockets = []
         host, _, port = endpoint.rpartition(":")
         spawn("line", self._accept, (host, int(port)))
@@ -38,7 +40,11 @@ class Line:
     def _copy(self, source, target, change):
         with contextlib.suppress(OSError), source:
             while data := source.recv(1 << 16):
-                target.sendall(change(data))
+                target.sendall(b"" if self.is_silent else change(data))
+
+    def close(self):
+        self.listener.close()
+        self.cut()
 
     def cut(self):
         for one in list(self._sockets):
@@ -50,11 +56,10 @@ class Line:
 def line(app, endpoint, monkeypatch):
     """The calls of `app` use this line."""
     line = Line(endpoint)
-    monkeypatch.setenv("GEARMESH_ENDPOINT", f"127.0.0.1:{line.listener.getsockname()[1]}")
+    monkeypatch.setenv("GEARMESH_ENDPOINT", line.endpoint)
     yield line
     app.close()
-    line.listener.close()
-    line.cut()
+    line.close()
 
 
 @pytest.fixture
@@ -145,6 +150,24 @@ def test_runs_outlast_their_stream(app, line, is_accepted):
 
     assert asyncio.run(asyncio.wait_for(main(), WAIT)) == texts
     assert len(list(app.jobs())) == len(texts)
+
+
+def test_runs_leave_a_silent_node(app, endpoint):
+    app.function("echo")(lambda number: number)
+    lines = [Line(endpoint), Line(endpoint)]
+
+    async def main(client):
+        echo = client.declare("echo")
+        tasks = await accepted(app, map(echo.arun, range(5)))
+        lines[client._transport().current].is_silent = True
+        tasks += [asyncio.create_task(echo.arun(number)) for number in range(5, 10)]
+        async with Worker(app):
+            return await asyncio.gather(*tasks)
+
+    endpoints = [line.endpoint for line in lines]
+    with contextlib.closing(lines[0]), contextlib.closing(lines[1]), gearmesh.App(endpoints) as client:
+        assert asyncio.run(asyncio.wait_for(main(client), WAIT)) == list(range(10))
+    assert len(list(app.jobs())) == 10
 
 
 @pytest.mark.parametrize("is_cut", [False, True])
