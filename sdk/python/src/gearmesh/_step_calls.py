@@ -15,7 +15,7 @@ _BYTES_MAX = 512 << 10
 #: A larger request has its own call, which could be slow.
 _SHARED_BYTES_MAX = 64 << 10
 #: Longest time for which a batch waits for the calls in progress, and collects further records.
-_PATIENCE_SECONDS = 0.01
+_PATIENCE_SECONDS = 0.025
 
 
 class _Batch:
@@ -23,6 +23,8 @@ class _Batch:
         self.link = link
         self.steps: list[StepRecord] = []
         self.size = 0
+        #: Number of handlers that have not yet left `record`.
+        self.callers = 0
         #: Held until there is an outcome. Unlike an event, it wakes one thread at a time.
         self.gate = threading.Lock()
         self.gate.acquire()
@@ -35,7 +37,8 @@ class StepCalls:
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
         self._changed = threading.Condition()
-        self._calls = 0
+        #: A sent batch counts until its last handler has woken, so that the next steps of all share one call.
+        self._sent: set[_Batch] = set()
         #: The batch that further records can join.
         self._open: _Batch | None = None
 
@@ -57,27 +60,34 @@ class StepCalls:
             at = len(batch.steps)
             batch.steps.extend(request.steps)
             batch.size += size
-        if at == 0:
-            self._send(batch, tries)
-        else:
-            with batch.gate:
-                pass
+            batch.callers += 1
+        try:
+            if at == 0:
+                self._send(batch, tries)
+            else:
+                with batch.gate:
+                    pass
+        finally:
+            with self._changed:
+                batch.callers -= 1
+                if not batch.callers:
+                    self._sent.discard(batch)
+                    self._changed.notify()
         if isinstance(batch.outcome, GearmeshError):
             tries.failed_with_others(batch.outcome)
             return None
         return RecordStepsResponse(results=batch.outcome[at : at + count])
 
     def _send(self, batch: _Batch, tries: Tries) -> None:
-        is_counted = False
         try:
             with self._changed:
                 try:
-                    self._changed.wait_for(lambda: not self._calls, _PATIENCE_SECONDS)
+                    self._changed.wait_for(lambda: not self._sent, _PATIENCE_SECONDS)
                 finally:
                     if self._open is batch:
                         self._open = None
-                self._calls += 1
-                is_counted = tries.is_single = True
+                self._sent.add(batch)
+                tries.is_single = True
             request = RecordStepsRequest(steps=batch.steps)
             response = self._transport.call("WorkerService/RecordSteps", request, RecordStepsResponse, tries)
             batch.outcome = response.results
@@ -86,6 +96,3 @@ class StepCalls:
         finally:
             tries.is_single = False
             batch.gate.release()
-            with self._changed:
-                self._calls -= is_counted
-                self._changed.notify()
