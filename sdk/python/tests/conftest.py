@@ -3,15 +3,19 @@
 import contextlib
 import os
 import signal
+import socket
 import subprocess
 import sys
 import time
 import uuid
+from collections import Counter
 from pathlib import Path
 
 import pytest
 
 import gearmesh
+from gearmesh._threads import spawn
+from gearmesh._transport import Transport
 from gearmesh.testing import local_node
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -97,3 +101,48 @@ def no_deadlock():
     yield
     signal.setitimer(signal.ITIMER_REAL, 0)
     signal.signal(signal.SIGALRM, before)
+
+
+@pytest.fixture
+def streams(monkeypatch):
+    """Counts the calls that follow one job."""
+    methods, stream = Counter(), Transport.stream
+    monkeypatch.setattr(
+        Transport, "stream", lambda self, name, *rest: methods.update([name]) or stream(self, name, *rest)
+    )
+    return methods
+
+
+class Line:
+    """A TCP proxy. `change` gets the bytes on their way to the node."""
+
+    def __init__(self, endpoint):
+        self.change = lambda data: data
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.is_silent = False
+        self.endpoint = f"127.0.0.1:{self.listener.getsockname()[1]}"
+        self._sockets = []
+        host, _, port = endpoint.rpartition(":")
+        spawn("line", self._accept, (host, int(port)))
+
+    def _accept(self, address):
+        with contextlib.suppress(OSError):
+            while True:
+                client, node = self.listener.accept()[0], socket.create_connection(address)
+                self._sockets += [client, node]
+                spawn("line", self._copy, client, node, lambda data: self.change(data))
+                spawn("line", self._copy, node, client, bytes)
+
+    def _copy(self, source, target, change):
+        with contextlib.suppress(OSError), source:
+            while data := source.recv(1 << 16):
+                target.sendall(b"" if self.is_silent else change(data))
+
+    def close(self):
+        self.listener.close()
+        self.cut()
+
+    def cut(self):
+        for one in list(self._sockets):
+            with contextlib.suppress(OSError):
+                one.shutdown(socket.SHUT_RDWR)

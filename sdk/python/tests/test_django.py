@@ -288,6 +288,7 @@ def same(number: int, step: gearmesh.Steps) -> int:
     return step.run("one", lambda: number)
 with gearmesh.Worker(app, concurrency=5):
     assert gevent.pool.Pool(5).map(same.run, range(20)) == list(range(20))
+    assert gevent.pool.Pool(5).map(gearmesh.Job.result, same.submit_many(range(20))) == list(range(20))
 """
     assert start("-c", script).wait(WAIT) == 0
 

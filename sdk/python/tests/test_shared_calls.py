@@ -2,54 +2,17 @@
 
 import asyncio
 import contextlib
-import socket
 import threading
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from conftest import WAIT, until
+from conftest import WAIT, Line, until
 
 import gearmesh
 from gearmesh import Steps, Worker, _step_calls
-from gearmesh._threads import spawn
 from gearmesh._transport import Transport
 from gearmesh.v1.worker_pb2 import RecordStepsRequest
-
-
-class Line:
-    """A TCP proxy. `change` gets the bytes on their way to the node."""
-
-    def __init__(self, endpoint):
-        self.change = lambda data: data
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.is_silent = False
-        self.endpoint = f"127.0.0.1:{self.listener.getsockname()[1]}"
-        self._sockets = []
-        host, _, port = endpoint.rpartition(":")
-        spawn("line", self._accept, (host, int(port)))
-
-    def _accept(self, address):
-        with contextlib.suppress(OSError):
-            while True:
-                client, node = self.listener.accept()[0], socket.create_connection(address)
-                self._sockets += [client, node]
-                spawn("line", self._copy, client, node, lambda data: self.change(data))
-                spawn("line", self._copy, node, client, bytes)
-
-    def _copy(self, source, target, change):
-        with contextlib.suppress(OSError), source:
-            while data := source.recv(1 << 16):
-                target.sendall(b"" if self.is_silent else change(data))
-
-    def close(self):
-        self.listener.close()
-        self.cut()
-
-    def cut(self):
-        for one in list(self._sockets):
-            with contextlib.suppress(OSError):
-                one.shutdown(socket.SHUT_RDWR)
 
 
 @pytest.fixture
@@ -60,16 +23,6 @@ def line(app, endpoint, monkeypatch):
     yield line
     app.close()
     line.close()
-
-
-@pytest.fixture
-def streams(monkeypatch):
-    """Counts the calls that follow one job."""
-    methods, stream = Counter(), Transport.stream
-    monkeypatch.setattr(
-        Transport, "stream", lambda self, name, *rest: methods.update([name]) or stream(self, name, *rest)
-    )
-    return methods
 
 
 async def accepted(app, runs):

@@ -9,7 +9,7 @@ from grpc_tools import protoc
 
 SDK = Path(__file__).resolve().parents[1]
 TARGET = SDK / "src/gearmesh/v1"
-PROTOS = ["common", "fitness", "group", "job", "payloads", "queue", "schedule", "worker"]
+PROTOS = ["calls", "common", "fitness", "group", "job", "payloads", "queue", "schedule", "worker"]
 
 
 def contents(folder: Path) -> dict[str, str]:

@@ -14,7 +14,8 @@ from gearmesh._context import Context, current
 from gearmesh._detached import Detached, made_current
 from gearmesh._errors import BatchError
 from gearmesh._handler import Arguments, Definition, Handlers
-from gearmesh._job import Job, deadline_of, send_message, send_signal, start_request
+from gearmesh._job import Job, deadline_of
+from gearmesh._messages import send_message, send_signal, start_request
 from gearmesh._options import Options, Template, merged
 from gearmesh._outbox_row import Row, row_of
 from gearmesh._policy import Policy

@@ -3,7 +3,6 @@
 import contextlib
 import math
 import time
-import uuid
 from collections.abc import AsyncIterator, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import datetime
@@ -12,14 +11,16 @@ from typing import Any, Generic, Literal, TypeVar, cast
 from gearmesh._client import Client
 from gearmesh._codec import JSON, Codec, untyped
 from gearmesh._errors import Failure, GearmeshError, InvalidPayload, JobFailed, TimedOut
+from gearmesh._messages import send_message, send_signal
 from gearmesh._payloads import download, load_values
+from gearmesh._run_stream import Followed, await_until, wait_until
 from gearmesh._status import connection_lost
 from gearmesh._submit import Disposition
 from gearmesh._threads import Stop, in_thread
 from gearmesh._transport import Transport, Tries
-from gearmesh._values import Seconds, optional_duration, remaining, text, to_datetime
+from gearmesh._values import Seconds, optional_duration, remaining, to_datetime
 from gearmesh.v1 import common_pb2, job_pb2, payloads_pb2
-from gearmesh.v1.job_pb2 import JobEvent
+from gearmesh.v1.job_pb2 import JobEvent, WatchJobRequest
 
 Out = TypeVar("Out", covariant=True)
 State = Literal["scheduled", "queued", "running", "succeeded", "failed", "cancelled", "expired", "unknown"]
@@ -29,6 +30,8 @@ EventKind = Literal[
 
 #: Deadline of a timeout of zero: the state is read once.
 POLL = -math.inf
+#: A wait with a longer id has its own call, because a large request ends a shared stream.
+_SHARED_ID_MAX = 64
 STATES: dict[int, State] = {
     1: "scheduled",
     2: "queued",
@@ -148,11 +151,24 @@ class Job(Generic[Out]):
 
     def result(self, timeout: Seconds | None = None) -> Out:
         """Waits for the end of the job. Raises JobFailed, INVALID_RESULT, or TimedOut after `timeout`."""
-        return self._result(deadline_of(timeout), Stop())
+        deadline = deadline_of(timeout)
+        with self._waiting(deadline) as (transport, shared):
+            if shared is not None:
+                wait_until(shared.released, deadline)
+                shared.leave()
+            return self._result(transport, shared, deadline, Stop())
 
     async def aresult(self, timeout: Seconds | None = None) -> Out:
         deadline, stop = deadline_of(timeout), Stop()
-        return await in_thread(lambda: self._result(deadline, stop), stop)
+        with self._waiting(deadline) as (transport, shared):
+            if shared is not None:
+                await await_until(shared.released, deadline)
+                shared.leave()
+                if shared.has_inline_end:
+                    return self._result(transport, shared, deadline, stop)
+                if shared.end is None:
+                    time_left(deadline, self.id)
+            return await in_thread(lambda: self._result(transport, shared, deadline, stop), stop)
 
     def events(self, timeout: Seconds | None = None) -> Iterator[Event]:
         """Yields the events of the job until it has ended. Raises TimedOut after `timeout`."""
@@ -224,9 +240,33 @@ class Job(Generic[Out]):
     async def adelete(self) -> None:
         await in_thread(self.delete)
 
-    def _result(self, deadline: float | None, stop: Stop) -> Out:
-        transport = self._client._transport()
-        return cast(Out, result_of(transport, watch(transport, self.id, deadline, stop), self._codec))
+    @contextlib.contextmanager
+    def _waiting(
+        self, deadline: float | None
+    ) -> Iterator[tuple[Transport, Followed[WatchJobRequest] | None]]:
+        """Encloses a wait. Its first try uses the shared stream if another wait is in progress."""
+        submitter, shared = self._client._submitter(), None
+        transport = submitter.transport
+        request = WatchJobRequest(namespace=transport.settings.namespace, job_id=self.id)
+        with submitter.waits.running() as has_company:
+            try:
+                if has_company and deadline != POLL and 0 < len(request.job_id) <= _SHARED_ID_MAX:
+                    shared = submitter.waits.follow(request, Tries(transport, changes=False))
+                yield transport, shared
+            finally:
+                if shared is not None:
+                    shared.leave()
+
+    def _result(
+        self,
+        transport: Transport,
+        shared: Followed[WatchJobRequest] | None,
+        deadline: float | None,
+        stop: Stop,
+    ) -> Out:
+        end = shared.end if shared else None
+        events = watch(transport, self.id, deadline, stop) if end is None else iter([end])
+        return cast(Out, result_of(transport, events, self._codec))
 
 
 class _Once(Tries):
@@ -236,34 +276,6 @@ class _Once(Tries):
         if error.in_doubt:
             raise error
         super().failed(error)
-
-
-def _signal(client: Client, name: str, value: Any, **target: str) -> job_pb2.SignalJobRequest:
-    data = untyped().json(value, f"the signal {name}")
-    namespace = client._transport().settings.namespace
-    return job_pb2.SignalJobRequest(namespace=namespace, name=text("name", name), value=data, **target)
-
-
-def send_signal(client: Client, name: str, value: Any, **target: str) -> str:
-    request = _signal(client, name, value, **target)
-    return client._transport().call("JobService/SignalJob", request, job_pb2.SignalJobResponse).step
-
-
-def send_message(client: Client, name: str, value: Any, id: str | None, **target: str) -> str:
-    request = job_pb2.SendMessageRequest(message=_signal(client, name, value, **target), id=_message_id(id))
-    return client._transport().call("JobService/SendMessage", request, job_pb2.SignalJobResponse).step
-
-
-def _message_id(id: str | None) -> str:
-    return uuid.uuid4().hex if id in (None, "") else text("id", id)
-
-
-def start_request(client: Client, name: str, value: Any, id: str | None) -> job_pb2.SendOrStartRequest:
-    """Returns the request without its job."""
-    sent = _signal(client, name, value)
-    return job_pb2.SendOrStartRequest(
-        namespace=sent.namespace, name=sent.name, value=sent.value, id=_message_id(id)
-    )
 
 
 def _with_values(transport: Transport, job_id: str, tries: int = 3) -> common_pb2.Job:
@@ -341,7 +353,7 @@ def time_left(deadline: float | None, job_id: str) -> float | None:
 
 def watch(transport: Transport, job_id: str, deadline: float | None, stop: Stop) -> Iterator[JobEvent]:
     """Yields events up to ENDED. After a change of the node, earlier events can occur again."""
-    request = job_pb2.WatchJobRequest(namespace=transport.settings.namespace, job_id=job_id)
+    request = WatchJobRequest(namespace=transport.settings.namespace, job_id=job_id)
     tries = Tries(transport, changes=False, stop=stop)
     if deadline == POLL:
         read = job_pb2.GetJobRequest(namespace=request.namespace, job_id=job_id)

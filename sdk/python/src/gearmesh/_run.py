@@ -1,18 +1,15 @@
 """Foreground jobs. Concurrent ones share a stream. A single job, and each further try, has its own call."""
 
-import asyncio
 import contextlib
 import itertools
-import time
 from collections.abc import Iterator
-from concurrent.futures import Future
 from typing import Any
 
 from gearmesh._codec import Codec
 from gearmesh._errors import GearmeshError, JobFailed, TimedOut
 from gearmesh._job import POLL, result_of, time_left, until_end, watch
 from gearmesh._payloads import INLINE_BYTES
-from gearmesh._run_stream import Followed
+from gearmesh._run_stream import Followed, await_until, wait_until
 from gearmesh._status import is_temporary
 from gearmesh._submit import Submission, Submitter, reject
 from gearmesh._threads import Stop, in_thread
@@ -29,7 +26,7 @@ class Run:
         self.job = Submission(self._transport.settings.namespace, spec)
         self._deadline, self._stop = deadline, Stop()
         self._has_company = False
-        self._followed: Followed | None = None
+        self._followed: Followed[job_pb2.JobSpec] | None = None
         #: The further events of its own call.
         self._events: Iterator[JobEvent] | None = None
 
@@ -47,26 +44,26 @@ class Run:
         """Gives the job its `job_id` or its `_error`."""
         tries = self._tries()
         if followed := self._share(tries):
-            self._wait(followed.answered)
+            wait_until(followed.answered, self._deadline)
         if not self._is_accepted():
             self._start_alone(tries)
 
     async def astart(self) -> None:
         tries = self._tries()
         if followed := self._share(tries):
-            await self._await(followed.answered)
+            await await_until(followed.answered, self._deadline)
         if not self._is_accepted():
             await in_thread(lambda: self._start_alone(tries), self._stop)
 
     def result(self, codec: Codec) -> Any:
         if self._followed is not None:
-            self._wait(self._followed.released)
+            wait_until(self._followed.released, self._deadline)
         return self._result(codec)
 
     async def aresult(self, codec: Codec) -> Any:
         if (followed := self._followed) is not None:
-            await self._await(followed.released)
-            if followed.end is not None and not followed.end.HasField("result_blob"):
+            await await_until(followed.released, self._deadline)
+            if followed.has_inline_end:
                 return self._result(codec)
         return await in_thread(lambda: self._result(codec), self._stop)
 
@@ -76,7 +73,7 @@ class Run:
             limit = min(limit, time_left(self._deadline, "") or limit)
         return Tries(self._transport, changes=True, timeout=limit, stop=self._stop)
 
-    def _share(self, tries: Tries) -> Followed | None:
+    def _share(self, tries: Tries) -> Followed[job_pb2.JobSpec] | None:
         spec = self.job._spec
         # A large job would delay the others. Only RunJob reports that the job of a window is gone.
         is_special = spec.ByteSize() > INLINE_BYTES or spec.unique.HasField("window")
@@ -86,18 +83,6 @@ class Run:
             with contextlib.suppress(GearmeshError):
                 self._followed = self._submitter.runs.follow(spec, tries)
         return self._followed
-
-    def _seconds(self) -> float | None:
-        return None if self._deadline is None else self._deadline - time.monotonic()
-
-    def _wait(self, future: Future[None]) -> None:
-        with contextlib.suppress(TimeoutError):
-            future.result(self._seconds())
-
-    async def _await(self, future: Future[None]) -> None:
-        if not future.done():
-            with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(asyncio.wrap_future(future), self._seconds())
 
     def _is_accepted(self) -> bool:
         if (followed := self._followed) is not None:

@@ -10,7 +10,7 @@ from typing import Literal
 from gearmesh._codec import JSON
 from gearmesh._errors import GearmeshError
 from gearmesh._payloads import INLINE_BYTES, upload
-from gearmesh._run_stream import SharedRuns
+from gearmesh._run_stream import RunStream, Sharing, WaitStream
 from gearmesh._status import error_of_status, is_local_to_node, is_temporary
 from gearmesh._threads import Stop, spawn
 from gearmesh._transport import Transport, Tries
@@ -95,7 +95,8 @@ class Submitter:
 
     def __init__(self, transport: Transport, timeout: float | None = None, stop: Stop | None = None) -> None:
         self.transport = transport
-        self.runs = SharedRuns(transport)
+        self.runs = Sharing(transport, RunStream)
+        self.waits = Sharing(transport, WaitStream)
         self._stop = stop
         self._timeout = timeout
         self._queued: deque[tuple[Sequence[Submission], Future[None]]] = deque()

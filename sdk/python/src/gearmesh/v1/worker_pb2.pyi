@@ -728,7 +728,7 @@ class RecordStepsResponse(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[StepResult, _Mapping]]] = ...) -> None: ...
 
 class StepResult(_message.Message):
-    __slots__ = ("entry", "error", "room", "position", "ended", "lease", "withdrawn")
+    __slots__ = ("entry", "error", "room", "position", "ended", "lease", "withdrawn", "may_wait")
     ENTRY_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
     ROOM_FIELD_NUMBER: _ClassVar[int]
@@ -736,6 +736,7 @@ class StepResult(_message.Message):
     ENDED_FIELD_NUMBER: _ClassVar[int]
     LEASE_FIELD_NUMBER: _ClassVar[int]
     WITHDRAWN_FIELD_NUMBER: _ClassVar[int]
+    MAY_WAIT_FIELD_NUMBER: _ClassVar[int]
     entry: _common_pb2.JournalEntry
     error: _status_pb2.Status
     room: _common_pb2.JournalRoom
@@ -743,4 +744,5 @@ class StepResult(_message.Message):
     ended: _common_pb2.Journal
     lease: LeaseStatus
     withdrawn: bool
-    def __init__(self, entry: _Optional[_Union[_common_pb2.JournalEntry, _Mapping]] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., room: _Optional[_Union[_common_pb2.JournalRoom, _Mapping]] = ..., position: _Optional[int] = ..., ended: _Optional[_Union[_common_pb2.Journal, _Mapping]] = ..., lease: _Optional[_Union[LeaseStatus, _Mapping]] = ..., withdrawn: bool = ...) -> None: ...
+    may_wait: bool
+    def __init__(self, entry: _Optional[_Union[_common_pb2.JournalEntry, _Mapping]] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., room: _Optional[_Union[_common_pb2.JournalRoom, _Mapping]] = ..., position: _Optional[int] = ..., ended: _Optional[_Union[_common_pb2.Journal, _Mapping]] = ..., lease: _Optional[_Union[LeaseStatus, _Mapping]] = ..., withdrawn: bool = ..., may_wait: bool = ...) -> None: ...
