@@ -1,3 +1,4 @@
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import type { Driver, Producer } from './driver.js';
 
@@ -14,7 +15,8 @@ export interface Sdk {
 
 /** Gearmesh with the SDK of a built checkout. Servers are given as `GRPC HTTP`, their two addresses. */
 export function sdkDriver({ checkout, options }: Sdk): Driver {
-  const load = (name: string) => import(join(checkout, 'dist/src', name, 'index.js'));
+  const load = (name: string) =>
+    import(createRequire(join(checkout, 'package.json')).resolve(`gearmesh/${name}`));
   return {
     async producer(server, queue) {
       const { Client }: typeof import('../../../src/sdk/client/index.js') = await load('client');
