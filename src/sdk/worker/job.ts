@@ -148,7 +148,7 @@ export class Job {
 
   /** Loads the payload into memory. Called by the worker. @internal */
   async fetch(): Promise<void> {
-    this.#payload = await collect(this.#host.open());
+    this.#payload = await collect(this.#host.open(), this.payloadSize);
   }
 
   /** Returns the payload decoded as UTF-8. Throws SyntaxError for other bytes. */

@@ -6,7 +6,7 @@ import type { Socket } from 'node:net';
 
 /** Size from which freeing a buffer costs less than collecting it. */
 export const FREED_BYTES_MIN = 8 << 10;
-/** Bytes of a buffer that may lie outside a view which owns it, such as the head of a message. */
+/** Bytes of a buffer that may precede a view which owns it, such as the head of a message. Bytes after it may begin the next message. */
 const HEAD_BYTES_MAX = 32;
 
 const exposed = new WeakSet<ArrayBufferLike>();
@@ -41,7 +41,8 @@ export function exposeBytes(bytes: Uint8Array): void {
 export function freeBytes(bytes: Uint8Array): void {
   if (bytes.length < FREED_BYTES_MIN) return;
   const buffer: ArrayBufferLike & { transfer?(length: number): unknown } = bytes.buffer;
-  if (buffer.byteLength - bytes.length <= HEAD_BYTES_MAX && !exposed.has(buffer)) buffer.transfer?.(0);
+  const isOwner = bytes.byteOffset <= HEAD_BYTES_MAX && bytes.byteOffset + bytes.length === buffer.byteLength;
+  if (isOwner && !exposed.has(buffer)) buffer.transfer?.(0);
 }
 
 /**

@@ -24,3 +24,14 @@ export function payloadField<T extends { readonly payload: Uint8Array }>(
     return [writer.finish(), others, payload];
   };
 }
+
+/** Returns the parts of a message of a transfer, whose `data` is the field `field`. The last part is `data` itself. */
+export function dataParts<T extends { readonly data: Uint8Array }>(
+  type: { encode(message: T): BinaryWriter },
+  field: number,
+  message: T,
+): Uint8Array[] {
+  const { data } = message;
+  const others = type.encode({ ...message, data: NO_PAYLOAD });
+  return [others.tag(field, WireType.LengthDelimited).uint32(data.length).finish(), data];
+}

@@ -1,6 +1,7 @@
 /**
- * `SubmitStream` and `Work` on a WebSocket at the gRPC port. One WebSocket is one call, and its path is that of the method. Each binary
- * message is one message of the method. Text messages are a `Request` or a `Notice`.
+ * `SubmitStream`, `Work` and the *transfers* `UploadPayload` and `DownloadPayload` on a WebSocket at the gRPC port. The path of a
+ * WebSocket is that of its method. Each binary message is one message of the method. Text messages are a `Request` or a `Notice`.
+ * A WebSocket closes with its call, except after a successful transfer: the next one may then follow.
  */
 
 /**
@@ -22,8 +23,11 @@ export const DOWNLOADS = 'download';
 /** Number of unwritten messages at which a stream is full, as in grpc-js. */
 export const UNWRITTEN_MAX = 16;
 
-/** From the client. `end` is the half close. `watch` and `unwatch` begin and cancel a call of `WatchFitness` on this WebSocket. */
-export type Request = 'end' | 'watch' | 'unwatch';
+/**
+ * From the client. `end` is the half close. `watch` and `unwatch` begin and cancel a call of `WatchFitness` on this WebSocket. `next`
+ * begins a further transfer.
+ */
+export type Request = 'end' | 'watch' | 'unwatch' | 'next';
 
 /** The status of a call. */
 export interface Ending {
@@ -35,8 +39,10 @@ export interface Ending {
 
 /** From the node, as JSON. */
 export interface Notice {
-  /** The last message of a WebSocket. */
+  /** The last message of a call. */
   readonly status?: Ending;
+  /** The node has taken further messages of a transfer. The buffers of TCP hide that from a client on a slow line. */
+  readonly progress?: true;
   /** A message of `WatchFitness`, in base64. */
   readonly report?: string;
   /** The status code with which `WatchFitness` has ended. */

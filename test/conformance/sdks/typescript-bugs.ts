@@ -158,7 +158,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   'no-fit-node': [inClient('connection/monitor', "fit ? 'fit' : 'unfit'", "'fit'")],
   'expired-report': [inClient('connection/monitor', 'performance.now() > this.#expiresAt', 'false')],
   'one-address': [inClient('connection/search', 'this.#tried.length < tries', 'false')],
-  'stalled-call': [inClient('payloads/upload', 'monitor?.add(this.#stream);')],
+  'stalled-call': [inClient('payloads/upload', 'UPLOAD, repeatable)', 'UPLOAD, false)')],
   'paused-node': [
     inClient('connection/monitor', 'this.#host.overdue(waiting === true);', ';'),
     inClient('connection/link', "'grpc.keepalive_time_ms': 2_000,"),

@@ -39,6 +39,8 @@ export class Keepalive {
   readonly pingMs: number;
   /** Number of calls so far. */
   begunCalls = 0;
+  /** True while the socket is not read, so that nothing can arrive. */
+  isPaused = false;
   readonly #checkMs: number;
   readonly #sockets = new Map<Socket, Line>();
   #calls = 0;
@@ -106,7 +108,8 @@ export class Keepalive {
     return setInterval(() => {
       this.#sendReceipts();
       const bytes = this.liveBytes;
-      this.#silentChecks = bytes === this.#checkedBytes && bytes > 0 ? this.#silentChecks + 1 : 0;
+      const isSilent = bytes === this.#checkedBytes && bytes > 0 && !this.isPaused;
+      this.#silentChecks = isSilent ? this.#silentChecks + 1 : 0;
       this.#checkedBytes = bytes;
       if (this.#calls === 0) {
         clearInterval(this.#timer!);

@@ -6,16 +6,17 @@ import { isLoopback } from './addresses.js';
 import { closeChannel, isClosed, isReady, tryToConnect, whenReady } from './channel.js';
 import { ConnectError, type ConnectFailure, connectFailureOf } from './connect-error.js';
 import type { Credentials } from './credentials.js';
-import { Handshakes } from './handshakes.js';
+import { Handshakes, type Twin } from './handshakes.js';
 import { Keepalive } from './keepalive.js';
 import { withLateCancel } from './late-cancel.js';
 import { type Fitness, Monitor, PATIENCE_MS, type Reports, TICK_MS, type Waiting } from './monitor.js';
 import { type Goal, HANDSHAKE_MS } from './search.js';
 import { SlowName } from './slow-name.js';
-import type { Method, Stream } from './stream.js';
+import type { Method, Stream, Transfer } from './stream.js';
 import { timerMs } from './timers.js';
 import { TlsSettings } from './tls.js';
-import { WebSocketStream } from './websocket-stream.js';
+import { TransferLines } from './websocket-lines.js';
+import { type StreamHost, WebSocketStream } from './websocket-stream.js';
 
 export interface PoolOptions {
   /** `host:port` of the endpoints. */
@@ -85,6 +86,7 @@ interface Usage {
   readonly handshakes: Handshakes;
   readonly keepalive: Keepalive;
   readonly monitor: Monitor;
+  readonly lines: TransferLines;
   /** Number of open long-running calls. */
   longCalls: number;
   /** True if the link no longer offers the connection. */
@@ -119,13 +121,17 @@ function grpcStream<Q, R>(
   client: Client,
   method: Method<Q, R>,
   metadata: Metadata,
-  isWaiting?: Waiting,
-): Stream<Q> {
+  isWaiting?: Waiting | null,
+): Transfer<Q> {
   const { monitor, keepalive } = usages.get(client)!;
   const { path, requestSerialize, responseDeserialize } = method;
   const call = client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, metadata);
   call.on('error', () => {}); // the 'status' event always follows, with the same error
-  monitor.add(call, isWaiting);
+  // The status would overtake the messages that wait in a paused call.
+  call.on('status', () => {
+    while (call.isPaused() && call.read() !== null);
+  });
+  if (isWaiting !== null) monitor.add(call, isWaiting);
   return Object.assign(call, { monitor, liveBytes: () => keepalive.liveBytes });
 }
 
@@ -142,6 +148,7 @@ type Replace = (goal: Goal, patienceMs: number) => boolean;
 
 function closeClient(client: Client): void {
   clearTimeout(usages.get(client)!.unusedTimer);
+  usages.get(client)!.lines.close();
   monitorOf(client)!.stop();
   closeChannel(client);
 }
@@ -231,24 +238,55 @@ export class Link {
 
   /** Opens a stream at the node of `client`. It can move to another node (see `callOnce`) while `isWaiting` returns true. Default: always. */
   duplex<Q, R>(client: Client, method: Method<Q, R>, isWaiting?: Waiting): Stream<Q> {
-    const { allowsWebSockets, channelOptions, endpoints } = this.#options;
-    const { handshakes, monitor } = usages.get(client)!;
     const metadata = metadataFor(client);
-    const twin = allowsWebSockets && !usesProxy(this.address) ? handshakes.twin() : null;
+    const twin = this.#twin(client);
     if (twin === null) return grpcStream(client, method, metadata, isWaiting);
+    const opened = (): void => this.#retireWhenUnused(client);
+    return this.#webSocket(client, method, metadata, twin.giveUp, { twin, isWaiting, opened });
+  }
+
+  /**
+   * Opens an upload or download, as a long-running call. Unless it `isRepeatable`, it never moves, and gets a new WebSocket, because
+   * the node may just be closing a used one.
+   */
+  transfer<Q, R>(client: Client, method: Method<Q, R>, isRepeatable: boolean): Transfer<Q> {
+    const { lines } = usages.get(client)!;
+    const metadata = metadataFor(client);
+    const key = `${method.path} ${metadata.get('authorization')}`;
+    const isWaiting = isRepeatable ? undefined : null;
+    const twin = (isRepeatable && lines.take(key)) || (lines.hasRoom ? lines.add(this.#twin(client)) : null);
+    const keep: StreamHost['keep'] = (line) => lines.keep(key, line);
+    const call =
+      twin === null
+        ? grpcStream(client, method, metadata, isWaiting)
+        : this.#webSocket(client, method, metadata, () => lines.declined(), { twin, isWaiting, keep });
+    countLongCall(client, call);
+    return call;
+  }
+
+  #twin(client: Client): Twin | null {
+    const isAllowed = this.#options.allowsWebSockets && !usesProxy(this.address);
+    return isAllowed ? usages.get(client)!.handshakes.twin() : null;
+  }
+
+  #webSocket<Q, R>(
+    client: Client,
+    method: Method<Q, R>,
+    metadata: Metadata,
+    declined: () => void,
+    host: Pick<StreamHost, 'twin' | 'isWaiting' | 'opened' | 'keep'>,
+  ): Transfer<Q> {
     return new WebSocketStream(method, {
-      twin,
-      monitor,
-      isWaiting,
+      ...host,
+      monitor: monitorOf(client)!,
       authorization: metadata.get('authorization')[0] as string | undefined,
-      keepalive: new Keepalive({ ...CHANNEL_OPTIONS, ...channelOptions }),
-      isBalanced: endpoints.length === 1,
-      opened: () => this.#retireWhenUnused(client),
+      keepalive: new Keepalive({ ...CHANNEL_OPTIONS, ...this.#options.channelOptions }),
+      isBalanced: this.#options.endpoints.length === 1,
       overdue: (own, isUrgent) => this.#leaveIfReplaced(client, own, isUrgent),
       fallBack: () => {
-        twin.giveUp();
+        declined();
         const encoded = { ...method, requestParts: undefined, requestSerialize: (bytes: Buffer) => bytes };
-        return isReady(client) ? grpcStream(client, encoded, metadata, isWaiting) : null;
+        return isReady(client) ? grpcStream(client, encoded, metadata, host.isWaiting) : null;
       },
     });
   }
@@ -400,6 +438,7 @@ export class Link {
       handshakes,
       keepalive,
       monitor,
+      lines: new TransferLines(),
       longCalls: 0,
       isRetired: false,
     });

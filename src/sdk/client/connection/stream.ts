@@ -24,3 +24,10 @@ export interface Stream<Q> extends EventEmitter {
   end(): void;
   cancel(): void;
 }
+
+/** The call of an upload or download. It also emits `progress` if the node reports that it takes the messages. */
+export interface Transfer<Q> extends Stream<Q> {
+  /** Stops reading from the node. A few further messages may follow. */
+  pause(): void;
+  resume(): void;
+}

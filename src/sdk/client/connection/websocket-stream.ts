@@ -1,5 +1,4 @@
 import { EventEmitter } from 'node:events';
-import type { Socket } from 'node:net';
 import { Metadata, status } from '@grpc/grpc-js';
 import { WebSocket } from '#ws';
 import { WatchFitnessResponse } from '../../../../proto/gen/gearmesh/v1/fitness.js';
@@ -15,8 +14,9 @@ import type { Twin } from './handshakes.js';
 import type { Keepalive } from './keepalive.js';
 import { Monitor, type Reports, TICK_MS, type Waiting } from './monitor.js';
 import { type CallStatus, REFUSED_DETAILS, TRAILER } from './status.js';
-import type { Method, Stream } from './stream.js';
+import type { Method, Transfer } from './stream.js';
 import { shakeHands } from './websocket-handshake.js';
+import type { Line } from './websocket-lines.js';
 
 /** Time for the handshake, after which the call uses gRPC, milliseconds. */
 const OPEN_MS = 2_000;
@@ -25,19 +25,23 @@ const BALANCED_OPEN_MS = 400;
 
 /** The gRPC connection beside which a WebSocket is opened. */
 export interface StreamHost {
-  readonly twin: Twin;
+  /** A new connection, or the WebSocket of an earlier transfer. */
+  readonly twin: Twin | Line;
   readonly authorization: string | undefined;
   readonly monitor: Monitor;
-  /** A new one, for the WebSocket alone. */
+  /** A new one, for a new WebSocket alone. */
   readonly keepalive: Keepalive;
   /** True if the address may stand for several nodes. */
   readonly isBalanced: boolean;
-  readonly isWaiting: Waiting | undefined;
-  opened(): void;
+  /** Null: the call never moves to another node. */
+  readonly isWaiting: Waiting | undefined | null;
+  opened?(): void;
+  /** Only for a transfer. Gets the WebSocket after a success. */
+  keep?(line: Line): void;
   /** See `MonitorHost.overdue`. */
   overdue(monitor: Monitor, isUrgent: boolean): void;
   /** Opens the call with gRPC. Null if the connection is lost. */
-  fallBack(): Stream<Buffer> | null;
+  fallBack(): Transfer<Buffer> | null;
 }
 
 /**
@@ -47,7 +51,7 @@ export interface StreamHost {
  *     opening ──▶ open ──▶ ended
  *        └──(declined, failed or late)──▶ on gRPC ──▶ ended
  */
-export class WebSocketStream<Q, R> extends EventEmitter implements Stream<Q> {
+export class WebSocketStream<Q, R> extends EventEmitter implements Transfer<Q> {
   monitor: Monitor;
   /** As in the calls of grpc-js, for `Monitor.abandon`. */
   readonly call = {
@@ -57,9 +61,8 @@ export class WebSocketStream<Q, R> extends EventEmitter implements Stream<Q> {
   readonly #host: StreamHost;
   /** Messages that wait for the handshake. Null once it has ended in any way. */
   #early: Buffer[] | null = [];
-  #ws: WebSocket | null = null;
-  #socket: Socket | null = null;
-  #grpc: Stream<Buffer> | null = null;
+  #line: Line | null = null;
+  #grpc: Transfer<Buffer> | null = null;
   #reports: Reports | null = null;
   #timer: NodeJS.Timeout | undefined;
   #unwritten = 0;
@@ -71,9 +74,14 @@ export class WebSocketStream<Q, R> extends EventEmitter implements Stream<Q> {
     super();
     this.#method = method;
     this.#host = host;
-    const { monitor, twin, isBalanced, authorization } = host;
+    const { monitor, twin, isBalanced, authorization, keepalive } = host;
     this.monitor = monitor;
-    monitor.add(this, host.isWaiting);
+    if ('ws' in twin) {
+      twin.ws.send('next' satisfies Request);
+      this.#opened(twin);
+      return;
+    }
+    if (host.isWaiting !== null) monitor.add(this, host.isWaiting);
     const needsFitNode = (): boolean => isBalanced && monitor.isStillFit;
     let waitedMs = 0;
     this.#timer = setInterval(() => {
@@ -88,7 +96,11 @@ export class WebSocketStream<Q, R> extends EventEmitter implements Stream<Q> {
           path: method.path,
           authorization,
           needsFitNode: needsFitNode(),
-          opened: (ws) => this.#opened(ws, socket),
+          opened: (ws) => {
+            freeJoinedReads(ws, socket);
+            keepalive.addSocket(socket, twin.tcp);
+            this.#opened({ ws, socket, tcp: twin.tcp, keepalive });
+          },
           rejected: (ending) => this.#end(ending),
         }),
       )
@@ -100,7 +112,7 @@ export class WebSocketStream<Q, R> extends EventEmitter implements Stream<Q> {
   }
 
   liveBytes(): number {
-    return this.#grpc?.liveBytes() ?? this.#host.keepalive.liveBytes;
+    return this.#grpc?.liveBytes() ?? (this.#line ?? this.#host).keepalive.liveBytes;
   }
 
   write(message: Q): boolean {
@@ -113,7 +125,8 @@ export class WebSocketStream<Q, R> extends EventEmitter implements Stream<Q> {
       return true;
     }
     if (this.#grpc !== null) return this.#grpc.write(Buffer.concat(parts));
-    if (this.#ws?.readyState === WebSocket.OPEN) writeMessage(this.#socket!, parts, true, this.#written);
+    if (this.#line?.ws.readyState === WebSocket.OPEN)
+      writeMessage(this.#line.socket, parts, true, this.#written);
     this.#early?.push(Buffer.concat(parts));
     if (++this.#unwritten >= UNWRITTEN_MAX) this.#needsDrain = true;
     return !this.#needsDrain;
@@ -129,6 +142,27 @@ export class WebSocketStream<Q, R> extends EventEmitter implements Stream<Q> {
     this.#end({ code: status.CANCELLED, details: 'Cancelled on client' });
   }
 
+  pause(): void {
+    this.#grpc?.pause();
+    this.#setPaused(true);
+  }
+
+  resume(): void {
+    this.#grpc?.resume();
+    this.#setPaused(false);
+  }
+
+  #setPaused(isPaused: boolean): void {
+    const line = this.#line;
+    if (line === null || line.keepalive.isPaused === isPaused) return;
+    line.keepalive.isPaused = isPaused;
+    if (isPaused) line.ws.pause();
+    else {
+      line.ws.resume();
+      this.monitor.wake();
+    }
+  }
+
   readonly #written = (): void => {
     if (--this.#unwritten > 0 || !this.#needsDrain) return;
     this.#needsDrain = false;
@@ -136,7 +170,7 @@ export class WebSocketStream<Q, R> extends EventEmitter implements Stream<Q> {
   };
 
   #request(request: Request): void {
-    this.#ws?.send(request);
+    this.#line?.ws.send(request);
   }
 
   /** Returns the waiting messages. Null if the handshake had ended before. */
@@ -149,17 +183,13 @@ export class WebSocketStream<Q, R> extends EventEmitter implements Stream<Q> {
     return early;
   }
 
-  #opened(ws: WebSocket, socket: Socket): void {
+  #opened(line: Line): void {
     const early = this.#endHandshake();
     if (early === null) return;
     const host = this.#host;
-    const { keepalive } = host;
-    this.#ws = ws;
-    this.#socket = socket;
-    ws.on('message', (bytes: Buffer, isBinary) => this.#receive(bytes, isBinary));
-    freeJoinedReads(ws, socket);
-    ws.on('close', () => this.#end({ code: status.UNAVAILABLE, details: 'Connection dropped' }));
-    keepalive.addSocket(socket, host.twin.tcp);
+    const { ws, keepalive } = line;
+    this.#line = line;
+    ws.on('message', this.#receive).on('close', this.#dropped);
     keepalive.addCall(this);
     if (keepalive.pingMs > 0) this.#timer = setInterval(() => ws.ping(), keepalive.pingMs).unref();
     this.monitor = new Monitor({
@@ -168,13 +198,15 @@ export class WebSocketStream<Q, R> extends EventEmitter implements Stream<Q> {
       overdue: (isUrgent) => host.overdue(this.monitor, isUrgent),
     });
     this.monitor.patienceMs = host.monitor.patienceMs;
-    this.monitor.add(this, host.isWaiting);
+    // The reports of a paused call wait behind its messages.
+    const { isWaiting = () => true } = host;
+    if (isWaiting !== null) this.monitor.add(this, () => !keepalive.isPaused && isWaiting());
     for (const bytes of early) {
       this.monitor.wake(bytes.length);
       ws.send(bytes, this.#written);
     }
     if (this.#isHalfClosed) this.end();
-    host.opened();
+    host.opened?.();
     this.emit('open');
   }
 
@@ -207,7 +239,9 @@ export class WebSocketStream<Q, R> extends EventEmitter implements Stream<Q> {
     return this.#reports;
   }
 
-  #receive(bytes: Buffer, isBinary: boolean): void {
+  readonly #dropped = (): void => this.#end({ code: status.UNAVAILABLE, details: 'Connection dropped' });
+
+  readonly #receive = (bytes: Buffer, isBinary: boolean): void => {
     if (this.#isEnded) return;
     let message: R;
     try {
@@ -221,9 +255,10 @@ export class WebSocketStream<Q, R> extends EventEmitter implements Stream<Q> {
       return;
     }
     this.emit('data', message);
-  }
+  };
 
-  #notice({ status: ending, report, reportsEnded: code }: Notice): void {
+  #notice({ status: ending, progress, report, reportsEnded: code }: Notice): void {
+    if (progress) this.emit('progress');
     if (report !== undefined)
       this.#reports?.emit('data', WatchFitnessResponse.decode(Buffer.from(report, 'base64')));
     if (code !== undefined) this.#reports?.emit('status', { code });
@@ -239,9 +274,15 @@ export class WebSocketStream<Q, R> extends EventEmitter implements Stream<Q> {
     this.#endHandshake();
     clearInterval(this.#timer);
     this.#grpc?.cancel();
-    this.#ws?.terminate();
-    this.#ws = null;
-    this.#host.twin.tcp.destroy();
+    this.#setPaused(false);
+    const line = this.#line;
+    this.#line = null;
+    line?.ws.off('message', this.#receive).off('close', this.#dropped);
+    if (line !== null && code === status.OK && this.#host.keep !== undefined) this.#host.keep(line);
+    else {
+      line?.ws.terminate();
+      this.#host.twin.tcp.destroy();
+    }
     if (this.monitor !== this.#host.monitor) this.monitor.stop();
     process.nextTick(() => this.emit('status', { code, details: String(details), metadata }));
   }

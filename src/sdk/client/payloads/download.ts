@@ -1,15 +1,21 @@
 import { createHash } from 'node:crypto';
-import type { ClientReadableStream } from '@grpc/grpc-js';
-import { PayloadPart, PayloadServiceService } from '../../../../proto/gen/gearmesh/v1/payloads.js';
+import { Metadata, status } from '@grpc/grpc-js';
+import {
+  type DownloadPayloadResponse,
+  PayloadPart,
+  PayloadServiceService,
+} from '../../../../proto/gen/gearmesh/v1/payloads.js';
 import { freeBytes } from '../../../shared/common/free-bytes.js';
 import { AbortedError, GearmeshError, timedOut } from '../../../shared/model/errors.js';
-import { serverStream } from '../connection/calls.js';
 import type { Cursor } from '../connection/endpoints.js';
 import { Renewal } from '../connection/renewal.js';
 import { type CallStatus, errorOfCall, isRetryable } from '../connection/status.js';
+import type { Transfer } from '../connection/stream.js';
 import { timerMs } from '../connection/timers.js';
 
 const PARTS = { payload: PayloadPart.PAYLOAD, result: PayloadPart.RESULT, input: PayloadPart.INPUT };
+/** Number of messages that may wait for the reader. */
+const UNREAD_MAX = 8;
 
 export interface DownloadTarget {
   readonly namespace: string;
@@ -43,16 +49,13 @@ export async function* download(
   for (let tries = 0; ; tries++) {
     let opened = await renewal.open(until, tries, o.signal);
     while (!opened.link.hasRoom(opened.client)) opened = await renewal.open(until, tries, o.signal);
-    const { client, endpoint } = opened;
+    const { link, client, endpoint } = opened;
     const part = PARTS[target.part];
-    const stream = serverStream(
-      client,
-      PayloadServiceService.downloadPayload,
-      { ...target, part, offset },
-      true,
-    );
+    const stream = link.transfer(client, PayloadServiceService.downloadPayload, true);
     try {
-      for await (const message of messages(stream, o)) {
+      stream.write({ ...target, part, offset });
+      stream.end();
+      for await (const message of messages(answersOf<DownloadPayloadResponse>(stream), o)) {
         if (message.sha256.length > 0) sha256 = Buffer.from(message.sha256);
         if (message.data.length === 0) continue;
         offset += message.data.length;
@@ -85,9 +88,49 @@ export function isSlowReader(error: GearmeshError): boolean {
   return error.reason === 'LIMIT_REACHED' && error.metadata.limit === 'slow-reader-ms';
 }
 
+/** The messages of a call. The iteration throws the `CallStatus` of a failure. */
+interface Answers<R> extends AsyncIterable<R> {
+  cancel(): void;
+}
+
+/** Pauses the call while its reader is behind. A cancellation discards the waiting messages. */
+function answersOf<R>(call: Transfer<never>): Answers<R> {
+  const unread: R[] = [];
+  let ended: CallStatus | null = null;
+  let wake = (): void => {};
+  call.on('data', (message: R) => {
+    if (unread.push(message) >= UNREAD_MAX) call.pause();
+    wake();
+  });
+  call.on('status', (last: CallStatus) => {
+    ended = last;
+    wake();
+  });
+  return {
+    cancel() {
+      call.cancel();
+      unread.length = 0;
+      ended = { code: status.CANCELLED, details: 'Cancelled on client', metadata: new Metadata() };
+      wake();
+    },
+    async *[Symbol.asyncIterator]() {
+      while (unread.length > 0 || ended === null) {
+        if (unread.length > 0) yield unread.shift()!;
+        else {
+          call.resume();
+          await new Promise<void>((resolve) => {
+            wake = resolve;
+          });
+        }
+      }
+      if (ended.code !== status.OK) throw ended;
+    },
+  };
+}
+
 /** Reads the messages of a stream. The time limit applies only while a message is awaited. */
 export async function* messages<R>(
-  stream: ClientReadableStream<R>,
+  stream: Answers<R>,
   { idleMs, signal }: Omit<DownloadOptions, 'cursor'>,
 ): AsyncGenerator<R, void, undefined> {
   let isLate = false;
@@ -105,7 +148,7 @@ export async function* messages<R>(
   try {
     for await (const message of stream) {
       clearTimeout(timer!);
-      yield message as R;
+      yield message;
       startTimer();
     }
   } catch (error) {
@@ -118,12 +161,21 @@ export async function* messages<R>(
   }
 }
 
-/** Concatenates all chunks of a download, and frees them. */
-export async function collect(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
-  const parts: Uint8Array[] = [];
-  for await (const chunk of chunks) parts.push(chunk);
-  if (parts.length === 1) return parts[0]!;
-  const bytes = Buffer.concat(parts);
-  parts.forEach(freeBytes);
-  return bytes;
+/** Concatenates all chunks of a download, and frees them. With the right `size`, the memory of each chunk serves the next one. */
+export async function collect(chunks: AsyncIterable<Uint8Array>, size = 0): Promise<Uint8Array> {
+  const bytes = Buffer.allocUnsafeSlow(size);
+  const rest: Uint8Array[] = [];
+  let at = 0;
+  for await (const chunk of chunks) {
+    if (rest.length > 0 || at + chunk.length > size) rest.push(chunk);
+    else {
+      bytes.set(chunk, at);
+      at += chunk.length;
+      freeBytes(chunk);
+    }
+  }
+  if (at === size && rest.length === 0) return bytes;
+  const joined = Buffer.concat([bytes.subarray(0, at), ...rest]);
+  rest.forEach(freeBytes);
+  return joined;
 }

@@ -1,13 +1,16 @@
-import type { ClientWritableStream, Client as GrpcClient, ServiceError } from '@grpc/grpc-js';
+import { createHash } from 'node:crypto';
+import { status } from '@grpc/grpc-js';
 import type { Blob } from '../../../../proto/gen/gearmesh/v1/common.js';
 import {
   PayloadServiceService,
-  type UploadPayloadRequest,
+  UploadPayloadRequest,
   type UploadPayloadResponse,
 } from '../../../../proto/gen/gearmesh/v1/payloads.js';
+import { dataParts } from '../../../shared/common/payload-field.js';
 import { AbortedError, GearmeshError, timedOut } from '../../../shared/model/errors.js';
-import { countLongCall, metadataFor, monitorOf } from '../connection/link.js';
-import { errorOfCall, isRetryable } from '../connection/status.js';
+import type { Opened } from '../connection/endpoints.js';
+import { type CallStatus, errorOfCall, isRetryable } from '../connection/status.js';
+import type { Method, Transfer } from '../connection/stream.js';
 import { timerMs } from '../connection/timers.js';
 import { PayloadStreamError, type Source, type SourceReader } from './source.js';
 
@@ -49,6 +52,18 @@ export function uploadError(error: GearmeshError, source: Source): GearmeshError
 const KEEP_ALIVE_MS = 10_000;
 const NO_BYTES = new Uint8Array(0);
 
+const requestParts = (request: UploadPayloadRequest): Uint8Array[] =>
+  dataParts(UploadPayloadRequest, 2, request);
+
+/** UploadPayload with fewer copies. */
+const UPLOAD: Method<UploadPayloadRequest, UploadPayloadResponse> = {
+  ...PayloadServiceService.uploadPayload,
+  requestParts,
+  requestSerialize: (request) => Buffer.concat(requestParts(request)),
+};
+
+type Connection = Pick<Opened, 'link' | 'client'>;
+
 /** A finished upload: its size in bytes, its duration, and the limit for messages in its answer. */
 export interface Uploaded extends Pick<UploadPayloadResponse, 'payloadBytesMax'> {
   readonly size: number;
@@ -72,18 +87,22 @@ export interface UploadOptions {
 
 /**
  * Uploads a source to one node and closes its reader. Rejects with GearmeshError: TIMED_OUT if there is no progress for `idleMs`,
- * and PayloadStreamError if the source fails.
+ * CONNECTION_LOST if the node has received other bytes, and PayloadStreamError if the source fails.
  */
-export async function upload(client: GrpcClient, source: Source, o: UploadOptions): Promise<Blob> {
+export async function upload(to: Connection, source: Source, o: UploadOptions): Promise<Blob> {
   const reader = openReader(source);
   const startedAt = performance.now();
-  const call = new UploadCall(client, source, o);
+  const call = new UploadCall(to, source, o);
   try {
     // Not awaited: the node, the time limit or the signal may end the call while the source is silent.
     void call.send(reader);
-    const { blob, payloadBytesMax } = await call.answer;
+    const { blob, payloadBytesMax } = (await call.answer) ?? {};
     if (blob === undefined)
       throw new GearmeshError('INTERNAL', 'INTERNAL', 'the answer to an upload has no blob');
+    if (!call.hash.digest().equals(blob.sha256)) {
+      const message = `${to.link.address} has received other bytes than were uploaded`;
+      throw new GearmeshError('UNAVAILABLE', 'CONNECTION_LOST', message);
+    }
     o.onUploaded?.({ size: blob.size, ms: performance.now() - startedAt, payloadBytesMax });
     return blob;
   } finally {
@@ -101,8 +120,10 @@ function openReader(source: Source): SourceReader {
 }
 
 class UploadCall {
-  readonly answer: Promise<UploadPayloadResponse>;
-  readonly #stream: ClientWritableStream<UploadPayloadRequest>;
+  readonly answer: Promise<UploadPayloadResponse | undefined>;
+  /** Of the bytes that were sent. */
+  readonly hash = createHash('sha256');
+  readonly #stream: Transfer<UploadPayloadRequest>;
   readonly #signal: AbortSignal | undefined;
   readonly #timer: NodeJS.Timeout;
   readonly #keepAlive: NodeJS.Timeout;
@@ -117,12 +138,11 @@ class UploadCall {
   /** Resumes `send` when the stream has room or the call has ended. */
   #wake: (() => void) | null = null;
 
-  constructor(client: GrpcClient, { size, repeatable }: Source, o: UploadOptions) {
+  constructor({ link, client }: Connection, { size, repeatable }: Source, o: UploadOptions) {
     const { idleMs, allowsSilentSource = false, signal, keepAliveMs = KEEP_ALIVE_MS, onProgress } = o;
-    const method = PayloadServiceService.uploadPayload;
     this.#size = size;
     this.#allowsSilentSource = allowsSilentSource;
-    let answered!: (answer: UploadPayloadResponse) => void;
+    let answered!: (answer: UploadPayloadResponse | undefined) => void;
     this.answer = new Promise((resolve, reject) => {
       answered = resolve;
       this.#fail = (error) => {
@@ -131,26 +151,22 @@ class UploadCall {
       };
     });
     this.answer.catch(() => {}); // the caller of `upload` receives the rejection
-    const monitor = repeatable ? monitorOf(client) : undefined;
-    monitor?.wake(Infinity);
-    this.#stream = client.makeClientStreamRequest(
-      method.path,
-      method.requestSerialize,
-      method.responseDeserialize,
-      metadataFor(client),
-      (error: ServiceError | null, value?: UploadPayloadResponse) => {
-        if (error !== null) return this.#fail(errorOfCall(error));
-        this.#ended();
-        answered(value!);
-      },
-    );
-    monitor?.add(this.#stream);
-    countLongCall(client, this.#stream);
+    let answer: UploadPayloadResponse | undefined;
+    this.#stream = link.transfer(client, UPLOAD, repeatable);
+    if (repeatable) this.#stream.monitor.wake(Infinity);
+    this.#stream.on('data', (message: UploadPayloadResponse) => {
+      answer = message;
+    });
+    this.#stream.on('status', (ended: CallStatus) => {
+      if (ended.code !== status.OK) return this.#fail(errorOfCall(ended));
+      this.#ended();
+      answered(answer);
+    });
     this.#stream.on('drain', () => this.#wake?.());
-    this.#stream.on('error', () => {}); // the callback above receives the error
+    this.#stream.on('progress', () => this.#isSourceSilent || this.#isEnded || this.#progressed());
     this.#timer = setTimeout(() => this.#handleTimeout(), timerMs(idleMs));
     this.#keepAlive = setInterval(() => {
-      if (this.#isSourceSilent && !this.#isEnded && !this.#stream.writableNeedDrain) this.#write(NO_BYTES);
+      if (this.#isSourceSilent && !this.#isEnded) this.#write(NO_BYTES);
     }, keepAliveMs);
     this.#progressed = () => {
       this.#timer.refresh();
@@ -191,6 +207,7 @@ class UploadCall {
   #write(data: Uint8Array): boolean {
     const size = this.#size;
     this.#size = 0;
+    this.hash.update(data);
     return this.#stream.write({ size, data });
   }
 

@@ -94,7 +94,7 @@ async function tryNodes<R>(
   for (let tries = 0; ; tries++) {
     const opened = await renewal.open(until, tries, signal);
     try {
-      const blob = await upload(opened.client, source, {
+      const blob = await upload(opened, source, {
         idleMs: timeoutMs,
         allowsSilentSource,
         signal,
@@ -203,7 +203,7 @@ export class LargePayloads {
 
   /** Uploads the payload of a followed job to the given node. */
   upload(opened: Opened, source: Source, transfer: TransferOptions, onProgress: () => void): Promise<Blob> {
-    return upload(opened.client, source, {
+    return upload(opened, source, {
       idleMs: transfer.timeoutMs,
       signal: transfer.signal,
       onProgress,
@@ -224,7 +224,7 @@ export class LargePayloads {
   /** Returns the payload or result of a job. Rejects with PAYLOAD_TOO_LARGE if it exceeds the client's limit for memory. */
   async fetch(jobId: string, part: DownloadTarget['part'], size: number): Promise<Uint8Array> {
     if (size > this.#bytesMax) throw tooLargeForMemory(part, size, this.#bytesMax);
-    return collect(this.stream(jobId, part));
+    return collect(this.stream(jobId, part), size);
   }
 }
 

@@ -183,6 +183,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
     },
     async drain() {
       listener.close();
+      webSockets.retire();
       await connections.retire();
       draining.abort();
     },

@@ -432,7 +432,7 @@ describe('a run', () => {
   test('continues at the next node if its connection is closed between the upload and the submission', async ({
     onTestFinished,
   }) => {
-    const uploading = vi.spyOn(GrpcClient.prototype, 'makeClientStreamRequest');
+    const uploading = vi.spyOn(GrpcClient.prototype, 'makeBidiStreamRequest');
     onTestFinished(() => uploading.mockRestore());
     const run = client.run('f', randomBytes(LARGE_BYTES));
     const upload = await a.uploads.next();
@@ -444,14 +444,11 @@ describe('a run', () => {
     expect(await failure(run.result)).toMatchObject({ reason: 'WRONG_STATE', outcome: 'NOT_APPLIED' });
   });
 
-  test.for([
-    ['makeBidiStreamRequest', 0],
-    ['makeClientStreamRequest', LARGE_BYTES],
-  ] as const)(
-    'rejects, like a submission, if the gRPC library throws in %s',
-    async ([method, size], { onTestFinished }) => {
+  test.for([0, LARGE_BYTES])(
+    'rejects, like a submission, if the gRPC library throws with a payload of %i bytes',
+    async (size, { onTestFinished }) => {
       const cause = new Error('defect');
-      const broken = vi.spyOn(GrpcClient.prototype, method).mockImplementation(() => {
+      const broken = vi.spyOn(GrpcClient.prototype, 'makeBidiStreamRequest').mockImplementation(() => {
         throw cause;
       });
       onTestFinished(() => broken.mockRestore());

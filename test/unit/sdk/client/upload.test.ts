@@ -2,8 +2,9 @@
  * Goal: with `allowsSilentSource`, an upload stays open while its source yields no bytes. A node that stops reading still causes
  * a timeout.
  */
-import { Client, credentials } from '@grpc/grpc-js';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { Credentials } from '../../../../src/sdk/client/connection/credentials.js';
+import { Link } from '../../../../src/sdk/client/connection/link.js';
 import { bytesSource, type Source } from '../../../../src/sdk/client/payloads/source.js';
 import { upload } from '../../../../src/sdk/client/payloads/upload.js';
 import { useSteadyTime } from '../../../support/steady-time.js';
@@ -12,15 +13,23 @@ import { ScriptedNode } from './scripted-node.js';
 useSteadyTime();
 
 let node: ScriptedNode;
-let client: Client;
+let to: Parameters<typeof upload>[0];
 
 beforeEach(async () => {
   node = await ScriptedNode.start();
-  client = new Client(node.address, credentials.createInsecure());
+  const endpoints = [node.address];
+  const credentials = new Credentials({}, endpoints);
+  const link = new Link(node.address, {
+    endpoints,
+    credentials,
+    channelOptions: {},
+    connectTimeoutMs: 60_000,
+  });
+  to = { link, client: await link.open() };
 });
 
 afterEach(() => {
-  client.close();
+  to.link.close();
   node.kill();
 });
 
@@ -35,7 +44,7 @@ test('empty messages keep an upload open while its source is silent', async () =
     close() {},
   };
   let progressCalls = 0;
-  const done = upload(client, source, {
+  const done = upload(to, source, {
     idleMs: 250,
     allowsSilentSource: true,
     keepAliveMs: 20,
@@ -53,7 +62,7 @@ test('empty messages keep an upload open while its source is silent', async () =
 });
 
 test('an upload times out if the node stops reading', async () => {
-  const done = upload(client, bytesSource(Buffer.alloc(16 << 20)), { idleMs: 100, allowsSilentSource: true });
+  const done = upload(to, bytesSource(Buffer.alloc(16 << 20)), { idleMs: 100, allowsSilentSource: true });
   (await node.uploads.next()).pause();
   await expect(done).rejects.toMatchObject({ reason: 'TIMED_OUT' });
 });

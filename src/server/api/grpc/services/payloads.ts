@@ -1,6 +1,6 @@
 import {
   type DownloadPayloadRequest,
-  type DownloadPayloadResponse,
+  DownloadPayloadResponse,
   PayloadPart,
   type PayloadServiceService,
   type ReadStepValuesRequest,
@@ -14,6 +14,8 @@ import { limitReached } from '../../../../cluster/state/limits.js';
 import type { BlobRef, JobView } from '../../../../cluster/state/types.js';
 import type { Timer } from '../../../../shared/base/time/clock.js';
 import { withRoom } from '../../../../shared/base/transit/chunks.js';
+import { freeBytes } from '../../../../shared/common/free-bytes.js';
+import { dataParts } from '../../../../shared/common/payload-field.js';
 import { checkResult, findInput } from '../../common/calls/inputs.js';
 import { findJob } from '../../common/calls/job-steps.js';
 import { Checker, invalid } from '../../common/checks/validate.js';
@@ -171,8 +173,14 @@ async function sendBlob(
   offset: number,
 ): Promise<void> {
   const chunks = deps.api.readBlob(ref, offset, { signal: out.signal });
+  const window = windowOf(deps, out);
   for await (const data of withRoom(chunks, out.flow, ref.size - offset)) {
-    await sendPart(deps, out, { size: 0, sha256: NO_BYTES, data });
+    const parts = dataParts(DownloadPayloadResponse, 3, { size: 0, sha256: NO_BYTES, data });
+    out.sendBytes(parts, (length) => {
+      window?.written(length);
+      freeBytes(data);
+    });
+    await waitForReader(deps, out, window);
     if (out.isEnded) return;
   }
   out.end();
@@ -229,11 +237,15 @@ function checkPart(job: JobView, part: PayloadPart, leaseToken: number): Gearmes
  * nothing for `slowReaderMs`.
  */
 export function sendPart<Answer>(deps: Deps, out: ResponseStream<Answer>, part: Answer): Promise<void> {
-  const { stream } = out.link;
-  const session = 'session' in stream ? stream.session : undefined;
-  const window = session && DownloadWindow.of(session, deps.limits);
+  const window = windowOf(deps, out);
   out.send(part, (length) => window?.written(length));
   return waitForReader(deps, out, window);
+}
+
+/** Undefined for a WebSocket, which has a connection to itself. */
+function windowOf({ limits }: Deps, { link: { stream } }: Call): DownloadWindow | undefined {
+  const session = 'session' in stream ? stream.session : undefined;
+  return session && DownloadWindow.of(session, limits);
 }
 
 /** A function of its own, so that the message is not kept during the wait. */

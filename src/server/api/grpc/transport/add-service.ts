@@ -8,6 +8,7 @@ import type {
 import type { Deps } from '../../common/deps.js';
 import type { MethodPermissions } from '../method-permissions.js';
 import { depsOfCallers } from './admission.js';
+import { asDuplex } from './as-duplex.js';
 import {
   type ClientStreamHandler,
   type DuplexHandler,
@@ -49,7 +50,7 @@ export interface ServiceHost {
   readonly deps: Deps;
   readonly permissions: MethodPermissions;
   readonly streamLimits: StreamLimits;
-  /** Gets the methods with a stream of answers, by path. */
+  /** Gets the methods with a stream, by path. */
   readonly methods: Map<string, StreamMethod>;
   /** Gets the unary methods, by path. */
   readonly unaryMethods: Map<string, UnaryMethod>;
@@ -85,10 +86,9 @@ export function addService<S extends object>(
     };
     const begin = serve(served, method, handlers[name]);
     implementation[name] = method.requestStream ? begin : inTurns(served, streamLimits, begin as Begin);
-    if (method.responseStream)
-      methods.set(method.path, { decode, serve: implementation[name] as StreamMethod['serve'] });
-    else if (!method.requestStream)
-      unaryMethods.set(method.path, { decode, serve: implementation[name] as UnaryMethod['serve'] });
+    if (method.requestStream || method.responseStream)
+      methods.set(method.path, { decode, serve: asDuplex(method, implementation[name] as Begin) });
+    else unaryMethods.set(method.path, { decode, serve: implementation[name] as UnaryMethod['serve'] });
   }
   server.addService(definition as ServiceDefinition, implementation as UntypedServiceImplementation);
 }

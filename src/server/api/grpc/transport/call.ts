@@ -1,5 +1,5 @@
 import { Readable } from 'node:stream';
-import { type Metadata, type ServerReadableStream, type sendUnaryData, status } from '@grpc/grpc-js';
+import { type Metadata, type sendUnaryData, status } from '@grpc/grpc-js';
 import type { AnswerRoom } from '../../../../cluster/node/contract/call-options.js';
 import { inDoubt } from '../../../../cluster/node/operations/in-doubt.js';
 import { GearmeshError } from '../../../../cluster/state/errors.js';
@@ -7,13 +7,14 @@ import { shareListener } from '../../../../shared/base/abort-listeners.js';
 import type { Timer } from '../../../../shared/base/time/clock.js';
 import type { Outflow } from '../../../../shared/base/transit/outflow.js';
 import { setReadAhead } from '../../../../shared/base/wire/read-ahead.js';
+import { lengthOf } from '../../../../shared/common/parts.js';
 import type { Deps } from '../../common/deps.js';
 import { type CallStatus, reportCallError } from '../../common/errors.js';
 import { type Loader, loaderFor } from '../../common/whole-content.js';
 import type { MethodPermission } from '../method-permissions.js';
 import { checkAgain, holdPermission } from './call-permission.js';
 import { type Link, linkOf } from './link.js';
-import type { AnyCall, DuplexCall, UnaryMethod, WritableCall } from './stream.js';
+import type { AnyCall, DuplexCall, ReadableCall, UnaryMethod, WritableCall } from './stream.js';
 
 /** Takes the place of a request message that could not be decoded. The call then ends with `error`. */
 export class MalformedMessage {
@@ -239,18 +240,20 @@ export class ResponseStream<A> extends Call {
     return this.sendBytes(this.#encode(message), onWritten);
   }
 
-  /** As `send`, for an encoded message. */
-  sendBytes(bytes: Buffer, onWritten?: (length: number) => void): boolean {
+  /** As `send`, for an encoded message. Its parts must not change until `onWritten`. */
+  sendBytes(bytes: Buffer | Uint8Array[], onWritten?: (length: number) => void): boolean {
     if (this.isEnded) return true;
-    const { length } = bytes;
+    const length = Array.isArray(bytes) ? lengthOf(bytes) : bytes.length;
     this.#waitingBytes += length;
     this.flow.add(length);
-    return this.#call.write(bytes, () => {
+    const written = (): void => {
       this.#waitingBytes -= length;
       this.flow.release(length);
       this.#checkRoom?.();
       onWritten?.(length);
-    });
+    };
+    if (!Array.isArray(bytes)) return this.#call.write(bytes, written);
+    return this.#call.writeParts?.(bytes, written) ?? this.#call.write(Buffer.concat(bytes), written);
   }
 
   /** Resolves when at most `bytes` are waiting, or when the call ends. Only one caller may wait at a time. */
@@ -395,12 +398,18 @@ export function serveDuplex<Q, A>(
 
 /** Stream of requests of a call that has a single answer. */
 export class RequestStream<Q> extends Call {
-  readonly #grpc: ServerReadableStream<Q | MalformedMessage, Buffer>;
+  readonly #grpc: ReadableCall<Q | MalformedMessage>;
 
-  constructor(deps: Deps, method: string, grpc: ServerReadableStream<Q | MalformedMessage, Buffer>) {
+  constructor(deps: Deps, method: string, grpc: ReadableCall<Q | MalformedMessage>) {
     super(deps, method, grpc);
     this.#grpc = grpc;
     limitReadAhead(grpc);
+  }
+
+  /** The socket of a WebSocket also carries pings, and later calls. */
+  override onBytes(fn: () => void): void {
+    if (this.link.stream === this.link.socket) this.#grpc.on('bytes', fn);
+    else super.onBytes(fn);
   }
 
   /**
@@ -432,7 +441,7 @@ export type ClientStreamHandler<Q, A> = (deps: Deps, requests: RequestStream<Q>)
 export function serveClientStream<Q, A>(
   { method, encode, permission, depsOf }: ServedMethod<A>,
   handler: ClientStreamHandler<Q, A>,
-): (call: ServerReadableStream<Q | MalformedMessage, Buffer>, answer: sendUnaryData<Buffer>) => void {
+): (call: ReadableCall<Q | MalformedMessage>, answer: sendUnaryData<Buffer>) => void {
   return (grpc, answer) => {
     const deps = depsOf(grpc.metadata);
     const requests = new RequestStream<Q>(deps, method, grpc);

@@ -10,6 +10,8 @@ export interface AnyCall {
 export interface WritableCall extends AnyCall {
   /** Returns false if the caller should wait for `drain`. */
   write(bytes: Buffer, onWritten: () => void): boolean;
+  /** As `write`, without a copy. The parts must not change until `onWritten`. */
+  writeParts?(parts: readonly Uint8Array[], onWritten: () => void): boolean;
   on(event: 'drain', fn: () => void): unknown;
   /** Ends the call with OK, after all written messages. */
   end(): unknown;
@@ -17,17 +19,20 @@ export interface WritableCall extends AnyCall {
   emit(event: 'error', status: StatusObject): unknown;
 }
 
-export interface DuplexCall<Q> extends WritableCall {
+export interface ReadableCall<Q> extends AnyCall {
   on(event: 'data', fn: (message: Q) => void): unknown;
-  on(event: 'drain' | 'end', fn: () => void): unknown;
+  /** Only a `WebSocketCall` emits `bytes`, when a part of a message has arrived. */
+  on(event: 'end' | 'bytes', fn: () => void): unknown;
   pause(): unknown;
   resume(): unknown;
 }
 
-/** A method with a stream of answers, for any transport. */
+export type DuplexCall<Q> = WritableCall & ReadableCall<Q>;
+
+/** A method with a stream, for a transport on which each call is a stream in both directions. */
 export interface StreamMethod {
   decode(bytes: Buffer): unknown;
-  serve(call: WritableCall): void;
+  serve(call: WritableCall & Pick<ReadableCall<unknown>, 'on'>): void;
 }
 
 export interface UnaryCall<Q = unknown> extends AnyCall {

@@ -5,7 +5,6 @@ import type { WebSocket } from 'ws';
 import type { Clock, Timer } from '../../../../shared/base/time/clock.js';
 import type { Inflow } from '../../../../shared/base/transit/inflow.js';
 import { stopReads } from '../../../../shared/base/wire/read-ahead.js';
-import { freeJoinedReads } from '../../../../shared/common/free-bytes.js';
 import {
   type Ending,
   type Notice,
@@ -45,6 +44,10 @@ export function endingOf({ code, details, metadata }: Status): Ending {
   return { code, details, trailer: metadata?.get(DETAILS_TRAILER)[0]?.toString('base64') };
 }
 
+export function requestOf(text: Buffer): Request {
+  return text.toString('latin1', 0, 8) as Request;
+}
+
 export interface WebSocketCallParts {
   readonly ws: WebSocket;
   readonly socket: Socket;
@@ -54,6 +57,8 @@ export interface WebSocketCallParts {
   readonly decode: StreamMethod['decode'];
   /** Absent if the node reports no fitness. */
   readonly fitness: StreamMethod | undefined;
+  /** Only for a transfer. Gets the WebSocket after a success, and must close it or begin another call. */
+  readonly keep: (() => void) | undefined;
 }
 
 /** The node's side of a call on a WebSocket: see `stream-protocol.ts`. */
@@ -79,6 +84,8 @@ export class WebSocketCall extends EventEmitter implements DuplexCall<unknown> {
   /** Bytes that have arrived since this side last sent anything, and the time of the first of them. */
   #unansweredBytes = 0;
   #unansweredMs = 0;
+  /** Time of the latest notice of progress, or of the beginning. */
+  #progressMs: number;
 
   constructor(parts: WebSocketCallParts) {
     super();
@@ -89,23 +96,10 @@ export class WebSocketCall extends EventEmitter implements DuplexCall<unknown> {
       () => this.#readWaiting(),
       () => !this.#isPaused,
     );
-    ws.on('message', (bytes: Buffer, isBinary) => {
-      if (this.#isEnded) return;
-      const expected = this.#expected;
-      this.#expected = null;
-      if (isBinary && !this.#isHalfClosed) {
-        if (expected === null) this.#inflow.expect(bytes.length);
-        this.#inflow.lacks(0);
-        this.#receive(bytes);
-      } else if (expected !== null)
-        this.#end({ code: status.INVALID_ARGUMENT, details: 'unexpected message' });
-      else if (!isBinary) this.#request(bytes.toString('latin1', 0, 8) as Request);
-    });
-    freeJoinedReads(ws, socket);
-    ws.on('ping', (data) => this.#showLife(data));
-    ws.on('error', () => this.#finish()).on('close', () => this.#finish());
-    socket.prependListener('data', ({ length }: Buffer) => this.#arrived(length));
-    socket.on('data', () => this.#measure());
+    this.#progressMs = parts.clock.monotonicMs();
+    ws.on('message', this.#message).on('ping', this.#showLife);
+    ws.on('error', this.#finish).on('close', this.#finish);
+    socket.prependListener('data', this.#arrived).on('data', this.#measure);
     this.on('error', (ending: Status) => this.#end(ending));
   }
 
@@ -114,12 +108,16 @@ export class WebSocketCall extends EventEmitter implements DuplexCall<unknown> {
   }
 
   write(bytes: Buffer, onWritten?: () => void): boolean {
+    return this.writeParts([bytes], onWritten);
+  }
+
+  writeParts(parts: readonly Uint8Array[], onWritten?: () => void): boolean {
     const { ws, socket } = this.#parts;
-    if (ws.readyState !== ws.OPEN) return false;
+    if (this.#isEnded || ws.readyState !== ws.OPEN) return false;
     this.#unansweredBytes = 0;
     this.#needsDrain ||= this.#unwritten + 1 >= UNWRITTEN_MAX;
     this.#unwritten++;
-    writeMessage(socket, [bytes], false, () => {
+    writeMessage(socket, parts, false, () => {
       const isDrained = --this.#unwritten === 0 && this.#needsDrain;
       if (isDrained) {
         this.#needsDrain = false;
@@ -143,6 +141,18 @@ export class WebSocketCall extends EventEmitter implements DuplexCall<unknown> {
     this.#isPaused = false;
     if (this.#unread.length > 0) process.nextTick(() => this.#readWaiting());
   }
+
+  readonly #message = (bytes: Buffer, isBinary: boolean): void => {
+    if (this.#isEnded) return;
+    const expected = this.#expected;
+    this.#expected = null;
+    if (isBinary && !this.#isHalfClosed) {
+      if (expected === null) this.#inflow.expect(bytes.length);
+      this.#inflow.lacks(0);
+      this.#receive(bytes);
+    } else if (expected !== null) this.#end({ code: status.INVALID_ARGUMENT, details: 'unexpected message' });
+    else if (!isBinary) this.#request(requestOf(bytes));
+  };
 
   #request(request: Request): void {
     if (request === 'end') {
@@ -181,7 +191,7 @@ export class WebSocketCall extends EventEmitter implements DuplexCall<unknown> {
   }
 
   /** Takes the room for a message that a read has left incomplete. `ws` has no public API for its length. */
-  #measure(): void {
+  readonly #measure = (): void => {
     const {
       _totalPayloadLength: size,
       _messageLength: joined,
@@ -198,11 +208,21 @@ export class WebSocketCall extends EventEmitter implements DuplexCall<unknown> {
     }
     this.#inflow.lacks(Math.max(1, this.#expected - joined - buffered));
     this.#stallIfFull();
-  }
+    this.emit('bytes');
+  };
 
   #deliver(bytes: Buffer | null): void {
+    if (this.#parts.keep !== undefined) this.#showProgress();
     if (bytes === null) this.emit('end');
     else this.emit('data', this.#parts.decode(bytes));
+  }
+
+  #showProgress(): void {
+    const { ws, clock } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    if (nowMs - this.#progressMs < RECEIPT_MS || ws.bufferedAmount > 0) return;
+    this.#progressMs = nowMs;
+    ws.send(JSON.stringify({ progress: true } satisfies Notice));
   }
 
   #readWaiting(): void {
@@ -229,18 +249,18 @@ export class WebSocketCall extends EventEmitter implements DuplexCall<unknown> {
   }
 
   /** The pings of a client on a slow line wait behind its data. */
-  #arrived(bytes: number): void {
+  readonly #arrived = ({ length: bytes }: Buffer): void => {
     const nowMs = this.#parts.clock.monotonicMs();
     if (this.#unansweredBytes === 0) this.#unansweredMs = nowMs;
     this.#unansweredBytes += bytes;
     if (this.#unansweredBytes >= RECEIPT_BYTES && nowMs - this.#unansweredMs >= RECEIPT_MS) this.#showLife();
-  }
+  };
 
   /** Adds nothing to the data for a client that does not read. */
-  #showLife(data?: Buffer): void {
+  readonly #showLife = (data?: Buffer): void => {
     this.#unansweredBytes = 0;
     if (this.#parts.ws.bufferedAmount === 0) this.#parts.ws.pong(data);
-  }
+  };
 
   #setReports(isWanted: boolean): void {
     const { ws, fitness } = this.#parts;
@@ -249,19 +269,25 @@ export class WebSocketCall extends EventEmitter implements DuplexCall<unknown> {
       this.#reports = new Reports(ws, this.metadata, this.#reports?.unsent ?? { count: 0 });
       if (fitness === undefined) this.#reports.emit('error', { code: status.UNIMPLEMENTED });
       else fitness.serve(this.#reports);
+      this.#reports.emit('data', {});
     }
   }
 
   #end(ending: Status): void {
     if (this.#isEnded) return;
-    const { ws } = this.#parts;
+    const { ws, socket, keep } = this.#parts;
+    const isKept = keep !== undefined && ending.code === status.OK;
     ws.send(JSON.stringify({ status: endingOf(ending) } satisfies Notice));
-    ws.close();
+    if (!isKept) ws.close();
     this.#finish();
+    ws.off('message', this.#message).off('ping', this.#showLife);
+    ws.off('error', this.#finish).off('close', this.#finish);
+    socket.off('data', this.#arrived).off('data', this.#measure);
+    if (isKept) keep();
   }
 
   /** Further messages are read and dropped, because a socket that closes with unread data can lose its status. */
-  #finish(): void {
+  readonly #finish = (): void => {
     if (this.#isEnded) return;
     this.#isEnded = true;
     this.#unread.length = this.#unreadBytes = 0;
@@ -269,7 +295,7 @@ export class WebSocketCall extends EventEmitter implements DuplexCall<unknown> {
     this.#readWaiting();
     this.#setReports(false);
     this.emit('cancelled');
-  }
+  };
 }
 
 /** A call of `WatchFitness` on the WebSocket of another call, so that it describes the node of that call. */

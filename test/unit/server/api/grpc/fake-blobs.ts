@@ -90,7 +90,7 @@ export class FakeBlobs {
       for (let at = offset; at < bytes.length; at += CHUNK_BYTES) {
         await this.readAnswer(at);
         if (signal?.aborted) throw new GearmeshError('CANCELLED');
-        yield bytes.subarray(at, at + CHUNK_BYTES);
+        yield Buffer.from(bytes.subarray(at, at + CHUNK_BYTES));
       }
     } finally {
       this.reading--;
