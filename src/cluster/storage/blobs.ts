@@ -45,10 +45,10 @@ export interface BlobDraft extends BlobReader {
   /** Size of the content written so far, in bytes. */
   readonly size: number;
   /**
-   * Appends a chunk of `BLOB_CHUNK_BYTES`. Only the last chunk may be shorter, and it must not be empty. `chunk` must not
-   * change until the promise resolves.
+   * Appends chunks of `BLOB_CHUNK_BYTES` with one write. Only the last chunk of the blob may be shorter, and it must not be empty.
+   * The chunks must not change until the promise resolves.
    */
-  append(chunk: Uint8Array): Promise<void>;
+  append(...chunks: Uint8Array[]): Promise<void>;
   /** Completes the blob. It is durable under its final name when the promise resolves, and stays readable until `close`. */
   seal(digest: Uint8Array): Promise<void>;
   /** Deletes the blob, sealed or not. */
@@ -156,20 +156,19 @@ class Draft implements BlobDraft {
     return chunkCount(this.#size);
   }
 
-  async append(chunk: Uint8Array): Promise<void> {
-    invariant(
-      this.#size % BLOB_CHUNK_BYTES === 0 && chunk.length > 0,
-      'only the last chunk may be shorter, and none is empty',
-      {
-        size: this.#size,
-        chunk: chunk.length,
-      },
-    );
-    const number = this.#size / BLOB_CHUNK_BYTES;
+  async append(...chunks: Uint8Array[]): Promise<void> {
+    const parts: Uint8Array[] = [];
+    let size = this.#size;
+    for (const chunk of chunks) {
+      const fits = size % BLOB_CHUNK_BYTES === 0 && chunk.length > 0;
+      invariant(fits, 'only the last chunk may be shorter, and none is empty', { size, chunk: chunk.length });
+      parts.push(encodeChecksum(this.id, size / BLOB_CHUNK_BYTES, chunk), chunk);
+      size += chunk.length;
+    }
     try {
-      await this.#file.write([encodeChecksum(this.id, number, chunk), chunk], chunkAt(number));
-      this.#size += chunk.length;
-      this.#unsynced += chunk.length;
+      await this.#file.write(parts, chunkAt(this.chunks));
+      this.#unsynced += size - this.#size;
+      this.#size = size;
       if (this.#unsynced < SYNC_BYTES) return;
       this.#unsynced = 0;
       await this.#file.sync();

@@ -1,4 +1,6 @@
 import { createHash } from 'node:crypto';
+import { freeBytes } from '../../../shared/common/free-bytes.js';
+import { lengthOf } from '../../../shared/common/parts.js';
 import type { BlobDraft } from '../../storage/index.js';
 import type { KnownCluster } from '../known/known-cluster.js';
 import { DISK_LOW, ENOUGH_COPIES, isBroken } from './errors.js';
@@ -36,13 +38,18 @@ export class BlobReceiver implements BlobSink {
     this.#onEnd = onEnd;
   }
 
-  async piece(bytes: Uint8Array): Promise<void> {
+  piece(bytes: Uint8Array): Promise<void> {
+    return this.pieces([bytes]);
+  }
+
+  async pieces(chunks: Uint8Array[]): Promise<void> {
     if (this.#host.cluster.isDiskLow) throw new Error(DISK_LOW);
-    if (this.#expected !== null && this.#draft.size + bytes.length > this.#expected.size) {
+    if (this.#expected !== null && this.#draft.size + lengthOf(chunks) > this.#expected.size) {
       throw new Error('the sender sent more bytes than the blob has');
     }
-    this.#hash.update(bytes);
-    await this.#try(this.#draft.append(bytes));
+    for (const chunk of chunks) this.#hash.update(chunk);
+    await this.#try(this.#draft.append(...chunks));
+    chunks.forEach(freeBytes);
   }
 
   async end(end: BlobEnd): Promise<void> {

@@ -6,6 +6,8 @@ import { BLOB_CHUNK_BYTES } from '../../storage/index.js';
 
 /** Maximum number of chunks of one stream that were sent and not yet written by the receiver. */
 export const WINDOW_CHUNKS = 16;
+/** Maximum number of waiting chunks that are written together. Each write costs a change of threads and a confirmation. */
+export const WRITE_CHUNKS = WINDOW_CHUNKS / 2;
 /** Time without progress after which a stream is stopped, if there is data to send or to confirm, milliseconds. */
 const STREAM_STALL_MS = 10_000;
 /**
@@ -45,9 +47,11 @@ export interface BlobSource {
   read(number: number): Promise<Uint8Array>;
 }
 
-/** Receives the chunks of a stream, one call after the other. A rejection ends the stream. */
+/** Receives the chunks of a stream, one call after the other, and owns them. A rejection ends the stream. */
 export interface BlobSink {
   piece(bytes: Uint8Array): Promise<void>;
+  /** Takes several chunks instead, if the sink is faster with them. */
+  pieces?(chunks: Uint8Array[]): Promise<void>;
   /** The stream is complete. Resolves when the data is durable. */
   end(end: BlobEnd): Promise<void>;
   /** The stream ended early. */
@@ -246,9 +250,11 @@ class Incoming {
     this.#progressMs = this.#parts.clock.monotonicMs();
     this.#chunks.push(frame.bytes);
     this.#then(async () => {
-      const bytes = this.#chunks.shift()!;
-      await (await this.#sink)?.piece(bytes);
-      this.#written += 1;
+      const sink = await this.#sink;
+      const chunks = this.#chunks.splice(0, sink?.pieces === undefined ? 1 : WRITE_CHUNKS);
+      if (chunks.length === 0) return;
+      await (sink?.pieces?.(chunks) ?? sink?.piece(chunks[0]!));
+      this.#written += chunks.length;
       this.#progressMs = this.#parts.clock.monotonicMs();
       const many = this.#written - this.#confirmed >= WINDOW_CHUNKS / 4;
       if (many || this.#written === this.#next || this.#progressMs - this.#confirmedMs >= CONFIRM_MS)

@@ -6,7 +6,13 @@ import type { BlobWriter } from '../contract/interface.js';
 import { diskFullError, isBroken, limitError, noMajority } from './errors.js';
 import { type BlobsParts, Notifier } from './parts.js';
 import { Spread } from './spread.js';
-import { type BlobEnd, type BlobSource, type BlobTransfers, WINDOW_CHUNKS } from './transfers.js';
+import {
+  type BlobEnd,
+  type BlobSource,
+  type BlobTransfers,
+  WINDOW_CHUNKS,
+  WRITE_CHUNKS,
+} from './transfers.js';
 
 /**
  * An upload may have two windows of chunks that a majority has not written yet, and keeps one window of written ones. Many uploads
@@ -53,6 +59,8 @@ export class Upload implements BlobWriter {
   /** Incomplete last chunk, of which `#partialBytes` are filled. */
   #partial: Buffer | null = null;
   #partialBytes = 0;
+  /** Chunks that wait for this disk. */
+  readonly #unwritten: Uint8Array[] = [];
   #work: Promise<void> = Promise.resolve();
   #phase: 'open' | 'finishing' | 'done' | 'failed' = 'open';
   #error: GearmeshError | null = null;
@@ -219,13 +227,16 @@ export class Upload implements BlobWriter {
   }
 
   #append(chunk: Uint8Array): void {
+    this.#unwritten.push(chunk);
     this.#work = this.#work
       .then(async () => {
-        if (this.#error !== null) return;
-        // Hashed chunk by chunk, so that a large write does not block the event loop.
-        this.#hash.update(chunk);
-        await this.#onDisk(this.#draft.append(chunk));
-        this.#remember(this.#draft.chunks - 1, chunk);
+        const chunks = this.#unwritten.splice(0, Math.min(WRITE_CHUNKS, this.#windowChunks));
+        if (this.#error !== null || chunks.length === 0) return;
+        // Hashed here, so that a large write does not block the event loop.
+        for (const one of chunks) this.#hash.update(one);
+        let number = this.#draft.chunks;
+        await this.#onDisk(this.#draft.append(...chunks));
+        for (const one of chunks) this.#remember(number++, one);
         this.#spread.resume();
         this.#progressed();
       })

@@ -201,7 +201,7 @@ export interface NodeApi {
   /**
    * Reads a blob that a job refers to, from byte `offset` on, in chunks of at most 128 KiB. The bytes come from this node's disk,
    * or from another node while this node has no intact copy. Throws NOT_FOUND if no node has the blob, and NO_LEADER while nodes
-   * that may have it do not answer.
+   * that may have it do not answer. The caller owns the chunks, and may free them.
    */
   readBlob(ref: BlobRef, offset: number, call: CallOptions): AsyncIterable<Uint8Array>;
 }
