@@ -1,4 +1,4 @@
-/** Goal: a download carries much data in each round trip, and a reader that pauses holds a limited amount. */
+/** Goal: a download over gRPC carries much data in each round trip, and a reader that pauses holds a limited amount. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
@@ -53,7 +53,7 @@ async function startLine(answeredBytes: number) {
 }
 
 async function largeResult(endpoints: readonly string[]) {
-  const client = new Client({ endpoints });
+  const client = new Client({ endpoints, transport: 'grpc' });
   onTestFinished(() => client.close());
   return { client, result: await client.run('large', '').result };
 }

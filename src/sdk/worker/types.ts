@@ -43,7 +43,7 @@ export interface WorkerOptions extends SecurityOptions {
   /** Channel options of @grpc/grpc-js, which override those of the SDK. */
   readonly channelOptions?: ChannelOptions;
   /**
-   * Transport of the stream of jobs. `auto`: a WebSocket if the node offers one, which needs less CPU time; otherwise gRPC.
+   * Transport of jobs, large payloads and large results. `auto`: a WebSocket if the node offers one, which needs less CPU time; otherwise gRPC.
    * Default: `GEARMESH_TRANSPORT`, or `auto`.
    */
   readonly transport?: 'auto' | 'grpc';

@@ -137,7 +137,7 @@ export interface ClientOptions extends SecurityOptions {
    */
   readonly channelOptions?: ChannelOptions;
   /**
-   * Transport of the stream of submissions. `auto`: a WebSocket if the node offers one, which needs less CPU time; otherwise gRPC.
+   * Transport of submissions, large payloads and large results. `auto`: a WebSocket if the node offers one, which needs less CPU time; otherwise gRPC.
    * Default: `GEARMESH_TRANSPORT`, or `auto`.
    */
   readonly transport?: 'auto' | 'grpc';

@@ -96,6 +96,18 @@ const SUBMISSIONS = PACKETS.filter((name) => /^SUBMIT_/.test(name));
 function streams(via: 'grpc' | 'websocket'): Cell[] {
   return [
     {
+      name: `DownloadPayload (${via})`,
+      answersOf: ['DownloadPayload', 'ReadBlob'],
+      async prepare(stage) {
+        const { path, requestSerialize } = Payloads.downloadPayload;
+        const request = DownloadPayloadRequest.fromPartial({
+          jobId: await withFile(stage),
+          part: PayloadPart.PAYLOAD,
+        });
+        return all({ via, path, parts: [requestSerialize(request)] }, FILE.length);
+      },
+    },
+    {
       name: `jobs on Work (${via})`,
       answersOf: ['Work'],
       prepare(stage) {
@@ -339,18 +351,6 @@ export const ANSWER_CELLS: readonly Cell[] = [
     name: 'HTTP downloads',
     answersOf: ['GET /v1/jobs/ID/payload'],
     prepare: async (stage) => all(stage.http(`GET /v1/jobs/${await withFile(stage)}/payload`), FILE.length),
-  },
-  {
-    name: 'DownloadPayload',
-    answersOf: ['DownloadPayload', 'ReadBlob'],
-    prepare: async (stage) =>
-      all(
-        rpc(
-          Payloads.downloadPayload,
-          DownloadPayloadRequest.fromPartial({ jobId: await withFile(stage), part: PayloadPart.PAYLOAD }),
-        ),
-        FILE.length,
-      ),
   },
   {
     name: 'ReadState',

@@ -66,6 +66,15 @@ function streams(via: 'grpc' | 'websocket'): Cell[] {
   const hello = Workers.work.requestSerialize(WorkFrame.fromPartial({ hello: HELLO }));
   return [
     {
+      name: `UploadPayload (${via})`,
+      prepare() {
+        const chunk = Payloads.uploadPayload.requestSerialize({ size: 0, data: FILE.subarray(0, 128 << 10) });
+        const request = { via, path: Payloads.uploadPayload.path, parts: times(32, () => chunk) };
+        // The end of a call does not close a WebSocket. Its answer has more bytes than this.
+        return { requests: () => [request], mayFail: true, ...(via === 'websocket' && { answerBytes: 64 }) };
+      },
+    },
+    {
       name: `submissions on SubmitStream (${via})`,
       prepare(stage) {
         const parts = times(2 * stage.rounds, () => frame);
@@ -141,16 +150,6 @@ export const REQUEST_CELLS: readonly Cell[] = [
       ...submitting(stage, rpc(Jobs.runJob, RunJobRequest.fromPartial({ job: JOB })), 1),
       answerBytes: 1,
     }),
-  },
-  {
-    name: 'UploadPayload',
-    prepare() {
-      const request = rpc(
-        Payloads.uploadPayload,
-        ...times(32, () => ({ size: 0, data: FILE.subarray(0, 128 << 10) })),
-      );
-      return { requests: () => [request], mayFail: true };
-    },
   },
   {
     name: 'results of CompleteJob',

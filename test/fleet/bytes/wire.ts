@@ -27,6 +27,8 @@ export interface Target {
 }
 
 const PONG = Buffer.from([0x8a, 0x80, 0, 0, 0, 0]);
+/** The text message `end`. */
+const END = Buffer.from([0x81, 0x83, 0, 0, 0, 0, ...Buffer.from('end')]);
 
 /** One request and its answer so far. */
 export class Exchange {
@@ -152,6 +154,7 @@ export class WireClient {
       else if (shortened(part, i) === part) writeMessage(socket, [part], true);
       else socket.write(Buffer.concat([longFrameHead(part.length), shortened(part, i)]));
     }
+    if (request.via === 'websocket' && stall !== 'sending' && request.staysOpen !== true) socket.write(END);
     return exchange;
   }
 
