@@ -55,18 +55,18 @@ export function chunkCount(size: number): number {
   return Math.ceil(size / BLOB_CHUNK_BYTES);
 }
 
-/** Returns the size of the content in chunk `number` of a blob of this size, in bytes. */
-export function chunkLength(size: number, number: number): number {
-  return Math.max(0, Math.min(BLOB_CHUNK_BYTES, size - number * BLOB_CHUNK_BYTES));
+/** Returns the size of the content in `count` chunks from `number` on of a blob of this size, in bytes. */
+export function chunkLength(size: number, number: number, count = 1): number {
+  return Math.max(0, Math.min(count * BLOB_CHUNK_BYTES, size - number * BLOB_CHUNK_BYTES));
 }
 
 /** Returns the size of the file of a blob of this size, in bytes. */
 export function fileBytes(size: number): number {
-  return HEADER_BYTES + chunkCount(size) * CRC_BYTES + size;
+  return HEADER_BYTES + storedLength(size);
 }
 
 export function storedLength(length: number): number {
-  return CRC_BYTES + length;
+  return chunkCount(length) * CRC_BYTES + length;
 }
 
 /** Returns the checksum to be written before a chunk. */
@@ -76,12 +76,21 @@ export function encodeChecksum(id: string, number: number, content: Uint8Array):
   return head;
 }
 
-/** Returns the content of a chunk that was read with its checksum; null if it is damaged. */
-export function chunkContent(id: string, number: number, stored: Uint8Array, length: number): Buffer | null {
+/**
+ * Returns the `length` bytes of the chunks from `first` on, which were read with their checksums; null if one is damaged. The
+ * content is joined at the end of `stored`.
+ */
+export function chunkContent(id: string, first: number, stored: Uint8Array, length: number): Buffer | null {
   if (stored.length !== storedLength(length)) return null;
   const bytes = Buffer.from(stored.buffer, stored.byteOffset, stored.byteLength);
-  const content = bytes.subarray(CRC_BYTES);
-  return checksum(id, number, content) === bytes.readUInt32LE(0) ? content : null;
+  const joined = bytes.subarray(stored.length - length);
+  for (let i = chunkCount(length) - 1; i >= 0; i--) {
+    const at = i * (CRC_BYTES + BLOB_CHUNK_BYTES);
+    const content = bytes.subarray(at + CRC_BYTES, at + CRC_BYTES + BLOB_CHUNK_BYTES);
+    if (checksum(id, first + i, content) !== bytes.readUInt32LE(at)) return null;
+    if (at + CRC_BYTES + content.length < bytes.length) joined.set(content, i * BLOB_CHUNK_BYTES);
+  }
+  return joined;
 }
 
 function checksum(id: string, number: number, content: Uint8Array): number {

@@ -38,6 +38,8 @@ export interface StoredBlob extends BlobReader {
   readonly size: number;
   /** SHA-256 digest of the content. */
   readonly digest: Uint8Array;
+  /** Joins up to `count` chunks. Default: one. */
+  read(number: number, count?: number): Promise<Uint8Array>;
 }
 
 /** Blob that is being written. Calls must not overlap. After a rejected call the caller must call `discard`. */
@@ -100,8 +102,8 @@ class OpenBlob implements StoredBlob {
     return chunkCount(this.size);
   }
 
-  read(number: number): Promise<Uint8Array> {
-    return readChunk(this.#file, this.id, number, chunkLength(this.size, number));
+  read(number: number, count = 1): Promise<Uint8Array> {
+    return readChunk(this.#file, this.id, number, chunkLength(this.size, number, count));
   }
 
   close(): Promise<void> {

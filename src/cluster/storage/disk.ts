@@ -24,7 +24,7 @@ export interface DiskFile {
    * durable.
    */
   write(parts: readonly Uint8Array[], position: number): Promise<void>;
-  /** Reads up to `length` bytes; fewer at the end of the file. */
+  /** Reads up to `length` bytes into a new buffer; fewer at the end of the file. */
   read(position: number, length: number): Promise<Uint8Array>;
   /**
    * Reads synchronously into `target`, up to the end of the file, and returns the number of bytes read. For callers that

@@ -1,4 +1,4 @@
-import type { BlobWriter, CallOptions } from '../../cluster/node/contract/interface.js';
+import type { BlobReadOptions, BlobWriter, CallOptions } from '../../cluster/node/contract/interface.js';
 import type { GearmeshError } from '../../cluster/state/errors.js';
 import type { BlobRef } from '../../cluster/state/types.js';
 import type { Guard } from './guard.js';
@@ -47,7 +47,7 @@ export async function* readBlob(
   guard: Guard,
   ref: BlobRef,
   offset: number,
-  call: CallOptions,
+  call: BlobReadOptions,
 ): AsyncIterable<Uint8Array> {
   const { judge, node, activities } = guard;
   judge.enforce(guard.checkBlob(ref));

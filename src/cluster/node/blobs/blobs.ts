@@ -2,7 +2,7 @@ import type { PeerFrame } from '../../peer/types.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { BlobCount, BlobRef } from '../../state/types.js';
 import { type BlobDraft, lacksSpace, type StoredBlob } from '../../storage/index.js';
-import type { BlobWriter, CallOptions } from '../contract/interface.js';
+import type { BlobReadOptions, BlobWriter, CallOptions } from '../contract/interface.js';
 import { BlobReceiver } from './blob-receiver.js';
 import { BlobClaims } from './claims.js';
 import {
@@ -161,7 +161,7 @@ export class Blobs {
     return upload;
   }
 
-  read(ref: BlobRef, offset: number, call: CallOptions): AsyncIterable<Uint8Array> {
+  read(ref: BlobRef, offset: number, call: BlobReadOptions): AsyncIterable<Uint8Array> {
     checkRef(ref);
     const chunks = readBlob(
       {
@@ -173,7 +173,7 @@ export class Blobs {
       },
       ref,
       offset,
-      call.signal,
+      call,
     );
     return this.#interruptions.stream(chunks);
   }

@@ -1,6 +1,7 @@
 import { GearmeshError } from '../../state/errors.js';
 import type { BlobRef } from '../../state/types.js';
 import { BLOB_CHUNK_BYTES, type BlobStore, chunkCount, type StoredBlob } from '../../storage/index.js';
+import type { BlobReadOptions } from '../contract/call-options.js';
 import { isDamaged, isMismatch, mismatch, NOT_HERE } from './errors.js';
 import { Notifier } from './parts.js';
 import type { BlobEnd, BlobSink, BlobTransfers } from './transfers.js';
@@ -81,7 +82,7 @@ export async function* readBlob(
   parts: ReadingParts,
   ref: BlobRef,
   offset: number,
-  signal: AbortSignal | undefined,
+  { signal, pieceBytes = BLOB_CHUNK_BYTES }: BlobReadOptions,
 ): AsyncGenerator<Uint8Array, void, void> {
   let at = Math.max(0, offset);
   if (at >= ref.size) return;
@@ -95,9 +96,10 @@ export async function* readBlob(
   const opened = await openLocal(parts, ref);
   if (opened !== null) {
     try {
-      for (let number = Math.floor(at / BLOB_CHUNK_BYTES); number < chunks; number++) {
+      while (at < ref.size) {
         throwIfAborted(signal);
-        const bytes = await readLocal(parts, opened, number);
+        const number = Math.floor(at / BLOB_CHUNK_BYTES);
+        const bytes = await readLocal(parts, opened, number, chunkCount(pieceBytes));
         if (bytes === null) break;
         yield remainder(number, bytes);
       }
@@ -150,16 +152,18 @@ async function openLocal(parts: ReadingParts, ref: BlobRef): Promise<StoredBlob 
   }
 }
 
-/** Reads a chunk from this disk. Null if the chunk is damaged. */
+/** Reads `count` chunks from this disk, or only the first if one of them is damaged. Null if the first is damaged. */
 async function readLocal(
   parts: ReadingParts,
   opened: StoredBlob,
   number: number,
+  count: number,
 ): Promise<Uint8Array | null> {
   try {
-    return await opened.read(number);
+    return await opened.read(number, count);
   } catch (error) {
     if (!isDamaged(error)) throw failed(error);
+    if (count > 1) return readLocal(parts, opened, number, 1);
     parts.damaged((error as Error).message);
     return null;
   }

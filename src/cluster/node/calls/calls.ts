@@ -37,6 +37,7 @@ import type { FlowApi } from '../contract/flow.js';
 import type {
   Assignment,
   AttachSession,
+  BlobReadOptions,
   BlobWriter,
   CallOptions,
   ClusterView,
@@ -473,7 +474,7 @@ export abstract class NodeCalls implements NodeApi {
     return this.requireDiskSpace().engine.blobs.create(size, call);
   }
 
-  readBlob(ref: BlobRef, offset: number, call: CallOptions): AsyncIterable<Uint8Array> {
+  readBlob(ref: BlobRef, offset: number, call: BlobReadOptions): AsyncIterable<Uint8Array> {
     return this.requireWell().engine.blobs.read(ref, offset, call);
   }
 

@@ -18,6 +18,11 @@ export interface CallOptions {
   readonly checksJobId?: boolean;
 }
 
+export interface BlobReadOptions extends CallOptions {
+  /** Largest size of the returned pieces, a multiple of 128 KiB. Larger ones need fewer reads of the disk. Default: 128 KiB. */
+  readonly pieceBytes?: number | undefined;
+}
+
 export interface ReadOptions extends CallOptions {
   readonly consistency: 'linearizable' | 'eventual';
   /** Log index that the node must have applied before it reads; 0: no condition. */

@@ -35,7 +35,13 @@ import type { OperationName, RequestOf, ResultOf } from '../operations/table.js'
 import type { AccessApi } from './access.js';
 import type { BackupApi } from './backup.js';
 import type { BulkRequest, BulkStep } from './bulk.js';
-import type { CallOptions, JobListOptions, JobReadOptions, ReadOptions } from './call-options.js';
+import type {
+  BlobReadOptions,
+  CallOptions,
+  JobListOptions,
+  JobReadOptions,
+  ReadOptions,
+} from './call-options.js';
 import type {
   ClusterView,
   DiskSpace,
@@ -199,11 +205,11 @@ export interface NodeApi {
   /** Starts the upload of a payload or result that is stored outside the log. `size`: number of bytes, or -1 if unknown. */
   createBlob(size: number, call: CallOptions): Promise<BlobWriter>;
   /**
-   * Reads a blob that a job refers to, from byte `offset` on, in chunks of at most 128 KiB. The bytes come from this node's disk,
+   * Reads a blob that a job refers to, from byte `offset` on, in pieces of at most `pieceBytes`. The bytes come from this node's disk,
    * or from another node while this node has no intact copy. Throws NOT_FOUND if no node has the blob, and NO_LEADER while nodes
-   * that may have it do not answer. The caller owns the chunks, and may free them.
+   * that may have it do not answer. The caller owns the pieces, and may free them.
    */
-  readBlob(ref: BlobRef, offset: number, call: CallOptions): AsyncIterable<Uint8Array>;
+  readBlob(ref: BlobRef, offset: number, call: BlobReadOptions): AsyncIterable<Uint8Array>;
 }
 
 export interface BlobWriter {

@@ -1,6 +1,6 @@
 import type { Outflow } from './outflow.js';
 
-/** Size of the chunks in which a blob is read. */
+/** Default size of the chunks in which a blob is read. */
 const CHUNK_BYTES = 128 << 10;
 
 /**
@@ -11,8 +11,9 @@ export async function* withRoom(
   chunks: AsyncIterable<Uint8Array>,
   flow: Pick<Outflow, 'reserve'>,
   bytes: number,
+  chunkBytes = CHUNK_BYTES,
 ): AsyncIterable<Uint8Array> {
-  const reserve = (left: number): Promise<boolean> | null => flow.reserve(Math.min(left, CHUNK_BYTES));
+  const reserve = (left: number): Promise<boolean> | null => flow.reserve(Math.min(left, chunkBytes));
   let left = bytes;
   if ((await reserve(left)) === false) return;
   for await (const chunk of chunks) {

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { describe, expect, it, vi } from 'vitest';
 import { readBlob } from '../../../../src/cluster/node/blobs/reading.js';
 import { type BlobRef, GearmeshError } from '../../../../src/cluster/state/index.js';
+import { BLOB_CHUNK_BYTES } from '../../../../src/cluster/storage/index.js';
 import { BlobFixture, content, sha256 } from './blob-fixture.js';
 
 describe('reading a blob', () => {
@@ -23,8 +24,26 @@ describe('reading a blob', () => {
       },
     };
     const ref: BlobRef = { id: '0'.repeat(32), size: 10, digest: Buffer.alloc(32) };
-    await expect(readBlob(parts, ref, 0, undefined).next()).rejects.toMatchObject({ code: 'NO_LEADER' });
+    await expect(readBlob(parts, ref, 0, {}).next()).rejects.toMatchObject({ code: 'NO_LEADER' });
     expect(asked).toEqual(['n2', 'n3']);
+  });
+
+  it('in large pieces gives the same bytes from any offset, also around a damaged chunk', async () => {
+    const fixture = await BlobFixture.started(53);
+    const { leader } = fixture;
+    const bytes = content(9 * BLOB_CHUNK_BYTES + 7);
+    const ref = fixture.job(leader, await fixture.submitBlob(leader, bytes)).payloadBlob!;
+    const count = async (offset: number): Promise<number> => {
+      const pieces: Uint8Array[] = [];
+      const options = { pieceBytes: 4 * BLOB_CHUNK_BYTES };
+      for await (const piece of leader.node!.readBlob(ref, offset, options)) pieces.push(piece);
+      expect(sha256(Buffer.concat(pieces))).toEqual(sha256(bytes.subarray(offset)));
+      return pieces.length;
+    };
+    const offsets = [0, 3 * BLOB_CHUNK_BYTES + 1, bytes.length - 1];
+    expect(await fixture.settled(Promise.all(offsets.map(count)))).toEqual([3, 2, 1]);
+    leader.disk.flipBit(fixture.files(leader)[0]!, 6.5 * BLOB_CHUNK_BYTES);
+    expect(await fixture.settled(count(0))).toBe(1 + 6);
   });
 
   for (const pauseMs of [3_000, 40_000]) {

@@ -165,6 +165,9 @@ async function downloadPayload(
   } else return sendBlob(deps, out, ref, offset);
 }
 
+/** Bytes of a download that are read from the disk at once, if it has a connection to itself. */
+const PIECE_BYTES = 4 * CHUNK_BYTES_MAX;
+
 /** A function of its own, so that the job is not kept during the download. */
 async function sendBlob(
   deps: Deps,
@@ -172,14 +175,19 @@ async function sendBlob(
   ref: BlobRef,
   offset: number,
 ): Promise<void> {
-  const chunks = deps.api.readBlob(ref, offset, { signal: out.signal });
   const window = windowOf(deps, out);
-  for await (const data of withRoom(chunks, out.flow, ref.size - offset)) {
-    const parts = dataParts(DownloadPayloadResponse, 3, { size: 0, sha256: NO_BYTES, data });
-    out.sendBytes(parts, (length) => {
-      window?.written(length);
-      freeBytes(data);
-    });
+  // The downloads of an HTTP/2 connection take turns in its window, so their pieces stay small.
+  const pieceBytes = window === undefined ? PIECE_BYTES : CHUNK_BYTES_MAX;
+  const pieces = deps.api.readBlob(ref, offset, { signal: out.signal, pieceBytes });
+  for await (const piece of withRoom(pieces, out.flow, ref.size - offset, pieceBytes)) {
+    let unwritten = Math.ceil(piece.length / CHUNK_BYTES_MAX);
+    for (let at = 0; at < piece.length; at += CHUNK_BYTES_MAX) {
+      const data = piece.subarray(at, at + CHUNK_BYTES_MAX);
+      out.sendBytes(dataParts(DownloadPayloadResponse, 3, { size: 0, sha256: NO_BYTES, data }), (length) => {
+        window?.written(length);
+        if (--unwritten === 0) freeBytes(piece);
+      });
+    }
     await waitForReader(deps, out, window);
     if (out.isEnded) return;
   }

@@ -1,5 +1,9 @@
 import { createHash } from 'node:crypto';
-import type { BlobWriter, CallOptions } from '../../../../../src/cluster/node/contract/interface.js';
+import type {
+  BlobReadOptions,
+  BlobWriter,
+  CallOptions,
+} from '../../../../../src/cluster/node/contract/interface.js';
 import { GearmeshError } from '../../../../../src/cluster/state/errors.js';
 import type { BlobRef } from '../../../../../src/cluster/state/types.js';
 
@@ -82,15 +86,19 @@ export class FakeBlobs {
     return writer;
   }
 
-  async *read(ref: BlobRef, offset: number, { signal }: CallOptions): AsyncIterable<Uint8Array> {
+  async *read(
+    ref: BlobRef,
+    offset: number,
+    { signal, pieceBytes = CHUNK_BYTES }: BlobReadOptions,
+  ): AsyncIterable<Uint8Array> {
     const bytes = this.stored.get(ref.id);
     if (bytes === undefined) throw new GearmeshError('NOT_FOUND', { message: 'no node has the blob' });
     this.reading++;
     try {
-      for (let at = offset; at < bytes.length; at += CHUNK_BYTES) {
+      for (let at = offset; at < bytes.length; at += pieceBytes) {
         await this.readAnswer(at);
         if (signal?.aborted) throw new GearmeshError('CANCELLED');
-        yield Buffer.from(bytes.subarray(at, at + CHUNK_BYTES));
+        yield Buffer.from(bytes.subarray(at, at + pieceBytes));
       }
     } finally {
       this.reading--;

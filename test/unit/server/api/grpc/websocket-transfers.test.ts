@@ -192,10 +192,12 @@ test('a node ends a silent upload, although its pings arrive', async () => {
 test('a paused download is read no further, is ended by the node, and then continues at its offset', async () => {
   const fixture = await start(HUGE, { limits: { slowReaderMs: 300 } });
   let read = 0;
-  fixture.blobs.readAnswer = async () => void read++;
+  fixture.blobs.readAnswer = async (at) => {
+    read = at;
+  };
   const chunks = stream(clientOf(fixture.address));
   const { value: first } = await chunks.next();
-  expect((await settled(fixture, () => read)) * (128 << 10)).toBeLessThan(HUGE.length / 2);
+  expect(await settled(fixture, () => read)).toBeLessThan(HUGE.length / 2);
   await fixture.node.until(() => fixture.blobs.reading === 0);
   expect(Buffer.concat([first!, await joined(chunks)]).equals(HUGE)).toBe(true);
   await expect.poll(() => fixture.transit.sending.used).toBe(0);
