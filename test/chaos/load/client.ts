@@ -23,6 +23,9 @@ const RETRY_MS = 300;
 /** Age up to which a submission is repeated, in milliseconds. It is below the dedupe window of five minutes. */
 const RETRY_MAX_MS = 200_000;
 const BATCH_MAX = 8;
+/** Share of the single submissions whose payload is uploaded, and its least size, which no message can carry. */
+const LARGE_PERMILLE = 20;
+const LARGE_BYTES = 600_000;
 /** Largest number of jobs that the client remembers. Each call for an existing job picks one of them. */
 const REMEMBERED_MAX = 200;
 /** Reads and deletions pick from this many of the newest jobs, which may still be running. */
@@ -103,7 +106,7 @@ export class LoadClient {
   async #randomCall(): Promise<void> {
     // Of 100 calls: 55 submissions, 9 batches, 4 runs, 20 reads, 5 watches, 4 cancels, 1 retry, 2 deletes.
     const dice = this.#random.below(100);
-    if (dice < 55 || this.#recent.length === 0) await this.#submit(this.#newJob());
+    if (dice < 55 || this.#recent.length === 0) await this.#submit(this.#newJob(LARGE_PERMILLE));
     else if (dice < 64) await this.#submitBatch();
     else if (dice < 68) this.#inBackground(this.#runOne());
     else if (dice < 88) await this.#read(this.#pickRecent(MAYBE_RUNNING));
@@ -123,7 +126,7 @@ export class LoadClient {
     void work.finally(() => this.#background.delete(work));
   }
 
-  #newJob(): NewJob {
+  #newJob(largePermille = 0): NewJob {
     const random = this.#random;
     const job = this.#ids.next();
     const fn = random.pick(FUNCTIONS);
@@ -139,7 +142,8 @@ export class LoadClient {
       ...(random.chance(150) ? { runTimeoutMs: Math.round(random.between(1_000, 4_000)) } : {}),
       ...(deadlineMs > 0 ? { startDeadline: new Date(Date.now() + deadlineMs) } : {}),
     };
-    const payload = payloadOf(job, random.chance(50) ? random.below(20_000) : random.below(200));
+    const bytes = random.chance(50) ? random.below(20_000) : random.below(200);
+    const payload = payloadOf(job, random.chance(largePermille) ? LARGE_BYTES + bytes : bytes);
     this.#observations.submitted.set(job, recordedText(payload));
     return {
       job,
@@ -227,7 +231,7 @@ export class LoadClient {
 
   /** Submits a job with `Client.run`, which follows the job to its end even if nodes fail meanwhile. */
   async #runOne(): Promise<void> {
-    const { job, fn, payload, options, startDeadline } = this.#newJob();
+    const { job, fn, payload, options, startDeadline } = this.#newJob(LARGE_PERMILLE);
     const { name, node } = this.#place;
     const begin = this.#observations.now();
     const run = this.#client.run(fn, payload, { ...options, timeoutMs: RUN_MS });

@@ -76,14 +76,21 @@ export function payloadOf(job: string, bytes: number): string {
 /** Returns a text as recorded in the history. A digest replaces texts of more than 64 characters, to keep the history small. */
 export function recordedText(text: string): string {
   if (text.length <= 64) return text;
-  return `${jobOf(text)} ${createHash('sha256').update(text).digest('base64url').slice(0, 16)}`;
+  return recordedDigest(jobOf(text), createHash('sha256').update(text).digest());
+}
+
+function recordedDigest(job: string, sha256: Uint8Array): string {
+  return `${job} ${Buffer.from(sha256).toString('base64url').slice(0, 16)}`;
 }
 
 export function seenOf(job: JobInfo): SeenJob {
   return {
     state: job.state as SeenState,
     attempt: job.attempt,
-    payload: recordedText(Buffer.from(job.payload).toString()),
+    payload:
+      job.payloadBlob === undefined
+        ? recordedText(Buffer.from(job.payload).toString())
+        : recordedDigest(job.id, job.payloadBlob.sha256),
     result: recordedText(Buffer.from(job.result).toString()),
     errorCode: job.error?.code ?? '',
   };
