@@ -2,8 +2,8 @@ import type { EventEmitter } from 'node:events';
 import { type ChannelOptions, Client, connectivityState, Metadata } from '@grpc/grpc-js';
 import { FitnessServiceService } from '../../../../proto/gen/gearmesh/v1/fitness.js';
 import { closedError } from '../../../shared/model/errors.js';
-import { isLoopback } from './addresses.js';
 import { closeChannel, isClosed, isReady, tryToConnect, whenReady } from './channel.js';
+import { CHANNEL_OPTIONS, usesProxy } from './channel-options.js';
 import { ConnectError, type ConnectFailure, connectFailureOf } from './connect-error.js';
 import type { Credentials } from './credentials.js';
 import { Handshakes, type Twin } from './handshakes.js';
@@ -53,31 +53,6 @@ const LOOK_UP_MS = 120_000;
 const SLOW_MS = 3_000;
 /** Time without a call after which the connection beside a WebSocket closes, so that a node has room for as many clients, milliseconds. */
 const UNUSED_MS = 5_000;
-
-/** Options of all connections. */
-const CHANNEL_OPTIONS: ChannelOptions = {
-  // Gives each link its own connection. Otherwise grpc-js shares one HTTP/2 connection between channels.
-  'grpc.use_local_subchannel_pool': 1,
-  // The server limits the size of messages.
-  'grpc.max_receive_message_length': -1,
-  'grpc.max_send_message_length': -1,
-  // Ends the calls at a frozen or disconnected node within about 4 s, even if no other node is fit.
-  'grpc.keepalive_time_ms': 2_000,
-  'grpc.keepalive_timeout_ms': 2_000,
-  // The SDK must know which calls were sent twice, so the SDK itself retries calls.
-  'grpc.enable_retries': 0,
-  'grpc.service_config_disable_resolution': 1,
-  // Bytes that a node may send per round trip. On a slow line, the answers to other calls wait behind that many.
-  'grpc-node.flow_control_window': 512 << 10,
-};
-
-/**
- * Returns 1 if the connection may use a proxy. Only `grpc_proxy` is respected: `http_proxy` and `https_proxy` are meant for web
- * traffic, and would send the connections to the cluster through the web proxy too.
- */
-function usesProxy(address: string): 0 | 1 {
-  return (process.env.grpc_proxy ?? '') === '' || isLoopback(address) ? 0 : 1;
-}
 
 /** State of one connection of a link. */
 interface Usage {
