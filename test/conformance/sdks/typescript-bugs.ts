@@ -152,7 +152,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   'plain-token': [inClient('connection/addresses', "host === 'localhost' ||", 'true ||')],
   rotation: [inClient('connection/credential-files', 'statSync(file.path).isFile()', 'false')],
   refusal: [inWorker('connection', 'if (this.#refusals % endpoints === 0) await this.#pause();')],
-  proxy: [inClient('connection/link', "(process.env.grpc_proxy ?? '') === '' ||")],
+  proxy: [inClient('connection/channel-options', "(process.env.grpc_proxy ?? '') === '' ||")],
   'killed-nodes': [inWorker('worker', 'held.push(running.leaseToken);')],
   'unfit-node': [inClient('connection/monitor', 'this.#lateMs = fit ?', 'this.#lateMs = true ?')],
   'no-fit-node': [inClient('connection/monitor', "fit ? 'fit' : 'unfit'", "'fit'")],
@@ -161,7 +161,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   'stalled-call': [inClient('payloads/upload', 'UPLOAD, repeatable)', 'UPLOAD, false)')],
   'paused-node': [
     inClient('connection/monitor', 'this.#host.overdue(waiting === true);', ';'),
-    inClient('connection/link', "'grpc.keepalive_time_ms': 2_000,"),
+    inClient('connection/channel-options', "'grpc.keepalive_time_ms': 2_000,"),
     inClient('submission/submitter', 'if (stalled) this.#leaveStream(null);'),
   ],
 };
