@@ -2520,6 +2520,7 @@ type StepResult struct {
 	Ended         *Journal               `protobuf:"bytes,5,opt,name=ended,proto3,oneof" json:"ended,omitempty"`
 	Lease         *LeaseStatus           `protobuf:"bytes,6,opt,name=lease,proto3,oneof" json:"lease,omitempty"`
 	Withdrawn     *bool                  `protobuf:"varint,7,opt,name=withdrawn,proto3,oneof" json:"withdrawn,omitempty"`
+	MayWait       *bool                  `protobuf:"varint,8,opt,name=may_wait,json=mayWait,proto3,oneof" json:"may_wait,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2599,6 +2600,13 @@ func (x *StepResult) GetLease() *LeaseStatus {
 func (x *StepResult) GetWithdrawn() bool {
 	if x != nil && x.Withdrawn != nil {
 		return *x.Withdrawn
+	}
+	return false
+}
+
+func (x *StepResult) GetMayWait() bool {
+	if x != nil && x.MayWait != nil {
+		return *x.MayWait
 	}
 	return false
 }
@@ -2881,7 +2889,7 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"\apayload\x18\x01 \x01(\fR\apayload\x12!\n" +
 	"\fcontent_type\x18\x02 \x01(\tR\vcontentType\"I\n" +
 	"\x13RecordStepsResponse\x122\n" +
-	"\aresults\x18\x01 \x03(\v2\x18.gearmesh.sdk.StepResultR\aresults\"\x82\x03\n" +
+	"\aresults\x18\x01 \x03(\v2\x18.gearmesh.sdk.StepResultR\aresults\"\xaf\x03\n" +
 	"\n" +
 	"StepResult\x120\n" +
 	"\x05entry\x18\x01 \x01(\v2\x1a.gearmesh.sdk.JournalEntryR\x05entry\x12*\n" +
@@ -2890,13 +2898,15 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"\bposition\x18\x04 \x01(\rH\x01R\bposition\x88\x01\x01\x120\n" +
 	"\x05ended\x18\x05 \x01(\v2\x15.gearmesh.sdk.JournalH\x02R\x05ended\x88\x01\x01\x124\n" +
 	"\x05lease\x18\x06 \x01(\v2\x19.gearmesh.sdk.LeaseStatusH\x03R\x05lease\x88\x01\x01\x12!\n" +
-	"\twithdrawn\x18\a \x01(\bH\x04R\twithdrawn\x88\x01\x01B\a\n" +
+	"\twithdrawn\x18\a \x01(\bH\x04R\twithdrawn\x88\x01\x01\x12\x1e\n" +
+	"\bmay_wait\x18\b \x01(\bH\x05R\amayWait\x88\x01\x01B\a\n" +
 	"\x05_roomB\v\n" +
 	"\t_positionB\b\n" +
 	"\x06_endedB\b\n" +
 	"\x06_leaseB\f\n" +
 	"\n" +
-	"_withdrawn*\x90\x01\n" +
+	"_withdrawnB\v\n" +
+	"\t_may_wait*\x90\x01\n" +
 	"\vOutcomeKind\x12\x1c\n" +
 	"\x18OUTCOME_KIND_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15OUTCOME_KIND_COMPLETE\x10\x01\x12\x15\n" +
