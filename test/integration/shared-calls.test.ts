@@ -1,5 +1,6 @@
 /** Frequent small calls of the TypeScript SDK share a stream, and behave as calls of their own do. */
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { setMaxListeners } from 'node:events';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { JobServiceService, WatchJobRequest } from '../../proto/gen/gearmesh/v1/job.js';
 import { Client } from '../../src/sdk/client/index.js';
 import { Worker } from '../../src/sdk/worker/index.js';
@@ -153,4 +154,17 @@ it('refuses frames beyond its rules, and counts the calls of all streams of a co
   for (const { stream } of streams) stream.end();
   const codes = await Promise.all(streams.map(async ({ ended }) => (await ended).code));
   expect(codes.sort()).toEqual(['LIMIT_REACHED', 'OK']);
+});
+
+it('lets many calls share a signal without a warning', async () => {
+  const warned = vi.spyOn(process, 'emitWarning');
+  onTestFinished(() => warned.mockRestore());
+  const client = clientOf();
+  const { signal } = new AbortController();
+  setMaxListeners(10, signal);
+  const jobs = await Promise.all(times(20, () => client.submit('signal', 1, { signal })));
+  const watches = jobs.map(({ jobId }) => client.watch(jobId, { signal }));
+  await Promise.all(jobs.map(({ jobId }) => client.get(jobId, { signal })));
+  for (const watch of watches) watch.close();
+  expect(warned).not.toHaveBeenCalled();
 });

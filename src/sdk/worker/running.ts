@@ -1,4 +1,3 @@
-import { setMaxListeners } from 'node:events';
 import { type Assignment, type JobOutcome, OutcomeKind } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { cutText } from '../../shared/common/cut-text.js';
 import { isTransferred } from '../../shared/common/free-bytes.js';
@@ -314,8 +313,6 @@ export class Running implements JobContext {
 
   #inactiveSignal(): AbortSignal {
     this.#inactive ??= new AbortController();
-    // Each call of the parallel steps listens to it.
-    setMaxListeners(0, this.#inactive.signal);
     if (!this.live) this.#inactive.abort();
     return this.#inactive.signal;
   }

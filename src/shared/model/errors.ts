@@ -270,6 +270,6 @@ export function timedOut(what: string, outcome: Outcome, cause?: unknown): Gearm
   );
 }
 
-export function closedError(outcome: Outcome): GearmeshError {
-  return new GearmeshError('CANCELLED', 'CLOSED', 'the client was closed', { outcome });
+export function closedError(outcome: Outcome, what = 'the client'): GearmeshError {
+  return new GearmeshError('CANCELLED', 'CLOSED', `${what} was closed`, { outcome });
 }

@@ -61,7 +61,7 @@ export class UserCache {
   /** Returns undefined if the file is missing or damaged. V8 does not check bytecode before it runs it. */
   read(): Buffer | undefined {
     return attempt(() => {
-      requireProtected(this.#path, OWN_UID);
+      if (!requireProtected(this.#path, OWN_UID).isFile()) return undefined;
       const bytes = readFileSync(this.#path);
       const content = bytes.subarray(CHECKSUM_BYTES);
       return bytes.readUInt32LE() === crc32(content) ? content : undefined;

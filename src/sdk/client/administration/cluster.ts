@@ -10,6 +10,7 @@ import type { CallOptions, ClusterInfo, ReadOptions, RecoveryInfo } from '../../
 import { type Calls, callOnce, serverStream, unary } from '../connection/calls.js';
 import { Delivery } from '../connection/delivery.js';
 import { toRead } from '../connection/reads.js';
+import { whenAborted } from '../connection/signals.js';
 import { type CallStatus, errorOfCall, isRetryable } from '../connection/status.js';
 import { timerMs } from '../connection/timers.js';
 import { type ClusterSettings, fromSettings, toSettings } from './settings.js';
@@ -207,7 +208,7 @@ function followChange(
     const onAbort = (): void => stream.cancel();
     const late =
       timeoutMs === undefined ? undefined : setTimeout(onAbort, timerMs(until - performance.now()));
-    signal?.addEventListener('abort', onAbort, { once: true });
+    whenAborted(signal, onAbort);
     let revision = '';
     stream.on('data', (progress: ReplaceNodeProgress) => {
       revision = progress.revision;

@@ -1,4 +1,5 @@
 import { doubledMs } from '../../../shared/common/doubling.js';
+import { whenAborted } from './signals.js';
 import { timerMs } from './timers.js';
 
 const FIRST_MS = 10;
@@ -36,7 +37,7 @@ export function delay(ms: number, signal?: AbortSignal): Promise<void> {
       else done();
     };
     let timer = setTimeout(wake, timerMs(ms));
-    signal?.addEventListener('abort', done, { once: true });
+    whenAborted(signal, done);
   });
 }
 

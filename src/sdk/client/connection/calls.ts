@@ -7,6 +7,7 @@ import { FullDisks } from './full-disks.js';
 import { countLongCall, metadataFor, monitorOf, shareCall } from './link.js';
 import { Renewal } from './renewal.js';
 import type { SharedCall } from './shared-calls.js';
+import { whenAborted } from './signals.js';
 import { type CallStatus, errorOfCall, isRetryable } from './status.js';
 import type { Method } from './stream.js';
 import { timerMs } from './timers.js';
@@ -127,7 +128,7 @@ export function callOnce<Q, R>(
         settle,
       );
     monitor?.add(call);
-    signal?.addEventListener('abort', onAbort, { once: true });
+    whenAborted(signal, onAbort);
   });
 }
 

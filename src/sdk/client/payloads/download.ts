@@ -9,6 +9,7 @@ import { freeBytes } from '../../../shared/common/free-bytes.js';
 import { AbortedError, GearmeshError, timedOut } from '../../../shared/model/errors.js';
 import type { Cursor } from '../connection/endpoints.js';
 import { Renewal } from '../connection/renewal.js';
+import { whenAborted } from '../connection/signals.js';
 import { type CallStatus, errorOfCall, isRetryable } from '../connection/status.js';
 import type { Transfer } from '../connection/stream.js';
 import { timerMs } from '../connection/timers.js';
@@ -143,7 +144,7 @@ export async function* messages<R>(
   };
   const cancel = (): void => stream.cancel();
   if (signal?.aborted) cancel();
-  else signal?.addEventListener('abort', cancel, { once: true });
+  else whenAborted(signal, cancel);
   startTimer();
   try {
     for await (const message of stream) {

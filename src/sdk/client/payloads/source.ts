@@ -1,6 +1,7 @@
 import { isTransferred } from '../../../shared/common/free-bytes.js';
 import { AbortedError, GearmeshError, timedOut } from '../../../shared/model/errors.js';
 import { bytesOf, type PayloadStream } from '../../../shared/model/payload.js';
+import { whenAborted } from '../connection/signals.js';
 import { timerMs } from '../connection/timers.js';
 
 /** Size limit of the server for one message of an upload, bytes. */
@@ -119,7 +120,7 @@ function nextWithin(
     const late = (): void => reject(timedOut('the payload stream', 'NOT_APPLIED'));
     const timer = idleMs === undefined ? undefined : setTimeout(late, timerMs(idleMs));
     if (signal?.aborted) stop();
-    else signal?.addEventListener('abort', stop, { once: true });
+    else whenAborted(signal, stop);
     reader
       .next(() => {
         timer?.refresh();

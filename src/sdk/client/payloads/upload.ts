@@ -9,6 +9,7 @@ import {
 import { dataParts } from '../../../shared/common/payload-field.js';
 import { AbortedError, GearmeshError, timedOut } from '../../../shared/model/errors.js';
 import type { Opened } from '../connection/endpoints.js';
+import { whenAborted } from '../connection/signals.js';
 import { type CallStatus, errorOfCall, isRetryable } from '../connection/status.js';
 import type { Method, Transfer } from '../connection/stream.js';
 import { timerMs } from '../connection/timers.js';
@@ -174,7 +175,7 @@ class UploadCall {
     };
     this.#signal = signal;
     if (signal?.aborted) this.#aborted();
-    else signal?.addEventListener('abort', this.#aborted, { once: true });
+    else whenAborted(signal, this.#aborted);
   }
 
   /** Sends the content. Never rejects: errors are reported by `answer`. */

@@ -1,4 +1,5 @@
 import { AbortedError, timedOut } from '../../../shared/model/errors.js';
+import { whenAborted } from '../connection/signals.js';
 import { timerMs } from '../connection/timers.js';
 import type { CallLimits } from './order.js';
 
@@ -90,7 +91,7 @@ export class Place {
       const onLate = (): void => fail(timedOut('the schema or middleware of a submission', 'NOT_APPLIED'));
       const onAbort = (): void => fail(new AbortedError(signal!, 'NOT_APPLIED'));
       const timer = setTimeout(onLate, timerMs(timeoutMs));
-      signal?.addEventListener('abort', onAbort, { once: true });
+      whenAborted(signal, onAbort);
       this.#stopLimits = () => {
         clearTimeout(timer);
         signal?.removeEventListener('abort', onAbort);

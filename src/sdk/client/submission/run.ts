@@ -14,6 +14,7 @@ import type { Opened } from '../connection/endpoints.js';
 import { FullDisks } from '../connection/full-disks.js';
 import { Renewal } from '../connection/renewal.js';
 import { SharedCall } from '../connection/shared-calls.js';
+import { whenAborted } from '../connection/signals.js';
 import { type CallStatus, endedEarlyError, errorOfCall, isRetryable } from '../connection/status.js';
 import { timerMs } from '../connection/timers.js';
 import type { Source } from '../payloads/source.js';
@@ -102,7 +103,7 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
     if (signal !== undefined) {
       const onAbort = (): void => this.#fail(new AbortedError(signal, 'NOT_APPLIED'));
       if (signal.aborted) queueMicrotask(onAbort);
-      signal.addEventListener('abort', onAbort, { once: true });
+      whenAborted(signal, onAbort);
       this.#cleanups.push(() => signal.removeEventListener('abort', onAbort));
     }
     if (start.spec === null) void this.#follow();
@@ -127,7 +128,7 @@ export class Run<Result = JobResult> implements AsyncIterable<RunEvent> {
 
   /** Stops following the job. The job itself continues, and `result` rejects with CLOSED. */
   close(): void {
-    this.#fail(closedError('NOT_APPLIED'));
+    this.#fail(closedError('NOT_APPLIED', 'the run or its client'));
   }
 
   [Symbol.asyncIterator](): AsyncIterator<RunEvent> {

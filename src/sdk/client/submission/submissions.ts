@@ -5,6 +5,7 @@ import type { CallOptions, ReadOptions, SubmitOptions, SubmitResult } from '../.
 import type { Calls } from '../connection/calls.js';
 import type { Cursor } from '../connection/endpoints.js';
 import { toRead } from '../connection/reads.js';
+import { whenAborted } from '../connection/signals.js';
 import { bytesSource, type Source, toBytesOrSource } from '../payloads/source.js';
 import type { LargePayloads } from './large.js';
 import type { Members } from './members.js';
@@ -125,7 +126,7 @@ export class Submissions {
     const stop = (): void => {
       for (const job of jobs) job.abandon(new AbortedError(signal!, 'NOT_APPLIED'));
     };
-    signal?.addEventListener('abort', stop, { once: true });
+    whenAborted(signal, stop);
     const results = await list.results;
     signal?.removeEventListener('abort', stop);
     if (allOrNothing || signal?.aborted) {
@@ -325,7 +326,7 @@ function observeSignal(job: PendingJob): void {
   const { signal } = job.call;
   if (signal === undefined) return;
   const stop = (): void => job.abandon(new AbortedError(signal, 'NOT_APPLIED'));
-  signal.addEventListener('abort', stop, { once: true });
+  whenAborted(signal, stop);
   job.whenSettled(() => signal.removeEventListener('abort', stop));
   if (signal.aborted) stop();
 }

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { environmentNameOf, OPTIONS } from '../../../server/config/index.js';
 import { engineFlags } from '../../../server/process/engine-flags.js';
 import { type MemoryPlan, planMemory } from '../../../server/process/memory/memory-plan.js';
+import { EXIT_CODES } from '../../../shared/base/exit-codes.js';
 import { CliError } from '../cli-error.js';
 import { rejectWindows } from '../reject-windows.js';
 import { portError } from './dev-ports.js';
@@ -239,11 +240,16 @@ export class DevCluster {
     );
   }
 
+  /** A node with wrong settings would end again. */
+  #restarts({ exitCode }: ChildProcess): boolean {
+    return this.#options.restart && exitCode !== EXIT_CODES.USAGE.code;
+  }
+
   #onEnd(running: Running, child: ChildProcess): void {
     if (this.#stopping) return;
     const { node } = running;
     const how = child.signalCode ?? `exit code ${child.exitCode}`;
-    if (!this.#options.restart) {
+    if (!this.#restarts(child)) {
       this.#options.report(`${node.id} (pid ${child.pid}) ended: ${how}${this.#logOf(running)}`);
       return;
     }
@@ -261,7 +267,7 @@ export class DevCluster {
     let reason = 'no answer yet';
     while (Date.now() < deadline) {
       this.#options.signal.throwIfAborted();
-      if (!isAlive(running.process) && !this.#options.restart) {
+      if (!isAlive(running.process) && !this.#restarts(running.process)) {
         throw new CliError('FAILED', `node ${node.id} failed to start`, this.#lastLines(running));
       }
       const answer = await fetch(`http://${node.http}/readyz`, { signal: AbortSignal.timeout(2_000) }).catch(

@@ -133,6 +133,10 @@ test('a killed node is restarted with the same command line if the option restar
   await expect.poll(() => node.pid !== before && isRunning(node.pid)).toBe(true);
 });
 
+test('a node with wrong flags is not restarted', async () => {
+  await expect(start({ restart: true, serverFlags: ['--unknown'] })).rejects.toThrow('failed to start');
+});
+
 test('stop ends all nodes', async () => {
   const cluster = await start();
   await cluster.stop();

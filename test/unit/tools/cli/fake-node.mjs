@@ -5,6 +5,7 @@ import { createServer } from 'node:http';
 const flag = (name) => process.argv[process.argv.indexOf(name) + 1];
 console.log(`arguments: ${process.argv.slice(2).join(' ')}`);
 console.log(`defaults: ${process.env.GEARMESH_HEARTBEAT_MS} ${process.env.GEARMESH_GROW_SEGMENTS}`);
+if (process.argv.includes('--unknown')) process.exit(2);
 if (process.argv.includes('--fail')) {
   console.log('cannot go on');
   process.exit(7);
