@@ -108,7 +108,7 @@ export async function fillQueue(
 }
 
 /** Returns the queues of these functions. The read is linearizable. */
-async function queuesOf(one: Client, functions: readonly string[]): Promise<QueueInfo[]> {
+export async function queuesOf(one: Client, functions: readonly string[]): Promise<QueueInfo[]> {
   const consistency = 'linearizable';
   if (functions.length > 1) {
     const wanted = new Set(functions);

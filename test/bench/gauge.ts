@@ -62,9 +62,31 @@ export async function fdatasync(count: number, paceMs: number): Promise<{ p50: n
  * in ticks of 10 ms.
  */
 export function cpuUs(pid: number): number {
+  return ticksUs(pid, 2);
+}
+
+/** As `cpuUs`, with the descendants of the main thread. Fields 16 and 17 hold the times of those that have ended. */
+export function treeCpuUs(pid: number): number {
+  for (;;) {
+    const children = childrenOf(pid);
+    try {
+      return children.reduce((sum, child) => sum + treeCpuUs(child), ticksUs(pid, 4));
+    } catch {
+      // A child has just ended, so its time has moved to this process.
+    }
+  }
+}
+
+/** Returns the processes that the main thread of a process has started. */
+export function childrenOf(pid: number): number[] {
+  return (readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').match(/\d+/g) ?? []).map(Number);
+}
+
+/** Returns the sum of `count` fields of /proc/PID/stat from field 14 on, in microseconds. */
+function ticksUs(pid: number, count: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return (Number(fields[11]) + Number(fields[12])) * 10_000;
+  return fields.slice(11, 11 + count).reduce((sum, ticks) => sum + Number(ticks), 0) * 10_000;
 }
 
 /** CPU time of several processes in total, in microseconds. */

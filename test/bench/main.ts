@@ -27,6 +27,7 @@ import { plainWorkers } from './workloads/plain-workers.js';
 import { sdkWorkers } from './workloads/sdks.js';
 import { sickNode } from './workloads/sick.js';
 import { longJobs, sleepers, tenSteps } from './workloads/steps.js';
+import { width } from './workloads/width.js';
 
 /** Workloads that run once and start their own servers. The function of a row runs if one of the row's names is selected. */
 const ONCE: readonly (readonly [readonly string[], (context: Context) => Promise<void>])[] = [
@@ -51,6 +52,7 @@ const ONCE: readonly (readonly [readonly string[], (context: Context) => Promise
   [['W35'], tenSteps],
   [['W36'], sleepers],
   [['W45'], longJobs],
+  [['W48'], width],
 ];
 /** Workloads that the function `turns` runs on one shared cluster. */
 const IN_TURNS: readonly string[] = [...TURN, ...PARTS.map((part) => `W10${part}`)];

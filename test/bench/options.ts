@@ -4,13 +4,14 @@ import { parseArgs } from 'node:util';
 import { APPLICATIONS } from './applications/table.js';
 import type { Places } from './places.js';
 import { CONDITIONS, ROLES, type Role } from './sick/conditions.js';
+import { FEATURES, SHARES, type Via } from './width/features.js';
 
 /** Default number of waiting jobs. */
 const DEFAULT_SCALE = 1_000_000;
 
 export const HELP = `Measures a three-node cluster of real processes on this machine, with real fdatasync. Jobs have 100 bytes unless a
 size is given. Other installed systems run the same workloads in turn.
-    npm run bench                       all workloads except W7d, W20, W26, W27, W36, W37, W45, W46 and W47
+    npm run bench                       all workloads except W7d, W20, W26, W27, W36, W37, W45, W46, W47 and W48
     npm run bench:publish               measures the published figures, and writes their tables into the manual
     npm run bench -- --only W1,W3       only these workloads
     npm run bench -- --peers none       other systems to measure: none, a list of names (rabbitmq,gearmand), or all (default)
@@ -24,6 +25,8 @@ size is given. Other installed systems run the same workloads in turn.
     npm run bench -- --scale 5000000    largest number of waiting jobs in W5, W7 and W8 (1000000). W5 uses a hundredth of it
                                         for functions and workers, at most 10,000
     npm run bench -- --sick loss,leader rows of W27: conditions, leader or follower (all); test/bench/README.md lists them
+    npm run bench -- --width php,retry  rows of W48: interfaces and features (all); test/bench/README.md lists them
+    npm run bench -- --nodes 3          number of nodes in W48: 1 or 3 (1)
     npm run bench -- --profile DIR      write a CPU profile of each node
     npm run bench -- --json             print one line of JSON, and the text to standard error
 
@@ -71,13 +74,14 @@ size is given. Other installed systems run the same workloads in turn.
   W39  one worker with plain gRPC calls, and one with HTTP: rate with one call for each job, relative to two
   W45  one job of 500 turns, with children or with messages: time of its last tenth relative to its first
   W47  the Java library relative to that of the last release: submissions from 64 threads and from one, and a worker with one slot
+  W48  CPU time of each feature through each interface, on a small and a large input, as a multiple of a plain job
 `;
 
 const APPS = [...APPLICATIONS.map(({ workload }) => workload), 'W33', 'W38'];
 const APP_FAMILIES = ['W28', 'W29', 'W31', 'W32', 'W46'];
 const WORKLOADS = [
   ...'W1 W1b W2 W3 W3h W5 W5j W5f W5w W6 W6t W6s W7 W7d W8 W10 W10a W10b W10c W10d W10e W10f W10p'.split(' '),
-  ...'W15 W19 W20 W23 W24 W25 W26 W27 W35 W36 W37 W39 W45 W47'.split(' '),
+  ...'W15 W19 W20 W23 W24 W25 W26 W27 W35 W36 W37 W39 W45 W47 W48'.split(' '),
   ...['apps', ...APP_FAMILIES, ...APPS],
 ];
 /** Workloads that run only if selected by name, because they take minutes. */
@@ -93,6 +97,7 @@ const LONG: readonly string[] = [
   'W46a',
   'W46b',
   'W47',
+  'W48',
 ];
 /** Names that stand for a group of workloads. */
 const FAMILIES: Readonly<Record<string, readonly string[]>> = {
@@ -121,6 +126,11 @@ export interface Options {
   readonly kills: number;
   readonly scale: number;
   readonly sick: { readonly conditions: readonly string[]; readonly roles: readonly Role[] };
+  readonly width: {
+    readonly interfaces: readonly Via[];
+    readonly features: readonly string[];
+    readonly nodes: number;
+  };
   readonly profile: string | undefined;
   readonly json: boolean;
 }
@@ -142,6 +152,8 @@ export function readOptions(args: readonly string[]): Options | null {
       json: { type: 'boolean', default: false },
       against: { type: 'string' },
       sick: { type: 'string' },
+      width: { type: 'string' },
+      nodes: { type: 'string', default: '1' },
       profile: { type: 'string' },
       help: { type: 'boolean', short: 'h', default: false },
     },
@@ -159,6 +171,7 @@ export function readOptions(args: readonly string[]): Options | null {
     kills: atLeast('--kills', values.kills, 1),
     scale: atLeast('--scale', values.scale, 1_000),
     sick: sickRows(values.sick?.split(',') ?? []),
+    width: widthRows(values.width?.split(',') ?? [], values.nodes),
     profile: values.profile,
     json: values.json,
   };
@@ -178,15 +191,37 @@ function builtCheckout(folder: string): string {
 }
 
 function sickRows(words: readonly string[]): Options['sick'] {
-  const known = [...Object.keys(CONDITIONS), ...ROLES];
+  const [conditions, roles] = chosenRows('--sick', words, Object.keys(CONDITIONS), ROLES);
+  return { conditions, roles };
+}
+
+function widthRows(words: readonly string[], nodes: string): Options['width'] {
+  if (nodes !== '1' && nodes !== '3') throw new Error(`--nodes ${nodes}: must be 1 or 3`);
+  const [features, interfaces] = chosenRows(
+    '--width',
+    words,
+    Object.keys(FEATURES),
+    Object.keys(SHARES) as Via[],
+  );
+  return { interfaces, features, nodes: Number(nodes) };
+}
+
+/** Returns the entries of each list that `words` names, or the whole list if it names none of them. */
+function chosenRows<T extends string>(
+  flag: string,
+  words: readonly string[],
+  first: readonly string[],
+  second: readonly T[],
+): [readonly string[], readonly T[]] {
+  const known = [...first, ...second];
   const unknown = words.find((word) => !known.includes(word));
   if (unknown !== undefined)
-    throw new Error(`--sick ${unknown}: unknown row; use any of ${known.join(', ')}`);
-  const namedOrAll = <T extends string>(all: readonly T[]): readonly T[] => {
+    throw new Error(`${flag} ${unknown}: unknown row; use any of ${known.join(', ')}`);
+  const namedOrAll = <N extends string>(all: readonly N[]): readonly N[] => {
     const named = all.filter((name) => words.includes(name));
     return named.length > 0 ? named : all;
   };
-  return { conditions: namedOrAll(Object.keys(CONDITIONS)), roles: namedOrAll(ROLES) };
+  return [namedOrAll(first), namedOrAll(second)];
 }
 
 function atLeast(flag: string, text: string, least: number): number {

@@ -1,6 +1,6 @@
 import { execFile, spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Client } from '../../../src/sdk/client/index.js';
 import { hasMaven, javaProgram } from '../../support/java.js';
@@ -14,7 +14,7 @@ import { Server } from '../peers/server.js';
 
 const run = promisify(execFile);
 const SOURCES = join(ROOT, 'test/bench/sdks');
-const PYTHON = join(PEERS_FOLDER, 'python/bin/python');
+export const PYTHON = join(PEERS_FOLDER, 'python/bin/python');
 const PYTHON_ENVIRONMENT = { PYTHONPATH: SOURCES, PYTHONDONTWRITEBYTECODE: '1' };
 /** Number of jobs that a worker holds at a time. Python and Celery need a thread or a prefetched task for each. */
 const SLOTS = 512;
@@ -42,6 +42,13 @@ export const MISSING = {
   celery: (): string | null =>
     MISSING.python('celery') ?? missing('redis-server', '--version') ?? clientMissing('ioredis'),
 };
+
+/** Builds a file with the Go SDK into `folder`, and returns the path of the program. */
+export async function goProgram(source: string, folder: string): Promise<string> {
+  const program = join(folder, basename(source, '.go'));
+  await run('go', ['build', '-o', program, source], { cwd: join(ROOT, 'sdk/go') });
+  return program;
+}
 
 /** Returns the process of a worker and its children. */
 export function pidsOf({ worker }: Pick<Side, 'worker'>): number[] {
@@ -81,8 +88,7 @@ export class Sides {
   }
 
   async go(name: string): Promise<Side> {
-    const program = join(this.#cluster.directory, 'empty');
-    await run('go', ['build', '-o', program, join(SOURCES, 'empty.go')], { cwd: join(ROOT, 'sdk/go') });
+    const program = await goProgram(join(SOURCES, 'empty.go'), this.#cluster.directory);
     return this.#gearmesh(name, [program, name, `${SLOTS}`]);
   }
 

@@ -9,7 +9,7 @@ import { freePorts } from '../../support/ports.js';
 import type { RealCluster } from '../../support/real-cluster.js';
 import { startCluster } from '../clusters.js';
 import type { Context } from '../context.js';
-import { median, residentBytes } from '../gauge.js';
+import { childrenOf, median, residentBytes } from '../gauge.js';
 import { dataFolder, missing, program } from '../peers/programs.js';
 import { Server } from '../peers/server.js';
 
@@ -58,8 +58,7 @@ class Side {
     }
     process.kill(pid, 'SIGUSR2');
     this.rates.push((jobs * 1e9) / (Number(times[1]) - Number(times[0])));
-    const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').match(/\d+/g) ?? [];
-    this.mib.push([pid, ...children.map(Number)].reduce((sum, one) => sum + residentBytes(one), 0) / 2 ** 20);
+    this.mib.push([pid, ...childrenOf(pid)].reduce((sum, one) => sum + residentBytes(one), 0) / 2 ** 20);
   }
 
   async stop(): Promise<void> {
