@@ -36,6 +36,11 @@ export async function startSecureCluster(options: RealClusterOptions = {}): Prom
   return cluster;
 }
 
+/** Returns the flags with which a node writes a CPU profile into `folder` when it stops; none without a folder. */
+export function profileFlags(folder: string | undefined): string[] {
+  return folder === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${folder}`];
+}
+
 /** The nodes are not bundled, so that their CPU profiles name the file of each function. */
 function withDefaults(options: RealClusterOptions): RealClusterOptions {
   return { program: UNBUNDLED_ENTRY, ...options };

@@ -1,6 +1,6 @@
 import { ENGINE_FLAGS } from '../../../src/server/process/engine-flags.js';
 import { appliedIndex } from '../bench-cluster.js';
-import { startCluster } from '../clusters.js';
+import { profileFlags, startCluster } from '../clusters.js';
 import type { Context } from '../context.js';
 import { percentile, residentBytes, sorted, spin } from '../gauge.js';
 import { Gearmesh } from '../gearmesh.js';
@@ -29,8 +29,7 @@ export async function turns(context: Context, peers: readonly Peer[]): Promise<s
   const { options, report } = context;
   const parts = PARTS.filter((part) => options.only.has(`W10${part}`));
   const failed = new Set<string>();
-  const profile = options.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${options.profile}`];
-  const cluster = await startCluster({ nodeFlags: [...ENGINE_FLAGS, ...profile] });
+  const cluster = await startCluster({ nodeFlags: [...ENGINE_FLAGS, ...profileFlags(options.profile)] });
   const system = new Gearmesh(cluster, options.places);
   try {
     const unrest = watchUnrest(cluster);

@@ -44,7 +44,7 @@ export async function commandScenes(): Promise<Scenes> {
         .created;
     },
     'cancel-all': async (fn) =>
-      (await json<{ changed: number }>(['jobs', 'cancel', '--function', fn, '--yes'])).changed,
+      (await json<{ jobs: number }>(['jobs', 'cancel', '--function', fn, '--yes'])).jobs,
     async list(fn, n) {
       const table = await gearmesh([
         'jobs',

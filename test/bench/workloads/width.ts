@@ -2,7 +2,7 @@ import type { Client } from '../../../src/sdk/client/index.js';
 import { ENGINE_FLAGS } from '../../../src/server/process/engine-flags.js';
 import { type RealCluster, until, WAIT_MS } from '../../support/real-cluster.js';
 import { fillQueue, purge, queuesOf, serversCpuUs } from '../bench-cluster.js';
-import { startCluster } from '../clusters.js';
+import { profileFlags, startCluster } from '../clusters.js';
 import type { Context } from '../context.js';
 import { treeCpuUs } from '../gauge.js';
 import { type Cost, HEADING, lineOf, type Measured, ranked } from '../width/costs.js';
@@ -11,8 +11,8 @@ import { FEATURES, type Feature, LARGE, SHARES, type Via } from '../width/featur
 
 /** A scene is repeated until it has used this much CPU time, because Linux counts that time in ticks of 10 ms. */
 const MEASURE_US = 300_000;
-/** CPU time for which plain jobs run before a driver is measured, and before the job to which all rows are related. */
-const WARM_US = { driver: 1_500_000, base: 3_000_000 } as const;
+/** CPU time for which plain jobs run before a driver is measured. The job to which all rows are related is measured for as long. */
+const WARM_US = 3_000_000;
 
 /** One driver at a cluster. */
 class Stage {
@@ -89,7 +89,8 @@ class Stage {
 
 /** Measures the CPU time of each feature through each interface, relative to a plain job in TypeScript (W48). */
 export async function width({ report, options }: Context): Promise<void> {
-  const cluster = await startCluster({ nodes: options.width.nodes, nodeFlags: ENGINE_FLAGS });
+  const nodeFlags = [...ENGINE_FLAGS, ...profileFlags(options.profile)];
+  const cluster = await startCluster({ nodes: options.width.nodes, nodeFlags });
   const client = cluster.client({ order: 'leader' });
   const rows: Measured[] = [];
   const failed: string[] = [];
@@ -103,8 +104,8 @@ export async function width({ report, options }: Context): Promise<void> {
   try {
     const plain = await withStage('typescript', async (stage) => {
       const units = LARGE * FEATURES.plain!.size;
-      await stage.cost('plain', units, WARM_US.base);
-      return stage.cost('plain', units, WARM_US.base);
+      await stage.cost('plain', units, WARM_US);
+      return stage.cost('plain', units, WARM_US);
     });
     for (const via of options.width.interfaces) {
       const obstacle = obstacleOf(via);
@@ -116,7 +117,7 @@ export async function width({ report, options }: Context): Promise<void> {
       await withStage(via, async (stage, offered) => {
         const features = options.width.features.filter((name) => offered.includes(name));
         if (features.length > 0 && offered.includes('plain'))
-          await stage.cost('plain', 10 * FEATURES.plain!.size, WARM_US.driver);
+          await stage.cost('plain', 10 * FEATURES.plain!.size, WARM_US);
         for (current of features) {
           process.stderr.write(`W48 measures ${via} ${current}\n`);
           rows.push(await stage.row(current));
@@ -134,6 +135,7 @@ export async function width({ report, options }: Context): Promise<void> {
     }
   } finally {
     await client.close();
+    if (options.profile !== undefined) await Promise.all(cluster.nodes.map((node) => node.end('SIGTERM')));
     await cluster.remove();
   }
   if (failed.length > 0) throw new Error(failed.join('\n'));
