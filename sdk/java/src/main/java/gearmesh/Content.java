@@ -27,7 +27,7 @@ record Content(ByteString bytes, String type) {
       return value instanceof byte[] raw && raw.length > 0 ? new Content(ByteString.copyFrom(raw), "application/octet-stream") : NONE;
     }
     try {
-      return new Content(new RoundTrip(json).write(value, type, "value"), "application/json");
+      return new Content(new RoundTrip(json).write(value, type), "application/json");
     } catch (IOException | RuntimeException | StackOverflowError | LinkageError e) {
       throw new IllegalArgumentException(what + " cannot be encoded: " + Objects.requireNonNullElse(e.getMessage(), e), e);
     }

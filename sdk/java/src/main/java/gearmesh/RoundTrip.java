@@ -21,6 +21,20 @@ final class RoundTrip {
     }
   };
 
+  /** The place of a part in the value. Only an error needs its text. */
+  private record Path(@Nullable Path parent, @Nullable Object key, boolean isField) {
+    static final Path ROOT = new Path(null, null, false);
+
+    Path element(@Nullable Object at) {
+      return new Path(this, at, false);
+    }
+
+    @Override
+    public String toString() {
+      return parent == null ? "value" : isField ? parent + "." + key : parent + "[" + key + "]";
+    }
+  }
+
   private final Json json;
   /** The objects on the way to the present one. A reference back to one of them ends the comparison. */
   private final Set<Object> parents = Collections.newSetFromMap(new IdentityHashMap<>());
@@ -30,13 +44,19 @@ final class RoundTrip {
   }
 
   /** Throws an exception that names the path and the cure if the value would change. */
-  ByteString write(@Nullable Object value, Type type, String path) throws IOException {
+  ByteString write(@Nullable Object value, Type type) throws IOException {
+    return write(value, type, Path.ROOT);
+  }
+
+  private ByteString write(@Nullable Object value, Type type, Path path) throws IOException {
     ByteString bytes = ByteString.copyFrom(json.write(value, type));
     if (!(value instanceof String && type.equals(String.class))) compare(value, json.read(bytes, type, false), path);
     return bytes;
   }
 
-  private void compare(@Nullable Object sent, @Nullable Object read, String path) throws IOException {
+  private void compare(@Nullable Object sent, @Nullable Object read, Path path) throws IOException {
+    // Most parts end here, before the many checks of their class.
+    if ((sent instanceof String || sent instanceof Integer || sent instanceof Long || sent instanceof Boolean) && sent.equals(read)) return;
     if (sent instanceof Optional<?> some) sent = some.orElse(null);
     if (read instanceof Optional<?> some) read = some.orElse(null);
     if (sent == null && read == null) return;
@@ -48,7 +68,7 @@ final class RoundTrip {
       if (map.size() != other.size()) throw lost(path);
       for (var entry : map.entrySet()) {
         Object key = copy.containsKey(entry.getKey()) ? entry.getKey() : String.valueOf(entry.getKey());
-        compare(entry.getValue(), copy.get(key), path + "[" + key + "]");
+        compare(entry.getValue(), copy.get(key), path.element(key));
       }
     } else if (sent instanceof Object[] array && read instanceof Object[] other) {
       compare(Arrays.asList(array), Arrays.asList(other), path);
@@ -58,7 +78,7 @@ final class RoundTrip {
       var equal = new HashMap<Object, Object>();
       if (other instanceof Set) other.forEach(one -> equal.put(one, one));
       int index = 0;
-      for (Object one : all) compare(one, other instanceof Set ? partner(one, equal) : next.next(), path + "[" + index++ + "]");
+      for (Object one : all) compare(one, other instanceof Set ? partner(one, equal) : next.next(), path.element(index++));
     } else if (sent instanceof Number && read instanceof Number && isOfJava(sent) && !sent.getClass().equals(read.getClass())) {
       if (new BigDecimal(sent.toString()).compareTo(new BigDecimal(read.toString())) != 0) throw lost(path);
     } else if (!sent.getClass().isInstance(read) && (read instanceof Map || read instanceof List || read instanceof String || read instanceof Number)) {
@@ -71,12 +91,12 @@ final class RoundTrip {
     } else if (isOfJava(sent)) {
       boolean hasEquals = sent.getClass().isArray() || (sent instanceof Comparable && !(sent instanceof CharSequence));
       if (hasEquals ? !Objects.deepEquals(sent, read) : !sent.toString().equals(read.toString())) throw lost(path);
-    } else if (!sent.getClass().getName().matches("(com.fasterxml|tools).jackson..*") && parents.add(sent)) {
+    } else if (!isOfJackson(sent) && parents.add(sent)) {
       try {
         if (!sent.getClass().equals(read.getClass())) {
           throw new IOException(path + " would arrive as a " + read.getClass().getName() + ": declare its own class, or add @JsonTypeInfo");
         }
-        for (Field field : FIELDS.get(sent.getClass())) compare(field.get(sent), field.get(read), path + "." + field.getName());
+        for (Field field : FIELDS.get(sent.getClass())) compare(field.get(sent), field.get(read), new Path(path, field.getName(), true));
       } catch (IllegalAccessException e) {
         throw new IOException(e);
       } finally {
@@ -90,7 +110,7 @@ final class RoundTrip {
     if (read.containsKey(sent)) return read.get(sent);
     for (Object one : read.keySet()) {
       try {
-        compare(sent, one, "");
+        compare(sent, one, Path.ROOT);
         return one;
       } catch (IOException differs) {
         // Another element may match.
@@ -103,6 +123,11 @@ final class RoundTrip {
     return value instanceof Enum || value.getClass().getClassLoader() == null || value.getClass().getName().startsWith("java.");
   }
 
+  private static boolean isOfJackson(Object value) {
+    String name = value.getClass().getName();
+    return name.startsWith("com.fasterxml.jackson.") || name.startsWith("tools.jackson.");
+  }
+
   /** Returns true for a field that the class excludes on purpose, or that a compiler has added. */
   private static boolean isOmitted(Class<?> type, Field field) {
     String name = field.getName();
@@ -112,7 +137,7 @@ final class RoundTrip {
             && (one.getName().equals(name) || one.getName().replaceFirst("^(get|is)", "").equalsIgnoreCase(name)));
   }
 
-  private static IOException lost(String path) {
+  private static IOException lost(Path path) {
     return new IOException(path + " would arrive with another value: let the mapper write and read it unchanged, for example with @JsonProperty "
         + "on a private field, or exclude it with @JsonIgnore");
   }

@@ -9,6 +9,7 @@ import java.math.BigDecimal;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
@@ -55,6 +56,21 @@ class ValuesTest {
     for (Object value : List.of(Double.NaN, List.of(Float.POSITIVE_INFINITY), new double[] {Double.NaN}, new Object())) {
       assertThrows(IllegalArgumentException.class, () -> Content.of(JSON, Object.class, value, "it"));
     }
+  }
+
+  record Doubling(int number) {
+    Doubling {
+      number *= 2;
+    }
+  }
+
+  record Nested(Map<String, List<Doubling>> lists) {}
+
+  @Test
+  void namesThePathOfTheOnlyPartThatWouldChange() {
+    var value = new Nested(Map.of("a", List.of(new Doubling(0), new Doubling(1))));
+    String message = assertThrows(IllegalArgumentException.class, () -> Content.of(JSON, Nested.class, value, "it")).getMessage();
+    assertTrue(message.startsWith("it cannot be encoded: value.lists[a][1].number would arrive with another value"), message);
   }
 
   @Test
