@@ -44,9 +44,25 @@ final class Outcomes {
     this.onNext = onNext;
   }
 
-  /** Frees the slot of an attempt, and sends its outcome. It never waits. */
+  /** Frees the slot of an attempt, and sends its outcome after one try to send its last progress. It never waits. */
   void add(Attempt attempt, Ending ending) {
     var report = new Report(nodes, attempt, ending);
+    if (attempt.progress.get() == null) {
+      send(report);
+      return;
+    }
+    slots.free(attempt);
+    boolean hasBegun = start(() -> {
+      try {
+        Leases.sendProgress(nodes, attempt);
+      } finally {
+        send(report);
+      }
+    });
+    if (!hasBegun) send(report);
+  }
+
+  private void send(Report report) {
     boolean joins;
     synchronized (slots) {
       joins = report.isOneMessage() && Times.now() >= singlyUntil;
@@ -54,7 +70,7 @@ final class Outcomes {
         ready.add(report);
         if (!isSending) slots.carry(true);
       }
-      slots.free(attempt);
+      slots.free(report.attempt);
       if (joins && isSending) return;
       isSending |= joins;
     }

@@ -34,9 +34,9 @@ final class Report {
     needsUpload = ending instanceof Ending.Complete complete && complete.result().bytes().size() > Blobs.INLINE_BYTES;
   }
 
-  /** Returns true if {@link #toOutcome} has all that must be sent. */
+  /** Returns true if {@link #toOutcome} has all that must be sent after the progress. */
   boolean isOneMessage() {
-    return !needsUpload && attempt.progress.get() == null && !(ending instanceof Ending.Snooze snooze && snooze.reason() != null);
+    return !needsUpload && !(ending instanceof Ending.Snooze snooze && snooze.reason() != null);
   }
 
   JobOutcome toOutcome() {
@@ -56,7 +56,6 @@ final class Report {
 
   /** Returns when the cluster has accepted an outcome, the lease has ended, or the thread is interrupted. */
   void deliver() {
-    Leases.sendProgress(nodes, attempt);
     if (ending instanceof Ending.Snooze snooze && snooze.reason() != null) log(snooze.reason());
     for (int corrections = 0; ; corrections++) {
       try {

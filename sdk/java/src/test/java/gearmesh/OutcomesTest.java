@@ -79,6 +79,21 @@ class OutcomesTest {
   }
 
   @Test
+  void joinsAnOutcomeAfterOneTryToSendItsProgress() throws Exception {
+    node.hook = request -> {
+      if (request instanceof ReportProgressRequest) throw Status.UNAVAILABLE.asRuntimeException();
+    };
+    node.add("a");
+    client.worker(1).handle(F, (text, job) -> {
+      job.progress(1, 2, "");
+      return text;
+    }).start();
+    node.await(CompleteJobRequest.class, 1);
+    assertEquals(List.of(1), sizes());
+    assertTrue(node.requests.indexOf(node.await(ReportProgressRequest.class, 1)) < node.requests.indexOf(node.await(ReportOutcomesRequest.class, 1)));
+  }
+
+  @Test
   void correctsARejectedOutcomeAndRepeatsNoOther() throws Exception {
     node.hook = request -> {
       if (request instanceof CompleteJobRequest one && one.getResult().toStringUtf8().equals("\"bad\"")) throw refusal(Code.INVALID_ARGUMENT, "INVALID_FIELD");
