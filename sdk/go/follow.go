@@ -268,11 +268,28 @@ func (s *submitter) drop(number uint64) {
 	}
 }
 
+// joinData makes one event of consecutive chunks. A burst of chunks would otherwise fill the channel of the fastest caller.
+func joinData(events []*pb.FollowedEvent) []*pb.FollowedEvent {
+	const data = pb.JobEventKind_JOB_EVENT_KIND_DATA
+	joined := events[:0]
+	for _, next := range events {
+		if n := len(joined); n > 0 && joined[n-1].Number == next.Number {
+			a, b := joined[n-1].Event, next.Event
+			if a.GetKind() == data && b.GetKind() == data && a.GetLease() == b.GetLease() && a.DataFirst+uint64(len(a.Data)) == b.DataFirst {
+				a.Data = append(a.Data, b.Data...)
+				continue
+			}
+		}
+		joined = append(joined, next)
+	}
+	return joined
+}
+
 // dispatch never waits for a caller. One that is too slow continues with its own stream.
 func (s *submitter) dispatch(events []*pb.FollowedEvent) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, followed := range events {
+	for _, followed := range joinData(events) {
 		sub := s.followed[followed.Number]
 		ended := followed.Event.GetKind() == pb.JobEventKind_JOB_EVENT_KIND_ENDED
 		switch {

@@ -323,3 +323,25 @@ func TestAHandlerAboveTheConcurrencyOfItsWorkerCausesAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestABurstOfChunksKeepsItsSubscriptionAndItsBoundaries(t *testing.T) {
+	s, f := &submitter{followed: map[uint64]*subscription{}, signal: make(chan struct{}, 1)}, &follower{observe: func(Event) {}}
+	s.attach(1, &pending{waiting: true, submission: &Submission{follower: f}})
+	chunk := func(number, lease, first uint64) *pb.FollowedEvent {
+		event := &pb.JobEvent{Kind: pb.JobEventKind_JOB_EVENT_KIND_DATA, Lease: &lease, DataFirst: first, Data: [][]byte{{byte(first)}}}
+		return &pb.FollowedEvent{Number: number, Event: event}
+	}
+	var events []*pb.FollowedEvent
+	for i := range uint64(1000) {
+		events = append(events, chunk(1, 7, i))
+	}
+	// Another job, a missing chunk and another lease each begin a new event.
+	s.dispatch(append(events, chunk(2, 7, 1000), chunk(1, 7, 1000), chunk(1, 7, 1002), chunk(1, 8, 1003)))
+	var sizes []int
+	for len(f.subscription.events) > 0 {
+		sizes = append(sizes, len((<-f.subscription.events).Data))
+	}
+	if s.followed[1] == nil || !slices.Equal(sizes, []int{1000, 1, 1, 1}) {
+		t.Fatalf("subscription %v, sizes %v", s.followed[1], sizes)
+	}
+}
