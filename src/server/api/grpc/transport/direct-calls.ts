@@ -26,10 +26,16 @@ import type { UnaryCall, UnaryMethod } from './stream.js';
 export const DIRECT_PATHS: readonly string[] = [
   JobServiceService.submitJob,
   JobServiceService.submitJobs,
+  JobServiceService.getJob,
+  JobServiceService.cancelJob,
+  JobServiceService.signalJob,
   WorkerServiceService.leaseJobs,
   WorkerServiceService.completeJob,
   WorkerServiceService.failJob,
   WorkerServiceService.reportOutcomes,
+  WorkerServiceService.reportProgress,
+  WorkerServiceService.saveCheckpoint,
+  WorkerServiceService.recordSteps,
 ].map(({ path }) => path);
 
 /** The headers and trailers that grpc-js sends. */

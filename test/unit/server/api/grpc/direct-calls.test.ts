@@ -8,6 +8,7 @@ import zlib, { deflateSync, gzipSync } from 'node:zlib';
 import { getChannelzHandlers, Metadata } from '@grpc/grpc-js';
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { EntryKind } from '../../../../../proto/gen/gearmesh/v1/common.js';
 import * as job from '../../../../../proto/gen/gearmesh/v1/job.js';
 import * as worker from '../../../../../proto/gen/gearmesh/v1/worker.js';
 import type { CallOptions } from '../../../../../src/cluster/node/contract/interface.js';
@@ -26,6 +27,21 @@ const TIMEOUT_MS = 2_000;
 const REQUESTS: Record<string, (fn: string, payload: Buffer) => Uint8Array> = {
   SubmitJob: (fn, payload) => encoded(job.SubmitJobRequest, { job: { function: fn, payload } }),
   SubmitJobs: (fn, payload) => encoded(job.SubmitJobsRequest, { jobs: [{ function: fn, payload }] }),
+  GetJob: (fn) => encoded(job.GetJobRequest, { jobId: fn && JOB_ID }),
+  CancelJob: (fn, reason) =>
+    encoded(job.CancelJobRequest, { jobId: fn && JOB_ID, reason: reason.toString('hex') }),
+  SignalJob: (name, value) => encoded(job.SignalJobRequest, { jobId: JOB_ID, name, value: jsonOf(value) }),
+  ReportProgress: (fn, message) =>
+    encoded(worker.ReportProgressRequest, {
+      leaseToken: fn ? 7 : 0,
+      progress: { message: message.toString('hex') },
+    }),
+  SaveCheckpoint: (fn, value) =>
+    encoded(worker.SaveCheckpointRequest, { leaseToken: fn ? 7 : 0, checkpoint: { value } }),
+  RecordSteps: (name, value) =>
+    encoded(worker.RecordStepsRequest, {
+      steps: [{ leaseToken: 7, kind: EntryKind.RUN, name, value: jsonOf(value) }],
+    }),
   LeaseJobs: (fn) => encoded(worker.LeaseJobsRequest, { workerName: 'w', functions: [fn], requestId: 'r' }),
   CompleteJob: (fn, result) =>
     encoded(worker.CompleteJobRequest, {
@@ -42,6 +58,8 @@ const REQUESTS: Record<string, (fn: string, payload: Buffer) => Uint8Array> = {
       next: { workerName: 'w', functions: [fn] },
     }),
 };
+
+const jsonOf = (bytes: Buffer): Buffer => Buffer.from(`"${'x'.repeat(bytes.length)}"`);
 
 function encoded<T, P>(
   type: { create(fields: P): T; encode(message: T): { finish(): Uint8Array } },
@@ -156,10 +174,18 @@ const counts = (data: Counts): Counts =>
 function behave({ node }: GrpcFixture, how: Call['node'], slow: Gate): unknown[] {
   const seen: unknown[] = [];
   const payload = Buffer.alloc(how === 'has a large job' ? 200_000 : 10);
+  node.answers.recordStep = () => ({
+    revision: 1,
+    value: 0,
+    entry: null,
+    ended: [],
+    position: 0,
+    room: undefined,
+  });
   vi.spyOn(node, 'leaseJobs').mockResolvedValue([
     { token: 8, attempt: 1, deadlineWall: 0, job: jobView({ payload }) },
   ]);
-  for (const name of ['submit', 'leaseJobs', 'settle'] as const) {
+  for (const name of ['submit', 'leaseJobs', 'settle', 'getJob', 'change', 'reportProgress'] as const) {
     const usual = node[name].bind(node) as (...args: unknown[]) => Promise<unknown>;
     const replacement = async (...args: unknown[]) => {
       const { signal } = args.at(-1) as CallOptions;
