@@ -87,7 +87,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   /** Sequential steps of one job. */
   journal: oneJob('step', 9),
   /** Sequential children of one job. */
-  calls: oneJob('child', 3),
+  calls: oneJob('child', 7),
   /** Parallel children of one job. */
   map: oneJob('child', 20),
   payload: oneJob('10 kB', 20),
