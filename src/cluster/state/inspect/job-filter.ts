@@ -6,6 +6,7 @@ import { converted, u32 } from '../encoding/format.js';
 import { ancestorKeysOf, digestOfKey } from '../groups/ancestors.js';
 import { endingOf } from '../groups/conditions.js';
 import type { Ties } from '../groups/format.js';
+import type { Group } from '../groups/table.js';
 import { errorTest } from '../jobs/error-signature.js';
 import { FAILED, JOBS_PER_PAGE, PAYLOAD, RESULT, SCHEDULED } from '../jobs/fields.js';
 import { isBehindStayer, isMovable } from '../jobs/move.js';
@@ -107,6 +108,8 @@ export class Matcher {
   readonly #hasError: ReturnType<typeof errorTest>;
   /** Of the key whose descendants are selected; '': none. */
   readonly #keyDigest: string;
+  /** The latest look-up of `groupId`, and its log index. */
+  #found: { readonly namespace: string; readonly index: number; readonly group: Group | null } | undefined;
   /** The wanted entries of the metadata, in UTF-8. */
   readonly #metadata: readonly (readonly [Buffer, Buffer])[];
 
@@ -163,7 +166,10 @@ export class Matcher {
   #isMember(namespace: string, ties: Ties | null, groupId: string): boolean {
     if (ties === null) return false;
     const { groups } = this.#state;
-    const group = groups.find(namespace, groupId);
+    const { index } = this.#state;
+    if (this.#found?.namespace !== namespace || this.#found.index !== index)
+      this.#found = { namespace, index, group: groups.find(namespace, groupId) };
+    const { group } = this.#found;
     return group === null ? ties.groupId === groupId : groups.get(ties.groupSeq)?.isWithin(group) === true;
   }
 
