@@ -121,7 +121,7 @@ describe.skipIf(lacks('php', 'ruby', 'python3', 'convert', 'tini', 'systemd-anal
             name,
           ),
       );
-      expect(others).toEqual(['src/sdk/client/connection/addresses.ts']);
+      expect(others).toEqual(['src/sdk/client/connection/addresses.ts', 'src/tools/cli/user-cache.ts']);
     });
 
     it('works under the entry point of the image, with four capabilities', async () => {

@@ -535,8 +535,11 @@ describe('a filter', () => {
   };
 
   beforeAll(async () => {
+    const long = 'm'.repeat(600);
     const submitted = Array.from({ length: JOBS }, (_, i) =>
-      client.submit('many', 'x'.repeat(4_000), { metadata: { a: '', b: '', c: '', d: '', n: String(i) } }),
+      client.submit('many', 'x'.repeat(1_600), {
+        metadata: { a: long, b: long, c: long, d: long, n: String(i) },
+      }),
     );
     ids.push(...(await Promise.all(submitted)).map(({ jobId }) => jobId));
   });

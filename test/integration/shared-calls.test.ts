@@ -83,6 +83,16 @@ it('checks the permission of each call, and ends with its credential', async () 
   });
 });
 
+it('hides the content of a job from a monitor', async () => {
+  const client = clientOf({ token: await secure.token('monitor', [{ role: 'monitor' }]) });
+  const { jobId } = await admin.submit('hidden', 'SECRET', { key: 'SECRET', metadata: { a: 'SECRET' } });
+  await sharing(client, async () => {
+    expect(JSON.stringify(await client.get(jobId))).not.toContain('SECRET');
+    await expect(client.get(jobId, { view: 'full' })).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
+    await expect(client.watch(jobId).result).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
+  });
+});
+
 it('ends a call at its timeout or its abort, also at the node', async () => {
   const client = clientOf();
   const { jobId } = await admin.submit('never');

@@ -2,7 +2,8 @@ const words = (text: string): string[] => text.trim().split(/\s+/);
 
 /**
  * The fields with texts or bytes that the role monitor may receive. Add a field only if it can never hold the content of a job or
- * the text of an error. Otherwise, hide it from callers without the permission `readJobs`.
+ * the text of an error. Otherwise, hide it from callers without the permission `readJobs`. `SharedAnswer` only carries the answers of
+ * other calls.
  */
 export const MONITOR_TEXTS = {
   grpc: words(`
@@ -14,7 +15,7 @@ export const MONITOR_TEXTS = {
     Node.disk_id Node.grpc_address Node.http_address Node.name Node.overload Node.peer_address Node.sickness Node.state_hash
     Node.version NodeErasure.obstacle NodeErasure.set_aside NodeReport.node
     Queue.function Queue.namespace Queue.stuck_workers QueueName.function QueueName.namespace
-    ResultEviction.cause SharedLimit.name
+    ResultEviction.cause SharedAnswer.details SharedAnswer.message SharedAnswer.trailer SharedLimit.name
     WhoAmIResponse.credential WhoAmIResponse.groups WhoAmIResponse.principal
   `),
   dashboard: words(`

@@ -91,8 +91,8 @@ export const DURABLE_STEPS: readonly Mutant[] = [
     [
       'unread messages fill the journal',
       'refuses the sender, and lets the handler read all accepted messages',
-      'state.level < SINCE.unreadMessages ? entries : withoutEarly(entries)',
-      'state.level < Infinity ? entries : withoutEarly(entries)',
+      'state.level < SINCE.unreadMessages ? NO_TALLY : tally.early',
+      'state.level < Infinity ? NO_TALLY : tally.early',
     ],
     [
       'unread message vanishes in a success',

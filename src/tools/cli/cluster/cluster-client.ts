@@ -163,9 +163,9 @@ export const EXIT_OF_REASON = {
 /** Converts an error of the SDK to a message, a hint and an exit code. */
 export function cliError(thrown: GearmeshError): CliError {
   // The message of the SDK names a cure for programs.
-  if (thrown.reason === 'PAYLOAD_LOST' && thrown.outcome !== 'UNKNOWN') {
+  if (thrown.reason === 'PAYLOAD_LOST' && thrown.outcome !== 'UNKNOWN' && thrown.cause instanceof Error) {
     const hint = 'the input cannot be read again: repeat the command, or pass a regular file with --file';
-    return new CliError(EXIT_OF_REASON.PAYLOAD_LOST, (thrown.cause as Error).message, hint);
+    return new CliError(EXIT_OF_REASON.PAYLOAD_LOST, thrown.cause.message, hint);
   }
   const error = connectionFailure(thrown) ?? thrown;
   const exits: Readonly<Record<string, ExitName>> = EXIT_OF_REASON;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { ERRORS } from '../../../../src/cluster/state/errors.js';
-import { GearmeshError } from '../../../../src/sdk/client/index.js';
+import { GearmeshError, PayloadLostError } from '../../../../src/sdk/client/index.js';
 import { EXIT_CODES } from '../../../../src/shared/base/exit-codes.js';
 import { launcherFlags } from '../../../../src/tools/agent/launcher/arguments.js';
 import { cliError, EXIT_OF_REASON } from '../../../../src/tools/cli/cluster/cluster-client.js';
@@ -29,6 +29,11 @@ test.each(Object.entries(EXIT_OF_REASON))('%s ends with %s', (reason, exit) => {
 test('an unknown outcome never has the exit code that promises that nothing was changed', () => {
   const error = new GearmeshError('UNAVAILABLE', 'CONNECTION_LOST', 'text', { outcome: 'UNKNOWN' });
   expect(cliError(error).exit).toBe('UNKNOWN');
+});
+
+test('a lost upload names a cure that the command has', () => {
+  const lost = new PayloadLostError(new GearmeshError('UNAVAILABLE', 'CONNECTION_LOST', 'dropped'));
+  expect(cliError(lost)).toMatchObject({ message: 'dropped', hint: expect.stringContaining('--file') });
 });
 
 test('an unknown reason of a newer server has the exit code of a failure', () => {
