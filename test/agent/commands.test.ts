@@ -451,7 +451,8 @@ describe.skipIf(lacks())('commands (tested only as root)', () => {
   it.concurrent('rule: credit after the process - the next job waits for a process that has lost its lease', async () => {
     const { jobId } = await at.client.submit('patient', 'trap "" TERM; echo $$ >stubborn; exec sleep 300');
     const [pid] = await host.lines('stubborn');
-    const next = at.text('patient', `[ -e /proc/${pid} ] && echo together || echo alone`);
+    // The killed process is an orphan, and stays a zombie until process 1 reaps it.
+    const next = at.text('patient', `grep -sE '^State:.[^ZX]' /proc/${pid}/status || echo alone`);
     await at.client.cancel(jobId, { graceMs: 1 });
     expect(await next).toBe('alone\n');
   });
