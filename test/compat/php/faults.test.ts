@@ -176,6 +176,16 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP with faults', () => {
     });
   });
 
+  it('asks for the next job with a retry, and runs each job once more', async (test) => {
+    const { app, proxy } = await open(test);
+    await app.eval(
+      `Queue::bulk(array_map(fn ($i) => new Task("job$i", ['throw new Error()'], tries: 2), range(1, 40)))`,
+    );
+    await app.start(...WORK, '--stop-when-empty').ended;
+    expect(proxy.requests.filter((url) => url.includes('/fail') && url.includes('next='))).not.toEqual([]);
+    expect([app.journal.length, new Set(await states(app))]).toEqual([80, new Set(['succeeded 2'])]);
+  });
+
   describe('a success that carries the request for the next job', () => {
     /** Runs short jobs until `action` is taken after such a success. On a busy machine, that can need many jobs. */
     async function interrupt(test: TestContext, action: string) {

@@ -29,7 +29,7 @@ final class Lease
     /**
      * @param int $retryAfter seconds from now in which the job does not run again if its worker dies
      * @param \Closure(?int): void $ended called when the cluster has accepted the outcome, with the delay of a retry
-     * @param \Closure(): ?NextRequest $next returns the request that a posted success carries
+     * @param \Closure(?int): ?NextRequest $next returns the request that an outcome carries, given the delay of a retry
      */
     public function __construct(
         private readonly Connection $connection,
@@ -115,7 +115,7 @@ final class Lease
         if ($guard === null) {
             $this->end('done', []);
         } elseif ($this->close('done', [], '')) {
-            $next = ($this->next)();
+            $next = ($this->next)(null);
             $finish = fn (\Closure $answer): mixed => $next === null ? $answer() : $next->finish($answer);
             $then = fn (\Closure $answer) => $guard(fn () => $this->confirm(fn (): mixed => $finish($answer), null));
             $query = ['lease' => $this->token] + ($next?->options() ?? []);
@@ -128,8 +128,11 @@ final class Lease
         $this->end('snooze', ['after' => max(0, $delayMs) . 'ms']);
     }
 
-    /** @param ?int $retryMs delay before the next attempt; null: the job fails */
-    public function fail(string $code, string $message, string $stack, ?int $retryMs): void
+    /**
+     * @param ?int $retryMs delay before the next attempt; null: the job fails
+     * @param bool $wantsNext true if the worker usually asks for another job at once
+     */
+    public function fail(string $code, string $message, string $stack, ?int $retryMs, bool $wantsNext = false): void
     {
         $this->end('fail', [
             'code' => $code,
@@ -137,12 +140,12 @@ final class Lease
             'retry' => $retryMs !== null,
             // 0 would select the backoff of the cluster.
             'after' => $retryMs === null ? null : max(1, $retryMs) . 'ms',
-        ], $this->prefix . $message . $stack, $retryMs);
+        ], $this->prefix . $message . $stack, $retryMs, $wantsNext);
     }
 
-    public function failWith(\Throwable $error, ?int $retryMs, string $addition = ''): void
+    public function failWith(\Throwable $error, ?int $retryMs, string $addition = '', bool $wantsNext = false): void
     {
-        $this->fail(get_debug_type($error), $error->getMessage() . $addition, (string) $error, $retryMs);
+        $this->fail(get_debug_type($error), $error->getMessage() . $addition, (string) $error, $retryMs, $wantsNext);
     }
 
     /** Ends the job without listing it among the failures. */
@@ -169,10 +172,12 @@ final class Lease
      * @param array<string, scalar|null> $query
      * @throws GearmeshException
      */
-    private function end(string $action, array $query, string $body = '', ?int $retryMs = null): void
+    private function end(string $action, array $query, string $body = '', ?int $retryMs = null, bool $wantsNext = false): void
     {
         if ($this->close($action, $query, $body)) {
-            $this->confirm(fn (): Response => $this->call($action, $query, $body), $retryMs);
+            $next = $wantsNext ? ($this->next)($retryMs) : null;
+            $call = fn (): Response => $this->call($action, $query + ($next?->options() ?? []), $body);
+            $this->confirm(fn (): mixed => $next === null ? $call() : $next->finish($call), $retryMs);
         }
     }
 

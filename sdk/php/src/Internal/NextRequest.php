@@ -7,7 +7,7 @@ namespace Gearmesh\Internal;
 use Gearmesh\GearmeshException;
 
 /**
- * A request for the next job that is sent with a success, so that both need one commit. The worker may pause or end instead of
+ * A request for the next job that is sent with an outcome, so that both need one commit. The worker may pause or end instead of
  * asking for that job. The heartbeat therefore withdraws the request after a second, unless the worker has claimed it.
  *
  * @phpstan-import-type Query from Connection

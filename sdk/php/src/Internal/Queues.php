@@ -20,7 +20,7 @@ final class Queues
 
     /** Seconds for which a worker waits for a job that it has retried without a delay. The cluster needs a moment to queue it. */
     private const RETRY_WAIT = 0.25;
-    /** A success requests the next job if its own job and the pause before it have together taken fewer seconds. Longer jobs gain nothing. */
+    /** A success or a retry requests the next job if its own job and the pause before it have together taken fewer seconds. Longer jobs gain nothing. */
     private const SHORT_CYCLE = 0.1;
 
     /**
@@ -30,8 +30,8 @@ final class Queues
     private array $requestIds = [];
     /** @var array<string, true> the queues in which this worker has retried a job without a delay since its last wait */
     private array $retried = [];
-    /** @var ?array{string, float} process and queues of the last posted success, and its time, until the next request */
-    private ?array $lastSuccess = null;
+    /** @var ?array{string, float} process and queues of the last outcome that could carry a request, and its time, until the next request */
+    private ?array $lastOutcome = null;
     /** @var array<int, NextRequest> by process id */
     private array $next = [];
 
@@ -100,8 +100,8 @@ final class Queues
         $connection = $this->client->connection;
         $heartbeat = Heartbeat::ofThisProcess();
         $slot = implode("\n", [getmypid(), ...$queues]);
-        $pause = $isWholeRound && ($this->lastSuccess[0] ?? null) === $slot ? Connection::now() - ($this->lastSuccess[1] ?? 0.0) : INF;
-        $this->lastSuccess = null;
+        $pause = $isWholeRound && ($this->lastOutcome[0] ?? null) === $slot ? Connection::now() - ($this->lastOutcome[1] ?? 0.0) : INF;
+        $this->lastOutcome = null;
         $sent = $this->claimNext($slot);
         $requestId = $this->requestIds[$slot][0] ??= Client::newId();
         $query = [
@@ -128,9 +128,11 @@ final class Queues
             $this->retried += $retryMs !== null && $retryMs <= 0 ? [rawurldecode($response->header('Gearmesh-Function')) => true] : [];
         };
         $shortUntil = Connection::now() + self::SHORT_CYCLE - $pause;
-        $next = function () use ($connection, $heartbeat, $slot, $query, $shortUntil): ?NextRequest {
-            $this->lastSuccess = [$slot, $now = Connection::now()];
-            if ($now >= $shortUntil || isset($this->next[(int) getmypid()])) {
+        $next = function (?int $retryMs) use ($connection, $heartbeat, $slot, $query, $shortUntil): ?NextRequest {
+            $this->lastOutcome = [$slot, $now = Connection::now()];
+            // The request would overtake an immediate retry in a more important queue.
+            $overtakes = $retryMs !== null && $retryMs <= 0 && count($query['function']) > 1;
+            if ($overtakes || $now >= $shortUntil || isset($this->next[(int) getmypid()])) {
                 return null;
             }
             $query['once'] = $this->requestIds[$slot][0] ??= Client::newId();
@@ -184,7 +186,7 @@ final class Queues
         } while ($query['page'] !== '');
     }
 
-    /** Returns the answer to the request that the last success has carried, if there was one and its job can begin. */
+    /** Returns the answer to the request that the last outcome has carried, if there was one and its job can begin. */
     private function claimNext(string $slot): ?Response
     {
         $next = $this->next[(int) getmypid()] ?? null;

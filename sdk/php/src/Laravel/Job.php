@@ -150,7 +150,8 @@ final class Job extends \Illuminate\Queue\Jobs\Job implements JobContract
         }
         $this->report(fn () => match (true) {
             $this->failed => $this->failFinally($this->error ?? new ManuallyFailedException()),
-            $this->error !== null => $this->lease->failWith($this->error, $this->released ? $this->delayMs : null),
+            $this->error !== null && $this->released => $this->lease->failWith($this->error, $this->delayMs, wantsNext: $this->isInLoop),
+            $this->error !== null => $this->lease->failWith($this->error, null),
             $this->released => $this->lease->snooze($this->delayMs),
             default => $this->lease->done($this->isInLoop ? $this->report(...) : null),
         });
