@@ -272,3 +272,31 @@ func testLongSteps(t *testing.T, p place) {
 	contains(t, err, "enough")
 	equal(t, []any{<-events, turns.Load() >= 9}, []any{"tenant1 600000", true})
 }
+
+func testStay(t *testing.T, p place) {
+	var runs atomic.Int32
+	count.Handle(p.worker, double)
+	fulfil.Handle(p.worker, func(ctx context.Context, job *gearmesh.Job[int]) (int, error) {
+		runs.Add(1)
+		actions := make([]part, 900)
+		for i := range actions {
+			actions[i] = func(ctx context.Context) error { return store(ctx, fmt.Sprint(i), i) }
+		}
+		sum, err := 1, gearmesh.Parallel(ctx, actions...)
+		if job.Input > 0 {
+			var cancel func()
+			ctx, cancel = context.WithTimeout(ctx, day)
+			defer cancel()
+		}
+		for i := 0; i < 12 && err == nil; i++ {
+			sum, err = count.Call(ctx, fmt.Sprint("call", i), sum)
+		}
+		return sum, err
+	}, gearmesh.HandleDurable())
+	gearmeshtest.RunWorker(t, p.worker)
+	replays := func(input int, options ...gearmesh.Option) int32 {
+		equal(t, must(fulfil.Run(t.Context(), p.client, input, options...)), 4096)
+		return runs.Swap(0) - 1
+	}
+	equal(t, []any{replays(0) < 12, replays(1), replays(0, gearmesh.RunTimeout(day))}, []any{true, int32(12), int32(12)})
+}

@@ -35,6 +35,7 @@ func TestNode(t *testing.T) {
 		"manage":      testManage,
 		"steps":       testSteps,
 		"long-steps":  testLongSteps,
+		"stay":        testStay,
 		"lost-race":   testLostRace,
 		"send-start":  testSendOrStart,
 		"limit":       testSharedLimit,

@@ -47,6 +47,7 @@ type replay struct {
 	positions map[string]int
 	// deadline is that of the handler's context.
 	deadline time.Time
+	begun    time.Time
 	// cancelledAt is the number of steps before the cancellation, or -1.
 	cancelledAt int
 	// hasWorked is true once an action has run, or a child was submitted.
@@ -70,6 +71,8 @@ type replay struct {
 	end error
 	// room is nil before the first record of a job. capacity is then unknown.
 	room *pb.JournalRoom
+	// mayWait is the latest StepResult.MayWait.
+	mayWait bool
 	// count is the number of steps with those that have begun, and recorded that without them.
 	count, recorded, capacity int
 	// returnedAt has the stored steps that have returned. Nil: one that was expected has not come.
@@ -150,7 +153,7 @@ func durable(next HandlerFunc) HandlerFunc {
 
 func newReplay(a *Assignment, leased context.Context) *replay {
 	r := &replay{
-		job: a, leased: leased, cancelledAt: -1, room: a.wire.Journal.GetReplay().GetRoom(),
+		job: a, leased: leased, begun: time.Now(), cancelledAt: -1, room: a.wire.Journal.GetReplay().GetRoom(),
 		stored: map[string]*pb.JournalEntry{}, signals: map[string]*pb.JournalEntry{}, receivers: map[string]*pb.JournalEntry{},
 		active: map[string]bool{}, positions: map[string]int{}, returnedAt: map[string]time.Time{},
 		seen: map[string]bool{}, read: map[string][]*pb.Input{}, announced: announcedIn(a.wire.Journal.GetReplay().GetOrder()),
@@ -265,7 +268,7 @@ func takeStep(ctx context.Context, kind pb.EntryKind, name string, act func(*ste
 		err = &StepError{Step: name, Code: s.entry.ErrorCode, Message: s.entry.ErrorMessage}
 	} else if s.prepare() == nil {
 		b.guard(func() {
-			for err = act(s); err == errWaiting && s.outlastsRivals(); {
+			for err = act(s); err == errWaiting && (s.outlastsRivals() || s.stays(ctx)); {
 				err = act(s)
 			}
 		})
@@ -414,6 +417,9 @@ func (r *replay) write(record *pb.StepRecord) (*pb.StepResult, error) {
 			r.capacity = r.recorded + int(result.Room.Steps)
 		}
 		r.room = result.Room
+	}
+	if result != nil && result.MayWait != nil {
+		r.mayWait = *result.MayWait
 	}
 	if result.GetWithdrawn() {
 		for _, name := range record.Lost.GetSteps() {

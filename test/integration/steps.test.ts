@@ -287,11 +287,11 @@ it.each([
         runs++;
         await Promise.all(Array.from({ length: 900 }, (_, i) => step.run(`s${i}`, () => i)));
         let sum = 1;
-        for (let i = 0; i < 8; i++) sum = Number(await step.call(`c${i}`, `${fn}.double`, sum));
+        for (let i = 0; i < 16; i++) sum = Number(await step.call(`c${i}`, `${fn}.double`, sum));
         return sum;
       })
       .start();
-    expect(await resultOf((await client.submit(fn, {}, options)).jobId)).toBe(256);
-    expect(runs < 9).toBe(stays);
+    expect(await resultOf((await client.submit(fn, {}, options)).jobId)).toBe(2 ** 16);
+    expect(runs <= 16).toBe(stays);
   },
 );

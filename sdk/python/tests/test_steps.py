@@ -632,3 +632,40 @@ def test_a_message_starts_its_job_or_the_next_one(app):
     assert (second.id, read) == (first.id, ["hi 1", "again 2"])
     with pytest.raises(gearmesh.GearmeshError, match="unique_key: is required"):
         chat.using(unique=None).send_or_start("chat", 3, "ada", "hi")
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+@pytest.mark.parametrize(
+    ("slots", "options", "stays"), [(2, {}, True), (1, {}, False), (2, {"run_timeout": DAY}, False)]
+)
+def test_a_long_journal_is_replayed_as_seldom_as_its_settings_permit(app, is_async, slots, options, stays):
+    runs = []
+
+    @app.function("double")
+    def double(number: int) -> int:
+        if number == 1 << 11:
+            refuse()
+        return 2 * number
+
+    def blocking(step: Steps):
+        runs.append(number := 1)
+        for i in range(900):
+            step.patched(f"p{i}")
+        with contextlib.suppress(StepError):
+            for i in range(12):
+                number = step.call(f"c{i}", double, number)
+        return number
+
+    async def awaiting(step: Steps):
+        runs.append(number := 1)
+        for i in range(900):
+            step.patched(f"p{i}")
+        with contextlib.suppress(StepError):
+            for i in range(12):
+                number = await step.acall(f"c{i}", double, number)
+        return number
+
+    handler = app.function("f", **options)(awaiting if is_async else blocking)
+    with gearmesh.Worker(app, concurrency=slots):
+        assert handler.run(timeout=WAIT) == 1 << 11
+    assert (len(runs) < 13) == stays

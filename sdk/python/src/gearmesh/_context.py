@@ -4,7 +4,7 @@ import contextlib
 import logging
 import math
 import threading
-from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
 from datetime import datetime
 from typing import Any, Generic, Protocol, TypeVar, cast, overload
@@ -90,6 +90,7 @@ class Context:
         "_host",
         "_transport",
         "_step_calls",
+        "_has_free_slot",
         "_event",
         "_lost",
         "_saves",
@@ -102,6 +103,7 @@ class Context:
         host: Host,
         transport: Transport,
         step_calls: StepCalls | None = None,
+        has_free_slot: Callable[[], bool] = bool,
     ) -> None:
         self._ending: Interrupted | None = None
         #: True if the handler could have noticed an interruption, so that a return may mean it has given up.
@@ -114,6 +116,8 @@ class Context:
         self._host = host
         self._transport = transport
         self._step_calls = step_calls
+        #: Returns true if this process could start a child beside the job.
+        self._has_free_slot = has_free_slot
         #: Created at first use, because most handlers never wait.
         self._event: threading.Event | None = None
         #: Set when the lease is lost or in doubt, also after another interruption. Created at first use.

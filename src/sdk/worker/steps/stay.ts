@@ -11,8 +11,11 @@ const STEPS_MIN = 20;
 /** Estimated time of a suspension and a replay, milliseconds. */
 const REPLAY_MS = 5;
 const REPLAY_MS_PER_STEP = 0.05;
+/** Age of an attempt, in such times, from which it no longer stays. Its timers and locks thus end soon. */
+const REPLAYS = 20;
 
 export class Stay {
+  readonly #begunMs = performance.now();
   /** Time by `performance.now()` at which the handler began to wait. Null while it continues. */
   #sinceMs: number | null = null;
 
@@ -26,7 +29,9 @@ export class Stay {
     const nowMs = performance.now();
     this.#sinceMs ??= nowMs;
     const waitedMs = nowMs - this.#sinceMs;
-    const leftMs = REPLAY_MS + steps * REPLAY_MS_PER_STEP - waitedMs;
+    const limitMs = REPLAY_MS + steps * REPLAY_MS_PER_STEP;
+    if (this.#sinceMs - this.#begunMs > REPLAYS * limitMs) return null;
+    const leftMs = limitMs - waitedMs;
     const mayEnd = ({ kind, entry }: Step): boolean =>
       kind === EntryKind.CALL ||
       (entry?.dueAt !== undefined && timestampMs(entry.dueAt) - Date.now() < leftMs);

@@ -54,6 +54,8 @@ class Journal:
         #: Number of steps with those that have begun, and the most that the journal can have.
         self._count = len(self.stored)
         self._capacity = self._count + self.room.steps if self.room else math.inf
+        #: The latest `StepResult.may_wait`.
+        self.may_wait = False
         self._flushing, self._counting = threading.Lock(), threading.Lock()
 
     def precedes_cancel(self, name: str) -> bool:
@@ -140,5 +142,7 @@ class Journal:
             self._ctx._assignment.attempt = 1
         if result.HasField("entry"):
             self.entries[step.name] = result.entry
+        if result.HasField("may_wait"):
+            self.may_wait = result.may_wait
         self.news.extend(result.ended.entries)
         return result.entry

@@ -341,18 +341,24 @@ class AsyncReplay(Replay):
         elif all(step.is_abandoned for step in self._order.pending.values()):
             return
         elif waiting:
-            self._warn_of_timeout(waiting)
-            self.stop(Suspension([step.name for step in waiting]))
+            has_timeout = self._warn_of_timeout(waiting)
+            has_children = any(step.kind == ENTRY_KIND_CALL and not step.is_abandoned for step in waiting)
+            if has_children and not has_timeout and (pause := self._stay_pause()) is not None:
+                self._later(pause, self._ask)
+            else:
+                self.stop(Suspension([step.name for step in waiting]))
         elif self._is_before_clean_up:
             self.stop(Halted())
 
-    def _warn_of_timeout(self, waiting: list[Step]) -> None:
-        """Only the standard event loop shows its timers."""
-        names = {step.task: step.name for step in waiting}
+    def _warn_of_timeout(self, waiting: list[Step]) -> bool:
+        """Returns true if it has warned. Only the standard event loop shows its timers."""
+        names, has_warned = {step.task: step.name for step in waiting}, False
         for timer in getattr(asyncio.get_running_loop(), "_scheduled", ()):
             owner = getattr(getattr(timer, "_callback", None), "__self__", None)
             if isinstance(owner, asyncio.Timeout) and (name := names.get(getattr(owner, "_task", None))):
                 self.notify(name, "a timeout of asyncio cannot end a wait: use the timeout of the step")
+                has_warned = True
+        return has_warned
 
     def _later(self, delay: float, call: Callable[[], None]) -> None:
         if self._timer is not None:

@@ -5,6 +5,7 @@ import inspect
 import logging
 import re
 import threading
+import time
 from collections.abc import Callable, Container
 from contextvars import ContextVar
 from typing import Any, NoReturn
@@ -15,11 +16,13 @@ from gearmesh._steps.journal import Journal
 from gearmesh._steps.order import Order, Resumption
 from gearmesh._steps.racers import Racers, current_racers, has_lost
 from gearmesh._steps.signals import Signal, Unread
+from gearmesh._steps.stay import Stay
 from gearmesh._values import cut
 from gearmesh.v1.common_pb2 import (
     ENTRY_KIND_CALL,
     ENTRY_KIND_RECEIVE,
     ENTRY_KIND_RUN,
+    ENTRY_STATE_ENDED,
     ENTRY_STATE_OPEN,
     EntryKind,
 )
@@ -87,6 +90,7 @@ class Replay:
         self._end: BaseException | None = None
         #: The thread of the event loop of an `async` handler.
         self._thread: int | None = None
+        self._stay = Stay()
 
     @property
     def has_ended(self) -> bool:
@@ -111,6 +115,8 @@ class Replay:
                 if self._prepare(kind, name):
                     self.journal.flush()
                 resumption = self._stored_failure(name) or act()
+                if resumption is None and kind == ENTRY_KIND_CALL and self._ends_soon(name):
+                    resumption = act()
             except BaseException as error:
                 self._broken(name, error)
         if self._halts(name):
@@ -170,6 +176,24 @@ class Replay:
             if entry and is_earlier and entry.kind == ENTRY_KIND_RECEIVE and entry.signal in messages:
                 return loser
         return None
+
+    def _stay_pause(self) -> float | None:
+        """See `Stay.pause`."""
+        may_stay = self.journal.may_wait and self.ctx._ending is None and self.ctx._has_free_slot()
+        return self._stay.pause(len(self.journal.positions)) if may_stay else None
+
+    def _ends_soon(self, name: str) -> bool:
+        """Blocks while the attempt stays. Returns true if the step has ended meanwhile."""
+        journal = self.journal
+        if journal.entries[name].state == ENTRY_STATE_ENDED:
+            return False
+        while len(self._unseen) == 1 and (pause := self._stay_pause()) is not None:
+            time.sleep(pause)
+            journal.record(StepRecord(awaited={"steps": [name]}))
+            if journal.news:
+                journal.entries[name] = journal.news.pop()
+                return True
+        return False
 
     def _leave_unknown_patch(self) -> None:
         """Leaves the job to a worker that knows the patch."""
@@ -275,6 +299,7 @@ class Replay:
             raise AttemptEnded
         del self._unseen[name]
         self._turns += 1
+        self._stay.continued()
         if name in self.journal.stored:
             self._latest = name
             if not self._order.having("deferred"):

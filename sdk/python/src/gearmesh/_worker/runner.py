@@ -56,7 +56,7 @@ class Runner:
         self._transport = transport
         self._step_calls = StepCalls(transport)
         self._contexts: dict[int, Context] = {}
-        self.threads = _Threads(threads_max)
+        self.threads, self._slots = _Threads(threads_max), threads_max
         self._loop = loop
         self._own_loop: EventLoop | None = None
         self._lock = threading.Lock()
@@ -75,8 +75,12 @@ class Runner:
             yield
 
     def context(self, job: Assignment) -> Context:
-        ctx = self._contexts[job.lease_token] = Context(job, self._host, self._transport, self._step_calls)
+        ctx = Context(job, self._host, self._transport, self._step_calls, self._has_free_slot)
+        self._contexts[job.lease_token] = ctx
         return ctx
+
+    def _has_free_slot(self) -> bool:
+        return len(self._contexts) < self._slots
 
     def start(self, jobs: Sequence[Assignment]) -> None:
         threaded, awaited = [], []
