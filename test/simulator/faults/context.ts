@@ -47,6 +47,8 @@ export class FaultContext {
   onUnexpectedFatal: (node: SimNode, error: Error) => void = () => {};
   /** Nodes whose disk may have undetected damage. No other fault may hit them. */
   readonly damaged = new Set<SimNode>();
+  /** Content of the file of each node whose bit was flipped last. */
+  readonly flipped = new Map<SimNode, Buffer>();
   /** The cluster has at least this number of voters, also after the change in progress. */
   voters: number;
   #lostDisk: SimNode | null = null;
@@ -244,7 +246,11 @@ export class FaultContext {
     this.#fatalCounts.set(node, this.fatalCount(node) + 1);
     // A running node can read a flipped bit before the fault restarts the node, for example while it takes or installs a snapshot.
     const isDamage = (one: unknown): boolean => one instanceof StorageError && one.code === 'DAMAGED';
-    const isInjectedDamage = this.damaged.has(node) && (isDamage(error) || isDamage(error.cause));
+    // A spill file can be a link to the pack of a snapshot.
+    const spill = /^(\S+) returned wrong data/.exec(error.message)?.[1];
+    const isLinked =
+      spill !== undefined && this.flipped.get(node)?.equals(node.disk.contentOf(spill)) === true;
+    const isInjectedDamage = this.damaged.has(node) && (isDamage(error) || isDamage(error.cause) || isLinked);
     if (isInjectedDamage || (this.#fatalAllowedUntil.get(node) ?? 0) >= this.world.now) node.fatal = null;
     else this.onUnexpectedFatal(node, error);
     this.world.after(RESTART_MS, () => {

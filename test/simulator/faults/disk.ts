@@ -85,6 +85,7 @@ export function diskFaults(context: FaultContext): Fault[] {
     coverage.injected('bit-flip');
     context.markDiskLost(node);
     context.damaged.add(node);
+    context.flipped.set(node, disk.contentOf(place.path));
     const before = node.logSyncs;
     const processNumber = node.processNumber;
     context.whenTrue(
