@@ -214,7 +214,7 @@ final class Lease
         ($this->ended)($retryMs);
     }
 
-    /** @param array<string, scalar|null> $query */
+    /** @param array<string, scalar|list<string>|null> $query */
     private function call(string $action, array $query, ?string $body, string $type = ''): Response
     {
         $query['lease'] = $this->token;
