@@ -7,6 +7,7 @@ import { addClusterFlags, type ClusterFlags, namespaceOf, withClient } from '../
 import { type CliCommand, command } from '../command.js';
 import { confirm } from '../confirm.js';
 import { type CliContext, print, printNotice } from '../context.js';
+import { parentOf } from '../output/children.js';
 import { counted } from '../output/plural.js';
 import { CHECK_INTERVAL_MS, deadlineOf, eraseBytes, NOTICE_MS } from './erase.js';
 
@@ -16,8 +17,6 @@ interface EraseFlags extends ClusterFlags {
 }
 
 const LIVE = ['scheduled', 'queued', 'running'] as const;
-/** The id of such a group contains the name of its step. */
-const GROUP_OF_STEP = /^[0-9A-Z]{26}(\.\d+)?\//;
 
 const NOTES = `The command deletes the schedules with the key, and cancels its jobs. It waits until they have ended and cleaned up, and deletes them
 with their descendants: the children of durable jobs, and the jobs of fan-outs. It removes the limits of the key, and then does what
@@ -101,8 +100,9 @@ class KeyEraser {
       await this.#end({ key });
       await this.#end(all);
       const groups = new Set<string>();
+      // The id of such a group contains the name of its step.
       for await (const { groupId } of client.list({ ...all, pageSize: 1_000, ...this.#call }))
-        if (GROUP_OF_STEP.test(groupId)) groups.add(groupId);
+        if (parentOf(groupId) !== undefined) groups.add(groupId);
       deleted += (await client.deleteMany(all, this.#call)).changed;
       // The parent of a job with the key can be a job of others, which still owns its group.
       for (const id of groups)

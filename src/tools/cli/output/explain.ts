@@ -1,6 +1,7 @@
 import type { JobInfo, QueueInfo } from '../../../sdk/client/index.js';
 import { awaitedSteps, entryText } from '../../../server/dashboard-backend/journal-text.js';
 import { type WaitReason, type Wording, waitReasons } from '../../../server/dashboard-backend/waiting.js';
+import { childRetries, parentCheck } from './children.js';
 import { endByRule } from './condition-text.js';
 import type { Formats } from './formats.js';
 import { counted } from './plural.js';
@@ -190,23 +191,18 @@ function ownReasons(job: JobInfo, { time, command }: Formats): Reason[] {
       const again =
         state === 'succeeded'
           ? ''
-          : `${childrenFirst(job, command)}${job.retry.atMostOnce && job.attempt > 0 ? '; it must not start twice, so check its effects first' : ''}; to queue it again: ${command({ name: 'jobs retry', args: [job.id] })}`;
+          : `${beforeRetry(job, command)}${job.retry.atMostOnce && job.attempt > 0 ? '; it must not start twice, so check its effects first' : ''}; to queue it again: ${command({ name: 'jobs retry', args: [job.id] })}`;
       return [{ code: 'ENDED', text: `the job ${VERBS[state]} at ${time(job.finishedAt)}${why}${again}` }];
     }
   }
 }
 
-/** The retry of a job does not retry the children that have failed it, or that were cancelled with it. */
-function childrenFirst({ journal = [], state, error }: JobInfo, command: Formats['command']): string {
-  return journal
-    .filter((step) => step.kind === 'call' && !step.error)
-    .filter((step) =>
-      state === 'cancelled' ? step.state !== 'ended' : error?.message.startsWith(`step "${step.name}": job `),
-    )
-    .map(
-      ({ groupId }) =>
-        `; first retry its children: ${command({ name: 'jobs retry', flags: { group: groupId, state: 'failed,cancelled,expired' } })}`,
-    )
+function beforeRetry(job: JobInfo, command: Formats['command']): string {
+  return [
+    ...childRetries(job, command).map((line) => `retry its children: ${line}`),
+    parentCheck(job, command),
+  ]
+    .map((text) => text && `; first ${text}`)
     .join('');
 }
 

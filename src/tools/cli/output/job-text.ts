@@ -9,6 +9,7 @@ import { cutText } from '../../../shared/common/cut-text.js';
 import { printable } from '../../../shared/common/printable.js';
 import { contentJson } from '../../../shared/model/json-shapes.js';
 import { fieldsText, indented, table } from '../context.js';
+import { childRetries, parentCheck } from './children.js';
 import { conditionText, endByRule } from './condition-text.js';
 import { isHanging } from './explain.js';
 import type { Formats } from './formats.js';
@@ -185,6 +186,10 @@ function nextSteps(job: JobInfo, { command }: Formats): string {
   const isBlocked = job.after.some((one) => one.state === 'open') || awaitedSteps(job).length > 0;
   const isStuck = isHanging(job);
   const end = endByRule(state, job.error?.code);
+  const mayRetry =
+    (state === 'failed' || state === 'cancelled' || state === 'expired') &&
+    end === undefined &&
+    !(state === 'cancelled' && job.journal?.some(({ kind }) => kind === 'cancel'));
   const steps = {
     'whole payload': isShortened(job.payload, job.payloadSize) && on('get', { payload: true }),
     'whole result': isShortened(job.result, job.resultSize) && on('get', { result: true }),
@@ -193,11 +198,9 @@ function nextSteps(job: JobInfo, { command }: Formats): string {
       (state === 'queued' || (state === 'scheduled' && (isBlocked || isStuck))) && on('explain'),
     'why it was skipped': end === 'skipped' && on('explain'),
     'wait for it': state === 'running' && on('watch'),
-    retry:
-      (state === 'failed' || state === 'cancelled' || state === 'expired') &&
-      end === undefined &&
-      !(state === 'cancelled' && job.journal?.some(({ kind }) => kind === 'cancel')) &&
-      on('retry'),
+    'before a retry':
+      mayRetry && [...childRetries(job, command), parentCheck(job, command)].filter(Boolean).join('; '),
+    retry: mayRetry && on('retry'),
     acknowledge: job.unacknowledged && on('acknowledge'),
     'its group': job.groupId !== '' && command({ name: 'groups get', args: [job.groupId] }),
     'similar jobs':

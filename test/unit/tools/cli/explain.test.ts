@@ -137,3 +137,15 @@ test('advises to retry the children that have failed a job before the job', () =
   const [reason] = explainJob({ ...JOB, state: 'failed', journal, error } as never, null, formats);
   expect(reason!.text).toMatch(/no result; first retry its children: jobs retry; to queue it again/);
 });
+
+test('advises to look at the parent before the retry of a child', () => {
+  const command = ({ name, args = [] }: { name: string; args?: readonly string[] }) =>
+    [name, ...args].join(' ');
+  const parent = '01J00000000000000000000000';
+  const textOf = (groupId: string) =>
+    explainJob({ ...JOB, state: 'failed', groupId }, null, { ...formats, command })[0]!.text;
+  expect(textOf(`${parent}.2/ship`)).toContain(
+    `has not continued without it: jobs get ${parent}; to queue it again`,
+  );
+  expect(textOf('orders/ship')).not.toContain('parent');
+});
