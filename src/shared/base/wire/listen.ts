@@ -1,5 +1,8 @@
 import { once } from 'node:events';
-import { type AddressInfo, createServer, type ListenOptions, type Server } from 'node:net';
+import { type AddressInfo, connect, createServer, isIP, type ListenOptions, type Server } from 'node:net';
+
+/** Time for the connection of a socket to itself, which a firewall can drop, milliseconds. */
+const BIND_MS = 1_000;
 
 /** The part of a listening server that belongs to libuv. There is no public API for it. */
 interface Handle {
@@ -21,7 +24,7 @@ export async function listen(server: Server, host: string, port: number, sockets
   const mayShare = sockets > 1 && port !== 0 && process.platform === 'linux';
   try {
     const reusePort = mayShare && (await tryBind(lock, { path: `\0gearmesh-port-${port}` }));
-    if (reusePort) await checkFree(host, port);
+    if (reusePort && !(await canBind(host, port))) await checkFree(host, port);
     await bind(server, { host, port, reusePort });
     const bound = server.address() as AddressInfo;
     if (reusePort) await addSockets(server, bound, sockets - 1);
@@ -36,6 +39,23 @@ export async function checkFree(host: string, port: number): Promise<void> {
   const probe = createServer((socket) => socket.destroy());
   await bind(probe, { host, port });
   await once(probe.close(), 'close');
+}
+
+/**
+ * True if no socket listens on the address; false also if that is unknown. Unlike `checkFree`, it does not listen, which would accept a
+ * waiting client and then drop it. Node.js binds without listening only for an outgoing connection.
+ */
+async function canBind(host: string, port: number): Promise<boolean> {
+  if (isIP(host) === 0) return false;
+  const socket = connect({ host, port, localAddress: host, localPort: port });
+  try {
+    await once(socket, 'connect', { signal: AbortSignal.timeout(BIND_MS) });
+    socket.resetAndDestroy();
+    return true;
+  } catch {
+    socket.destroy();
+    return false;
+  }
 }
 
 /** The connections of the further sockets go directly to the server, which applies its options and counts them. */

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { connect, createServer, type Server } from 'node:net';
-import { expect, it, onTestFinished } from 'vitest';
+import { connect, createServer, Server } from 'node:net';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { listen } from '../../../../src/shared/base/wire/listen.js';
 import { freePorts } from '../../../support/ports.js';
 
@@ -38,6 +38,24 @@ it.runIf(SHARES_PORTS)(
     for (; accepted.length < 160; turns++) await new Promise(setImmediate);
     expect(turns).toBeLessThan(40);
     expect(accepted).not.toContain(false);
+  },
+);
+
+it.runIf(SHARES_PORTS).each([HOST, '0.0.0.0'])(
+  'nothing listens on the port at %s before its server does',
+  async (host) => {
+    const port = await freePort();
+    const listens = vi.spyOn(Server.prototype, 'listen');
+    onTestFinished(() => listens.mockRestore());
+    await listen(newServer(), host, port, SOCKETS);
+    const onPort = listens.mock.calls
+      .map(([options]) => options as { port?: number })
+      .filter((one) => one.port === port);
+    expect(onPort).toMatchObject(Array(SOCKETS).fill({ host, port, reusePort: true }));
+    await expect(listen(newServer(), HOST, port, SOCKETS)).rejects.toMatchObject({
+      code: 'EADDRINUSE',
+      syscall: 'listen',
+    });
   },
 );
 
