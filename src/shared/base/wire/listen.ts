@@ -1,9 +1,6 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, isIP, type ListenOptions, type Server } from 'node:net';
 
-/** Time for the connection of a socket to itself, which a firewall can drop, milliseconds. */
-const BIND_MS = 1_000;
-
 /** The part of a listening server that belongs to libuv. There is no public API for it. */
 interface Handle {
   onconnection(...accepted: unknown[]): void;
@@ -47,15 +44,12 @@ export async function checkFree(host: string, port: number): Promise<void> {
  */
 async function canBind(host: string, port: number): Promise<boolean> {
   if (isIP(host) === 0) return false;
-  const socket = connect({ host, port, localAddress: host, localPort: port });
-  try {
-    await once(socket, 'connect', { signal: AbortSignal.timeout(BIND_MS) });
-    socket.resetAndDestroy();
-    return true;
-  } catch {
-    socket.destroy();
-    return false;
-  }
+  const socket = connect({ host, port, localAddress: host, localPort: port }).on('error', () => {});
+  // The socket is bound in the next tick.
+  await new Promise((resolve) => process.nextTick(resolve));
+  const isBound = socket.localPort === port;
+  socket.destroy();
+  return isBound;
 }
 
 /** The connections of the further sockets go directly to the server, which applies its options and counts them. */
