@@ -6,7 +6,11 @@ namespace Gearmesh\Internal;
 
 use Gearmesh\GearmeshException;
 
-/** One attempt of a job. The heartbeat extends it until its first outcome; later outcomes are ignored. */
+/**
+ * One attempt of a job. The heartbeat extends it until its first outcome; later outcomes are ignored.
+ *
+ * @phpstan-import-type Query from Connection
+ */
 final class Lease
 {
     /** Bytes of an outcome that the heartbeat gets. The cluster stores no more of a stack. */
@@ -214,7 +218,7 @@ final class Lease
         ($this->ended)($retryMs);
     }
 
-    /** @param array<string, scalar|list<string>|null> $query */
+    /** @param Query $query */
     private function call(string $action, array $query, ?string $body, string $type = ''): Response
     {
         $query['lease'] = $this->token;

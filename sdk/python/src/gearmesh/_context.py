@@ -103,7 +103,7 @@ class Context:
         host: Host,
         transport: Transport,
         step_calls: StepCalls | None = None,
-        has_free_slot: Callable[[], bool] = bool,
+        has_free_slot: Callable[[], bool] = lambda: False,
     ) -> None:
         self._ending: Interrupted | None = None
         #: True if the handler could have noticed an interruption, so that a return may mean it has given up.
