@@ -489,6 +489,8 @@ const ROWS: Readonly<Record<string, Row>> = {
     request: (t) => admin.call('AccessService/Grant', newGrant(t)).then(() => newGrant(t)),
   },
   'AccessService/ListGrants': ADMIN,
+  'AccessService/ListSetUps': ADMIN,
+  'AccessService/RecordSetUp': { ...ADMIN, request: () => ({ setUp: { name: 'teams' } }) },
   'AccessService/SetEnforced': { ...ADMIN, request: () => ({ enforced: true }) },
   'AccessService/WhoAmI': { roles: 'authenticated' },
   'AccessService/ListAudit': ADMIN,

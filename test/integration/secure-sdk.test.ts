@@ -94,6 +94,18 @@ test.each([
   ).rejects.toMatchObject(error);
 });
 
+test('the record of a set changes only from the version that its writer has read', async () => {
+  const { access } = admin;
+  const first = await access.recordSetUp({ name: 'teams', version: 0, items: ['a'] });
+  const stale = { name: 'teams', version: 0, items: ['b'] };
+  await expect(access.recordSetUp(stale)).rejects.toMatchObject({ reason: 'WRONG_STATE' });
+  await expect(access.recordSetUp({ ...stale, items: ['x'.repeat(512 << 10)] })).rejects.toThrow('items');
+  for (let n = 0; n < 7; n++) await access.recordSetUp({ ...stale, name: `set-${n}` });
+  expect((await access.listSetUps()).slice(7)).toEqual([{ name: 'teams', version: first, items: ['a'] }]);
+  expect(await access.recordSetUp({ name: 'teams', version: first, items: [] })).toBe(0);
+  expect(await access.listSetUps()).toHaveLength(7);
+});
+
 test('client.access manages tokens and grants, and its audit records can be verified', async () => {
   const { access } = admin;
   const { secret, token } = await access.createToken('audited', { lifetimeMs: 3_600_000 });

@@ -24,6 +24,7 @@ import * as scheduleDelete from './commands/schedule-delete.js';
 import * as scheduleSet from './commands/schedule-set.js';
 import * as scheduleWithin from './commands/schedule-within.js';
 import * as sessions from './commands/sessions.js';
+import * as setUps from './commands/set-ups.js';
 import * as sharedLimits from './commands/shared-limits.js';
 import * as steps from './commands/steps.js';
 import { submit } from './commands/submit.js';
@@ -78,6 +79,7 @@ const FILES = [
   scheduleSet,
   scheduleWithin,
   sessions,
+  setUps,
   updateJob,
   zone,
 ];

@@ -12,6 +12,7 @@ type OtherLimit =
   | 'messageBytesMax'
   | 'tokensMax'
   | 'grantsMax'
+  | 'setUpsMax'
   | 'sharedCostMax'
   | 'journalInlineBytesMax'
   | 'journalEntriesMax'
@@ -48,6 +49,7 @@ const NOT_RETRYABLE: ReadonlySet<Limit> = new Set([
   'pausedNamespacesMax',
   'tokensMax',
   'grantsMax',
+  'setUpsMax',
 ]);
 
 const FAILURES_COUNT =

@@ -108,6 +108,14 @@ export interface ListGrantsOptions extends ReadOptions {
   readonly principal?: string;
 }
 
+/** What `gearmesh apply` has made for one set. */
+export interface SetUp {
+  readonly name: string;
+  /** Increases with each change. 0: the set has no record. */
+  readonly version: number;
+  readonly items: readonly string[];
+}
+
 export interface ListAuditOptions extends ReadOptions {
   /** Only records with a higher number. Default 0. */
   readonly after?: number;

@@ -265,6 +265,7 @@ export const ANSWER_CELLS: readonly Cell[] = [
       'ListTokens',
       'ListGrants',
       'ListAudit',
+      'ListSetUps',
     ],
     prepare: async (stage) =>
       withQueues(stage).then(() => all(rpc(Queues.listQueues, ListQueuesRequest.create()), SIZE)),
@@ -405,7 +406,7 @@ export const SMALL_ANSWERS: readonly string[] = [
     PauseAllQueues, ResumeAllQueues, SetQueueDefaults, DeclareQueueDefaults, DropQueue,
     CreateSchedule, ApplySchedules, DeleteSchedule, UpdateSchedule, PauseSchedule, ResumeSchedule, TriggerSchedule, BackfillSchedule,
     PreviewSchedule,
-    CreateToken, RotateToken, RevokeToken, Grant, Ungrant, SetEnforced, WhoAmI, NoteBackup,
+    CreateToken, RotateToken, RevokeToken, Grant, Ungrant, SetEnforced, RecordSetUp, WhoAmI, NoteBackup,
     GetCluster, TransferLeadership, ReplaceNode, AddNodes, RemoveNodes, PromoteNode, RaiseFeatureLevel, RecoverNode, GetSettings,
     ChangeSettings, RequestErasure, Diagnose, WatchFitness,
     grpc.health.v1.Health, grpc.reflection.v1.ServerReflection, grpc.reflection.v1alpha.ServerReflection, grpc.channelz.v1.Channelz,

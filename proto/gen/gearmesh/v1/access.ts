@@ -328,6 +328,48 @@ export interface ListAuditResponse {
   records: AuditRecord[];
 }
 
+/** What `gearmesh apply` has made for one set. The record itself has no effect. */
+export interface SetUp {
+  /** Name of the set, with the rules of the name of a token. */
+  name: string;
+  /** Increases with each change. 0: the set has no record. */
+  version: number;
+  /** Names of the things that the set owns. Up to 512 KiB, with 4 bytes for each item. */
+  items: string[];
+}
+
+/** Request message for ListSetUps. */
+export interface ListSetUpsRequest {
+  /** Consistency of the read. Default CONSISTENCY_LINEARIZABLE. */
+  consistency: Consistency;
+  /** Minimum revision of the response. Empty: no minimum. */
+  minRevision: string;
+  /** `next_page_token` of the previous page. Empty: the first page. */
+  pageToken: string;
+}
+
+/** Response message for ListSetUps. */
+export interface ListSetUpsResponse {
+  /** Records of this page, ascending by name. */
+  setUps: SetUp[];
+  /** `page_token` for the next page. Empty: this is the last page. */
+  nextPageToken: string;
+}
+
+/** Request message for RecordSetUp. */
+export interface RecordSetUpRequest {
+  /** The new items, with the version that the caller has read. Without items, the record is removed. Required. */
+  setUp: SetUp | undefined;
+}
+
+/** Response message for RecordSetUp. */
+export interface RecordSetUpResponse {
+  /** New version of the record. 0: it was removed. */
+  version: number;
+  /** Log position of the change. Opaque. */
+  revision: string;
+}
+
 function createBaseAccessGrant(): AccessGrant {
   return { principal: "", role: 0, namespace: "", function: "" };
 }
@@ -2244,6 +2286,353 @@ export const ListAuditResponse: MessageFns<ListAuditResponse> = {
   },
 };
 
+function createBaseSetUp(): SetUp {
+  return { name: "", version: 0, items: [] };
+}
+
+export const SetUp: MessageFns<SetUp> = {
+  encode(message: SetUp, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.version !== 0) {
+      writer.uint32(16).uint64(message.version);
+    }
+    for (const v of message.items) {
+      writer.uint32(26).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SetUp {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSetUp();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.version = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.items.push(reader.string(true));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SetUp>): SetUp {
+    return SetUp.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SetUp>): SetUp {
+    const message = createBaseSetUp();
+    message.name = object.name ?? "";
+    message.version = object.version ?? 0;
+    message.items = object.items?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseListSetUpsRequest(): ListSetUpsRequest {
+  return { consistency: 0, minRevision: "", pageToken: "" };
+}
+
+export const ListSetUpsRequest: MessageFns<ListSetUpsRequest> = {
+  encode(message: ListSetUpsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.consistency !== 0) {
+      writer.uint32(8).int32(message.consistency);
+    }
+    if (message.minRevision !== "") {
+      writer.uint32(18).string(message.minRevision);
+    }
+    if (message.pageToken !== "") {
+      writer.uint32(26).string(message.pageToken);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListSetUpsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListSetUpsRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.consistency = reader.int32() as any;
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.minRevision = reader.string(true);
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.pageToken = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ListSetUpsRequest>): ListSetUpsRequest {
+    return ListSetUpsRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ListSetUpsRequest>): ListSetUpsRequest {
+    const message = createBaseListSetUpsRequest();
+    message.consistency = object.consistency ?? 0;
+    message.minRevision = object.minRevision ?? "";
+    message.pageToken = object.pageToken ?? "";
+    return message;
+  },
+};
+
+function createBaseListSetUpsResponse(): ListSetUpsResponse {
+  return { setUps: [], nextPageToken: "" };
+}
+
+export const ListSetUpsResponse: MessageFns<ListSetUpsResponse> = {
+  encode(message: ListSetUpsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.setUps) {
+      SetUp.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.nextPageToken !== "") {
+      writer.uint32(18).string(message.nextPageToken);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListSetUpsResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListSetUpsResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.setUps.push(SetUp.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.nextPageToken = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ListSetUpsResponse>): ListSetUpsResponse {
+    return ListSetUpsResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ListSetUpsResponse>): ListSetUpsResponse {
+    const message = createBaseListSetUpsResponse();
+    message.setUps = object.setUps?.map((e) => SetUp.fromPartial(e)) || [];
+    message.nextPageToken = object.nextPageToken ?? "";
+    return message;
+  },
+};
+
+function createBaseRecordSetUpRequest(): RecordSetUpRequest {
+  return { setUp: undefined };
+}
+
+export const RecordSetUpRequest: MessageFns<RecordSetUpRequest> = {
+  encode(message: RecordSetUpRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.setUp !== undefined) {
+      SetUp.encode(message.setUp, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RecordSetUpRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRecordSetUpRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.setUp = SetUp.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<RecordSetUpRequest>): RecordSetUpRequest {
+    return RecordSetUpRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RecordSetUpRequest>): RecordSetUpRequest {
+    const message = createBaseRecordSetUpRequest();
+    message.setUp = (object.setUp !== undefined && object.setUp !== null) ? SetUp.fromPartial(object.setUp) : undefined;
+    return message;
+  },
+};
+
+function createBaseRecordSetUpResponse(): RecordSetUpResponse {
+  return { version: 0, revision: "" };
+}
+
+export const RecordSetUpResponse: MessageFns<RecordSetUpResponse> = {
+  encode(message: RecordSetUpResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.version !== 0) {
+      writer.uint32(8).uint64(message.version);
+    }
+    if (message.revision !== "") {
+      writer.uint32(18).string(message.revision);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RecordSetUpResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRecordSetUpResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.version = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.revision = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<RecordSetUpResponse>): RecordSetUpResponse {
+    return RecordSetUpResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RecordSetUpResponse>): RecordSetUpResponse {
+    const message = createBaseRecordSetUpResponse();
+    message.version = object.version ?? 0;
+    message.revision = object.revision ?? "";
+    return message;
+  },
+};
+
 /**
  * Manages the callers of the cluster and their permissions. A caller identifies itself with the header `authorization: Bearer
  * TOKEN` or with a client certificate (see docs/operating/security.md). Except for WhoAmI, the methods need the role admin,
@@ -2375,6 +2764,29 @@ export const AccessServiceService = {
     responseSerialize: (value: ListAuditResponse): Buffer => toBuffer(ListAuditResponse, value),
     responseDeserialize: (value: Buffer): ListAuditResponse => fromBuffer(ListAuditResponse, value),
   },
+  /** Returns a page of the records that `gearmesh apply` keeps. Errors: INVALID_FIELD, NO_LEADER. */
+  listSetUps: {
+    path: "/gearmesh.v1.AccessService/ListSetUps" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ListSetUpsRequest): Buffer => toBuffer(ListSetUpsRequest, value),
+    requestDeserialize: (value: Buffer): ListSetUpsRequest => fromBuffer(ListSetUpsRequest, value),
+    responseSerialize: (value: ListSetUpsResponse): Buffer => toBuffer(ListSetUpsResponse, value),
+    responseDeserialize: (value: Buffer): ListSetUpsResponse => fromBuffer(ListSetUpsResponse, value),
+  },
+  /**
+   * Replaces the record of a set. A cluster has at most 200. Fails with WRONG_STATE if the record has another version. Errors:
+   * INVALID_FIELD, WRONG_STATE, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  recordSetUp: {
+    path: "/gearmesh.v1.AccessService/RecordSetUp" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: RecordSetUpRequest): Buffer => toBuffer(RecordSetUpRequest, value),
+    requestDeserialize: (value: Buffer): RecordSetUpRequest => fromBuffer(RecordSetUpRequest, value),
+    responseSerialize: (value: RecordSetUpResponse): Buffer => toBuffer(RecordSetUpResponse, value),
+    responseDeserialize: (value: Buffer): RecordSetUpResponse => fromBuffer(RecordSetUpResponse, value),
+  },
 } as const;
 
 export interface AccessServiceServer extends UntypedServiceImplementation {
@@ -2422,6 +2834,13 @@ export interface AccessServiceServer extends UntypedServiceImplementation {
    * NO_LEADER.
    */
   listAudit: handleUnaryCall<ListAuditRequest, ListAuditResponse>;
+  /** Returns a page of the records that `gearmesh apply` keeps. Errors: INVALID_FIELD, NO_LEADER. */
+  listSetUps: handleUnaryCall<ListSetUpsRequest, ListSetUpsResponse>;
+  /**
+   * Replaces the record of a set. A cluster has at most 200. Fails with WRONG_STATE if the record has another version. Errors:
+   * INVALID_FIELD, WRONG_STATE, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  recordSetUp: handleUnaryCall<RecordSetUpRequest, RecordSetUpResponse>;
 }
 
 export interface AccessServiceClient extends Client {
@@ -2608,6 +3027,41 @@ export interface AccessServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ListAuditResponse) => void,
+  ): ClientUnaryCall;
+  /** Returns a page of the records that `gearmesh apply` keeps. Errors: INVALID_FIELD, NO_LEADER. */
+  listSetUps(
+    request: ListSetUpsRequest,
+    callback: (error: ServiceError | null, response: ListSetUpsResponse) => void,
+  ): ClientUnaryCall;
+  listSetUps(
+    request: ListSetUpsRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ListSetUpsResponse) => void,
+  ): ClientUnaryCall;
+  listSetUps(
+    request: ListSetUpsRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ListSetUpsResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Replaces the record of a set. A cluster has at most 200. Fails with WRONG_STATE if the record has another version. Errors:
+   * INVALID_FIELD, WRONG_STATE, LIMIT_REACHED, NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  recordSetUp(
+    request: RecordSetUpRequest,
+    callback: (error: ServiceError | null, response: RecordSetUpResponse) => void,
+  ): ClientUnaryCall;
+  recordSetUp(
+    request: RecordSetUpRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: RecordSetUpResponse) => void,
+  ): ClientUnaryCall;
+  recordSetUp(
+    request: RecordSetUpRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: RecordSetUpResponse) => void,
   ): ClientUnaryCall;
 }
 

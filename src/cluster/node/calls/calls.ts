@@ -100,6 +100,7 @@ export abstract class NodeCalls implements NodeApi {
     listTokens: (read) => this.#read(read, ({ access }) => access.tokens.all().map(tokenView)),
     listGrants: (principal, read) =>
       this.#read(read, ({ access }) => (principal === '' ? access.grants.all() : access.grantsOf(principal))),
+    listSetUps: (read) => this.#read(read, ({ access }) => access.setUps.all()),
     listAudit: (after, count, read) => this.#read(read, ({ access }) => access.audit.list(after, count)),
   };
   readonly flow: FlowApi;

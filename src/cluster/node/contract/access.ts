@@ -1,3 +1,4 @@
+import type { SetUp } from '../../state/access/set-ups.js';
 import type { AccessTables, AuditRecord, Grant, Scope, TokenView } from '../../state/access/types.js';
 import type { ReadOptions } from './call-options.js';
 
@@ -9,6 +10,8 @@ export interface AccessApi {
   listTokens(read: ReadOptions): Promise<readonly TokenView[]>;
   /** Grants of a principal, or all grants for ''. Ascending by principal, role, namespace and function. */
   listGrants(principal: string, read: ReadOptions): Promise<readonly Grant[]>;
+  /** Ascending by name. */
+  listSetUps(read: ReadOptions): Promise<readonly SetUp[]>;
   /** The oldest `count` stored records whose numbers are above `after`. */
   listAudit(after: number, count: number, read: ReadOptions): Promise<readonly AuditRecord[]>;
 }

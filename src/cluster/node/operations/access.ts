@@ -1,10 +1,12 @@
 import type { Random } from '../../../shared/common/random.js';
 import { type AdminChange, changeProblems } from '../../state/access/changes.js';
 import { TOKEN_PREFIX } from '../../state/access/names.js';
+import type { SetUp } from '../../state/access/set-ups.js';
 import { type KeyDigest, newTokenText, parseToken } from '../../state/access/token-text.js';
 import { tokenView } from '../../state/access/tokens.js';
 import type { Grant } from '../../state/access/types.js';
 import { access } from '../../state/commands/access.js';
+import { recordSetUp } from '../../state/commands/set-ups.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Refusal } from '../../state/types.js';
 import type { IssuedToken, Withdrawal } from '../contract/access.js';
@@ -60,6 +62,22 @@ export const ACCESS_OPERATIONS = {
   setEnforced: managing('enforce', ({ enforced }: { enforced: boolean }) =>
     planOf({ kind: 'enforce', enforced }, { enforced }),
   ),
+  /** `value`: the new version. */
+  recordSetUp: onCluster({
+    permission: 'manageAccess',
+    action: 'set-up.record',
+    repeatable: 'same effect',
+    plan: (setUp: SetUp): Plan<unknown> => ({
+      command: recordSetUp(setUp),
+      target: { set: setUp.name, items: setUp.items.length },
+      explain: (general, { refusal }) =>
+        refusal === 'WRONG_STATE'
+          ? new GearmeshError(refusal, {
+              message: `the set ${setUp.name} was changed meanwhile: apply it again`,
+            })
+          : general,
+    }),
+  }),
 };
 
 function planOf(change: AdminChange, target: AuditTarget): Plan<unknown> {

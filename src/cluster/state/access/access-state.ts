@@ -2,6 +2,8 @@ import { type Pages, PlainPage } from '../snapshot/page.js';
 import { AuditLog } from './audit-log.js';
 import { Grants } from './grants.js';
 import { TOKEN_PREFIX } from './names.js';
+import { PagedMap } from './paged-map.js';
+import { SET_UP, type SetUp } from './set-ups.js';
 import { ApiTokens, type Token } from './tokens.js';
 import type { AccessTables, AuditRecord, Grant, TokenKey } from './types.js';
 
@@ -12,6 +14,7 @@ export interface AccessView extends AccessTables {
   readonly tokens: Pick<ApiTokens, 'get' | 'all'>;
   readonly grants: Pick<Grants, 'size' | 'all'>;
   readonly audit: Pick<AuditLog, 'list'>;
+  readonly setUps: Pick<PagedMap<SetUp>, 'all'>;
 }
 
 /** The content of an `AccessState`. */
@@ -31,11 +34,12 @@ class EnforcedPage extends PlainPage {
   override encode(): void {}
 }
 
-/** Tokens, grants, the flag `enforced` and the audit log. Parts that are not in use have no pages. */
+/** Tokens, grants, set-ups, the flag `enforced` and the audit log. Parts that are not in use have no pages. */
 export class AccessState implements AccessView {
   readonly tokens: ApiTokens;
   readonly grants: Grants;
   readonly audit: AuditLog;
+  readonly setUps: PagedMap<SetUp>;
   changes = 0;
   readonly #pages: Pages;
   #enforced: EnforcedPage | null = null;
@@ -45,6 +49,7 @@ export class AccessState implements AccessView {
     this.tokens = new ApiTokens(pages);
     this.grants = new Grants(pages);
     this.audit = new AuditLog(pages);
+    this.setUps = new PagedMap(pages, { kind: 'set-ups', keyOf: ({ name }) => name, row: SET_UP });
   }
 
   get enforced(): boolean {

@@ -114,6 +114,7 @@ class StateRestorer implements Restorer {
       case 'tokens':
       case 'grants':
       case 'audit':
+      case 'set-ups':
       case 'functions':
       case 'keys':
       case 'limits':
@@ -256,6 +257,9 @@ class StateRestorer implements Restorer {
         access[kind].restore(number, reader, version),
       );
     }
+    this.#readNumberedPages('set-ups', (number, reader, version) =>
+      access.setUps.restore(number, reader, version),
+    );
   }
 
   #releaseEarlyBodies(): void {

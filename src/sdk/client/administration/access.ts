@@ -17,6 +17,7 @@ import type {
   ListGrantsOptions,
   Role,
   RotateTokenOptions,
+  SetUp,
   TokenInfo,
   Withdrawal,
 } from '../../../shared/model/access-types.js';
@@ -157,6 +158,30 @@ export class Access {
         yield { ...record, recordedAt, previous: previousHash, hash: recordHash };
       }
     }
+  }
+
+  /** Returns the records that `gearmesh apply` keeps, ascending by name. */
+  async listSetUps(options: ReadOptions = {}): Promise<SetUp[]> {
+    checkOptions(options, READ_OPTIONS);
+    return allItems(
+      (pageToken) =>
+        unary(
+          this.#calls,
+          AccessServiceService.listSetUps,
+          { ...toRead(options), pageToken },
+          options,
+          'read',
+        ),
+      ({ setUps }) => setUps,
+    );
+  }
+
+  /** Replaces the record of a set, and returns its new version. Fails with WRONG_STATE if it no longer has `version`. No items remove it. */
+  async recordSetUp(setUp: SetUp, options: CallOptions = {}): Promise<number> {
+    checkOptions(options, CALL_OPTIONS);
+    const request = { setUp: { ...setUp, items: [...setUp.items] } };
+    return (await unary(this.#calls, AccessServiceService.recordSetUp, request, options, 'consuming'))
+      .version;
   }
 
   #toGrant(grant: Grant | GrantInfo): AccessGrant {

@@ -102,6 +102,7 @@ const OWN_ROWS: readonly Row[] = [
   ...rows(AccessServiceService, {
     listTokens: 'manageAccess',
     listGrants: 'manageAccess',
+    listSetUps: 'manageAccess',
     whoAmI: 'connect',
     listAudit: 'manageAccess',
   }),

@@ -80,7 +80,8 @@ it('rejects an unknown option in every call', async () => {
       changeSettings: [{}],
     },
     access: {
-      ...taking([], 'listTokens listGrants whoAmI listAudit'),
+      ...taking([], 'listTokens listGrants whoAmI listAudit listSetUps'),
+      recordSetUp: [{ name: 's', version: 0, items: [] }],
       ...taking(['t'], 'createToken rotateToken revokeToken'),
       ...taking([grant], 'grant ungrant'),
       setEnforced: [true],

@@ -9,8 +9,12 @@ import type {
   ListAuditResponse,
   ListGrantsRequest,
   ListGrantsResponse,
+  ListSetUpsRequest,
+  ListSetUpsResponse,
   ListTokensRequest,
   ListTokensResponse,
+  RecordSetUpRequest,
+  RecordSetUpResponse,
   RevokeTokenRequest,
   RevokeTokenResponse,
   RotateTokenRequest,
@@ -21,6 +25,7 @@ import type {
   UngrantResponse,
 } from '../../../../../proto/gen/gearmesh/v1/access.js';
 import { grantProblems, principalProblem, tokenNameProblem } from '../../../../cluster/state/access/names.js';
+import { SET_UP_BYTES_MAX } from '../../../../cluster/state/access/set-ups.js';
 import { type Grant, ROLES } from '../../../../cluster/state/access/types.js';
 import { readOptions } from '../../common/checks/read-options.js';
 import { Checker, utf8Length } from '../../common/checks/validate.js';
@@ -50,7 +55,12 @@ export const accessHandlers: Handlers<typeof AccessServiceService> = {
   setEnforced,
   whoAmI: (deps) => toCaller(deps.caller!.describe()),
   listAudit,
+  listSetUps,
+  recordSetUp,
 };
+
+/** This many records of the largest size fit into a message. */
+const SET_UPS_PER_PAGE = 6;
 
 async function createToken(
   deps: Deps,
@@ -157,6 +167,31 @@ async function listAudit(deps: Deps, request: ListAuditRequest, call: Call): Pro
     if (bytes > deps.limits.pageBytes) break;
   }
   return response;
+}
+
+async function listSetUps(deps: Deps, request: ListSetUpsRequest, call: Call): Promise<ListSetUpsResponse> {
+  const checker = new Checker();
+  const page = checkPage(checker, { ...request, pageSize: SET_UPS_PER_PAGE }, ['set-ups']);
+  const read = readOptions(checker, request, call);
+  checker.throwIfInvalid();
+  const { items, nextPageToken } = cutPage(await deps.api.access.listSetUps(read), page, ({ name }) => name);
+  return { setUps: items.map((setUp) => ({ ...setUp, items: [...setUp.items] })), nextPageToken };
+}
+
+async function recordSetUp(
+  deps: Deps,
+  { setUp }: RecordSetUpRequest,
+  call: Call,
+): Promise<RecordSetUpResponse> {
+  const checker = new Checker();
+  checker.within('set_up');
+  checkTokenName(checker, setUp?.name ?? '');
+  const bytes = (setUp?.items ?? []).reduce((sum, item) => sum + 4 + utf8Length(item), 0);
+  if (bytes > SET_UP_BYTES_MAX) checker.add('items', `must have at most ${SET_UP_BYTES_MAX} bytes`);
+  checker.count('version', setUp?.version ?? 0, 0, Number.MAX_SAFE_INTEGER);
+  checker.throwIfInvalid();
+  const { value, revision } = await deps.api.change('recordSetUp', setUp!, { signal: call.signal });
+  return { version: value, revision: toRevision(revision) };
 }
 
 function checkTokenName(checker: Checker, name: string): string {

@@ -21,6 +21,7 @@ export class FakeAccess implements AccessApi {
   listTokens = async () => this.tokens;
   listGrants = async (principal: string) =>
     this.grants.filter((grant) => principal === '' || grant.principal === principal);
+  listSetUps = async () => [];
   listAudit = async (after: number, count: number) =>
     this.records.filter(({ number }) => number > after).slice(0, count);
 }

@@ -98,6 +98,7 @@ const NOT_RETRIED = [
   'Grant',
   'Ungrant',
   'SetEnforced',
+  'RecordSetUp',
   'ReadState',
   'ReadLog',
   'ReadBlob',
