@@ -7,6 +7,7 @@ import * as cluster from './commands/cluster.js';
 import type { CommandKind } from './commands/declare.js';
 import * as erasure from './commands/erasure.js';
 import * as flow from './commands/flow.js';
+import { followUp } from './commands/follow-up.js';
 import * as groups from './commands/groups.js';
 import * as jobs from './commands/jobs.js';
 import * as leases from './commands/leases.js';
@@ -121,7 +122,7 @@ export function applyEntry(state: State, index: number, entry: Uint8Array, effec
   state.sleepingPages.packQuiet(state.elapsedUs);
   fireDue(state);
   runSweeps(state);
-  messages.passOnMessages(state);
+  followUp(state);
   for (let left = reader.u32(); left > 0; left--) {
     const length = reader.u32();
     const at = reader.position;
@@ -131,7 +132,7 @@ export function applyEntry(state: State, index: number, entry: Uint8Array, effec
   }
   if (reader.left > 0) throw new MalformedBytesError(`${reader.left} bytes after the last batch`);
   runSweeps(state);
-  messages.passOnMessages(state);
+  followUp(state);
 }
 
 /** Advances the state to an entry of the log. */
@@ -174,7 +175,7 @@ function applyBatch(state: State, reader: ByteReader): void {
     if (commandNumber !== access.actor.number || left === 1) state.auditedCall = null;
     settle(state);
     matchAll(state);
-    messages.passOnMessages(state);
+    followUp(state);
   }
   if (reader.left > 0) throw new MalformedBytesError(`${reader.left} bytes after the last command`);
   state.effects.batchEnd(incarnation, number);

@@ -3,6 +3,7 @@ import type { AccessCopy, AccessView } from './access/access-state.js';
 import type { Scope } from './access/types.js';
 import { advanceTo, applyEntry } from './apply.js';
 import { findJob, findTombstone } from './commands/job-id.js';
+import { type FeedPage, type FeedQuery, readFeed } from './feed/read.js';
 import { placeInLine } from './flow/place-in-line.js';
 import type { KeyPage, KeyQuery, KeyView, PlaceInLine } from './flow/types.js';
 import { findKeyView, listKeys } from './flow/views.js';
@@ -314,6 +315,10 @@ class StateMachine implements Core {
 
   lease(token: number): LeaseView | null {
     return views.leaseView(this.#state, token);
+  }
+
+  listEnds(query: FeedQuery): FeedPage {
+    return readFeed(this.#state, query);
   }
 
   listJobs(query: JobQuery): JobPage {

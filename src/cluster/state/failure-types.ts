@@ -30,7 +30,7 @@ export const ENDLESS_RETRY: RetryPolicy = {
 };
 
 /** The positions are stored. */
-export const DEFAULT_NAMES = [
+export const NUMERIC_DEFAULTS = [
   'maxAttempts',
   'initialBackoffMs',
   'maxBackoffMs',
@@ -40,10 +40,15 @@ export const DEFAULT_NAMES = [
   'retentionMs',
   'failedRetentionMs',
 ] as const;
+export const DEFAULT_NAMES = [...NUMERIC_DEFAULTS, 'onFailure'] as const;
+export type NumericDefault = (typeof NUMERIC_DEFAULTS)[number];
 export type DefaultName = (typeof DEFAULT_NAMES)[number];
 
 /** Values for the jobs of a function whose submissions set none. Where a value is absent, the setting of the cluster applies. */
-export type QueueDefaults = { readonly [Name in DefaultName]?: number | undefined } & RetryDefaults;
+export type QueueDefaults = { readonly [Name in NumericDefault]?: number | undefined } & RetryDefaults & {
+    /** Function of the same namespace that gets a job for each job that fails for good. */
+    readonly onFailure?: string | undefined;
+  };
 
 export interface JobError {
   /** Chosen by the worker, or one of TIMEOUT, LEASE_LOST, WORKER_LOST, INTERRUPTED, EXPIRED, CANCELLED. */

@@ -1,6 +1,7 @@
 import type { ByteWriter } from '../../shared/base/bytes.js';
 import type { AccessCopy, AccessView } from './access/access-state.js';
 import type { Scope } from './access/types.js';
+import type { FeedPage, FeedQuery } from './feed/read.js';
 import type { JobFilter, JobQuery, SeqPage } from './inspect/job-filter.js';
 import type { QueueCounters } from './inspect/tally.js';
 import type { Inspector } from './inspect/types.js';
@@ -289,6 +290,7 @@ export interface Core {
   /** Null if the lease has ended. */
   lease(token: number): LeaseView | null;
   readonly inspector: Inspector;
+  listEnds(query: FeedQuery): FeedPage;
   listJobs(query: JobQuery): JobPage;
   /** As `listJobs`, without building views. */
   selectJobs(query: JobQuery): SeqPage;

@@ -159,6 +159,10 @@ const BEHAVIOURS = {
   evictedTimes: 11,
   /** The ties of children and of fan-outs have the keys of their ancestors. */
   ancestorKeys: 11,
+  /** The default `onFailure`. */
+  failureHandlers: 11,
+  /** An ended job that changes its list stores the order of its end. The pages `dropped-ends/N`. */
+  endFeed: 11,
 };
 
 /** The first level with each behaviour. `INTRODUCED` in settings.ts has the levels of the settings. */

@@ -1,5 +1,5 @@
 import { advanceTo } from './apply.js';
-import { passOnMessages } from './commands/messages.js';
+import { followUp } from './commands/follow-up.js';
 import { functionsFull } from './commands/submit.js';
 import { reviewGroup } from './groups/lifecycle.js';
 import type { Restore } from './interface.js';
@@ -49,7 +49,7 @@ export function startNewCluster(state: State, members: Uint8Array, wall: number)
   }
   state.lastToken = state.lastJob;
   endSessions(state);
-  passOnMessages(state);
+  followUp(state);
   for (const node of state.nodes.all()) if (node.up) startWaiterGrace(state, node);
   state.nodes.clear();
   if (state.lostData?.ids === true) state.dedupe.refuseBefore(state.wall + 1);

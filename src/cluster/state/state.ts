@@ -1,10 +1,13 @@
 import { ByteReader, type ByteWriter, MalformedBytesError } from '../../shared/base/bytes.js';
 import { AccessState } from './access/access-state.js';
 import type { AuditedCall } from './access/audited-call.js';
+import { PagedMap } from './access/paged-map.js';
 import { BlobTable } from './blobs/blob-table.js';
 import { ForeignStateError, NewerStateError } from './encoding/codec.js';
 import { bytes, f64, list, text, u8 } from './encoding/format.js';
 import { record } from './encoding/record-format.js';
+import { DROPPED_ENDS } from './feed/dropped-ends.js';
+import { EndIndex } from './feed/end-index.js';
 import { CohortTable } from './flow/cohorts.js';
 import { KeyTable } from './flow/keys.js';
 import { Lanes } from './flow/lanes.js';
@@ -17,6 +20,7 @@ import { RecentFailures } from './inspect/failures.js';
 import { Outages } from './inspect/outages.js';
 import { EVICTIONS, noEvictions } from './jobs/evictions.js';
 import { FailureGroups } from './jobs/failure-groups.js';
+import type { FailureNotice } from './jobs/failure-handler.js';
 import { U_FIELDS, U_ID } from './jobs/fields.js';
 import { RetainedJobs } from './jobs/retained.js';
 import { SleepingPages } from './jobs/sleeping-pages.js';
@@ -127,6 +131,11 @@ export class State {
   readonly runners = new RunnerTable(this.pages);
   readonly dedupe = new Dedupe(this.pages);
   readonly access = new AccessState(this.pages);
+  readonly droppedEnds = new PagedMap(this.pages, {
+    kind: 'dropped-ends',
+    keyOf: ({ namespace }) => namespace,
+    row: DROPPED_ENDS,
+  });
 
   // Derived from the records, rebuilt on restore.
   readonly ids = new HashIndex(10);
@@ -149,6 +158,7 @@ export class State {
   readonly endedDefault = new JobList();
   readonly endedFailed = new JobList();
   readonly endedCustom = new JobList();
+  readonly ends = new EndIndex();
   readonly retained = new RetainedJobs();
   readonly failureGroups = new FailureGroups();
   /** Node-local. */
@@ -181,6 +191,8 @@ export class State {
   readonly opened: FunctionState[] = [];
   /** For each job that has ended with messages for the next one: its entry `start`, then these messages. See `passOnMessages`. */
   readonly passedOn: { namespace: string; name: string; entries: Uint8Array }[] = [];
+  /** The failures whose handlers have no job yet. See `followUp`. */
+  readonly failureNotices: FailureNotice[] = [];
 
   constructor(
     payloads: BodyStore,

@@ -2,9 +2,9 @@
 
 import { isJson, LIMITS } from '../../server/dashboard-backend/protocol.js';
 import {
-  type DefaultName,
   type FunctionDetail,
   type JobDetail,
+  type NumericDefault,
   PRIORITIES,
   type QueueDefaults,
 } from '../../server/dashboard-backend/view-types.js';
@@ -150,7 +150,7 @@ const permille = (min: number, max: number): Notation => ({
 });
 
 /** The defaults of a function, with their flags of `gearmesh queues defaults`. */
-export const DEFAULTS: readonly (Notation & { name: DefaultName; label: string; flag: string })[] = [
+export const DEFAULTS: readonly (Notation & { name: NumericDefault; label: string; flag: string })[] = [
   { name: 'maxAttempts', label: 'Attempts', flag: 'attempts', ...ATTEMPTS },
   { name: 'runTimeoutMs', label: 'Run timeout', flag: 'run-timeout', ...time(1) },
   { name: 'initialBackoffMs', label: 'First backoff', flag: 'backoff', ...time(1) },
@@ -167,7 +167,7 @@ export const DEFAULTS: readonly (Notation & { name: DefaultName; label: string; 
 ];
 
 /** A default in force, as text: for both kinds of jobs if they differ. '' if it is unknown or not set. */
-export function inForceText(name: DefaultName, own: QueueDefaults, cluster: QueueDefaults): string {
+export function inForceText(name: NumericDefault, own: QueueDefaults, cluster: QueueDefaults): string {
   const { show } = DEFAULTS.find((one) => one.name === name)!;
   const { definitions, others } = retriesOfFunction(own, cluster);
   const [ofDefinitions, ofOthers] = [definitions, others].map((retry) => {
@@ -187,7 +187,7 @@ export function defaultsEdits(fn: FunctionDetail): Edit[] {
   const { namespace, defaults } = fn;
   const { own, declared, cluster } = defaults;
   /** The defaults in force after a change. Null removes a value, and a declared one then applies again. */
-  const changed = (before: QueueDefaults, name: DefaultName, value: number | null): QueueDefaults => {
+  const changed = (before: QueueDefaults, name: NumericDefault, value: number | null): QueueDefaults => {
     const isDeclared = value === null || (name === 'maxAttempts' && declared.atMostOnce);
     const { retryForMs, atMostOnce } = name !== 'maxAttempts' ? before : isDeclared ? declared : {};
     return { ...before, [name]: isDeclared ? declared[name] : value, retryForMs, atMostOnce };
@@ -207,7 +207,7 @@ export function defaultsEdits(fn: FunctionDetail): Edit[] {
         placeholder: inForceText(name, changed(own, name, null), cluster),
       })),
     change(values) {
-      const changes: { [Name in DefaultName]?: number | null } = {};
+      const changes: { [Name in NumericDefault]?: number | null } = {};
       const flags: Record<string, string> = {};
       let next = own;
       for (const { name, label, flag, expected, parse, show } of DEFAULTS) {

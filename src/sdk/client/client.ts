@@ -52,6 +52,7 @@ import { withEnvironment } from './connection/environment.js';
 import { routeOf } from './connection/leader.js';
 import { toRead, toView } from './connection/reads.js';
 import { allowsWebSockets } from './connection/websocket-offer.js';
+import { type EndedJob, type EndsOptions, listEnds } from './feed.js';
 import { Groups, type GroupsHost } from './groups/groups.js';
 import { Workflow, type WorkflowOptions } from './groups/workflow.js';
 import { listJobs } from './job-list.js';
@@ -337,6 +338,11 @@ export class Client {
    */
   list(options: ListOptions = {}): AsyncGenerator<JobInfo, void, undefined> {
     return listJobs(this.#calls, this.namespace, options);
+  }
+
+  /** Iterates over the jobs that end, each end once and in order, also through a failover. It waits for further ends until `signal` aborts. */
+  ends(options: EndsOptions = {}): AsyncGenerator<EndedJob, void, undefined> {
+    return listEnds(this.#calls, this.namespace, options);
   }
 
   /**

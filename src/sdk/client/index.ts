@@ -70,6 +70,7 @@ export {
   type SubmitManyOptions,
   type WatchOptions,
 } from './client.js';
+export type { EndedJob, EndsOptions } from './feed.js';
 export { toMermaid } from './groups/group-picture.js';
 export type { Groups } from './groups/groups.js';
 export type { AfterStep, Step, StepOptions, Workflow, WorkflowOptions } from './groups/workflow.js';

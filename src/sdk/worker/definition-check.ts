@@ -1,7 +1,7 @@
 /** A job that was submitted by name lacks the options of its handler's definition, so the worker sends them to the cluster. */
 import type { Assignment, WorkerPolicy } from '../../../proto/gen/gearmesh/v1/worker.js';
 import { fromPriority, toDuration, toRetry } from '../../shared/model/jobs/convert.js';
-import type { JobDefinition } from '../../shared/model/jobs/definition.js';
+import { functionName, type JobDefinition } from '../../shared/model/jobs/definition.js';
 import { warnOnce } from '../../shared/model/warnings.js';
 import { NonRetryableError } from './errors.js';
 import type { Handler } from './types.js';
@@ -11,13 +11,16 @@ export function policyOf({
   retry,
   runTimeoutMs,
   resultRetentionMs,
+  onFailure = '',
 }: JobDefinition): WorkerPolicy | undefined {
-  if (retry === undefined && !runTimeoutMs && resultRetentionMs === undefined) return undefined;
+  if (retry === undefined && !runTimeoutMs && resultRetentionMs === undefined && onFailure === '')
+    return undefined;
   return {
     function: '',
     retry: toRetry(retry && { ...retry, atMostOnce: false }),
     runTimeout: toDuration(runTimeoutMs || undefined),
     resultRetention: toDuration(resultRetentionMs),
+    onFailure: functionName(onFailure),
   };
 }
 

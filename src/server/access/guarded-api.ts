@@ -14,6 +14,7 @@ import {
   changeJobs,
   findJob,
   getJob,
+  listEnds,
   listJobs,
   listSchedules,
   onlyReadable,
@@ -49,6 +50,7 @@ const RULES: Rules = {
   submit,
   getJob,
   findJob,
+  listEnds,
   listJobs,
   changeJobs,
   listFailures: (guard, namespace, fn, read) =>

@@ -23,7 +23,7 @@ export function change<Name extends OperationName>(
   call: CallOptions,
 ): Promise<ResultOf<Name>> {
   const { judge, node } = guard;
-  const { permission, subject: subjectOf } = OPERATIONS[name];
+  const { permission, subject: subjectOf, handler } = OPERATIONS[name];
   const subject = subjectOf(request);
   const runIf = (check: Check): Promise<ResultOf<Name>> =>
     guard.audited(check, call, (audited) => node.change(name, request, audited));
@@ -37,8 +37,14 @@ export function change<Name extends OperationName>(
       return runIf(() => judge.check(permission));
     case 'function':
       return runIf(() => judge.check(permission, subject));
-    case 'queue':
-      return runIf(() => judge.checkObject(permission, subject, notFound('function', subject.fn)));
+    case 'queue': {
+      const fn = handler?.(request);
+      return runIf(
+        () =>
+          judge.checkObject(permission, subject, notFound('function', subject.fn)) ??
+          (fn === undefined ? null : judge.check(permission, { namespace: subject.namespace, fn })),
+      );
+    }
     case 'job':
       // An unknown id is not passed on, because its job may exist when the change is applied.
       return runIf(() => {

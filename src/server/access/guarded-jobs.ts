@@ -1,5 +1,6 @@
 import type { Scope } from '../../cluster/node/contract/access.js';
 import { BULK_PERMISSIONS, type BulkRequest, type BulkStep } from '../../cluster/node/contract/bulk.js';
+import type { FeedOptions } from '../../cluster/node/contract/call-options.js';
 import type {
   CallOptions,
   JobListOptions,
@@ -12,6 +13,7 @@ import type {
 } from '../../cluster/node/contract/interface.js';
 import type { Permission } from '../../cluster/node/contract/permissions.js';
 import type { GearmeshError } from '../../cluster/state/errors.js';
+import type { FeedPage, FeedQuery } from '../../cluster/state/feed/read.js';
 import type { JobPage, JobQuery, SchedulePage, ScheduleQuery } from '../../cluster/state/interface.js';
 import type { JobSpec, JobView } from '../../cluster/state/types.js';
 import { matches } from '../../shared/base/text/name-pattern.js';
@@ -172,6 +174,16 @@ export function listJobs(guard: Guard, query: JobQuery, read: JobListOptions): P
     next: canMatch(guard, permission, query.namespace, query.function) ? next : 0,
   });
   return guard.read(permission, read, () => guard.node.listJobs(limited, read), show);
+}
+
+/** The numbers in a cursor cover all selected functions, so the caller must be permitted to read them all. */
+export async function listEnds(guard: Guard, query: FeedQuery, options: FeedOptions): Promise<FeedPage> {
+  const scope = { namespace: query.namespace, fn: query.function || '*' };
+  await guard.admit('readJobs', options, scope);
+  const page = await guard.node.listEnds(query, options);
+  guard.judge.enforceAgain(guard.judge.check('readJobs', scope));
+  for (const { job } of page.ends) offerBlobs(guard, job);
+  return page;
 }
 
 /** Without a function in its filter, a bulk change selects the jobs of those functions for which the caller has the permission. */

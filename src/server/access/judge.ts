@@ -110,10 +110,16 @@ export class Judge {
   /** Checks the functions that a worker offers. */
   checkOffer(namespace: string, functions: readonly FunctionSpec[]): Refusal | null {
     const rights = this.checked;
-    if (rights.everywhere('work')) return null;
+    // A handler of failures gets jobs, as from a submission.
+    const checkHandler = ({ policy }: FunctionSpec): Refusal | null =>
+      policy?.onFailure === undefined
+        ? null
+        : this.checkFunction(rights, 'submit', namespace, policy.onFailure);
+    if (rights.everywhere('work')) return firstRefusal(functions, checkHandler);
     return (
       firstRefusal(functions, ({ name }) => this.checkFunction(rights, 'work', namespace, name)) ??
-      this.check('work')
+      this.check('work') ??
+      firstRefusal(functions, checkHandler)
     );
   }
 

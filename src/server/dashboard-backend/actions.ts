@@ -1,7 +1,12 @@
 import type { CallOptions, NodeApi, ReadOptions } from '../../cluster/node/contract/interface.js';
 import { deliverMessage } from '../../cluster/node/operations/step-values.js';
 import { GearmeshError } from '../../cluster/state/errors.js';
-import { type BlobRef, DEFAULT_NAMES, type JobView, type PriorityRank } from '../../cluster/state/types.js';
+import {
+  type BlobRef,
+  type JobView,
+  NUMERIC_DEFAULTS,
+  type PriorityRank,
+} from '../../cluster/state/types.js';
 import { jobsAre, labelOf } from '../../shared/base/text/phrases.js';
 import type { Clock } from '../../shared/base/time/clock.js';
 import { changeMany } from './bulk-actions.js';
@@ -136,8 +141,8 @@ async function changeFunction(
   // A pause would create an unknown function, whose name no edge has checked.
   await api.getQueue(namespace, fn, { ...LOCAL, ...call });
   if (ask.do === 'defaults') {
-    const defaults = Object.fromEntries(DEFAULT_NAMES.map((name) => [name, ask[name] ?? undefined]));
-    const clear = DEFAULT_NAMES.filter((name) => ask[name] === null);
+    const defaults = Object.fromEntries(NUMERIC_DEFAULTS.map((name) => [name, ask[name] ?? undefined]));
+    const clear = NUMERIC_DEFAULTS.filter((name) => ask[name] === null);
     await api.change('setQueueDefaults', { namespace, fn, defaults, clear }, call).catch((error: unknown) => {
       // Only the state machine has both backoffs. All other values are valid.
       const isConflict = error instanceof GearmeshError && error.code === 'INVALID_FIELD';

@@ -1,12 +1,12 @@
 import { parseBounded } from '../../shared/common/bounds.js';
 import type {
-  DefaultName,
   FailureAction,
   FailureList,
   FunctionAction,
   FunctionName,
   JobAction,
   JobDetail,
+  NumericDefault,
   Query,
   Range,
   ScheduleAction,
@@ -117,7 +117,7 @@ export type Ask =
   | { readonly do: 'cancel-group' | 'wind-down-group'; readonly namespace: string; readonly group: string }
   /** Null removes a default. Absent ones stay. */
   | ({ readonly do: 'defaults'; readonly namespace: string; readonly function: string } & {
-      readonly [Name in DefaultName]?: number | null;
+      readonly [Name in NumericDefault]?: number | null;
     })
   /** `purge` deletes the queued and the scheduled jobs. */
   | { readonly do: FunctionAction; readonly namespace: string; readonly function: string }

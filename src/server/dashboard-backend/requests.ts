@@ -1,10 +1,10 @@
 import { GearmeshError } from '../../cluster/state/errors.js';
 import { SETTING_BOUNDS } from '../../cluster/state/settings/setting-bounds.js';
 import {
-  DEFAULT_NAMES,
-  type DefaultName,
   GROUP_STATES,
   JOB_STATES,
+  NUMERIC_DEFAULTS,
+  type NumericDefault,
   STEP_NAME_BYTES_MAX,
 } from '../../cluster/state/types.js';
 import { isSignatureFilter } from '../../shared/base/text/other-errors.js';
@@ -80,7 +80,7 @@ const FAILURES = {
 };
 
 /** A default has the bounds of the setting that it replaces. No setting exists for the run timeout. */
-function defaultRule(name: DefaultName): Rule {
+function defaultRule(name: NumericDefault): Rule {
   const { min, max } = SETTING_BOUNDS[name === 'runTimeoutMs' ? 'maxBackoffMs' : name];
   const { expected, accepts } = number(min, max);
   return { expected, accepts: (value) => value === null || accepts(value), isOptional: true };
@@ -142,7 +142,7 @@ const ASKS: Readonly<Record<Ask['do'], Shape>> = {
   'cancel-group': GROUP,
   'wind-down-group': GROUP,
   'end-backoff': { namespace: TEXT, ...optional({ function: TEXT }), ...BULK },
-  defaults: { ...FUNCTION, ...Object.fromEntries(DEFAULT_NAMES.map((name) => [name, defaultRule(name)])) },
+  defaults: { ...FUNCTION, ...Object.fromEntries(NUMERIC_DEFAULTS.map((name) => [name, defaultRule(name)])) },
   pause: FUNCTION,
   resume: FUNCTION,
   purge: FUNCTION,

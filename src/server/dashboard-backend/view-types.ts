@@ -1,4 +1,4 @@
-import type { DefaultName, QueueDefaults } from '../../cluster/state/failure-types.js';
+import type { NumericDefault, QueueDefaults } from '../../cluster/state/failure-types.js';
 import type { ConditionRow, GroupDetail, GroupList, GroupsQuery, JobStateName } from './group-types.js';
 import type { NodeRow } from './node-row.js';
 
@@ -7,7 +7,7 @@ import type { NodeRow } from './node-row.js';
  * texts are cut and end with "…". `actions` lists what the caller may do with an object in its present state.
  */
 
-export type { DefaultName, JobStateName, NodeRow, QueueDefaults };
+export type { JobStateName, NodeRow, NumericDefault, QueueDefaults };
 
 export type JobAction = 'retry' | 'cancel' | 'delete' | 'acknowledge' | 'run-now';
 /** Actions for which the user enters values. */

@@ -1,10 +1,15 @@
 /**
- * Searches an ascending list from position `from` on. Returns the position of the first number that is at least `value`, or
- * the length of the list if there is none.
+ * Searches an ascending list between two positions. Returns the position of the first number that is at least `value`, or
+ * `to` if there is none.
  */
-export function firstAtLeast(ascending: readonly number[], value: number, from = 0): number {
+export function firstAtLeast(
+  ascending: ArrayLike<number>,
+  value: number,
+  from = 0,
+  to = ascending.length,
+): number {
   let low = from;
-  let high = ascending.length;
+  let high = to;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (ascending[middle]! < value) low = middle + 1;

@@ -90,6 +90,17 @@ export interface QueueDefaults extends Omit<RetryPolicy, 'atMostOnce'> {
   readonly retentionMs?: number;
   /** As `retentionMs`, for failed jobs. */
   readonly failedRetentionMs?: number;
+  /** Another function, which gets one job with a `FailedJob` for each job that fails for good. */
+  readonly onFailure?: string;
+}
+
+/** The input of a handler of failures. */
+export interface FailedJob {
+  readonly id: string;
+  readonly function: string;
+  /** Number of attempts since the submission, or since the latest retry by hand. */
+  readonly attempts: number;
+  readonly error: { readonly code: string; readonly message: string };
 }
 
 /** Null removes a default. Absent fields stay unchanged. */

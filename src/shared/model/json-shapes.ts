@@ -78,6 +78,7 @@ export function defaultsJson(defaults: QueueDefaults): object {
     run_timeout_ms: defaults.runTimeoutMs ?? null,
     retention_ms: defaults.retentionMs ?? null,
     failed_retention_ms: defaults.failedRetentionMs ?? null,
+    on_failure: defaults.onFailure ?? null,
   };
 }
 

@@ -625,6 +625,50 @@ export interface ListJobsResponse {
   evictedUntil: Timestamp | undefined;
 }
 
+/** Request message for ListEnds and WatchEnds. */
+export interface ListEndsRequest {
+  /** Namespace of the jobs. Default `default`. */
+  namespace: string;
+  /** Filter: name of the function. Empty: all, for which the caller needs a grant with the function `*`. */
+  function: string;
+  /** Filter: end states. Empty: all. */
+  states: JobState[];
+  /** A cursor from a call with the same filters, or `now`. Empty or `start`: from the oldest stored end. */
+  after: string;
+  /** Fields to return for each job. Default JOB_VIEW_BASIC. */
+  view: JobView;
+  /** Maximum number of ends in a response. Up to 1,000. Default 100. A page ends early at about 1 MiB. */
+  pageSize: number;
+  /** Time after which a response without ends is sent. Default: none for ListEnds, 5 s for WatchEnds. */
+  wait:
+    | Duration
+    | undefined;
+  /** True: missed ends are counted in the response, and cause no error. */
+  skipMissed: boolean;
+}
+
+/** Response message for ListEnds and WatchEnds. */
+export interface ListEndsResponse {
+  /** Ends of this page, the oldest first. */
+  ends: EndedJob[];
+  /** `after` for the next page. Never empty. */
+  cursor: string;
+  /** True if further ends are stored. */
+  more: boolean;
+  /** With `skip_missed`: number of the ends after `after` that no page will have. */
+  missed: number;
+}
+
+/** One end of a job. A job that is retried by hand ends again. */
+export interface EndedJob {
+  /** The ended job. */
+  job:
+    | Job
+    | undefined;
+  /** `after` for the ends that follow this one. */
+  cursor: string;
+}
+
 /** Request message for CancelJob. */
 export interface CancelJobRequest {
   /** Namespace of the job. Default `default`. */
@@ -3484,6 +3528,326 @@ export const ListJobsResponse: MessageFns<ListJobsResponse> = {
   },
 };
 
+function createBaseListEndsRequest(): ListEndsRequest {
+  return {
+    namespace: "",
+    function: "",
+    states: [],
+    after: "",
+    view: 0,
+    pageSize: 0,
+    wait: undefined,
+    skipMissed: false,
+  };
+}
+
+export const ListEndsRequest: MessageFns<ListEndsRequest> = {
+  encode(message: ListEndsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.function !== "") {
+      writer.uint32(18).string(message.function);
+    }
+    if (message.states.length !== 0) {
+      writer.uint32(26).fork();
+      for (const v of message.states) {
+        writer.int32(v);
+      }
+      writer.join();
+    }
+    if (message.after !== "") {
+      writer.uint32(34).string(message.after);
+    }
+    if (message.view !== 0) {
+      writer.uint32(40).int32(message.view);
+    }
+    if (message.pageSize !== 0) {
+      writer.uint32(48).uint32(message.pageSize);
+    }
+    if (message.wait !== undefined) {
+      Duration.encode(message.wait, writer.uint32(58).fork()).join();
+    }
+    if (message.skipMissed !== false) {
+      writer.uint32(64).bool(message.skipMissed);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListEndsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListEndsRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.function = reader.string(true);
+            continue;
+          }
+          case 3: {
+            if (tag === 24) {
+              message.states.push(reader.int32() as any);
+
+              continue;
+            }
+
+            if (tag === 26) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.states.push(reader.int32() as any);
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.after = reader.string(true);
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.view = reader.int32() as any;
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.pageSize = reader.uint32();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.wait = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.skipMissed = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ListEndsRequest>): ListEndsRequest {
+    return ListEndsRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ListEndsRequest>): ListEndsRequest {
+    const message = createBaseListEndsRequest();
+    message.namespace = object.namespace ?? "";
+    message.function = object.function ?? "";
+    message.states = object.states?.map((e) => e) || [];
+    message.after = object.after ?? "";
+    message.view = object.view ?? 0;
+    message.pageSize = object.pageSize ?? 0;
+    message.wait = (object.wait !== undefined && object.wait !== null) ? Duration.fromPartial(object.wait) : undefined;
+    message.skipMissed = object.skipMissed ?? false;
+    return message;
+  },
+};
+
+function createBaseListEndsResponse(): ListEndsResponse {
+  return { ends: [], cursor: "", more: false, missed: 0 };
+}
+
+export const ListEndsResponse: MessageFns<ListEndsResponse> = {
+  encode(message: ListEndsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.ends) {
+      EndedJob.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.cursor !== "") {
+      writer.uint32(18).string(message.cursor);
+    }
+    if (message.more !== false) {
+      writer.uint32(24).bool(message.more);
+    }
+    if (message.missed !== 0) {
+      writer.uint32(32).uint64(message.missed);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListEndsResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListEndsResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.ends.push(EndedJob.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.cursor = reader.string(true);
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.more = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.missed = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ListEndsResponse>): ListEndsResponse {
+    return ListEndsResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ListEndsResponse>): ListEndsResponse {
+    const message = createBaseListEndsResponse();
+    message.ends = object.ends?.map((e) => EndedJob.fromPartial(e)) || [];
+    message.cursor = object.cursor ?? "";
+    message.more = object.more ?? false;
+    message.missed = object.missed ?? 0;
+    return message;
+  },
+};
+
+function createBaseEndedJob(): EndedJob {
+  return { job: undefined, cursor: "" };
+}
+
+export const EndedJob: MessageFns<EndedJob> = {
+  encode(message: EndedJob, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.job !== undefined) {
+      Job.encode(message.job, writer.uint32(10).fork()).join();
+    }
+    if (message.cursor !== "") {
+      writer.uint32(18).string(message.cursor);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EndedJob {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEndedJob();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.job = Job.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.cursor = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<EndedJob>): EndedJob {
+    return EndedJob.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<EndedJob>): EndedJob {
+    const message = createBaseEndedJob();
+    message.job = (object.job !== undefined && object.job !== null) ? Job.fromPartial(object.job) : undefined;
+    message.cursor = object.cursor ?? "";
+    return message;
+  },
+};
+
 function createBaseCancelJobRequest(): CancelJobRequest {
   return { namespace: "", jobId: "", reason: "", grace: undefined };
 }
@@ -5340,6 +5704,33 @@ export const JobServiceService = {
     responseDeserialize: (value: Buffer): ListJobsResponse => fromBuffer(ListJobsResponse, value),
   },
   /**
+   * Returns the jobs that have ended after a cursor, in the order of their ends. Fails with WRONG_STATE if some of them were deleted or
+   * retried meanwhile: the metadata has their number in `missed`, and in `cursor` the way to continue. Needs feature level 11. Errors:
+   * INVALID_FIELD, WRONG_STATE, NO_LEADER, SHUTTING_DOWN.
+   */
+  listEnds: {
+    path: "/gearmesh.v1.JobService/ListEnds" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ListEndsRequest): Buffer => toBuffer(ListEndsRequest, value),
+    requestDeserialize: (value: Buffer): ListEndsRequest => fromBuffer(ListEndsRequest, value),
+    responseSerialize: (value: ListEndsResponse): Buffer => toBuffer(ListEndsResponse, value),
+    responseDeserialize: (value: Buffer): ListEndsResponse => fromBuffer(ListEndsResponse, value),
+  },
+  /**
+   * Sends the pages of ListEnds without an end. After an error, call any node with the latest cursor. Errors: INVALID_FIELD, WRONG_STATE,
+   * NO_LEADER, SHUTTING_DOWN.
+   */
+  watchEnds: {
+    path: "/gearmesh.v1.JobService/WatchEnds" as const,
+    requestStream: false as const,
+    responseStream: true as const,
+    requestSerialize: (value: ListEndsRequest): Buffer => toBuffer(ListEndsRequest, value),
+    requestDeserialize: (value: Buffer): ListEndsRequest => fromBuffer(ListEndsRequest, value),
+    responseSerialize: (value: ListEndsResponse): Buffer => toBuffer(ListEndsResponse, value),
+    responseDeserialize: (value: Buffer): ListEndsResponse => fromBuffer(ListEndsResponse, value),
+  },
+  /**
    * Cancels a job. A job that is not running ends at once. For a running job, the worker is notified, and its lease ends
    * after the grace period. If the worker completes the job before that, the job succeeds. For a job that has already
    * succeeded, failed or expired, the call fails with WRONG_STATE. For a job that is already cancelled, the call has no
@@ -5518,6 +5909,17 @@ export interface JobServiceServer extends UntypedServiceImplementation {
   /** Returns a page of the jobs of a namespace, by default oldest first. Errors: INVALID_FIELD, NO_LEADER. */
   listJobs: handleUnaryCall<ListJobsRequest, ListJobsResponse>;
   /**
+   * Returns the jobs that have ended after a cursor, in the order of their ends. Fails with WRONG_STATE if some of them were deleted or
+   * retried meanwhile: the metadata has their number in `missed`, and in `cursor` the way to continue. Needs feature level 11. Errors:
+   * INVALID_FIELD, WRONG_STATE, NO_LEADER, SHUTTING_DOWN.
+   */
+  listEnds: handleUnaryCall<ListEndsRequest, ListEndsResponse>;
+  /**
+   * Sends the pages of ListEnds without an end. After an error, call any node with the latest cursor. Errors: INVALID_FIELD, WRONG_STATE,
+   * NO_LEADER, SHUTTING_DOWN.
+   */
+  watchEnds: handleServerStreamingCall<ListEndsRequest, ListEndsResponse>;
+  /**
    * Cancels a job. A job that is not running ends at once. For a running job, the worker is notified, and its lease ends
    * after the grace period. If the worker completes the job before that, the job succeeds. For a job that has already
    * succeeded, failed or expired, the call fails with WRONG_STATE. For a job that is already cancelled, the call has no
@@ -5687,6 +6089,36 @@ export interface JobServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ListJobsResponse) => void,
   ): ClientUnaryCall;
+  /**
+   * Returns the jobs that have ended after a cursor, in the order of their ends. Fails with WRONG_STATE if some of them were deleted or
+   * retried meanwhile: the metadata has their number in `missed`, and in `cursor` the way to continue. Needs feature level 11. Errors:
+   * INVALID_FIELD, WRONG_STATE, NO_LEADER, SHUTTING_DOWN.
+   */
+  listEnds(
+    request: ListEndsRequest,
+    callback: (error: ServiceError | null, response: ListEndsResponse) => void,
+  ): ClientUnaryCall;
+  listEnds(
+    request: ListEndsRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ListEndsResponse) => void,
+  ): ClientUnaryCall;
+  listEnds(
+    request: ListEndsRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ListEndsResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Sends the pages of ListEnds without an end. After an error, call any node with the latest cursor. Errors: INVALID_FIELD, WRONG_STATE,
+   * NO_LEADER, SHUTTING_DOWN.
+   */
+  watchEnds(request: ListEndsRequest, options?: Partial<CallOptions>): ClientReadableStream<ListEndsResponse>;
+  watchEnds(
+    request: ListEndsRequest,
+    metadata?: Metadata,
+    options?: Partial<CallOptions>,
+  ): ClientReadableStream<ListEndsResponse>;
   /**
    * Cancels a job. A job that is not running ends at once. For a running job, the worker is notified, and its lease ends
    * after the grace period. If the worker completes the job before that, the job succeeds. For a job that has already

@@ -195,7 +195,15 @@ export interface QueueDefaults {
     | Duration
     | undefined;
   /** True: as ATTEMPTS_AT_MOST_ONCE. No submission can override it, and if it is declared, neither can SetQueueDefaults. */
-  atMostOnce?: boolean | undefined;
+  atMostOnce?:
+    | boolean
+    | undefined;
+  /**
+   * Another function of the namespace, which gets one job for each job that fails for good. Its payload is the JSON
+   * `{"id","function","attempts","error":{"code","message"}}`. Needs feature level 11, and the caller's role for that function too.
+   * Not for DeclareQueueDefaults.
+   */
+  onFailure?: string | undefined;
 }
 
 /** Concurrency limit and rate limit. */
@@ -1238,6 +1246,7 @@ function createBaseQueueDefaults(): QueueDefaults {
     failedRetention: undefined,
     retryFor: undefined,
     atMostOnce: undefined,
+    onFailure: undefined,
   };
 }
 
@@ -1272,6 +1281,9 @@ export const QueueDefaults: MessageFns<QueueDefaults> = {
     }
     if (message.atMostOnce !== undefined) {
       writer.uint32(80).bool(message.atMostOnce);
+    }
+    if (message.onFailure !== undefined) {
+      writer.uint32(90).string(message.onFailure);
     }
     return writer;
   },
@@ -1369,6 +1381,14 @@ export const QueueDefaults: MessageFns<QueueDefaults> = {
             message.atMostOnce = reader.bool();
             continue;
           }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.onFailure = reader.string(true);
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1408,6 +1428,7 @@ export const QueueDefaults: MessageFns<QueueDefaults> = {
       ? Duration.fromPartial(object.retryFor)
       : undefined;
     message.atMostOnce = object.atMostOnce ?? undefined;
+    message.onFailure = object.onFailure ?? undefined;
     return message;
   },
 };

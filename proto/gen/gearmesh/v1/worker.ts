@@ -210,6 +210,8 @@ export interface WorkerPolicy {
     | undefined;
   /** In LeaseJobsRequest: name of the function. */
   function: string;
+  /** As in QueueDefaults. The worker needs the role submitter for that function. Empty: none. */
+  onFailure: string;
 }
 
 /** Session to continue, as described in its latest `welcome`. */
@@ -1516,7 +1518,7 @@ export const WorkerFunction: MessageFns<WorkerFunction> = {
 };
 
 function createBaseWorkerPolicy(): WorkerPolicy {
-  return { retry: undefined, runTimeout: undefined, resultRetention: undefined, function: "" };
+  return { retry: undefined, runTimeout: undefined, resultRetention: undefined, function: "", onFailure: "" };
 }
 
 export const WorkerPolicy: MessageFns<WorkerPolicy> = {
@@ -1532,6 +1534,9 @@ export const WorkerPolicy: MessageFns<WorkerPolicy> = {
     }
     if (message.function !== "") {
       writer.uint32(34).string(message.function);
+    }
+    if (message.onFailure !== "") {
+      writer.uint32(42).string(message.onFailure);
     }
     return writer;
   },
@@ -1581,6 +1586,14 @@ export const WorkerPolicy: MessageFns<WorkerPolicy> = {
             message.function = reader.string(true);
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.onFailure = reader.string(true);
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1608,6 +1621,7 @@ export const WorkerPolicy: MessageFns<WorkerPolicy> = {
       ? Duration.fromPartial(object.resultRetention)
       : undefined;
     message.function = object.function ?? "";
+    message.onFailure = object.onFailure ?? "";
     return message;
   },
 };

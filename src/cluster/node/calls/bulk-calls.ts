@@ -1,4 +1,5 @@
 import type { Clock } from '../../../shared/base/time/clock.js';
+import { sleep } from '../../../shared/base/time/clock.js';
 import { changeJobs } from '../../state/commands/change-jobs.js';
 import { moveJobs } from '../../state/commands/move-jobs.js';
 import { GearmeshError } from '../../state/errors.js';
@@ -31,7 +32,7 @@ export async function bulkStep(
   const began = clock.monotonicMs();
   const step = await takeStep(running, request, call);
   const restMs = Math.min(2 * (clock.monotonicMs() - began), REST_MS_MAX);
-  if (!step.isDone) await new Promise<void>((resolve) => clock.setTimer(restMs, resolve));
+  if (!step.isDone) await sleep(clock, restMs);
   return step;
 }
 

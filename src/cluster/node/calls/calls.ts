@@ -1,6 +1,7 @@
 import { UlidSource } from '../../../shared/common/ulid.js';
 import { tokenView } from '../../state/access/tokens.js';
 import { GearmeshError } from '../../state/errors.js';
+import type { FeedPage, FeedQuery } from '../../state/feed/read.js';
 import type {
   Core,
   JobPage,
@@ -32,6 +33,7 @@ import type { ClusterRecovery } from '../cluster/cluster-recovery.js';
 import type { AccessApi } from '../contract/access.js';
 import type { BackupApi } from '../contract/backup.js';
 import type { BulkRequest, BulkStep } from '../contract/bulk.js';
+import type { FeedOptions } from '../contract/call-options.js';
 import type { DiskSpace, MemberChange, RecoveryChoice } from '../contract/cluster.js';
 import type { FlowApi } from '../contract/flow.js';
 import type {
@@ -75,6 +77,7 @@ import { backupCalls } from './backup-calls.js';
 import { bulkStep } from './bulk-calls.js';
 import { CallTimes } from './call-times.js';
 import { clusterView } from './cluster-view.js';
+import { listEnds, waitForPeriod } from './feed-calls.js';
 import { FlowCalls } from './flow-calls.js';
 import type { CallParts } from './job-calls.js';
 import { LeaderCalls } from './leader-calls.js';
@@ -231,7 +234,13 @@ export abstract class NodeCalls implements NodeApi {
     });
   }
 
-  listJobs(query: JobQuery, read: ReadOptions): Promise<JobPage> {
+  listEnds(query: FeedQuery, options: FeedOptions): Promise<FeedPage> {
+    return listEnds(() => this.requireOpen(), this.options.clock, query, options);
+  }
+
+  async listJobs(query: JobQuery, read: ReadOptions): Promise<JobPage> {
+    if (query.untilWall)
+      await waitForPeriod(() => this.requireServing(), this.options, query.untilWall, read);
     return this.#read(read, (core) =>
       core.listJobs({ ...query, budget: Math.min(query.budget, LIST_BUDGET) }),
     );

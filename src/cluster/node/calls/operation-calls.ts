@@ -1,3 +1,4 @@
+import { sleep } from '../../../shared/base/time/clock.js';
 import { ICU_ZONE_DATA } from '../../../shared/base/time/zone-data.js';
 import type { BlobClaim } from '../../state/blobs/blob-refs.js';
 import type { Command } from '../../state/commands/declare.js';
@@ -124,7 +125,7 @@ export class OperationCalls {
       }),
     }).catch(async (error: unknown) => {
       if (!isPassing) throw error;
-      await new Promise<void>((resolve) => options.clock.setTimer(PASSING_MS, resolve));
+      await sleep(options.clock, PASSING_MS);
       return this.#propose(operation, request, call, claim);
     });
   }

@@ -46,3 +46,8 @@ export interface ChangeResult {
   /** Number of affected jobs, for calls that affect several. */
   readonly value: number;
 }
+
+export interface FeedOptions extends CallOptions {
+  /** Longest wait for an end, milliseconds. */
+  readonly waitMs: number;
+}

@@ -1,5 +1,6 @@
 import type { ReportedOutcome } from '../../state/encoding/batch-outcome.js';
 import type { GearmeshError } from '../../state/errors.js';
+import type { FeedPage, FeedQuery } from '../../state/feed/read.js';
 import type {
   JobPage,
   JobQuery,
@@ -38,6 +39,7 @@ import type { BulkRequest, BulkStep } from './bulk.js';
 import type {
   BlobReadOptions,
   CallOptions,
+  FeedOptions,
   JobListOptions,
   JobReadOptions,
   ReadOptions,
@@ -115,6 +117,7 @@ export interface NodeApi {
   /** Returns the job with this seq, or the first unfinished job with this unique key, of any function, without its bodies. Null if none exists. */
   findJob(namespace: string, by: JobReference, read: ReadOptions): Promise<JobView | null>;
   listJobs(query: JobQuery, read: JobListOptions): Promise<JobPage>;
+  listEnds(query: FeedQuery, options: FeedOptions): Promise<FeedPage>;
   /** Returns the groups of failed jobs, with the most unacknowledged jobs first. `fn` '': of all functions. */
   listFailures(namespace: string, fn: string, read: ReadOptions): Promise<readonly FailureGroup[]>;
   /** Takes one step of a bulk change. A repetition of a step changes no job twice, but does not count the jobs of the first try. */

@@ -33,6 +33,8 @@ export type AuditTarget = Readonly<Record<string, string | number | boolean | un
 export interface Operation<Request, Result> {
   readonly permission: Permission;
   readonly subject: (request: Request) => Subject;
+  /** A further function of the subject's namespace that the request gives work to. The caller needs the permission for it too. */
+  readonly handler?: (request: Request) => string | undefined;
   /** Action in the audit log; null: the operation is not audited. */
   readonly action: string | null;
   /**

@@ -12,6 +12,7 @@ import {
 } from '../../state/commands/queues.js';
 import { overridden } from '../../state/defaults.js';
 import type { LimitChange } from '../../state/flow/types.js';
+import { SINCE } from '../../state/levels.js';
 import { DEFAULT_NAMES, type QueueDefaults } from '../../state/types.js';
 import { queueError } from './answers.js';
 import type { AuditTarget, Operation, Row } from './operation.js';
@@ -122,10 +123,16 @@ export const QUEUE_OPERATIONS = {
     permission: 'operate',
     action: 'queue.defaults',
     repeatable: 'same effect',
-    plan(request: FieldsOf<typeof queueDefaults>) {
-      const { defaults, clear } = request;
+    handler: ({ defaults }: FieldsOf<typeof queueDefaults>) => defaults.onFailure,
+    plan(request: FieldsOf<typeof queueDefaults>, { core }) {
+      const { defaults } = request;
+      // Below its level, no function has a handler to remove.
+      const clear = request.clear.filter(
+        (name) => name !== 'onFailure' || core.level >= SINCE.failureHandlers,
+      );
+      const level = defaults.onFailure === undefined ? 0 : SINCE.failureHandlers;
       return {
-        command: queueDefaults(request),
+        command: { ...queueDefaults({ ...request, clear }), level },
         target: defaultsTarget(defaults, clear),
       };
     },

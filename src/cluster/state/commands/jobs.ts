@@ -168,6 +168,8 @@ export function queueAgain(state: State, job: JobRecord, isByHand = true): void 
   const deadlineWall = isByHand || job.attempt !== 0 ? 0 : before!.startDeadlineWall;
   state.pages.touch(job.page);
   unlistEnded(state, job);
+  state.ends.remove(job);
+  job.dueUs = 0;
   const recallReactions = prepareRecall(state, job);
   if (job.ties !== null) retryMember(state, job, isByHand);
   noteEnding(state, seq, 'live');

@@ -198,7 +198,7 @@ function holderOf(state: State, { namespace, name }: FunctionName, uniqueKey: st
 }
 
 /** The job gets an id of its own, because one submission can start several jobs. */
-function startJob(state: State, { namespace, name }: FunctionName, spec: SubmittedSpec): JobRecord {
+export function startJob(state: State, { namespace, name }: FunctionName, spec: SubmittedSpec): JobRecord {
   const fn = state.functions.find(namespace, name) ?? state.functions.create(namespace, name);
   nextId(state, Object.assign(spec, idAt(spec, state.wall)));
   const seq = state.lastJob + 1;

@@ -2,6 +2,7 @@ import { combined, hasOrderedBackoffs, isSet } from '../defaults.js';
 import { list, oneOf, optional, text, u32 } from '../encoding/format.js';
 import { record } from '../encoding/record-format.js';
 import { QUEUE_DEFAULTS } from '../encoding/shared-formats.js';
+import { dropFunction } from '../feed/dropped-ends.js';
 import { leaveShared } from '../flow/shared.js';
 import { NO_FLOW } from '../flow/types.js';
 import { setFlow } from '../flow/upkeep.js';
@@ -71,6 +72,8 @@ export const queueDefaults = declare({
       refuse(state, 'INVALID_FIELD');
       return;
     }
+    if (defaults.onFailure !== undefined && findOrCreate(state, namespace, defaults.onFailure) === null)
+      return;
     const isEmpty = !DEFAULT_NAMES.some((one) => isSet(changed, one));
     // A command that only removes defaults does not create the function.
     if (known !== null || !isEmpty) {
@@ -168,21 +171,21 @@ export const queueDrop = declare({
     answer(state, { value });
     dropPurges(state, fn);
     if (fn.flow?.shared) leaveShared(state, fn);
-    state.functions.drop(fn);
+    dropFunction(state, fn);
     if (fn.flow !== null) setFlow(state, fn, NO_FLOW);
     if (value > 0 || fn.flow !== null) addSweep(state, SWEEP.drop, fn.id, 0);
     else state.functions.free(fn);
   },
 });
 
-/** Removes at most `most` functions that nothing uses. Their totals are lost. */
+/** Removes at most `most` functions that nothing uses. Their totals are lost, except for the feed. */
 export const dropUnused = declare({
   number: 56,
   fields: record({ most: u32 }),
   answers: 0,
   apply(state, { most }) {
     for (const fn of state.functions.unused(most)) {
-      state.functions.drop(fn);
+      dropFunction(state, fn);
       state.functions.free(fn);
     }
   },

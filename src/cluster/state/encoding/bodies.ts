@@ -180,6 +180,10 @@ function valueAt(body: Uint8Array, name: Uint8Array): number {
   return 0;
 }
 
+export function hasName(body: Uint8Array, name: Uint8Array): boolean {
+  return valueAt(body, name) !== 0;
+}
+
 export function hasEntry(body: Uint8Array, name: Uint8Array, value: Uint8Array): boolean {
   const at = valueAt(body, name);
   return at !== 0 && isStringAt(body, at, value);

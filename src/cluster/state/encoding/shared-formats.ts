@@ -4,8 +4,9 @@ import { isUlid, ULID_BYTES, ulidToBytes } from '../../../shared/common/ulid.js'
 import type { JobId } from '../tables/hash.js';
 import {
   AT_MOST_ONCE,
-  DEFAULT_NAMES,
   type FunctionSpec,
+  NUMERIC_DEFAULTS,
+  type NumericDefault,
   type QueueDefaults,
   type RetryPolicy,
 } from '../types.js';
@@ -70,8 +71,31 @@ export function withFallbacks(policy: RetryPolicy, fallbacks: number): RetryPoli
 /** The stored `maxAttempts` of defaults is `AT_MOST_ONCE`, or this number plus `retryForMs`, if they have one of these. */
 const RETRY_FOR = 2 ** 32;
 
+/** Added to the stored `maxAttempts` if the text of `onFailure` follows, because the flags have no free bit. */
+const HAS_HANDLER = 2 ** 48;
+
+const NUMBERS = flags(Object.fromEntries(NUMERIC_DEFAULTS.map((name) => [name, unless(undefined, count)])));
+const STORED_DEFAULTS: Format<QueueDefaults> = {
+  write(out, { onFailure, ...values }) {
+    const numbers = values as Record<NumericDefault, number>;
+    NUMBERS.write(
+      out,
+      onFailure === undefined
+        ? numbers
+        : { ...numbers, maxAttempts: HAS_HANDLER + (values.maxAttempts ?? 0) },
+    );
+    if (onFailure !== undefined) text.write(out, onFailure);
+  },
+  read(reader) {
+    const values: QueueDefaults = NUMBERS.read(reader);
+    const { maxAttempts = 0 } = values;
+    if (maxAttempts < HAS_HANDLER) return values;
+    return { ...values, maxAttempts: maxAttempts - HAS_HANDLER || undefined, onFailure: text.read(reader) };
+  },
+};
+
 export const QUEUE_DEFAULTS: Format<QueueDefaults> = converted(
-  flags(Object.fromEntries(DEFAULT_NAMES.map((name) => [name, unless(undefined, count)]))),
+  STORED_DEFAULTS,
   ({ atMostOnce, retryForMs, isDeclared: _, ...values }: QueueDefaults) => {
     if (atMostOnce) return { ...values, maxAttempts: AT_MOST_ONCE };
     return retryForMs === undefined ? values : { ...values, maxAttempts: RETRY_FOR + retryForMs };

@@ -1,4 +1,5 @@
 import { endingOf, listSkipped } from '../groups/conditions.js';
+import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import { indexNewest } from '../unique/rivals.js';
 import { clearTimer, setTimer } from './due.js';
@@ -85,7 +86,11 @@ export function setKept(state: State, job: JobRecord, isKept: boolean): void {
   state.pages.touch(job.page);
   unlistEnded(state, job);
   job.flags |= FLAG_MOVED | (isKept ? FLAG_KEPT : 0);
+  const keepsPlace = state.level >= SINCE.endFeed;
+  if (keepsPlace) job.dueUs = job.endOrder;
+  else state.ends.remove(job);
   job.order = ++state.lastOrder;
+  if (!keepsPlace) state.ends.add(job);
   listEnded(state, job);
   setTimer(state, job);
 }

@@ -18,6 +18,7 @@ import { awaitsRepair, countEnded, listEnded, unlistEnded } from './ended-lists.
 import { groupOverCount } from './eviction-order.js';
 import { type EvictionCause, evictionsOf } from './evictions.js';
 import { NO_WAITERS } from './extras.js';
+import { noteFailure } from './failure-handler.js';
 import { CANCELLED, FAILED, FLAG_FOREGROUND, FLAG_KEPT, FLAG_SPARED, SUCCEEDED } from './fields.js';
 import { firstCounted } from './first-ended.js';
 import { addToTotal, clearRunner, enterState } from './lifecycle.js';
@@ -62,6 +63,7 @@ export function end(state: State, job: JobRecord, next: number): void {
   if (job.cohort !== null) state.cohorts.setLive(job.cohort, job.seq, false);
   if (job.key !== null) endInKey(state, job, job.key);
   if (next !== SUCCEEDED) noteUnsuccessful(state, job);
+  if (next === FAILED) noteFailure(state, job);
   const defaults = defaultsOf(job);
   if (defaults !== null) takeDefaultRetention(state, job, defaults);
   if (extras !== null && job.hasSteps) lingerForChildren(state, job);
@@ -78,6 +80,7 @@ export function end(state: State, job: JobRecord, next: number): void {
   if (job.fn.keepsEnded) job.flags |= FLAG_KEPT;
   if (extras !== null && job.hasSteps) endSteps(state, job);
   listEnded(state, job);
+  state.ends.add(job);
   state.effects.job(job.seq, 'ended');
   if (job.isKept) return;
   if (retentionOf(state, job) === 0) {
@@ -211,6 +214,7 @@ export function acknowledgeFailure(state: State, job: JobRecord): boolean {
 function replaceByTombstone(state: State, job: JobRecord): void {
   state.pages.touch(job.page);
   unlistEnded(state, job);
+  state.ends.remove(job);
   const a = job.idWord(0);
   const b = job.idWord(1);
   const c = job.idWord(2);

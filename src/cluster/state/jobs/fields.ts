@@ -48,7 +48,10 @@ export const M_SESSION = 5; // session that holds the lease
 export const M_STARTED_WALL = 6;
 export const M_STARTED_US = 7; // start of the lease, then of the attempt
 export const M_FINISHED_WALL = 8;
-/** End of the backoff of a scheduled job, or end of the run timeout of a running job. Elapsed µs; 0: none. */
+/**
+ * End of the backoff of a scheduled job, or end of the run timeout of a running job. Elapsed µs; 0: none. An ended job with `FLAG_MOVED`
+ * has its first `order` here.
+ */
 export const M_DUE_US = 9;
 /** Start time of a scheduled job (wall ms), or end of a running job's lease of fixed duration (elapsed µs). 0: none. */
 export const M_DUE2 = 10;

@@ -401,6 +401,11 @@ export class JobRecord implements JobPlace {
     this.page.ownMore()[this.moreAt + M_DUE_US] = value;
   }
 
+  /** The `order` that an ended job got at its end. */
+  get endOrder(): number {
+    return this.dueUs || this.order;
+  }
+
   get runTimeoutMs(): number {
     return this.page.more[this.moreAt + M_RUN_TIMEOUT]!;
   }

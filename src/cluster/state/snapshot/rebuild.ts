@@ -99,6 +99,7 @@ export function* rebuild(state: State): Iterable<void> {
     listJob(state, seq);
     if (spillPolicy.isOverLimit) yield unloadPages(state);
   }
+  state.ends.sort();
   running.sort();
   for (const seq of running.below(Number.POSITIVE_INFINITY)) {
     holdJob(state, seq);
@@ -198,6 +199,7 @@ function listJob(state: State, seq: number): void {
     state.jobs.push(fn.waiting[job.priority], job);
   } else {
     listEnded(state, job);
+    state.ends.add(job);
   }
   setTimer(state, job);
 }

@@ -123,6 +123,7 @@ class StateRestorer implements Restorer {
       case 'predecessors':
       case 'guests':
       case 'windows':
+      case 'dropped-ends':
       case 'labels':
       case 'zones':
       case 'schedules':
@@ -197,6 +198,9 @@ class StateRestorer implements Restorer {
       );
     }
     state.groups.restored();
+    this.#readNumberedPages('dropped-ends', (number, reader, version) =>
+      state.droppedEnds.restore(number, reader, version),
+    );
     this.#readNumberedPages('labels', (number, reader, version) =>
       state.runners.restore(number, reader, version),
     );

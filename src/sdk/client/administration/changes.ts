@@ -42,13 +42,14 @@ const DEFAULT_FIELDS: Readonly<Record<keyof QueueDefaults, string>> = {
   runTimeoutMs: 'run_timeout',
   retentionMs: 'retention',
   failedRetentionMs: 'failed_retention',
+  onFailure: 'on_failure',
 };
 const DEFAULT_NAMES = Object.keys(DEFAULT_FIELDS) as (keyof QueueDefaults)[];
 const DEFAULTS = Object.fromEntries(DEFAULT_NAMES.map((name) => [name, true])) as Known<DefaultsChanges>;
 
 export function toDefaults(changes: DefaultsChanges): Pick<SetQueueDefaultsRequest, 'defaults' | 'clear'> {
   rejectUnknown('defaults', changes, DEFAULTS);
-  const given = (name: Exclude<keyof QueueDefaults, 'atMostOnce'>): number | undefined => {
+  const given = (name: Exclude<keyof QueueDefaults, 'atMostOnce' | 'onFailure'>): number | undefined => {
     const value = changes[name] ?? undefined;
     if (value === undefined || Number.isFinite(value)) return value;
     throw new TypeError(`defaults.${name}: expected a number, or null to remove it`);
@@ -56,6 +57,8 @@ export function toDefaults(changes: DefaultsChanges): Pick<SetQueueDefaultsReque
   const { atMostOnce } = changes;
   if (typeof (atMostOnce ?? false) !== 'boolean')
     throw new TypeError('defaults.atMostOnce: expected true or false, or null to remove it');
+  if (typeof (changes.onFailure ?? '') !== 'string')
+    throw new TypeError('defaults.onFailure: expected the name of a function, or null to remove it');
   const retryFor = toDuration(given('retryForMs'));
   const maxAttempts = atMostOnce || retryFor ? undefined : toCount('maxAttempts', given('maxAttempts'));
   const setsAttempts = atMostOnce || retryFor !== undefined || maxAttempts !== undefined;
@@ -77,6 +80,7 @@ export function toDefaults(changes: DefaultsChanges): Pick<SetQueueDefaultsReque
       runTimeout: toDuration(given('runTimeoutMs')),
       retention: toDuration(given('retentionMs')),
       failedRetention: toDuration(given('failedRetentionMs')),
+      onFailure: changes.onFailure ?? undefined,
     },
     clear: DEFAULT_NAMES.filter(isRemoved).map((name) => DEFAULT_FIELDS[name]),
   };

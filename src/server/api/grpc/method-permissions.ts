@@ -48,6 +48,8 @@ const OWN_ROWS: readonly Row[] = [
     watchJob: 'readJobs',
     getJob: 'readStates',
     listJobs: 'readStates',
+    listEnds: 'readJobs',
+    watchEnds: 'readJobs',
     listFailures: 'readJobs',
     // Every role that may retry or delete jobs may also cancel them.
     changeJobs: 'cancel',

@@ -1,7 +1,7 @@
 import { GearmeshError } from '../../../cluster/state/errors.js';
 import {
-  DEFAULT_NAMES,
   type KeyView,
+  NUMERIC_DEFAULTS,
   type QueueDefaults,
   type Settings,
 } from '../../../cluster/state/types.js';
@@ -162,7 +162,7 @@ export function* functionDetail(context: ViewContext, name: FunctionName): Steps
 
 function clusterDefaults(settings: Settings): QueueDefaults {
   return Object.fromEntries(
-    DEFAULT_NAMES.flatMap((name) => (name === 'runTimeoutMs' ? [] : [[name, settings[name]]])),
+    NUMERIC_DEFAULTS.flatMap((name) => (name === 'runTimeoutMs' ? [] : [[name, settings[name]]])),
   );
 }
 

@@ -1,3 +1,4 @@
+import type { FailedJob } from '../failure-types.js';
 import { type Known, RETRY_OPTIONS, rejectUnknown } from '../known-options.js';
 import type { PayloadInput } from '../payload.js';
 import type { JobOptions } from '../types.js';
@@ -30,6 +31,11 @@ export interface JobDefaults<Input>
   readonly throttle?: { readonly by: (input: Input) => string | number; readonly ms: number } | undefined;
   /** Returns a key. For 24 hours, submissions with this key return the first job and create none. */
   readonly idempotencyKey?: ((input: Input) => string | number) | undefined;
+  /** Function that gets one job with a `FailedJob` for each job that fails for good. The worker of this definition tells the cluster. */
+  readonly onFailure?:
+    | string
+    | { readonly name: string; readonly '~types': (input: FailedJob, returned: never) => unknown }
+    | undefined;
 }
 
 /**
@@ -77,6 +83,7 @@ const OPTIONS: Known<Omit<JobDefinition, 'name' | '~types'>> = {
   debounce: { by: true, ms: true, maxMs: true },
   throttle: { by: true, ms: true },
   idempotencyKey: true,
+  onFailure: true,
   metadata: true,
   priority: true,
   retry: RETRY_OPTIONS,
@@ -149,6 +156,7 @@ function check(options: Omit<JobDefinition, 'name' | '~types'>): void {
     cost: _cost,
     uniqueKey: _uniqueKey,
     idempotencyKey: _idempotencyKey,
+    onFailure,
     ...values
   } = options;
   for (const part of ['input', 'result'] as const)
@@ -158,6 +166,8 @@ function check(options: Omit<JobDefinition, 'name' | '~types'>): void {
       );
   for (const option of ['key', 'cost', 'uniqueKey', 'idempotencyKey'] as const)
     if (options[option] !== undefined) requireFunction(option, options[option]);
+  if (onFailure !== undefined)
+    requiredText('onFailure', isDefinition(onFailure) ? onFailure.name : onFailure);
   if (debounce !== undefined) {
     requireFunction('debounce.by', debounce?.by);
     milliseconds('debounce.ms', debounce.ms, 0);
@@ -186,6 +196,6 @@ export function isDefinition(fn: unknown): fn is JobDefinition {
   return typeof fn === 'object' && fn !== null && typeof (fn as JobDefinition).name === 'string';
 }
 
-export function functionName(fn: string | JobDefinition): string {
-  return isDefinition(fn) ? fn.name : fn;
+export function functionName(fn: string | { readonly name: string }): string {
+  return isDefinition(fn) ? fn.name : (fn as string);
 }

@@ -89,7 +89,9 @@ type PerCall =
   | 'groupId'
   | 'after';
 type Computed = 'key' | 'cost' | (typeof UNIQUENESS)[number];
-type Defaults = Pick<Exhaustive<JobOptions, keyof JobDefaults<never>, PerCall>, keyof JobDefaults<never>>;
+/** The worker sends `onFailure`. */
+type Submitted = Exclude<keyof JobDefaults<never>, 'onFailure'>;
+type Defaults = Pick<Exhaustive<JobOptions, Submitted, PerCall>, Submitted>;
 
 function withDefaults<Options extends JobOptions>(
   definition: JobDefinition,

@@ -55,6 +55,7 @@ function fromDefaults(defaults: Partial<WireDefaults> = {}): QueueDefaults {
     runTimeoutMs: fromDuration(defaults.runTimeout),
     retentionMs: fromDuration(defaults.retention),
     failedRetentionMs: fromDuration(defaults.failedRetention),
+    onFailure: defaults.onFailure,
   };
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
 }

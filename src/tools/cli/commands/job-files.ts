@@ -8,6 +8,7 @@ import type { CliContext } from '../context.js';
 import { addFilterFlags, type FilterFlags, filterOf } from '../flags/filter-flags.js';
 import { positiveDuration, someOf } from '../flags/values.js';
 import { openLine, wholeJobs } from '../job-files/export.js';
+import { type FeedFlags, printFeed } from '../job-files/feed.js';
 import type { ImportFlags } from '../job-files/import.js';
 import { escaped } from '../job-files/json-text.js';
 import { exportedLines, type LineFormat } from '../job-files/parse.js';
@@ -20,15 +21,36 @@ const PIECE_LENGTH = 1 << 16;
 const IMPORTED_STATES: readonly JobState[] = ['scheduled', 'queued', 'failed'];
 
 const EXPORT_NOTES = `The output is ASCII. The field "export_total" is null, and in the last line the number of all lines, so that an import notices
-a missing line. Exit code 7: jobs that the flags select may have been evicted.`;
+a missing line. Exit code 7: jobs that the flags select may have been evicted.
+
+With --follow or --after, the command prints only ended jobs, each end once and in order, and "cursor" replaces "export_total". Exit code
+7 then means that jobs were deleted or retried before they were read (docs/using/ended-jobs.md).`;
 
 export function exportCommand(context: CliContext): CliCommand {
   const summary = 'Print jobs as JSON Lines, the oldest first, with their payloads, results and errors.';
   return addClusterFlags(addFilterFlags(command('export', summary), JOB_STATES), { json: false })
+    .option('--follow', 'Print the jobs that have ended, and wait for further ends.')
+    .option(
+      '--after <CURSOR>',
+      'Print the jobs that have ended after the line with this "cursor". Also "start" or "now".',
+    )
+    .option('--no-content', 'With --follow or --after: leave out payloads, results and logs.')
+    .option('--skip-missed', 'With --follow or --after: only warn about jobs that are gone.')
     .note(EXPORT_NOTES)
     .example('gearmesh jobs export --state failed', 'Print all failed jobs')
-    .action((flags: ClusterFlags & FilterFlags) =>
+    .example(
+      'gearmesh jobs export --after start --no-content',
+      'Print the ended jobs in the order of their ends',
+    )
+    .action((flags: ClusterFlags & FeedFlags) =>
       withClient(context, flags, async (client) => {
+        if (flags.follow || flags.after !== undefined) return printFeed(context, client, flags);
+        if (!flags.content || flags.skipMissed)
+          throw new CliError(
+            'USAGE',
+            '--no-content and --skip-missed need --follow or --after',
+            'add --after start',
+          );
         const { stdout, signal } = context;
         let [text, jobs] = ['', 0];
         let evictedUntil: Date | undefined;

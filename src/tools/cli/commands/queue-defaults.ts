@@ -40,7 +40,7 @@ import { ATTEMPTS_MAX } from '../output/retry-text.js';
 import { kindOf, newestJobs, ownRetriesText } from './queue-sample.js';
 
 type Value = number | 'none';
-type Name = Exclude<keyof QueueDefaults, 'retryForMs' | 'atMostOnce'>;
+type Name = Exclude<keyof QueueDefaults, 'retryForMs' | 'atMostOnce' | 'onFailure'>;
 
 interface DefaultsFlags extends CreateFlags, RetryFlags<Value> {
   readonly retryFor?: Value;

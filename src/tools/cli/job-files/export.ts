@@ -16,21 +16,27 @@ export async function* wholeJobs(
   client: Client,
   query: NonNullable<Parameters<Client['list']>[0]>,
 ): AsyncGenerator<JobInfo> {
-  const { signal } = query;
   for await (const job of client.list({ ...query, view: 'full' })) {
-    if (job.payloadBlob === undefined && job.resultBlob === undefined) {
-      yield job;
-      continue;
-    }
-    const read = async (part: 'payload' | 'result'): Promise<Uint8Array> =>
-      job[`${part}Blob`] === undefined ? job[part] : buffer(client.download(job.id, part, { signal }));
-    try {
-      yield { ...job, payload: await read('payload'), result: await read('result') };
-    } catch (error) {
-      const isMissing = (one: unknown): boolean => (one as GearmeshError).reason === 'NOT_FOUND';
-      if (!isMissing(error) || !(await client.get(job.id, { signal }).then(() => false, isMissing)))
-        throw error;
-    }
+    const whole = await withBlobs(client, job, query.signal);
+    if (whole !== null) yield whole;
+  }
+}
+
+/** Adds the large payload and result to a job. Null if the job is deleted before these are read. */
+export async function withBlobs(
+  client: Client,
+  job: JobInfo,
+  signal: AbortSignal | undefined,
+): Promise<JobInfo | null> {
+  if (job.payloadBlob === undefined && job.resultBlob === undefined) return job;
+  const read = async (part: 'payload' | 'result'): Promise<Uint8Array> =>
+    job[`${part}Blob`] === undefined ? job[part] : buffer(client.download(job.id, part, { signal }));
+  try {
+    return { ...job, payload: await read('payload'), result: await read('result') };
+  } catch (error) {
+    const isMissing = (one: unknown): boolean => (one as GearmeshError).reason === 'NOT_FOUND';
+    if (isMissing(error) && (await client.get(job.id, { signal }).then(() => false, isMissing))) return null;
+    throw error;
   }
 }
 

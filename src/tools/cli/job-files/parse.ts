@@ -38,7 +38,7 @@ const FIELDS = new Set(
   payload_size
   namespace schedule_id nominal_at held place foreground lease_token lease_ends_at created_at started_at finished_at progress
   cancel_requested cancel_reason error error_signature unacknowledged attempts earlier_attempts snoozes log result_content_type
-  result_size result result_exact result_base64 result_sha256 data_count gearman_handle revision export_total`.split(
+  result_size result result_exact result_base64 result_sha256 data_count gearman_handle revision export_total cursor`.split(
     /\s+/,
   ),
 );

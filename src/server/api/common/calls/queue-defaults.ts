@@ -26,6 +26,7 @@ const FIELDS: Readonly<Record<DefaultName, string>> = {
   runTimeoutMs: 'run_timeout',
   retentionMs: 'retention',
   failedRetentionMs: 'failed_retention',
+  onFailure: 'on_failure',
 };
 
 function checkAttempts(checker: Checker, given: Partial<ProtoDefaults>, field: string): QueueDefaults {
@@ -39,13 +40,15 @@ function checkAttempts(checker: Checker, given: Partial<ProtoDefaults>, field: s
   return maxAttempts === undefined ? {} : { maxAttempts: checker.count(field, maxAttempts, 1, ATTEMPTS_MAX) };
 }
 
-/** `fields` has the names for errors. */
+/** Checks the defaults of the function `fn`. `fields` has the names for errors. */
 export function checkDefaults(
   checker: Checker,
+  fn: string,
   given: Partial<ProtoDefaults>,
   fields = FIELDS,
 ): QueueDefaults {
-  const { multiplier, jitter } = given;
+  const { multiplier, jitter, onFailure } = given;
+  if (onFailure === fn) checker.add(fields.onFailure, 'must be another function');
   const duration = (name: DefaultName, value: Duration | undefined, min: number): number | undefined =>
     value && checker.duration(fields[name], value, min, DURATION_MS_MAX, 0);
   return {
@@ -60,6 +63,7 @@ export function checkDefaults(
     runTimeoutMs: duration('runTimeoutMs', given.runTimeout, 1),
     retentionMs: duration('retentionMs', given.retention, 0),
     failedRetentionMs: duration('failedRetentionMs', given.failedRetention, 0),
+    ...(onFailure !== undefined && { onFailure: checker.name(fields.onFailure, onFailure) }),
   };
 }
 
@@ -73,7 +77,7 @@ export async function setQueueDefaults(
   const namespace = checker.namespace('namespace', request.namespace);
   const fn = checker.name('function', request.function);
   checker.within('defaults');
-  const defaults = checkDefaults(checker, request.defaults ?? {});
+  const defaults = checkDefaults(checker, fn, request.defaults ?? {});
   checker.within('');
   const clear = DEFAULT_NAMES.filter((name) => request.clear.includes(FIELDS[name]));
   const fields = Object.values(FIELDS);
@@ -105,7 +109,9 @@ export async function declareQueueDefaults(
   const namespace = checker.namespace('namespace', request.namespace);
   const fn = checker.name('function', request.function);
   checker.within('defaults');
-  const defaults = request.defaults === undefined ? null : checkDefaults(checker, request.defaults);
+  const defaults = request.defaults === undefined ? null : checkDefaults(checker, fn, request.defaults);
+  if (defaults?.onFailure !== undefined)
+    checker.add('on_failure', 'cannot be declared: use SetQueueDefaults, or WorkerPolicy');
   if (defaults !== null && !hasOrderedBackoffs(defaults))
     checker.add('max_backoff', 'is shorter than initial_backoff');
   checker.throwIfInvalid();

@@ -42,6 +42,7 @@ const POLICY_FIELDS: Readonly<Record<DefaultName, string>> = {
   runTimeoutMs: 'policy.run_timeout',
   retentionMs: 'policy.result_retention',
   failedRetentionMs: 'policy.result_retention',
+  onFailure: 'policy.on_failure',
 };
 
 export function checkFunctions(
@@ -76,14 +77,16 @@ export function checkFunctions(
 
 /** Undefined if the function has no options, or if the feature level cannot store them. */
 function checkPolicy(checker: Checker, fn: WorkerFunction, api: NodeApi): QueueDefaults | undefined {
-  const { retry, runTimeout, resultRetention } = fn.policy ?? {};
-  if (!(fn.atMostOnce || retry || runTimeout || resultRetention)) return undefined;
+  const { retry, runTimeout, resultRetention, onFailure } = fn.policy ?? {};
+  if (!(fn.atMostOnce || retry || runTimeout || resultRetention || onFailure)) return undefined;
   if (retry?.maxAttempts === AT_MOST_ONCE)
     checker.add('policy.retry.max_attempts', 'is invalid: set at_most_once');
   const policy = checkDefaults(
     checker,
+    fn.name,
     {
       ...retry,
+      onFailure: onFailure || undefined,
       atMostOnce: fn.atMostOnce,
       maxAttempts: retry?.maxAttempts || undefined,
       multiplier: retry?.multiplier || undefined,
@@ -97,6 +100,10 @@ function checkPolicy(checker: Checker, fn: WorkerFunction, api: NodeApi): QueueD
   if (api.featureLevel() >= SINCE.workerPolicies) return policy;
   // A node that has not caught up may have missed a raise of the level.
   if (api.phase !== 'ready') throw new GearmeshError('NO_LEADER');
+  if (onFailure)
+    throw new GearmeshError('WRONG_STATE', {
+      message: `a handler of failures needs feature level ${SINCE.failureHandlers}: upgrade all nodes`,
+    });
   return undefined;
 }
 

@@ -316,6 +316,7 @@ function toDefaults(defaults: QueueDefaults): ProtoDefaults {
     failedRetention: duration(defaults.failedRetentionMs),
     retryFor: duration(defaults.retryForMs),
     atMostOnce: defaults.atMostOnce,
+    onFailure: defaults.onFailure,
   };
 }
 

@@ -1,4 +1,4 @@
-import { Job, JobView as ViewKind } from '../../../../../proto/gen/gearmesh/v1/common.js';
+import { type Job, JobView as ViewKind } from '../../../../../proto/gen/gearmesh/v1/common.js';
 import {
   type CancelJobRequest,
   type CancelJobResponse,
@@ -11,13 +11,12 @@ import {
   type RetryJobResponse,
 } from '../../../../../proto/gen/gearmesh/v1/job.js';
 import type { ChangeResult } from '../../../../cluster/node/contract/interface.js';
-import type { JobView } from '../../../../cluster/state/types.js';
 import { changeJobs } from '../../common/calls/change-jobs.js';
 import { listFailures } from '../../common/calls/failures.js';
 import { sendMessage, sendOrStart, signalJob } from '../../common/calls/journal.js';
 import { updateJob } from '../../common/calls/update-job.js';
 import { checkFilter, isEmpty, ownConditions } from '../../common/checks/job-filter.js';
-import { checkPageToken, fillPage, nextPageToken, readOptions } from '../../common/checks/read-options.js';
+import { checkPageToken, nextPageToken, readOptions } from '../../common/checks/read-options.js';
 import { checkTemplate } from '../../common/checks/schedule-template.js';
 import { Checker } from '../../common/checks/validate.js';
 import { toJob } from '../../common/convert/convert.js';
@@ -25,11 +24,12 @@ import { toRevision } from '../../common/convert/revision.js';
 import { toTimestamp } from '../../common/convert/time.js';
 import type { Deps } from '../../common/deps.js';
 import { DURATION_MS_MAX, JOBS_PAGE_DEFAULT, JOBS_PAGE_MAX, TEXT_BYTES_MAX } from '../../common/limits.js';
-import { withBlobAlone, withContent } from '../../common/whole-content.js';
 import type { Handlers } from '../transport/add-service.js';
 import type { Call } from '../transport/call.js';
+import { listEnds, watchEnds } from './feed.js';
 import { runJob, watchJob } from './follow.js';
 import { importJobs } from './import.js';
+import { checkView, fillJobs, withBlobs } from './job-pages.js';
 import { submitJob, submitJobs } from './submit.js';
 import { submitStream } from './submit-stream.js';
 
@@ -42,6 +42,8 @@ export const jobHandlers: Handlers<typeof JobServiceService> = {
   watchJob,
   getJob,
   listJobs,
+  listEnds,
+  watchEnds,
   cancelJob,
   sendMessage: ({ api }, request, { signal }) => sendMessage(api, new Checker(), request, { signal }),
   sendOrStart({ api }, request, { signal }) {
@@ -59,11 +61,6 @@ export const jobHandlers: Handlers<typeof JobServiceService> = {
   changeJobs: ({ api }, request, { signal }) => changeJobs(api, new Checker(), request, { signal }),
 };
 
-export function checkView(checker: Checker, view: ViewKind): ViewKind {
-  if (ViewKind[view] === undefined) checker.add('view', 'is not a known view');
-  return view;
-}
-
 async function getJob(deps: Deps, request: GetJobRequest, call: Call): Promise<Job> {
   const checker = new Checker();
   const namespace = checker.namespace('namespace', request.namespace);
@@ -75,15 +72,6 @@ async function getJob(deps: Deps, request: GetJobRequest, call: Call): Promise<J
   const job = await deps.api.getJob(namespace, id, { ...read, withPlace: true, acceptsStates });
   const message = toJob(job, view, deps.api.clusterName);
   return acceptsStates ? message : withBlobs(call, job, message);
-}
-
-function hasBlob(job: JobView): boolean {
-  return job.payloadBlob !== null || job.resultBlob !== null;
-}
-
-function withBlobs({ loader, room }: Call, job: JobView, message: Job): Job | Promise<Job> {
-  if (loader === undefined || !hasBlob(job)) return message;
-  return withContent(loader, room, Job, message, { payload: job.payloadBlob, result: job.resultBlob });
 }
 
 async function listJobs(deps: Deps, request: ListJobsRequest, call: Call): Promise<ListJobsResponse> {
@@ -110,13 +98,7 @@ async function listJobs(deps: Deps, request: ListJobsRequest, call: Call): Promi
     { ...filter, pageSize, after, budget, newestFirst },
     { ...read, acceptsStates: view !== ViewKind.FULL },
   );
-  const isWhole = view === ViewKind.FULL && call.loader !== undefined;
-  const [views, more] = withBlobAlone(page.jobs, page.next, (job) => isWhole && hasBlob(job));
-  const [jobs, next] = fillPage(views, more, deps.limits.pageBytes, Job, (job) =>
-    toJob(job, view, deps.api.clusterName),
-  );
-  if (isWhole && views.length === 1 && hasBlob(views[0]!))
-    jobs[0] = await withBlobs(call, views[0]!, jobs[0]!);
+  const [jobs, next] = await fillJobs(deps, call, page, view);
   const evictedUntil = next === 0 && page.evictedWall ? toTimestamp(page.evictedWall) : undefined;
   return { jobs, nextPageToken: nextPageToken(query, next), filtered, evictedUntil };
 }

@@ -41,7 +41,7 @@ import type { Deps } from '../../common/deps.js';
 import { SCHEDULES_PAGE_DEFAULT, SCHEDULES_PAGE_MAX } from '../../common/limits.js';
 import type { Handlers } from '../transport/add-service.js';
 import type { Call } from '../transport/call.js';
-import { checkView } from './jobs.js';
+import { checkView } from './job-pages.js';
 import {
   backfillSchedule,
   previewSchedule,

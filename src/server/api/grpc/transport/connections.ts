@@ -47,6 +47,7 @@ const WAITING_PATHS: ReadonlySet<string> = new Set([
   CallServiceService.shareCalls.path,
   JobServiceService.runJob.path,
   JobServiceService.watchJob.path,
+  JobServiceService.watchEnds.path,
   QueueServiceService.watchQueues.path,
 ]);
 /** Size of a full DATA frame of HTTP/2. A stream with smaller ones hardly fills its window. */

@@ -18,6 +18,7 @@ export const DEFAULT_FIELDS = {
   'run-timeout': 'run_timeout',
   keep: 'retention',
   'keep-failed': 'failed_retention',
+  'on-failure': 'on_failure',
 };
 
 export const DEFAULTS_OPTIONS = [...Object.keys(DEFAULT_FIELDS), 'retry-for', 'at-most-once', 'clear'];
@@ -33,6 +34,7 @@ export async function setDefaults({ exchange, api, options, namespace, target }:
     runTimeout: options.readDuration('run-timeout'),
     retention: options.readDuration('keep'),
     failedRetention: options.readDuration('keep-failed'),
+    onFailure: options.read('on-failure'),
     retryFor: options.readDuration('retry-for'),
     atMostOnce: options.readFlag('at-most-once'),
   };

@@ -4,11 +4,12 @@ import { nextTurn } from '../../../../shared/base/time/clock.js';
 import { fromFailures } from '../../../../shared/model/jobs/convert.js';
 import { failuresJson } from '../../../../shared/model/json-shapes.js';
 import { toFailures } from '../../common/calls/failures.js';
+import { openFeed } from '../../common/calls/feed.js';
 import { checkFilter } from '../../common/checks/job-filter.js';
 import { checkPageToken, nextPageToken } from '../../common/checks/read-options.js';
 import { DEFAULT_API_LIMITS, JOBS_PAGE_DEFAULT, JOBS_PAGE_MAX } from '../../common/limits.js';
-import { admitSteps, type Call, LATEST } from './call.js';
-import { readSelection } from './filter.js';
+import { admitSteps, admitWait, type Call, LATEST } from './call.js';
+import { JOB_STATES, readSelection } from './filter.js';
 import { readView, toJobJson } from './jobs.js';
 import { json, type Reply } from './responses.js';
 
@@ -45,6 +46,31 @@ export async function listJobs(call: Call): Promise<Reply> {
     if (after === 0 || jobs.length === limit || !hasTime()) return reply(after);
     await nextTurn(exchange.clock);
   }
+}
+
+export async function listEnds(call: Call): Promise<Reply> {
+  const { exchange, api, options, namespace } = call;
+  const view = readView(call);
+  const read = openFeed(api, options, {
+    namespace,
+    function: options.read('function') ?? '',
+    states: options.readChoices('state', JOB_STATES),
+    after: options.read('after') ?? '',
+    view,
+    pageSize: options.readNumber('limit', 1, JOBS_PAGE_MAX) ?? 0,
+    skipMissed: options.readFlag('skip-missed') ?? false,
+  });
+  const waitMs = admitWait(call, 0);
+  const page = await exchange.step((step) => read({ ...step, waitMs }), waitMs);
+  const ends: object[] = [];
+  let bytes = 0;
+  for (const job of page.jobs) {
+    if (bytes > pageBytes) break;
+    const end = { job: toJobJson(call, job, view), cursor: page.cursorOf(ends.length) };
+    bytes += Buffer.byteLength(JSON.stringify(end));
+    ends.push(end);
+  }
+  return json(200, { ends, ...page.after(ends.length), missed: page.missed });
 }
 
 export async function listFailures({ exchange, api, options, namespace }: Call): Promise<Reply> {

@@ -31,7 +31,7 @@ import {
   saveCheckpoint,
   snooze,
 } from './leases.js';
-import { listFailures, listJobs } from './lists.js';
+import { listEnds, listFailures, listJobs } from './lists.js';
 import { reportOutcomes } from './outcomes.js';
 import { getDemand, getQueue } from './queues.js';
 import { APPLY_OPTIONS, applySet } from './schedules.js';
@@ -82,6 +82,15 @@ export const ROUTES: readonly Route[] = [
   postEmpty('/v1/jobs/ID/update', 'updateJobs', update, UPDATE_OPTIONS),
   post('/v1/jobs/ID/payload', 'submit', setPayload, [...UPDATE_OPTIONS, TYPE]),
   get('/v1/jobs', 'readStates', listJobs, [...FILTER_OPTIONS, 'order', 'limit', 'view', 'page', 'wait']),
+  get('/v1/ends', 'readJobs', listEnds, [
+    'function',
+    'state',
+    'after',
+    'limit',
+    'view',
+    'wait',
+    'skip-missed',
+  ]),
   get('/v1/failures', 'readJobs', listFailures, ['function']),
   post('/v1/bulk/submit/FUNCTION', 'submit', submitMany, []),
   postEmpty('/v1/bulk/retry', 'operate', bulk(JobAction.RETRY), BULK_OPTIONS),

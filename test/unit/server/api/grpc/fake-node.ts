@@ -377,6 +377,9 @@ export class FakeNode implements NodeApi {
     this.note('listJobs', query);
     return { jobs: this.jobs, next: this.nextSeq };
   }
+  async listEnds(): Promise<never> {
+    throw new GearmeshError('NO_LEADER');
+  }
   async getGroup(namespace: string, id: string): Promise<never> {
     this.note('getGroup', namespace, id);
     throw new GearmeshError('NOT_FOUND');

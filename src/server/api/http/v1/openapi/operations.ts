@@ -135,6 +135,9 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     upload('The payload, not empty.'),
   ),
   'GET /v1/jobs': call('listJobs', 'List jobs', { 200: json('JobPage', 'A page of jobs.') }),
+  'GET /v1/ends': call('listEnds', 'Read the jobs that have ended after a cursor', {
+    200: json('EndPage', 'A page of ends.'),
+  }),
   'GET /v1/failures': call('listFailures', 'Group the failed jobs by their errors', {
     200: json('Failures', 'The groups.'),
   }),

@@ -104,6 +104,12 @@ export const SHAPES = {
     { ...content('payload'), ...content('result'), ...all(text, 'payload_sha256 result_sha256 log') },
   ),
   JobPage: object({ jobs: list(ref('Job')), next }),
+  EndPage: object({
+    ends: list(object({ job: ref('Job'), cursor: text })),
+    cursor: text,
+    more: flag,
+    missed: whole,
+  }),
   Failures: object({
     groups: list(
       object({
@@ -152,6 +158,7 @@ export const SHAPES = {
     ...backoff,
     ...all(orNull(whole), 'max_attempts retry_for_ms run_timeout_ms retention_ms failed_retention_ms'),
     at_most_once: flag,
+    on_failure: orNull(text),
   }),
   Queue: object({
     ...all(text, 'namespace function'),
