@@ -63,6 +63,8 @@ export const STATES = [
   'snoozes',
   'jobUpdates',
   'defaultsChanges',
+  'endsRead',
+  'failuresHandled',
   'erasuresChecked',
   'importsChecked',
   'failuresAcknowledged',

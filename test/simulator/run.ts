@@ -134,6 +134,7 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
     scheduleScribe: journal?.scheduleScribe,
     setScribe: journal?.setScribe,
     relationScribe: journal?.relationScribe,
+    endScribe: journal?.endScribe,
   });
   const access = accessFaults.length > 0 ? await workload.enableAccess() : null;
   workload.start();
@@ -195,6 +196,8 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
   journal?.countStates(coverage);
   coverage.reached('jobsChangedInBulk', workload.changedInBulk);
   coverage.reached('failuresAcknowledged', workload.failuresAcknowledged);
+  coverage.reached('endsRead', workload.feeds?.endsRead ?? 0);
+  coverage.reached('failuresHandled', workload.feeds?.failuresHandled ?? 0);
   coverage.reached('erasuresChecked', workload.erasuresChecked);
   coverage.reached('importsChecked', workload.importsChecked);
   coverage.reached('jobsWithStacks', reported.withStacks);

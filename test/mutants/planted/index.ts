@@ -6,6 +6,7 @@ import { BACKUPS } from './backups.js';
 import { CONSENSUS } from './consensus.js';
 import { CORE } from './core.js';
 import { DELAYED } from './delays.js';
+import { ENDS } from './ends.js';
 import { ERASURE } from './erasure.js';
 import { FLOW } from './flow.js';
 import { FLOW_EVENTS } from './flow-events.js';
@@ -47,6 +48,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...OVERLOAD,
   ...AHEAD,
   ...AT_MOST_ONCE,
+  ...ENDS,
   ...ERASURE,
   ...SICK,
   ...DELAYED,

@@ -11,6 +11,7 @@ import type { Load } from '../plan.js';
 import type { SimViolation } from '../report.js';
 import type { Workload } from '../workload/index.js';
 import { RELATED } from '../workload/relation-worker.js';
+import { EndScribe } from './end-scribe.js';
 import { FlowScribe } from './flow-scribe.js';
 import { keepJournal } from './journal.js';
 import { RelationScribe } from './relation-scribe.js';
@@ -23,6 +24,7 @@ export class RunJournal {
   readonly scheduleScribe: ScheduleScribe | undefined;
   readonly setScribe: SetScribe | undefined;
   readonly relationScribe: RelationScribe | undefined;
+  readonly endScribe: EndScribe | undefined;
   /** Call it after each event. */
   readonly watchNodes: () => void;
   readonly #flow = new FlowScribe();
@@ -36,7 +38,9 @@ export class RunJournal {
     if (this.relationScribe)
       this.relationScribe.blockedElsewhere = () => this.scheduleScribe?.waitingJobs ?? 0;
     this.#shared = loads.includes('shared') ? new SharedScribe() : undefined;
+    this.endScribe = loads.includes('repair') ? new EndScribe() : undefined;
     const scribes = [
+      this.endScribe,
       this.#flow,
       this.#shared,
       this.scheduleScribe,
@@ -46,7 +50,7 @@ export class RunJournal {
     this.watchNodes = keepJournal(cluster, scribes, (text) => this.#gaps.push(text));
   }
 
-  check({ settingsRequests, jobRequests, lastEdits }: Workload): SimViolation[] {
+  check({ settingsRequests, jobRequests, lastEdits, feeds }: Workload): SimViolation[] {
     const schedules = this.scheduleScribe?.entries ?? [];
     return [
       ...this.#gaps.map((text) => ({ rule: 'complete', text })),
@@ -57,6 +61,7 @@ export class RunJournal {
       ...checkJobRequests(schedules, jobRequests),
       ...checkSets(this.setScribe?.entries ?? [], this.setScribe?.versions ?? []),
       ...checkRelations(this.relationScribe?.entries ?? [], lastEdits),
+      ...(feeds?.check() ?? []),
     ].map(({ rule, text }) => ({ foundIn: 'journal', rule, text }));
   }
 

@@ -1,6 +1,7 @@
 import type { Core } from '../../../src/cluster/state/interface.js';
 import type { JobState, JobView } from '../../../src/cluster/state/types.js';
 import type { SimCluster } from '../cluster.js';
+import { HANDLED } from '../journal/end-scribe.js';
 import type { WorkloadContext } from './context.js';
 import { MOVING } from './move-user.js';
 import { ORDERING } from './order-user.js';
@@ -43,7 +44,7 @@ export function describeUnfinished(
     if (core === undefined) return `${name} is down`;
     if (core.appliedIndex < context.ledger.revision)
       return `${name} has not applied revision ${context.ledger.revision}`;
-    const namespaces = [NAMESPACE, RELATED.namespace, DURABLE, MOVING, ORDERING];
+    const namespaces = [NAMESPACE, RELATED.namespace, DURABLE, MOVING, ORDERING, HANDLED.namespace];
     const [open] = namespaces.flatMap((namespace) => jobsOf(core, LIVE, 1, namespace));
     if (open !== undefined) return `${open.id} is ${open.state} at ${name}`;
     const { groups } = core.counts();

@@ -6,6 +6,7 @@ import type { Recorder } from '../../checker/recorder.js';
 import { ADMIN_RIGHT, type Right } from '../access/administrator.js';
 import { AccessControl } from '../access/control.js';
 import type { SimCluster } from '../cluster.js';
+import type { EndScribe } from '../journal/end-scribe.js';
 import type { RelationScribe } from '../journal/relation-scribe.js';
 import type { ScheduleScribe } from '../journal/schedule-scribe.js';
 import type { SetScribe } from '../journal/set-scribe.js';
@@ -18,6 +19,7 @@ import { QUICK_FUNCTIONS, WorkloadContext } from './context.js';
 import { CronClient } from './cron-client.js';
 import { DeskUser } from './desk-user.js';
 import { ErasingUser } from './erasing-user.js';
+import { FeedUser } from './feed-user.js';
 import { checkReports, describeUnfinished, recordFinalStates } from './final-states.js';
 import { FlowOperator } from './flow-operator.js';
 import { ImportUser } from './import-user.js';
@@ -52,6 +54,8 @@ export interface WorkloadOptions {
   readonly setScribe?: SetScribe | undefined;
   /** Set for the load `relations`. */
   readonly relationScribe?: RelationScribe | undefined;
+  /** Set for the load `repair`. */
+  readonly endScribe?: EndScribe | undefined;
 }
 
 /**
@@ -60,6 +64,8 @@ export interface WorkloadOptions {
  * observations.
  */
 export class Workload {
+  feeds: FeedUser | undefined;
+  readonly #endScribe: EndScribe | undefined;
   readonly #context: WorkloadContext;
   readonly #clients: readonly SimClient[];
   readonly #workers: (SessionWorker | Poller)[];
@@ -83,6 +89,7 @@ export class Workload {
     const random = cluster.world.random.fork();
     const context = new WorkloadContext(cluster, recorder, random, drawProfile(random, loads), loads);
     this.#context = context;
+    this.#endScribe = options.endScribe;
     this.#clients = Array.from({ length: options.clients }, (_, i) => new SimClient(context, `c${i}`));
     this.#workers = Array.from({ length: options.workers }, (_, i) => {
       const name = `w${i}`;
@@ -231,6 +238,10 @@ export class Workload {
         this.#importing = new ImportUser(context);
         context.runInBackground('operator', this.#importing.run());
       }
+    }
+    if (this.#endScribe && (context.cluster.options.newestLevel || SINCE.endFeed) >= SINCE.endFeed) {
+      this.feeds = new FeedUser(context, this.#endScribe);
+      context.runInBackground('operator', this.feeds.run());
     }
     for (const user of Object.values(this.#related ?? {})) context.runInBackground('operator', user.run());
   }
