@@ -14,7 +14,7 @@ const COST_MS_MAX = 100;
 
 /** The verdicts of the `Intake`. */
 export interface IntakeLoad {
-  readonly isPaced: boolean;
+  readonly wasPaced: boolean;
   readonly node: { readonly lacksCpu: boolean };
 }
 
@@ -29,12 +29,16 @@ export interface HandshakeQueue {
  * proportion. The limit therefore holds for every machine and kind of key. Waiting for a client costs nothing.
  */
 export class HandshakeBudget {
-  load: IntakeLoad = { isPaced: false, node: { lacksCpu: false } };
+  load: IntakeLoad = { wasPaced: false, node: { lacksCpu: false } };
   readonly #clock: Clock;
   /** Queues in the order of their next turns. */
   readonly #queues = new Set<HandshakeQueue>();
   /** Monotonic time from which the next handshake may start, milliseconds. */
   #readyMs = Number.NEGATIVE_INFINITY;
+  /** Connections that have ended since the node began to lack CPU time, and that no handshake has replaced. */
+  #ended = 0;
+  /** True if the latest handshake has replaced one of them. */
+  #isReplacing = false;
   #isRunning = false;
   #timer: Timer | null = null;
 
@@ -54,10 +58,16 @@ export class HandshakeBudget {
     this.#queues.delete(queue);
   }
 
+  /** Call it at the end of each connection that has completed its handshake. */
+  readonly connectionEnded = (): void => {
+    this.#ended++;
+  };
+
   /** Counts the time since the monotonic time `beginMs` as work for a handshake. */
   charge(beginMs: number): void {
     const costMs = Math.min(this.#clock.monotonicMs() - beginMs, COST_MS_MAX);
-    const share = this.load.isPaced ? PACED_SHARE : SHARE;
+    // Further connections only cost time then. Clients that connect for each call must go on, and they add none.
+    const share = this.load.wasPaced && !this.#isReplacing ? PACED_SHARE : SHARE;
     this.#readyMs = Math.max(this.#readyMs, beginMs - BURST_MS / SHARE) + costMs / share;
   }
 
@@ -76,6 +86,8 @@ export class HandshakeBudget {
       this.#queues.delete(queue);
       if (!queue.startNext()) continue;
       this.#queues.add(queue);
+      this.#isReplacing = this.load.node.lacksCpu && this.#ended > 0;
+      this.#ended = this.#isReplacing ? this.#ended - 1 : 0;
       // Node.js answers the first message of the client in a callback of `process.nextTick`.
       this.#clock.atEndOfTurn(() => {
         this.charge(beginMs);

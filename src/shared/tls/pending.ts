@@ -35,6 +35,7 @@ class HostQueue implements HandshakeQueue {
   }
 
   startNext(): boolean {
+    for (const { expire } of this.waiting.values()) if (!expire()) break;
     if (this.waiting.size === 0 || this.started.size >= STARTED_MAX) return false;
     let socket = this.#arrived.pop()!;
     while (!this.waiting.has(socket)) socket = this.#arrived.pop()!;
@@ -91,13 +92,12 @@ export class PendingConnections {
     queue.enqueue(socket, {
       start,
       expire: () => {
-        if (drop === null || this.#clock.monotonicMs() < staleMs) return false;
+        if (drop === null || !this.#budget.load.node.lacksCpu || this.#clock.monotonicMs() < staleMs)
+          return false;
         drop();
         return true;
       },
     });
-    if (this.#budget.load.node.lacksCpu)
-      for (const { expire } of queue.waiting.values()) if (!expire()) break;
     this.#budget.request(queue);
   }
 

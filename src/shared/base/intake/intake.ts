@@ -1,6 +1,7 @@
 import { type Random, systemRandom } from '../../common/random.js';
 import type { Clock, Timer } from '../time/clock.js';
 import { systemClock } from '../time/system-clock.js';
+import { FREE_BYTES } from '../transit/holder.js';
 import { DEFAULT_TRANSIT_PLAN } from '../transit/plan.js';
 import { Lane, type Sender } from './lane.js';
 
@@ -17,13 +18,14 @@ const COMMIT_MS = 1_000;
 const CALL_MS = 0.05;
 /** Each finishing call earns this many starting calls, which together cost about as much. */
 const STARTS_PER_FINISH = 1.5;
-/** See `Intake.diverts`: its interval, and the time after a lost call for which it goes on. Milliseconds. */
+/** Interval of `Intake.diverts`, milliseconds. */
 const DIVERT_MS = 500;
-const LOST_MS = 10_000;
+/** Time for which a lost call, or a wait for a commit, shows that more calls arrive than the node can serve. Milliseconds. */
+const RECENT_MS = 10_000;
 /** A client may occupy this many times the room that is left, so that it cannot lock the others out. */
 const OCCUPIED_MAX = 8;
-/** Memory of a waiting call, with the largest request that `Transit` does not count. */
-const CALL_BYTES = 20 << 10;
+/** Memory of a waiting call, without its request. */
+export const CALL_BYTES = 8 << 10;
 
 /** The node behind the edges. */
 export interface Pacer {
@@ -59,7 +61,7 @@ export class Intake {
   node: Pacer = { lacksCpu: false, afterCommit: (done) => done() };
   readonly #clock: Clock;
   readonly #lanes: Readonly<Record<CallKind, Lane>>;
-  readonly #waitingMax: number;
+  readonly #bytesMax: number;
   /** Monotonic time of the first call of this turn. Null if the end of the turn is not scheduled. */
   #beganMs: number | null = null;
   /** Starting calls that may begin beyond `STARTING_MS`. */
@@ -69,12 +71,14 @@ export class Intake {
   /** Monotonic times at which the latest call was lost, because its caller left or for lack of room, and diverted. */
   #lostMs = Number.NEGATIVE_INFINITY;
   #divertedMs = Number.NEGATIVE_INFINITY;
+  /** Monotonic time at which the latest wait for a commit began. */
+  #pacedMs = Number.NEGATIVE_INFINITY;
 
   /** @param bytesMax memory for waiting calls. See `rejects`. */
   constructor(clock: Clock, random: Random, bytesMax: number) {
     this.#clock = clock;
     this.#lanes = { finishing: new Lane(random), starting: new Lane(random) };
-    this.#waitingMax = Math.floor(bytesMax / CALL_BYTES);
+    this.#bytesMax = bytesMax;
   }
 
   get waiting(): number {
@@ -84,6 +88,11 @@ export class Intake {
   /** True while starting calls wait for the commit of earlier ones. Further clients would only lengthen their queue. */
   get isPaced(): boolean {
     return this.#commitTimer !== null;
+  }
+
+  /** As `isPaced`, but also between two bursts of calls, as long as the node lacks CPU time. */
+  get wasPaced(): boolean {
+    return this.node.lacksCpu && this.#clock.monotonicMs() - this.#pacedMs < RECENT_MS;
   }
 
   /** True if a call may begin now. Otherwise the caller must `wait`. */
@@ -98,7 +107,7 @@ export class Intake {
   /** True if a single call that was not admitted must fail instead of waiting. A stream needs no room, because it pauses. */
   rejects(kind: CallKind, { client }: Sender): boolean {
     if (kind === 'finishing') return false;
-    if (this.#lanes.starting.sizeOf(client) < OCCUPIED_MAX * this.#room) return this.diverts();
+    if (this.#lanes.starting.bytesOf(client) < OCCUPIED_MAX * this.#room) return this.diverts();
     this.#lostMs = this.#clock.monotonicMs();
     return true;
   }
@@ -109,18 +118,22 @@ export class Intake {
    */
   diverts(): boolean {
     const nowMs = this.#clock.monotonicMs();
-    if (!this.isPaced || nowMs - this.#lostMs > LOST_MS || nowMs - this.#divertedMs < DIVERT_MS) return false;
+    if (!this.isPaced || nowMs - this.#lostMs > RECENT_MS || nowMs - this.#divertedMs < DIVERT_MS)
+      return false;
     this.#divertedMs = nowMs;
     return true;
   }
 
   get #room(): number {
-    return this.#waitingMax - this.waiting;
+    return this.#bytesMax - this.#lanes.finishing.bytes - this.#lanes.starting.bytes;
   }
 
-  /** Calls `begin` at the end of this turn or a later one. Returns a function for a caller that leaves; it returns false after `begin`. */
-  wait(kind: CallKind, sender: Sender, begin: () => void): () => boolean {
-    const leave = this.#lanes[kind].add(sender, begin);
+  /**
+   * Calls `begin` at the end of this turn or a later one. Returns a function for a caller that leaves; it returns false after `begin`.
+   * A request of unknown size counts as the largest that `Transit` does not count.
+   */
+  wait(kind: CallKind, sender: Sender, begin: () => void, requestBytes = FREE_BYTES): () => boolean {
+    const leave = this.#lanes[kind].add(sender, begin, CALL_BYTES + requestBytes);
     return () => {
       if (!leave()) return false;
       this.#lostMs = this.#clock.monotonicMs();
@@ -163,6 +176,7 @@ export class Intake {
     };
     const timer = this.#clock.setTimer(COMMIT_MS, end);
     this.#commitTimer = timer;
+    this.#pacedMs = this.#clock.monotonicMs();
     this.node.afterCommit(end);
   }
 

@@ -29,6 +29,7 @@ interface Waiter {
   /** Null once the call has begun or left. */
   line: Line | null;
   readonly begin: () => void;
+  readonly bytes: number;
   older: Waiter | null;
   newer: Waiter | null;
 }
@@ -44,17 +45,19 @@ export class Lane {
   #served: Line | null = null;
   #untilMs = 0;
   size = 0;
+  /** Memory of the calls. */
+  bytes = 0;
 
   constructor(random: Random) {
     this.#random = random;
   }
 
-  sizeOf(client: string): number {
-    return this.#clients.find(client)?.calls ?? 0;
+  bytesOf(client: string): number {
+    return this.#clients.find(client)?.bytes ?? 0;
   }
 
   /** Returns a function that removes the call, and returns false if it was taken or removed before. */
-  add(sender: Sender, begin: () => void): () => boolean {
+  add(sender: Sender, begin: () => void, bytes = 0): () => boolean {
     const client = this.#clients.get(sender.client, () => new Client());
     const line = client.get(sender.connection, () => ({
       sender,
@@ -63,12 +66,13 @@ export class Lane {
       newest: null,
       isNewestFirst: false,
     }));
-    const waiter: Waiter = { line, begin, older: line.newest, newer: null };
+    const waiter: Waiter = { line, begin, bytes, older: line.newest, newer: null };
     if (line.newest === null) line.oldest = waiter;
     else line.newest.newer = waiter;
     line.newest = waiter;
     this.size++;
-    client.calls++;
+    this.bytes += bytes;
+    client.bytes += bytes;
     return () => {
       if (waiter.line === null) return false;
       line.isNewestFirst = true;
@@ -95,7 +99,8 @@ export class Lane {
     const line = waiter.line!;
     waiter.line = waiter.older = waiter.newer = null;
     this.size--;
-    line.client.calls--;
+    this.bytes -= waiter.bytes;
+    line.client.bytes -= waiter.bytes;
     if (older === null) line.oldest = newer;
     else older.newer = newer;
     if (newer === null) line.newest = older;
@@ -140,5 +145,5 @@ class Pool<K, V> {
 
 /** The lines of one client, by connection. */
 class Client extends Pool<object, Line> {
-  calls = 0;
+  bytes = 0;
 }

@@ -7,7 +7,7 @@ import { type Begin, inTurns } from '../../../../src/server/api/grpc/transport/t
 import type { CallKind } from '../../../../src/shared/base/intake/intake.js';
 import type { Call, Transport } from './call.js';
 import { Connection } from './connection.js';
-import { COST } from './costs.js';
+import { COST, REQUEST_BYTES } from './costs.js';
 import type { Events } from './events.js';
 import type { Node } from './node.js';
 
@@ -91,6 +91,7 @@ class Session {
     const deadline = process.wallMs() + timeoutMs;
     const call = Object.assign(stream, {
       metadata: this.#metadata,
+      requestBytes: REQUEST_BYTES,
       getDeadline: () => deadline,
       once: (_: string, fn: () => void) => Object.assign(stream, { onCancelled: fn }),
     });

@@ -29,3 +29,5 @@ export const COST = {
   collection: 40,
   betweenCollections: 1_500,
 } as const;
+
+export const REQUEST_BYTES = 1 << 10;

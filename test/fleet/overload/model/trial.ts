@@ -1,6 +1,8 @@
+import { CALL_BYTES } from '../../../../src/shared/base/intake/intake.js';
 import { goodput, type Judged, judge, needsMoreSeconds, type Trial } from '../judge.js';
 import { CLOSED, type Span, WAITING_SECONDS } from '../load.js';
 import { BURST, STARVED, USUAL } from '../plan.js';
+import { REQUEST_BYTES } from './costs.js';
 import type { ModelPlan } from './plan.js';
 import { Stage } from './stage.js';
 
@@ -11,8 +13,6 @@ const SMALL_BATCHES = 1.2;
 const HELD_GOODPUT_MIN = 0.8;
 /** The most connections of a proxy to a node. */
 const DIALS_MAX = 30;
-/** Each waiting call may take this much memory, and all of them a twelfth of the limit. */
-const CALL_BYTES = 20 << 10;
 
 /** The trial of ../trial.ts in virtual time. */
 export function runModel(plan: ModelPlan, seed: number): Judged {
@@ -52,6 +52,7 @@ function judgeInside({ nodes, channels }: Stage, plan: ModelPlan, trial: Trial):
     share < HELD_GOODPUT_MIN &&
       `only ${share.toFixed(2)} of the capacity completed, although the clients queue`,
     dials > DIALS_MAX && `a proxy opened ${dials} connections to one node`,
-    waiting * CALL_BYTES > plan.memoryBytes / 12 && `${waiting} calls waited at one node`,
+    (waiting - 1) * (CALL_BYTES + REQUEST_BYTES) > plan.memoryBytes / 12 &&
+      `${waiting} calls waited at one node`,
   ].filter((problem) => problem !== false);
 }

@@ -92,6 +92,7 @@ function trailersOf({ code, details, metadata }: StatusObject): OutgoingHttpHead
 class DirectCall implements UnaryCall {
   readonly metadata: Metadata;
   request: unknown = null;
+  requestBytes = 0;
   readonly #parts: Parts;
   readonly #stream: ServerHttp2Stream;
   readonly #headers: IncomingHttpHeaders;
@@ -162,6 +163,7 @@ class DirectCall implements UnaryCall {
     this.#received = null;
     this.#counts = this.#parts.count(this.#admitted.session);
     this.#counts.received(systemClock.wallMs());
+    this.requestBytes = bytes.length;
     this.request = method.decode(bytes.subarray(PREFIX_BYTES));
     method.serve(this, (error, answer) => (error === null ? this.#answer(answer!) : this.#fail(error)));
   }

@@ -3,6 +3,8 @@ import type { Deadline, Metadata, StatusObject } from '@grpc/grpc-js';
 /** A call as its transport provides it. The calls of grpc-js have these members, and so do `WebSocketCall` and `DirectCall`. */
 export interface AnyCall {
   readonly metadata: Metadata;
+  /** Size of a complete request, if the transport knows it. */
+  readonly requestBytes?: number;
   getDeadline(): Deadline;
   once(event: 'cancelled', fn: () => void): unknown;
 }

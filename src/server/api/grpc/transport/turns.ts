@@ -36,10 +36,15 @@ export function inTurns(
     // The client of a complete request must not count as stalled.
     link.inflow?.deliver();
     const endWait = limits.wait(kind === 'starting' ? limit : undefined, sender.client, leftMs);
-    const leave = deps.intake.wait(kind, sender, () => {
-      endWait();
-      begin(call, answer);
-    });
+    const leave = deps.intake.wait(
+      kind,
+      sender,
+      () => {
+        endWait();
+        begin(call, answer);
+      },
+      call.requestBytes,
+    );
     call.once('cancelled', () => {
       if (!leave()) return;
       endWait();
