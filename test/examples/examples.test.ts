@@ -329,6 +329,11 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
     before: schedule,
     stdout: /backfill of 4 jobs accepted$/,
   },
+  'gearmesh apply teams.yaml --prune': {
+    before: async () => void writeFileSync(join(directory, 'teams.yaml'), 'set: teams\nnamespaces: {}\n'),
+    stdout: /^teams: no differences$/,
+  },
+  'gearmesh export teams': { stdout: /^set: teams\n/ },
   'gearmesh outbox schema': { stdout: /^CREATE TABLE IF NOT EXISTS gearmesh_outbox / },
   'gearmesh outbox schema --table shop.outbox': { stdout: /^CREATE TABLE IF NOT EXISTS shop\.outbox / },
   'gearmesh outbox relay': {},

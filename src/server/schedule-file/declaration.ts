@@ -59,6 +59,13 @@ const FIELDS: Readonly<Record<string, string>> = {
 
 export const SCHEDULE_KEYS = Object.keys(FIELDS);
 
+export const SCHEDULE_CHOICES = {
+  gap: ['run-after', 'skip'],
+  fold: ['first', 'both'],
+  overlap: ['allow', 'skip', 'replace'],
+  priority: ['high', 'normal', 'low'],
+} as const;
+
 /** Returns the place in the file of a field of `ApplySchedulesRequest`, such as `schedules[2].timing.time_zone`. */
 export function pathOfField(field: string): Path {
   const [, position, inner] = /^schedules\[(\d+)\]\.(.*)$/.exec(field) ?? [];
@@ -72,12 +79,17 @@ export function pathText(path: Path): string {
     .join('');
 }
 
-function isMapping(value: unknown): value is Readonly<Record<string, unknown>> {
+export function isMapping(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
+/** An invisible space in a name would give a second set, or a function that no worker has. */
+export function isPadded(text: string): boolean {
+  return /^[\s\u200b]|[\s\u200b]$/.test(text);
+}
+
 /** A mapping with fixed keys. Its methods return undefined for a key that is absent or invalid. */
-class Section {
+export class Section {
   readonly values: Readonly<Record<string, unknown>>;
 
   constructor(
@@ -89,7 +101,10 @@ class Section {
   ) {
     this.values = isMapping(value) ? value : {};
     if (!isMapping(value)) {
-      report(path, `expected the keys ${required.join(' and ')}`);
+      report(
+        path,
+        required.length > 1 ? `expected the keys ${required.join(' and ')}` : 'expected a mapping',
+      );
       return;
     }
     for (const key of Object.keys(value)) {
@@ -118,10 +133,9 @@ class Section {
     return parse(text) ?? this.problem(key, `expected ${expected}, not "${text.slice(0, SHOWN_CHARS_MAX)}"`);
   }
 
-  /** An invisible space in a name would give a second set, or a function that no worker has. */
   text(key: string): string | undefined {
     return this.parsed(key, 'a text without spaces at its ends', (text) =>
-      /^[\s\u200b]|[\s\u200b]$/.test(text) ? undefined : text,
+      isPadded(text) ? undefined : text,
     );
   }
 
@@ -160,7 +174,7 @@ export function readDeclaration(content: unknown, report: Report): Declaration {
   return { set, schedules: [] };
 }
 
-function readSchedule(value: unknown, path: Path, report: Report): Complete<DeclaredSchedule> {
+export function readSchedule(value: unknown, path: Path, report: Report): Complete<DeclaredSchedule> {
   const section = new Section(value, path, report, SCHEDULE_KEYS, ['name', 'function']);
   const timeZone = section.text('zone');
   const moment = (key: 'start' | 'end'): Date | undefined => {
@@ -200,15 +214,15 @@ function readSchedule(value: unknown, path: Path, report: Report): Complete<Decl
     paused: section.choice('paused', 'true', 'false') === 'true',
     startAt: moment('start'),
     endAt: moment('end'),
-    gap: section.choice('gap', 'run-after', 'skip'),
-    fold: section.choice('fold', 'first', 'both'),
-    overlap: section.choice('overlap', 'allow', 'skip', 'replace'),
+    gap: section.choice('gap', ...SCHEDULE_CHOICES.gap),
+    fold: section.choice('fold', ...SCHEDULE_CHOICES.fold),
+    overlap: section.choice('overlap', ...SCHEDULE_CHOICES.overlap),
     jitterMs: section.duration('jitter', 0),
     catchUpMax: section.number('catch-up', 'whole number', 0),
     catchUpWindowMs: section.duration('catch-up-window', 1),
     key: section.text('key'),
     uniqueKey: section.text('unique'),
-    priority: section.choice('priority', 'high', 'normal', 'low'),
+    priority: section.choice('priority', ...SCHEDULE_CHOICES.priority),
     retry: Object.values(retry).some((one) => one !== undefined) ? retry : undefined,
     runTimeoutMs: section.duration('run-timeout', 0),
     resultRetentionMs: section.duration('keep', 0),

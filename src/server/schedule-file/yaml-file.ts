@@ -1,7 +1,7 @@
 import { type Document, isMap, isNode, isPair, isSeq, Lexer, LineCounter, parseDocument, visit } from 'yaml';
 import { yamlExcess } from '../../shared/common/bounds.js';
 import { misplacedSpace } from '../config/file-text.js';
-import { type Declaration, type Path, pathText, readDeclaration } from './declaration.js';
+import { type Declaration, type Path, pathText, type Report, readDeclaration } from './declaration.js';
 
 const QUOTE_HINT = ": put a value that begins with * or @ in quotes, for example '*/5 * * * *'";
 /** Causes of syntax errors, by the text of the line. */
@@ -13,17 +13,23 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
 /** Bounds the work for aliases, each of which repeats a part of the document. */
 const ALIASES_MAX = 10_000;
 
-/** A set of schedules in YAML or JSON. */
-export class ScheduleFile {
+/** Finding the line of a field takes linear time, so further mistakes get none. */
+const LOCATED_MAX = 100;
+
+/** Converts the content of a file. The result is meaningless if a mistake was reported. */
+type Reader<T> = (content: unknown, report: Report) => T;
+
+/** A declaration in YAML or JSON. */
+export class YamlFile<T> {
   /** The mistakes, each as `FILE:LINE: FIELD: TEXT`. */
   readonly problems: string[] = [];
   /** Null if the file has mistakes. */
-  readonly declaration: Declaration | null;
+  readonly declaration: T | null;
   readonly #name: string;
   readonly #lines = new LineCounter();
   readonly #document: Document;
 
-  constructor(name: string, text: string) {
+  constructor(name: string, text: string, read: Reader<T>) {
     this.#name = name;
     // The parser's own search for duplicate keys takes quadratic time.
     const options = { merge: true, prettyErrors: false, resolveKnownTags: false, uniqueKeys: false };
@@ -33,7 +39,7 @@ export class ScheduleFile {
       lineCounter: this.#lines,
       logLevel: 'error',
     });
-    const declaration = excess === null ? this.#read(text) : this.#fail(0, `the file ${excess}`);
+    const declaration = excess === null ? this.#read(text, read) : this.#fail(0, `the file ${excess}`);
     this.declaration = this.problems.length === 0 ? declaration : null;
     const space = this.declaration === null && !/^\s*[{[]/.test(text) ? misplacedSpace(text) : null;
     if (space !== null) this.problems.unshift(`${name}:${space.replace(/^line (\d+),/, '$1:')}`);
@@ -60,7 +66,7 @@ export class ScheduleFile {
     return null;
   }
 
-  #read(text: string): Declaration | null {
+  #read(text: string, read: Reader<T>): T | null {
     const document = this.#document;
     // Further syntax errors are usually consequences of the first one.
     const [error] = [...document.errors, ...document.warnings];
@@ -78,8 +84,10 @@ export class ScheduleFile {
     } catch (thrown) {
       return this.#fail(0, `invalid syntax: ${(thrown as Error).message}`);
     }
-    if (content === null) return this.#fail(0, 'the file is empty: expected the keys set and schedules');
-    return readDeclaration(content, (path, problem) => this.problems.push(this.describe(path, problem)));
+    if (content === null) return this.#fail(0, 'the file is empty');
+    return read(content, (path, problem) =>
+      this.problems.push(this.problems.length < LOCATED_MAX ? this.describe(path, problem) : problem),
+    );
   }
 
   /** Outside payloads, each value stays as it was typed: the key 007 does not become 7. */
@@ -102,7 +110,9 @@ export class ScheduleFile {
         const { value, source = '' } = scalar;
         anchors.add(scalar.anchor);
         if (typeof value !== 'number' && typeof value !== 'boolean') return;
-        const keys = parents.filter(isPair).map(({ key }) => String(key));
+        // Only the items of a list have payloads. Above them, "payload" and "meta" can be names.
+        const list = parents.findIndex(isSeq);
+        const keys = (list < 0 ? [] : parents.slice(list)).filter(isPair).map(({ key }) => String(key));
         const isPayload =
           role !== 'key' && keys.find((key) => key === 'payload' || key === 'meta') === 'payload';
         if (!isPayload) scalar.value = source;
@@ -113,6 +123,12 @@ export class ScheduleFile {
           );
       },
     });
+  }
+}
+
+export class ScheduleFile extends YamlFile<Declaration> {
+  constructor(name: string, text: string) {
+    super(name, text, readDeclaration);
   }
 }
 

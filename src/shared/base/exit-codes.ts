@@ -23,6 +23,7 @@ export const EXIT_CODES = {
     meaning:
       'outcome unknown: the change may have been applied; repeat a submission with the same --id, unless the id is reported as too old',
   },
+  DRIFT: { code: 10, meaning: '`apply --dry-run` has found differences between the file and the cluster' },
   DEFECT: { code: 70, meaning: 'internal error: a defect in Gearmesh' },
   INTERRUPTED: { code: 130, meaning: 'stopped by Ctrl-C or SIGTERM before the command was done' },
   TERMINATED: { code: 143, meaning: 'ended immediately by a second SIGTERM' },

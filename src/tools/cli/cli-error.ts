@@ -13,3 +13,11 @@ export class CliError extends Error {
     this.hint = hint;
   }
 }
+
+const PROBLEMS_SHOWN = 20;
+
+/** Returns one error for all mistakes in a file. */
+export function mistakes(exit: ExitName, [first = '', ...others]: readonly string[]): CliError {
+  const more = others.length > PROBLEMS_SHOWN ? [`and ${others.length - PROBLEMS_SHOWN} more`] : [];
+  return new CliError(exit, first, [...others.slice(0, PROBLEMS_SHOWN), ...more].join('\n'));
+}

@@ -408,7 +408,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
     packages: ['node:*'],
   },
   'src/server/schedule-file': {
-    purpose: 'reads the file that declares a set of schedules, for the command line and the HTTP API',
+    purpose: 'reads files in YAML, and the declarations of schedules, for the command line and the HTTP API',
     imports: ['base', 'model/payload', 'model/schedules/schedule-types', 'config/file-text'],
     packages: ['yaml'],
   },
@@ -519,6 +519,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       'state/jobs/error-signature',
       'state/access/audit-hash',
       'state/access/names',
+      'state/access/set-ups',
       'state/access/types',
       'tls/identity',
       'tls/pem-file',
@@ -541,8 +542,9 @@ export const MODULES: Readonly<Record<string, Module>> = {
       'worker',
       'process',
       'api/gearman',
+      'api/common',
     ],
-    packages: ['node:*', 'commander', 'ws', '@peculiar/x509', 'reflect-metadata'],
+    packages: ['node:*', 'commander', 'yaml', 'ws', '@peculiar/x509', 'reflect-metadata'],
   },
   cmd: {
     purpose: 'the entry point',

@@ -131,6 +131,8 @@ export const QUEUES_PAGE_DEFAULT = 1_000;
 export const QUEUES_PAGE_MAX = 10_000;
 export const KEYS_PAGE_DEFAULT = 100;
 export const KEYS_PAGE_MAX = 1_000;
+/** Functions of a shared limit. Each start compares the turns of all of them. */
+export const SHARED_FUNCTIONS_MAX = 64;
 export const ACCESS_PAGE_DEFAULT = 100;
 export const ACCESS_PAGE_MAX = 1_000;
 export const TOKEN_LIFETIME_MS_MAX = 3_650 * DAY;

@@ -30,7 +30,7 @@ export function limitsCommand(context: CliContext): CliCommand {
     .addCommand(deleteCommand(context));
 }
 
-function setCommand(context: CliContext): CliCommand {
+export function setCommand(context: CliContext): CliCommand {
   const set = command(
     'set',
     'Create or change a shared limit. Values without a flag stay, and "none" removes one.',

@@ -149,7 +149,7 @@ export function defaultsCommand(context: CliContext): CliCommand {
     );
 }
 
-function changesOf(flags: DefaultsFlags): DefaultsChanges {
+export function changesOf(flags: DefaultsFlags): DefaultsChanges {
   const given: Record<Name, Value | undefined> = {
     ...retryOfFlags(flags),
     runTimeoutMs: flags.runTimeout,
@@ -249,9 +249,14 @@ function shown(defaults: QueueDefaults, name: Name): [label: string, text: strin
   return value === undefined ? undefined : [LABELS[name], valueText(name, value)];
 }
 
+/** The defaults that are set, each as a label and a text. */
+export function shownDefaults(defaults: QueueDefaults): [label: string, text: string][] {
+  return NAMES.map((name) => shown(defaults, name)).filter((one) => one !== undefined);
+}
+
 /** For example "attempts 60, backoff-max 1h"; '' without defaults. */
 export function defaultsText({ defaults, declaredDefaults }: WithDefaults): string {
-  const values = NAMES.flatMap((name) => shown(defaults, name)?.join(' ') ?? []);
+  const values = shownDefaults(defaults).map((one) => one.join(' '));
   return [...(declaredDefaults ? ['declared by a definition'] : []), ...values].join(', ');
 }
 

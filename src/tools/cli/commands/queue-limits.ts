@@ -1,5 +1,12 @@
 import { Option } from 'commander';
-import type { KeyInfo, Limit, ListKeysOptions, QueueInfo } from '../../../sdk/client/index.js';
+import type {
+  FlowLimits,
+  JobsMax,
+  KeyInfo,
+  Limit,
+  ListKeysOptions,
+  QueueInfo,
+} from '../../../sdk/client/index.js';
 import { flowJson, keyJson } from '../../../shared/model/json-shapes.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
@@ -56,16 +63,7 @@ export function limitCommand(context: CliContext): CliCommand {
     .action((fn: string, flags: LimitFlags) =>
       withClient(context, flags, async (client) => {
         const { signal } = context;
-        const { jobsMax } = flags;
-        const changes = ifAnyGiven({
-          ...ifAnyGiven({
-            all: ifAnyGiven({ running: flags.running, ...flags.rate }),
-            perKey: ifAnyGiven({ running: flags.keyRunning, ...flags.keyRate }),
-            ordered: flags.ordered,
-            stopAfterFailure: flags.stopAfterFailure,
-          }),
-          ...ifAnyGiven({ high: jobsMax, normal: jobsMax, low: jobsMax }),
-        });
+        const changes = limitChangesOf(flags);
         if (changes) await requireQueueOrCreate(context, flags, client, fn);
         const change = changes && (await client.queues.limit(fn, changes, { signal }));
         const queue = await client.queues.get(fn, { signal });
@@ -78,6 +76,19 @@ export function limitCommand(context: CliContext): CliCommand {
         });
       }),
     );
+}
+
+export function limitChangesOf(flags: LimitFlags): (FlowLimits & JobsMax) | undefined {
+  const { jobsMax } = flags;
+  return ifAnyGiven({
+    ...ifAnyGiven({
+      all: ifAnyGiven({ running: flags.running, ...flags.rate }),
+      perKey: ifAnyGiven({ running: flags.keyRunning, ...flags.keyRate }),
+      ordered: flags.ordered,
+      stopAfterFailure: flags.stopAfterFailure,
+    }),
+    ...ifAnyGiven({ high: jobsMax, normal: jobsMax, low: jobsMax }),
+  });
 }
 
 export function limitFields({ flow, jobsMax, sharedLimit }: QueueInfo): Record<string, string> {

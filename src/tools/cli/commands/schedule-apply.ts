@@ -2,13 +2,12 @@ import type { AppliedSchedules, GearmeshError } from '../../../sdk/client/index.
 import { FILE_MIB_MAX, pathOfField } from '../../../server/schedule-file/declaration.js';
 import { printable } from '../../../shared/common/printable.js';
 import { appliedJson } from '../../../shared/model/json-shapes.js';
-import { CliError } from '../cli-error.js';
+import { CliError, mistakes } from '../cli-error.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson } from '../context.js';
 import { readTextOrInput } from '../read-payload.js';
 
-const PROBLEMS_SHOWN = 20;
 const KINDS = ['created', 'changed', 'removed', 'unchanged'] as const;
 
 const NOTES = `The file has the keys "set", with the name of the set, and "schedules", with a list. Each schedule has a "name", a
@@ -65,11 +64,6 @@ export function applyCommand(context: CliContext): CliCommand {
         else print(context, reportText(set, dryRun, applied));
       });
     });
-}
-
-function mistakes(exit: CliError['exit'], [first = '', ...others]: readonly string[]): CliError {
-  const more = others.length > PROBLEMS_SHOWN ? [`and ${others.length - PROBLEMS_SHOWN} more`] : [];
-  return new CliError(exit, first, [...others.slice(0, PROBLEMS_SHOWN), ...more].join('\n'));
 }
 
 function reportText(set: string, dryRun: boolean, applied: AppliedSchedules): string {

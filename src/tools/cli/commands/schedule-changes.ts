@@ -126,7 +126,7 @@ interface CreateFlags extends UpdateFlags {
   readonly paused?: boolean;
 }
 
-function createCommand(context: CliContext): CliCommand {
+export function createCommand(context: CliContext): CliCommand {
   const create = command('create', 'Create a schedule and print its id.')
     .argument('<function>', 'Function to call.')
     .argument('[payload]', 'Input of each job; "-" reads standard input. Default: empty.');

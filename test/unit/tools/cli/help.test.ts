@@ -93,6 +93,8 @@ test('the list of commands is complete', () => {
     'schedules trigger',
     'schedules backfill',
     'schedules delete',
+    'apply',
+    'export',
     'outbox',
     'outbox schema',
     'outbox relay',

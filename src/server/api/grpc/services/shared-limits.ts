@@ -9,10 +9,8 @@ import { KEY_PAUSE_MS_MAX, RATE_PER_MS_MAX, RATE_PER_MS_MIN } from '../../../../
 import { Checker, invalid } from '../../common/checks/validate.js';
 import { toRevision } from '../../common/convert/revision.js';
 import type { Deps } from '../../common/deps.js';
+import { SHARED_FUNCTIONS_MAX } from '../../common/limits.js';
 import type { Call } from '../transport/call.js';
-
-/** Each start compares the turns of all functions of its limit. */
-const FUNCTIONS_MAX = 64;
 
 export async function setSharedLimit(
   { api }: Deps,
@@ -21,7 +19,8 @@ export async function setSharedLimit(
 ): Promise<SetSharedLimitResponse> {
   const checker = new Checker();
   const { functions, runningMax, startsMax, costMax, defaultCost, per, pause } = request;
-  if (functions.length > FUNCTIONS_MAX) checker.add('functions', `has more than ${FUNCTIONS_MAX} elements`);
+  if (functions.length > SHARED_FUNCTIONS_MAX)
+    checker.add('functions', `has more than ${SHARED_FUNCTIONS_MAX} elements`);
   else for (const [i, fn] of functions.entries()) checker.name(`functions[${i}]`, fn);
   const perMs = per && checker.duration('per', per, RATE_PER_MS_MIN, RATE_PER_MS_MAX, 0);
   const pauseMs = pause && checker.duration('pause', pause, 0, KEY_PAUSE_MS_MAX, 0);
