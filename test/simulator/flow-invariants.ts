@@ -87,6 +87,9 @@ function checkGates(
     .filter(({ flow }) => shared !== undefined && flow?.shared?.name === shared.name)
     .flatMap((one) => liveJobs(core, one).filter(isLeased)).length;
   const leases = jobs.filter(isLeased).length;
+  const quota = core.inspector.quotaOf(queue.namespace).running;
+  const isAtQuota =
+    quota !== 0 && liveJobs(core, { ...queue, function: '' }).filter(isLeased).length >= quota;
   for (const job of jobs.filter(isWaiting)) {
     const { held } = job;
     const key = keys.find((one) => one.key === job.key);
@@ -108,6 +111,7 @@ function checkGates(
       'shared-rate': held?.reason === 'shared-rate' && isAtRate,
       'shared-cost': held?.reason === 'shared-cost' && held.used > 0 && held.untilWall >= core.wall,
       'shared-paused': shared !== undefined && shared.pausedUntilWall >= core.wall,
+      'quota-running': isAtQuota,
     };
     if (held === undefined) report(!Object.values(applies).includes(true), `job ${job.seq} is held`);
     else report(applies[held.reason], `job ${job.seq} is not held by ${held.reason}`);

@@ -16,6 +16,7 @@ import * as moveJobs from './commands/move-jobs.js';
 import { outcomes } from './commands/outcomes.js';
 import * as pauses from './commands/pauses.js';
 import * as queues from './commands/queues.js';
+import * as quotas from './commands/quotas.js';
 import * as reports from './commands/reports.js';
 import * as scheduleAct from './commands/schedule-act.js';
 import * as scheduleApply from './commands/schedule-apply.js';
@@ -70,6 +71,7 @@ const FILES = [
   room,
   pauses,
   queues,
+  quotas,
   reports,
   scheduleAct,
   scheduleApply,

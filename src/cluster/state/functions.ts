@@ -10,6 +10,7 @@ import { EVICTED_TIMES, EVICTION_CAUSE, type EvictedTimes, type EvictionCause } 
 import { F_FIELDS, F_ORDER, SUCCEEDED } from './jobs/fields.js';
 import { JobList, type JobTable } from './jobs/table.js';
 import type { ClassPlace } from './matching/class.js';
+import type { Namespace, NamespaceTable } from './quotas/table.js';
 import type { Pages } from './snapshot/page.js';
 import { FunctionOrder } from './tables/function-order.js';
 import { ListPage, ListPages } from './tables/list-pages.js';
@@ -71,7 +72,7 @@ export class FunctionState {
   jobsWithSteps = 0;
   /** Number of jobs by state, derived from the records. */
   readonly counts = new Float64Array(8);
-  /** Null while the function has neither limits nor keys. */
+  /** Null while the function has neither limits nor keys, and its namespace has no quota on running jobs. */
   flow: Flow | null = null;
   /** Waiting jobs without a key by priority, sorted by `JobRecord.order`. */
   readonly waiting: readonly [JobList, JobList, JobList] = [new JobList(), new JobList(), new JobList()];
@@ -105,6 +106,7 @@ export class FunctionState {
     readonly namespace: string,
     readonly name: string,
     readonly page: ListPage<FunctionState>,
+    readonly space: Namespace,
   ) {}
 
   get hasFlow(): boolean {
@@ -149,8 +151,8 @@ export class FunctionState {
   /** True if the function has no jobs, no sessions and no settings of its own. */
   get isUnused(): boolean {
     const { isClosed, dropped, jobsMax, classes, counts } = this;
-    if (isClosed || dropped || classes.length > 0 || this.flow !== null || this.defaults !== null)
-      return false;
+    if (isClosed || dropped || classes.length > 0 || this.defaults !== null) return false;
+    if (this.flow !== null && !this.flow.isOnlyForQuota) return false;
     return counts.every((jobs) => jobs === 0) && jobsMax.every((limit) => limit === 0);
   }
 
@@ -267,9 +269,13 @@ export class FunctionTable {
   /** Ids whose slot in `#byId` is null, descending: the smallest is used first. */
   readonly #free: number[] = [];
   readonly #functionPages: ListPages<FunctionState>;
+  readonly #namespaces: NamespaceTable;
+  readonly #lanes: Lanes;
 
-  constructor(pages: Pages) {
+  constructor(pages: Pages, namespaces: NamespaceTable, lanes: Lanes) {
     this.#pages = pages;
+    this.#namespaces = namespaces;
+    this.#lanes = lanes;
     this.#functionPages = new ListPages(
       pages,
       (number) => new ListPage<FunctionState>('functions', number, FUNCTION),
@@ -318,7 +324,8 @@ export class FunctionTable {
   create(namespace: string, name: string): FunctionState {
     const id = this.#free.pop() ?? this.#byId.length + 1;
     const page = this.#functionPages.touch(Math.floor((id - 1) / FUNCTIONS_PER_PAGE));
-    const fn = new FunctionState(id, namespace, name, page);
+    const fn = new FunctionState(id, namespace, name, page, this.#namespaces.hold(namespace));
+    if (fn.space.quota.running !== 0) fn.flow = new Flow(this.#lanes, fn.space);
     fn.paused = fn.pausedWithAll = this.pausedNamespaces.has(namespace);
     return this.#insert(fn);
   }
@@ -335,20 +342,22 @@ export class FunctionTable {
     const { id } = fn;
     this.#functionPages.remove(fn.page, fn);
     this.#byId[id - 1] = null;
+    this.#namespaces.release(fn.space);
     const free = this.#free;
     let at = free.length;
     while (at > 0 && free[at - 1]! < id) at--;
     free.splice(at, 0, id);
   }
 
-  restore(number: number, reader: ByteReader, version: number, lanes: Lanes): void {
+  restore(number: number, reader: ByteReader, version: number): void {
     const page = this.#functionPages.restore(number, version);
     for (const stored of list(FUNCTION).read(reader)) {
       const { id, namespace, name, totals, flow, hasFlow: _, hasMoreFlags: __, ...fields } = stored;
-      const fn: FunctionState = Object.assign(new FunctionState(id, namespace, name, page), fields);
+      const space = this.#namespaces.hold(namespace);
+      const fn: FunctionState = Object.assign(new FunctionState(id, namespace, name, page, space), fields);
       fn.setDefaults(fn.defaultsByHand, fn.declaredDefaults);
       fn.totals.set(totals);
-      if (flow !== null) fn.flow = new Flow(lanes).restore(flow);
+      if (flow !== null) fn.flow = new Flow(this.#lanes, space).restore(flow);
       this.#insert(fn);
     }
   }

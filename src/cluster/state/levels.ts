@@ -159,6 +159,8 @@ const BEHAVIOURS = {
   evictedTimes: 11,
   /** The ties of children and of fan-outs have the keys of their ancestors. */
   ancestorKeys: 11,
+  /** The command `setQuota`, and the pages `quotas/N`. */
+  quotas: 11,
 };
 
 /** The first level with each behaviour. `INTRODUCED` in settings.ts has the levels of the settings. */

@@ -1,4 +1,5 @@
 import { GearmeshError } from './errors.js';
+import { parseQuotaLimit, type QuotaKind, type QuotaLimit } from './quotas/types.js';
 import { DEFAULT_SETTINGS, type Settings } from './types.js';
 
 /** Limits that are not replicated settings: settings of a node, fixed sizes, and the limit of a single queue. */
@@ -16,16 +17,19 @@ type OtherLimit =
   | 'journalInlineBytesMax'
   | 'journalEntriesMax'
   | 'pausedNamespacesMax'
+  | 'quotasMax'
   | 'queueJobsMax';
 
 /** Follows the name of a limit that is reached only because unacknowledged failures count for it. Schedules store such names. */
 export const BY_FAILURES = '+failures';
 export type FailureLimit = `${keyof Settings | 'queueJobsMax'}${typeof BY_FAILURES}`;
-export type Limit = keyof Settings | OtherLimit | FailureLimit;
+export type Limit = keyof Settings | OtherLimit | FailureLimit | QuotaLimit;
 
 /** Name of a limit in errors, metrics and settings, for example limits.jobs-max. */
 export function limitName(limit: Limit): string {
   if (limit.endsWith(BY_FAILURES)) return limitName(limit.slice(0, -BY_FAILURES.length) as Limit);
+  const quota = parseQuotaLimit(limit);
+  if (quota !== null) return `quota.${quota.kind}`;
   if (limit === 'journalInlineBytesMax') return 'journal-bytes-max';
   const name = limit.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
   return Object.hasOwn(DEFAULT_SETTINGS, limit) ? `limits.${name}` : name;
@@ -46,6 +50,7 @@ const NOT_RETRYABLE: ReadonlySet<Limit> = new Set([
   'journalInlineBytesMax',
   'journalEntriesMax',
   'pausedNamespacesMax',
+  'quotasMax',
   'tokensMax',
   'grantsMax',
 ]);
@@ -53,9 +58,27 @@ const NOT_RETRYABLE: ReadonlySet<Limit> = new Set([
 const FAILURES_COUNT =
   ', because the unacknowledged failed jobs of this function count for it: retry, acknowledge or delete them ("gearmesh jobs failures")';
 
+/** What a team can do about each reached quota. */
+export const QUOTA_REMEDIES: Readonly<Record<QuotaKind, string>> = {
+  jobs: 'let jobs finish, and retry, acknowledge or delete the failed ones',
+  bytes: 'let jobs finish, and delete failed jobs and ended jobs with large payloads or results',
+  functions: 'remove unused functions with "gearmesh queues drop"',
+  running: 'wait until running jobs end',
+};
+
 /** Creates the error for a reached limit. `retryAfterMs`: suggested delay before a retry; ignored if a retry cannot succeed. */
 export function limitReached(limit: Limit, value: number, message = '', retryAfterMs = 1_000): GearmeshError {
   const name = limitName(limit);
+  const quota = parseQuotaLimit(limit);
+  if (quota !== null) {
+    const { kind, namespace } = quota;
+    const usual = `the quota of the namespace ${namespace} on ${kind} (${value}) is reached: ${QUOTA_REMEDIES[kind]}, or ask an administrator for more`;
+    return new GearmeshError('LIMIT_REACHED', {
+      message: message || usual,
+      metadata: { limit: name, value: String(value), namespace },
+      retryAfterMs,
+    });
+  }
   const usual =
     limit === 'sharedCostMax'
       ? `cost: expected at most ${value}, the whole budget of the shared limit`

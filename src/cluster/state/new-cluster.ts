@@ -1,11 +1,11 @@
 import { advanceTo } from './apply.js';
 import { passOnMessages } from './commands/messages.js';
-import { functionsFull } from './commands/submit.js';
 import { reviewGroup } from './groups/lifecycle.js';
 import type { Restore } from './interface.js';
 import { startWaiterGrace } from './jobs/waiters.js';
 import { SINCE, SUPPORTED_LEVEL } from './levels.js';
 import { removeIfDone } from './matching/classes.js';
+import { functionsLimit } from './reserves.js';
 import { numberBase, type State } from './state.js';
 import type { Effects } from './types.js';
 import { beginClose, releaseJobs } from './workers/sessions-end.js';
@@ -111,7 +111,7 @@ function pauseAll(state: State): void {
   for (const { content } of state.schedules.all()) {
     if (
       functions.find(content.namespace, content.function) === null &&
-      !functionsFull(state, content.namespace, 0)
+      functionsLimit(state, content.namespace) === null
     ) {
       functions.create(content.namespace, content.function);
     }

@@ -1,11 +1,14 @@
 import type { FunctionState } from './functions.js';
 import { SINCE } from './levels.js';
+import type { QuotaLimit } from './quotas/types.js';
+import { exceededByFunctions } from './quotas/use.js';
 import type { CommonLimit } from './settings/setting-types.js';
 import type { State } from './state.js';
 
 /*
  * All namespaces share the limits of the cluster. A namespace that uses little of a limit may exceed it, so that no other one can
- * lock it out. The reserve lies above the limit, so a single namespace keeps its capacity.
+ * lock it out. The reserve lies above the limit, so a single namespace keeps its capacity. Quotas cannot replace it: a cluster need
+ * not have any, and they cover only two of these limits.
  */
 
 /** Divisors of a limit: the use that counts as little, and the reserve of all namespaces together. */
@@ -53,4 +56,14 @@ export function exceeds(
   return (
     added > 0 && (used + added > max + max / RESERVE || useOf(state, limit, namespace) + added > max / LITTLE)
   );
+}
+
+/** Returns the quota or the limit that has no room for these new functions; null: none. */
+export function functionsLimit(
+  state: State,
+  namespace: string,
+  added = 1,
+): QuotaLimit | 'functionsMax' | null {
+  const isFull = exceeds(state, 'functionsMax', namespace, state.functions.size, added);
+  return exceededByFunctions(state, namespace, added) ?? (isFull ? 'functionsMax' : null);
 }

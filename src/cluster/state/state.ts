@@ -27,6 +27,7 @@ import { FIRST_LEVEL, SINCE, SUPPORTED_LEVEL } from './levels.js';
 import type { Session, SessionClass } from './matching/class.js';
 import { type NodeState, NodeTable } from './nodes.js';
 import { AckRing } from './old/ack-ring.js';
+import { NamespaceTable } from './quotas/table.js';
 import { Dedupe } from './repeats/dedupe.js';
 import { ScheduleTable } from './schedules/table.js';
 import { settingKeys } from './settings/settings.js';
@@ -113,7 +114,10 @@ export class State {
   readonly spillPolicy: SpillPolicy;
   readonly sleepingPages = new SleepingPages();
   readonly schedules: ScheduleTable;
-  readonly functions = new FunctionTable(this.pages);
+  readonly namespaces = new NamespaceTable(this.pages);
+  /** Derived. */
+  readonly lanes = new Lanes();
+  readonly functions = new FunctionTable(this.pages, this.namespaces, this.lanes);
   readonly keys = new KeyTable(this.pages);
   readonly limits = new SharedTable(this.pages);
   readonly cohorts = new CohortTable(this.pages);
@@ -138,7 +142,6 @@ export class State {
   readonly wallTimers = new TimerHeap();
   /** Reviews of gates by elapsed time. The key of a timer is the id of a key, the negated id of a function, or above `SHARED_TIMERS`. */
   readonly gateTimers = new TimerHeap();
-  readonly lanes = new Lanes();
   readonly acks = new AckRing();
   readonly blobs = new BlobTable();
   readonly byState = new Float64Array(8);

@@ -111,7 +111,7 @@ export interface ScheduleSpec extends ScheduleOptions {
   readonly calendar: Calendar;
 }
 
-/** Reasons for which the state machine rejects a command. All but BLOB_UNCOUNTED are codes of the error table. */
+/** Reasons for which the state machine rejects a command. All but the last two are codes of the error table. */
 export type Refusal =
   | 'NOT_FOUND'
   | 'ID_REUSED'
@@ -123,6 +123,7 @@ export type Refusal =
   | 'LIMIT_REACHED'
   | 'INVALID_FIELD'
   | 'PERMISSION_DENIED'
+  | 'RESULT_OVER_QUOTA'
   | 'BLOB_UNCOUNTED';
 
 export interface FunctionSpec {

@@ -27,6 +27,7 @@ import { toUpdate } from './administration/changes.js';
 import { Cluster } from './administration/cluster.js';
 import type { JobFilter } from './administration/job-filter.js';
 import { Limits } from './administration/limits.js';
+import { Namespaces } from './administration/namespaces.js';
 import { Queues } from './administration/queues.js';
 import {
   type SendOptions,
@@ -107,6 +108,8 @@ export class Client {
   readonly queues: Queues;
   /** Limits that several functions share. */
   readonly limits: Limits;
+  /** Quotas of namespaces, and their use. */
+  readonly namespaces: Namespaces;
   /** Groups of jobs, including those of workflows. */
   readonly groups: Groups;
   /** Recurring jobs. */
@@ -178,6 +181,7 @@ export class Client {
     });
     this.queues = new Queues(this.#calls, this.namespace);
     this.limits = new Limits(this.#calls, this.namespace);
+    this.namespaces = new Namespaces(this.#calls);
     this.#groupsHost = { calls: this.#calls, namespace: this.namespace, ids: this.#ids, members };
     this.groups = new Groups(this.#groupsHost);
     this.schedules = new Schedules(this.#calls, this.#ids, this.namespace);

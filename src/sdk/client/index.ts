@@ -58,6 +58,7 @@ export type { BulkOptions, BulkResult } from './administration/bulk.js';
 export type { Cluster, ReplaceOptions } from './administration/cluster.js';
 export type { JobFilter } from './administration/job-filter.js';
 export type { Limits, SharedLimitChanges } from './administration/limits.js';
+export type { Namespaces, QuotaChanges } from './administration/namespaces.js';
 export type { ListKeysOptions, ListQueuesOptions, Queues } from './administration/queues.js';
 export type { ClusterSettings } from './administration/settings.js';
 export type { SendOptions, SignalTarget } from './administration/signals.js';

@@ -26,7 +26,7 @@ interface Handled {
 
 const OPTIONS: Known<HandleOptions> = { concurrency: true, runTimeoutMs: true };
 const DURABLE_OPTIONS: Known<DurableOptions> = { ...OPTIONS, unwind: true };
-const LIMITS = new Set(['limits.functions-per-session-max', 'limits.functions-max']);
+const LIMITS = new Set(['limits.functions-per-session-max', 'limits.functions-max', 'quota.functions']);
 
 /** True if the cluster rejected the functions of a worker: there are too many, or one is invalid or not permitted. */
 export function refusesFunctions(error: GearmeshError): boolean {

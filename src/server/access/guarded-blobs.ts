@@ -1,8 +1,18 @@
+import type { Uploader } from '../../cluster/node/contract/call-options.js';
 import type { BlobReadOptions, BlobWriter, CallOptions } from '../../cluster/node/contract/interface.js';
 import type { GearmeshError } from '../../cluster/state/errors.js';
 import type { BlobRef } from '../../cluster/state/types.js';
 import type { Guard } from './guard.js';
 import { type Check, errorOf } from './refusals.js';
+import type { Rights } from './rights.js';
+
+/** An upload names no namespace, and a caller could name a wrong one. The grants show whose quota applies. */
+function uploaderOf(rights: Rights): Uploader | undefined {
+  const [namespace, ...others] = new Set(rights.grantsWith('upload').map((grant) => grant.namespace));
+  return namespace === undefined || others.length > 0
+    ? undefined
+    : { namespace, isWorker: rights.somewhere('work') };
+}
 
 /** Starts an upload that is aborted when the caller loses the permission. */
 export async function createBlob(guard: Guard, size: number, call: CallOptions): Promise<BlobWriter> {
@@ -10,7 +20,7 @@ export async function createBlob(guard: Guard, size: number, call: CallOptions):
   const check: Check = () => judge.check('upload');
   const admitted = guard.admit('upload', call);
   if (admitted !== undefined) await admitted;
-  const writer = await node.createBlob(size, call);
+  const writer = await node.createBlob(size, { ...call, uploader: uploaderOf(judge.effective) });
   let withdrawal: GearmeshError | null = null;
   const cancel = activities.hold(check, (error) => {
     withdrawal = error;

@@ -1,5 +1,6 @@
 import type { FlowApi } from '../../cluster/node/contract/flow.js';
 import type { ReadOptions } from '../../cluster/node/contract/interface.js';
+import { matches } from '../../shared/base/text/name-pattern.js';
 import type { Guard } from './guard.js';
 import { readable } from './guarded-jobs.js';
 import { notFound } from './refusals.js';
@@ -25,6 +26,17 @@ export function guardedFlow(guard: Guard): FlowApi {
         guard.judge.enforceAgain(guard.judge.check('readQueues', { namespace, fn }));
       return demand;
     },
+    // Each function of a namespace is subject to its quotas, so a grant for any of them is enough.
+    listNamespaces: (read) =>
+      guard.read(
+        'readQueues',
+        read,
+        () => flow.listNamespaces(read),
+        (all) => {
+          const grants = guard.judge.effective.grantsWith('readQueues');
+          return all.filter(({ name }) => grants.some((grant) => matches(grant.namespace, name)));
+        },
+      ),
     getKey: (namespace, fn, key, read) =>
       readKeys(namespace, fn, read, () => flow.getKey(namespace, fn, key, read)),
     listKeys: (query, read) =>

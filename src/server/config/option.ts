@@ -1,3 +1,4 @@
+import { parseBytes, showBytes } from '../../shared/base/text/sizes.js';
 import { parseMs, showMs } from '../../shared/base/time/durations.js';
 import { type Address, parseAddress, showAddress } from '../../shared/base/wire/address.js';
 
@@ -157,19 +158,6 @@ export function orZero(option: Option<number>): Option<number> {
   };
 }
 
-const BYTE_UNITS: readonly (readonly [string, number])[] = [
-  ['GiB', 2 ** 30],
-  ['MiB', 2 ** 20],
-  ['KiB', 2 ** 10],
-];
-
-function showBytes(value: number): string {
-  for (const [unit, size] of BYTE_UNITS) {
-    if (value >= size && value % size === 0) return `${value / size}${unit}`;
-  }
-  return String(value);
-}
-
 export function bytes(fallback: number, o: Common & Range): Option<number> {
   return {
     ...common('bytes', fallback, o),
@@ -177,12 +165,8 @@ export function bytes(fallback: number, o: Common & Range): Option<number> {
     expected: `a size from ${showBytes(o.min)} to ${showBytes(o.max)}: a number of bytes, or a number with KiB, MiB or GiB`,
     placeholder: 'BYTES',
     parse(value) {
-      for (const [unit, size] of BYTE_UNITS) {
-        if (!value.toLowerCase().endsWith(unit.toLowerCase())) continue;
-        const number = value.slice(0, -unit.length).trim();
-        return WHOLE.test(number) ? inRange(Number(number) * size, o) : undefined;
-      }
-      return parseWhole(value, o);
+      const size = parseBytes(value);
+      return size === undefined ? undefined : inRange(size, o);
     },
     show: showBytes,
   };

@@ -75,6 +75,8 @@ export function heldText(owner: Owner, held: Hold, { counted, when, advice }: Wo
     case 'key-running':
     case 'shared-running':
       return `${subject} has reached its concurrency limit of ${max}: ${counted(used, 'job is', 'jobs are')} running`;
+    case 'quota-running':
+      return `the namespace has reached its quota of ${counted(max, 'running job')}: ${counted(used, 'job is', 'jobs are')} running`;
     case 'rate':
     case 'key-rate':
     case 'shared-rate':

@@ -78,6 +78,7 @@ export interface HeldInfo {
     | 'shared-rate'
     | 'shared-cost'
     | 'shared-paused'
+    | 'quota-running'
     | 'other';
   /** Number of running jobs or of starts that count against the limit. */
   readonly used: number;
@@ -120,4 +121,25 @@ export interface KeyInfo {
   readonly pausedUntil: Date | undefined;
   /** Limit that holds the next job back. */
   readonly held: HeldInfo | undefined;
+}
+
+/** Largest quota on bytes. */
+export const QUOTA_BYTES_MAX = 2 ** 50;
+
+/** The quotas of a namespace, or what counts against them. */
+export interface QuotaAmounts {
+  /** Unfinished jobs and unacknowledged failures. */
+  readonly jobs: number;
+  /** Size of the payloads of these jobs, and of the large payloads and results of all stored jobs. */
+  readonly bytes: number;
+  readonly functions: number;
+  /** Jobs that run at the same time, in all functions together. */
+  readonly running: number;
+}
+
+export interface NamespaceInfo {
+  readonly name: string;
+  /** 0: no quota. */
+  readonly quota: QuotaAmounts;
+  readonly used: QuotaAmounts;
 }

@@ -22,6 +22,7 @@ const COMMANDS: Record<string, (context: CliContext, root: CliCommand) => Promis
   groups: async (context) => (await import('./commands/groups.js')).groupsCommand(context),
   queues: async (context) => (await import('./commands/queues.js')).queuesCommand(context),
   limits: async (context) => (await import('./commands/limits.js')).limitsCommand(context),
+  namespaces: async (context) => (await import('./commands/namespaces.js')).namespacesCommand(context),
   schedules: async (context) => (await import('./commands/schedules.js')).schedulesCommand(context),
   outbox: async (context) => (await import('./commands/outbox.js')).outboxCommand(context),
   cluster: async (context) => (await import('./commands/cluster.js')).clusterCommand(context),

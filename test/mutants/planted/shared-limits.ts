@@ -22,6 +22,6 @@ export const SHARED_LIMITS: readonly Mutant[] = [
     name: 'finishing worker keeps the shared slot',
     rule: 'the functions of a shared limit take turns',
     test: { file, title: 'take turns' },
-    edits: [{ text: 'if (state.opened.length > 0) matchShared(state);', replacement: '' }],
+    edits: [{ text: '    matchShared(state);\n', replacement: '' }],
   },
 ];

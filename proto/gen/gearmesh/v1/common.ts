@@ -126,6 +126,8 @@ export enum HeldReason {
   SHARED_COST = 10,
   /** SHARED_PAUSED - The shared limit is paused. */
   SHARED_PAUSED = 11,
+  /** QUOTA_RUNNING - The quota of the namespace on running jobs is reached. */
+  QUOTA_RUNNING = 12,
 }
 
 /**

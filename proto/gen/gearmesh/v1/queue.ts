@@ -601,6 +601,77 @@ export interface DeleteSharedLimitResponse {
   revision: string;
 }
 
+/**
+ * The quotas of a namespace, or what counts against them. A call that would exceed a quota fails with LIMIT_REACHED (limit
+ * `quota.jobs`, `quota.bytes` or `quota.functions`).
+ */
+export interface QuotaAmounts {
+  /** Unfinished jobs and unacknowledged failures. */
+  jobs: number;
+  /** Size of the payloads of these jobs, and of the uploaded payloads and results of all stored jobs. */
+  bytes: number;
+  /** Functions. */
+  functions: number;
+  /** Jobs with a lease. Further jobs stay QUEUED. */
+  running: number;
+}
+
+/** Request message for SetQuota. Absent fields keep their values, and 0 lifts a quota. */
+export interface SetQuotaRequest {
+  /** Namespace of the quotas. Empty: `default`. */
+  namespace: string;
+  /** As in QuotaAmounts. */
+  jobs?:
+    | number
+    | undefined;
+  /** As in QuotaAmounts. Up to 2^50. */
+  bytes?:
+    | number
+    | undefined;
+  /** As in QuotaAmounts. */
+  functions?:
+    | number
+    | undefined;
+  /** As in QuotaAmounts. */
+  running?: number | undefined;
+}
+
+/** Response message for SetQuota. */
+export interface SetQuotaResponse {
+  /** Log position of the change. Opaque. */
+  revision: string;
+}
+
+/** Request message for ListNamespaces. */
+export interface ListNamespacesRequest {
+  /** Consistency of the read. Default CONSISTENCY_LINEARIZABLE. */
+  consistency: Consistency;
+  /** Minimum revision of the response. Empty: no minimum. */
+  minRevision: string;
+  /** `next_page_token` of the previous page. Empty: the first page. */
+  pageToken: string;
+}
+
+/** Response message for ListNamespaces. */
+export interface ListNamespacesResponse {
+  /** Up to 1,000 namespaces, in ascending order of their names. */
+  namespaces: NamespaceUse[];
+  /** `page_token` for the next page. Empty: this is the last page. */
+  nextPageToken: string;
+}
+
+/** The quotas of a namespace, and its use. */
+export interface NamespaceUse {
+  /** Name of the namespace. */
+  name: string;
+  /** The quotas. 0: none. */
+  quota:
+    | QuotaAmounts
+    | undefined;
+  /** What counts against them. It is also counted without a quota. */
+  used: QuotaAmounts | undefined;
+}
+
 /** Request message for ListKeys. */
 export interface ListKeysRequest {
   /** Namespace of the queue. Default `default`. */
@@ -4263,6 +4334,484 @@ export const DeleteSharedLimitResponse: MessageFns<DeleteSharedLimitResponse> = 
   },
 };
 
+function createBaseQuotaAmounts(): QuotaAmounts {
+  return { jobs: 0, bytes: 0, functions: 0, running: 0 };
+}
+
+export const QuotaAmounts: MessageFns<QuotaAmounts> = {
+  encode(message: QuotaAmounts, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.jobs !== 0) {
+      writer.uint32(8).uint64(message.jobs);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(16).uint64(message.bytes);
+    }
+    if (message.functions !== 0) {
+      writer.uint32(24).uint64(message.functions);
+    }
+    if (message.running !== 0) {
+      writer.uint32(32).uint64(message.running);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): QuotaAmounts {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseQuotaAmounts();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.jobs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.functions = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.running = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<QuotaAmounts>): QuotaAmounts {
+    return QuotaAmounts.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<QuotaAmounts>): QuotaAmounts {
+    const message = createBaseQuotaAmounts();
+    message.jobs = object.jobs ?? 0;
+    message.bytes = object.bytes ?? 0;
+    message.functions = object.functions ?? 0;
+    message.running = object.running ?? 0;
+    return message;
+  },
+};
+
+function createBaseSetQuotaRequest(): SetQuotaRequest {
+  return { namespace: "", jobs: undefined, bytes: undefined, functions: undefined, running: undefined };
+}
+
+export const SetQuotaRequest: MessageFns<SetQuotaRequest> = {
+  encode(message: SetQuotaRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.jobs !== undefined) {
+      writer.uint32(16).uint32(message.jobs);
+    }
+    if (message.bytes !== undefined) {
+      writer.uint32(24).uint64(message.bytes);
+    }
+    if (message.functions !== undefined) {
+      writer.uint32(32).uint32(message.functions);
+    }
+    if (message.running !== undefined) {
+      writer.uint32(40).uint32(message.running);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SetQuotaRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSetQuotaRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.jobs = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.functions = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.running = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SetQuotaRequest>): SetQuotaRequest {
+    return SetQuotaRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SetQuotaRequest>): SetQuotaRequest {
+    const message = createBaseSetQuotaRequest();
+    message.namespace = object.namespace ?? "";
+    message.jobs = object.jobs ?? undefined;
+    message.bytes = object.bytes ?? undefined;
+    message.functions = object.functions ?? undefined;
+    message.running = object.running ?? undefined;
+    return message;
+  },
+};
+
+function createBaseSetQuotaResponse(): SetQuotaResponse {
+  return { revision: "" };
+}
+
+export const SetQuotaResponse: MessageFns<SetQuotaResponse> = {
+  encode(message: SetQuotaResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.revision !== "") {
+      writer.uint32(10).string(message.revision);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SetQuotaResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSetQuotaResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.revision = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SetQuotaResponse>): SetQuotaResponse {
+    return SetQuotaResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SetQuotaResponse>): SetQuotaResponse {
+    const message = createBaseSetQuotaResponse();
+    message.revision = object.revision ?? "";
+    return message;
+  },
+};
+
+function createBaseListNamespacesRequest(): ListNamespacesRequest {
+  return { consistency: 0, minRevision: "", pageToken: "" };
+}
+
+export const ListNamespacesRequest: MessageFns<ListNamespacesRequest> = {
+  encode(message: ListNamespacesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.consistency !== 0) {
+      writer.uint32(8).int32(message.consistency);
+    }
+    if (message.minRevision !== "") {
+      writer.uint32(18).string(message.minRevision);
+    }
+    if (message.pageToken !== "") {
+      writer.uint32(26).string(message.pageToken);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListNamespacesRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListNamespacesRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.consistency = reader.int32() as any;
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.minRevision = reader.string(true);
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.pageToken = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ListNamespacesRequest>): ListNamespacesRequest {
+    return ListNamespacesRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ListNamespacesRequest>): ListNamespacesRequest {
+    const message = createBaseListNamespacesRequest();
+    message.consistency = object.consistency ?? 0;
+    message.minRevision = object.minRevision ?? "";
+    message.pageToken = object.pageToken ?? "";
+    return message;
+  },
+};
+
+function createBaseListNamespacesResponse(): ListNamespacesResponse {
+  return { namespaces: [], nextPageToken: "" };
+}
+
+export const ListNamespacesResponse: MessageFns<ListNamespacesResponse> = {
+  encode(message: ListNamespacesResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.namespaces) {
+      NamespaceUse.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.nextPageToken !== "") {
+      writer.uint32(18).string(message.nextPageToken);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListNamespacesResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListNamespacesResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespaces.push(NamespaceUse.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.nextPageToken = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ListNamespacesResponse>): ListNamespacesResponse {
+    return ListNamespacesResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ListNamespacesResponse>): ListNamespacesResponse {
+    const message = createBaseListNamespacesResponse();
+    message.namespaces = object.namespaces?.map((e) => NamespaceUse.fromPartial(e)) || [];
+    message.nextPageToken = object.nextPageToken ?? "";
+    return message;
+  },
+};
+
+function createBaseNamespaceUse(): NamespaceUse {
+  return { name: "", quota: undefined, used: undefined };
+}
+
+export const NamespaceUse: MessageFns<NamespaceUse> = {
+  encode(message: NamespaceUse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.quota !== undefined) {
+      QuotaAmounts.encode(message.quota, writer.uint32(18).fork()).join();
+    }
+    if (message.used !== undefined) {
+      QuotaAmounts.encode(message.used, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NamespaceUse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNamespaceUse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.quota = QuotaAmounts.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.used = QuotaAmounts.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<NamespaceUse>): NamespaceUse {
+    return NamespaceUse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<NamespaceUse>): NamespaceUse {
+    const message = createBaseNamespaceUse();
+    message.name = object.name ?? "";
+    message.quota = (object.quota !== undefined && object.quota !== null)
+      ? QuotaAmounts.fromPartial(object.quota)
+      : undefined;
+    message.used = (object.used !== undefined && object.used !== null)
+      ? QuotaAmounts.fromPartial(object.used)
+      : undefined;
+    return message;
+  },
+};
+
 function createBaseListKeysRequest(): ListKeysRequest {
   return {
     namespace: "",
@@ -5050,6 +5599,35 @@ export const QueueServiceService = {
     responseDeserialize: (value: Buffer): DeleteSharedLimitResponse => fromBuffer(DeleteSharedLimitResponse, value),
   },
   /**
+   * Changes the quotas of a namespace, which need not have a function. Only an administrator of the cluster may call it. A quota
+   * below the use deletes and stops nothing. Errors: INVALID_FIELD, LIMIT_REACHED (1,000 namespaces have quotas), WRONG_STATE,
+   * NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  setQuota: {
+    path: "/gearmesh.v1.QueueService/SetQuota" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: SetQuotaRequest): Buffer => toBuffer(SetQuotaRequest, value),
+    requestDeserialize: (value: Buffer): SetQuotaRequest => fromBuffer(SetQuotaRequest, value),
+    responseSerialize: (value: SetQuotaResponse): Buffer => toBuffer(SetQuotaResponse, value),
+    responseDeserialize: (value: Buffer): SetQuotaResponse => fromBuffer(SetQuotaResponse, value),
+  },
+  /**
+   * Returns a page of the namespaces that have functions or quotas, and in which the caller may read a queue.
+   * Errors: INVALID_FIELD, NO_LEADER.
+   */
+  listNamespaces: {
+    path: "/gearmesh.v1.QueueService/ListNamespaces" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ListNamespacesRequest): Buffer =>
+      toBuffer(ListNamespacesRequest, value),
+    requestDeserialize: (value: Buffer): ListNamespacesRequest => fromBuffer(ListNamespacesRequest, value),
+    responseSerialize: (value: ListNamespacesResponse): Buffer =>
+      toBuffer(ListNamespacesResponse, value),
+    responseDeserialize: (value: Buffer): ListNamespacesResponse => fromBuffer(ListNamespacesResponse, value),
+  },
+  /**
    * Changes the defaults of a function. They apply wherever the submission of a job has not set a value, also to jobs that are
    * already waiting. Errors: as for SetQueueFlow.
    */
@@ -5172,6 +5750,17 @@ export interface QueueServiceServer extends UntypedServiceImplementation {
   setSharedLimit: handleUnaryCall<SetSharedLimitRequest, SetSharedLimitResponse>;
   /** Deletes a shared limit. Errors: as for SetSharedLimit. */
   deleteSharedLimit: handleUnaryCall<DeleteSharedLimitRequest, DeleteSharedLimitResponse>;
+  /**
+   * Changes the quotas of a namespace, which need not have a function. Only an administrator of the cluster may call it. A quota
+   * below the use deletes and stops nothing. Errors: INVALID_FIELD, LIMIT_REACHED (1,000 namespaces have quotas), WRONG_STATE,
+   * NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  setQuota: handleUnaryCall<SetQuotaRequest, SetQuotaResponse>;
+  /**
+   * Returns a page of the namespaces that have functions or quotas, and in which the caller may read a queue.
+   * Errors: INVALID_FIELD, NO_LEADER.
+   */
+  listNamespaces: handleUnaryCall<ListNamespacesRequest, ListNamespacesResponse>;
   /**
    * Changes the defaults of a function. They apply wherever the submission of a job has not set a value, also to jobs that are
    * already waiting. Errors: as for SetQueueFlow.
@@ -5429,6 +6018,45 @@ export interface QueueServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DeleteSharedLimitResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Changes the quotas of a namespace, which need not have a function. Only an administrator of the cluster may call it. A quota
+   * below the use deletes and stops nothing. Errors: INVALID_FIELD, LIMIT_REACHED (1,000 namespaces have quotas), WRONG_STATE,
+   * NO_LEADER, OUTCOME_UNKNOWN.
+   */
+  setQuota(
+    request: SetQuotaRequest,
+    callback: (error: ServiceError | null, response: SetQuotaResponse) => void,
+  ): ClientUnaryCall;
+  setQuota(
+    request: SetQuotaRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: SetQuotaResponse) => void,
+  ): ClientUnaryCall;
+  setQuota(
+    request: SetQuotaRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: SetQuotaResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Returns a page of the namespaces that have functions or quotas, and in which the caller may read a queue.
+   * Errors: INVALID_FIELD, NO_LEADER.
+   */
+  listNamespaces(
+    request: ListNamespacesRequest,
+    callback: (error: ServiceError | null, response: ListNamespacesResponse) => void,
+  ): ClientUnaryCall;
+  listNamespaces(
+    request: ListNamespacesRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ListNamespacesResponse) => void,
+  ): ClientUnaryCall;
+  listNamespaces(
+    request: ListNamespacesRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ListNamespacesResponse) => void,
   ): ClientUnaryCall;
   /**
    * Changes the defaults of a function. They apply wherever the submission of a job has not set a value, also to jobs that are

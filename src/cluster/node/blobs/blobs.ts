@@ -30,6 +30,7 @@ import { readBlob } from './reading.js';
 import { Spread } from './spread.js';
 import { type BlobSink, type BlobSource, BlobTransfers } from './transfers.js';
 import { Upload, type UploadHost } from './upload.js';
+import { UploadRoom } from './upload-room.js';
 
 /** Time limit of `Blobs.recount`, milliseconds. */
 const RECOUNT_MS = 30_000;
@@ -75,6 +76,7 @@ export class Blobs {
   readonly #interruptions = new Interruptions();
   readonly #keeper: BlobKeeper;
   readonly #uploads = new Set<Upload>();
+  readonly #room: UploadRoom;
   readonly #lingering = new Set<Lingering>();
   /** Running calls of `recount`. */
   readonly #recounts = new Set<{ readonly spread: Spread; readonly notifier: Notifier }>();
@@ -87,6 +89,7 @@ export class Blobs {
   constructor(parts: BlobsParts) {
     this.#parts = parts;
     this.claims = new BlobClaims(parts);
+    this.#room = new UploadRoom(parts);
     this.#transfers = new BlobTransfers({
       ownName: parts.cluster.ownName,
       transport: parts.transport,
@@ -138,11 +141,13 @@ export class Blobs {
     }
     if (cluster.isDiskLow || !(await this.#hasSpace(size))) throw diskFullError(diskReserveBytes);
     if (this.#uploads.size + this.#starting >= uploadsMax) throw uploadsError(uploadsMax);
+    const share = this.#room.admit(call.uploader, size);
     this.#starting += 1;
     let draft: BlobDraft;
     try {
       draft = await store.begin(Buffer.from(random.bytes(16)).toString('hex'));
     } catch (error) {
+      share.end(null);
       throw this.#diskError(error);
     } finally {
       this.#starting -= 1;
@@ -153,6 +158,7 @@ export class Blobs {
       this.#uploadHost(() => signal?.removeEventListener('abort', onAbort)),
       draft,
       size,
+      share,
     );
     this.#uploads.add(upload);
     signal?.addEventListener('abort', onAbort, { once: true });
@@ -293,6 +299,7 @@ export class Blobs {
     this.#checkCounts();
     this.#keeper.check();
     this.claims.expire();
+    this.#room.check();
     this.#sendDeletions();
     for (const one of this.#lingering) if (!one.spread.linger()) this.#endLingering(one);
   }

@@ -15,9 +15,9 @@ export function limitError(settings: Settings, limit: 'blobBytesMax' | 'blobsTot
   return refusalError('LIMIT_REACHED', limit, settings[limit]);
 }
 
-export function uploadsError(uploadsMax: number): GearmeshError {
+export function uploadsError(uploadsMax: number, namespace?: string): GearmeshError {
   return new GearmeshError('LIMIT_REACHED', {
-    message: `too many concurrent uploads of payloads and results to this node: the limit is ${uploadsMax}`,
+    message: `too many concurrent uploads of payloads and results to this node: the limit${namespace === undefined ? '' : ` for the namespace ${namespace}`} is ${uploadsMax}`,
     metadata: { limit: 'blob-uploads-max', value: String(uploadsMax) },
     retryAfterMs: 1_000,
   });

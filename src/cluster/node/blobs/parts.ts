@@ -12,7 +12,7 @@ import type { KnownCluster } from '../known/known-cluster.js';
 export interface BlobsParts {
   readonly core: Pick<
     Core,
-    'appliedIndex' | 'blob' | 'blobs' | 'configuration' | 'counts' | 'settings' | 'wall'
+    'appliedIndex' | 'blob' | 'blobs' | 'configuration' | 'counts' | 'inspector' | 'settings' | 'wall'
   >;
   readonly store: BlobStore;
   readonly transport: Pick<Transport, 'isConnected' | 'send'>;

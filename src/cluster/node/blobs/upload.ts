@@ -13,6 +13,7 @@ import {
   WINDOW_CHUNKS,
   WRITE_CHUNKS,
 } from './transfers.js';
+import type { UploadShare } from './upload-room.js';
 
 /**
  * An upload may have two windows of chunks that a majority has not written yet, and keeps one window of written ones. Many uploads
@@ -48,6 +49,7 @@ export class Upload implements BlobWriter {
   readonly #draft: BlobDraft;
   /** Size that the caller announced; -1 if unknown. */
   readonly #declared: number;
+  readonly #share: UploadShare;
   readonly #spread: Spread;
   readonly #hash = createHash('sha256');
   readonly #notifier = new Notifier();
@@ -71,7 +73,8 @@ export class Upload implements BlobWriter {
   /** Monotonic ms at which the caller last sent data, or a node last wrote some. */
   #progressMs: number;
 
-  constructor(host: UploadHost, draft: BlobDraft, declared: number) {
+  constructor(host: UploadHost, draft: BlobDraft, declared: number, share: UploadShare) {
+    this.#share = share;
     this.#host = host;
     this.id = draft.id;
     this.#draft = draft;
@@ -137,6 +140,7 @@ export class Upload implements BlobWriter {
     // The upload may have been cancelled since the majority was reached.
     this.#throwIfFailed();
     this.#phase = 'done';
+    this.#share.end(this.id);
     this.#recent.clear();
     const ref: BlobRef = { id: this.id, ...end };
     this.#host.ended(this);
@@ -153,6 +157,7 @@ export class Upload implements BlobWriter {
   fail(error: GearmeshError): void {
     if (this.#phase === 'done' || this.#phase === 'failed') return;
     this.#phase = 'failed';
+    this.#share.end(null);
     this.#error = error;
     this.#spread.close('the upload was cancelled');
     this.#host.drop(this.id);
@@ -190,7 +195,9 @@ export class Upload implements BlobWriter {
     }
     const { blobBytes, spareBlobBytes } = this.#host.parts.core.counts();
     const total = blobBytes - spareBlobBytes + this.#received;
-    return total > settings.blobsTotalBytesMax ? limitError(settings, 'blobsTotalBytesMax') : null;
+    return total > settings.blobsTotalBytesMax
+      ? limitError(settings, 'blobsTotalBytesMax')
+      : this.#share.grow(this.#received);
   }
 
   /**

@@ -1,6 +1,7 @@
 import { type Clock, nextTurn } from '../../../shared/base/time/clock.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
+import type { NamespaceView } from '../../state/quotas/types.js';
 import type { KeyPage, KeyQuery, KeyView } from '../../state/types.js';
 import type { FlowApi, TopKeysQuery } from '../contract/flow.js';
 import type { ReadOptions } from '../contract/interface.js';
@@ -37,12 +38,21 @@ export class FlowCalls implements FlowApi {
     const { core } = running.booted;
     // Each function that waits for its turn in a shared limit asks for a slot, but a common worker needs no more than the limit.
     const sums = new Map<string | undefined, number>();
+    let leased = 0;
     for (const fn of functions) {
-      const { demand = 0, flow } = core.queue(namespace, fn) ?? {};
+      const { demand = 0, running: jobs = 0, flow } = core.queue(namespace, fn) ?? {};
+      leased += jobs;
       const { name, runningMax, running: leases = 0 } = flow?.shared ?? {};
       sums.set(name, Math.min((sums.get(name) ?? 0) + demand, Math.max(runningMax || Infinity, leases)));
     }
-    return [...sums.values()].reduce((sum, slots) => sum + slots, 0);
+    const slots = [...sums.values()].reduce((sum, more) => sum + more, 0);
+    return Math.min(slots, Math.max(core.inspector.quotaOf(namespace).running || Infinity, leased));
+  }
+
+  async listNamespaces(read: ReadOptions): Promise<readonly NamespaceView[]> {
+    const running = this.#parts.requireServing();
+    await waitForState(running.engine.reads, read);
+    return running.booted.core.inspector.namespaces();
   }
 
   async getKey(namespace: string, fn: string, key: string, read: ReadOptions): Promise<KeyView> {

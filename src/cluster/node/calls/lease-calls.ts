@@ -72,7 +72,7 @@ async function proposeOutcome(
           builder.outcomes(session, epoch, 0, [placeOutcome(outcome, seq)]);
         },
         outcome: (_, token, refusal, revision) => {
-          const error = refusal === null ? null : leaseError(refusal, outcome, core.settings);
+          const error = refusal === null ? null : leaseError(refusal, outcome, core);
           answer = { token, revision, error };
         },
         done: () => {

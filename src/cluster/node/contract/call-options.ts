@@ -6,6 +6,12 @@ export interface AnswerRoom {
   reserve(bytes: number): Promise<boolean> | null;
 }
 
+/** The caller of an upload, if its grants name a single namespace. */
+export interface Uploader {
+  readonly namespace: string;
+  readonly isWorker: boolean;
+}
+
 export interface CallOptions {
   readonly signal?: AbortSignal;
   /** For reads and for `leaseJobs`: is asked before an answer that can be large is loaded. Default: the call does not wait. */
@@ -14,6 +20,8 @@ export interface CallOptions {
   readonly actor?: Actor;
   /** For `leaseJobs`: whether the caller may work a function that only an earlier request with the same id named. Default: no. */
   readonly mayWork?: (fn: string) => boolean;
+  /** For `createBlob`. Only `src/server/access` sets it. */
+  readonly uploader?: Uploader | undefined;
   /** For `settle`: the lease of a job other than the named one counts as lost. Default: the token alone selects the job. */
   readonly checksJobId?: boolean;
 }

@@ -1,3 +1,4 @@
+import type { NamespaceView } from '../../state/quotas/types.js';
 import type { KeyPage, KeyQuery, KeyView } from '../../state/types.js';
 import type { ReadOptions } from './call-options.js';
 
@@ -9,10 +10,12 @@ export interface TopKeysQuery {
   readonly count: number;
 }
 
-/** Reads demand and keys. Reads of keys fail with NOT_FOUND if the function does not exist. */
+/** Reads demand, quotas and keys. Reads of keys fail with NOT_FOUND if the function does not exist. */
 export interface FlowApi {
   /** Sum of `QueueView.demand`. A function that does not exist counts as 0. */
   demand(namespace: string, functions: readonly string[], read: ReadOptions): Promise<number>;
+  /** The namespaces with functions or quotas, in any order. */
+  listNamespaces(read: ReadOptions): Promise<readonly NamespaceView[]>;
   /** A key that is not in use has the default values. */
   getKey(namespace: string, fn: string, key: string, read: ReadOptions): Promise<KeyView>;
   listKeys(query: KeyQuery, read: ReadOptions): Promise<KeyPage>;

@@ -1,12 +1,14 @@
 import { counted } from '../../../shared/base/text/phrases.js';
 import type { ReportedOutcome } from '../../state/encoding/batch-outcome.js';
 import { GearmeshError } from '../../state/errors.js';
+import type { Core } from '../../state/interface.js';
 import { type Limit, limitReached, tooLarge } from '../../state/limits.js';
-import type { CommandResult, Refusal, Settings } from '../../state/types.js';
+import type { CommandResult, Refusal } from '../../state/types.js';
 
 /** Returns the error for a command that the state machine rejected. */
 export function refusalError(refusal: Refusal, limit: string, limitValue: number): GearmeshError {
-  if (refusal === 'LIMIT_REACHED') return limitReached(limit as Limit, limitValue);
+  if (refusal === 'LIMIT_REACHED' || refusal === 'RESULT_OVER_QUOTA')
+    return limitReached(limit as Limit, limitValue);
   if (limit === 'turn') {
     const message = `the next job of the import has the position ${limitValue}`;
     return new GearmeshError('WRONG_STATE', { message, metadata: { next: String(limitValue) } });
@@ -42,8 +44,13 @@ export function queueError(error: GearmeshError, fn: string, answer?: CommandRes
 }
 
 /** As `refusalError`, for an outcome or another call on a lease. LIMIT_REACHED always concerns the result of the outcome. */
-export function leaseError(refusal: Refusal, outcome: ReportedOutcome, settings: Settings): GearmeshError {
+export function leaseError(refusal: Refusal, outcome: ReportedOutcome, core: Core): GearmeshError {
+  const { settings } = core;
   if (refusal === 'NOT_FOUND') return new GearmeshError('LEASE_LOST');
+  if (refusal === 'RESULT_OVER_QUOTA') {
+    const { namespace } = core.lease(outcome.token)!;
+    return refusalError(refusal, `quota/bytes/${namespace}`, core.inspector.quotaOf(namespace).bytes);
+  }
   if (refusal !== 'LIMIT_REACHED') return refusalError(refusal, '', 0);
   const blob = outcome.kind === 'complete' ? outcome.resultBlob : null;
   const limit = blob === null ? 'payloadBytesMax' : 'blobBytesMax';

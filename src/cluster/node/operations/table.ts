@@ -5,6 +5,7 @@ import { GROUP_OPERATIONS } from './groups.js';
 import { JOB_OPERATIONS } from './jobs.js';
 import type { Operation } from './operation.js';
 import { QUEUE_OPERATIONS } from './queues.js';
+import { QUOTA_OPERATIONS } from './quotas.js';
 import { SCHEDULE_OPERATIONS } from './schedules.js';
 import { SETTING_OPERATIONS } from './settings.js';
 import { SHARED_LIMIT_OPERATIONS } from './shared-limits.js';
@@ -15,6 +16,7 @@ const ROWS = {
   ...STEP_OPERATIONS,
   ...GROUP_OPERATIONS,
   ...QUEUE_OPERATIONS,
+  ...QUOTA_OPERATIONS,
   ...SHARED_LIMIT_OPERATIONS,
   ...SCHEDULE_OPERATIONS,
   ...SETTING_OPERATIONS,

@@ -191,7 +191,7 @@ export class LocalSession implements WorkerSession {
           ahead?.encode(builder);
         },
         outcome: (position, _, refusal, revision) => {
-          const error = refusal === null ? null : leaseError(refusal, placed[position]!, core.settings);
+          const error = refusal === null ? null : leaseError(refusal, placed[position]!, core);
           results[position] = { token: outcomes[position]!.token, revision, error };
         },
         done: () => {

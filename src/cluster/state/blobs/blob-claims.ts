@@ -1,9 +1,10 @@
+import type { FunctionState } from '../functions.js';
 import { spareBlobBytes } from '../jobs/eviction-order.js';
 import type { Extras } from '../jobs/extras.js';
 import type { State } from '../state.js';
 import type { BlobRef, Refusal, Settings } from '../types.js';
 import type { BlobClaim } from './blob-refs.js';
-import { COPY_COUNT_VALID_MS } from './blob-table.js';
+import { type BlobPart, COPY_COUNT_VALID_MS } from './blob-table.js';
 
 /** Returns the limit that this blob would exceed, or null. `more` is the size of the other blobs in the same command. */
 export function blobLimit(state: State, claim: BlobClaim, more = 0): keyof Settings | null {
@@ -26,10 +27,10 @@ export function blobRefusal(state: State, claim: BlobClaim): Refusal | null {
 }
 
 /** Adds a blob that a job refers to from now on. Returns the reference for the job's record. */
-export function takeBlob(state: State, claim: BlobClaim): BlobRef {
+export function takeBlob(state: State, claim: BlobClaim, fn: FunctionState, part: BlobPart): BlobRef {
   const { id, size, digest } = claim;
   const ref: BlobRef = { id, size, digest };
-  state.blobs.add(ref);
+  state.blobs.add(ref, fn.space, part);
   state.effects.blobTaken(ref);
   return ref;
 }

@@ -26,6 +26,7 @@ import { isEndless, retryToStore } from '../jobs/retry-policy.js';
 import { changeWaiting } from '../jobs/update.js';
 import { changeCount as countWaiters, recordSubmitter } from '../jobs/waiters.js';
 import { SINCE } from '../levels.js';
+import { countUse } from '../quotas/use.js';
 import { ALIAS } from '../repeats/dedupe.js';
 import { optionsDigest, repetitionDigest } from '../repeats/repetition.js';
 import type { State } from '../state.js';
@@ -81,7 +82,7 @@ function replace(state: State, job: JobRecord, spec: SubmittedSpec): void {
     dueWallOf(state, spec),
     job.createdWall + (maxDelayMs || Number.POSITIVE_INFINITY),
   );
-  const blob = spec.payloadBlob && takeBlob(state, spec.payloadBlob);
+  const blob = spec.payloadBlob && takeBlob(state, spec.payloadBlob, job.fn, 'payload');
   state.jobsReplaced++;
   if (state.level >= SINCE.replacementTakesOptions) takeOptions(state, job, spec);
   changeWaiting(state, job, job.priority, dueWall, { body: spec.body, blob });
@@ -159,7 +160,7 @@ export function createJob(
     extras.uniqueKey = spec.uniqueKey;
     extras.retry = endless ? null : retryToStore(state, spec.retry);
     extras.startDeadlineWall = spec.startDeadlineWall;
-    if (payloadBlob !== null) extras.payloadBlob = takeBlob(state, payloadBlob);
+    if (payloadBlob !== null) extras.payloadBlob = takeBlob(state, payloadBlob, fn, 'payload');
     if (spec.uniqueKey !== '') {
       state.uniqueKeys.add(mixText(spec.uniqueKey, fn.id), seq);
       overtake(state, fn, spec.uniqueKey, seq);
@@ -168,6 +169,7 @@ export function createJob(
   state.ids.add(mixId(spec.a, spec.b, spec.c, spec.d), seq);
   fn.counts[QUEUED] = fn.counts[QUEUED]! + 1;
   state.byState[QUEUED] = state.byState[QUEUED]! + 1;
+  countUse(state, job, 1);
   addToTotal(state, fn, TOTAL.submitted);
   job.revision = state.index;
   if (ties !== null) {

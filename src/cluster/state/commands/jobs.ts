@@ -22,6 +22,7 @@ import { block, endWaiting, queue } from '../jobs/queueing.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import { changeWaiters } from '../jobs/waiters.js';
 import { SINCE } from '../levels.js';
+import { bodyBytes, countUse, exceededQuota } from '../quotas/use.js';
 import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
 import { purgeEarly } from '../sweeps/purge.js';
@@ -146,6 +147,9 @@ export function retryRefusal(state: State, job: JobRecord): Partial<CommandResul
   // The jobs behind a stopped key can fill a limit or hold the unique key, and they end only after this retry.
   if (state.level >= SINCE.keyStopperSpared && job.stopsKey) return null;
   if (uniqueHolder(state, fn, job.extras?.uniqueKey ?? '') !== 0) return { refusal: 'WRONG_STATE' };
+  // An unacknowledged failure already counts for the quotas.
+  const quota = job.isUnacknowledged ? null : exceededQuota(state, fn.namespace, 1, bodyBytes(state, job));
+  if (quota !== null) return limitRefusal(state, quota);
   if (exceeds(state, 'jobsMax', fn.namespace, countedJobs(state, null)))
     return limitRefusal(state, 'jobsMax');
   if (countedJobs(state, fn) >= state.settings.jobsPerFunctionMax)
@@ -189,6 +193,7 @@ export function queueAgain(state: State, job: JobRecord, isByHand = true): void 
   job.finishedWall = 0;
   addToTotal(state, fn, TOTAL.retried);
   enterState(state, job, QUEUED);
+  countUse(state, job, 1);
   stopLingering(state, job);
   if (job.cohort !== null) state.cohorts.setLive(job.cohort, seq, true);
   if (job.key !== null) retryInKey(state, job, job.key);

@@ -1,4 +1,5 @@
 /** Signals and messages, and the jobs that messages start. */
+
 import { createHash } from 'node:crypto';
 import { ByteReader } from '../../../shared/base/bytes.js';
 import { takeBlob } from '../blobs/blob-claims.js';
@@ -11,6 +12,7 @@ import { settle } from '../groups/settle.js';
 import { RUNNING } from '../jobs/fields.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import { matchAll } from '../matching/match.js';
+import { exceededQuota, submittedBytes } from '../quotas/use.js';
 import { ALIAS } from '../repeats/dedupe.js';
 import { idAt } from '../schedules/ids.js';
 import type { State } from '../state.js';
@@ -32,7 +34,7 @@ import { jobToJoin, uniqueHolder } from '../unique/holders.js';
 import { createJob } from './accept.js';
 import { declare } from './declare.js';
 import { findJob } from './job-id.js';
-import { answer, refuse } from './result.js';
+import { answer, limitRefusal, refuse } from './result.js';
 import { SubmittedSpec } from './spec.js';
 import { checkRoom } from './submit.js';
 import { newVerdict } from './verdict.js';
@@ -122,9 +124,10 @@ function deliver(
   if (job.state > RUNNING) return { refusal: 'WRONG_STATE' };
   const takenBy = passesOn === 'always' ? null : receiverOf(state, job, entries, [sent.name]);
   const entry = entryOf(state, sent, takenBy, passesOn);
-  const refusal = messageRefusal(state, job, entries, entry) ?? claimRefusal(state, sent.claim);
+  const refusal =
+    messageRefusal(state, job, entries, entry) ?? claimRefusal(state, sent.namespace, sent.claim, 'client');
   if (refusal !== null) return refusal;
-  if (sent.claim !== undefined) takeBlob(state, sent.claim);
+  if (sent.claim !== undefined) takeBlob(state, sent.claim, job.fn, 'output');
   storeEntries(state, job, [...entries, entry]);
   wakeIfReady(state, job);
   return { seq: job.seq, value: 1, limit: takenBy ?? '' };
@@ -158,9 +161,12 @@ export const sendOrStart = declare({
     if (refusal !== null) return answer(state, { refusal, limit, limitValue });
     let result: Partial<CommandResult>;
     if (job === null) {
+      // The blob of the message must fit beside the new job, which `deliver` could not take back.
+      const quota = exceededQuota(state, sent.namespace, 0, submittedBytes(spec) + (sent.claim?.size ?? 0));
       result =
+        (quota && limitRefusal(state, quota)) ??
         messageRefusal(state, null, [], entryOf(state, sent, null)) ??
-        claimRefusal(state, sent.claim) ??
+        claimRefusal(state, sent.namespace, sent.claim, 'client') ??
         Object.assign(deliver(state, startJob(state, names, spec), [], sent), { epoch: 1 });
     } else {
       const others = entries.filter(({ kind }) => kind !== 'start');

@@ -29,6 +29,7 @@ import { removeCheckpoint } from '../jobs/reports.js';
 import { SINCE } from '../levels.js';
 import { matchLater } from '../matching/availability.js';
 import { removeIfDone } from '../matching/classes.js';
+import { exceededByOutput } from '../quotas/use.js';
 import { ALIAS } from '../repeats/dedupe.js';
 import type { State } from '../state.js';
 import { CLEANED_UP, type JobError, type Refusal, UNSTARTED_REASON } from '../types.js';
@@ -158,7 +159,8 @@ function answerRepeated(state: State, seq: number): void {
 function applyOutcome(state: State, seq: number): void {
   const job = recordOf(state, seq);
   const { resultBlob } = reported;
-  const refusal = reported.kind === OUTCOME.complete ? resultRefusal(state, resultBlob) : null;
+  const refusal =
+    reported.kind === OUTCOME.complete ? resultRefusal(state, job.fn.namespace, resultBlob) : null;
   if (refusal !== null) {
     answerOutcome(state, refusal, 0);
     return;
@@ -189,7 +191,7 @@ function applyOutcome(state: State, seq: number): void {
     if (hasContent(reported.body)) {
       state.jobs.setBody(job, RESULT, state.payloads.put(reported.body), reported.body.length);
     }
-    if (resultBlob !== null) job.ensureExtras().resultBlob = takeBlob(state, resultBlob);
+    if (resultBlob !== null) job.ensureExtras().resultBlob = takeBlob(state, resultBlob, job.fn, 'output');
     const { extras } = job;
     if (extras !== null) {
       extras.error = null;
@@ -219,8 +221,9 @@ function applyOutcome(state: State, seq: number): void {
 }
 
 /** Reason for which the result is refused; null: it is accepted. After a refusal the lease continues. */
-function resultRefusal(state: State, resultBlob: BlobClaim | null): Refusal | null {
+function resultRefusal(state: State, namespace: string, resultBlob: BlobClaim | null): Refusal | null {
   if (bodyLength(reported.body) > state.settings.payloadBytesMax) return 'LIMIT_REACHED';
   if (resultBlob === null) return null;
+  if (exceededByOutput(state, namespace, resultBlob.size) !== null) return 'RESULT_OVER_QUOTA';
   return blobLimit(state, resultBlob) === null ? blobRefusal(state, resultBlob) : 'LIMIT_REACHED';
 }

@@ -9,6 +9,7 @@ import { type FunctionState, JOBS_MAX } from '../functions.js';
 import { STATES } from '../inspect/job-filter.js';
 import { EXPIRED, QUEUED, RUNNING, SCHEDULED, SUCCEEDED } from '../jobs/fields.js';
 import { SINCE } from '../levels.js';
+import { functionsLimit } from '../reserves.js';
 import type { State } from '../state.js';
 import { groupsRead } from '../steps/children.js';
 import { dropPurges } from '../sweeps/purge.js';
@@ -16,7 +17,6 @@ import { addSweep, CLOSES, PACED, SWEEP } from '../sweeps/sweep.js';
 import { DEFAULT_NAMES } from '../types.js';
 import { declare } from './declare.js';
 import { answer, refuse, refuseLimit } from './result.js';
-import { functionsFull } from './submit.js';
 
 /** A purge that fits into this many entries is not paced, because its caller may count on an empty queue at the next call. */
 const QUICK_ENTRIES = 4;
@@ -192,7 +192,8 @@ export const dropUnused = declare({
 export function findOrCreate(state: State, namespace: string, name: string): FunctionState | null {
   const known = state.functions.find(namespace, name);
   if (known !== null) return known;
-  if (!functionsFull(state, namespace, 0)) return state.functions.create(namespace, name);
-  refuseLimit(state, 'functionsMax');
+  const limit = functionsLimit(state, namespace);
+  if (limit === null) return state.functions.create(namespace, name);
+  refuseLimit(state, limit);
   return null;
 }

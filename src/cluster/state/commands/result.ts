@@ -1,4 +1,5 @@
 import type { AuditedCall } from '../access/audited-call.js';
+import { parseQuotaLimit, type QuotaLimit } from '../quotas/types.js';
 import type { State } from '../state.js';
 import type { CommandResult, Refusal, Settings } from '../types.js';
 
@@ -15,11 +16,21 @@ export function refuse(state: State, refusal: Refusal): void {
   answer(state, { refusal });
 }
 
-export function limitRefusal(state: State, limit: keyof Settings): Partial<CommandResult> {
-  return { refusal: 'LIMIT_REACHED', limit, limitValue: state.settings[limit] };
+/** A setting of the cluster, or a quota. */
+export type StateLimit = keyof Settings | QuotaLimit;
+
+export function valueOfLimit(state: State, limit: StateLimit): number {
+  const quota = parseQuotaLimit(limit);
+  return quota === null
+    ? state.settings[limit as keyof Settings]
+    : state.namespaces.find(quota.namespace)!.quota[quota.kind];
 }
 
-export function refuseLimit(state: State, limit: keyof Settings): void {
+export function limitRefusal(state: State, limit: StateLimit): Partial<CommandResult> {
+  return { refusal: 'LIMIT_REACHED', limit, limitValue: valueOfLimit(state, limit) };
+}
+
+export function refuseLimit(state: State, limit: StateLimit): void {
   answer(state, limitRefusal(state, limit));
 }
 

@@ -150,9 +150,9 @@ export const sessionFunctions = declare({
       refuse(state, 'SESSION_UNKNOWN');
       return;
     }
-    const refusal = checkFunctions(state, session.namespace, functions);
-    if (refusal !== null) {
-      refuseLimit(state, refusal.limit);
+    const limit = checkFunctions(state, session.namespace, functions);
+    if (limit !== null) {
+      refuseLimit(state, limit);
       return;
     }
     state.pages.touch(session.page);
@@ -182,9 +182,9 @@ export const credit = declare({
 /** Refuses the command and returns true if a further session with these functions would exceed a limit. */
 export function refusesSession(state: State, namespace: string, functions: readonly FunctionSpec[]): boolean {
   const isFull = exceeds(state, 'sessionsMax', namespace, state.sessions.size);
-  const limit = isFull ? 'sessionsMax' : checkFunctions(state, namespace, functions)?.limit;
-  if (limit !== undefined) refuseLimit(state, limit);
-  return limit !== undefined;
+  const limit = isFull ? 'sessionsMax' : checkFunctions(state, namespace, functions);
+  if (limit !== null) refuseLimit(state, limit);
+  return limit !== null;
 }
 
 /**

@@ -6,10 +6,10 @@ import { NO_SHARED_LIMIT, type SharedSettings } from '../flow/types.js';
 import type { FunctionState } from '../functions.js';
 import { REACH } from '../groups/format.js';
 import { reaches } from '../groups/table.js';
+import { functionsLimit } from '../reserves.js';
 import type { State } from '../state.js';
 import { declare } from './declare.js';
 import { answer, refuse, refuseLimit } from './result.js';
-import { functionsFull } from './submit.js';
 
 const NAMED = record({ namespace: text, name: text, reach: REACH });
 const NUMBER = optional(u32, undefined);
@@ -41,8 +41,8 @@ export const sharedLimitSet = declare({
     if (settings.perMs === 0 && settings.startsMax + settings.costMax > 0)
       return refuse(state, 'INVALID_FIELD');
     const missing = found.filter((fn) => fn === null).length;
-    if (missing > 0 && functionsFull(state, namespace, missing - 1))
-      return refuseLimit(state, 'functionsMax');
+    const reached = missing > 0 ? functionsLimit(state, namespace, missing) : null;
+    if (reached !== null) return refuseLimit(state, reached);
 
     const limit = known ?? new SharedLimit(state.limits.rows.nextId, namespace, name);
     if (known === null) state.limits.rows.add(limit);

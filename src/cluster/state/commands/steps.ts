@@ -134,10 +134,10 @@ function addStep(
     return { refusal: 'INVALID_FIELD', limit: 'receiver' };
   const refusal =
     stepRefusal(state, job, tallyOf(entries, prefix.tally), entry) ??
-    claimRefusal(state, claim) ??
+    claimRefusal(state, job.fn.namespace, claim, 'worker') ??
     (kind === 'call' && error === null ? createOwned(state, job, name) : null);
   if (refusal !== null) return refusal;
-  if (claim !== undefined) takeBlob(state, claim);
+  if (claim !== undefined) takeBlob(state, claim, job.fn, 'output');
   if (kind === 'receive') takeMessage(entries, name, signals ?? [name]);
   entries.push(entry);
   return null;
@@ -170,7 +170,7 @@ export const restartJob = declare({
     if (round + 1 === headOf(job).round) return answer(state, {});
     if (round !== headOf(job).round) return answer(state, { refusal: 'INVALID_FIELD', limit: 'round' });
     if (job.hasBegunCleanUp) return answer(state, { refusal: 'INVALID_FIELD', limit: 'cancelled' });
-    const refusal = claimRefusal(state, claim);
+    const refusal = claimRefusal(state, job.fn.namespace, claim, 'worker');
     if (refusal !== null) return answer(state, refusal);
     stopChildren(state, job, true);
     const entries = carriedOver(state, job, entriesOf(job), new Set(awaited));
@@ -179,7 +179,10 @@ export const restartJob = declare({
     storeProgress(state, job, entries);
     changeHead(state, job, { round: round + 1, hasSteps: true });
     const { body } = contentWith(state, job, { value, contentType });
-    changeContent(state, job, job.priority, { body, blob: claim ? takeBlob(state, claim) : null });
+    changeContent(state, job, job.priority, {
+      body,
+      blob: claim ? takeBlob(state, claim, job.fn, 'payload') : null,
+    });
     answer(state, { value: 1 });
   },
 });

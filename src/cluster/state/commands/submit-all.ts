@@ -6,14 +6,16 @@ import { takesGuests } from '../groups/guests.js';
 import type { Group } from '../groups/table.js';
 import { recordSubmitter } from '../jobs/waiters.js';
 import { SINCE } from '../levels.js';
+import { exceededQuota, submittedBytes } from '../quotas/use.js';
 import { repeats, repetitionDigest } from '../repeats/repetition.js';
-import { exceeds } from '../reserves.js';
+import { exceeds, functionsLimit } from '../reserves.js';
 import type { State } from '../state.js';
 import { decideJoining } from '../unique/holders.js';
 import { acceptSubmission, isLate, submitterWaits } from './accept.js';
 import { checkFailures } from './failure-room.js';
+import { valueOfLimit } from './result.js';
 import { SubmittedSpec } from './spec.js';
-import { checkSubmission, countedJobs, functionsFull, isKnownId, jobsMaxFor, queueFull } from './submit.js';
+import { checkSubmission, countedJobs, isKnownId, jobsMaxFor, queueFull } from './submit.js';
 import {
   answerSubmission,
   newVerdict,
@@ -81,6 +83,7 @@ function checkAll(state: State, namespace: string, items: readonly Item[]): bool
   const pending = new Map<string, Group | null>();
   const hasConditions = items.some(({ spec }) => spec.relations?.after.length);
   let blobBytes = 0;
+  let bytes = 0;
   let functions = 0;
   let jobs = 0;
   let entries = 0;
@@ -133,23 +136,28 @@ function checkAll(state: State, namespace: string, items: readonly Item[]): bool
           if (blobs.has(blob.id)) verdict.refusal = 'INVALID_FIELD';
           blobs.add(blob.id);
         }
+        if (verdict.refusal === null && (!joins || unique?.replace)) {
+          // A replacement counts with its whole size, because an earlier item can change what it replaces.
+          bytes += submittedBytes(spec);
+          const quota = exceededQuota(state, namespace, joins ? 0 : jobs + 1, bytes);
+          if (quota !== null) refuseByLimit(verdict, quota, valueOfLimit(state, quota));
+        }
         if (verdict.refusal === null && !joins) {
           const before = perFunction.get(name) ?? 0;
           perFunction.set(name, before + 1);
           jobs++;
           const limit =
-            fn === null && before === 0 && functionsFull(state, namespace, functions)
-              ? 'functionsMax'
-              : exceeds(state, 'jobsMax', namespace, countedJobs(state, null), jobs)
-                ? 'jobsMax'
-                : (fn === null ? 0 : countedJobs(state, fn)) + before + 1 > settings.jobsPerFunctionMax
-                  ? 'jobsPerFunctionMax'
-                  : ((blob === null ? null : blobLimit(state, blob, blobBytes)) ?? '');
+            (fn === null && before === 0 ? functionsLimit(state, namespace, functions + 1) : null) ??
+            (exceeds(state, 'jobsMax', namespace, countedJobs(state, null), jobs)
+              ? 'jobsMax'
+              : (fn === null ? 0 : countedJobs(state, fn)) + before + 1 > settings.jobsPerFunctionMax
+                ? 'jobsPerFunctionMax'
+                : ((blob === null ? null : blobLimit(state, blob, blobBytes)) ?? ''));
           if (fn === null && before === 0) functions++;
           const hasNewKey = spec.key !== '' && !isKeyInUse(state, fn, spec.key);
           if (hasNewKey) newKeys.add(`${name}\u0000${spec.key}`);
           if (limit !== '') {
-            refuseByLimit(verdict, limit, settings[limit]);
+            refuseByLimit(verdict, limit, valueOfLimit(state, limit));
           } else if (fn !== null && queueFull(state, fn, spec, before)) {
             refuseByLimit(verdict, QUEUE_LIMIT, jobsMaxFor(fn, spec));
           } else if (hasNewKey && keysFull(state, namespace, newKeys.size - 1)) {

@@ -8,9 +8,10 @@ import type { FunctionState } from '../functions.js';
 import { isYoungerThanGroup, type Pending, relationsDenial, relationsLimit } from '../groups/admission.js';
 import { recordOf } from '../jobs/record.js';
 import { recordSubmitter } from '../jobs/waiters.js';
+import { exceededQuota, payloadBytes, submittedBytes } from '../quotas/use.js';
 import { ALIAS, Dedupe } from '../repeats/dedupe.js';
 import { repeats, repetitionDigestOfJob } from '../repeats/repetition.js';
-import { exceeds } from '../reserves.js';
+import { exceeds, functionsLimit } from '../reserves.js';
 import type { State } from '../state.js';
 import { isLockedByOwner } from '../steps/suspension.js';
 import type { FunctionName } from '../tables/function-order.js';
@@ -19,6 +20,7 @@ import type { PriorityRank, Refusal } from '../types.js';
 import { decideJoining, needsOutsider } from '../unique/holders.js';
 import { acceptSubmission, submitterWaits } from './accept.js';
 import { checkFailures } from './failure-room.js';
+import { type StateLimit, valueOfLimit } from './result.js';
 import { SubmittedSpec } from './spec.js';
 import { checkTurn, takeTurn } from './turns.js';
 import {
@@ -123,7 +125,7 @@ export function checkRoom(
   into: Verdict,
 ): void {
   const { settings } = state;
-  const { namespace, name } = names;
+  const { namespace } = names;
   const shared = fn?.flow?.shared;
   setVerdict(into, 'created', 0, null);
   if (spec.payloadBytes > settings.payloadBytesMax) {
@@ -140,17 +142,14 @@ export function checkRoom(
     refuseByLimit(into, 'dedupeEntriesMax', settings.dedupeEntriesMax);
   } else {
     decideJoining(state, names, fn, spec, into);
+    const ownLimit = namespaceLimit(state, names, fn, spec, into);
     if (spec.uniqueKey !== '' && needsOutsider(state, namespace, spec, into)) {
       refuseOutsider(into);
+    } else if (ownLimit !== null) {
+      refuseByLimit(into, ownLimit, valueOfLimit(state, ownLimit));
     } else if (into.seq !== 0) {
       // Within an all-or-nothing command, the rules for the unique key can still lead to a new job.
       if (spec.relations?.unique) checkBlob(state, spec, into);
-    } else if (
-      fn === null &&
-      state.functions.find(namespace, name) === null &&
-      functionsFull(state, namespace, 0)
-    ) {
-      refuseByLimit(into, 'functionsMax', settings.functionsMax);
     } else if (exceeds(state, 'jobsMax', namespace, countedJobs(state, null))) {
       refuseByLimit(into, 'jobsMax', settings.jobsMax);
     } else if (fn !== null && countedJobs(state, fn) >= settings.jobsPerFunctionMax) {
@@ -166,6 +165,29 @@ export function checkRoom(
       if (into.refusal === null) checkFailures(state, fn, spec, into);
     }
   }
+}
+
+/** Returns the quota, or the limit on functions, that has no room for what the verdict adds; null: none. */
+function namespaceLimit(
+  state: State,
+  { namespace, name }: FunctionName,
+  fn: FunctionState | null,
+  spec: SubmittedSpec,
+  { seq, disposition }: Verdict,
+): StateLimit | null {
+  if (disposition === 'replaced')
+    return exceededQuota(
+      state,
+      namespace,
+      0,
+      submittedBytes(spec) - payloadBytes(state, recordOf(state, seq)),
+    );
+  if (seq !== 0) return null;
+  const isNew = fn === null && state.functions.find(namespace, name) === null;
+  return (
+    (isNew ? functionsLimit(state, namespace) : null) ??
+    exceededQuota(state, namespace, 1, submittedBytes(spec))
+  );
 }
 
 function checkBlob(state: State, { payloadBlob }: SubmittedSpec, into: Verdict): void {
@@ -187,10 +209,6 @@ export function jobsMaxFor(fn: FunctionState, spec: SubmittedSpec): number {
 export function queueFull(state: State, fn: FunctionState, spec: SubmittedSpec, more: number): boolean {
   const limit = jobsMaxFor(fn, spec);
   return limit !== 0 && countedJobs(state, fn) + more >= limit;
-}
-
-export function functionsFull(state: State, namespace: string, more: number): boolean {
-  return exceeds(state, 'functionsMax', namespace, state.functions.size, more + 1);
 }
 
 export function liveJobs(state: State): number {

@@ -5,6 +5,7 @@ import { record } from '../encoding/record-format.js';
 import { QUEUED } from '../jobs/fields.js';
 import { findRecord, type JobRecord } from '../jobs/record.js';
 import { type Content, changeWaiting, payloadBody } from '../jobs/update.js';
+import { exceededQuota, payloadBytes, submittedBytes } from '../quotas/use.js';
 import type { State } from '../state.js';
 import { purgeEarly } from '../sweeps/purge.js';
 import type { PriorityRank } from '../types.js';
@@ -49,15 +50,15 @@ export const updateJob = declare({
     else if ((payload?.value.length ?? 0) > state.settings.payloadBytesMax)
       refuseLimit(state, 'payloadBytesMax');
     else {
+      const content = payload && contentWith(state, job, payload);
+      const growth = content
+        ? submittedBytes({ body: content.body, payloadBlob: null }) - payloadBytes(state, job)
+        : 0;
+      const quota = exceededQuota(state, namespace, 0, growth);
+      if (quota !== null) return refuseLimit(state, quota);
       answer(state, { seq: job.seq, value: 1 });
       const dueWall = update.delayMs === undefined ? update.runAtWall : state.wall + update.delayMs;
-      changeWaiting(
-        state,
-        job,
-        update.priority ?? job.priority,
-        dueWall,
-        payload && contentWith(state, job, payload),
-      );
+      changeWaiting(state, job, update.priority ?? job.priority, dueWall, content);
     }
   },
 });

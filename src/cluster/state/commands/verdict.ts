@@ -1,7 +1,8 @@
 import type { FailureLimit } from '../limits.js';
 import type { State } from '../state.js';
-import type { Disposition, Objection, Refusal, Settings } from '../types.js';
+import type { Disposition, Objection, Refusal } from '../types.js';
 import type { Joining } from '../unique/holders.js';
+import type { StateLimit } from './result.js';
 
 /** In the tombstone of a submission that replaced the content of a job, this stands in place of the digest of an outcome. */
 export const REPLACED = 1;
@@ -12,7 +13,7 @@ export const QUEUE_LIMIT = 'queueJobsMax';
 /** Decision about a submission. `seq` is the existing or newly created job; 0: none. */
 export interface Verdict extends Joining {
   refusal: Refusal | null;
-  limit: keyof Settings | typeof QUEUE_LIMIT | FailureLimit | 'sharedCostMax' | Objection | '';
+  limit: StateLimit | typeof QUEUE_LIMIT | FailureLimit | 'sharedCostMax' | Objection | '';
   limitValue: number;
 }
 

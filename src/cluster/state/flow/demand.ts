@@ -21,7 +21,10 @@ export function demandOf(state: State, fn: FunctionState): number {
   const { flow } = fn;
   if (flow === null) return leases + fn.waitingCount;
   const share = flow.shared === null ? Infinity : shareOf(state, flow.shared, fn);
-  const room = Math.min(flow.gate.room(flow.settings.all, nowUs), share);
+  const { quota, running } = fn.space;
+  // As in a shared limit, a function without a lease needs a worker to get its turn.
+  const inQuota = Math.max((quota.running || Infinity) - running, leases === 0 ? 1 : 0);
+  const room = Math.min(flow.gate.room(flow.settings.all, nowUs), share, inQuota);
   let startable = fn.waitingCount;
   // The jobs without a key take turns too, and are already counted.
   let unread = flow.keyless.priority === -1 ? 0 : -1;

@@ -1,5 +1,6 @@
 import { type ReadOf, u32 } from '../encoding/format.js';
 import { record } from '../encoding/record-format.js';
+import type { Namespace } from '../quotas/table.js';
 import type { PriorityRank } from '../types.js';
 import { FairQueue } from './fair-queue.js';
 import { changedFlow, FLOW_CHANGE } from './format.js';
@@ -34,7 +35,7 @@ export function hasLimits({ all, perKey, ordered }: QueueFlow): boolean {
 
 export const FLOW = record({ settings: FLOW_CHANGE, gate: GATE, keyless: KEY, runKey: u32, runLength: u32 });
 
-/** Limits of a function, and the structures that choose among its keys. It exists only while the function has limits or keys. */
+/** Limits of a function, and the structures that choose among its keys. It exists only while the function has limits, a quota or keys. */
 export class Flow {
   // Replicated in the page of the function.
   settings: QueueFlow = NO_FLOW;
@@ -57,7 +58,10 @@ export class Flow {
   isOpened = false;
   readonly #lanes: Lanes;
 
-  constructor(lanes: Lanes) {
+  constructor(
+    lanes: Lanes,
+    readonly space: Namespace,
+  ) {
     this.#lanes = lanes;
     this.tiers = [new Tier(lanes), new Tier(lanes), new Tier(lanes)];
   }
@@ -67,13 +71,20 @@ export class Flow {
     return this.tiers[0].jobs + this.tiers[1].jobs + this.tiers[2].jobs;
   }
 
-  /** The hold of the function's gate, or else of its shared limit. */
+  /** The hold of the function's gate, or else of its shared limit, or else of its namespace. */
   get hold(): number {
-    return this.gate.hold === HOLD.open && this.shared !== null ? this.shared.hold : this.gate.hold;
+    const hold = this.gate.hold === HOLD.open && this.shared !== null ? this.shared.hold : this.gate.hold;
+    return hold === HOLD.open && this.space.isFull ? HOLD.quotaRunning : hold;
   }
 
   get isLimited(): boolean {
-    return this.shared !== null || hasLimits(this.settings);
+    return this.shared !== null || hasLimits(this.settings) || this.space.quota.running !== 0;
+  }
+
+  get isOnlyForQuota(): boolean {
+    return (
+      this.space.quota.running !== 0 && this.keys === 0 && this.shared === null && !hasLimits(this.settings)
+    );
   }
 
   limitOf(key: Key): FlowLimit {

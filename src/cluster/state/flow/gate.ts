@@ -17,6 +17,7 @@ export const HOLD = {
   sharedRate: 8,
   sharedCost: 9,
   sharedPaused: 10,
+  quotaRunning: 11,
 } as const;
 
 /** Number of parts into which the window of a rate limit is divided. */

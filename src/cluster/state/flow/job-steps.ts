@@ -11,7 +11,16 @@ import type { Flow } from './flow.js';
 import type { Key } from './keys.js';
 import { listOf } from './lanes.js';
 import { CACHED_KEYS, PREFETCHED, prefetchStarts } from './prefetch.js';
-import { announceKey, countKey, ensureKey, isCurrent, reviewFunction, reviewKey, unlock } from './review.js';
+import {
+  announceKey,
+  countKey,
+  ensureKey,
+  isCurrent,
+  openNamespace,
+  reviewFunction,
+  reviewKey,
+  unlock,
+} from './review.js';
 import { charge, costOf, reviewShared } from './shared.js';
 import { KEY_PAUSE_MS_MAX } from './types.js';
 
@@ -136,9 +145,11 @@ export function startSlots(state: State, job: JobRecord): void {
   changeSlots(state, job, 0, -1);
 }
 
-/** Releases the slots of a lease. The job must still have its token. */
+/** Releases the slots of a lease. The job must still have its token, and its namespace must no longer count it. */
 export function releaseSlots(state: State, job: JobRecord): void {
+  const { name, running, quota } = job.fn.space;
   changeSlots(state, job, -1, job.isReserved ? -1 : 0);
+  if (running + 1 === quota.running) openNamespace(state, name);
 }
 
 function countStart(state: State, job: JobRecord): void {

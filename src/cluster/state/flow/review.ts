@@ -19,7 +19,7 @@ import type { FlowLimit } from './types.js';
 export function ensureFlow(state: State, fn: FunctionState): Flow {
   if (fn.flow !== null) return fn.flow;
   state.pages.touch(fn.page);
-  const flow = new Flow(state.lanes);
+  const flow = new Flow(state.lanes, fn.space);
   flow.gate.reserved = fn.reserved.size;
   // `counts` holds floating-point numbers. After one of them, V8 would store `leases` and `share` of every key in separate objects.
   flow.gate.leases = (fn.counts[RUNNING]! + fn.reserved.size) | 0;
@@ -174,4 +174,12 @@ export function markOpened(state: State, fn: FunctionState): void {
   if (flow.isOpened) return;
   flow.isOpened = true;
   state.opened.push(fn);
+}
+
+/** Call it when the quota on running jobs has room again. That gate stores nothing: `Flow.hold` compares the leases with the quota. */
+export function openNamespace(state: State, namespace: string): void {
+  const startable: FunctionState[] = [];
+  for (const fn of state.functions.inNamespace(namespace).values()) if (fn.best() !== -1) startable.push(fn);
+  // The order of the names differs after a restore.
+  for (const fn of startable.sort((a, b) => a.id - b.id)) markOpened(state, fn);
 }

@@ -107,10 +107,11 @@ export const HELD_REASONS = [
   'shared-rate',
   'shared-cost',
   'shared-paused',
+  'quota-running',
 ] as const;
 export type HeldReason = (typeof HELD_REASONS)[number];
 
-/** The gate that holds jobs back. Of several closed gates, that of the key comes first, and the shared one last. */
+/** The gate that holds jobs back. Of several closed gates, that of the key comes first, and the quota last. */
 export interface Held {
   readonly reason: HeldReason;
   /** Leases or starts that count against the limit, and the limit. Both are 0 for a pause and for the order. */

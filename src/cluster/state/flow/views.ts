@@ -21,6 +21,7 @@ import {
 
 /** Loading a page of jobs from disk uses as much of a listing's budget as examining this number of records. */
 const LOAD_COST = 256;
+const NOTHING = { used: 0, max: 0, perMs: 0, untilWall: 0, blockedBy: '' };
 
 /** Null if the function has neither limits nor keys in use. */
 export function flowView(state: State, fn: FunctionState): FlowView | null {
@@ -53,9 +54,12 @@ export function heldOfJob(state: State, job: JobRecord): Held | undefined {
 
 function heldOfKey(state: State, flow: Flow, key: Key): Held | null {
   if (key.hold !== HOLD.open) return heldAt(state, key, flow.limitOf(key), key.lock);
-  const { gate, shared } = flow;
+  const { gate, shared, space } = flow;
   if (gate.hold !== HOLD.open) return heldAt(state, gate, flow.settings.all, 0);
-  if (shared === null || shared.hold === HOLD.open) return null;
+  if (shared === null || shared.hold === HOLD.open)
+    return space.isFull
+      ? { ...NOTHING, reason: 'quota-running', used: space.running, max: space.quota.running }
+      : null;
   const held = { ...heldAt(state, shared, shared.settings, 0), sharedLimit: shared.name };
   return shared.hold === HOLD.sharedCost
     ? { ...held, used: shared.costs.rateUsed, max: shared.settings.costMax }
@@ -64,7 +68,7 @@ function heldOfKey(state: State, flow: Flow, key: Key): Held | null {
 
 function heldAt(state: State, gate: Gate, limit: FlowLimit, lock: number): Held {
   const reason = HELD_REASONS[gate.hold]!;
-  const held: Held = { reason, used: 0, max: 0, perMs: 0, untilWall: 0, blockedBy: '' };
+  const held: Held = { ...NOTHING, reason };
   const untilWall = wallOf(state, gate.dueUs);
   switch (reason) {
     case 'running':

@@ -10,6 +10,8 @@ import { unqueue } from '../jobs/lifecycle.js';
 import { findRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import { ownRetry } from '../jobs/retry-policy.js';
 import { payloadBody } from '../jobs/update.js';
+import { parseQuotaLimit } from '../quotas/types.js';
+import { bodyBytes, exceededQuota } from '../quotas/use.js';
 import { digestWithTrace } from '../repeats/repetition.js';
 import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
@@ -40,7 +42,7 @@ const scratch = new ByteWriter();
 /** Ends a blocked template whose conditions are met. It fails if it cannot create its jobs. */
 export function fanOut(state: State, template: JobRecord): void {
   const elements = listOf(state, template);
-  const problem = typeof elements === 'string' ? elements : lackOfRoom(state, template, elements.length);
+  const problem = typeof elements === 'string' ? elements : lackOfRoom(state, template, elements);
   if (problem === '') createJobs(state, template, elements as string[]);
   // New records can move the rows of a page.
   const job = recordOf(state, template.seq);
@@ -87,14 +89,25 @@ function splitArray(json: string): string[] {
   return elements[0] === '' ? [] : elements;
 }
 
-/** Returns '' if the limits allow this number of jobs in place of the template. */
-function lackOfRoom(state: State, template: JobRecord, jobs: number): string {
+/** Upper bound of what the content type and the index add to the body of a template. */
+const ELEMENT_META_BYTES = 64;
+
+/** Returns '' if the limits allow the jobs of these elements in place of the template. */
+function lackOfRoom(state: State, template: JobRecord, elements: readonly string[]): string {
+  const jobs = elements.length;
   const { settings, groups } = state;
   const { fn, priority } = template;
   const most = Math.min(JOBS_MAX, Math.floor(COPIED_BYTES_MAX / payloadBody(state, template).length));
   if (jobs > most)
     return `the list has ${jobs} elements, the limit is ${most}: put several items into each element`;
   const added = jobs - 1;
+  const bytes = elements.reduce(
+    (sum, json) => sum + Buffer.byteLength(json) + ELEMENT_META_BYTES,
+    added * bodyBytes(state, template),
+  );
+  const quota = parseQuotaLimit(exceededQuota(state, fn.namespace, added, bytes) ?? '');
+  if (quota !== null)
+    return `${jobs} jobs would exceed the quota on ${quota.kind} of the namespace ${fn.namespace}: retry this job when there is room`;
   if (added <= 0) return '';
   const isExceeded = {
     'limits.jobs-max': exceeds(state, 'jobsMax', fn.namespace, countedJobs(state, null), added),

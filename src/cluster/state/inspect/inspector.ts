@@ -1,6 +1,8 @@
 import { findTombstone } from '../commands/job-id.js';
 import { JOBS_PER_PAGE, RUNNING, SUCCEEDED } from '../jobs/fields.js';
 import { recordOf } from '../jobs/record.js';
+import { NO_QUOTA } from '../quotas/types.js';
+import { namespaceView } from '../quotas/use.js';
 import type { State } from '../state.js';
 import { JOB_STATES, type SessionView } from '../types.js';
 import type { Poller } from '../workers/pollers.js';
@@ -81,6 +83,9 @@ function createInspector(state: State): Inspector {
       return outage === null || state.jobs.has(outage.seq) ? outage : { ...outage, error: null };
     },
     outages: () => state.outages.list(),
+    namespaces: () => Array.from(state.namespaces.all(), (space) => namespaceView(state, space)),
+    quotas: () => Array.from(state.namespaces.withQuota, (space) => namespaceView(state, space)),
+    quotaOf: (namespace) => state.namespaces.find(namespace)?.quota ?? NO_QUOTA,
     functionsById: () => state.functions.all(),
     takeFailures: () => state.failures.take(),
   };

@@ -1,3 +1,4 @@
+import type { Amounts, NamespaceView } from '../quotas/types.js';
 import type { GroupState, JobState, JobView, SessionView } from '../types.js';
 import type { Pollers } from '../workers/pollers.js';
 import type { FailedAttempt } from './failures.js';
@@ -63,6 +64,11 @@ export interface ListedGroup {
 
 /** Reads of the dashboard. A restore replaces the object, and the iterators of the old one must not be continued. */
 export interface Inspector {
+  /** The namespaces with functions or quotas, in any order. */
+  namespaces(): NamespaceView[];
+  /** As `namespaces`, for those with quotas. */
+  quotas(): NamespaceView[];
+  quotaOf(namespace: string): Amounts;
   scan(search: JobSearch): JobScan;
   /** The job with this id, in any namespace. */
   job(id: string): JobView | null;

@@ -1,4 +1,5 @@
 import { endingOf, listSkipped } from '../groups/conditions.js';
+import { countUse } from '../quotas/use.js';
 import type { State } from '../state.js';
 import { indexNewest } from '../unique/rivals.js';
 import { clearTimer, setTimer } from './due.js';
@@ -51,6 +52,7 @@ export function countEnded(state: State, job: JobRecord, jobs: 1 | -1): void {
 /** Appends an ended job to the lists of ended jobs. Jobs must be added in ascending `JobRecord.order`. */
 export function listEnded(state: State, job: JobRecord): void {
   if (job.state === FAILED) state.failureGroups.add(job);
+  if (job.isUnacknowledged) countUse(state, job, 1);
   if (job.state !== SUCCEEDED) indexNewest(state, job, 'add');
   state.outages.add(job);
   if (job.ties !== null) listSkipped(state, job, true);
@@ -66,6 +68,7 @@ export function listEnded(state: State, job: JobRecord): void {
 /** Removes an ended job from the lists of ended jobs. */
 export function unlistEnded(state: State, job: JobRecord): void {
   if (job.state === FAILED) state.failureGroups.remove(job);
+  if (job.isUnacknowledged) countUse(state, job, -1);
   if (job.state !== SUCCEEDED) indexNewest(state, job, 'remove');
   clearTimer(state, job);
   if (job.ties !== null) listSkipped(state, job, false);

@@ -6,6 +6,7 @@ import { noteGuestEnding, removeGuest } from '../groups/guests.js';
 import { endMember, mustKeep, reviewKept } from '../groups/members.js';
 import { SINCE } from '../levels.js';
 import { firstEnded } from '../old/eviction-order.js';
+import { countUse } from '../quotas/use.js';
 import { repetitionDigestOfJob } from '../repeats/repetition.js';
 import type { State } from '../state.js';
 import { endSteps, lingerForChildren, removeSteps } from '../steps/ending.js';
@@ -33,6 +34,7 @@ import { defaultsOf } from './retry-policy.js';
 /** Ends a job that is in no list and has no timer. `next` is the end state. The cursor `job` may be invalid afterwards. */
 export function end(state: State, job: JobRecord, next: number): void {
   enterState(state, job, next);
+  countUse(state, job, -1);
   job.order = ++state.lastOrder;
   job.finishedWall = state.wall;
   job.dueUs = 0;
@@ -199,6 +201,7 @@ export function acknowledgeFailure(state: State, job: JobRecord): boolean {
   if (!job.isUnacknowledged) return false;
   state.pages.touch(job.page);
   state.failureGroups.countUnacknowledged(job, -1);
+  countUse(state, job, -1);
   const isCounted = !job.isKept && !job.isSpared;
   if (isCounted) countEnded(state, job, -1);
   job.ensureExtras().isFailureAcknowledged = true;

@@ -90,6 +90,7 @@ function createLease(state: State, session: Session, job: JobRecord): number {
   state.jobs.push(session.held, job);
   session.countHeld(job.fn.id, 1);
   state.tokens.add(token, job.seq);
+  job.fn.space.running++;
   if (job.fn.flow !== null) takeSlots(state, job);
   return token;
 }
@@ -131,6 +132,7 @@ export function unassign(state: State, job: JobRecord): Session {
   const { fn } = job;
   const session = state.sessions.get(job.session)!;
   clearTimer(state, job);
+  fn.space.running--;
   if (fn.flow !== null) releaseSlots(state, job);
   if (job.isReserved) endReservation(job);
   state.jobs.unlink(session.held, job);

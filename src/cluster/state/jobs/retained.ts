@@ -1,4 +1,5 @@
 import type { FunctionState, FunctionTable } from '../functions.js';
+import type { Namespace } from '../quotas/table.js';
 import { TimerHeap } from '../tables/timer-heap.js';
 import { FAILED, SUCCEEDED } from './fields.js';
 import type { JobList } from './table.js';
@@ -38,8 +39,13 @@ export class RetainedJobs {
     const { fn, state } = job;
     const key = fn.id * END_STATES + state - SUCCEEDED;
     this.#add(state === FAILED ? 'failed' : 'others', key, jobs, bytes);
+    const needsAttention = state === FAILED && (job.isUnacknowledged || job.extras?.hasStoppedKey === true);
+    if (!needsAttention) {
+      fn.space.endedJobs += jobs;
+      fn.space.endedBytes += jobs * bytes;
+    }
     if (state !== FAILED) return;
-    if (job.isUnacknowledged || job.extras?.hasStoppedKey === true) {
+    if (needsAttention) {
       this.#add('attention', key, jobs, bytes - blobBytes);
       this.files.add(key, jobs * blobBytes);
       return;
@@ -111,6 +117,17 @@ class Measure {
   largest(functions: FunctionTable, part: 'failed' | 'settled'): Group | null {
     return (this[part].precedes(this.others) ? this[part] : this.others).largest(functions);
   }
+
+  /** As `largest` for the part `settled`, among the groups of one namespace. */
+  largestIn(functions: FunctionTable, space: Namespace): Group | null {
+    const [other, settled] = [
+      this.others.keyOf(functions, 0, space),
+      this.settled.keyOf(functions, 0, space),
+    ];
+    if (this.settled.amountOf(settled) > this.others.amountOf(other))
+      return this.settled.groupOf(functions, settled);
+    return other === 0 ? null : listOf(functions, other);
+  }
 }
 
 /**
@@ -124,7 +141,7 @@ class Ranking<G extends Group> {
   #amounts = new Float64Array(64 * END_STATES);
   #handles = new Uint32Array(64 * END_STATES);
 
-  constructor(private readonly groupOf: (functions: FunctionTable, key: number) => G) {}
+  constructor(readonly groupOf: (functions: FunctionTable, key: number) => G) {}
 
   add(key: number, more: number): void {
     if (key >= this.#amounts.length) this.#grow(key + 1);
@@ -149,11 +166,28 @@ class Ranking<G extends Group> {
   }
 
   /** As `largest`, among the groups above the amount `least` that pass the test. Reads only groups above half of that amount. */
-  largestOf(functions: FunctionTable, least: number, test: (group: G) => boolean): G | null {
-    const passes = (key: number): boolean =>
-      this.#amounts[key]! > least && test(this.groupOf(functions, key));
-    const key = this.#heap.find(rankOf(Math.ceil(least)), passes);
+  largestOf(
+    functions: FunctionTable,
+    least: number,
+    test: (group: G) => boolean,
+    space: Namespace | null = null,
+  ): G | null {
+    const key = this.keyOf(functions, least, space, test);
     return key === 0 ? null : this.groupOf(functions, key);
+  }
+
+  /** The key of the group that `largestOf` returns; 0: none. `space` null: any namespace. */
+  keyOf(
+    functions: FunctionTable,
+    least: number,
+    space: Namespace | null,
+    test?: (group: G) => boolean,
+  ): number {
+    const passes = (key: number): boolean =>
+      this.#amounts[key]! > least &&
+      (space === null || functions.byId(Math.floor(key / END_STATES)).space === space) &&
+      (test?.(this.groupOf(functions, key)) ?? true);
+    return this.#heap.find(rankOf(Math.ceil(least)), passes);
   }
 
   /** True if the largest group of this ranking comes before that of the other. */

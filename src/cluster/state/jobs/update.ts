@@ -1,6 +1,7 @@
 import { NO_BYTES } from '../../../shared/base/bytes.js';
 import { releaseBlobs } from '../blobs/blob-claims.js';
 import { hasContent, readSubmission } from '../encoding/bodies.js';
+import { countUse } from '../quotas/use.js';
 import { digestWithTrace, repetitionDigestOfJob } from '../repeats/repetition.js';
 import type { State } from '../state.js';
 import type { BlobRef, PriorityRank } from '../types.js';
@@ -59,7 +60,9 @@ export function changeContent(
   extras.submissionDigest = repetitionDigestOfJob(state, job);
   const body = content?.body ?? payloadBody(state, job);
   if (content !== undefined) {
+    countUse(state, job, -1);
     state.jobs.setBody(job, PAYLOAD, hasContent(body) ? state.payloads.put(body) : 0, body.length);
+    countUse(state, job, 1);
     releaseBlobs(state, extras);
     extras.payloadBlob = content.blob;
     removeCheckpoint(job);

@@ -1,28 +1,22 @@
+import type { StateLimit } from '../commands/result.js';
 import type { FunctionState } from '../functions.js';
-import { exceeds } from '../reserves.js';
+import { functionsLimit } from '../reserves.js';
 import type { State } from '../state.js';
 import type { FunctionSpec, PriorityRank } from '../types.js';
 import { type Session, SessionClass } from './class.js';
-
-/** Limit that a set of functions would exceed. */
-export interface FunctionsRefusal {
-  readonly limit: 'functionsPerSessionMax' | 'functionsMax';
-}
 
 /** Returns the limit that a session with these functions would exceed; null: none. */
 export function checkFunctions(
   state: State,
   namespace: string,
   specs: readonly FunctionSpec[],
-): FunctionsRefusal | null {
-  if (specs.length > state.settings.functionsPerSessionMax) return { limit: 'functionsPerSessionMax' };
+): StateLimit | null {
+  if (specs.length > state.settings.functionsPerSessionMax) return 'functionsPerSessionMax';
   const fresh = new Set<string>();
   for (const spec of specs) {
     if (state.functions.find(namespace, spec.name) === null) fresh.add(spec.name);
   }
-  return exceeds(state, 'functionsMax', namespace, state.functions.size, fresh.size)
-    ? { limit: 'functionsMax' }
-    : null;
+  return functionsLimit(state, namespace, fresh.size);
 }
 
 /**

@@ -58,7 +58,10 @@ function waitingSession(state: State, fn: FunctionState): Session | null {
 
 /** Assigns waiting jobs to all sessions that `matchLater` has marked, then the jobs of `State.opened` to idle sessions. */
 export function matchAll(state: State): void {
-  if (state.opened.length > 0) matchShared(state);
+  if (state.opened.length > 0) {
+    if (state.namespaces.withQuota.size > 0) matchQuotas(state);
+    matchShared(state);
+  }
   for (let i = 0; i < state.toMatch.length; i++) {
     const session = state.toMatch[i]!;
     session.matchPending = false;
@@ -67,6 +70,31 @@ export function matchAll(state: State): void {
   }
   state.toMatch.length = 0;
   if (state.opened.length > 0) matchOpened(state);
+}
+
+/**
+ * Divides the room in quotas on running jobs. The highest priority comes first, then the function with the fewest leases, then the oldest
+ * job. Otherwise the worker that has freed a slot would always get it again.
+ */
+function matchQuotas(state: State): void {
+  const hasSession = (fn: FunctionState): boolean => waitingSession(state, fn) !== null;
+  while (state.assignmentsLeft > 0) {
+    let next: FunctionState | null = null;
+    for (const fn of state.opened) {
+      if (fn.space.quota.running === 0 || fn.best() === -1 || !hasSession(fn)) continue;
+      const { shared } = fn.flow!;
+      if (shared !== null && nextMember(state, shared, hasSession) !== fn) continue;
+      if (next === null || precedes(state, fn, next)) next = fn;
+    }
+    if (next === null) return;
+    matchOne(state, waitingSession(state, next)!, next);
+  }
+}
+
+function precedes({ jobs }: State, a: FunctionState, b: FunctionState): boolean {
+  const priority = a.best() as PriorityRank;
+  const difference = priority - b.best() || a.flow!.gate.leases - b.flow!.gate.leases;
+  return (difference || a.headOrder(priority, jobs) - b.headOrder(priority, jobs)) < 0;
 }
 
 /** Serves the functions of an opened shared limit in turn. Otherwise the worker that has freed a slot would always get it again. */

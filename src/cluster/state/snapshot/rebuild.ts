@@ -13,6 +13,7 @@ import { type JobRecord, recordIn, recordOf } from '../jobs/record.js';
 import { announceJob, updateAvailability } from '../matching/availability.js';
 import type { Session } from '../matching/class.js';
 import { joinClass } from '../matching/classes.js';
+import { countUse } from '../quotas/use.js';
 import { restoreScheduleTimers } from '../schedules/plan.js';
 import type { State } from '../state.js';
 import { blobsOfSteps } from '../steps/journal.js';
@@ -171,7 +172,9 @@ function indexJob(state: State, job: JobRecord): void {
   state.byState[job.state] = state.byState[job.state]! + 1;
   state.ids.add(mixId(job.idWord(0), job.idWord(1), job.idWord(2), job.idWord(3)), job.seq);
   const { extras } = job;
-  if (extras !== null) state.blobs.restore(extras, blobsOfSteps(job));
+  if (job.state <= RUNNING) countUse(state, job, 1);
+  if (job.token !== 0) fn.space.running++;
+  if (extras !== null) state.blobs.restore(fn.space, extras, blobsOfSteps(job));
   if (extras?.journal?.awaited) state.sleepingPages.add(job.page);
   if (job.hasSteps && job.state <= RUNNING) fn.jobsWithSteps++;
   const uniqueKey = extras?.uniqueKey ?? '';

@@ -117,6 +117,7 @@ class StateRestorer implements Restorer {
       case 'functions':
       case 'keys':
       case 'limits':
+      case 'quotas':
       case 'cohorts':
       case 'groups':
       case 'predecessors':
@@ -179,9 +180,12 @@ class StateRestorer implements Restorer {
     }
     this.#readAccessPages();
     this.#readNumberedPages('functions', (number, reader, version) =>
-      state.functions.restore(number, reader, version, state.lanes),
+      state.functions.restore(number, reader, version),
     );
     state.functions.restored();
+    this.#readNumberedPages('quotas', (number, reader, version) =>
+      state.namespaces.restore(number, reader, version),
+    );
     for (const kind of [
       'keys',
       'limits',

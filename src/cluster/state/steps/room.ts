@@ -1,9 +1,11 @@
 /** The limits of a journal. */
+
 import { blobLimit, blobRefusal } from '../blobs/blob-claims.js';
 import type { BlobClaim } from '../blobs/blob-refs.js';
 import { limitRefusal } from '../commands/result.js';
 import type { JobRecord } from '../jobs/record.js';
 import { SINCE } from '../levels.js';
+import { exceededByOutput, exceededQuota } from '../quotas/use.js';
 import type { State } from '../state.js';
 import type { CommandResult } from '../types.js';
 import type { Entry } from './journal.js';
@@ -98,8 +100,18 @@ export function orderRefusal(state: State, { orderBytes }: Tally): Refused {
     : null;
 }
 
-export function claimRefusal(state: State, claim: BlobClaim | undefined): Refused {
+/** Checks the blob of a step or a restart (`worker`), or of a message (`client`). */
+export function claimRefusal(
+  state: State,
+  namespace: string,
+  claim: BlobClaim | undefined,
+  from: 'worker' | 'client',
+): Refused {
   if (claim === undefined) return null;
-  const [limit, refusal] = [blobLimit(state, claim), blobRefusal(state, claim)];
+  const quota =
+    from === 'worker'
+      ? exceededByOutput(state, namespace, claim.size)
+      : exceededQuota(state, namespace, 0, claim.size);
+  const [limit, refusal] = [quota ?? blobLimit(state, claim), blobRefusal(state, claim)];
   return limit === null ? refusal && { refusal } : limitRefusal(state, limit);
 }

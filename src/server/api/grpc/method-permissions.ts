@@ -78,6 +78,7 @@ const OWN_ROWS: readonly Row[] = [
     listQueues: 'readQueues',
     getQueue: 'readQueues',
     listKeys: 'readKeys',
+    listNamespaces: 'readQueues',
     watchQueues: 'readQueues',
   }),
   ...rows(ScheduleServiceService, {

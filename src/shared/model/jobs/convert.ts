@@ -299,6 +299,7 @@ const HELD_REASONS = [
   'shared-rate',
   'shared-cost',
   'shared-paused',
+  'quota-running',
 ] as const;
 
 export function fromHeld(held: WireHeld | undefined): HeldInfo | undefined {

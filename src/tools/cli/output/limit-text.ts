@@ -24,5 +24,6 @@ export const HELD_BY: Readonly<Record<HeldInfo['reason'], string>> = {
   'shared-rate': 'shared rate',
   'shared-cost': 'shared cost',
   'shared-paused': 'pause of the shared limit',
+  'quota-running': 'quota of the namespace',
   other: 'a limit',
 };

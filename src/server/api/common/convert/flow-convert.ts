@@ -32,6 +32,7 @@ const REASONS: { readonly [reason in HeldReason]: ProtoReason } = {
   'shared-rate': ProtoReason.SHARED_RATE,
   'shared-cost': ProtoReason.SHARED_COST,
   'shared-paused': ProtoReason.SHARED_PAUSED,
+  'quota-running': ProtoReason.QUOTA_RUNNING,
 };
 
 export function toHeld(held: Held): ProtoHeld {

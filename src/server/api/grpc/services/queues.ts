@@ -30,6 +30,7 @@ import { QUEUES_PAGE_DEFAULT, QUEUES_PAGE_MAX } from '../../common/limits.js';
 import type { Handlers } from '../transport/add-service.js';
 import type { Call } from '../transport/call.js';
 import { listKeys, setKeyLimits, setQueueFlow } from './flow.js';
+import { listNamespaces, setQuota } from './quotas.js';
 import { deleteSharedLimit, setSharedLimit } from './shared-limits.js';
 import { watchQueues } from './watch-queues.js';
 
@@ -59,6 +60,8 @@ export const queueHandlers: Handlers<typeof QueueServiceService> = {
   listKeys,
   setSharedLimit,
   deleteSharedLimit,
+  setQuota,
+  listNamespaces,
   dropQueue,
   watchQueues,
 };

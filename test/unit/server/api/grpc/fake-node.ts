@@ -297,6 +297,7 @@ export class FakeNode implements NodeApi {
     getKey: () => Promise.reject(new Error('the fake node has no keys')),
     listKeys: async () => ({ keys: [], next: 0 }),
     demand: async () => 0,
+    listNamespaces: async () => [],
     topKeys: async () => [],
   };
   phase: NodeApi['phase'] = 'ready';
