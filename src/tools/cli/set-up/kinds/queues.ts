@@ -54,7 +54,7 @@ function checkQueue(plan: Plan, change: Change, hasDeclaredDefaults: boolean): v
       plan.refuse(change, [key.name], problem, 'CONFLICT');
     }
     const checker = new Checker();
-    checkDefaults(checker, toDefaults(defaultsOf([key], after)).defaults ?? {});
+    checkDefaults(checker, change.names[1]!, toDefaults(defaultsOf([key], after)).defaults ?? {});
     for (const { description } of checker.takeError()?.violations ?? [])
       plan.refuse(change, [key.name], description);
   }
