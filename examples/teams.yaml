@@ -4,6 +4,7 @@ grants:
   - { principal: "group:platform", role: admin }
 namespaces:
   shop:
+    quota: { jobs: 100000, bytes: 1GiB }
     grants:
       - { principal: "group:shop", role: operator }
       - { principal: "cert:shop-web", role: submitter, function: [mail, sync] }
@@ -16,5 +17,6 @@ namespaces:
     schedules:
       - { name: nightly, function: sync, cron: "30 2 * * *", zone: Europe/Berlin }
   ml:
+    quota: { functions: 500, running: 200 }
     shared-limits:
       llm: { functions: [summarise, translate], cost: 190000, per: 1m }

@@ -74,6 +74,10 @@ it('applies the example, and a dry run or a repetition changes nothing', async (
   expect([dry.code, await auditLength()]).toEqual([10, before]);
   expect(`${await cli(line)} (dry run: nothing was applied)`).toBe(dry.out.trim());
 
+  expect(await admin.namespaces.list()).toMatchObject([
+    { name: 'ml', quota: { jobs: 0, functions: 500, running: 200 } },
+    { name: 'shop', quota: { jobs: 100_000, bytes: 2 ** 30 } },
+  ]);
   const shop = clientOf('shop');
   expect(await shop.queues.get('mail')).toMatchObject({
     flow: { all: { starts: 100, perMs: 60_000 } },
@@ -122,12 +126,14 @@ it('shows drift with the old and the new value, and corrects it', async () => {
 
 it('prunes what the set has made, and nothing that existed before', async () => {
   await cli('queues limit mail -n prune --running 5 --jobs-max 9 --create');
+  await cli('namespaces limit prune --jobs 50');
   await cli('access grant cert:old worker -n prune');
   await cli('limits set old a -n prune --running 1 --create');
   await cli('schedules create vacuum -n prune --every 1d --unique db');
   await apply(
     fileOf(
       'prune',
+      'quota: { jobs: 50, bytes: 1MiB }',
       'grants: [{ principal: "cert:old", role: worker }, { principal: "cert:new", role: worker }]',
       'queues: { mail: { running: 7, ordered: true, at-most-once: true, keep: 0, keys: { k: { running: 1, weight: 2 } } } }',
       'shared-limits: { old: { functions: [a], starts: 1, per: 1s, default-cost: 0 }, new: { functions: [b] } }',
@@ -142,6 +148,7 @@ it('prunes what the set has made, and nothing that existed before', async () => 
 
   expect(await apply(fileOf('prune'), '--prune')).toContain('removed  prune: grant cert:new worker');
   expect(await stateOf('prune')).toEqual({
+    quota: { jobs: 50 },
     grants: [{ principal: 'cert:old', role: 'worker' }],
     queues: { mail: { running: 7, 'jobs-max': 9 } },
     'shared-limits': { old: { functions: ['a'], running: 1 } },
@@ -266,6 +273,17 @@ describe('what the cluster would refuse', () => {
     });
   });
 
+  it('includes the quota that the file itself sets', async () => {
+    const stdin = fileOf('small', 'quota: { functions: 1 }', 'shared-limits: { l: { functions: [a, b] } }');
+    expect(await attempt('apply -', { stdin })).toMatchObject({
+      code: 8,
+      err: expect.stringContaining(
+        'stdin:5: namespaces.small.shared-limits.l: would exceed the quota of small',
+      ),
+    });
+    expect(await stateOf('small')).toBeUndefined();
+  });
+
   it('includes a caller that is no administrator', async () => {
     const token = await secure.token('team', [{ role: 'operator', namespace: 'bad' }]);
     const stdin = fileOf('bad', 'queues: { f: { running: 1 } }');
@@ -336,6 +354,7 @@ it('exports a cluster so that applying the output changes nothing', async () => 
       failedRetentionMs: 0,
     });
   }
+  await client.namespaces.limit('true', { bytes: 1_025, running: 1 });
   await client.queues.limit('007', { high: 2, low: 1 });
   await client.limits.set('l', { functions: ['007', 'a: b'], starts: 1, perMs: 10, defaultCost: 0 });
   await admin.access.grant({ principal: 'oidc:a b', role: 'monitor', namespace: 't*', function: 'x*' });

@@ -521,6 +521,7 @@ export const MODULES: Readonly<Record<string, Module>> = {
       'state/access/names',
       'state/access/set-ups',
       'state/access/types',
+      'state/quotas/types',
       'tls/identity',
       'tls/pem-file',
       'dashboard-backend/protocol',

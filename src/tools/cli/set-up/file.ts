@@ -6,13 +6,14 @@ import type { Schema } from './keys.js';
 import type { Kind, Names, Thing } from './kind.js';
 import { GRANT, grantSchema, readGrants } from './kinds/grants.js';
 import { KEY, QUEUE } from './kinds/queues.js';
+import { QUOTA } from './kinds/quotas.js';
 import { scheduleSchema } from './kinds/schedule-values.js';
 import { readSchedules, SCHEDULE } from './kinds/schedules.js';
 import { SHARED_LIMIT } from './kinds/shared-limits.js';
 import { checkName } from './names.js';
 
 /** In the order of an apply. Grants are last, so that a team gets access only when its limits are in force. */
-export const KINDS: readonly Kind[] = [QUEUE, KEY, SHARED_LIMIT, SCHEDULE, GRANT];
+export const KINDS: readonly Kind[] = [QUOTA, QUEUE, KEY, SHARED_LIMIT, SCHEDULE, GRANT];
 
 /** Longest text of all keys and values, after the aliases are replaced. */
 const CHARS_MAX = 4 << 20;
@@ -107,6 +108,7 @@ const grants = (description: string, isTop: boolean): Shape =>
   );
 
 const NAMESPACE = mapping(null, {
+  quota: mapping(QUOTA),
   grants: grants('Roles of callers in this namespace, as with "gearmesh access grant".', false),
   queues: named(
     'Functions, each with the flags of "gearmesh queues limit" and "gearmesh queues defaults".',

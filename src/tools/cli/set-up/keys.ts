@@ -1,6 +1,7 @@
 /** Derives the keys of a set-up file from the flags of commands, so that both accept the same values. */
 import { InvalidArgumentError, type Option } from 'commander';
 import type { Section } from '../../../server/schedule-file/declaration.js';
+import { showBytes } from '../../../shared/base/text/sizes.js';
 import { showMs } from '../../../shared/base/time/durations.js';
 import { fromPermille, toPermille } from '../../../shared/base/time/retry-values.js';
 import { addClusterFlags } from '../cluster/cluster-client.js';
@@ -32,7 +33,7 @@ export interface FlagKey extends Key {
 
 /** A kind of value, named by the placeholder of its flags. */
 interface Form {
-  /** Texts of this form, except those of `WORDS`. */
+  /** Texts of this form, except "none". */
   readonly pattern?: string;
   /** Returns the text of a parsed value. */
   readonly show?: (value: never) => string;
@@ -44,6 +45,9 @@ const UNIT = '(ms|s|min|m|h|d)';
 const numberText = (value: number): string =>
   String(Number.isInteger(value) ? value : fromPermille(toPermille(value)));
 
+export const countText = (count: number, show: (count: number) => string = String): string =>
+  count === 0 ? 'none' : show(count);
+
 export function rateText({ starts, perMs }: { starts: number; perMs: number }): string {
   return starts === 0 ? 'none' : `${starts}/${showMs(perMs).replace(/^1(?=\D)/, '')}`;
 }
@@ -52,6 +56,7 @@ const FORMS: Readonly<Record<string, Form>> = {
   N: { pattern: '\\d*\\.?\\d+', show: numberText, isNumber: true },
   SHARE: { pattern: '\\d*\\.?\\d+', show: numberText, isNumber: true },
   DURATION: { pattern: `\\d+\\s*${UNIT}`, show: showMs },
+  SIZE: { pattern: '\\d+\\s*([KMG]iB)?', show: showBytes, isNumber: true },
   RATE: { pattern: `[1-9]\\d*/\\d*${UNIT}`, show: rateText },
 };
 

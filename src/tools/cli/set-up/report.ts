@@ -21,7 +21,7 @@ function line(action: string, thing: Pick<Thing, 'kind' | 'names'>, parts: reado
   return `${action.padEnd(7)}  ${labelOf(thing)}${parts.length > 0 ? `: ${parts.join(', ')}` : ''}`;
 }
 
-export const valueTexts = (values: Values): string[] => keysIn(values).map((key) => `${key} ${values[key]}`);
+const valueTexts = (values: Values): string[] => keysIn(values).map((key) => `${key} ${values[key]}`);
 
 function changeLine(change: Change): string {
   const { before, after } = change;

@@ -1,6 +1,7 @@
-/** A setting of a function creates its queue, which counts against the limits on functions. */
+/** A value that names a function creates its queue, which counts against the limits on functions. */
 import { type Change, type Cluster, exists, needed, type Plan, requireRoom } from '../kind.js';
 import { KEY, QUEUE } from './queues.js';
+import { QUOTA } from './quotas.js';
 import { functionsOf, SHARED_LIMIT } from './shared-limits.js';
 
 /** Returns, for each new queue, the change that creates it. */
@@ -8,10 +9,14 @@ function creators(plan: Plan): Change[] {
   const found = new Map<string, Change>();
   for (const kind of [QUEUE, KEY, SHARED_LIMIT]) {
     for (const change of needed(plan, kind).filter(({ after }) => exists(after))) {
-      const [namespace, name] = change.names;
-      for (const fn of kind === SHARED_LIMIT ? functionsOf(change.after) : [name!]) {
+      const {
+        names: [namespace, name],
+        after,
+      } = change;
+      for (const fn of kind === SHARED_LIMIT ? functionsOf(after) : [name, after['on-failure']]) {
         const id = `${namespace}\0${fn}`;
-        if (!found.has(id) && !plan.find(QUEUE, [namespace, fn])?.present) found.set(id, change);
+        if (fn !== undefined && !found.has(id) && !plan.find(QUEUE, [namespace, fn])?.present)
+          found.set(id, change);
       }
     }
   }
@@ -27,4 +32,13 @@ export function checkFunctions(plan: Plan, { queues, settings }: Cluster): void 
     settings.functionsMax ?? Number.POSITIVE_INFINITY,
     'limits.functions-max',
   );
+  for (const {
+    names: [namespace],
+    after,
+  } of plan.of(QUOTA)) {
+    if (after.functions === undefined) continue;
+    const own = added.filter(({ names }) => names[0] === namespace);
+    const used = queues.filter((one) => one.namespace === namespace).length;
+    requireRoom(plan, own, used, Number(after.functions), `the quota of ${namespace} on functions`);
+  }
 }

@@ -8,7 +8,7 @@ import { KEYS_PAGE_MAX } from '../../../../server/api/common/limits.js';
 import { changesOf, defaultsCommand, shownDefaults } from '../../commands/queue-defaults.js';
 import { keyCommand, limitChangesOf, limitCommand, limitFields } from '../../commands/queue-limits.js';
 import { duration } from '../../flags/values.js';
-import { asFlags, keysOf, rateText, type Values } from '../keys.js';
+import { asFlags, countText, keysOf, rateText, type Values } from '../keys.js';
 import { type Change, changedKeys, isCreated, type Kind, needed, type Plan, requireRoom } from '../kind.js';
 
 const LIMIT_KEYS = keysOf(limitCommand);
@@ -16,8 +16,6 @@ const DEFAULT_KEYS = keysOf(defaultsCommand, {
   actions: ['reset', 'undeclare'],
   settings: { 'retry-for': 'attempts', 'at-most-once': 'attempts' },
 });
-
-export const countText = (count: number): string => (count === 0 ? 'none' : String(count));
 
 function limitValues(limit: Required<Limit>, prefix = ''): Values {
   return { [`${prefix}running`]: countText(limit.running), [`${prefix}rate`]: rateText(limit) };
@@ -34,6 +32,7 @@ function queueValues(queue: QueueInfo): Values {
     'jobs-max': isUniform ? countText(jobsMax.normal) : limitFields(queue)['jobs max'],
     ...Object.fromEntries(shownDefaults(defaults)),
     'at-most-once': String(defaults.atMostOnce ?? false),
+    'on-failure': defaults.onFailure,
   };
 }
 

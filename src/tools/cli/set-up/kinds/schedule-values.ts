@@ -127,7 +127,10 @@ export function scheduleSchema(): Schema {
     // The flags also serve `schedules update`, where "none" removes a value.
     const excluded = key === 'every' || key === 'catch-up-window' ? ['0', 'none'] : [];
     const values = option.required ? choices[key] : [true, false, 'true', 'false'];
-    return { description: descriptionOf(option), ...(values ? { enum: values } : schemaOf(option, excluded)) };
+    return {
+      description: descriptionOf(option),
+      ...(values ? { enum: values } : schemaOf(option, excluded)),
+    };
   };
   return {
     type: 'object',

@@ -4,10 +4,9 @@ import { SHARED_FUNCTIONS_MAX } from '../../../../server/api/common/limits.js';
 import { showMs } from '../../../../shared/base/time/durations.js';
 import { setCommand } from '../../commands/limits.js';
 import { duration } from '../../flags/values.js';
-import { asFlags, type Key, keysOf, type Values } from '../keys.js';
+import { asFlags, countText, type Key, keysOf, type Values } from '../keys.js';
 import { type Change, ignoreNotFound, type Kind, needed, type Plan, type Step } from '../kind.js';
 import { NAME_SCHEMA, readNames } from '../names.js';
-import { countText } from './queues.js';
 
 const FLAG_KEYS = keysOf(setCommand, { actions: ['pause', 'resume'], unset: { 'default-cost': '1' } });
 
