@@ -463,7 +463,7 @@ async function run(line: string, cwd: string, expected: Expected): Promise<void>
   if (instead === '') return;
   const id = await expected.before?.();
   const variables = await environment();
-  if (/^gearmesh (access|whoami)/.test(line)) {
+  if (/^gearmesh (access|whoami|apply|export)/.test(line)) {
     variables.GEARMESH_ENDPOINT = secure.cluster.endpoints.join(',');
     variables.GEARMESH_TLS_CA = secure.ca.certFile;
     variables.GEARMESH_TOKEN_FILE = secure.adminTokenFile;

@@ -12,6 +12,7 @@ import { NO_POSTGRES, Postgres } from '../support/postgres.js';
 import { RealCluster } from '../support/real-cluster.js';
 import { startRelay } from '../support/relay.js';
 import { ENTRY, ROOT } from '../support/root.js';
+import { SecureCluster } from '../support/secure-cluster.js';
 import { ShellLine } from '../support/shell.js';
 import { codeBlocks, outputPattern, section } from '../support/shell-examples.js';
 
@@ -49,11 +50,12 @@ let outboxUrl = '';
 const pageOf = (guide: string): string => readFileSync(join(ROOT, `docs/using/${guide}.md`), 'utf8');
 const programOf = (guide: string): string => codeBlocks(pageOf(guide), 'ts').join('\n');
 
-async function outputOf(script: string): Promise<string> {
+async function outputOf(script: string, more = {}): Promise<string> {
   const environment = {
     GEARMESH_ENDPOINT: cluster.endpoints[0]!,
     no_proxy: '127.0.0.1',
     GEARMESH_OUTBOX_URL: outboxUrl,
+    ...more,
   };
   const shell = new ShellLine(script, { cwd: ROOT, environment });
   onTestFinished(async () => void (await shell.stop()));
@@ -85,7 +87,7 @@ async function startOutbox(): Promise<() => Promise<void>> {
   };
 }
 
-async function runCommands(page: string): Promise<void> {
+async function runCommands(page: string, environment = {}): Promise<void> {
   const steps = codeBlocks(page, 'console')
     .join('\n')
     .replaceAll('127.0.0.1:7732', cluster.node('n1').http)
@@ -99,7 +101,7 @@ async function runCommands(page: string): Promise<void> {
     PSQL,
     ...steps.map(([line]) => `${line === RELAY ? '' : line}\nprintf '\\0'`),
   ];
-  const outputs = (await outputOf(script.join('\n'))).split('\0');
+  const outputs = (await outputOf(script.join('\n'), environment)).split('\0');
   for (const [i, [line, ...shown]] of steps.entries())
     expect(outputs[i]!.trim(), line).toMatch(outputPattern(shown));
 }
@@ -136,10 +138,8 @@ describe.each(GUIDES)('docs/using/%s.md', (guide) => {
   it('shows the output of each command', () => runCommands(pageOf(guide)));
 });
 
-it.each(['docs/reference/step-rules.md', 'docs/operating/set-up-files.md'])(
-  '%s shows the output of each command',
-  (page) => runCommands(readFileSync(join(ROOT, page), 'utf8')),
-);
+it('docs/reference/step-rules.md shows the output of each command', () =>
+  runCommands(readFileSync(join(ROOT, 'docs/reference/step-rules.md'), 'utf8')));
 
 it('no other page has an example in TypeScript', () => {
   // test/integration/install follows the tutorial, and test/compat/guides the recipe for NestJS. The reference of the SDK has only declarations.
@@ -176,4 +176,14 @@ it('each cron expression of the reference has the stated time', async () => {
     const [first] = await client.schedules.preview({ cron }, { after: new Date('2030-06-01'), count: 1 });
     expect(first!.nominalAt, cron).toEqual(new Date(`${day}T${time}Z`));
   }
+});
+
+it('docs/operating/set-up-files.md shows the output of each command', async () => {
+  const secure = await SecureCluster.start({ nodes: 1 });
+  onTestFinished(() => secure.remove());
+  await runCommands(readFileSync(join(ROOT, 'docs/operating/set-up-files.md'), 'utf8'), {
+    GEARMESH_ENDPOINT: secure.cluster.endpoints[0]!,
+    GEARMESH_TLS_CA: secure.ca.certFile,
+    GEARMESH_TOKEN_FILE: secure.adminTokenFile,
+  });
 });

@@ -1,4 +1,17 @@
-import { type Document, isMap, isNode, isPair, isSeq, Lexer, LineCounter, parseDocument, visit } from 'yaml';
+import {
+  type Document,
+  isAlias,
+  isCollection,
+  isMap,
+  isNode,
+  isPair,
+  isScalar,
+  isSeq,
+  Lexer,
+  LineCounter,
+  parseDocument,
+  visit,
+} from 'yaml';
 import { yamlExcess } from '../../shared/common/bounds.js';
 import { misplacedSpace } from '../config/file-text.js';
 import { type Declaration, type Path, pathText, type Report, readDeclaration } from './declaration.js';
@@ -12,9 +25,12 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
 ];
 /** Bounds the work for aliases, each of which repeats a part of the document. */
 const ALIASES_MAX = 10_000;
+/** Largest content with all aliases replaced, characters. Each value counts as `VALUE_CHARS` more than its text. */
+const EXPANDED_CHARS_MAX = 4 << 20;
+const VALUE_CHARS = 8;
 
 /** Finding the line of a field takes linear time, so further mistakes get none. */
-const LOCATED_MAX = 100;
+export const LOCATED_MAX = 100;
 
 /** Converts the content of a file. The result is meaningless if a mistake was reported. */
 type Reader<T> = (content: unknown, report: Report) => T;
@@ -73,11 +89,12 @@ export class YamlFile<T> {
     if (error !== undefined) {
       const line = text.split('\n')[this.#lines.linePos(error.pos[0]).line - 1] ?? '';
       const message = error.code === 'MULTIPLE_DOCS' ? 'expected one document' : error.message;
-      const hint = HINTS.find(([pattern]) => pattern.test(line))?.[1] ?? '';
-      return this.#fail(error.pos[0], `invalid syntax: ${message}${hint}`);
+      return this.#fail(error.pos[0], `invalid syntax: ${message}${hintFor(line)}`);
     }
     this.#checkNodes();
     if (this.problems.length > 0) return null;
+    if (expandedChars(document.contents, new Map()) > EXPANDED_CHARS_MAX)
+      return this.#fail(0, `with its aliases, the file is larger than ${EXPANDED_CHARS_MAX >> 20} MiB`);
     let content: unknown;
     try {
       content = document.toJS({ maxAliasCount: ALIASES_MAX });
@@ -85,6 +102,7 @@ export class YamlFile<T> {
       return this.#fail(0, `invalid syntax: ${(thrown as Error).message}`);
     }
     if (content === null) return this.#fail(0, 'the file is empty');
+    if (typeof content === 'string') return this.#fail(0, `expected keys with values${hintFor(content)}`);
     return read(content, (path, problem) =>
       this.problems.push(this.problems.length < LOCATED_MAX ? this.describe(path, problem) : problem),
     );
@@ -130,6 +148,23 @@ export class ScheduleFile extends YamlFile<Declaration> {
   constructor(name: string, text: string) {
     super(name, text, readDeclaration);
   }
+}
+
+function hintFor(line: string): string {
+  return HINTS.find(([pattern]) => pattern.test(line))?.[1] ?? '';
+}
+
+/** Needs no memory for the repetitions, unlike the conversion. `anchors`: the sizes of the earlier anchors. */
+function expandedChars(node: unknown, anchors: Map<string | undefined, number>): number {
+  if (isAlias(node)) return anchors.get(node.source)!;
+  if (isPair(node)) return expandedChars(node.key, anchors) + expandedChars(node.value, anchors);
+  if (!isScalar(node) && !isCollection(node)) return 0;
+  // An alias within its own anchor repeats it endlessly.
+  anchors.set(node.anchor, Number.POSITIVE_INFINITY);
+  let chars = VALUE_CHARS + (isScalar(node) ? String(node.value).length : 0);
+  if (isCollection(node)) for (const item of node.items) chars += expandedChars(item, anchors);
+  anchors.set(node.anchor, chars);
+  return chars;
 }
 
 function offsetOf(node: unknown): number {

@@ -1,6 +1,6 @@
 import { GearmeshError } from '../../../sdk/client/index.js';
 import { FILE_MIB_MAX, type Path } from '../../../server/schedule-file/declaration.js';
-import { YamlFile } from '../../../server/schedule-file/yaml-file.js';
+import { LOCATED_MAX, YamlFile } from '../../../server/schedule-file/yaml-file.js';
 import { EXIT_CODES } from '../../../shared/base/exit-codes.js';
 import { CliError, mistakes } from '../cli-error.js';
 import { type ClusterFlags, cliError, withClient } from '../cluster/cluster-client.js';
@@ -36,7 +36,9 @@ export async function applyFile(context: CliContext, path: string, flags: ApplyF
     if (refusals.length > 0)
       throw mistakes(
         refusals[0]!.exit,
-        refusals.map(({ change, at, problem }) => describe(change, at, problem)),
+        refusals.map(({ change, at, problem }, i) =>
+          i < LOCATED_MAX ? describe(change, at, problem) : problem,
+        ),
       );
     plan.ownership.requireRoom();
     if (!dryRun) await execute(plan, describe);

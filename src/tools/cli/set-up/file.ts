@@ -1,7 +1,6 @@
 /** The structure of a set-up file. Its reader and its JSON Schema both follow from `FILE`. */
 import { tokenNameProblem } from '../../../cluster/state/access/names.js';
 import { isMapping, type Path, type Report, Section } from '../../../server/schedule-file/declaration.js';
-import { DOCUMENT_VALUES_MAX } from '../../../shared/common/bounds.js';
 import type { Schema } from './keys.js';
 import type { Kind, Names, Thing } from './kind.js';
 import { GRANT, grantSchema, readGrants } from './kinds/grants.js';
@@ -14,9 +13,6 @@ import { checkName } from './names.js';
 
 /** In the order of an apply. Grants are last, so that a team gets access only when its limits are in force. */
 export const KINDS: readonly Kind[] = [QUOTA, QUEUE, KEY, SHARED_LIMIT, SCHEDULE, GRANT];
-
-/** Longest text of all keys and values, after the aliases are replaced. */
-const CHARS_MAX = 4 << 20;
 
 export interface SetUpFile {
   readonly set: string;
@@ -155,32 +151,10 @@ export const SET_UP_SCHEMA: Schema = {
   ...FILE.schema,
 };
 
-/** Aliases can make the content much larger than its file, or endless. */
-function isTooLarge(content: unknown): boolean {
-  const pending = [content];
-  let [values, chars] = [0, 0];
-  while (pending.length > 0 && values <= DOCUMENT_VALUES_MAX && chars <= CHARS_MAX) {
-    const value = pending.pop();
-    if (typeof value === 'string') chars += value.length;
-    if (typeof value !== 'object' || value === null) continue;
-    for (const [key, inner] of Object.entries(value)) {
-      values++;
-      chars += key.length;
-      pending.push(inner);
-    }
-  }
-  return values > DOCUMENT_VALUES_MAX || chars > CHARS_MAX;
-}
-
 /** The result is meaningless if a mistake was reported. */
 export function readSetUp(content: unknown, report: Report): SetUpFile {
   const set = isMapping(content) && typeof content.set === 'string' ? content.set : '';
-  const place = { path: [], names: [], set, report };
-  if (isTooLarge(content)) {
-    const bounds = `${DOCUMENT_VALUES_MAX} values or ${CHARS_MAX >> 20} MiB`;
-    return { set, things: refuse(place, `with its aliases, the file has more than ${bounds}: divide it`) };
-  }
-  const things = FILE.read(content, place);
+  const things = FILE.read(content, { path: [], names: [], set, report });
   const schedules = new Set<string>();
   for (const { names, path } of things.filter(({ kind }) => kind === SCHEDULE)) {
     if (schedules.has(names.join('\0'))) report([...path!, 'name'], 'occurs twice in the namespace');

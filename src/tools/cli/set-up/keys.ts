@@ -129,7 +129,8 @@ function valueKey(option: Option): Omit<FlagKey, 'name' | 'setting'> {
       const text = section.text(option.name());
       if (text === undefined) return undefined;
       try {
-        const value = parse(option, text);
+        // Programs that write JSON may give a whole number a fraction of zero.
+        const value = parse(option, isNumber ? text.replace(/\.0$/, '') : text);
         return text === 'none' ? text : show(value as never);
       } catch (error) {
         if (!(error instanceof InvalidArgumentError)) throw error;

@@ -15,7 +15,7 @@ const UNREACHABLE = ['--endpoint', '127.0.0.1:1', '--timeout', '200ms'];
 test('the exit codes are unique and never change', () => {
   const codes = Object.values(EXIT_CODES).map((e) => e.code);
   expect(new Set(codes).size).toBe(codes.length);
-  expect(codes).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 70, 130, 143]);
+  expect(codes).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 70, 130, 143]);
 });
 
 test('every reason of the table of errors has an exit code', () => {

@@ -70,7 +70,8 @@ it.each([
     fileWith('payload: [12345678901234567890]'),
     'f:5: schedules[0].payload: has a number that JSON cannot keep',
   ],
-  [fileWith('payload: &self [*self]'), 'f:5: schedules[0].payload: is nested'],
+  [fileWith('payload: &self [*self]'), 'f:1: with its aliases, the file is larger than 4 MiB'],
+  [fileWith(`payload: ${'['.repeat(70)}${']'.repeat(70)}`), 'f:5: schedules[0].payload: is nested'],
   [fileWith('payload: !!binary AAAA'), 'f:5: invalid syntax'],
 ])('rejects %j', (text, problem) => {
   const file = new ScheduleFile('f', text);

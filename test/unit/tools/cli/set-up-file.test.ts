@@ -16,7 +16,7 @@ it('gives equal values equal texts, and keeps names as they were typed', () => {
   const { things } = read(
     inShop(
       'queues:',
-      '  007: { rate: 60/60s, backoff: 120s, backoff-multiplier: 1.50, ordered: True, keys: { 1.10: { weight: 02 } } }',
+      '  007: { rate: 60/60s, backoff: 120s, backoff-multiplier: 1.50, ordered: True, keys: { 1.10: { weight: 2.0 } } }',
     ),
   ).declaration!;
   expect(things.map(({ names, values }) => [names, values])).toEqual([
@@ -70,9 +70,14 @@ it.each(
       'f:6: namespaces.shop.schedules[1].name: occurs twice',
     ],
     [`set: s\nnamespaces: ${'['.repeat(100_000)}`, 'the file is nested more than'],
-    ['set: s\nnamespaces: &self { a: *self }', 'with its aliases, the file has more than'],
+    ['set: s\nnamespaces: &self { a: *self }', 'with its aliases, the file is larger than'],
+    ['// teams\n{"set":"s","namespaces":{}}', 'a comment begins with #'],
     [
-      `a: ${nested('a', 'x')}\nb: ${nested('b', '*a')}\nc: ${nested('c', '*b')}\nd: ${nested('d', '*c')}`,
+      `a: &a {${Array.from({ length: 1_000 }, (_, i) => `k${i}: 1`)}}\nb: [${Array(1_000).fill('{<<: *a}')}]`,
+      'with its aliases',
+    ],
+    [
+      `a: ${nested('a', 'x')}\nb: ${nested('b', '*a')}\nc: ${nested('c', '*b')}\nd: ${nested('d', '*c')}\ne: ${nested('e', '*d')}`,
       'with its aliases',
     ],
     [`a: &a ${'x'.repeat(300_000)}\nb: ${nested('b', '*a')}`, 'with its aliases'],

@@ -111,8 +111,8 @@ export const GRANT: Kind = {
     const isNamed = isPattern(namespace) && role !== 'admin';
     return { principal, role, ...(isNamed && { namespace }), ...(fn !== '*' && { function: fn }) };
   },
-  read: async ({ client, options }) =>
-    (await client.access.listGrants(options)).map((grant) => ({
+  read: async ({ client, options }, wanted) =>
+    (wanted?.length === 0 ? [] : await client.access.listGrants(options)).map((grant) => ({
       names: [grant.namespace, grant.principal, grant.role, grant.function],
       values: GRANTED,
     })),
