@@ -163,6 +163,8 @@ const BEHAVIOURS = {
   failureHandlers: 11,
   /** An ended job that changes its list stores the order of its end. The pages `dropped-ends/N`. */
   endFeed: 11,
+  /** The command `setQuota`, and the pages `quotas/N`. */
+  quotas: 11,
 };
 
 /** The first level with each behaviour. `INTRODUCED` in settings.ts has the levels of the settings. */

@@ -1,7 +1,20 @@
-import { type Document, isMap, isNode, isPair, isSeq, Lexer, LineCounter, parseDocument, visit } from 'yaml';
+import {
+  type Document,
+  isAlias,
+  isCollection,
+  isMap,
+  isNode,
+  isPair,
+  isScalar,
+  isSeq,
+  Lexer,
+  LineCounter,
+  parseDocument,
+  visit,
+} from 'yaml';
 import { yamlExcess } from '../../shared/common/bounds.js';
 import { misplacedSpace } from '../config/file-text.js';
-import { type Declaration, type Path, pathText, readDeclaration } from './declaration.js';
+import { type Declaration, type Path, pathText, type Report, readDeclaration } from './declaration.js';
 
 const QUOTE_HINT = ": put a value that begins with * or @ in quotes, for example '*/5 * * * *'";
 /** Causes of syntax errors, by the text of the line. */
@@ -12,18 +25,27 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
 ];
 /** Bounds the work for aliases, each of which repeats a part of the document. */
 const ALIASES_MAX = 10_000;
+/** Largest content with all aliases replaced, characters. Each value counts as `VALUE_CHARS` more than its text. */
+const EXPANDED_CHARS_MAX = 4 << 20;
+const VALUE_CHARS = 8;
 
-/** A set of schedules in YAML or JSON. */
-export class ScheduleFile {
+/** Finding the line of a field takes linear time, so further mistakes get none. */
+export const LOCATED_MAX = 100;
+
+/** Converts the content of a file. The result is meaningless if a mistake was reported. */
+type Reader<T> = (content: unknown, report: Report) => T;
+
+/** A declaration in YAML or JSON. */
+export class YamlFile<T> {
   /** The mistakes, each as `FILE:LINE: FIELD: TEXT`. */
   readonly problems: string[] = [];
   /** Null if the file has mistakes. */
-  readonly declaration: Declaration | null;
+  readonly declaration: T | null;
   readonly #name: string;
   readonly #lines = new LineCounter();
   readonly #document: Document;
 
-  constructor(name: string, text: string) {
+  constructor(name: string, text: string, read: Reader<T>) {
     this.#name = name;
     // The parser's own search for duplicate keys takes quadratic time.
     const options = { merge: true, prettyErrors: false, resolveKnownTags: false, uniqueKeys: false };
@@ -33,7 +55,7 @@ export class ScheduleFile {
       lineCounter: this.#lines,
       logLevel: 'error',
     });
-    const declaration = excess === null ? this.#read(text) : this.#fail(0, `the file ${excess}`);
+    const declaration = excess === null ? this.#read(text, read) : this.#fail(0, `the file ${excess}`);
     this.declaration = this.problems.length === 0 ? declaration : null;
     const space = this.declaration === null && !/^\s*[{[]/.test(text) ? misplacedSpace(text) : null;
     if (space !== null) this.problems.unshift(`${name}:${space.replace(/^line (\d+),/, '$1:')}`);
@@ -60,26 +82,30 @@ export class ScheduleFile {
     return null;
   }
 
-  #read(text: string): Declaration | null {
+  #read(text: string, read: Reader<T>): T | null {
     const document = this.#document;
     // Further syntax errors are usually consequences of the first one.
     const [error] = [...document.errors, ...document.warnings];
     if (error !== undefined) {
       const line = text.split('\n')[this.#lines.linePos(error.pos[0]).line - 1] ?? '';
       const message = error.code === 'MULTIPLE_DOCS' ? 'expected one document' : error.message;
-      const hint = HINTS.find(([pattern]) => pattern.test(line))?.[1] ?? '';
-      return this.#fail(error.pos[0], `invalid syntax: ${message}${hint}`);
+      return this.#fail(error.pos[0], `invalid syntax: ${message}${hintFor(line)}`);
     }
     this.#checkNodes();
     if (this.problems.length > 0) return null;
+    if (expandedChars(document.contents, new Map()) > EXPANDED_CHARS_MAX)
+      return this.#fail(0, `with its aliases, the file is larger than ${EXPANDED_CHARS_MAX >> 20} MiB`);
     let content: unknown;
     try {
       content = document.toJS({ maxAliasCount: ALIASES_MAX });
     } catch (thrown) {
       return this.#fail(0, `invalid syntax: ${(thrown as Error).message}`);
     }
-    if (content === null) return this.#fail(0, 'the file is empty: expected the keys set and schedules');
-    return readDeclaration(content, (path, problem) => this.problems.push(this.describe(path, problem)));
+    if (content === null) return this.#fail(0, 'the file is empty');
+    if (typeof content === 'string') return this.#fail(0, `expected keys with values${hintFor(content)}`);
+    return read(content, (path, problem) =>
+      this.problems.push(this.problems.length < LOCATED_MAX ? this.describe(path, problem) : problem),
+    );
   }
 
   /** Outside payloads, each value stays as it was typed: the key 007 does not become 7. */
@@ -102,7 +128,9 @@ export class ScheduleFile {
         const { value, source = '' } = scalar;
         anchors.add(scalar.anchor);
         if (typeof value !== 'number' && typeof value !== 'boolean') return;
-        const keys = parents.filter(isPair).map(({ key }) => String(key));
+        // Only the items of a list have payloads. Above them, "payload" and "meta" can be names.
+        const list = parents.findIndex(isSeq);
+        const keys = (list < 0 ? [] : parents.slice(list)).filter(isPair).map(({ key }) => String(key));
         const isPayload =
           role !== 'key' && keys.find((key) => key === 'payload' || key === 'meta') === 'payload';
         if (!isPayload) scalar.value = source;
@@ -114,6 +142,29 @@ export class ScheduleFile {
       },
     });
   }
+}
+
+export class ScheduleFile extends YamlFile<Declaration> {
+  constructor(name: string, text: string) {
+    super(name, text, readDeclaration);
+  }
+}
+
+function hintFor(line: string): string {
+  return HINTS.find(([pattern]) => pattern.test(line))?.[1] ?? '';
+}
+
+/** Needs no memory for the repetitions, unlike the conversion. `anchors`: the sizes of the earlier anchors. */
+function expandedChars(node: unknown, anchors: Map<string | undefined, number>): number {
+  if (isAlias(node)) return anchors.get(node.source)!;
+  if (isPair(node)) return expandedChars(node.key, anchors) + expandedChars(node.value, anchors);
+  if (!isScalar(node) && !isCollection(node)) return 0;
+  // An alias within its own anchor repeats it endlessly.
+  anchors.set(node.anchor, Number.POSITIVE_INFINITY);
+  let chars = VALUE_CHARS + (isScalar(node) ? String(node.value).length : 0);
+  if (isCollection(node)) for (const item of node.items) chars += expandedChars(item, anchors);
+  anchors.set(node.anchor, chars);
+  return chars;
 }
 
 function offsetOf(node: unknown): number {
