@@ -26,6 +26,7 @@ const GUIDES = [
   'from-bullmq',
   'failures',
   'failed-jobs',
+  'ended-jobs',
   'long-jobs',
   'limits',
   'tenants',

@@ -236,6 +236,16 @@ const ROWS: Readonly<Record<string, Row>> = {
   'JobService/RetryJob': { ...OPERATE, request: cancelledJob },
   'JobService/DeleteJob': { ...OPERATE, request: cancelledJob },
   'JobService/AcknowledgeJob': { ...OPERATE, request: failedJob },
+  'JobService/ListEnds': {
+    ...LIST,
+    outside: 'PERMISSION_DENIED',
+    request: (t) => cancelledJob(t).then(() => t),
+  },
+  'JobService/WatchEnds': {
+    ...LIST,
+    outside: 'PERMISSION_DENIED',
+    request: (t) => cancelledJob(t).then(() => t),
+  },
   'JobService/ListFailures': {
     ...LIST,
     request: (t) => failedJob(t).then(() => ({ namespace: t.namespace })),

@@ -6,6 +6,7 @@ import { JobView } from '../../../proto/gen/gearmesh/v1/common.js';
 import {
   GetJobRequest,
   JobServiceService as Jobs,
+  ListEndsRequest,
   ListJobsRequest,
   RunJobRequest,
   SubmitFrame,
@@ -239,6 +240,14 @@ export const ANSWER_CELLS: readonly Cell[] = [
     async prepare(stage) {
       await finished(stage);
       return all(rpc(Jobs.listJobs, ListJobsRequest.fromPartial({ view: JobView.FULL })), 3 * SIZE);
+    },
+  },
+  {
+    name: 'WatchEnds',
+    answersOf: ['ListEnds', 'WatchEnds'],
+    async prepare(stage) {
+      await finished(stage);
+      return all(rpc(Jobs.watchEnds, ListEndsRequest.fromPartial({ view: JobView.FULL })), 2 * SIZE);
     },
   },
   {

@@ -1,9 +1,9 @@
 import type { Mutant } from '../mutant.js';
 
 const RULES = {
- feed: 'a reader gets each end once and in order, or the number of those that it has missed',
- period: 'a list is complete for a time that has passed',
- handler: 'each failure creates one job of its handler',
+  feed: 'a reader gets each end once and in order, or the number of those that it has missed',
+  period: 'a list is complete for a time that has passed',
+  handler: 'each failure creates one job of its handler',
 };
 
 const bug = (name: string, foundBy: keyof typeof RULES, text: string, replacement: string): Mutant => ({

@@ -9,7 +9,7 @@ import { SINCE } from '../levels.js';
 import { emptyAhead, fillAhead } from '../matching/ahead.js';
 import { matchLater, stopPoll, updateAvailability } from '../matching/availability.js';
 import type { Session } from '../matching/class.js';
-import { joinClass, removeIfDone } from '../matching/classes.js';
+import { offerFunctions, removeIfDone } from '../matching/classes.js';
 import { assignOrFail } from '../matching/match.js';
 import type { State } from '../state.js';
 import { close } from '../workers/sessions-end.js';
@@ -242,7 +242,7 @@ function openPoll(state: State, poll: ReadOf<typeof POLL>, bytesMax: number): vo
   const id = ++state.lastSession;
   session = state.sessions.create({ id, namespace, name, requestId, durationMs });
   session.bytesMax = bytesMax;
-  joinClass(state, session, functions);
+  offerFunctions(state, session, functions);
   session.granted = Math.min(max, state.settings.creditsPerSessionMax);
   attachToOrigin(state, session);
   updateAvailability(state, session);

@@ -5,7 +5,7 @@ import { acknowledge, holderOf, recountRunning, start } from '../jobs/leases.js'
 import { recordOf } from '../jobs/record.js';
 import { matchLater, updateAvailability } from '../matching/availability.js';
 import type { Session } from '../matching/class.js';
-import { checkFunctions, clearGrace, joinClass, leaveClass } from '../matching/classes.js';
+import { checkFunctions, clearGrace, leaveClass, offerFunctions } from '../matching/classes.js';
 import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
 import { addSweep, SWEEP } from '../sweeps/sweep.js';
@@ -38,7 +38,7 @@ export const sessionOpen = declare({
     if (refusesSession(state, namespace, functions)) return;
     const id = ++state.lastSession;
     const session = state.sessions.create({ id, namespace, name, secretDigest, resumable, reserves });
-    joinClass(state, session, functions);
+    offerFunctions(state, session, functions);
     attachToOrigin(state, session);
     grant(state, session, total);
     answer(state, { value: id, epoch: session.epoch });
@@ -157,7 +157,7 @@ export const sessionFunctions = declare({
     }
     state.pages.touch(session.page);
     leaveClass(state, session);
-    joinClass(state, session, functions);
+    offerFunctions(state, session, functions);
     recountRunning(state, session);
     updateAvailability(state, session);
     answer(state, { value: session.id, epoch });

@@ -5,6 +5,12 @@ import type { State } from '../state.js';
 import type { FunctionSpec, PriorityRank } from '../types.js';
 import { type Session, SessionClass } from './class.js';
 
+function namesOf(specs: readonly FunctionSpec[]): string[] {
+  return specs.flatMap(({ name, policy }) =>
+    policy?.onFailure === undefined ? name : [name, policy.onFailure],
+  );
+}
+
 /** Returns the limit that a session with these functions would exceed; null: none. */
 export function checkFunctions(
   state: State,
@@ -12,23 +18,24 @@ export function checkFunctions(
   specs: readonly FunctionSpec[],
 ): StateLimit | null {
   if (specs.length > state.settings.functionsPerSessionMax) return 'functionsPerSessionMax';
-  const fresh = new Set<string>();
-  for (const spec of specs) {
-    if (state.functions.find(namespace, spec.name) === null) fresh.add(spec.name);
-  }
+  const fresh = new Set(namesOf(specs).filter((name) => state.functions.find(namespace, name) === null));
   return functionsLimit(state, namespace, fresh.size);
 }
 
-/**
- * Adds the session to the class of these functions, which must have passed `checkFunctions`. The caller must first prepare the
- * session's page for a change, with `touch`.
- */
+/** As `joinClass`, for functions that have passed `checkFunctions`. Creates them and their handlers of failures, and needs a `touch` of the session. */
+export function offerFunctions(state: State, session: Session, specs: readonly FunctionSpec[]): void {
+  const { namespace } = session;
+  for (const name of namesOf(specs))
+    if (state.functions.find(namespace, name) === null) state.functions.create(namespace, name);
+  joinClass(state, session, specs);
+}
+
+/** Adds the session to the class of these functions, which must exist. */
 export function joinClass(state: State, session: Session, specs: readonly FunctionSpec[]): void {
   session.functions = specs;
   const byId = new Map<number, { readonly fn: FunctionState; readonly spec: FunctionSpec }>();
   for (const spec of specs) {
-    const { namespace } = session;
-    const fn = state.functions.find(namespace, spec.name) ?? state.functions.create(namespace, spec.name);
+    const fn = state.functions.find(session.namespace, spec.name)!;
     byId.set(fn.id, { fn, spec });
   }
   const members = Array.from(byId.values()).sort((a, b) => a.fn.id - b.fn.id);

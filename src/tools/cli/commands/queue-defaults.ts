@@ -49,6 +49,7 @@ interface DefaultsFlags extends CreateFlags, RetryFlags<Value> {
   readonly runTimeout?: Value;
   readonly keep?: Value;
   readonly keepFailed?: Value;
+  readonly onFailure?: string;
   readonly reset?: boolean;
 }
 
@@ -81,7 +82,7 @@ describes the background jobs of a definition.`;
 export function defaultsCommand(context: CliContext): CliCommand {
   const defaults = command(
     'defaults',
-    'Show or change the retries, run timeout and retention of a function. Defaults without a flag keep their values.',
+    'Show or change the retries, run timeout, retention and handler of failures of a function. Defaults without a flag keep their values.',
   )
     .argument('<function>', 'Function of the queue.')
     .addOption(
@@ -101,6 +102,7 @@ export function defaultsCommand(context: CliContext): CliCommand {
       orNone(duration),
     )
     .option('--keep-failed <DURATION>', 'How long a failed job is kept.', orNone(duration))
+    .option('--on-failure <FUNCTION>', 'Function that gets a job for each job that fails for good.')
     .option('--reset', 'Remove all defaults that no other flag sets, except declared ones.')
     .option('--undeclare', 'Remove the defaults that a program of release 0.8.0 has declared.');
   return addClusterFlags(addCreateFlag(defaults))
@@ -119,12 +121,18 @@ export function defaultsCommand(context: CliContext): CliCommand {
         const cluster = (await mayReadCluster(client, signal))
           ? await client.cluster.getSettings({ signal })
           : {};
-        const changes = changesOf(flags);
+        let changes = changesOf(flags);
         if (flags.undeclare || ifAnyGiven(changes)) await requireQueueOrCreate(context, flags, client, fn);
+        if (changes.onFailure) await requireQueueOrCreate(context, flags, client, changes.onFailure);
+        // Nodes of the last release reject the name of this default.
+        if (flags.reset && flags.onFailure === undefined && (await defaultsOf(client, fn, signal)).onFailure)
+          changes = { ...changes, onFailure: null };
         const undeclared = flags.undeclare && (await client.queues.undeclareDefaults(fn, { signal }));
         const change = ifAnyGiven(changes) && (await setDefaults(client, fn, changes, cluster, signal));
         const queue = await client.queues.get(fn, { signal });
         const own = queue.defaults;
+        if (changes.onFailure && own.onFailure === undefined)
+          throw new CliError('CONFLICT', 'the node has ignored --on-failure', 'upgrade all nodes');
         const { definitions, others } = retriesOf(own, cluster);
         const exception = ownRetriesText(await newestJobs(client, fn, signal), { definitions, others });
         // At most once overrides the retries of every job.
@@ -163,6 +171,7 @@ export function changesOf(flags: DefaultsFlags): DefaultsChanges {
     ),
     retryForMs: changeOf(flags.retryFor),
     atMostOnce: flags.atMostOnce,
+    onFailure: flags.onFailure === 'none' ? null : flags.onFailure,
   };
 }
 
@@ -170,6 +179,15 @@ function changed(before: QueueDefaults, changes: DefaultsChanges): QueueDefaults
   return Object.fromEntries(
     NAMES.map((name) => [name, changes[name] === null ? undefined : (changes[name] ?? before[name])]),
   );
+}
+
+/** A function without a queue has none. */
+async function defaultsOf(client: Client, fn: string, signal: AbortSignal): Promise<QueueDefaults> {
+  const queue = await client.queues.get(fn, { signal }).catch((error: GearmeshError) => {
+    if (error.reason !== 'NOT_FOUND') throw error;
+    return null;
+  });
+  return queue?.defaults ?? {};
 }
 
 /** Longest `retryForMs` that a node accepts. */
@@ -185,12 +203,9 @@ async function setDefaults(
 ): Promise<Change> {
   const { retryForMs, ...others } = changes;
   if ((retryForMs ?? 0) <= RETRY_FOR_MS_MAX) return client.queues.setDefaults(fn, changes, { signal });
-  const before = await client.queues.get(fn, { signal }).catch((error: GearmeshError) => {
-    if (error.reason !== 'NOT_FOUND') throw error;
-    return null;
-  });
-  const defaults = changed(before?.defaults ?? {}, others);
-  const kind = kindOf(await newestJobs(client, fn, signal), retriesOf(before?.defaults ?? {}, cluster));
+  const before = await defaultsOf(client, fn, signal);
+  const defaults = changed(before, others);
+  const kind = kindOf(await newestJobs(client, fn, signal), retriesOf(before, cluster));
   const maxAttempts = attemptsFor(retryForMs!, retriesOf(defaults, cluster)[kind]);
   return client.queues.setDefaults(fn, { ...others, maxAttempts }, { signal });
 }
@@ -251,7 +266,8 @@ function shown(defaults: QueueDefaults, name: Name): [label: string, text: strin
 
 /** The defaults that are set, each as a label and a text. */
 export function shownDefaults(defaults: QueueDefaults): [label: string, text: string][] {
-  return NAMES.map((name) => shown(defaults, name)).filter((one) => one !== undefined);
+  const values = NAMES.map((name) => shown(defaults, name)).filter((one) => one !== undefined);
+  return defaults.onFailure === undefined ? values : [...values, ['on-failure', defaults.onFailure]];
 }
 
 /** For example "attempts 60, backoff-max 1h"; '' without defaults. */
@@ -279,6 +295,7 @@ export function defaultsReport(queue: WithDefaults, cluster: QueueDefaults): str
       ...(other === undefined || other === value ? [] : [valueText(name, other)]),
     ];
   });
+  rows.push(own.onFailure === undefined ? ['on-failure', 'none'] : ['on-failure', own.onFailure, 'function']);
   const fourth = rows.some((row) => row.length > 3) ? [declared ? 'background' : 'definitions'] : [];
   const defaults = { ...inPermille(own), isDeclared: declared !== undefined };
   const sentences = retriesText(defaults, inPermille(cluster), roughly);

@@ -39,7 +39,7 @@ it('rejects an unknown option in every call', async () => {
   const db = { query: () => expect.unreachable() };
   const calls: Record<string, Record<string, unknown[]>> = {
     client: {
-      ...taking([], 'list failures'),
+      ...taking([], 'list ends failures'),
       ...taking(['j'], 'watch get cancel retry delete acknowledge workflow'),
       ...taking(['f', ''], 'submit run'),
       ...taking(['j', 'name', 1], 'signal send'),

@@ -33,6 +33,26 @@ test.each([1, 4, 40])(
   },
 );
 
+test.each([
+  ['add connections', false, 0.06],
+  ['replace connections', true, 0.25],
+])('during an overload, handshakes that %s get their share', async (_, isReplacing, share) => {
+  const clock = new ManualClock();
+  const budget = new HandshakeBudget(clock);
+  budget.load = { wasPaced: true, node: { lacksCpu: true } };
+  let handshakes = 0;
+  budget.request({
+    startNext() {
+      if (isReplacing) budget.connectionEnded();
+      process.nextTick(() => clock.advance(4));
+      return ++handshakes < 5_000;
+    },
+  });
+  await new Promise(setImmediate);
+  await clock.walk(2_000, 1);
+  expect((handshakes * 4) / clock.monotonicMs()).toBeCloseTo(share, 1);
+});
+
 test('rule: handshake budget - clients of all ports wait for it, nodes and plain probes do not', async () => {
   const { listen, clock, counts } = await open();
   const slow = await listen(
@@ -93,13 +113,13 @@ test('handshakes get less time while the node has more calls than it can serve',
 test.each([
   ['gearman', true, 1],
   ['http', true, 1],
-  ['http', false, 2],
-  ['grpc', true, 2],
+  ['http', false, 0],
+  ['grpc', true, 0],
 ] as const)(
-  'after 2 s, the queue of the port %s (lacks CPU: %s) keeps %d of 2 connections',
-  async (name, lacksCpu, kept) => {
+  'after 2 s, the queue of the port %s (lacks CPU: %s) closes %d connections',
+  async (name, lacksCpu, dropped) => {
     const { listen, clock, counts, terminator } = await open();
-    terminator.followLoad({ isPaced: false, node: { lacksCpu } });
+    terminator.followLoad({ wasPaced: false, node: { lacksCpu } });
     const slow = await listen(
       name,
       createServer(() => clock.advance(100)),
@@ -108,11 +128,11 @@ test.each([
     await eventually(() => slow.sockets.length).toBe(1);
     plain(slow.port, await clientHello());
     await eventually(() => counts(name).waiting).toBe(1);
-    // The timer of the budget does not fire.
+    // The timer of the budget fires late.
     vi.spyOn(clock, 'monotonicMs').mockReturnValue(clock.monotonicMs() + 2_000);
-    plain(slow.port, await clientHello());
-    await eventually(() => counts(name).waiting + counts(name).failedHandshakes).toBe(2);
-    expect(counts(name).waiting).toBe(kept);
+    clock.advance(1_000);
+    await eventually(() => counts(name).waiting).toBe(0);
+    expect(counts(name).failedHandshakes).toBe(dropped);
   },
 );
 

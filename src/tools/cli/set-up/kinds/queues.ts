@@ -32,7 +32,6 @@ function queueValues(queue: QueueInfo): Values {
     'jobs-max': isUniform ? countText(jobsMax.normal) : limitFields(queue)['jobs max'],
     ...Object.fromEntries(shownDefaults(defaults)),
     'at-most-once': String(defaults.atMostOnce ?? false),
-    'on-failure': defaults.onFailure,
   };
 }
 
