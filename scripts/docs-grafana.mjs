@@ -2,6 +2,7 @@
 // repository. With --check, fails if the files are out of date.
 import { HEALTH } from './grafana/health.mjs';
 import { JOBS } from './grafana/jobs.mjs';
+import { NAMESPACES } from './grafana/namespaces.mjs';
 import { NODES } from './grafana/nodes.mjs';
 import { arranged, datasource, inCluster } from './grafana/panels.mjs';
 import { writePage } from './page.mjs';
@@ -60,7 +61,7 @@ const dashboard = {
       ),
     ],
   },
-  panels: arranged([...HEALTH, ...JOBS, ...NODES]),
+  panels: arranged([...HEALTH, ...JOBS, ...NAMESPACES, ...NODES]),
 };
 
 const text = `${JSON.stringify(dashboard, null, 2)}\n`;

@@ -297,6 +297,11 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   'gearmesh queues resume reverse': {},
   'gearmesh limits list': { before: sharedLimit, stdout: /^llm /m },
   'gearmesh limits set llm summarise translate --cost 190000 --per 1m --create': { stdout: /190,?000/ },
+  'gearmesh namespaces list': {},
+  'gearmesh namespaces limit ml --jobs 1000000 --bytes 20GiB --functions 500 --running 200': {
+    stdout: /0 of 200$/m,
+  },
+  'gearmesh namespaces limit ml --running none': {},
   'gearmesh limits delete llm': { before: sharedLimit },
   'gearmesh queues resume --restored': { stdout: /^0 queues resumed$/ },
   'gearmesh queues purge reverse': { before: delayedJob, stdout: /^reverse: [1-9]\d* jobs? deleted$/ },

@@ -136,8 +136,9 @@ describe.each(GUIDES)('docs/using/%s.md', (guide) => {
   it('shows the output of each command', () => runCommands(pageOf(guide)));
 });
 
-it('docs/reference/step-rules.md shows the output of each command', () =>
-  runCommands(readFileSync(join(ROOT, 'docs/reference/step-rules.md'), 'utf8')));
+it.each(['reference/step-rules', 'operating/quotas'])('docs/%s.md shows the output of each command', (page) =>
+  runCommands(readFileSync(join(ROOT, `docs/${page}.md`), 'utf8')),
+);
 
 it('no other page has an example in TypeScript', () => {
   // test/integration/install follows the tutorial, and test/compat/guides the recipe for NestJS. The reference of the SDK has only declarations.

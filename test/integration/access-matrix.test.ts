@@ -407,6 +407,8 @@ const ROWS: Readonly<Record<string, Row>> = {
     ...GROUP,
     request: async (t) => ({ namespace: t.namespace, name: (await sharedLimit(t)).name }),
   },
+  'QueueService/SetQuota': { ...ADMIN, request: (t) => ({ namespace: t.namespace, running: 0 }) },
+  'QueueService/ListNamespaces': { roles: OBSERVERS, request: () => ({}) },
   'QueueService/ListKeys': { ...READ, request: queue },
   'QueueService/ListKeys of one key': { ...READ, request: async (t) => ({ ...(await queue(t)), key: 'k' }) },
   'QueueService/ListKeys in order': {

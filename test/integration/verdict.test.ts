@@ -76,6 +76,16 @@ const FAULTS: readonly Fault[] = [
     },
   },
   {
+    what: 'a reached quota',
+    text: /namespace ml has reached its quota on jobs: 1 of 1/,
+    alert: 'alertname="GearmeshQuotaNear",namespace="ml",kind="jobs"',
+    begin: async () => {
+      await client.namespaces.limit('ml', { jobs: 1 });
+      await cli(n2, 'submit', 'train', 'x', '--namespace', 'ml', '--delay', '1d');
+    },
+    repair: () => cli(n2, 'namespaces', 'limit', 'ml', '--lift'),
+  },
+  {
     what: 'a node that is down',
     text: /n1 is offline|n1: unreachable/,
     alert: 'alertname="GearmeshRedundancyLost",node="n1"',

@@ -65,6 +65,7 @@ export const STATES = [
   'defaultsChanges',
   'erasuresChecked',
   'importsChecked',
+  'quotaRejections',
   'failuresAcknowledged',
   'jobsWithStacks',
   'jobsWithLogs',

@@ -132,6 +132,8 @@ export const LOADS = [
   'room',
   /** Erasures, and jobs with markers. It is in the loads of every fifth seed, whose other users upload no blobs. */
   'erasure',
+  /** Quotas that change under load, in a namespace of their own. It is in the loads of two of seven seeds. */
+  'quotas',
 ] as const;
 export type Load = (typeof LOADS)[number];
 
@@ -180,6 +182,7 @@ export function planOf(seed: number): SimPlan {
   if (loads.length > 0) loads.push(seed % 2 === 0 ? 'shared' : 'steps');
   if (loads.length > 0 && seed % 3 === 0) loads.push('room');
   if (loads.length > 0 && seed % 5 === 1) loads.push('erasure');
+  if (loads.length > 0 && seed % 7 >= 5) loads.push('quotas');
   if (random.chance(share)) faults.push(SICK);
   if (random.chance(share)) faults.push(LATE_FRAMES);
   faults.push(...LIVENESS_FAULTS);

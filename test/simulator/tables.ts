@@ -1,5 +1,7 @@
+import { hasContent, writeMeta } from '../../src/cluster/state/encoding/bodies.js';
 import type { Core } from '../../src/cluster/state/interface.js';
-import type { JobView, QueueView } from '../../src/cluster/state/types.js';
+import type { JobState, JobView, QueueView } from '../../src/cluster/state/types.js';
+import { ByteWriter } from '../../src/shared/base/bytes.js';
 import { flowViolations } from './flow-invariants.js';
 import { failureViolations } from './repair-invariants.js';
 
@@ -22,10 +24,12 @@ export function checkTables(name: string, core: Core, report: Report): void {
   const at = `at index ${core.appliedIndex} of ${name}`;
   for (const text of flowViolations(core)) report('gates', `${text} ${at}`);
   for (const text of failureViolations(core)) report('failures', `${text} ${at}`);
+  const stored = listJobs(core, ['queued', 'running', 'scheduled', 'failed']);
+  for (const text of useViolations(core, stored)) report('use', `${text} ${at}`);
   const tokens = new Set<number>();
   const held = new Map<number, number>();
   const keys = new Map<string, string>();
-  for (const job of liveJobs(core)) {
+  for (const job of stored.filter(({ state }) => state !== 'failed')) {
     if (job.token !== 0) {
       if (tokens.has(job.token)) report('one-lease', `two jobs hold the lease ${job.token} ${at}`);
       tokens.add(job.token);
@@ -52,6 +56,30 @@ export function checkTables(name: string, core: Core, report: Report): void {
     if (session !== null && (session.held !== count || core.heldTokens(id).length !== count))
       report('one-lease', `session ${id} has a count of ${session.held} jobs but holds ${count} ${at}`);
   }
+}
+
+/** Compares the use of all namespaces with their unfinished and failed jobs. Each replica derives that use, so no hash covers it. */
+function* useViolations(core: Core, stored: readonly JobView[]): Iterable<string> {
+  let blobBytes = 0;
+  for (const { name, used } of core.inspector.namespaces()) {
+    const held = stored.filter(
+      (job) => job.namespace === name && (job.state !== 'failed' || job.unacknowledged),
+    );
+    const leases = held.filter(({ token }) => token !== 0).length;
+    if (used.jobs !== held.length || used.running !== leases)
+      yield `${name} has ${held.length} jobs and ${leases} leases, but counts ${used.jobs} and ${used.running}`;
+    blobBytes += held.reduce((rest, job) => rest - bodyBytes(job), used.bytes);
+  }
+  if (blobBytes !== core.counts().blobBytes)
+    yield `the namespaces count ${blobBytes} of ${core.counts().blobBytes} bytes of blobs`;
+}
+
+const body = new ByteWriter();
+
+function bodyBytes(job: JobView): number {
+  body.reset();
+  writeMeta(body, job);
+  return job.payload.length > 0 || hasContent(body.view()) ? body.length + job.payload.length : 0;
 }
 
 /** Checks that no count grows above its limit. A count above a limit that was lowered may stay, but must not grow. */
@@ -102,7 +130,7 @@ export class Limits {
 
 /** Returns the number of live jobs in the queue that have changed after this log index, and that a condition or a group can have skipped. */
 function changedSuccessors(core: Core, queue: QueueView, index: number): number {
-  return liveJobs(core).filter(
+  return listJobs(core, ['queued', 'running', 'scheduled']).filter(
     (job) =>
       job.namespace === queue.namespace &&
       job.function === queue.function &&
@@ -111,14 +139,14 @@ function changedSuccessors(core: Core, queue: QueueView, index: number): number 
   ).length;
 }
 
-function liveJobs(core: Core): JobView[] {
+function listJobs(core: Core, states: readonly JobState[]): JobView[] {
   const namespaces = new Set(core.queues(null).map(({ namespace }) => namespace));
   return [...namespaces].flatMap(
     (namespace) =>
       core.listJobs({
         namespace,
         function: '',
-        states: ['queued', 'running', 'scheduled'],
+        states,
         uniqueKey: '',
         pageSize: 1_000_000,
         after: 0,

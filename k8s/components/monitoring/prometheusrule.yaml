@@ -361,6 +361,23 @@ spec:
               LIMIT_REACHED.
             runbook_url: docs/operating/troubleshooting-resources.md#a-limit-is-almost-reached
 
+        # The quota on running jobs rejects nothing, and a busy namespace stays at it.
+        - alert: GearmeshQuotaNear
+          expr: |
+            max by (job, namespace, kind) (
+              gearmesh_namespace_used{kind!="running"} / gearmesh_namespace_quota
+            ) > 0.8
+          for: 5m
+          labels:
+            severity: warning
+            exported_namespace: "{{ $labels.namespace }}"
+          annotations:
+            summary: Namespace {{ $labels.namespace }} of {{ $labels.job }} is near its quota on {{ $labels.kind }}.
+            description: >-
+              {{ $value | humanizePercentage }} of the quota is in use. At 100% the cluster rejects requests of this namespace
+              with LIMIT_REACHED.
+            runbook_url: docs/operating/quotas.md#a-quota-is-almost-reached
+
         - alert: GearmeshBlobsMissing
           expr: max by (job, instance) (gearmesh_blobs_missing) > 0
           for: 15m

@@ -24,6 +24,7 @@ export function Problems({ of, withLinks }: { of: readonly Problem[]; withLinks?
               <Onward to={href('workers')}>View workers</Onward>
             ) : (
               withLinks &&
+              kind !== 'quota' &&
               (target === null ? (
                 <Onward to={href('cluster')}>View cluster</Onward>
               ) : (

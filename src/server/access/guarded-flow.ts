@@ -1,6 +1,5 @@
 import type { FlowApi } from '../../cluster/node/contract/flow.js';
 import type { ReadOptions } from '../../cluster/node/contract/interface.js';
-import { matches } from '../../shared/base/text/name-pattern.js';
 import type { Guard } from './guard.js';
 import { readable } from './guarded-jobs.js';
 import { notFound } from './refusals.js';
@@ -32,10 +31,7 @@ export function guardedFlow(guard: Guard): FlowApi {
         'readQueues',
         read,
         () => flow.listNamespaces(read),
-        (all) => {
-          const grants = guard.judge.effective.grantsWith('readQueues');
-          return all.filter(({ name }) => grants.some((grant) => matches(grant.namespace, name)));
-        },
+        (all) => all.filter(({ name }) => guard.judge.effective.inNamespace('readQueues', name)),
       ),
     getKey: (namespace, fn, key, read) =>
       readKeys(namespace, fn, read, () => flow.getKey(namespace, fn, key, read)),

@@ -25,7 +25,7 @@ export function reachOf({ judge }: Guard, permission: Permission, namespace: str
 
 /** Passes if the caller has the permission for any function of the namespace. */
 export function checkNamespace({ judge }: Guard, permission: Permission, namespace: string): Refusal | null {
-  return judge.checked.grantsWith(permission).some((grant) => matches(grant.namespace, namespace))
+  return judge.checked.inNamespace(permission, namespace)
     ? null
     : judge.check(permission, { namespace, fn: '*' });
 }

@@ -59,6 +59,11 @@ export class Rights {
     return (this.#somewhere & bit) !== 0 && (this.#permissionsFor(namespace, fn) & bit) !== 0;
   }
 
+  /** True if the permission exists for at least one function of the namespace. */
+  inNamespace(permission: Permission, namespace: string): boolean {
+    return this.grantsWith(permission).some((grant) => matches(grant.namespace, namespace));
+  }
+
   /** True if a grant of any role matches the function. */
   sees(namespace: string, fn: string): boolean {
     return this.#permissionsFor(namespace, fn) !== 0;

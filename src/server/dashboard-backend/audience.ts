@@ -1,6 +1,5 @@
 import type { Permission } from '../../cluster/node/contract/permissions.js';
 import { ADMIN } from '../../cluster/state/access/types.js';
-import { matches } from '../../shared/base/text/name-pattern.js';
 import { Rights } from '../access/rights.js';
 import type { AccessMode, CallerView } from '../access/types.js';
 import type { FunctionFigures } from './board/function-figures.js';
@@ -57,7 +56,7 @@ export class Audience {
     const { rights } = this;
     if (rights.everywhere(permission)) return true;
     return functions.length === 0
-      ? rights.grantsWith(permission).some((grant) => matches(grant.namespace, namespace))
+      ? rights.inNamespace(permission, namespace)
       : functions.every((fn) => rights.allows(permission, namespace, fn));
   }
 

@@ -1,3 +1,4 @@
+import type { NamespaceView } from '../../cluster/state/quotas/types.js';
 import { roughly, rounded, whole } from '../../shared/base/text/phrases.js';
 import { type FunctionFacts, problemsOfFunction } from '../health/function-rules.js';
 import {
@@ -7,6 +8,7 @@ import {
   isLimitNear,
   type NodeFacts,
   problemsOf,
+  quotaProblems,
 } from '../health/rules.js';
 import { PROBLEM_KINDS, type Problem } from './view-types.js';
 
@@ -23,6 +25,7 @@ export interface BoardFacts extends ClusterFacts {
     readonly value: number;
     readonly used: number | null;
   }[];
+  readonly quotas?: readonly NamespaceView[];
 }
 
 export interface Facts {
@@ -37,8 +40,10 @@ export interface Finding extends Problem {
   readonly key: string;
   /** Size of the problem, for the order within its kind. */
   readonly weight: number;
-  /** What to do about the problem of a function. */
+  /** What to do about the problem of a function or a quota. */
   readonly action?: string;
+  /** The namespace of a quota. */
+  readonly namespace?: string;
 }
 
 /** Returns the problems, the most severe first. A problem that is also in `before`, the previous verdict, keeps its start. */
@@ -82,6 +87,18 @@ function clusterProblems(cluster: BoardFacts, now: number): Finding[] {
     if (used === null || !isLimitNear(name, value, used)) continue;
     const text = `${Math.floor((100 * used) / value)} % of ${name} is used.`;
     found.push({ ...common, kind: 'limit', text, key: `limit ${name}` });
+  }
+  for (const { namespace, kind, share, text, action } of quotaProblems(cluster.quotas ?? [])) {
+    const sentence = `${text[0]!.toUpperCase()}${text.slice(1)}.`;
+    found.push({
+      ...common,
+      kind: 'quota',
+      text: sentence,
+      action,
+      namespace,
+      weight: share,
+      key: `quota ${kind} ${namespace}`,
+    });
   }
   return found;
 }

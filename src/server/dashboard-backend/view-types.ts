@@ -120,6 +120,7 @@ export const PROBLEM_KINDS = [
   'node-sick',
   'node-overloaded',
   'failing',
+  'quota',
   'no-workers',
   'stuck-slots',
   'blocked',

@@ -1,5 +1,7 @@
 /** The rules by which `status`, `doctor`, the dashboard and the probes judge a cluster and its nodes. */
-import { counted, roughly } from '../../shared/base/text/phrases.js';
+import { QUOTA_REMEDIES } from '../../cluster/state/limits.js';
+import type { NamespaceView } from '../../cluster/state/quotas/types.js';
+import { counted, roughly, roughSize, whole } from '../../shared/base/text/phrases.js';
 
 /** A caller passes the facts that it has. An absent fact causes no problem. */
 export interface NodeFacts {
@@ -224,6 +226,30 @@ function runsWithData({ condition }: NodeFacts): boolean {
 export function isLimitNear(name: string, value: number, used: number): boolean {
   const share = name === 'limits.groups-max' || name === 'limits.kept-jobs-max' ? 0.92 : 0.8;
   return value !== 0 && used > value * share;
+}
+
+export interface QuotaProblem {
+  readonly namespace: string;
+  readonly kind: keyof typeof QUOTA_REMEDIES;
+  /** Used share of the quota. */
+  readonly share: number;
+  readonly text: string;
+  readonly action: string;
+}
+
+/** As in the alert: the quotas that are nearly reached. That on running jobs rejects nothing, and a busy namespace stays at it. */
+export function quotaProblems(namespaces: readonly NamespaceView[]): QuotaProblem[] {
+  return namespaces.flatMap(({ name, quota, used }) =>
+    (['jobs', 'bytes', 'functions'] as const)
+      .filter((kind) => isLimitNear(kind, quota[kind], used[kind]))
+      .map((kind) => {
+        const share = used[kind] / quota[kind];
+        const shown = kind === 'bytes' ? roughSize : whole;
+        const text = `the namespace ${name} has ${share < 1 ? 'nearly ' : ''}reached its quota on ${kind}: ${shown(used[kind])} of ${shown(quota[kind])}`;
+        const action = `${QUOTA_REMEDIES[kind]}, or raise the quota with "gearmesh namespaces limit": docs/operating/quotas.md#a-quota-is-almost-reached`;
+        return { namespace: name, kind, share, text, action };
+      }),
+  );
 }
 
 /** As in the alert: true in the last 14 days of a certificate, but only in the last fifth of its time, because it may be short-lived. */

@@ -3,6 +3,7 @@ import { ERASURE_METRICS } from './erasure-metrics.js';
 import { FLOW_METRICS } from './flow-metrics.js';
 import { GROUP_METRICS } from './group-metrics.js';
 import { LOAD_METRICS } from './load-metrics.js';
+import { NAMESPACE_METRICS } from './namespace-metrics.js';
 import {
   ageSeconds,
   labelled,
@@ -471,6 +472,7 @@ export const SCRAPED_METRICS: readonly ScrapedMetric[] = [
   ...ERASURE_METRICS,
   ...jobs,
   ...FLOW_METRICS,
+  ...NAMESPACE_METRICS,
   ...GROUP_METRICS,
   ...raft,
   ...storage,

@@ -69,12 +69,15 @@ export class FunctionFold {
       : { namespace: this.#sumOf(namespace), function: OTHER };
   }
 
-  /** `ranked`: see `MetricsSource.functionsById`. */
+  /** `ranked`: see `MetricsSource.functionsById`. The namespaces in `withQuota` have their own sum, also above `namespacesMax`. */
   fold(
     queues: QueueReading,
     ranked: readonly NamedFunction[],
+    withQuota: readonly string[],
   ): { readonly readings: readonly FunctionReading[]; readonly folded: number } {
     this.#choose(ranked);
+    for (const namespace of withQuota)
+      if (!this.#namespaces.has(namespace)) this.#namespaces.set(namespace, 0);
     const own: FunctionReading[] = [];
     const summed = new Map<string, number[]>();
     const { namespaces, functions } = queues.names;

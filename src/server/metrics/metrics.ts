@@ -1,5 +1,6 @@
 import { collectDefaultMetrics, type Metric, Registry } from 'prom-client';
 import type { JobFunction, NodeObserver } from '../../cluster/node/contract/options.js';
+import { hasQuota } from '../../cluster/state/quotas/types.js';
 import { SCRAPED_METRICS } from './definitions.js';
 import { FOLD_LIMITS, type FoldLimits, FunctionFold } from './fold.js';
 import { FunctionTimes } from './function-times.js';
@@ -123,8 +124,9 @@ export class NodeMetrics implements NodeObserver {
     const source = this.#source;
     if (source !== null) {
       const queues = await source.queues();
+      const withQuota = source.namespaces().flatMap(({ name, quota }) => (hasQuota(quota) ? name : []));
       const { readings, folded } =
-        queues === null ? NO_FUNCTIONS : this.#fold.fold(queues, source.functionsById());
+        queues === null ? NO_FUNCTIONS : this.#fold.fold(queues, source.functionsById(), withQuota);
       this.#scrape = { source, state: source.state(), functions: readings, folded, fold: this.#fold };
     }
     // This call reads all samples synchronously, so they belong to the same moment. Only the queues were read earlier.

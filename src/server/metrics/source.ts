@@ -3,6 +3,7 @@ import type { QueueReading } from '../../cluster/node/contract/interface.js';
 import type { CpuThrottling } from '../../cluster/node/contract/options.js';
 import type { PeerTraffic } from '../../cluster/peer/options.js';
 import type { Core } from '../../cluster/state/interface.js';
+import type { NamespaceView } from '../../cluster/state/quotas/types.js';
 import type { TransitReading } from '../../shared/base/transit/transit.js';
 import type { PortCounts } from '../../shared/tls/types.js';
 
@@ -21,6 +22,8 @@ export interface MetricsSource {
   queues(): Promise<QueueReading | null>;
   /** All functions, ascending by their replicated id. A new function gets the lowest free id. */
   functionsById(): readonly NamedFunction[];
+  /** The namespaces with functions or quotas. */
+  namespaces(): readonly NamespaceView[];
   /** Null until the node belongs to a cluster. */
   state(): StateReading | null;
   peers(): readonly PeerReading[];

@@ -222,7 +222,7 @@ async function report(parts: DiagnosisParts): Promise<NodeReport> {
     ...checkAccess(name, gate.mode, values.insecure),
     ...(view === undefined
       ? []
-      : checkLimits(parts.limits(), state === null ? {} : retentionUsed(state.counts))),
+      : checkLimits(parts.limits(), state === null ? {} : retentionUsed(state.counts), source.namespaces())),
     ...checkWorkers(stuckSlots, stuckSlots === 0 ? [] : (engine?.stuck.among(() => true).workers ?? [])),
     ...(state === null
       ? []

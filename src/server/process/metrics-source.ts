@@ -27,6 +27,7 @@ export function metricsSource(
     // Without the queues, the scrape still contains all other metrics.
     queues: () => node.readQueues({ consistency: 'eventual', minRevision: 0 }).catch(() => null),
     functionsById: () => node.booted?.core.inspector.functionsById() ?? [],
+    namespaces: () => node.booted?.core.inspector.namespaces() ?? [],
     state: () => state(node, clock, cpu()),
     peers: () => peers(config, node, transport),
     traffic: () => transport.traffic(),

@@ -77,6 +77,15 @@ export interface SettingsRequest extends Pick<Call, 'begin' | 'end' | 'fate'> {
 type RelationRule = 'last-edit' | 'beside' | 'window' | 'condition' | 'once' | 'group' | 'progress';
 
 export interface JournalViolation {
-  readonly rule: 'limit' | 'rate' | 'key-order' | 'turns' | 'shared' | 'schedule' | 'set' | RelationRule;
+  readonly rule:
+    | 'limit'
+    | 'rate'
+    | 'key-order'
+    | 'turns'
+    | 'shared'
+    | 'quota'
+    | 'schedule'
+    | 'set'
+    | RelationRule;
   readonly text: string;
 }

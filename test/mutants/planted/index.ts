@@ -15,6 +15,7 @@ import { MEMBERS } from './members.js';
 import { NEIGHBOURS } from './neighbours.js';
 import { NODE } from './node.js';
 import { OVERLOAD } from './overload.js';
+import { QUOTAS } from './quotas.js';
 import { REGRESSIONS } from './regressions.js';
 import { RELATED } from './relations.js';
 import { REPAIRS } from './repair.js';
@@ -37,6 +38,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...FLOW_BY_TESTS,
   ...FLOW_EVENTS,
   ...SHARED_LIMITS,
+  ...QUOTAS,
   ...DURABLE_STEPS,
   ...SCHEDULES,
   ...REPAIRS,

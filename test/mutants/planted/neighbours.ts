@@ -24,8 +24,8 @@ export const NEIGHBOURS: readonly Mutant[] = [
     edits: [{ text: 'state.level < SINCE.absentFunctionFirst\n', replacement: 'true\n' }],
   },
   shownBy(EVICTION, 'acknowledged failures evict results', 'only jobs that need attention are protected', {
-    text: 'if (job.isUnacknowledged || job.extras',
-    replacement: 'if (true || job.extras',
+    text: 'FAILED && (job.isUnacknowledged || job.extras',
+    replacement: 'FAILED && (true || job.extras',
   }),
   shownBy(EVICTION, 'files of failed jobs are never evicted', 'a job that needs attention keeps its file', {
     text: 'isFull && spareBlobBytes(state) > 0',

@@ -1,4 +1,5 @@
 import { checkFlow } from '../../checker/journal/flow.js';
+import { checkQuotas } from '../../checker/journal/quotas.js';
 import { checkRelations } from '../../checker/journal/relations.js';
 import { checkJobRequests } from '../../checker/journal/schedule-requests.js';
 import { checkSchedules, LATE_MS_MAX } from '../../checker/journal/schedules.js';
@@ -13,6 +14,7 @@ import type { Workload } from '../workload/index.js';
 import { RELATED } from '../workload/relation-worker.js';
 import { FlowScribe } from './flow-scribe.js';
 import { keepJournal } from './journal.js';
+import { QuotaScribe } from './quota-scribe.js';
 import { RelationScribe } from './relation-scribe.js';
 import { ScheduleScribe } from './schedule-scribe.js';
 import { SetScribe } from './set-scribe.js';
@@ -27,6 +29,7 @@ export class RunJournal {
   readonly watchNodes: () => void;
   readonly #flow = new FlowScribe();
   readonly #shared: SharedScribe | undefined;
+  readonly #quotas: QuotaScribe | undefined;
   readonly #gaps: string[] = [];
 
   constructor(cluster: SimCluster, loads: readonly Load[]) {
@@ -36,9 +39,11 @@ export class RunJournal {
     if (this.relationScribe)
       this.relationScribe.blockedElsewhere = () => this.scheduleScribe?.waitingJobs ?? 0;
     this.#shared = loads.includes('shared') ? new SharedScribe() : undefined;
+    this.#quotas = loads.includes('quotas') ? new QuotaScribe() : undefined;
     const scribes = [
       this.#flow,
       this.#shared,
+      this.#quotas,
       this.scheduleScribe,
       this.setScribe,
       this.relationScribe,
@@ -52,6 +57,7 @@ export class RunJournal {
       ...this.#gaps.map((text) => ({ rule: 'complete', text })),
       ...checkFlow(this.#flow.entries),
       ...checkShared(this.#shared?.entries ?? []),
+      ...checkQuotas(this.#quotas?.entries ?? []),
       ...checkSettings(this.#flow.entries, settingsRequests),
       ...checkSchedules(schedules),
       ...checkJobRequests(schedules, jobRequests),
@@ -61,6 +67,8 @@ export class RunJournal {
   }
 
   countStates(coverage: Coverage): void {
+    for (const { type } of this.#quotas?.entries.flatMap(({ events }) => events) ?? [])
+      if (type === 'rejected') coverage.reached('quotaRejections');
     for (const _ of this.setScribe?.creators ?? []) coverage.reached('jobsOfSets');
     for (const event of this.relationScribe?.entries.flatMap(({ events }) => events) ?? []) {
       if (event.type === 'created') coverage.reached('groups');

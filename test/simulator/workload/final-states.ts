@@ -4,6 +4,7 @@ import type { SimCluster } from '../cluster.js';
 import type { WorkloadContext } from './context.js';
 import { MOVING } from './move-user.js';
 import { ORDERING } from './order-user.js';
+import { LIMITED } from './quota-user.js';
 import { RELATED } from './relation-worker.js';
 import { wrongReport } from './reporter.js';
 import type { ScheduleClient } from './schedule-client.js';
@@ -43,7 +44,7 @@ export function describeUnfinished(
     if (core === undefined) return `${name} is down`;
     if (core.appliedIndex < context.ledger.revision)
       return `${name} has not applied revision ${context.ledger.revision}`;
-    const namespaces = [NAMESPACE, RELATED.namespace, DURABLE, MOVING, ORDERING];
+    const namespaces = [NAMESPACE, RELATED.namespace, DURABLE, MOVING, ORDERING, LIMITED];
     const [open] = namespaces.flatMap((namespace) => jobsOf(core, LIVE, 1, namespace));
     if (open !== undefined) return `${open.id} is ${open.state} at ${name}`;
     const { groups } = core.counts();

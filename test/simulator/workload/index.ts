@@ -26,6 +26,7 @@ import { Operator } from './operator.js';
 import { OrderUser } from './order-user.js';
 import { Poller } from './poller.js';
 import { drawProfile } from './profile.js';
+import { QuotaUser } from './quota-user.js';
 import { RelationClient } from './relation-client.js';
 import { RelationWorker } from './relation-worker.js';
 import { RepairOperator } from './repair-operator.js';
@@ -232,6 +233,11 @@ export class Workload {
         context.runInBackground('operator', this.#importing.run());
       }
     }
+    if (
+      context.loads.includes('quotas') &&
+      (context.cluster.options.newestLevel || SINCE.quotas) >= SINCE.quotas
+    )
+      context.runInBackground('operator', new QuotaUser(context).run());
     for (const user of Object.values(this.#related ?? {})) context.runInBackground('operator', user.run());
   }
 

@@ -442,6 +442,20 @@ const CASES: readonly Case[] = [
     ended: END + 1,
   },
   {
+    what: 'a namespace has almost reached its quota on jobs, and stays at that on running jobs',
+    alert: 'GearmeshQuotaNear',
+    clusters: clustersWith({
+      'gearmesh_namespace_used{namespace="ml",kind="jobs"}': lasting(900, 10),
+      'gearmesh_namespace_quota{namespace="ml",kind="jobs"}': () => 1_000,
+      'gearmesh_namespace_used{namespace="ml",kind="running"}': () => 5,
+      'gearmesh_namespace_quota{namespace="ml",kind="running"}': () => 5,
+      'gearmesh_namespace_used{namespace="web",kind="jobs"}': () => 5_000,
+    }),
+    at: BEGIN + 6 * MINUTE,
+    fired: [{ labels: { job: 'gearmesh', namespace: 'ml', kind: 'jobs' }, value: '90%' }],
+    ended: END + 1,
+  },
+  {
     what: 'one node cannot fetch payloads',
     alert: 'GearmeshBlobsMissing',
     clusters: clustersWith({ 'gearmesh_blobs_missing{}': onNode('n2', lasting(3, 0), 0) }),

@@ -298,6 +298,7 @@ const (
 	HeldReason_HELD_REASON_SHARED_RATE    HeldReason = 9
 	HeldReason_HELD_REASON_SHARED_COST    HeldReason = 10
 	HeldReason_HELD_REASON_SHARED_PAUSED  HeldReason = 11
+	HeldReason_HELD_REASON_QUOTA_RUNNING  HeldReason = 12
 )
 
 // Enum value maps for HeldReason.
@@ -315,6 +316,7 @@ var (
 		9:  "HELD_REASON_SHARED_RATE",
 		10: "HELD_REASON_SHARED_COST",
 		11: "HELD_REASON_SHARED_PAUSED",
+		12: "HELD_REASON_QUOTA_RUNNING",
 	}
 	HeldReason_value = map[string]int32{
 		"HELD_REASON_UNSPECIFIED":    0,
@@ -329,6 +331,7 @@ var (
 		"HELD_REASON_SHARED_RATE":    9,
 		"HELD_REASON_SHARED_COST":    10,
 		"HELD_REASON_SHARED_PAUSED":  11,
+		"HELD_REASON_QUOTA_RUNNING":  12,
 	}
 )
 
@@ -2195,7 +2198,7 @@ const file_gearmesh_sdk_common_proto_rawDesc = "" +
 	"\rJOB_VIEW_FULL\x10\x02*A\n" +
 	"\bAttempts\x12\x18\n" +
 	"\x14ATTEMPTS_UNSPECIFIED\x10\x00\x12\x1b\n" +
-	"\x15ATTEMPTS_AT_MOST_ONCE\x10\xc1\x84=*\xdb\x02\n" +
+	"\x15ATTEMPTS_AT_MOST_ONCE\x10\xc1\x84=*\xfa\x02\n" +
 	"\n" +
 	"HeldReason\x12\x1b\n" +
 	"\x17HELD_REASON_UNSPECIFIED\x10\x00\x12\x17\n" +
@@ -2210,7 +2213,8 @@ const file_gearmesh_sdk_common_proto_rawDesc = "" +
 	"\x17HELD_REASON_SHARED_RATE\x10\t\x12\x1b\n" +
 	"\x17HELD_REASON_SHARED_COST\x10\n" +
 	"\x12\x1d\n" +
-	"\x19HELD_REASON_SHARED_PAUSED\x10\v*a\n" +
+	"\x19HELD_REASON_SHARED_PAUSED\x10\v\x12\x1d\n" +
+	"\x19HELD_REASON_QUOTA_RUNNING\x10\f*a\n" +
 	"\x02On\x12\x12\n" +
 	"\x0eON_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fON_SUCCEEDED\x10\x01\x12\f\n" +

@@ -215,5 +215,6 @@ export function boardFacts(
     })),
     hashDisagreement: hashDisagreement ?? '',
     limits: source.limits(),
+    quotas: source.core().inspector.quotas(),
   };
 }

@@ -16,7 +16,12 @@ const NAMESPACES_SHOWN = 100;
 export function* status(context: ViewContext): Steps<Status> {
   const { board, audience } = context;
   const seesCluster = audience.rights.somewhere('readCluster');
-  const ofCluster = board.clusterProblems.filter(({ kind }) => seesCluster || kind === 'no-leader');
+  const ofCluster = board.clusterProblems.filter(
+    ({ kind, namespace }) =>
+      seesCluster ||
+      kind === 'no-leader' ||
+      (namespace !== undefined && audience.rights.inNamespace('readQueues', namespace)),
+  );
   const troubled = new Top<FunctionFigures>(PROBLEMS_SHOWN);
   let problemCount = ofCluster.length;
   let rate = 0;

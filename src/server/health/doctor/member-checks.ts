@@ -2,9 +2,10 @@
 
 import type { PeerCheck } from '../../../cluster/peer/index.js';
 import { causeText, type Evictions } from '../../../cluster/state/jobs/evictions.js';
+import type { NamespaceView } from '../../../cluster/state/quotas/types.js';
 import { counted, roughly, whole } from '../../../shared/base/text/phrases.js';
 import type { LimitReading, PeerReading } from '../../metrics/index.js';
-import { conflictProblem, isLimitNear, stuckProblem } from '../rules.js';
+import { conflictProblem, isLimitNear, quotaProblems, stuckProblem } from '../rules.js';
 import { type Finding, findingsOf, orElse } from './finding.js';
 
 /** Time after the latest eviction for which it is reported. Failed jobs that were lost overnight must still show in the morning. */
@@ -122,10 +123,14 @@ export function checkRestore(paused: number): Finding[] {
   ];
 }
 
-/** The findings concern the whole cluster. `retained`: usage of the limits on ended jobs, by name. */
+/**
+ * The findings concern the whole cluster. `retained`: usage of the limits on ended jobs, by name.
+ * A reached quota is only a warning, because it is no fault of the cluster.
+ */
 export function checkLimits(
   limits: readonly LimitReading[],
   retained: Readonly<Record<string, number>> = {},
+  namespaces: readonly NamespaceView[] = [],
 ): Finding[] {
   const { ok, warning, error } = findingsOf('limits');
   const problems = limits.flatMap(({ name, value, used }) => {
@@ -137,6 +142,7 @@ export function checkLimits(
       `remove the cause, or raise the limit with "gearmesh cluster settings set ${name}=…"`,
     );
   });
+  for (const { text, action } of quotaProblems(namespaces)) problems.push(warning(text, action));
   const full = limits
     .filter(({ name, value }) => isLimitNear(name, value, retained[name] ?? 0))
     .map(({ name, value }) =>

@@ -1,4 +1,5 @@
 import { noEvictions } from '../../../../src/cluster/state/jobs/evictions.js';
+import { NO_QUOTA } from '../../../../src/cluster/state/quotas/types.js';
 import type { QueueView } from '../../../../src/cluster/state/types.js';
 import type { MetricsSource, StateReading } from '../../../../src/server/metrics/index.js';
 import { readingOf } from '../../../support/queue-readings.js';
@@ -127,6 +128,7 @@ export function sourceOf(
       return views === null ? null : readingOf(views);
     },
     functionsById: () => (queues() ?? []).map(({ namespace, function: name }) => ({ namespace, name })),
+    namespaces: () => [{ name: 'default', quota: { ...NO_QUOTA, jobs: 10 }, used: { ...NO_QUOTA, jobs: 3 } }],
     state,
     peers: () => [
       {

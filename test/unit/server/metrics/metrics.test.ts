@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { CountedQueues } from '../../../../src/cluster/node/calls/queue-reading.js';
+import { NO_QUOTA } from '../../../../src/cluster/state/quotas/types.js';
 import { NO_FLOW, NO_LIMIT, NO_SHARED_LIMIT } from '../../../../src/cluster/state/types.js';
 import {
   createMetrics,
@@ -316,6 +317,24 @@ describe('functions above the limit of series', () => {
         'shop z 0',
       ]);
     }
+  });
+
+  it('gives a namespace with a quota its own series, also above the limit of namespaces', async () => {
+    const names = ['first', 'second', 'third', 'limited'];
+    const used = { jobs: 2, bytes: 0, functions: 1, running: 0 };
+    const source = {
+      ...sourceOf(() => names.map((namespace) => ({ ...queueOf('f'), namespace }))),
+      namespaces: () =>
+        names.map((name) => ({ name, used, quota: { ...NO_QUOTA, jobs: name === 'limited' ? 5 : 0 } })),
+    };
+    const text = await metricsOf(source, { functionsMax: 1, namespacesMax: 1 }).text();
+    expect(text.match(/^gearmesh_namespace_.*kind="jobs".*/gm)).toEqual([
+      'gearmesh_namespace_used{namespace="first",kind="jobs"} 2',
+      'gearmesh_namespace_used{namespace="(other)",kind="jobs"} 4',
+      'gearmesh_namespace_used{namespace="limited",kind="jobs"} 2',
+      'gearmesh_namespace_quota{namespace="limited",kind="jobs"} 5',
+    ]);
+    expect(text).toContain('gearmesh_jobs_submitted_total{namespace="limited",function="(other)"}');
   });
 
   it.each([

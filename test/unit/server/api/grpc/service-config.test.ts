@@ -74,6 +74,7 @@ const NOT_RETRIED = [
   'RecordSteps',
   'SetSharedLimit',
   'DeleteSharedLimit',
+  'SetQuota',
   'DropQueue',
   'TransferLeadership',
   'ReplaceNode',
