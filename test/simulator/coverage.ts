@@ -67,6 +67,7 @@ export const STATES = [
   'failuresHandled',
   'erasuresChecked',
   'importsChecked',
+  'quotaRejections',
   'failuresAcknowledged',
   'jobsWithStacks',
   'jobsWithLogs',

@@ -1,4 +1,5 @@
 import { checkFlow } from '../../checker/journal/flow.js';
+import { checkQuotas } from '../../checker/journal/quotas.js';
 import { checkRelations } from '../../checker/journal/relations.js';
 import { checkJobRequests } from '../../checker/journal/schedule-requests.js';
 import { checkSchedules, LATE_MS_MAX } from '../../checker/journal/schedules.js';
@@ -14,6 +15,7 @@ import { RELATED } from '../workload/relation-worker.js';
 import { EndScribe } from './end-scribe.js';
 import { FlowScribe } from './flow-scribe.js';
 import { keepJournal } from './journal.js';
+import { QuotaScribe } from './quota-scribe.js';
 import { RelationScribe } from './relation-scribe.js';
 import { ScheduleScribe } from './schedule-scribe.js';
 import { SetScribe } from './set-scribe.js';
@@ -29,6 +31,7 @@ export class RunJournal {
   readonly watchNodes: () => void;
   readonly #flow = new FlowScribe();
   readonly #shared: SharedScribe | undefined;
+  readonly #quotas: QuotaScribe | undefined;
   readonly #gaps: string[] = [];
 
   constructor(cluster: SimCluster, loads: readonly Load[]) {
@@ -39,10 +42,12 @@ export class RunJournal {
       this.relationScribe.blockedElsewhere = () => this.scheduleScribe?.waitingJobs ?? 0;
     this.#shared = loads.includes('shared') ? new SharedScribe() : undefined;
     this.endScribe = loads.includes('repair') ? new EndScribe() : undefined;
+    this.#quotas = loads.includes('quotas') ? new QuotaScribe() : undefined;
     const scribes = [
       this.endScribe,
       this.#flow,
       this.#shared,
+      this.#quotas,
       this.scheduleScribe,
       this.setScribe,
       this.relationScribe,
@@ -56,6 +61,7 @@ export class RunJournal {
       ...this.#gaps.map((text) => ({ rule: 'complete', text })),
       ...checkFlow(this.#flow.entries),
       ...checkShared(this.#shared?.entries ?? []),
+      ...checkQuotas(this.#quotas?.entries ?? []),
       ...checkSettings(this.#flow.entries, settingsRequests),
       ...checkSchedules(schedules),
       ...checkJobRequests(schedules, jobRequests),
@@ -66,6 +72,8 @@ export class RunJournal {
   }
 
   countStates(coverage: Coverage): void {
+    for (const { type } of this.#quotas?.entries.flatMap(({ events }) => events) ?? [])
+      if (type === 'rejected') coverage.reached('quotaRejections');
     for (const _ of this.setScribe?.creators ?? []) coverage.reached('jobsOfSets');
     for (const event of this.relationScribe?.entries.flatMap(({ events }) => events) ?? []) {
       if (event.type === 'created') coverage.reached('groups');
