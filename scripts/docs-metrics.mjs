@@ -40,7 +40,7 @@ The first ${functionsMax} functions of the cluster have their own series, and so
 summed within their namespace, under the function \`(other)\`. The alerts also cover these sums, and \`gearmesh doctor\` names the function.
 
 - All nodes make the same choice, also after a restart. A new function takes the place of a deleted one.
-- Only the first ${namespacesMax} namespaces have the ${perNamespace} functions and a sum. The further ones share the namespace \`(other)\`.
+- Only the first ${namespacesMax} namespaces have the ${perNamespace} functions and a sum. A further one with [quotas](../operating/quotas.md) has a sum. The others share the namespace \`(other)\`.
 `;
 
 const { createMetrics } = await loadTs('src/server/metrics/index.ts');

@@ -85,7 +85,7 @@ describe('an open cluster', () => {
     const { jobId } = await client.submit('a', '');
     const { headers } = await http('/v1/lease?namespace=work&function=a');
     const response = await http(
-      `/v1/jobs/${jobId}/complete?namespace=work&lease=${headers.get('gearmesh-lease')}`,
+      `/v1/jobs/${jobId}/done?namespace=work&lease=${headers.get('gearmesh-lease')}`,
       Buffer.alloc(MIB + 1),
     );
     expect([response.status, await response.text()]).toEqual([
@@ -101,7 +101,7 @@ describe('an open cluster', () => {
     const from = node.log().length;
     await cli('namespaces', 'limit', 'ml', '--jobs', '12', '--bytes', '20GiB', '--running', '1');
     await client.submit('large', Buffer.alloc(MIB));
-    expect((await http('/v1/lease?namespace=ml&function=large&duration=1h')).status).toBe(200);
+    expect((await http('/v1/lease?namespace=ml&function=large&for=1h')).status).toBe(200);
     const { jobId } = await client.submit('small', 'x');
     for (let i = 0; i < 10; i++) await client.submit('small', Buffer.alloc(200_000));
     await node.logged(['snapshot.taken'], from);

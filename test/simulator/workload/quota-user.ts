@@ -11,10 +11,10 @@ import { upload } from './upload.js';
 export const LIMITED = 'limited';
 const namespace = LIMITED;
 const USER = 'operator';
-/** The functions of each worker. */
-const WORKERS = [['a', 'b'], ['b'], ['c']];
+/** The functions of each worker. The journal of turns ignores namespaces, so no other user may have these names. */
+const WORKERS = [['train', 'score'], ['score'], ['label']];
 /** No worker offers these, so they can be dropped. Their jobs expire. */
-const RARE_FUNCTIONS = ['d', 'e', 'f'];
+const RARE_FUNCTIONS = ['rare1', 'rare2', 'rare3'];
 
 /** A team that floods its namespace, and an administrator that raises, lowers and lifts its quotas. `checkQuotas` judges the result. */
 export class QuotaUser {

@@ -60,6 +60,7 @@ class HeldReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     HELD_REASON_SHARED_RATE: _ClassVar[HeldReason]
     HELD_REASON_SHARED_COST: _ClassVar[HeldReason]
     HELD_REASON_SHARED_PAUSED: _ClassVar[HeldReason]
+    HELD_REASON_QUOTA_RUNNING: _ClassVar[HeldReason]
 
 class On(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -127,6 +128,7 @@ HELD_REASON_SHARED_RUNNING: HeldReason
 HELD_REASON_SHARED_RATE: HeldReason
 HELD_REASON_SHARED_COST: HeldReason
 HELD_REASON_SHARED_PAUSED: HeldReason
+HELD_REASON_QUOTA_RUNNING: HeldReason
 ON_UNSPECIFIED: On
 ON_SUCCEEDED: On
 ON_ENDED: On

@@ -477,6 +477,66 @@ class DeleteSharedLimitResponse(_message.Message):
     revision: str
     def __init__(self, revision: _Optional[str] = ...) -> None: ...
 
+class QuotaAmounts(_message.Message):
+    __slots__ = ("jobs", "bytes", "functions", "running")
+    JOBS_FIELD_NUMBER: _ClassVar[int]
+    BYTES_FIELD_NUMBER: _ClassVar[int]
+    FUNCTIONS_FIELD_NUMBER: _ClassVar[int]
+    RUNNING_FIELD_NUMBER: _ClassVar[int]
+    jobs: int
+    bytes: int
+    functions: int
+    running: int
+    def __init__(self, jobs: _Optional[int] = ..., bytes: _Optional[int] = ..., functions: _Optional[int] = ..., running: _Optional[int] = ...) -> None: ...
+
+class SetQuotaRequest(_message.Message):
+    __slots__ = ("namespace", "jobs", "bytes", "functions", "running")
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    JOBS_FIELD_NUMBER: _ClassVar[int]
+    BYTES_FIELD_NUMBER: _ClassVar[int]
+    FUNCTIONS_FIELD_NUMBER: _ClassVar[int]
+    RUNNING_FIELD_NUMBER: _ClassVar[int]
+    namespace: str
+    jobs: int
+    bytes: int
+    functions: int
+    running: int
+    def __init__(self, namespace: _Optional[str] = ..., jobs: _Optional[int] = ..., bytes: _Optional[int] = ..., functions: _Optional[int] = ..., running: _Optional[int] = ...) -> None: ...
+
+class SetQuotaResponse(_message.Message):
+    __slots__ = ("revision",)
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    revision: str
+    def __init__(self, revision: _Optional[str] = ...) -> None: ...
+
+class ListNamespacesRequest(_message.Message):
+    __slots__ = ("consistency", "min_revision", "page_token")
+    CONSISTENCY_FIELD_NUMBER: _ClassVar[int]
+    MIN_REVISION_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    consistency: _common_pb2.Consistency
+    min_revision: str
+    page_token: str
+    def __init__(self, consistency: _Optional[_Union[_common_pb2.Consistency, str]] = ..., min_revision: _Optional[str] = ..., page_token: _Optional[str] = ...) -> None: ...
+
+class ListNamespacesResponse(_message.Message):
+    __slots__ = ("namespaces", "next_page_token")
+    NAMESPACES_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    namespaces: _containers.RepeatedCompositeFieldContainer[NamespaceUse]
+    next_page_token: str
+    def __init__(self, namespaces: _Optional[_Iterable[_Union[NamespaceUse, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
+
+class NamespaceUse(_message.Message):
+    __slots__ = ("name", "quota", "used")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    QUOTA_FIELD_NUMBER: _ClassVar[int]
+    USED_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    quota: QuotaAmounts
+    used: QuotaAmounts
+    def __init__(self, name: _Optional[str] = ..., quota: _Optional[_Union[QuotaAmounts, _Mapping]] = ..., used: _Optional[_Union[QuotaAmounts, _Mapping]] = ...) -> None: ...
+
 class ListKeysRequest(_message.Message):
     __slots__ = ("namespace", "function", "key", "order", "page_size", "page_token", "consistency", "min_revision")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
