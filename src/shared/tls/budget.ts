@@ -12,10 +12,14 @@ const BURST_MS = 20;
 /** A longer measurement means that the process was suspended, milliseconds. */
 const COST_MS_MAX = 100;
 
-/** The verdicts of the `Intake`. */
+/** Longest time of a single call for which its client is expected to wait during an overload, milliseconds. */
+export const STALE_MS = 2_000;
+
+/** The part of the `Intake` that handshakes need. */
 export interface IntakeLoad {
   readonly wasPaced: boolean;
   readonly node: { readonly lacksCpu: boolean };
+  noteLoss(): void;
 }
 
 /** Connections that start their handshakes in order. */
@@ -29,13 +33,13 @@ export interface HandshakeQueue {
  * proportion. The limit therefore holds for every machine and kind of key. Waiting for a client costs nothing.
  */
 export class HandshakeBudget {
-  load: IntakeLoad = { wasPaced: false, node: { lacksCpu: false } };
+  load: IntakeLoad = { wasPaced: false, node: { lacksCpu: false }, noteLoss() {} };
   readonly #clock: Clock;
   /** Queues in the order of their next turns. */
   readonly #queues = new Set<HandshakeQueue>();
   /** Monotonic time from which the next handshake may start, milliseconds. */
   #readyMs = Number.NEGATIVE_INFINITY;
-  /** Connections that have ended since the node began to lack CPU time, and that no handshake has replaced. */
+  /** Connections for a single call that have ended since the node began to lack CPU time, and that no handshake has replaced. */
   #ended = 0;
   /** True if the latest handshake has replaced one of them. */
   #isReplacing = false;
@@ -58,10 +62,14 @@ export class HandshakeBudget {
     this.#queues.delete(queue);
   }
 
-  /** Call it at the end of each connection that has completed its handshake. */
-  readonly connectionEnded = (): void => {
-    this.#ended++;
-  };
+  /** Call it after a handshake, and the result at the end of that connection. */
+  secured(): () => void {
+    const staleMs = this.#clock.monotonicMs() + STALE_MS;
+    // A connection of a pool lives longer, and ends with a failed call.
+    return () => {
+      if (this.#clock.monotonicMs() < staleMs) this.#ended++;
+    };
+  }
 
   /** Counts the time since the monotonic time `beginMs` as work for a handshake. */
   charge(beginMs: number): void {

@@ -16,7 +16,12 @@ export const OVERLOAD = [
     ['no client diverted', seed(8), '!this.isPaced || nowMs - this.#lostMs > RECENT_MS', 'true'],
     ['intake without a bound', seed(44), 'OCCUPIED_MAX * this.#room', 'Infinity'],
     ['submissions not paced', seed(7), 'starting.size > 0 && this.node.lacksCpu', 'false'],
-    ['handshakes not paced', seed(75), 'this.load.wasPaced && !this.#isReplacing ? PACED_SHARE : SHARE', 'SHARE'],
+    [
+      'handshakes not paced',
+      seed(75),
+      'this.load.wasPaced && !this.#isReplacing ? PACED_SHARE : SHARE',
+      'SHARE',
+    ],
   ]),
   ...shownBy('test/unit/server/api/grpc/stream-limits.test.ts', [
     ['only channel of the workers held', 'beside 50 others', '&& all > 2 * this.#waiting', ''],
@@ -26,12 +31,12 @@ export const OVERLOAD = [
     ['busy client keeps others held', 'at most 3 s', '|| nowMs - this.#releasedMs >= CHANGE_MS', ''],
   ]),
   ...shownBy('test/unit/shared/tls/budget.test.ts', [
+    ['stale handshakes kept', 'closes 1 connections', '!this.#budget.load.node.lacksCpu ||', 'true ||'],
     [
-      'stale handshakes kept',
-      'keeps 1 of 2 connections',
-      '!this.#budget.load.node.lacksCpu ||',
-      'true ||',
+      'replacing handshakes paced',
+      'replace connections',
+      'this.load.node.lacksCpu && this.#ended > 0',
+      'false',
     ],
-    ['replacing handshakes paced', 'replace connections', 'this.load.node.lacksCpu && this.#ended > 0', 'false'],
   ]),
 ];

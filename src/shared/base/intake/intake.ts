@@ -108,8 +108,13 @@ export class Intake {
   rejects(kind: CallKind, { client }: Sender): boolean {
     if (kind === 'finishing') return false;
     if (this.#lanes.starting.bytesOf(client) < OCCUPIED_MAX * this.#room) return this.diverts();
-    this.#lostMs = this.#clock.monotonicMs();
+    this.noteLoss();
     return true;
+  }
+
+  /** A call was lost, in the intake or on its way there. */
+  noteLoss(): void {
+    this.#lostMs = this.#clock.monotonicMs();
   }
 
   /**
@@ -136,7 +141,7 @@ export class Intake {
     const leave = this.#lanes[kind].add(sender, begin, CALL_BYTES + requestBytes);
     return () => {
       if (!leave()) return false;
-      this.#lostMs = this.#clock.monotonicMs();
+      this.noteLoss();
       return true;
     };
   }

@@ -17,7 +17,7 @@ export class Connection {
   onEnd = (): void => {};
   readonly #inbox = new Inbox();
   #isAccepted = false;
-  #isSecured = false;
+  #ended = (): void => {};
   #isOpen = true;
 
   /** `ready` gets false if the node closes the connection before its handshake. A full backlog gives no answer. */
@@ -33,7 +33,7 @@ export class Connection {
     const finish = (): void => {
       process.spend(COST.handshakeEnd);
       pending.remove(socket);
-      this.#isSecured = true;
+      this.#ended = budget.secured();
       const beginMs = process.monotonicMs();
       process.spend(COST.request.http);
       budget.charge(beginMs);
@@ -72,7 +72,7 @@ export class Connection {
   }
 
   #end(): void {
-    if (this.#isOpen && this.#isSecured) this.node.budget.connectionEnded();
+    if (this.#isOpen) this.#ended();
     this.#isOpen = false;
     this.node.process.spend(COST.close);
     this.node.pending.remove(this.socket);

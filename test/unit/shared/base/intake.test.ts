@@ -163,7 +163,7 @@ it.each(['the commit', 'a second'])(
 );
 
 it('rule: full intake - it rejects submissions of the client that fills it, and none overtakes the others', () => {
-  const { intake, begun, rejected, arrive } = start(90 * 20 * 1_024);
+  const { intake, begun, rejected, arrive } = start(90 * 24 * 1_024);
   intake.node = { lacksCpu: true, afterCommit: () => {} };
   for (const one of times(100, { kind: 'starting' })) arrive(one);
   arrive({ kind: 'starting', client: 'other' });
@@ -173,7 +173,7 @@ it('rule: full intake - it rejects submissions of the client that fills it, and 
 });
 
 it('a full intake rejects no outcome', () => {
-  const { intake, begun, arrive } = start(10 * 20 * 1_024);
+  const { intake, begun, arrive } = start(10 * 24 * 1_024);
   arrive({ kind: 'finishing', costMs: 30 });
   for (const one of times(15, { kind: 'finishing' })) arrive(one);
   expect([intake.waiting, begun.length]).toEqual([10, 6]);

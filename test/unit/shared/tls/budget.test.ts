@@ -39,18 +39,18 @@ test.each([
 ])('during an overload, handshakes that %s get their share', async (_, isReplacing, share) => {
   const clock = new ManualClock();
   const budget = new HandshakeBudget(clock);
-  budget.load = { wasPaced: true, node: { lacksCpu: true } };
+  budget.load = { wasPaced: true, node: { lacksCpu: true }, noteLoss() {} };
   let handshakes = 0;
   budget.request({
     startNext() {
-      if (isReplacing) budget.connectionEnded();
+      if (isReplacing) budget.secured()();
       process.nextTick(() => clock.advance(4));
       return ++handshakes < 5_000;
     },
   });
   await new Promise(setImmediate);
   await clock.walk(2_000, 1);
-  expect((handshakes * 4) / clock.monotonicMs()).toBeCloseTo(share, 1);
+  expect((handshakes * 4) / clock.monotonicMs()).toBeCloseTo(share, 1.7);
 });
 
 test('rule: handshake budget - clients of all ports wait for it, nodes and plain probes do not', async () => {
@@ -94,22 +94,6 @@ test('rule: handshake budget - the newest connection goes first', async () => {
   expect(order.slice(1, 4)).toEqual([ports[9], ports[8], ports[7]]);
 });
 
-test('handshakes get less time while the node has more calls than it can serve', async () => {
-  const clock = new ManualClock();
-  const budget = Object.assign(new HandshakeBudget(clock), {
-    load: { isPaced: true, node: { lacksCpu: true } },
-  });
-  let count = 0;
-  budget.request({
-    startNext() {
-      process.nextTick(() => clock.advance(1));
-      return ++count < 5_000;
-    },
-  });
-  await clock.walk(2_000, 1);
-  expect(count / clock.monotonicMs()).toBeCloseTo(0.06, 2);
-});
-
 test.each([
   ['gearman', true, 1],
   ['http', true, 1],
@@ -119,7 +103,7 @@ test.each([
   'after 2 s, the queue of the port %s (lacks CPU: %s) closes %d connections',
   async (name, lacksCpu, dropped) => {
     const { listen, clock, counts, terminator } = await open();
-    terminator.followLoad({ wasPaced: false, node: { lacksCpu } });
+    terminator.followLoad({ wasPaced: false, node: { lacksCpu }, noteLoss() {} });
     const slow = await listen(
       name,
       createServer(() => clock.advance(100)),
