@@ -1,7 +1,7 @@
 import type { ByteWriter } from '../../shared/base/bytes.js';
 import type { AccessCopy, AccessView } from './access/access-state.js';
 import type { Scope } from './access/types.js';
-import type { FeedPage, FeedQuery } from './feed/read.js';
+import type { FeedPage, FeedQuery } from './feed/types.js';
 import type { JobFilter, JobQuery, SeqPage } from './inspect/job-filter.js';
 import type { QueueCounters } from './inspect/tally.js';
 import type { Inspector } from './inspect/types.js';
@@ -429,3 +429,5 @@ export interface Core {
   /** Drops the current state and starts to restore a snapshot. */
   beginRestore(): Restorer;
 }
+
+export type { FeedPage, FeedPosition, FeedQuery } from './feed/types.js';

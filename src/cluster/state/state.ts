@@ -6,8 +6,8 @@ import { BlobTable } from './blobs/blob-table.js';
 import { ForeignStateError, NewerStateError } from './encoding/codec.js';
 import { bytes, f64, list, text, u8 } from './encoding/format.js';
 import { record } from './encoding/record-format.js';
-import { DROPPED_ENDS } from './feed/dropped-ends.js';
 import { EndIndex } from './feed/end-index.js';
+import { DROPPED_ENDS } from './feed/types.js';
 import { CohortTable } from './flow/cohorts.js';
 import { KeyTable } from './flow/keys.js';
 import { Lanes } from './flow/lanes.js';
@@ -20,7 +20,6 @@ import { RecentFailures } from './inspect/failures.js';
 import { Outages } from './inspect/outages.js';
 import { EVICTIONS, noEvictions } from './jobs/evictions.js';
 import { FailureGroups } from './jobs/failure-groups.js';
-import type { FailureNotice } from './jobs/failure-handler.js';
 import { U_FIELDS, U_ID } from './jobs/fields.js';
 import { RetainedJobs } from './jobs/retained.js';
 import { SleepingPages } from './jobs/sleeping-pages.js';
@@ -60,6 +59,15 @@ const META = 'meta';
  */
 export function numberBase(partition: number, restoreEpoch: number): number {
   return (partition * 256 + restoreEpoch) * 2 ** 40;
+}
+
+/** A job for a handler of failures, before its creation. */
+export interface FailureNotice {
+  readonly namespace: string;
+  /** Of the handler. */
+  readonly name: string;
+  readonly failedId: JobId;
+  readonly body: Uint8Array;
 }
 
 /** Everything that apply reads and changes. Replicated unless marked as node-local or derived. */

@@ -229,7 +229,7 @@ class GuardedApi {
       listTokens: (read) => guard.read('manageAccess', read, () => access.listTokens(read)),
       listGrants: (principal, read) =>
         guard.read('manageAccess', read, () => access.listGrants(principal, read)),
-      listSetUps: (read) => guard.read('manageAccess', read, () => access.listSetUps(read)),
+      listSetUps: (read) => guard.read('administer', read, () => access.listSetUps(read)),
       listAudit: (after, count, read) =>
         guard.read('manageAccess', read, () => access.listAudit(after, count, read)),
     };

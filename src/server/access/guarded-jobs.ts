@@ -13,8 +13,14 @@ import type {
 } from '../../cluster/node/contract/interface.js';
 import type { Permission } from '../../cluster/node/contract/permissions.js';
 import type { GearmeshError } from '../../cluster/state/errors.js';
-import type { FeedPage, FeedQuery } from '../../cluster/state/feed/read.js';
-import type { JobPage, JobQuery, SchedulePage, ScheduleQuery } from '../../cluster/state/interface.js';
+import type {
+  FeedPage,
+  FeedQuery,
+  JobPage,
+  JobQuery,
+  SchedulePage,
+  ScheduleQuery,
+} from '../../cluster/state/interface.js';
 import type { JobSpec, JobView } from '../../cluster/state/types.js';
 import { matches } from '../../shared/base/text/name-pattern.js';
 import type { Guard } from './guard.js';

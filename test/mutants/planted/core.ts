@@ -7,8 +7,8 @@ export const CORE: readonly Mutant[] = [
     rule: 'timers still fire after a snapshot is restored',
     edits: [
       {
-        text: '    listEnded(state, job);\n  }\n  setTimer(state, job);\n',
-        replacement: '    listEnded(state, job);\n  }\n',
+        text: '    state.ends.add(job);\n  }\n  setTimer(state, job);\n',
+        replacement: '    state.ends.add(job);\n  }\n',
       },
     ],
   },

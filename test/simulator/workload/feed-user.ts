@@ -1,6 +1,6 @@
 import type { CallOptions } from '../../../src/cluster/node/contract/interface.js';
 import type { Assignment, NodeApi } from '../../../src/cluster/node/index.js';
-import type { FeedPosition } from '../../../src/cluster/state/feed/read.js';
+import type { FeedPosition } from '../../../src/cluster/state/interface.js';
 import { SINCE } from '../../../src/cluster/state/levels.js';
 import type { JobState, Outcome } from '../../../src/cluster/state/types.js';
 import { NO_BYTES } from '../../../src/shared/base/bytes.js';

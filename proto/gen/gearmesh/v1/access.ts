@@ -2636,7 +2636,7 @@ export const RecordSetUpResponse: MessageFns<RecordSetUpResponse> = {
 /**
  * Manages the callers of the cluster and their permissions. A caller identifies itself with the header `authorization: Bearer
  * TOKEN` or with a client certificate (see docs/operating/security.md). Except for WhoAmI, the methods need the role admin,
- * even on a node that checks no other call. They fail with UNAUTHENTICATED or PERMISSION_DENIED without it.
+ * and those for tokens, grants and the audit log even on a node that checks no other call. They fail with UNAUTHENTICATED or PERMISSION_DENIED without it.
  */
 export type AccessServiceService = typeof AccessServiceService;
 export const AccessServiceService = {

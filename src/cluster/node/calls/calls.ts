@@ -1,9 +1,10 @@
 import { UlidSource } from '../../../shared/common/ulid.js';
 import { tokenView } from '../../state/access/tokens.js';
 import { GearmeshError } from '../../state/errors.js';
-import type { FeedPage, FeedQuery } from '../../state/feed/read.js';
 import type {
   Core,
+  FeedPage,
+  FeedQuery,
   JobPage,
   JobQuery,
   QueuePage,

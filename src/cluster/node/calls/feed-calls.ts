@@ -1,7 +1,7 @@
 /** Reads that wait for the future: the feed of ends, and lists up to a time. */
 import { type Clock, sleep } from '../../../shared/base/time/clock.js';
 import { GearmeshError } from '../../state/errors.js';
-import type { FeedPage, FeedQuery } from '../../state/feed/read.js';
+import type { FeedPage, FeedQuery } from '../../state/interface.js';
 import { SINCE } from '../../state/levels.js';
 import type { FeedOptions, ReadOptions } from '../contract/call-options.js';
 import type { NodeOptions } from '../contract/options.js';

@@ -1,7 +1,8 @@
 import type { ReportedOutcome } from '../../state/encoding/batch-outcome.js';
 import type { GearmeshError } from '../../state/errors.js';
-import type { FeedPage, FeedQuery } from '../../state/feed/read.js';
 import type {
+  FeedPage,
+  FeedQuery,
   JobPage,
   JobQuery,
   LeaseView,

@@ -64,7 +64,7 @@ export const ACCESS_OPERATIONS = {
   ),
   /** `value`: the new version. */
   recordSetUp: onCluster({
-    permission: 'manageAccess',
+    permission: 'administer',
     action: 'set-up.record',
     repeatable: 'same effect',
     plan: (setUp: SetUp): Plan<unknown> => ({

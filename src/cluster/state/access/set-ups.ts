@@ -13,5 +13,3 @@ export interface SetUp {
 export const SET_UP: Format<SetUp> = record({ name: text, version: count, items: list(text) });
 
 export const SET_UPS_MAX = 200;
-/** Size of the items of one set, which must fit into an entry of the log. */
-export const SET_UP_BYTES_MAX = 512 << 10;

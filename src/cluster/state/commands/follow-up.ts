@@ -3,10 +3,9 @@
 import { fallbackOfDefinitions, withFallback } from '../../../shared/base/time/retries.js';
 import { bodyLength } from '../encoding/bodies.js';
 import { settle } from '../groups/settle.js';
-import type { FailureNotice } from '../jobs/failure-handler.js';
 import { matchAll } from '../matching/match.js';
 import { digestWithTrace } from '../repeats/repetition.js';
-import type { State } from '../state.js';
+import type { FailureNotice, State } from '../state.js';
 import { mix32 } from '../tables/hash.js';
 import { passOnMessages, startJob } from './messages.js';
 import { SubmittedSpec } from './spec.js';

@@ -1,27 +1,13 @@
 /** The totals of a function vanish when it is dropped, but a reader of the feed needs them to tell whether it has missed an end. */
-import { type Format, f64, list, repeated, text } from '../encoding/format.js';
-import { record } from '../encoding/record-format.js';
 import { type FunctionState, TOTAL } from '../functions.js';
 import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
-import { END_STATES } from './end-index.js';
 
 /** The totals of the end states, in the order of these states. */
 const END_TOTALS = [TOTAL.succeeded, TOTAL.failed, TOTAL.cancelled, TOTAL.expired];
 /** The sums of a namespace keep the names of this many functions. Earlier ones are added up under the name ''. */
 const NAMES_MAX = 100;
 const NAMESPACES_MAX = 1_000;
-
-export interface DroppedEnds {
-  readonly namespace: string;
-  /** Begins with the name '', and then has the functions in the order of their latest drops. */
-  readonly functions: readonly { readonly name: string; readonly ends: readonly number[] }[];
-}
-
-export const DROPPED_ENDS: Format<DroppedEnds> = record({
-  namespace: text,
-  functions: list(record({ name: text, ends: repeated(f64, END_STATES) })),
-});
 
 export function endsOf(fn: FunctionState): number[] {
   return END_TOTALS.map((total) => fn.totals[total]!);

@@ -1,12 +1,19 @@
 import { invariant } from '../../../shared/base/invariant.js';
 import { firstAtLeast } from '../../../shared/base/search.js';
 import { SUCCEEDED } from '../jobs/fields.js';
-import type { JobRecord } from '../jobs/record.js';
 
 export const END_STATES = 4;
 const LEAST_ROOM = 256;
 /** The kind of an entry whose job is gone. No function has the id 0. */
 const HOLE = 0;
+
+/** The part of `JobRecord` that the index reads. */
+interface EndedJob {
+  readonly endOrder: number;
+  readonly seq: number;
+  readonly state: number;
+  readonly fn: { readonly id: number };
+}
 
 /** Stands for a function and an end state. */
 export function kindOf(functionId: number, state: number): number {
@@ -28,14 +35,14 @@ export class EndIndex {
   }
 
   /** A restore adds its jobs in any order, and then calls `sort`. */
-  add(job: JobRecord): void {
+  add(job: EndedJob): void {
     if (this.length === this.orders.length) this.#copy(null);
     this.orders[this.length] = job.endOrder;
     this.seqs[this.length] = job.seq;
     this.kinds[this.length++] = kindOf(job.fn.id, job.state);
   }
 
-  remove({ endOrder, seq }: JobRecord): void {
+  remove({ endOrder, seq }: EndedJob): void {
     const at = this.find(endOrder);
     invariant(this.seqs[at] === seq && at < this.length, 'each ended job is in the index of ends', { seq });
     this.kinds[at] = HOLE;

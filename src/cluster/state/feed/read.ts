@@ -2,44 +2,16 @@
  * The feed of ends. A position counts the selected ends up to it, and the totals of the functions count all of them. The difference
  * must be stored after the position, or the reader has missed some.
  */
+
 import { readCost } from '../inspect/job-filter.js';
 import { jobView } from '../inspect/views.js';
 import { SUCCEEDED } from '../jobs/fields.js';
 import { recordOf } from '../jobs/record.js';
 import type { State } from '../state.js';
-import { JOB_STATES, type JobState, type JobView } from '../types.js';
+import { JOB_STATES } from '../types.js';
 import { endsOf } from './dropped-ends.js';
 import { END_STATES, kindOf } from './end-index.js';
-
-export interface FeedPosition {
-  /** `JobRecord.endOrder` of the latest end that was read, or a later order. */
-  readonly order: number;
-  readonly ends: number;
-}
-
-export interface FeedQuery {
-  readonly namespace: string;
-  /** '': all. */
-  readonly function: string;
-  /** End states; none: all. */
-  readonly states: readonly JobState[];
-  /** `start` precedes the oldest stored end. */
-  readonly after: FeedPosition | 'start' | 'now';
-  readonly pageSize: number;
-  readonly withBodies: boolean;
-  /** As in `JobQuery`. */
-  readonly budget: number;
-}
-
-export interface FeedPage {
-  /** Number of the ends after `after` whose jobs were deleted or retried. Null if it is unknown. */
-  readonly missed: number | null;
-  /** As `after`, but it counts the missed ends as read. */
-  readonly start: FeedPosition;
-  readonly ends: readonly { readonly job: JobView; readonly position: FeedPosition }[];
-  /** The position of the present, if no stored end follows the page. */
-  readonly present: FeedPosition | null;
-}
+import type { FeedPage, FeedQuery } from './types.js';
 
 export function readFeed(state: State, query: FeedQuery): FeedPage {
   const { after, pageSize, withBodies } = query;

@@ -3,7 +3,6 @@ import { ByteWriter } from '../../../shared/base/bytes.js';
 import { hasName, writeMeta } from '../encoding/bodies.js';
 import { idText } from '../schedules/ids.js';
 import type { State } from '../state.js';
-import type { JobId } from '../tables/hash.js';
 import { PAYLOAD } from './fields.js';
 import type { JobRecord } from './record.js';
 import { defaultsOf } from './retry-policy.js';
@@ -11,14 +10,6 @@ import { defaultsOf } from './retry-policy.js';
 /** Name of the metadata with the id of the failed job. It marks the job of a handler, whose own failure therefore creates none. */
 const FAILED_JOB = 'gearmesh-failed-job';
 const FAILED_JOB_BYTES = Buffer.from(FAILED_JOB);
-
-export interface FailureNotice {
-  readonly namespace: string;
-  /** Of the handler. */
-  readonly name: string;
-  readonly failedId: JobId;
-  readonly body: Uint8Array;
-}
 
 /** Adds the notice for a failed job to `State.failureNotices`, if it has a handler. */
 export function noteFailure(state: State, job: JobRecord): void {

@@ -137,3 +137,6 @@ export const ACCESS_PAGE_DEFAULT = 100;
 export const ACCESS_PAGE_MAX = 1_000;
 export const TOKEN_LIFETIME_MS_MAX = 3_650 * DAY;
 export const WATCHED_FUNCTIONS_MAX = 1_000;
+
+/** Size of the items of one set-up, which must fit into an entry of the log. */
+export const SET_UP_BYTES_MAX = 512 << 10;

@@ -105,7 +105,7 @@ const OWN_ROWS: readonly Row[] = [
   ...rows(AccessServiceService, {
     listTokens: 'manageAccess',
     listGrants: 'manageAccess',
-    listSetUps: 'manageAccess',
+    listSetUps: 'administer',
     whoAmI: 'connect',
     listAudit: 'manageAccess',
   }),

@@ -2,7 +2,8 @@
  * The records of the sets. An item of a record is a claim and the id of one setting of one thing, such as
  * `made ["queue","shop","mail","running"]`. Items that this version does not know stay as they are.
  */
-import { SET_UP_BYTES_MAX, SET_UPS_MAX } from '../../../cluster/state/access/set-ups.js';
+import { SET_UPS_MAX } from '../../../cluster/state/access/set-ups.js';
+import { SET_UP_BYTES_MAX } from '../../../server/api/common/limits.js';
 import type { SetUp } from '../../../shared/model/access-types.js';
 import { CliError } from '../cli-error.js';
 import type { Cluster, Kind, Names } from './kind.js';

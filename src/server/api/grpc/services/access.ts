@@ -25,7 +25,6 @@ import type {
   UngrantResponse,
 } from '../../../../../proto/gen/gearmesh/v1/access.js';
 import { grantProblems, principalProblem, tokenNameProblem } from '../../../../cluster/state/access/names.js';
-import { SET_UP_BYTES_MAX } from '../../../../cluster/state/access/set-ups.js';
 import { type Grant, ROLES } from '../../../../cluster/state/access/types.js';
 import { readOptions } from '../../common/checks/read-options.js';
 import { Checker, utf8Length } from '../../common/checks/validate.js';
@@ -40,7 +39,12 @@ import {
 } from '../../common/convert/access-convert.js';
 import { parsePageToken, toPageToken, toRevision } from '../../common/convert/revision.js';
 import type { Deps } from '../../common/deps.js';
-import { ACCESS_PAGE_DEFAULT, ACCESS_PAGE_MAX, TOKEN_LIFETIME_MS_MAX } from '../../common/limits.js';
+import {
+  ACCESS_PAGE_DEFAULT,
+  ACCESS_PAGE_MAX,
+  SET_UP_BYTES_MAX,
+  TOKEN_LIFETIME_MS_MAX,
+} from '../../common/limits.js';
 import type { Handlers } from '../transport/add-service.js';
 import type { Call } from '../transport/call.js';
 
