@@ -120,6 +120,7 @@ describe('an open cluster', () => {
 
   it.each([
     ['ml', { bytes: 1.5 }, 'bytes: expected a whole number'],
+    ['ml', { bytes: 2 ** 51 }, 'bytes: '],
     ['ml', { jobs: -1 }, 'jobs: expected a whole number'],
     ['ml', { workers: 1 }, 'workers'],
     ['ml-*', { jobs: 1 }, 'namespace: must name one namespace'],

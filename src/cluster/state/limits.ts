@@ -59,7 +59,7 @@ const FAILURES_COUNT =
   ', because the unacknowledged failed jobs of this function count for it: retry, acknowledge or delete them ("gearmesh jobs failures")';
 
 /** What a team can do about each reached quota. */
-export const QUOTA_REMEDIES: Readonly<Record<QuotaKind, string>> = {
+const QUOTA_REMEDIES: Readonly<Record<QuotaKind, string>> = {
   jobs: 'let jobs finish, and retry, acknowledge or delete the failed ones',
   bytes: 'let jobs finish, and delete failed jobs and ended jobs with large payloads or results',
   functions: 'remove unused functions with "gearmesh queues drop"',

@@ -14,6 +14,7 @@ export * from './failure-types.js';
 export * from './flow/types.js';
 export * from './groups/types.js';
 export * from './job-states.js';
+export * from './quotas/types.js';
 export * from './settings/setting-types.js';
 export * from './steps/types.js';
 

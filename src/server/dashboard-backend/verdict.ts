@@ -1,4 +1,3 @@
-import type { NamespaceView } from '../../cluster/state/quotas/types.js';
 import { roughly, rounded, whole } from '../../shared/base/text/phrases.js';
 import { type FunctionFacts, problemsOfFunction } from '../health/function-rules.js';
 import {
@@ -8,6 +7,7 @@ import {
   isLimitNear,
   type NodeFacts,
   problemsOf,
+  type QuotaFacts,
   quotaProblems,
 } from '../health/rules.js';
 import { PROBLEM_KINDS, type Problem } from './view-types.js';
@@ -25,7 +25,7 @@ export interface BoardFacts extends ClusterFacts {
     readonly value: number;
     readonly used: number | null;
   }[];
-  readonly quotas?: readonly NamespaceView[];
+  readonly quotas?: readonly QuotaFacts[];
 }
 
 export interface Facts {

@@ -1,6 +1,4 @@
 /** The rules by which `status`, `doctor`, the dashboard and the probes judge a cluster and its nodes. */
-import { QUOTA_REMEDIES } from '../../cluster/state/limits.js';
-import type { NamespaceView } from '../../cluster/state/quotas/types.js';
 import { counted, roughly, roughSize, whole } from '../../shared/base/text/phrases.js';
 
 /** A caller passes the facts that it has. An absent fact causes no problem. */
@@ -228,9 +226,18 @@ export function isLimitNear(name: string, value: number, used: number): boolean 
   return value !== 0 && used > value * share;
 }
 
-export interface QuotaProblem {
+type RejectingKind = 'jobs' | 'bytes' | 'functions';
+
+export interface QuotaFacts {
+  readonly name: string;
+  /** 0: none. */
+  readonly quota: Readonly<Record<RejectingKind, number>>;
+  readonly used: Readonly<Record<RejectingKind, number>>;
+}
+
+interface QuotaProblem {
   readonly namespace: string;
-  readonly kind: keyof typeof QUOTA_REMEDIES;
+  readonly kind: RejectingKind;
   /** Used share of the quota. */
   readonly share: number;
   readonly text: string;
@@ -238,7 +245,7 @@ export interface QuotaProblem {
 }
 
 /** As in the alert: the quotas that are nearly reached. That on running jobs rejects nothing, and a busy namespace stays at it. */
-export function quotaProblems(namespaces: readonly NamespaceView[]): QuotaProblem[] {
+export function quotaProblems(namespaces: readonly QuotaFacts[]): QuotaProblem[] {
   return namespaces.flatMap(({ name, quota, used }) =>
     (['jobs', 'bytes', 'functions'] as const)
       .filter((kind) => isLimitNear(kind, quota[kind], used[kind]))
@@ -246,7 +253,8 @@ export function quotaProblems(namespaces: readonly NamespaceView[]): QuotaProble
         const share = used[kind] / quota[kind];
         const shown = kind === 'bytes' ? roughSize : whole;
         const text = `the namespace ${name} has ${share < 1 ? 'nearly ' : ''}reached its quota on ${kind}: ${shown(used[kind])} of ${shown(quota[kind])}`;
-        const action = `${QUOTA_REMEDIES[kind]}, or raise the quota with "gearmesh namespaces limit": docs/operating/quotas.md#a-quota-is-almost-reached`;
+        const action =
+          'free some of the quota, or raise it with "gearmesh namespaces limit": docs/operating/quotas.md#a-quota-is-almost-reached';
         return { namespace: name, kind, share, text, action };
       }),
   );

@@ -1,6 +1,6 @@
 import { collectDefaultMetrics, type Metric, Registry } from 'prom-client';
 import type { JobFunction, NodeObserver } from '../../cluster/node/contract/options.js';
-import { hasQuota } from '../../cluster/state/quotas/types.js';
+import { hasQuota } from '../../cluster/state/types.js';
 import { SCRAPED_METRICS } from './definitions.js';
 import { FOLD_LIMITS, type FoldLimits, FunctionFold } from './fold.js';
 import { FunctionTimes } from './function-times.js';

@@ -1,5 +1,5 @@
 /** Use and quotas of namespaces. Their jobs and seconds of work are the sums of the series of their functions. */
-import { type NamespaceView, QUOTA_KINDS } from '../../cluster/state/quotas/types.js';
+import { type NamespaceView, QUOTA_KINDS } from '../../cluster/state/types.js';
 import { OTHER, type Sample } from './instruments.js';
 import { metric, type Scrape, type ScrapedMetric } from './scraped-metric.js';
 

@@ -3,7 +3,7 @@ import type { QueueReading } from '../../cluster/node/contract/interface.js';
 import type { CpuThrottling } from '../../cluster/node/contract/options.js';
 import type { PeerTraffic } from '../../cluster/peer/options.js';
 import type { Core } from '../../cluster/state/interface.js';
-import type { NamespaceView } from '../../cluster/state/quotas/types.js';
+import type { NamespaceView } from '../../cluster/state/types.js';
 import type { TransitReading } from '../../shared/base/transit/transit.js';
 import type { PortCounts } from '../../shared/tls/types.js';
 

@@ -123,9 +123,6 @@ export interface KeyInfo {
   readonly held: HeldInfo | undefined;
 }
 
-/** Largest quota on bytes. */
-export const QUOTA_BYTES_MAX = 2 ** 50;
-
 /** The quotas of a namespace, or what counts against them. */
 export interface QuotaAmounts {
   /** Unfinished jobs and unacknowledged failures. */

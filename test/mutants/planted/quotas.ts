@@ -33,9 +33,9 @@ export const QUOTAS: readonly Mutant[] = [
     ],
   },
   {
-    ...SIMULATED,
     name: 'new function escapes the quota on running jobs',
     rule: 'the quota on running jobs holds for all functions of the namespace',
+    test: { file, title: 'gives a free slot' },
     edits: [
       {
         text: 'if (fn.space.quota.running !== 0) fn.flow = new Flow(this.#lanes, fn.space);',

@@ -50,6 +50,9 @@ describe('the alert rules', () => {
     const others = [...new Set(read)].filter((metric) => !watched.includes(metric) && !metric.includes(':'));
     expect(others.sort()).toEqual(
       [
+        // Absent in a cluster without functions or quotas.
+        'gearmesh_namespace_quota',
+        'gearmesh_namespace_used',
         // Absent in a cluster of one node.
         'gearmesh_peer_connected',
         'gearmesh_peer_cannot_catch_up',

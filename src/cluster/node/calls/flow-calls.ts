@@ -1,8 +1,7 @@
 import { type Clock, nextTurn } from '../../../shared/base/time/clock.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { Core } from '../../state/interface.js';
-import type { NamespaceView } from '../../state/quotas/types.js';
-import type { KeyPage, KeyQuery, KeyView } from '../../state/types.js';
+import type { KeyPage, KeyQuery, KeyView, NamespaceView } from '../../state/types.js';
 import type { FlowApi, TopKeysQuery } from '../contract/flow.js';
 import type { ReadOptions } from '../contract/interface.js';
 import { queueError } from '../operations/answers.js';

@@ -1,5 +1,4 @@
-import type { NamespaceView } from '../../state/quotas/types.js';
-import type { KeyPage, KeyQuery, KeyView } from '../../state/types.js';
+import type { KeyPage, KeyQuery, KeyView, NamespaceView } from '../../state/types.js';
 import type { ReadOptions } from './call-options.js';
 
 /** Selects the keys with the most waiting jobs, the most running jobs, or the oldest waiting job. */

@@ -9,6 +9,9 @@ export const NO_QUOTA: Amounts = { jobs: 0, bytes: 0, functions: 0, running: 0 }
 /** Largest number of namespaces with quotas. It bounds the series of the metrics, and the work of an eviction. */
 export const QUOTAS_MAX = 1_000;
 
+/** Largest quota on bytes. Sums of this size are still exact. */
+export const QUOTA_BYTES_MAX = 2 ** 50;
+
 export interface NamespaceView {
   readonly name: string;
   readonly quota: Amounts;

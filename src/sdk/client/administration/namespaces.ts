@@ -8,7 +8,7 @@ import {
   READ_OPTIONS,
   rejectUnknown,
 } from '../../../shared/model/known-options.js';
-import { type NamespaceInfo, QUOTA_BYTES_MAX, type QuotaAmounts } from '../../../shared/model/limit-types.js';
+import type { NamespaceInfo, QuotaAmounts } from '../../../shared/model/limit-types.js';
 import type { CallOptions, Change, ReadOptions } from '../../../shared/model/types.js';
 import { type Calls, unary } from '../connection/calls.js';
 import { toRead } from '../connection/reads.js';
@@ -37,8 +37,8 @@ export class Namespaces {
       rejectUnknown('changes', changes, CHANGES);
       rejectUnknown('options', options, CALL_OPTIONS);
       const { bytes } = changes;
-      if (bytes !== undefined && !(Number.isInteger(bytes) && bytes >= 0 && bytes <= QUOTA_BYTES_MAX))
-        throw new RangeError(`bytes: expected a whole number from 0 to 2^50, not ${bytes}`);
+      if (bytes !== undefined && !(Number.isSafeInteger(bytes) && bytes >= 0))
+        throw new RangeError(`bytes: expected a whole number of at least 0, not ${bytes}`);
       return {
         namespace: requiredText('namespace', namespace),
         jobs: toCount('jobs', changes.jobs),

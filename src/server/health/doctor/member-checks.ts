@@ -2,10 +2,9 @@
 
 import type { PeerCheck } from '../../../cluster/peer/index.js';
 import { causeText, type Evictions } from '../../../cluster/state/jobs/evictions.js';
-import type { NamespaceView } from '../../../cluster/state/quotas/types.js';
 import { counted, roughly, whole } from '../../../shared/base/text/phrases.js';
 import type { LimitReading, PeerReading } from '../../metrics/index.js';
-import { conflictProblem, isLimitNear, quotaProblems, stuckProblem } from '../rules.js';
+import { conflictProblem, isLimitNear, type QuotaFacts, quotaProblems, stuckProblem } from '../rules.js';
 import { type Finding, findingsOf, orElse } from './finding.js';
 
 /** Time after the latest eviction for which it is reported. Failed jobs that were lost overnight must still show in the morning. */
@@ -130,7 +129,7 @@ export function checkRestore(paused: number): Finding[] {
 export function checkLimits(
   limits: readonly LimitReading[],
   retained: Readonly<Record<string, number>> = {},
-  namespaces: readonly NamespaceView[] = [],
+  namespaces: readonly QuotaFacts[] = [],
 ): Finding[] {
   const { ok, warning, error } = findingsOf('limits');
   const problems = limits.flatMap(({ name, value, used }) => {

@@ -1,9 +1,8 @@
 import { InvalidArgumentError, Option } from 'commander';
-import { QUOTA_KINDS, type QuotaKind } from '../../../cluster/state/quotas/types.js';
+import { QUOTA_BYTES_MAX, QUOTA_KINDS, type QuotaKind } from '../../../cluster/state/types.js';
 import type { Client, NamespaceInfo } from '../../../sdk/client/index.js';
 import { roughSize } from '../../../shared/base/text/phrases.js';
 import { parseBytes } from '../../../shared/base/text/sizes.js';
-import { QUOTA_BYTES_MAX } from '../../../shared/model/limit-types.js';
 import { addClusterFlags, type ClusterFlags, withClient } from '../cluster/cluster-client.js';
 import { type CliCommand, command } from '../command.js';
 import { type CliContext, print, printJson, printNotice, table } from '../context.js';

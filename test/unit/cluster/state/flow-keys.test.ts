@@ -213,7 +213,7 @@ describe('views', () => {
     expect(f.core.queue('default', 'f')).toMatchObject({
       waiting: [0, 5, 0],
       oldestWaitingWall: queuedWall,
-      flow: { keys: 2, held: 5, heldBy: [3, 0, 2, 0, 0, 0, 0, 0, 0, 0, 0] },
+      flow: { keys: 2, held: 5, heldBy: [3, 0, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0] },
     });
     const first = f.core.listKeys({ ...QUERY, budget: 1 });
     expect(first.keys).toMatchObject([

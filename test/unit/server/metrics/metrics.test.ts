@@ -25,7 +25,7 @@ const flow = {
   all: { ...NO_LIMIT, runningMax: 5 },
   keys: 3,
   held: 6,
-  heldBy: [2, 0, 0, 0, 4, 0, 0, 0, 0, 0, 0],
+  heldBy: [2, 0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0],
   shared: {
     ...NO_SHARED_LIMIT,
     name: 'api',

@@ -4,7 +4,7 @@ import type {
   SetQuotaRequest,
   SetQuotaResponse,
 } from '../../../../../proto/gen/gearmesh/v1/queue.js';
-import { QUOTA_BYTES_MAX } from '../../../../shared/model/limit-types.js';
+import { QUOTA_BYTES_MAX } from '../../../../cluster/state/types.js';
 import { readOptions } from '../../common/checks/read-options.js';
 import { Checker } from '../../common/checks/validate.js';
 import { toRevision } from '../../common/convert/revision.js';
