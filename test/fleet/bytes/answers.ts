@@ -362,7 +362,7 @@ export const ANSWER_CELLS: readonly Cell[] = [
     name: 'HTTP reads',
     answersOf: [
       ...['', '/checkpoint', '/steps', '/inputs', '/input'].map((part) => `GET /v1/jobs/ID${part}`),
-      ...['jobs', 'failures', 'groups', 'groups/GROUP'].map((part) => `GET /v1/${part}`),
+      ...['jobs', 'ends', 'failures', 'groups', 'groups/GROUP'].map((part) => `GET /v1/${part}`),
       'POST /v1/jobs/ID/steps',
     ],
     prepare: async (stage) =>

@@ -9,7 +9,7 @@ const LATE_SHARE = 1 / 8;
 const STEP = 64;
 /** Time in which the queued calls of a client follow its confirmation of a limit, milliseconds. */
 export const STEP_MS = 10;
-/** The limit of a connection with a worker, or of one that cannot be held, grows by this factor. */
+/** Factor by which a limit grows if the calls beyond it would delay outcomes, open further connections, or fail. */
 const GROWTH = 16;
 /** Longest time for which a starved node, or a client that confirms no SETTINGS, is expected to delay a change of a limit. Milliseconds. */
 export const CHANGE_MS = 3_000;
