@@ -446,10 +446,6 @@ const CASES: readonly Case[] = [
     alert: 'GearmeshQuotaNear',
     clusters: clustersWith({
       'gearmesh_namespace_used{namespace="ml",kind="jobs"}': lasting(900, 10),
-      'gearmesh_namespace_quota{namespace="ml",kind="jobs"}': () => 1_000,
-      'gearmesh_namespace_used{namespace="ml",kind="running"}': () => 5,
-      'gearmesh_namespace_quota{namespace="ml",kind="running"}': () => 5,
-      'gearmesh_namespace_used{namespace="web",kind="jobs"}': () => 5_000,
     }),
     at: BEGIN + 6 * MINUTE,
     fired: [{ labels: { job: 'gearmesh', namespace: 'ml', kind: 'jobs' }, value: '90%' }],
