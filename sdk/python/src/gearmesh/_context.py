@@ -137,6 +137,7 @@ class Context:
 
     @property
     def job_id(self) -> str:
+        """Id of the job, the same in each attempt."""
         return self._assignment.job_id
 
     @property
@@ -154,10 +155,12 @@ class Context:
 
     @property
     def max_attempts(self) -> int:
+        """Number of the last possible attempt."""
         return self._assignment.max_attempts
 
     @property
     def snoozes(self) -> int:
+        """Number of times that the job was snoozed."""
         return self._assignment.snoozes
 
     @property
@@ -167,14 +170,17 @@ class Context:
 
     @property
     def key(self) -> str:
+        """Party for whom the job runs, such as a tenant. Empty if it has none."""
         return self._assignment.key
 
     @property
     def group_id(self) -> str:
+        """Empty if the job is in no group."""
         return self._assignment.group_id
 
     @property
     def schedule_id(self) -> str:
+        """Empty if no schedule has submitted the job."""
         return self._assignment.schedule_id
 
     @property
@@ -183,10 +189,12 @@ class Context:
 
     @property
     def content_type(self) -> str:
+        """Media type of the payload."""
         return self._assignment.content_type
 
     @property
     def traceparent(self) -> str:
+        """W3C trace context of the submission. Empty if it has none."""
         return self._assignment.traceparent
 
     @property
