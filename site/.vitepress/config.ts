@@ -4,29 +4,43 @@ import { join } from 'node:path';
 import { slug } from 'github-slugger';
 import { defineConfig } from 'vitepress';
 import { deadLinks } from './dead-links.js';
-import { languageTabs, literalText, repositoryLinks, wideCells } from './markdown.js';
+import { consoleBlocks, indentedCode, languageTabs, literalText, repositoryLinks } from './markdown.js';
 import { navigation } from './navigation.js';
-import { DOCS, REPOSITORY, ROOT, SITE } from './places.js';
+import { BASE, DOCS, REPOSITORY, ROOT, SITE } from './places.js';
 import { SEARCH } from './search.js';
+import { labelledCells, namedRows, wrappingNames } from './tables.js';
 
-/** The path of the site on its host, with a slash at each end. */
-const base = `/${process.env.SITE_BASE ?? ''}/`.replace(/\/+/g, '/');
+const PLUGINS = [
+  literalText,
+  repositoryLinks,
+  indentedCode,
+  consoleBlocks,
+  languageTabs,
+  labelledCells,
+  wrappingNames,
+  namedRows,
+];
 
-const icon = `data:image/svg+xml;base64,${readFileSync(join(ROOT, 'src/dashboard/icon.svg'), 'base64')}`;
+const dataUrl = (svg: string): string => `data:image/svg+xml;base64,${readFileSync(svg, 'base64')}`;
+const icon = dataUrl(join(ROOT, 'src/dashboard/icon.svg'));
 
 export default defineConfig({
   title: 'Gearmesh',
   description: 'The manual of Gearmesh, a highly available job server',
-  base,
+  base: BASE,
   head: [['link', { rel: 'icon', href: icon }]],
   srcDir: DOCS,
   outDir: join(SITE, 'dist'),
   cacheDir: join(SITE, 'node_modules/.cache'),
-  rewrites: { 'README.md': 'index.md' },
+  rewrites: { 'README.md': 'contents.md' },
+  // VitePress publishes the images of the text, but not that of the front matter.
+  transformPageData({ frontmatter: { hero } }) {
+    if (hero?.image) hero.image.src = dataUrl(join(DOCS, hero.image.src));
+  },
   // `buildEnd` checks the links instead, because VitePress ignores their anchors.
   ignoreDeadLinks: true,
   buildEnd({ outDir }) {
-    const dead = deadLinks(outDir, base);
+    const dead = deadLinks(outDir, BASE);
     if (dead.length > 0) throw new Error(`dead links:\n${dead.join('\n')}`);
   },
   // Without this, each page contains the whole navigation a second time.
@@ -35,7 +49,9 @@ export default defineConfig({
     anchor: { slugify: (heading) => slug(heading) },
     // GitHub shows braces as text.
     attrs: { disable: true },
-    config: (markdown) => markdown.use(literalText).use(repositoryLinks).use(wideCells).use(languageTabs),
+    config(markdown) {
+      for (const plugin of PLUGINS) markdown.use(plugin);
+    },
   },
   themeConfig: {
     ...navigation(readFileSync(join(DOCS, 'README.md'), 'utf8')),

@@ -3,7 +3,7 @@ import { dirname, relative, resolve, sep } from 'node:path';
 import type { MarkdownEnv, MarkdownRenderer } from 'vitepress';
 import { DOCS, FILES, ROOT } from './places.js';
 
-type Token = ReturnType<MarkdownRenderer['parse']>[number];
+export type Token = ReturnType<MarkdownRenderer['parse']>[number];
 
 /** Keeps Vue from evaluating `{{ … }}`, which GitHub shows as text. */
 export function literalText(markdown: MarkdownRenderer): void {
@@ -14,7 +14,7 @@ export function literalText(markdown: MarkdownRenderer): void {
   });
 }
 
-/** Leads links to files that are not pages to the repository, and links to the index to the first page of the site. */
+/** Leads links to files that are not pages to the repository, and links to the index to its page on the site. */
 export function repositoryLinks(markdown: MarkdownRenderer): void {
   markdown.core.ruler.push('repository-links', ({ tokens, env }) => {
     const links = tokens.flatMap((token) => token.children ?? []).filter(({ type }) => type === 'link_open');
@@ -24,18 +24,40 @@ export function repositoryLinks(markdown: MarkdownRenderer): void {
       const file = resolve(dirname((env as MarkdownEnv).path), path);
       const isPage = file.startsWith(DOCS + sep) && file.endsWith('.md');
       if (!isPage) link.attrSet('href', FILES + relative(ROOT, file) + anchor);
-      else if (file === resolve(DOCS, 'README.md')) link.attrSet('href', `/${anchor}`);
+      else if (file === resolve(DOCS, 'README.md')) link.attrSet('href', `/contents.md${anchor}`);
     }
   });
 }
 
-/** Marks long cells for the style sheet. A browser would give their width to the names in other columns, which cannot be broken. */
-export function wideCells(markdown: MarkdownRenderer): void {
-  markdown.core.ruler.push('wide-cells', ({ tokens }) => {
-    for (const [at, token] of tokens.entries())
-      if (token.type === 'td_open' && tokens[at + 1]!.content.length > 140)
-        token.attrJoin('class', 'sentences');
+/** Gives indented code the frame and the button of a fenced block. */
+export function indentedCode(markdown: MarkdownRenderer): void {
+  markdown.core.ruler.push('indented-code', ({ tokens }) => {
+    for (const token of tokens)
+      if (token.type === 'code_block') Object.assign(token, { type: 'fence', info: 'text' });
   });
+}
+
+/** Shows a `console` block as a shell script with prompts and outputs, which the button of VitePress leaves out of its copy. */
+export function consoleBlocks(markdown: MarkdownRenderer): void {
+  const fence = markdown.renderer.rules.fence!;
+  markdown.renderer.rules.fence = (tokens, at, ...rest) => {
+    const token = tokens[at]!;
+    if (token.info !== 'console') return fence(tokens, at, ...rest);
+    // Each part is a line of output, or a command with its continuation lines.
+    const parts = token.content.match(/^\$ (?:.*\\\n)*.*\n|.*\n/gm) ?? [];
+    const commands = parts.filter((part) => part.startsWith('$ ')).map((part) => part.slice(2));
+    const script = Object.assign(Object.create(token) as Token, { info: 'sh', content: commands.join('') });
+    return fence([script], 0, ...rest).replace(/(?<=<code>).*(?=<\/code>)/s, (highlighted) => {
+      const lines = highlighted.split('\n');
+      const command = (part: string) => part.replace(/.*(?=\n)/g, (line) => line && lines.shift()!);
+      const html = parts.map((part) =>
+        part.startsWith('$ ')
+          ? `<span class="prompt vp-copy-ignore">$ </span>${command(part)}`
+          : `<span class="vp-copy-ignore">${markdown.utils.escapeHtml(part)}</span>`,
+      );
+      return html.join('');
+    });
+  };
 }
 
 const LANGUAGES = new Map([

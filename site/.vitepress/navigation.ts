@@ -25,5 +25,6 @@ export function navigation(index: string): Pick<DefaultTheme.Config, 'nav' | 'si
     } else if (entry !== null) current?.items.push({ text: html(entry[1]!), link: `/${entry[2]}` });
   }
   const sidebar = parts.filter((part) => firstLink(part) !== undefined);
-  return { sidebar, nav: sidebar.map((part) => ({ text: part.text, link: firstLink(part)! })) };
+  const nav = sidebar.map((part) => ({ text: part.text, link: firstLink(part)! }));
+  return { sidebar, nav: [...nav, { text: 'Contents', link: '/contents' }] };
 }

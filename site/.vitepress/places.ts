@@ -15,3 +15,6 @@ export const REPOSITORY =
 /** The address below which the files of the repository are. GitHub redirects `blob` to `tree` for a folder. */
 export const FILES =
   REPOSITORY === undefined ? `${pathToFileURL(ROOT).href}/` : `${REPOSITORY}/blob/${GITHUB_SHA}/`;
+
+/** The path of the site on its host, with a slash at each end. */
+export const BASE = `/${process.env.SITE_BASE ?? ''}/`.replace(/\/+/g, '/');

@@ -141,7 +141,10 @@ it('docs/reference/step-rules.md shows the output of each command', () =>
 
 it('no other page has an example in TypeScript', () => {
   // test/integration/install follows the tutorial, and test/compat/guides the recipe for NestJS. The reference of the SDK has only declarations.
-  const checked = new RegExp(`^using/(${GUIDES.join('|')}|outbox|tutorial|nestjs)\\.md$|^reference/sdk-`);
+  // The start page repeats the program of README.md.
+  const checked = new RegExp(
+    `^using/(${GUIDES.join('|')}|outbox|tutorial|nestjs)\\.md$|^reference/sdk-|^index\\.md$`,
+  );
   const others = readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' }).filter(
     (path) => path.endsWith('.md') && !checked.test(path),
   );

@@ -19,6 +19,7 @@ for (const path of [...paths]) {
 const ELSEWHERE = /^(proto\/gen|test\/fixtures\/releases\/VERSION|dist|build|node_modules)(\/|$)/;
 
 const INDEX = 'docs/README.md';
+const START = 'docs/index.md';
 
 const NAMED =
   /`((?:[\w.-]+\/)*[\w.-]+\.(?:ts|mjs|proto|json|ya?ml|sh|py|md)|(?:src|test|scripts|deploy|k8s|examples|proto|vendor)\/[\w./-]+)`/g;
@@ -94,9 +95,15 @@ test('the index lists each page once, under the heading of its folder', () => {
   expect(listed.sort()).toEqual(
     pages
       .map(({ path }) => path)
-      .filter((path) => path.startsWith('docs/') && path !== INDEX)
+      .filter((path) => path.startsWith('docs/') && path !== INDEX && path !== START)
       .sort(),
   );
+});
+
+test('the start page has only examples that other tests run', () => {
+  const examples = texts.get(START)!.match(/^```\w.*?^```/gms)!;
+  const tested = texts.get('README.md')! + texts.get('docs/using/python.md')!;
+  expect(examples.filter((example) => !tested.includes(example))).toEqual([]);
 });
 
 test('the manual has at most 105,000 words that no script writes', () => {
