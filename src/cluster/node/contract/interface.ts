@@ -57,7 +57,7 @@ import type {
 import type { FlowApi } from './flow.js';
 import type { Preview, PreviewQuery } from './schedules.js';
 
-export type { QueueName, QueuePage } from '../../state/interface.js';
+export type { FeedPosition, FeedQuery, QueueName, QueuePage } from '../../state/interface.js';
 export type * from './call-options.js';
 export type * from './cluster.js';
 

@@ -2,9 +2,8 @@
 import { JobState, JobView as ViewKind } from '../../../../../proto/gen/gearmesh/v1/common.js';
 import { JobFilter, type ListEndsRequest } from '../../../../../proto/gen/gearmesh/v1/job.js';
 import type { FeedOptions } from '../../../../cluster/node/contract/call-options.js';
-import type { NodeApi } from '../../../../cluster/node/contract/interface.js';
+import type { FeedPosition, FeedQuery, NodeApi } from '../../../../cluster/node/contract/interface.js';
 import { GearmeshError } from '../../../../cluster/state/errors.js';
-import type { FeedPosition, FeedQuery } from '../../../../cluster/state/interface.js';
 import type { JobView } from '../../../../cluster/state/types.js';
 import { checkFilter } from '../checks/job-filter.js';
 import type { Checker } from '../checks/validate.js';

@@ -100,6 +100,7 @@ const NOT_RETRIED = [
   'Ungrant',
   'SetEnforced',
   'RecordSetUp',
+  'WatchEnds',
   'ReadState',
   'ReadLog',
   'ReadBlob',
