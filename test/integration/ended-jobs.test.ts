@@ -105,6 +105,19 @@ it('the drop of a function disturbs only the readers that have not read its ends
   await expect(endsOf(client, { after: early!.cursor })).rejects.toMatchObject({ metadata: { missed: '1' } });
 });
 
+it('a list up to a time that the idle cluster has not reached has all jobs that end until then', async () => {
+  const client = clientOf('period');
+  const { jobId } = await client.submit('a', 'x', { startDeadline: new Date(Date.now() + 1_000) });
+  const { startDeadline } = await client.get(jobId);
+  const ids = [];
+  for await (const { id } of client.list({
+    states: ['expired'],
+    until: new Date(startDeadline!.getTime() + 900),
+  }))
+    ids.push(id);
+  expect(ids).toEqual([jobId]);
+});
+
 it('refuses a cursor of another selection, and other filters', async () => {
   const client = clientOf('bad');
   await cancelled(client, 'a');

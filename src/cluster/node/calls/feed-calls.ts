@@ -1,8 +1,9 @@
 /** Reads that wait for the future: the feed of ends, and lists up to a time. */
 import { type Clock, sleep } from '../../../shared/base/time/clock.js';
+import { raiseLevel } from '../../state/commands/cluster.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { FeedPage, FeedQuery } from '../../state/interface.js';
-import { SINCE } from '../../state/levels.js';
+import { FIRST_LEVEL, SINCE } from '../../state/levels.js';
 import type { FeedOptions, ReadOptions } from '../contract/call-options.js';
 import type { NodeOptions } from '../contract/options.js';
 import { proposeCommand } from '../proposals/propose.js';
@@ -12,6 +13,8 @@ import type { Running } from './running.js';
 
 /** Time between two looks at the state, milliseconds. A reader of a busy cluster thereby gets pages, not single ends. */
 const LOOK_MS = 50;
+/** Every cluster has that level, so only the time of its entry has an effect. */
+const NO_CHANGE = raiseLevel({ level: FIRST_LEVEL });
 
 async function pause(clock: Clock, signal: AbortSignal | undefined): Promise<void> {
   await sleep(clock, LOOK_MS);
@@ -57,15 +60,14 @@ export async function waitForPeriod(
   const isOver = (): boolean => requireServing().booted.core.wall >= untilWall;
   if (consistency === 'eventual' || untilWall > clock.wallMs() + clockSkewMaxMs || isOver()) return;
   const endMs = clock.monotonicMs() + 3 * clockSkewMaxMs;
-  let isProposed = false;
   while (!isOver()) {
     if (clock.monotonicMs() > endMs)
       throw new GearmeshError('NO_LEADER', { message: 'the time of the cluster has not reached "until"' });
-    if (isProposed || clock.wallMs() < untilWall) await pause(clock, signal);
-    if (isOver() || clock.wallMs() < untilWall) continue;
-    isProposed = true;
-    await proposeCommand(requireServing().engine.proposals, NOTHING, { repeatable: true });
+    // Nothing else may be written soon.
+    if (clock.wallMs() >= untilWall) {
+      const { proposals } = requireServing().engine;
+      await proposeCommand(proposals, NO_CHANGE, { repeatable: true });
+    }
+    if (!isOver()) await pause(clock, signal);
   }
 }
-
-const NOTHING = { bytes: 0, encode: (): void => {} };
