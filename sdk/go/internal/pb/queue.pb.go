@@ -431,6 +431,7 @@ type QueueDefaults struct {
 	FailedRetention *durationpb.Duration   `protobuf:"bytes,8,opt,name=failed_retention,json=failedRetention,proto3" json:"failed_retention,omitempty"`
 	RetryFor        *durationpb.Duration   `protobuf:"bytes,9,opt,name=retry_for,json=retryFor,proto3" json:"retry_for,omitempty"`
 	AtMostOnce      *bool                  `protobuf:"varint,10,opt,name=at_most_once,json=atMostOnce,proto3,oneof" json:"at_most_once,omitempty"`
+	OnFailure       *string                `protobuf:"bytes,11,opt,name=on_failure,json=onFailure,proto3,oneof" json:"on_failure,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -533,6 +534,13 @@ func (x *QueueDefaults) GetAtMostOnce() bool {
 		return *x.AtMostOnce
 	}
 	return false
+}
+
+func (x *QueueDefaults) GetOnFailure() string {
+	if x != nil && x.OnFailure != nil {
+		return *x.OnFailure
+	}
+	return ""
 }
 
 type Limit struct {
@@ -1706,7 +1714,7 @@ const file_gearmesh_sdk_queue_proto_rawDesc = "" +
 	"\f_stuck_slots\"\\\n" +
 	"\x0eResultEviction\x124\n" +
 	"\bkept_for\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\akeptFor\x12\x14\n" +
-	"\x05cause\x18\x02 \x01(\tR\x05cause\"\xcf\x04\n" +
+	"\x05cause\x18\x02 \x01(\tR\x05cause\"\x82\x05\n" +
 	"\rQueueDefaults\x12&\n" +
 	"\fmax_attempts\x18\x01 \x01(\rH\x00R\vmaxAttempts\x88\x01\x01\x12B\n" +
 	"\x0finitial_backoff\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x0einitialBackoff\x12:\n" +
@@ -1723,11 +1731,14 @@ const file_gearmesh_sdk_queue_proto_rawDesc = "" +
 	"\tretry_for\x18\t \x01(\v2\x19.google.protobuf.DurationR\bretryFor\x12%\n" +
 	"\fat_most_once\x18\n" +
 	" \x01(\bH\x03R\n" +
-	"atMostOnce\x88\x01\x01B\x0f\n" +
+	"atMostOnce\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"on_failure\x18\v \x01(\tH\x04R\tonFailure\x88\x01\x01B\x0f\n" +
 	"\r_max_attemptsB\r\n" +
 	"\v_multiplierB\t\n" +
 	"\a_jitterB\x0f\n" +
-	"\r_at_most_once\"\x9d\x01\n" +
+	"\r_at_most_onceB\r\n" +
+	"\v_on_failure\"\x9d\x01\n" +
 	"\x05Limit\x12$\n" +
 	"\vrunning_max\x18\x01 \x01(\rH\x00R\n" +
 	"runningMax\x88\x01\x01\x12\"\n" +

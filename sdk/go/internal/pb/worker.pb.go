@@ -445,6 +445,7 @@ type WorkerPolicy struct {
 	RunTimeout      *durationpb.Duration   `protobuf:"bytes,2,opt,name=run_timeout,json=runTimeout,proto3" json:"run_timeout,omitempty"`
 	ResultRetention *durationpb.Duration   `protobuf:"bytes,3,opt,name=result_retention,json=resultRetention,proto3" json:"result_retention,omitempty"`
 	Function        string                 `protobuf:"bytes,4,opt,name=function,proto3" json:"function,omitempty"`
+	OnFailure       string                 `protobuf:"bytes,5,opt,name=on_failure,json=onFailure,proto3" json:"on_failure,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -503,6 +504,13 @@ func (x *WorkerPolicy) GetResultRetention() *durationpb.Duration {
 func (x *WorkerPolicy) GetFunction() string {
 	if x != nil {
 		return x.Function
+	}
+	return ""
+}
+
+func (x *WorkerPolicy) GetOnFailure() string {
+	if x != nil {
+		return x.OnFailure
 	}
 	return ""
 }
@@ -2652,13 +2660,15 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"\x06policy\x18\x06 \x01(\v2\x1a.gearmesh.sdk.WorkerPolicyH\x02R\x06policy\x88\x01\x01B\b\n" +
 	"\x06_stepsB\x0f\n" +
 	"\r_at_most_onceB\t\n" +
-	"\a_policy\"\xdd\x01\n" +
+	"\a_policy\"\xfc\x01\n" +
 	"\fWorkerPolicy\x12/\n" +
 	"\x05retry\x18\x01 \x01(\v2\x19.gearmesh.sdk.RetryPolicyR\x05retry\x12:\n" +
 	"\vrun_timeout\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\n" +
 	"runTimeout\x12D\n" +
 	"\x10result_retention\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x0fresultRetention\x12\x1a\n" +
-	"\bfunction\x18\x04 \x01(\tR\bfunction\"g\n" +
+	"\bfunction\x18\x04 \x01(\tR\bfunction\x12\x1d\n" +
+	"\n" +
+	"on_failure\x18\x05 \x01(\tR\tonFailure\"g\n" +
 	"\rResumeSession\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x16\n" +

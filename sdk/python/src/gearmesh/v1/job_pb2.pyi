@@ -416,6 +416,46 @@ class ListJobsResponse(_message.Message):
     evicted_until: _timestamp_pb2.Timestamp
     def __init__(self, jobs: _Optional[_Iterable[_Union[_common_pb2.Job, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., filtered: bool = ..., evicted_until: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
+class ListEndsRequest(_message.Message):
+    __slots__ = ("namespace", "function", "states", "after", "view", "page_size", "wait", "skip_missed")
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    FUNCTION_FIELD_NUMBER: _ClassVar[int]
+    STATES_FIELD_NUMBER: _ClassVar[int]
+    AFTER_FIELD_NUMBER: _ClassVar[int]
+    VIEW_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    WAIT_FIELD_NUMBER: _ClassVar[int]
+    SKIP_MISSED_FIELD_NUMBER: _ClassVar[int]
+    namespace: str
+    function: str
+    states: _containers.RepeatedScalarFieldContainer[_common_pb2.JobState]
+    after: str
+    view: _common_pb2.JobView
+    page_size: int
+    wait: _duration_pb2.Duration
+    skip_missed: bool
+    def __init__(self, namespace: _Optional[str] = ..., function: _Optional[str] = ..., states: _Optional[_Iterable[_Union[_common_pb2.JobState, str]]] = ..., after: _Optional[str] = ..., view: _Optional[_Union[_common_pb2.JobView, str]] = ..., page_size: _Optional[int] = ..., wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., skip_missed: bool = ...) -> None: ...
+
+class ListEndsResponse(_message.Message):
+    __slots__ = ("ends", "cursor", "more", "missed")
+    ENDS_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    MORE_FIELD_NUMBER: _ClassVar[int]
+    MISSED_FIELD_NUMBER: _ClassVar[int]
+    ends: _containers.RepeatedCompositeFieldContainer[EndedJob]
+    cursor: str
+    more: bool
+    missed: int
+    def __init__(self, ends: _Optional[_Iterable[_Union[EndedJob, _Mapping]]] = ..., cursor: _Optional[str] = ..., more: bool = ..., missed: _Optional[int] = ...) -> None: ...
+
+class EndedJob(_message.Message):
+    __slots__ = ("job", "cursor")
+    JOB_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    job: _common_pb2.Job
+    cursor: str
+    def __init__(self, job: _Optional[_Union[_common_pb2.Job, _Mapping]] = ..., cursor: _Optional[str] = ...) -> None: ...
+
 class CancelJobRequest(_message.Message):
     __slots__ = ("namespace", "job_id", "reason", "grace")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]

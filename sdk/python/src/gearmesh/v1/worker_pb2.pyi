@@ -104,16 +104,18 @@ class WorkerFunction(_message.Message):
     def __init__(self, name: _Optional[str] = ..., concurrency: _Optional[int] = ..., run_timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., steps: bool = ..., at_most_once: bool = ..., policy: _Optional[_Union[WorkerPolicy, _Mapping]] = ...) -> None: ...
 
 class WorkerPolicy(_message.Message):
-    __slots__ = ("retry", "run_timeout", "result_retention", "function")
+    __slots__ = ("retry", "run_timeout", "result_retention", "function", "on_failure")
     RETRY_FIELD_NUMBER: _ClassVar[int]
     RUN_TIMEOUT_FIELD_NUMBER: _ClassVar[int]
     RESULT_RETENTION_FIELD_NUMBER: _ClassVar[int]
     FUNCTION_FIELD_NUMBER: _ClassVar[int]
+    ON_FAILURE_FIELD_NUMBER: _ClassVar[int]
     retry: _common_pb2.RetryPolicy
     run_timeout: _duration_pb2.Duration
     result_retention: _duration_pb2.Duration
     function: str
-    def __init__(self, retry: _Optional[_Union[_common_pb2.RetryPolicy, _Mapping]] = ..., run_timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., result_retention: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., function: _Optional[str] = ...) -> None: ...
+    on_failure: str
+    def __init__(self, retry: _Optional[_Union[_common_pb2.RetryPolicy, _Mapping]] = ..., run_timeout: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., result_retention: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., function: _Optional[str] = ..., on_failure: _Optional[str] = ...) -> None: ...
 
 class ResumeSession(_message.Message):
     __slots__ = ("session_id", "secret", "held_tokens")
