@@ -33,18 +33,24 @@ func (s *Submission) try(change func()) {
 	change()
 }
 
-// offer is the HandleOption that sends the options of a definition to the cluster, which fills in what a job leaves unset.
-func (s *Submission) offer(h *handler) {
-	retry := s.Retry
-	if retry.AtMostOnce {
-		h.offer.AtMostOnce, retry.AtMostOnce, retry.Attempts = new(true), false, 0
-	}
-	policy := &pb.WorkerPolicy{Retry: h.fields.retry(retry, false), RunTimeout: h.fields.duration("RunTimeout", s.RunTimeout)}
-	if s.Retention != nil {
-		policy.ResultRetention = cmp.Or(h.fields.duration("Retention", *s.Retention), new(durationpb.Duration))
-	}
-	if policy.Retry != nil || policy.RunTimeout != nil || policy.ResultRetention != nil {
-		h.offer.Policy = policy
+// offer returns the option that sends the options of a definition to the cluster, which fills in what a job leaves unset.
+func (s *Submission) offer(onFailure string) HandleOption {
+	return func(h *handler) {
+		retry := s.Retry
+		if retry.AtMostOnce {
+			h.offer.AtMostOnce, retry.AtMostOnce, retry.Attempts = new(true), false, 0
+		}
+		policy := &pb.WorkerPolicy{
+			Retry:      h.fields.retry(retry, false),
+			RunTimeout: h.fields.duration("RunTimeout", s.RunTimeout),
+			OnFailure:  h.fields.text("OnFailure", onFailure),
+		}
+		if s.Retention != nil {
+			policy.ResultRetention = cmp.Or(h.fields.duration("Retention", *s.Retention), new(durationpb.Duration))
+		}
+		if policy.Retry != nil || policy.RunTimeout != nil || policy.ResultRetention != nil || onFailure != "" {
+			h.offer.Policy = policy
+		}
 	}
 }
 

@@ -14,3 +14,16 @@ func TestAHandlerRunsDespiteAnOptionThatNeedsAPayload(t *testing.T) {
 	equal(t, gearmeshtest.RunHandler(t, keyed, key, gearmeshtest.Attempt[int]{Input: 7}).Result, 1)
 	equal(t, gearmeshtest.RunHandler(t, keyed, key, gearmeshtest.Attempt[int]{Input: 7, Number: 2}).Code, "INTERRUPTED")
 }
+
+func TestAHandlerOfFailuresIsAnotherFunction(t *testing.T) {
+	page := gearmesh.Function[gearmesh.FailedJob, struct{}]("page")
+	panicOf := func(define func()) (cause any) {
+		defer func() { cause = recover() }()
+		define()
+		return nil
+	}
+	contains(t, panicOf(func() { page.OnFailure(page) }), `expected the name of another function, not "page"`)
+	contains(t, panicOf(func() { page.OnFailureNamed("") }), `expected the name of another function, not ""`)
+	_, fits := any(count).(gearmesh.FailureHandler)
+	equal(t, fits, false)
+}

@@ -19,6 +19,8 @@ type Definition[In, Out any] struct {
 	name     string
 	defaults []Option
 	derived  []func(In) Option
+	// onFailure is the name of the handler of failures, or empty.
+	onFailure string
 }
 
 // Function defines a function. The options apply to all its jobs, unless a call replaces them. Its workers also apply the retries,
@@ -36,7 +38,7 @@ func (d *Definition[In, Out]) Name() string { return d.name }
 //	var Send = gearmesh.Function[Mail, Receipt]("mail/send").
 //		With(func(mail Mail) gearmesh.Option { return gearmesh.Key(mail.Tenant) })
 func (d *Definition[In, Out]) With(derive func(input In) Option) *Definition[In, Out] {
-	return &Definition[In, Out]{d.name, d.defaults, append(slices.Clip(d.derived), derive)}
+	return &Definition[In, Out]{d.name, d.defaults, append(slices.Clip(d.derived), derive), d.onFailure}
 }
 
 // Submission prepares a job for [Client.SubmitMany], [Client.SubmitAll] or a [Schedule]. These report an invalid input or option.
@@ -139,7 +141,7 @@ func (d *Definition[In, Out]) Handle(worker *Worker, handler func(ctx context.Co
 	}
 	fixed := d.fixed()
 	check := newOptionCheck(d, fixed)
-	worker.handle(d.name, append(slices.Clip(options), fixed.offer), func(ctx context.Context, a *Assignment) error {
+	worker.handle(d.name, append(slices.Clip(options), fixed.offer(d.onFailure)), func(ctx context.Context, a *Assignment) error {
 		job := &Job[In]{Assignment: a}
 		if err := decodeValid(a.Payload, &job.Input); err != nil {
 			return &Failure{Code: "INVALID_INPUT", Permanent: true, Err: fmt.Errorf("%s: input: %w", d.name, err)}

@@ -209,8 +209,13 @@ func call(client *gearmesh.Client, c command) (field string, value any, err erro
 	return "id", ticket.ID, nil
 }
 
+var alert = gearmesh.Function[gearmesh.FailedJob, gearmesh.FailedJob]("alert")
+
 func raw(name string) *gearmesh.Definition[[]byte, []byte] {
 	switch name {
+	case "watched":
+		// With must keep the handler.
+		return gearmesh.Function[[]byte, []byte](name).OnFailure(alert).With(func([]byte) gearmesh.Option { return nil })
 	case "once":
 		return gearmesh.Function[[]byte, []byte](name, gearmesh.AtMostOnce())
 	case "defined":
@@ -224,6 +229,12 @@ func raw(name string) *gearmesh.Definition[[]byte, []byte] {
 func offer(worker *gearmesh.Worker, name string) {
 	if name == "durable" {
 		gearmesh.Function[[]planned, []any](name).Handle(worker, follow, gearmesh.HandleDurable())
+		return
+	}
+	if name == alert.Name() {
+		alert.Handle(worker, func(_ context.Context, job *gearmesh.Job[gearmesh.FailedJob]) (gearmesh.FailedJob, error) {
+			return job.Input, nil
+		})
 		return
 	}
 	if name != greet.Name() {

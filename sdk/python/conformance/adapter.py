@@ -49,7 +49,9 @@ class Greeting:
 
 
 greet = app.declare("greet", Visitor, Greeting)
+alert = app.declare("alert", gearmesh.FailedJob, gearmesh.FailedJob)
 DEFINITIONS = {
+    "watched": app.declare("watched", bytes, bytes, on_failure=alert),
     "once": app.declare("once", bytes, bytes, at_most_once=True),
     "defined": app.declare(
         "defined",
@@ -255,6 +257,8 @@ def load(mode, functions):
     for name in {*functions, "g"}:
         if name == "greet":
             greet.handle(greeting)
+        elif name == "alert":
+            alert.handle(lambda failed: failed)
         elif name == "durable":
             app.function(name)(durable_on_loop if mode == "asyncio" else durable)
         else:

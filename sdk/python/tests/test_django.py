@@ -122,6 +122,15 @@ def test_a_job_that_is_submitted_by_name_has_the_options_of_its_task(tasks, app,
     assert len(job.info().attempts) == 1 and "of its definition" not in worker.output()
 
 
+def test_tasks_have_handlers_of_failures(tasks, app, start, monkeypatch):
+    monkeypatch.setenv("ON_FAILURE", "common")
+    monkeypatch.setenv("ON_FAILURE_OF_DIVIDE", "own")
+    work(start)
+    for handler, result in (("own", tasks.divide.enqueue(1, 0)), ("common", tasks.add.enqueue(1, "a"))):
+        assert finished(result).status == "FAILED"
+        assert [job.metadata["gearmesh-failed-job"] for job in app.jobs(function=handler)] == [result.id]
+
+
 def test_only_tasks_have_results(tasks, app):
     foreign = app.declare("default/os.system").submit({"args": ["true"]})
     for result_id in ("", "17", "0" * 26, foreign.id):

@@ -358,3 +358,18 @@ def test_a_worker_offers_only_the_options_that_a_definition_sets(app):
     plain, once = gearmesh.Worker(app)._functions
     assert not plain.HasField("policy") and once.at_most_once
     assert once.policy == WorkerPolicy(retry={"jitter": 0}, result_retention={})
+
+
+def test_on_failure_is_another_function_or_its_name(app):
+    page = app.declare("page", gearmesh.FailedJob)
+    app.function("a", on_failure=page)(lambda: None)
+    app.declare("b", on_failure="page").using(priority="low").handle(lambda: None)
+    assert [one.policy.on_failure for one in gearmesh.Worker(app)._functions] == ["page", "page"]
+    for itself in (page, "page"):
+        with pytest.raises(ValueError, match="on_failure: expected another function than page"):
+            app.declare("page", on_failure=itself)
+    for invalid in ("", print):
+        with pytest.raises(TypeError, match=r"on_failure: expected .* a name that is not empty"):
+            app.function("c", on_failure=invalid)
+    with pytest.raises(TypeError, match="on_failure: unknown option"):
+        page.using(on_failure="a")

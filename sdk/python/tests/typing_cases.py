@@ -51,7 +51,14 @@ async def invite(mail: Mail, step: gearmesh.Steps) -> int:
     return await step.acall("one", send, mail)
 
 
+@app.function("page")
+def page(failed: gearmesh.FailedJob) -> str:
+    return failed.error.code
+
+
 async def cases() -> None:
+    app.function("watched", on_failure=page)
+    app.function("mistaken", on_failure=send)  # type: ignore[arg-type]
     assert_type(invite, Function[Mail, int])
     assert_type(add.using(delay=1).submit(1, y=2), Job[int])
     assert_type(send.using(key="acme").submit(Mail("ada")), Job[int])

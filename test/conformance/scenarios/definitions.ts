@@ -38,6 +38,34 @@ function failAll(adapter: Adapter): void {
 }
 
 export const DEFINITIONS: Record<string, Scenario> = {
+  async 'failure-handler'(scene) {
+    const cluster = await scene.real.plain();
+    const client = await scene.client();
+    const adapter = await scene.adapter({ GEARMESH_ENDPOINT: cluster.endpoints[0]! });
+    failAll(adapter);
+    adapter.work(1, { functions: ['watched', 'alert'] });
+    const retry = { maxAttempts: 2, initialBackoffMs: 1 };
+    const { id, error } = await ended(
+      scene,
+      client,
+      (await client.submit('watched', INPUT, { retry })).jobId,
+    );
+    await scene.rule(async () => {
+      // The failure and the new job are one change, so the list is complete.
+      const alerts: JobInfo[] = [];
+      for await (const job of client.list({ function: 'alert' })) alerts.push(job);
+      expect(alerts).toHaveLength(1);
+      const alert = await ended(scene, client, alerts[0]!.id);
+      expect(alert.state, alert.error?.message).toBe('succeeded');
+      expect(JSON.parse(Buffer.from(alert.result!).toString())).toEqual({
+        id,
+        function: 'watched',
+        attempts: 2,
+        error: { code: error!.code, message: expect.stringContaining(FAILURE.message) },
+      });
+    });
+  },
+
   async 'second-start'(scene) {
     // Only a cluster below feature level 11 assigns such a job.
     const w = await Working.start(scene, { functions: ['once'] });

@@ -94,6 +94,7 @@ export const GO_BUGS: Record<string, Edit[]> = {
   'changed-value': [edit('loss.go', 'case value.IsZero():', 'case true:')],
   'invalid-result': [edit('codec.go', 'content.ContentType != invalidResultType', 'true')],
   'changed-child': [edit('children.go', 'children[0].Metadata[inputDigestKey] == ""', 'true')],
+  'failure-handler': [edit('defaults.go', '|| onFailure != ""', '')],
   'worker-policy': [edit('defaults.go', 'h.offer.Policy = policy', '')],
   tls: [
     edit('dial.go', 'config := given.Clone()', 'config := given.Clone(); config.InsecureSkipVerify = true'),

@@ -14,7 +14,7 @@ export const JAVA: Sdk = {
     ...['job-id', 'clock', 'reasons', 'lost-answer', 'foreign-status', 'late-answer', 'follow'],
     ...['at-most-once', 'json', 'upload', 'download', 'checksum', 'environment', 'tls'],
     ...['plain-token', 'proxy', 'killed-nodes', 'paused-node', 'paused-worker'],
-    ...['worker-policy', 'swallowed-error', 'namespace-variable', 'rejected-batch'],
+    ...['worker-policy', 'failure-handler', 'swallowed-error', 'namespace-variable', 'rejected-batch'],
     ...['no-transaction', 'changed-value', 'large-integer', 'invalid-result'],
   ],
   bugs: {},

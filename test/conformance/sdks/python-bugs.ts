@@ -67,6 +67,7 @@ export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
     ),
   ],
   'second-start': [session('job.attempt > 1', 'False')],
+  'failure-handler': [edit('_policy')('any(given) or on_failure', 'any(given)')],
   'worker-policy': [worker('policy=definition.policy.wire,', '')],
   'rejected-batch': [edit('_function')('error.results = [', 'return [')],
   'empty-condition': [edit('_listing')('in given.items()}', 'in given.items() if value}')],

@@ -6,6 +6,7 @@ import * as v from 'valibot';
 import {
   Client,
   defineJob,
+  type FailedJob,
   type GearmeshError,
   JobEndedError,
   type SubmitMiddleware,
@@ -23,6 +24,8 @@ import type { Command, Event, Planned, Request, Step, Wrap } from '../protocol.j
 const numbers = v.array(v.union([v.number(), v.bigint()]));
 const greet = defineJob('greet', { input: v.object({ name: v.string(), numbers }) });
 const once = defineJob<string, void>('once', { retry: { atMostOnce: true } });
+const alert = defineJob<FailedJob, FailedJob>('alert');
+const watched = defineJob<string, void>('watched', { onFailure: alert });
 const defined = defineJob<string, void>('defined', {
   retry: { maxAttempts: 3, initialBackoffMs: 10, maxBackoffMs: 20 },
   runTimeoutMs: 600_000,
@@ -30,7 +33,8 @@ const defined = defineJob<string, void>('defined', {
   priority: 'low',
   uniqueKey: () => 'u',
 });
-const withOptions = (fn: string): typeof once | undefined => [once, defined].find(({ name }) => name === fn);
+const withOptions = (fn: string): typeof once | undefined =>
+  [once, defined, watched].find(({ name }) => name === fn);
 
 const print = (event: Event): void => void process.stdout.write(`${JSON.stringify(event)}\n`);
 const bytes = (text: string): Buffer => Buffer.from(text, 'base64');
@@ -135,6 +139,7 @@ function offer(name: string): void {
         values.push((await take(step, planned).catch(({ code }: StepError) => code)) ?? null);
       return values;
     });
+  else if (name === alert.name) worker.handle(alert, ({ input }) => input);
   else if (name !== greet.name) worker.handle(name, handler);
   else
     worker.handle(greet, ({ input: { name, numbers } }) => ({

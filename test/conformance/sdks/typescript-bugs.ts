@@ -76,6 +76,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   children: [inWorker('steps/children', '0, 6)', '1, 6)')],
   'not-started': [inWorker('worker', 'running.isCalled ? why : NOT_STARTED', 'NOT_STARTED')],
   'second-start': [inWorker('definition-check', 'attempt <= 1', 'true')],
+  'failure-handler': [inWorker('definition-check', "&& onFailure === ''")],
   'worker-policy': [inWorker('functions', 'policy: definition && policyOf(definition),')],
   'swallowed-error': [
     inWorker('middleware', "returned !== SKIP || readThrown(error).type !== 'failed'", 'false'),

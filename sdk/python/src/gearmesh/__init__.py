@@ -16,6 +16,7 @@ from gearmesh._errors import (
     StepError,
     TimedOut,
 )
+from gearmesh._failed_job import FailedJob, FailedJobError
 from gearmesh._function import Function
 from gearmesh._group import Group, GroupInfo
 from gearmesh._job import Attempt, Event, Job, JobInfo, Progress, StepInfo
@@ -42,6 +43,8 @@ __all__ = [
     "Context",
     "Debounce",
     "Event",
+    "FailedJob",
+    "FailedJobError",
     "Failure",
     "Function",
     "GearmeshError",

@@ -12,6 +12,7 @@ from typing import Any, Concatenate, ParamSpec, Protocol, Self, TypeVar, Unpack,
 from gearmesh import _schedules
 from gearmesh._client import Client
 from gearmesh._context import Context
+from gearmesh._failed_job import FailedJob
 from gearmesh._function import Function, FunctionOfArguments
 from gearmesh._group import Group
 from gearmesh._handler import Definition, Handlers
@@ -33,6 +34,7 @@ Out = TypeVar("Out")
 Second = TypeVar("Second")
 P = ParamSpec("P")
 Async = Coroutine[Any, Any, Out]
+OnFailure = Function[FailedJob, Any] | str | None
 AroundSubmit = TypeVar("AroundSubmit", bound=Callable[[Submission], Iterator[None]])
 AroundHandler = TypeVar("AroundHandler", bound=Callable[[Context], Iterator[None]])
 AroundProcess = TypeVar("AroundProcess", bound=Callable[[], Iterator[None] | AsyncIterator[None]])
@@ -93,15 +95,23 @@ class App(Client):
         self._outbox_table = table_name("outbox_table", outbox_table)
         self._handlers = Handlers()
 
-    def function(self, name: str, *, concurrency: int | None = None, **options: Unpack[Options]) -> Decorator:
+    def function(
+        self,
+        name: str,
+        *,
+        concurrency: int | None = None,
+        on_failure: OnFailure = None,
+        **options: Unpack[Options],
+    ) -> Decorator:
         """Decorator that defines a function by its handler. The annotations give the types.
 
         `options` are the defaults of its jobs, also of those that are submitted by name.
-        `concurrency` limits its jobs in each worker.
+        `concurrency` limits its jobs in each worker. `on_failure` is another function, or its name,
+        which gets one job with a `FailedJob` for each job that fails for good.
         """
         if callable(name):
             raise TypeError('name: expected the name of the function, as in @app.function("mail/send")')
-        function = self._function(Definition(text("name", name)), concurrency, options)
+        function = self._function(Definition(text("name", name)), concurrency, on_failure, options)
 
         def decorate(handler: Callable[..., Any], /) -> Any:
             function.handle(handler)
@@ -117,6 +127,7 @@ class App(Client):
         result: type[Out],
         *,
         concurrency: int | None = None,
+        on_failure: OnFailure = None,
         **options: Unpack[Options],
     ) -> Function[In, Out]: ...
     @overload
@@ -127,6 +138,7 @@ class App(Client):
         result: Any = Any,
         *,
         concurrency: int | None = None,
+        on_failure: OnFailure = None,
         **options: Unpack[Options],
     ) -> Function[Any, Any]: ...
     def declare(
@@ -136,10 +148,11 @@ class App(Client):
         result: Any = Any,
         *,
         concurrency: int | None = None,
+        on_failure: OnFailure = None,
         **options: Unpack[Options],
     ) -> Function[Any, Any]:
         """Defines a function whose handler is in another module, program or language."""
-        return self._function(Definition(text("name", name), input, result), concurrency, options)
+        return self._function(Definition(text("name", name), input, result), concurrency, on_failure, options)
 
     def job(self, id: str) -> Job[Any]:
         """Returns a job of any function. Its result is decoded by its media type. Makes no call."""
@@ -253,10 +266,18 @@ class App(Client):
         self.close()
 
     def _function(
-        self, definition: Definition, concurrency: int | None, options: Options
+        self, definition: Definition, concurrency: int | None, on_failure: OnFailure, options: Options
     ) -> Function[Any, Any]:
         if concurrency is not None:
             definition.concurrency = whole("concurrency", concurrency, 1, 1_000_000)
+        if on_failure is not None:
+            name = on_failure.name if isinstance(on_failure, Function) else on_failure
+            if not isinstance(name, str) or not name:
+                expected = "the result of app.function or app.declare, or a name that is not empty"
+                raise TypeError(f"on_failure: expected {expected}, not {name!r}")
+            if name == definition.name:
+                raise ValueError(f"on_failure: expected another function than {name} itself")
+            definition.on_failure = name
         return Function(self, self._handlers, definition, merged({}, options))
 
 

@@ -110,7 +110,7 @@ class Function(Generic[In, Out]):
     def handle(self, handler: H) -> H:
         """Decorator that gives a declared function its handler."""
         self._definition.set_handler(handler)
-        self._definition.policy = Policy(self.name, self._options)
+        self._definition.policy = Policy(self.name, self._options, self._definition.on_failure)
         self._handlers.add(self._definition)
         return handler
 

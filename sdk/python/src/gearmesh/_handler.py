@@ -48,6 +48,8 @@ class Definition:
         self.has_several = False
         #: Most jobs of this function at a time in one worker. 0: no limit.
         self.concurrency = 0
+        #: Name of the handler of failures. Empty: none.
+        self.on_failure = ""
         self._default: Any = _NO_DEFAULT
         self._input_type = input_type
         self._result_type = result_type

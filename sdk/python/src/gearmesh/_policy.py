@@ -20,7 +20,7 @@ _LACKS = "%s: job %s was submitted without these options of its definition: %s. 
 
 
 class Policy:
-    def __init__(self, function: str, options: Options) -> None:
+    def __init__(self, function: str, options: Options, on_failure: str) -> None:
         spec = Template(function, options).foreground
         retry = spec.retry
         self.at_most_once = retry.max_attempts == ATTEMPTS_AT_MOST_ONCE
@@ -35,10 +35,11 @@ class Policy:
             retry.multiplier,
         ]
         given += [retry.HasField("jitter"), timeout is not None, retention is not None]
-        #: None if the definition has no option that a job can take from its worker.
-        self.wire = (
-            WorkerPolicy(retry=retry, run_timeout=timeout, result_retention=retention) if any(given) else None
+        wire = WorkerPolicy(
+            retry=retry, run_timeout=timeout, result_retention=retention, on_failure=on_failure
         )
+        #: None if the definition has no option that a job can take from its worker.
+        self.wire = wire if any(given) or on_failure else None
         # These three select the options that can still cause a warning.
         self._bits = sum(1 << bit for bit, is_set in enumerate(given) if is_set)
         self._has_priority = options.get("priority") in ("high", "low")

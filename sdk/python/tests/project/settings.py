@@ -28,8 +28,10 @@ TASKS = {
         "OPTIONS": {
             "TIMEOUT": 120,
             "TASK_OPTIONS": {
-                "store.tasks.flaky": {"attempts": 3, "backoff": gearmesh.Backoff(initial=0.001)}
+                "store.tasks.flaky": {"attempts": 3, "backoff": gearmesh.Backoff(initial=0.001)},
+                "store.tasks.divide": {"on_failure": os.environ.get("ON_FAILURE_OF_DIVIDE")},
             },
+            "JOB_OPTIONS": {"on_failure": os.environ.get("ON_FAILURE")},
         },
     }
 }

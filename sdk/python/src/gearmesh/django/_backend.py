@@ -3,7 +3,7 @@
 # The classes of Django are generic only for type checkers.
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, cast
 
 from asgiref.sync import sync_to_async
 from django.conf import settings
@@ -117,10 +117,16 @@ class _Shared:
         self.options = options
         self.app = _App(alias, options)
         self.functions: dict[str, Function[Call, Any]] = {}
+        common = dict(options.get("JOB_OPTIONS", {}))
+        tasks = {path: dict(given) for path, given in options.get("TASK_OPTIONS", {}).items()}
+        self.on_failure = common.pop("on_failure", None)
+        self.task_on_failure = {
+            path: given.pop("on_failure", self.on_failure) for path, given in tasks.items()
+        }
         # Django's own backends run a task once.
-        self.job_options = merged({"attempts": 1}, options.get("JOB_OPTIONS", {}))
+        self.job_options = merged({"attempts": 1}, cast(Options, common))
         self.task_options = {
-            path: merged(self.job_options, given) for path, given in options.get("TASK_OPTIONS", {}).items()
+            path: merged(self.job_options, cast(Options, given)) for path, given in tasks.items()
         }
         for checked in (self.job_options, *self.task_options.values()):
             Template("", checked)
@@ -225,7 +231,8 @@ class Backend(BaseTaskBackend):
         name, shared = function_name(queue, task), self._shared
         if name not in shared.functions:
             options = shared.task_options.get(task.module_path, shared.job_options)
-            function = self.app.declare(name, Call, Any, **options)
+            on_failure = shared.task_on_failure.get(task.module_path, shared.on_failure)
+            function = self.app.declare(name, Call, Any, on_failure=on_failure, **options)
             function._definition.input, function._definition.result = exactly(Call), exactly(Any)
             shared.functions[name] = function
         return shared.functions[name]

@@ -13,33 +13,36 @@ public final class JobType<I extends @Nullable Object, R extends @Nullable Objec
   final Type input;
   final Type result;
   final JobOptions options;
+  /** The name of the handler of failures, or empty. */
+  final String onFailure;
   private final String name;
 
-  private JobType(String name, Type input, Type result, JobOptions options) {
+  private JobType(String name, Type input, Type result, JobOptions options, String onFailure) {
     this.name = checkName(name);
     this.input = input;
     this.result = result;
     this.options = options;
+    this.onFailure = onFailure;
   }
 
   /** Defines a function. */
   public static <I, R> JobType<I, R> of(String name, Class<I> input, Class<R> result) {
-    return new JobType<>(name, input, result, new JobOptions());
+    return new JobType<>(name, input, result, new JobOptions(), "");
   }
 
   /** Defines a function with generic types, such as {@code List<Mail>}. */
   public static <I, R> JobType<I, R> of(String name, TypeReference<I> input, TypeReference<R> result) {
-    return new JobType<>(name, input.getType(), result.getType(), new JobOptions());
+    return new JobType<>(name, input.getType(), result.getType(), new JobOptions(), "");
   }
 
   /** Defines a function with a generic input. */
   public static <I, R> JobType<I, R> of(String name, TypeReference<I> input, Class<R> result) {
-    return new JobType<>(name, input.getType(), result, new JobOptions());
+    return new JobType<>(name, input.getType(), result, new JobOptions(), "");
   }
 
   /** Defines a function with a generic result. */
   public static <I, R> JobType<I, R> of(String name, Class<I> input, TypeReference<R> result) {
-    return new JobType<>(name, input, result.getType(), new JobOptions());
+    return new JobType<>(name, input, result.getType(), new JobOptions(), "");
   }
 
   /** Returns the name of the function. */
@@ -49,7 +52,20 @@ public final class JobType<I extends @Nullable Object, R extends @Nullable Objec
 
   /** Returns a copy whose jobs have these options. They override earlier ones. */
   public JobType<I, R> with(JobOptions more) {
-    return new JobType<>(name, input, result, new JobOptions(options.changes, more.changes));
+    return new JobType<>(name, input, result, new JobOptions(options.changes, more.changes), onFailure);
+  }
+
+  /** Returns a copy with a handler of failures: another function, which gets one job for each job that fails for good. Workers of the copy tell the cluster. */
+  public JobType<I, R> onFailure(JobType<FailedJob, ?> handler) {
+    return onFailure(handler.name);
+  }
+
+  /** Returns a copy whose {@linkplain #onFailure(JobType) handler of failures} has this name. */
+  public JobType<I, R> onFailure(String handler) {
+    if (handler.isEmpty() || handler.equals(name)) {
+      throw new IllegalArgumentException("onFailure of " + name + ": expected the name of another function, not \"" + handler + "\"");
+    }
+    return new JobType<>(name, input, result, options, checkName(handler));
   }
 
   /** Returns a job for {@link Gearmesh#submitAll}. */

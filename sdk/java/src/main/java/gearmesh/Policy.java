@@ -22,7 +22,7 @@ final class Policy {
   /** The options with which a node fills the gaps of a job. */
   final WorkerPolicy options;
   /** The bits of STORED that the type sets. */
-  final int bits;
+  private final int bits;
   private final boolean hasPriority;
   private final boolean hasUniqueKey;
   private final AtomicBoolean hasWarnedOfStored = new AtomicBoolean();
@@ -40,7 +40,7 @@ final class Policy {
     var retry = spec.getRetryBuilder().clearFallbacks().clearRepeatable();
     isAtMostOnce = retry.getMaxAttempts() == Attempts.ATTEMPTS_AT_MOST_ONCE_VALUE;
     if (isAtMostOnce) retry.clearMaxAttempts();
-    var policy = WorkerPolicy.newBuilder().setFunction(type.name()).setRetry(retry);
+    var policy = WorkerPolicy.newBuilder().setFunction(type.name()).setRetry(retry).setOnFailure(type.onFailure);
     if (Times.millis(spec.getRunTimeout()) != 0) policy.setRunTimeout(spec.getRunTimeout());
     if (spec.hasResultRetention()) policy.setResultRetention(spec.getResultRetention());
     options = policy.build();
@@ -49,6 +49,11 @@ final class Policy {
     bits = IntStream.range(0, isSet.length).map(bit -> isSet[bit] ? 1 << bit : 0).sum();
     hasPriority = spec.getPriority() == Priority.PRIORITY_HIGH || spec.getPriority() == Priority.PRIORITY_LOW;
     hasUniqueKey = !spec.getUniqueKey().isEmpty();
+  }
+
+  /** Returns true if {@link #options} sets something. */
+  boolean hasOptions() {
+    return bits != 0 || !options.getOnFailure().isEmpty();
   }
 
   /** Throws if the job must not start again. Warns at most once of stored options, and once of those of each submission. */

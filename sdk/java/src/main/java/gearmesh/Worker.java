@@ -70,7 +70,7 @@ public class Worker implements AutoCloseable {
     routes = Map.copyOf(builder.routes);
     routes.forEach((name, route) -> policies.put(name, new Policy(route.type())));
     var once = policies.entrySet().stream().filter(one -> one.getValue().isAtMostOnce).map(Map.Entry::getKey).toList();
-    var options = policies.values().stream().filter(one -> one.bits != 0).map(one -> one.options).toList();
+    var options = policies.values().stream().filter(Policy::hasOptions).map(one -> one.options).toList();
     closeMs = builder.closeMs;
     concurrency = builder.concurrency;
     executor = builder.executor != null ? builder.executor : threads;

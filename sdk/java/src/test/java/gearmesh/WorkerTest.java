@@ -125,6 +125,18 @@ class WorkerTest {
   }
 
   @Test
+  void namesAnotherFunctionAsTheHandlerOfFailuresInEachRequest() throws Exception {
+    node.add("a");
+    client.worker(1).handle(F.onFailure("page"), (text, job) -> text).start();
+    assertEquals("page", node.await(LeaseJobsRequest.class, 1).getPolicies(0).getOnFailure());
+    assertEquals("page", node.await(ReportOutcomesRequest.class, 1).getNext().getPolicies(0).getOnFailure());
+    var page = JobType.of("page", FailedJob.class, Void.class);
+    String expected = "onFailure of page: expected the name of another function, not ";
+    assertEquals(expected + "\"page\"", assertThrows(IllegalArgumentException.class, () -> page.onFailure(page)).getMessage());
+    assertEquals(expected + "\"\"", assertThrows(IllegalArgumentException.class, () -> page.onFailure("")).getMessage());
+  }
+
+  @Test
   void returnsTheJobOfThePollThatItCancelsAtItsEnd() throws Exception {
     node.add("unsent");
     node.hook = request -> {

@@ -3,6 +3,7 @@ package programs;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.node.ObjectNode;
+import gearmesh.FailedJob;
 import gearmesh.Gearmesh;
 import gearmesh.GearmeshException;
 import gearmesh.JobContext;
@@ -47,6 +48,7 @@ public final class Adapter {
   }
 
   private static final JobType<Input, Output> GREET = JobType.of("greet", Input.class, Output.class);
+  private static final JobType<FailedJob, FailedJob> ALERT = JobType.of("alert", FailedJob.class, FailedJob.class);
   private static final ObjectMapper JSON = new ObjectMapper();
   private static final PrintStream OUT = new PrintStream(System.out, true, StandardCharsets.UTF_8);
   private static final Duration TIMEOUT = Duration.ofMillis(Long.parseLong(System.getenv().getOrDefault("ADAPTER_TIMEOUT_MS", "300000")));
@@ -85,7 +87,8 @@ public final class Adapter {
 
   private static JobType<byte[], byte[]> raw(String name) {
     var options = new JobOptions();
-    return JobType.of(name, byte[].class, byte[].class).with(switch (name) {
+    var type = JobType.of(name, byte[].class, byte[].class);
+    return (name.equals("watched") ? type.onFailure(ALERT) : type).with(switch (name) {
       case "once" -> options.atMostOnce();
       case "defined" -> options.attempts(3).backoff(Duration.ofMillis(10), Duration.ofMillis(20)).runTimeout(Duration.ofMinutes(10))
           .priority(Priority.PRIORITY_LOW).uniqueKey("u").and(spec -> spec.getResultRetentionBuilder().setSeconds(3_600));
@@ -149,6 +152,7 @@ public final class Adapter {
     });
     for (JsonNode function : command.get("functions")) {
       if (function.asText().equals("greet")) builder.handle(GREET, Adapter::greet);
+      else if (function.asText().equals("alert")) builder.handle(ALERT, (failed, job) -> failed);
       else builder.handle(raw(function), Adapter::obey);
     }
     worker = builder.start();
