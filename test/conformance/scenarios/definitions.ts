@@ -57,7 +57,8 @@ export const DEFINITIONS: Record<string, Scenario> = {
       expect(alerts).toHaveLength(1);
       const alert = await ended(scene, client, alerts[0]!.id);
       expect(alert.state, alert.error?.message).toBe('succeeded');
-      expect(JSON.parse(Buffer.from(alert.result!).toString())).toEqual({
+      const { result } = await client.get(alert.id, { view: 'full' });
+      expect(JSON.parse(Buffer.from(result).toString())).toEqual({
         id,
         function: 'watched',
         attempts: 2,
