@@ -140,6 +140,7 @@ export function defineJob<
   requiredText('defineJob: name', name);
   try {
     check(options);
+    if (functionName(options.onFailure ?? '') === name) throw new TypeError('onFailure: expected another function');
   } catch (cause) {
     throw new TypeError(`defineJob('${name}'): ${(cause as Error).message}`);
   }

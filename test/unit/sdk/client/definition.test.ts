@@ -106,6 +106,8 @@ describe('options', () => {
     [{ attempts: 3 }, 'did you mean retry.maxAttempts?'],
     [{ input: { to: z.string() } }, 'input: expected a Standard Schema'],
     [{ key: 'acme' }, 'key: expected a function of the input'],
+    [{ onFailure: '' }, 'onFailure: expected'],
+    [{ onFailure: 'f' }, 'onFailure: expected another function'],
     [{ debounce: { ms: 1 } }, 'debounce.by: expected a function'],
     [{ throttle: { by: String } }, 'throttle.ms: expected a number'],
     [{ uniqueKey: String, idempotencyKey: String }, 'uniqueKey cannot be combined with idempotencyKey'],
