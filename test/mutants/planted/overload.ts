@@ -6,19 +6,18 @@ const seed = (number: number): string => `the model recovers - seed ${number},`;
 export const OVERLOAD = [
   ...shownBy('test/random/overload.test.ts', [
     ['late connection not held', seed(18), 'nowMs > this.#sample.lateAtMs && isWorthIt', 'false'],
-    ['worker never held', seed(60), '(this.#turn.waits > STEP && all > 2 * this.#waiting)', 'false'],
+    ['worker never held', seed(108), '(this.#turn.waits > STEP && all > 2 * this.#waiting)', 'false'],
     ['worker held without a long read', seed(102), 'this.#turn.waits > STEP && all', 'all'],
-    ['release without steps', seed(102), 'const STEP = 64;', 'const STEP = 1_000;'],
+    ['release without steps', seed(60), 'const STEP = 64;', 'const STEP = 1_000;'],
     ['reset at the stream limit ignored', seed(6), 'this.#counted >= this.#confirmed', 'false'],
     ['proxy held', seed(11), 'isForwarded(headers) || agent', 'agent'],
     ['C core held', seed(14), "agent.includes('grpc-c/')", 'false'],
     ['limit of a proxy stays', seed(47), "this.behaviour === 'dials' ||", ''],
     ['no client diverted', seed(8), '!this.isPaced || nowMs - this.#lostMs > RECENT_MS', 'true'],
-    ['intake without a bound', seed(44), 'OCCUPIED_MAX * this.#room', 'Infinity'],
     ['submissions not paced', seed(7), 'starting.size > 0 && this.node.lacksCpu', 'false'],
     [
       'handshakes not paced',
-      seed(75),
+      seed(13),
       'this.load.wasPaced && !this.#isReplacing ? PACED_SHARE : SHARE',
       'SHARE',
     ],
@@ -29,6 +28,9 @@ export const OVERLOAD = [
     ['connections released all at once', 'growing numbers', 'Math.ceil(this.#batch / 2)', 'this.#batch'],
     ['limit of the C core stays', 'before a call can expire', 'if (this.#isHalfFull) this.#grow();', ';'],
     ['busy client keeps others held', 'at most 3 s', '|| nowMs - this.#releasedMs >= CHANGE_MS', ''],
+  ]),
+  ...shownBy('test/unit/shared/base/intake.test.ts', [
+    ['intake without a bound', 'full intake - it rejects', 'OCCUPIED_MAX * this.#room', 'Infinity'],
   ]),
   ...shownBy('test/unit/shared/tls/budget.test.ts', [
     ['stale handshakes kept', 'closes 1 connections', '!this.#budget.load.node.lacksCpu ||', 'true ||'],
