@@ -148,7 +148,7 @@ it('the stream, the pages of HTTP and the command have the same ends, also with 
   const node = secure.cluster.node('n2');
   const first = JSON.parse(await node.text('/v1/ends?namespace=edges&limit=2'));
   expect(first).toMatchObject({
-    ends: [{ job: { id: ids[0] } }, { job: { id: ids[1] } }],
+    ends: [{ job: { id: ids[0], payload_size: 1 } }, { job: { id: ids[1] } }],
     more: true,
     missed: 0,
   });

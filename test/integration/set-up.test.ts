@@ -418,3 +418,36 @@ it('exports a cluster so that applying the output changes nothing', async () => 
   expect([Object.keys(queues).length, schedules.length]).toEqual([6, 10]);
   expect(await cli('export all')).not.toContain(secure.adminToken);
 });
+
+it('counts the payloads of schedules for the quota, in a set and in an update', async () => {
+  const client = clientOf('timed');
+  await cli('namespaces limit timed --bytes 1KiB');
+  const entry = (name: string, size: number) => ({
+    name,
+    function: 'f',
+    payload: 'x'.repeat(size),
+    cron: '@yearly',
+  });
+  await client.schedules.apply('s', [entry('a', 600)]);
+  await expect(client.schedules.apply('s', [entry('a', 600), entry('b', 600)])).rejects.toThrow(
+    'quota of the namespace timed',
+  );
+  const { ids } = await client.schedules.apply('s', [entry('b', 900)]);
+  await expect(client.schedules.update(ids.b!, { payload: 'x'.repeat(1_100) })).rejects.toThrow(
+    'quota of the namespace timed',
+  );
+  await client.schedules.delete(ids.b!);
+  expect((await client.namespaces.list()).find(({ name }) => name === 'timed')!.used.bytes).toBe(0);
+});
+
+it('refuses a handler of failures that neither the cluster nor the file has, and exports one', async () => {
+  const file = (...more: string[]): string =>
+    fileOf('paged', 'queues:', '  mail: { on-failure: page }', ...more);
+  expect(await attempt('apply -', { stdin: file() })).toMatchObject({
+    code: 3,
+    err: expect.stringContaining('"page: {}"'),
+  });
+  await apply(file('  page: {}'));
+  expect(await stateOf('paged')).toEqual({ queues: { mail: { 'on-failure': 'page' }, page: {} } });
+  expect(await apply(file())).toEqual(['paged: no differences']);
+});

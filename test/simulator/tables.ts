@@ -1,3 +1,4 @@
+import type { Submission } from '../../src/cluster/state/encoding/bodies.js';
 import { hasContent, writeMeta } from '../../src/cluster/state/encoding/bodies.js';
 import type { Core } from '../../src/cluster/state/interface.js';
 import type { JobState, JobView, QueueView } from '../../src/cluster/state/types.js';
@@ -68,7 +69,13 @@ function* useViolations(core: Core, stored: readonly JobView[]): Iterable<string
     const leases = held.filter(({ token }) => token !== 0).length;
     if (used.jobs !== held.length || used.running !== leases)
       yield `${name} has ${held.length} jobs and ${leases} leases, but counts ${used.jobs} and ${used.running}`;
-    blobBytes += held.reduce((rest, job) => rest - bodyBytes(job), used.bytes);
+    const { schedules } = core.listSchedules({
+      namespace: name,
+      pageSize: Infinity,
+      after: 0,
+      budget: Infinity,
+    });
+    blobBytes += [...held, ...schedules].reduce((rest, job) => rest - bodyBytes(job), used.bytes);
   }
   if (blobBytes !== core.counts().blobBytes)
     yield `the namespaces count ${blobBytes} of ${core.counts().blobBytes} bytes of blobs`;
@@ -76,7 +83,7 @@ function* useViolations(core: Core, stored: readonly JobView[]): Iterable<string
 
 const body = new ByteWriter();
 
-function bodyBytes(job: JobView): number {
+function bodyBytes(job: Submission): number {
   body.reset();
   writeMeta(body, job);
   return job.payload.length > 0 || hasContent(body.view()) ? body.length + job.payload.length : 0;

@@ -216,7 +216,7 @@ export class State {
     this.payloads = new SpilledBodies(payloads, spill?.store ?? null);
     this.jobs = new JobTable(this.pages, this.payloads, spill?.store ?? null);
     this.spillPolicy = new SpillPolicy(this.jobs, spill?.memoryBytes ?? Infinity, spill?.bodyShare);
-    this.schedules = new ScheduleTable(this.pages, payloads);
+    this.schedules = new ScheduleTable(this.pages, payloads, this.namespaces);
     this.meta = new MetaPage(this);
   }
 

@@ -23,6 +23,28 @@ export function urgency(fn: FunctionFigures): number {
   return weight - severityRank(kind) * 2 ** 40;
 }
 
+/** The functions whose problems are shown. The most urgent one of each namespace comes first, so that one team cannot hide the others. */
+export class Troubled {
+  readonly #all = new Top<FunctionFigures>(PROBLEMS_SHOWN);
+  readonly #first = new Map<string, FunctionFigures>();
+
+  get total(): number {
+    return this.#all.total;
+  }
+
+  add(fn: FunctionFigures): void {
+    this.#all.add(fn, urgency(fn));
+    const other = this.#first.get(fn.namespace);
+    if (other === undefined || urgency(fn) > urgency(other)) this.#first.set(fn.namespace, fn);
+  }
+
+  items(): FunctionFigures[] {
+    const first = new Top<FunctionFigures>(PROBLEMS_SHOWN);
+    for (const fn of this.#first.values()) first.add(fn, urgency(fn));
+    return [...new Set([...first.items(), ...this.#all.items()])].slice(0, PROBLEMS_SHOWN);
+  }
+}
+
 /** `board` is null if the dashboard is off. A single reading then decides. Rejects with NO_LEADER while the node has no state. */
 export async function presentProblems(
   source: LiveSource,
@@ -30,9 +52,9 @@ export async function presentProblems(
   board: Board | null,
 ): Promise<Problems> {
   const { inspector } = source.core();
-  const troubled = new Top<FunctionFigures>(PROBLEMS_SHOWN);
+  const troubled = new Troubled();
   const add = (fn: FunctionFigures): void => {
-    if (fn.problem !== null) troubled.add(fn, urgency(fn));
+    if (fn.problem !== null) troubled.add(fn);
   };
   await board?.freshen();
   const now = board?.now || source.node.wallMs();

@@ -8,6 +8,8 @@ export interface End {
   readonly function: string;
   readonly state: string;
   readonly errorCode: string;
+  /** True below the level of the feed, where the state does not keep the order of the ends of groups. */
+  readonly isOld: boolean;
 }
 
 export interface Accepted {
@@ -59,14 +61,17 @@ export function checkFeed(entries: Entries, reading: FeedReading): Violation[] {
   const broken = (text: string) => [{ rule: 'feed', text: `a reader of ${reading.namespace} ${text}` }];
   const all = endsFor(entries, reading);
   const delivered = new Set<number>();
+  const old = all.filter(({ isOld }) => isOld).length;
   let [next, missed] = [0, 0];
   for (const page of reading.pages) {
     if (page.missed === null) return broken('was not told how many ends it has missed');
     missed += page.missed;
     for (const { id, finishedWall } of page.ends) {
-      const at = all.findIndex((end, place) => place >= next && end.id === id && end.wall === finishedWall);
+      const at = all.findIndex(
+        (end, place) => place >= next && !delivered.has(place) && end.id === id && end.wall === finishedWall,
+      );
       if (at < 0) return broken(`got the end of ${id} twice, or out of order`);
-      next = at + 1;
+      if (at >= old) next = at + 1;
       if (next > delivered.add(at).size + missed)
         return broken(`has silently skipped an end before that of ${id}`);
     }

@@ -1,4 +1,5 @@
 import type { Core } from '../../../src/cluster/state/interface.js';
+import { SINCE } from '../../../src/cluster/state/levels.js';
 import type { Effects } from '../../../src/cluster/state/types.js';
 import type { EndEvent } from '../../checker/journal/ends.js';
 import type { JournalEntry } from '../../checker/journal/journal.js';
@@ -16,7 +17,15 @@ export class EndScribe implements Scribe<EndEvent> {
         if (kind !== 'ended' && kind !== 'accepted') return;
         const { id, namespace, function: fn, state, error } = core.job(seq, false)!;
         if (kind === 'ended')
-          events.push({ type: 'ended', id, namespace, function: fn, state, errorCode: error?.code ?? '' });
+          events.push({
+            type: 'ended',
+            id,
+            namespace,
+            function: fn,
+            state,
+            errorCode: error?.code ?? '',
+            isOld: core.level < SINCE.endFeed,
+          });
         else if (namespace === HANDLED.namespace)
           events.push({
             type: 'accepted',

@@ -186,8 +186,7 @@ export class FeedUser {
         states,
         after,
         pageSize: random.pick([3, 1_000]),
-        withBodies: false,
-        budget: 1,
+        budget: 100,
       };
       const seen = await this.#call(async (node, call, machine) => {
         const page = await node.listEnds(query, { ...call, waitMs: random.pick([0, 1_000]) });

@@ -32,7 +32,7 @@ function coreOf(jobs: readonly Partial<JobView>[], more: object = {}): Core {
     ],
     failureGroups: () => [],
     inspector: { namespaces: () => [] },
-    listJobs: ({ states }: JobQuery) => ({ jobs: states.includes('failed') ? [] : jobs, next: 0 }),
+    listJobs: ({ states }: JobQuery) => ({ jobs: states.includes('queued') ? jobs : [], next: 0 }),
     nextDue: () => ({ hasWork: false }),
     seqOfToken: (token: number) => jobs.find((job) => job.token === token)?.seq ?? 0,
     session: () => ({ held }),

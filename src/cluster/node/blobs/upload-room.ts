@@ -55,7 +55,7 @@ export class UploadRoom {
       if (bytes <= taken) return null;
       if (room.bytes + bytes - taken > quota) this.#forgetSettled(room);
       if (room.bytes + bytes - taken > quota) {
-        const message = `the quota of the namespace ${namespace} on bytes (${quota}) has no room for this upload, beside those that no job has taken yet`;
+        const message = `the quota of the namespace ${namespace} on bytes (${quota}) has no room for this upload, beside those that no job has taken yet: retry later, or ask an administrator for more`;
         return limitReached(`quota/bytes/${namespace}`, quota, message);
       }
       room.bytes += bytes - taken;

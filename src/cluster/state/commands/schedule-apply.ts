@@ -5,6 +5,7 @@ import type { Exhaustive } from '../../../shared/common/fields.js';
 import { bool, type Format, list, optional, type ReadOf, text } from '../encoding/format.js';
 import { record } from '../encoding/record-format.js';
 import { ID } from '../encoding/shared-formats.js';
+import { exceededQuota, submittedBytes } from '../quotas/use.js';
 import { ALIAS } from '../repeats/dedupe.js';
 import { exceeds } from '../reserves.js';
 import { chosenText, type Declared, hasTiming, matches, redeclare } from '../schedules/declared.js';
@@ -92,7 +93,7 @@ function applySet(state: State, request: Application): Result {
     .sort((left, right) => left.seq - right.seq);
   const refusal =
     refusalOfFunctions(request, members) ??
-    refusalOfSteps(state, request, steps, removed.length) ??
+    refusalOfSteps(state, request, steps, removed) ??
     (dryRun ? null : refusalOfId(state, requestId));
   if (refusal !== null) return refusal;
   const named = (kind: Step['kind']): string[] =>
@@ -161,10 +162,11 @@ function refusalOfSteps(
   state: State,
   request: Application,
   steps: readonly Step[],
-  removals: number,
+  removed: readonly Schedule[],
 ): Result | null {
   const taken = new Set<string>();
-  let growth = -removals;
+  let growth = -removed.length;
+  let bytes = removed.reduce((sum, schedule) => sum - state.schedules.bytesOf(schedule), 0);
   for (const [position, step] of steps.entries()) {
     const { name, fn, job } = step.declared;
     // The edges reject duplicates with a message. Here they would damage the indexes of the table.
@@ -176,10 +178,12 @@ function refusalOfSteps(
     if (refusal !== null) return { ...refusal, epoch: position };
     for (const key of keys) taken.add(key);
     if (step.kind === 'created') growth++;
+    if (step.kind !== 'unchanged') bytes += submittedBytes(job) - state.schedules.bytesOf(step.schedule);
   }
   const isTooMany =
     growth > 0 && exceeds(state, 'schedulesMax', request.namespace, state.schedules.size, growth);
-  return isTooMany ? limitRefusal(state, 'schedulesMax') : null;
+  const limit = isTooMany ? 'schedulesMax' : exceededQuota(state, request.namespace, 0, bytes);
+  return limit && limitRefusal(state, limit);
 }
 
 function refusalOfStep(

@@ -7,6 +7,7 @@ import { record } from '../encoding/record-format.js';
 import { CALENDAR } from '../encoding/shared-formats.js';
 import { retryToStore } from '../jobs/retry-policy.js';
 import { SINCE } from '../levels.js';
+import { exceededQuota, submittedBytes } from '../quotas/use.js';
 import { ALIAS } from '../repeats/dedupe.js';
 import { digestWithTrace, untracedDigest } from '../repeats/repetition.js';
 import { exceeds } from '../reserves.js';
@@ -72,6 +73,7 @@ export function createOnce(state: State, creation: Creation, options: Options | 
   }
   const holder = state.schedules.holder(namespace, name, spec.uniqueKey);
   const problem = timing === null ? 0 : timingProblem(state, timing, state.wall);
+  const quota = exceededQuota(state, namespace, 0, submittedBytes(spec));
   if (holder !== null) {
     rememberId(state, spec, holder.seq, digest);
     answer(state, { value: COALESCED, seq: holder.seq });
@@ -81,6 +83,8 @@ export function createOnce(state: State, creation: Creation, options: Options | 
     refuseLimit(state, 'payloadBytesMax');
   } else if (exceeds(state, 'schedulesMax', namespace, state.schedules.size)) {
     refuseLimit(state, 'schedulesMax');
+  } else if (quota !== null) {
+    refuseLimit(state, quota);
   } else {
     const schedule = create(state, creation);
     if (options !== null || state.level >= SINCE.repetitionComparesOptions)

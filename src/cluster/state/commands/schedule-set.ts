@@ -5,6 +5,7 @@ import { variants } from '../encoding/codec.js';
 import { bool, count, optional, type ReadOf, text } from '../encoding/format.js';
 import { record } from '../encoding/record-format.js';
 import { SINCE } from '../levels.js';
+import { exceededQuota, submittedBytes } from '../quotas/use.js';
 import { repetitionDigest } from '../repeats/repetition.js';
 import { digestOf, TIMING } from '../schedules/format.js';
 import { jitterDelayMs, timesOf, touchSchedule } from '../schedules/plan.js';
@@ -13,6 +14,7 @@ import { newTiming, PROBLEM, type ScheduleChange, type ScheduleRequest } from '.
 import type { State } from '../state.js';
 import type { JobSpec, ScheduleSpec } from '../types.js';
 import { type Command, declare, type FieldsOf } from './declare.js';
+import { limitRefusal } from './result.js';
 import { CREATION, createOnce, scheduleCreate, templateOf, timingProblem } from './schedule-create.js';
 import { ACTION, applyOnce, REQUEST, type Result } from './schedule-request.js';
 import { type SubmittedSpec, TEMPLATE } from './spec.js';
@@ -93,17 +95,24 @@ export function updatedTiming(state: State, { extras }: Schedule, timing: Timing
 
 function refusalOfTemplate(
   state: State,
-  { content }: Schedule,
+  schedule: Schedule,
   name: string,
   spec: SubmittedSpec,
 ): Result | null {
+  const { content } = schedule;
   const { payloadBytesMax } = state.settings;
   if (name !== content.function) return { refusal: 'INVALID_FIELD', value: PROBLEM.otherFunction };
   if (spec.uniqueKey !== content.uniqueKey)
     return { refusal: 'INVALID_FIELD', value: PROBLEM.otherUniqueKey };
   if (spec.payloadBlob !== null) return { refusal: 'INVALID_FIELD' };
-  if (spec.payloadBytes <= payloadBytesMax) return null;
-  return { refusal: 'LIMIT_REACHED', limit: 'payloadBytesMax', limitValue: payloadBytesMax };
+  if (spec.payloadBytes > payloadBytesMax) return limitRefusal(state, 'payloadBytesMax');
+  const quota = exceededQuota(
+    state,
+    content.namespace,
+    0,
+    submittedBytes(spec) - state.schedules.bytesOf(schedule),
+  );
+  return quota && limitRefusal(state, quota);
 }
 
 export function setTemplate(state: State, schedule: Schedule, spec: SubmittedSpec): void {

@@ -14,7 +14,7 @@ import { END_STATES, kindOf } from './end-index.js';
 import type { FeedPage, FeedQuery } from './types.js';
 
 export function readFeed(state: State, query: FeedQuery): FeedPage {
-  const { after, pageSize, withBodies } = query;
+  const { after, pageSize } = query;
   const { selected, total } = select(state, query);
   const { orders, seqs, kinds, length } = state.ends;
   const order = after === 'start' ? 0 : after === 'now' ? state.lastOrder : after.order;
@@ -28,8 +28,8 @@ export function readFeed(state: State, query: FeedQuery): FeedPage {
   let cost = 0;
   for (const at of found) {
     const position = { order: orders[at]!, ends: start.ends + ends.length + 1 };
-    if (withBodies) cost += readCost(state, recordOf(state, seqs[at]!));
-    ends.push({ job: jobView(state, seqs[at]!, withBodies)!, position });
+    cost += readCost(state, recordOf(state, seqs[at]!));
+    ends.push({ job: jobView(state, seqs[at]!)!, position });
     if (cost >= query.budget) break;
   }
   const present = ends.length === stored ? { order: state.lastOrder, ends: total } : null;

@@ -18,7 +18,6 @@ export interface FeedQuery {
   /** `start` precedes the oldest stored end. */
   readonly after: FeedPosition | 'start' | 'now';
   readonly pageSize: number;
-  readonly withBodies: boolean;
   /** As in `JobQuery`. */
   readonly budget: number;
 }

@@ -15,7 +15,7 @@ export class Namespace {
   quota = NO_QUOTA;
   /** Unfinished jobs and unacknowledged failures. */
   jobs = 0;
-  /** Size of the payloads of these jobs, and of the blobs of all jobs. */
+  /** Size of the payloads of these jobs and of the schedules, and of the blobs of all jobs. */
   bytes = 0;
   /** The part of `bytes` that is in the blobs of results and journals. */
   outputBytes = 0;
@@ -35,7 +35,7 @@ export class Namespace {
   }
 }
 
-/** The namespaces that have functions or quotas. Only the quotas are stored, in the pages `quotas/N`. */
+/** The namespaces that have functions, bytes or quotas. Only the quotas are stored, in the pages `quotas/N`. */
 export class NamespaceTable {
   /** The order is node-local. */
   readonly withQuota = new Set<Namespace>();
@@ -67,6 +67,13 @@ export class NamespaceTable {
     this.#removeIfUnused(space);
   }
 
+  /** Counts bytes that belong to no function. */
+  addBytes(name: string, bytes: number): void {
+    const space = this.#ensure(name);
+    space.bytes += bytes;
+    this.#removeIfUnused(space);
+  }
+
   setQuota(namespace: string, quota: Amounts): void {
     if (hasQuota(quota)) this.#rows.put({ namespace, quota });
     else if (this.#rows.get(namespace) !== null) this.#rows.delete(namespace);
@@ -93,6 +100,7 @@ export class NamespaceTable {
   }
 
   #removeIfUnused(space: Namespace): void {
-    if (space.references === 0 && !this.withQuota.has(space)) this.#byName.delete(space.name);
+    if (space.references === 0 && space.bytes === 0 && !this.withQuota.has(space))
+      this.#byName.delete(space.name);
   }
 }

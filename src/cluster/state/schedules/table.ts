@@ -6,6 +6,7 @@ import { hasContent } from '../encoding/bodies.js';
 import { type Format, f64, list, text, u8, u32 } from '../encoding/format.js';
 import { bit, flags, record, storedIf, unless } from '../encoding/record-format.js';
 import { CALENDAR, ID_WORDS, STORED_RETRY } from '../encoding/shared-formats.js';
+import type { NamespaceTable } from '../quotas/table.js';
 import { type FrozenPage, type Pages, StatePage } from '../snapshot/page.js';
 import type { BodyStore } from '../stores.js';
 import { Hash64, type JobId, mix32 } from '../tables/hash.js';
@@ -205,6 +206,7 @@ export class ScheduleTable {
   readonly reports = new RecentReports();
   readonly #pages: Pages;
   readonly #payloads: BodyStore;
+  readonly #namespaces: NamespaceTable;
   readonly #bySeq = new Map<number, Schedule>();
   readonly #byTail = new Map<string, Schedule>();
   readonly #byUnique = new Map<string, Schedule>();
@@ -215,7 +217,8 @@ export class ScheduleTable {
   /** Seqs, ascending. Seqs of removed schedules stay until they outnumber those of existing schedules. */
   #seqs: number[] = [];
 
-  constructor(pages: Pages, payloads: BodyStore) {
+  constructor(pages: Pages, payloads: BodyStore, namespaces: NamespaceTable) {
+    this.#namespaces = namespaces;
     this.shared = new SharedByAll(pages);
     this.#pages = pages;
     this.#schedulePages = new ListPages(pages, (number) => new SchedulePage('schedules', number, SCHEDULE));
@@ -286,14 +289,22 @@ export class ScheduleTable {
 
   /** Replaces the body of the jobs; null removes it. The page of the schedule must have been touched. */
   setPayload(schedule: Schedule, body: Uint8Array | null): void {
+    const before = this.bytesOf(schedule);
     if (schedule.payload !== null) {
       this.#pages.drop(schedule.payload);
       this.#payloads.release(schedule.payload.handle);
       schedule.payload = null;
     }
-    if (body === null || !hasContent(body)) return;
-    schedule.payload = new PayloadPage(schedule.seq, this.#payloads.put(body), this.#payloads);
-    this.#pages.add(schedule.payload);
+    if (body !== null && hasContent(body)) {
+      schedule.payload = new PayloadPage(schedule.seq, this.#payloads.put(body), this.#payloads);
+      this.#pages.add(schedule.payload);
+    }
+    this.#namespaces.addBytes(schedule.content.namespace, this.bytesOf(schedule) - before);
+  }
+
+  /** What the schedule adds to `Namespace.bytes`. */
+  bytesOf(schedule: Schedule | null): number {
+    return schedule?.payload ? this.#payloads.length(schedule.payload.handle) : 0;
   }
 
   remove(schedule: Schedule): void {
@@ -323,6 +334,7 @@ export class ScheduleTable {
       } else {
         this.#restored.delete(content.seq);
         this.#insert(schedule);
+        this.#namespaces.addBytes(content.namespace, this.bytesOf(schedule));
       }
     }
   }

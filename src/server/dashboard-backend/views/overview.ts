@@ -1,7 +1,7 @@
 import { rounded } from '../../../shared/base/text/phrases.js';
 import { canLose } from '../../health/restart-check.js';
 import type { FunctionFigures } from '../board/function-figures.js';
-import { PROBLEMS_SHOWN, urgency } from '../problems.js';
+import { PROBLEMS_SHOWN, Troubled, urgency } from '../problems.js';
 import { bySeverity, healthySentence } from '../verdict.js';
 import type { Overview, Status } from '../view-types.js';
 import { mean } from './charts.js';
@@ -22,20 +22,22 @@ export function* status(context: ViewContext): Steps<Status> {
       kind === 'no-leader' ||
       (namespace !== undefined && audience.rights.inNamespace('readQueues', namespace)),
   );
-  const troubled = new Top<FunctionFigures>(PROBLEMS_SHOWN);
+  const troubled = new Troubled();
   let problemCount = ofCluster.length;
   let rate = 0;
   yield* each(audience.visible(board.functions.all), (fn) => {
     rate += fn.succeededPerSecond;
     if (fn.problem === null) return;
     problemCount += fn.problemCount;
-    troubled.add(fn, urgency(fn));
+    troubled.add(fn);
   });
-  const findings = [...ofCluster, ...findingsOf(context, troubled.items())].sort(bySeverity);
+  const findings = [...ofCluster.slice(0, PROBLEMS_SHOWN), ...findingsOf(context, troubled.items())].sort(
+    bySeverity,
+  );
   return {
     now: context.source.node.wallMs(),
     leaderlessSince: ofCluster.find(({ kind }) => kind === 'no-leader')?.since ?? 0,
-    problems: findings.slice(0, PROBLEMS_SHOWN).map(problemOf),
+    problems: findings.map(problemOf),
     problemCount,
     healthy: healthySentence(rate, audience.seesAll ? (board.timeToStart?.medianMs ?? null) : null),
   };

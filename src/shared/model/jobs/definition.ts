@@ -140,7 +140,8 @@ export function defineJob<
   requiredText('defineJob: name', name);
   try {
     check(options);
-    if (functionName(options.onFailure ?? '') === name) throw new TypeError('onFailure: expected another function');
+    if (functionName(options.onFailure ?? '') === name)
+      throw new TypeError('onFailure: expected another function');
   } catch (cause) {
     throw new TypeError(`defineJob('${name}'): ${(cause as Error).message}`);
   }

@@ -26,6 +26,10 @@ function contentOf(set: string, things: readonly Thing[]): Tree {
       part = part[name] as Tree;
     }
     if (Array.isArray(part)) part.push(kind.item!(thing));
+    // A new cluster has no queue of the handler yet.
+    const handler = values['on-failure'];
+    if (handler !== undefined)
+      (content.namespaces as Record<string, { queues: Tree }>)[names[0]]!.queues[handler] ??= newTree();
     for (const key of kind.keys)
       if (values[key.name] !== undefined) part[key.name] = key.written(values[key.name]!);
   }

@@ -104,9 +104,11 @@ export function requireRoom(
   used: number,
   max: number,
   limit: string,
+  remedy = '',
 ): void {
   const change = added[Math.max(0, max - used)];
-  if (change !== undefined) plan.refuse(change, [], `would exceed ${limit}, which is ${max}`, 'LIMIT');
+  if (change !== undefined)
+    plan.refuse(change, [], `would exceed ${limit}, which is ${max}${remedy}`, 'LIMIT');
 }
 
 /** A removal that is retried after a lost answer finds nothing. */

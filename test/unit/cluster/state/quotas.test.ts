@@ -31,6 +31,15 @@ function limited(quota: Partial<Amounts>, settings: Partial<Settings> = {}): Cor
   return f;
 }
 
+it('the quota on bytes counts the payloads of schedules, also after a restore', () => {
+  let f = limited({ bytes: 2 * BODY });
+  f.schedule();
+  f.schedule();
+  f = restored(f);
+  expect(used(f).bytes).toBe(2 * BODY);
+  expect(f.trySchedule()).toMatchObject({ refusal: 'LIMIT_REACHED', limit: 'quota/bytes/default' });
+});
+
 describe('the quota on jobs', () => {
   it('counts all functions and their unacknowledged failures, but no other namespace', () => {
     let f = limited({ jobs: 2 });

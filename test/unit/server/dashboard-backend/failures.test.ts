@@ -28,6 +28,16 @@ function failJobs({ state }: LiveFixture, errors: readonly Partial<JobError>[]):
   });
 }
 
+it('the problems of one namespace do not hide those of another', async () => {
+  const f = await started();
+  const { seen } = await f.watch({ view: 'status' });
+  for (let n = 0; n < 60; n++) f.state.submit({ function: `flood-${n % 30}` });
+  f.state.do((b) => b.submit('shop', f.state.spec({ function: 'mail' })));
+  await f.pass(180);
+  expect(seen[0]!.problemCount).toBe(31);
+  expect(seen[0]!.problems.map(({ target }) => target?.namespace)).toContain('shop');
+});
+
 describe('failed jobs in the dashboard', () => {
   it('have a group and a row of errors for each HTTP status, whose text fits all their jobs', async () => {
     const f = await started();

@@ -1,5 +1,5 @@
 /** The feed of ended jobs, for gRPC and plain HTTP. */
-import { JobState, JobView as ViewKind } from '../../../../../proto/gen/gearmesh/v1/common.js';
+import { JobState } from '../../../../../proto/gen/gearmesh/v1/common.js';
 import { JobFilter, type ListEndsRequest } from '../../../../../proto/gen/gearmesh/v1/job.js';
 import type { FeedOptions } from '../../../../cluster/node/contract/call-options.js';
 import type { FeedPosition, FeedQuery, NodeApi } from '../../../../cluster/node/contract/interface.js';
@@ -26,7 +26,7 @@ export interface Ends {
 export function openFeed(
   api: NodeApi,
   checker: Checker,
-  request: Omit<ListEndsRequest, 'wait'>,
+  request: Omit<ListEndsRequest, 'wait' | 'view'>,
 ): (options: FeedOptions, cursor?: string) => Promise<Ends> {
   const namespace = checker.namespace('namespace', request.namespace);
   const filter = checkFilter(
@@ -44,7 +44,6 @@ export function openFeed(
   const query = {
     ...selection,
     pageSize,
-    withBodies: request.view === ViewKind.FULL,
     budget: DEFAULT_API_LIMITS.listBudget,
   };
   return async (options, cursor = request.after) => {

@@ -56,7 +56,6 @@ export async function listEnds(call: Call): Promise<Reply> {
     function: options.read('function') ?? '',
     states: options.readChoices('state', JOB_STATES),
     after: options.read('after') ?? '',
-    view,
     pageSize: options.readNumber('limit', 1, JOBS_PAGE_MAX) ?? 0,
     skipMissed: options.readFlag('skip-missed') ?? false,
   });

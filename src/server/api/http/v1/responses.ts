@@ -68,8 +68,10 @@ export function changed({ revision }: ChangeResult): Reply {
 }
 
 export function errorBody(thrown: unknown): object {
-  const { code, message, outcome, violations } = publicError(thrown);
-  return { reason: code, message, outcome, fields: violations.slice(0, FIELDS_MAX) };
+  const { code, message, outcome, violations, metadata } = publicError(thrown);
+  const { cursor, missed } = metadata;
+  const gap = cursor !== undefined && { cursor, missed: Number(missed) || null };
+  return { reason: code, message, outcome, fields: violations.slice(0, FIELDS_MAX), ...gap };
 }
 
 /** `id`: the job or group that the call has or may have created. */

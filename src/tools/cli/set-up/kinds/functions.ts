@@ -39,6 +39,13 @@ export function checkFunctions(plan: Plan, { queues, settings }: Cluster): void 
     if (after.functions === undefined) continue;
     const own = added.filter(({ names }) => names[0] === namespace);
     const used = queues.filter((one) => one.namespace === namespace).length;
-    requireRoom(plan, own, used, Number(after.functions), `the quota of ${namespace} on functions`);
+    requireRoom(
+      plan,
+      own,
+      used,
+      Number(after.functions),
+      `the quota of ${namespace} on functions`,
+      ': raise it in the file, or drop unused queues',
+    );
   }
 }

@@ -45,6 +45,14 @@ function checkQueue(plan: Plan, change: Change, hasDeclaredDefaults: boolean): v
       ['backoff-max'],
       `${after['backoff-max']} is shorter than the backoff ${after.backoff}`,
     );
+  const handler = after['on-failure'];
+  if (handler !== undefined && plan.find(QUEUE, [change.names[0], handler]) === undefined)
+    plan.refuse(
+      change,
+      ['on-failure'],
+      `the function ${handler} has no queue: check the name, or add "${handler}: {}" to the queues`,
+      'NOT_FOUND',
+    );
   for (const key of changedKeys(DEFAULT_KEYS, change)) {
     if (hasDeclaredDefaults) {
       const problem =

@@ -52,7 +52,11 @@ export const SHAPES = {
       outcome: { ...text, description: 'NOT_APPLIED, or UNKNOWN if the call may have been applied.' },
       fields: list(object(all(text, 'field description'))),
     },
-    { id: { ...text, description: 'The job or group that the call may have created.' } },
+    {
+      id: { ...text, description: 'The job or group that the call may have created.' },
+      cursor: { ...text, description: 'Continues the feed without the missed ends.' },
+      missed: orNull(whole),
+    },
   ),
   Change: object({ revision: text }),
   JobState: choice(...Object.keys(JOB_STATES)),
