@@ -15,14 +15,15 @@ import { buildProgram, type Span } from './load.js';
 import { describeModel, drawModelPlan } from './model/plan.js';
 import { runModel } from './model/trial.js';
 import { describe, drawPlan, EDGES, type Edge, type Plan, TRIGGERS } from './plan.js';
-import { runTrial } from './trial.js';
+import { CORES, runTrial } from './trial.js';
 
-const { seed, seeds, seconds, edge, nodesOf, curve, model, logs, verbose, ...given } = new Command(
+const { seed, seeds, seconds, cores, edge, nodesOf, curve, model, logs, verbose, ...given } = new Command(
   'npm run fleet:overload --',
 )
   .option('--seed <n>', 'the first seed', count, 0)
   .option('--seeds <n>', 'number of trials', count, 1)
   .option('--seconds <n>', 'duration of a burst, a smaller quota, or a step of the curve', count, 20)
+  .option('--cores <share>', 'CPU limit of each node in a trial', Number, CORES)
   .addOption(new Option('--edge <edge>', 'this edge instead of the drawn one').choices([...EDGES, 'java']))
   .addOption(new Option('--trigger <trigger>', 'this trigger instead of the drawn one').choices(TRIGGERS))
   .addOption(new Option('--library <name>', 'this kind of client').choices(['usual', 'core', 'net/http']))
@@ -38,6 +39,7 @@ const { seed, seeds, seconds, edge, nodesOf, curve, model, logs, verbose, ...giv
   )
   .addOption(
     new Option('--model', 'runs the seeds in virtual time, with modelled processes and clients').conflicts([
+      'cores',
       'edge',
       'trigger',
       'library',
@@ -59,6 +61,7 @@ const { seed, seeds, seconds, edge, nodesOf, curve, model, logs, verbose, ...giv
       seed: number;
       seeds: number;
       seconds: number;
+      cores: number;
       edge?: Edge;
       nodesOf?: string;
       curve?: true | (typeof SYSTEMS)[number][];
@@ -95,7 +98,7 @@ async function runAll(directory: string): Promise<number> {
   return runSeeds(async (at) => {
     const plan = { ...drawPlan(at, edge), ...given };
     console.log(`seed ${at}: ${describe(plan)}`);
-    const trial = await runTrial(plan, { ...options, logs: logs && join(logs, `${at}`) });
+    const trial = await runTrial(plan, { ...options, cores, logs: logs && join(logs, `${at}`) });
     return { trial, problems: judge(trial) };
   });
 }
