@@ -22,7 +22,7 @@ function summed({ source, fold }: Scrape, read: (view: NamespaceView) => readonl
 export const NAMESPACE_METRICS: readonly ScrapedMetric[] = [
   metric(
     'gearmesh_namespace_used',
-    'What counts against the quotas of a namespace, also if it has none. kind: jobs (unfinished, or failed and unacknowledged), bytes (their payloads, and all large payloads and results), functions or running.',
+    'What counts against the quotas of a namespace, also if it has none. kind: jobs (unfinished, or failed and unacknowledged), bytes (their payloads, those of schedules, and all large payloads and results), functions or running.',
     ['namespace', 'kind'],
     (scrape) => summed(scrape, ({ used }) => QUOTA_KINDS.map((kind) => used[kind])),
   ),

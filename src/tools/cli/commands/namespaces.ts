@@ -34,7 +34,7 @@ function limitCommand(context: CliContext): CliCommand {
     .option('--jobs <N>', 'Maximum number of unfinished jobs and unacknowledged failures.', countLimit)
     .option(
       '--bytes <SIZE>',
-      'Maximum size of their payloads, and of all large payloads and results, e.g. 20GiB.',
+      'Maximum size of their payloads, of those of schedules, and of all large payloads and results, e.g. 20GiB.',
       sizeLimit,
     )
     .option('--functions <N>', 'Maximum number of functions.', countLimit)
