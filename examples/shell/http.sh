@@ -40,6 +40,8 @@ curl -s "$api/jobs/$id?view=full" | jq -j '.attempt, " ", .log'
 #> 1 sent 500 of 800 mails
 
 # Find failed jobs, and repair them.
+curl -s "$api/ends?function=report/send&state=failed" | jq -c '[.ends[].job.state, .more]'
+#> ["failed",false]
 curl -s "$api/failures?function=report/send" | jq -c '.groups[] | [.error_signature, .jobs, .unacknowledged]'
 #> ["SMTP: no route to *",1,1]
 curl -s "$api/jobs?key=acme&since=1d&order=newest" | jq -c '[.jobs[] | [.function, .state]], .next'

@@ -255,6 +255,7 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
     before: async () => (await client.submit('mail.sned', '')).jobId,
     stdout: /^1 job moved$/,
   },
+  'gearmesh jobs export --after start --no-content': { stdout: /^(\{.*"cursor":".+"\}\n?)*$/ },
   'gearmesh jobs export --state failed': { stdout: /^(\{.*\}\n?)*$/ },
   'gearmesh jobs export --state failed | gearmesh jobs import - --function reverse --dry-run': {
     stdout: /^\d+ jobs? would be submitted/,

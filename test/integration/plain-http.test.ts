@@ -517,6 +517,7 @@ it('the defaults of a function apply where a submission has set no value', async
     at_most_once: false,
     retry_for_ms: null,
     failed_retention_ms: 7_200_000,
+    on_failure: null,
   });
   expect((await client.get(id)).retry).toMatchObject({
     maxAttempts: 9,
@@ -963,6 +964,7 @@ describe('access', () => {
     'GET result',
     'GET payload',
     'GET jobs',
+    'GET ends',
     'GET failures',
     'GET defaults',
     'GET demand',

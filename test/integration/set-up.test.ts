@@ -260,15 +260,18 @@ describe('what the cluster would refuse', () => {
 
   it('includes the limits of the cluster', async () => {
     const { functionsMax } = await admin.cluster.getSettings();
-    await admin.cluster.changeSettings({
-      functionsMax: (await admin.queues.list({ allNamespaces: true })).length + 1,
-    });
+    // Near this limit the cluster drops unused functions, so their number is not stable.
+    await admin.cluster.changeSettings({ functionsMax: 1 });
     onTestFinished(async () => void (await admin.cluster.changeSettings({ functionsMax })));
-    const stdin = fileOf('bad', 'queues:', '  a: { running: 1 }', '  b: { keys: { k: { weight: 2 } } }');
+    const stdin = fileOf(
+      'bad',
+      'queues:',
+      ...['a', 'b'].map((fn) => `  ${fn}: { keys: { k: { weight: 2 } } }`),
+    );
     expect(await attempt('apply -', { stdin })).toMatchObject({
       code: 8,
-      err: expect.stringContaining(
-        'stdin:6: namespaces.bad.queues.b.keys.k: would exceed limits.functions-max',
+      err: expect.stringMatching(
+        /stdin:\d: namespaces.bad.queues.[ab].keys.k: would exceed limits.functions-max/,
       ),
     });
   });
