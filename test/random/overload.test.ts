@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { describeModel, drawModelPlan } from '../fleet/overload/model/plan.js';
 import { runModel } from '../fleet/overload/model/trial.js';
 
-it.each([6, 7, 8, 11, 13, 14, 18, 39, 44, 47, 60, 78, 102, 108])('the model recovers - seed %d,', (seed) => {
+it.each([6, 7, 8, 11, 14, 18, 39, 44, 47, 60, 75, 78, 102, 108])('the model recovers - seed %d,', (seed) => {
   const plan = drawModelPlan(seed);
   expect(runModel(plan, seed).problems, describeModel(plan)).toEqual([]);
 });

@@ -14,7 +14,7 @@ export const MONITOR_TEXTS = {
     ListJobsResponse.next_page_token ListNamespacesResponse.next_page_token ListQueuesResponse.next_page_token NamespaceUse.name
     Node.disk_id Node.grpc_address Node.http_address Node.name Node.overload Node.peer_address Node.sickness Node.state_hash
     Node.version NodeErasure.obstacle NodeErasure.set_aside NodeReport.node
-    Queue.function Queue.namespace Queue.stuck_workers QueueName.function QueueName.namespace
+    Queue.function Queue.namespace Queue.stuck_workers QueueDefaults.on_failure QueueName.function QueueName.namespace
     ResultEviction.cause SharedAnswer.details SharedAnswer.message SharedAnswer.trailer SharedLimit.name
     WhoAmIResponse.credential WhoAmIResponse.groups WhoAmIResponse.principal
   `),

@@ -12,14 +12,10 @@ const BURST_MS = 20;
 /** A longer measurement means that the process was suspended, milliseconds. */
 const COST_MS_MAX = 100;
 
-/** Longest time of a single call for which its client is expected to wait during an overload, milliseconds. */
-export const STALE_MS = 2_000;
-
-/** The part of the `Intake` that handshakes need. */
+/** The verdicts of the `Intake`. */
 export interface IntakeLoad {
-  readonly wasPaced: boolean;
+  readonly isPaced: boolean;
   readonly node: { readonly lacksCpu: boolean };
-  noteLoss(): void;
 }
 
 /** Connections that start their handshakes in order. */
@@ -33,16 +29,12 @@ export interface HandshakeQueue {
  * proportion. The limit therefore holds for every machine and kind of key. Waiting for a client costs nothing.
  */
 export class HandshakeBudget {
-  load: IntakeLoad = { wasPaced: false, node: { lacksCpu: false }, noteLoss() {} };
+  load: IntakeLoad = { isPaced: false, node: { lacksCpu: false } };
   readonly #clock: Clock;
   /** Queues in the order of their next turns. */
   readonly #queues = new Set<HandshakeQueue>();
   /** Monotonic time from which the next handshake may start, milliseconds. */
   #readyMs = Number.NEGATIVE_INFINITY;
-  /** Connections for a single call that have ended since the node began to lack CPU time, and that no handshake has replaced. */
-  #ended = 0;
-  /** True if the latest handshake has replaced one of them. */
-  #isReplacing = false;
   #isRunning = false;
   #timer: Timer | null = null;
 
@@ -62,20 +54,10 @@ export class HandshakeBudget {
     this.#queues.delete(queue);
   }
 
-  /** Call it after a handshake, and the result at the end of that connection. */
-  secured(): () => void {
-    const staleMs = this.#clock.monotonicMs() + STALE_MS;
-    // A connection of a pool lives longer, and ends with a failed call.
-    return () => {
-      if (this.#clock.monotonicMs() < staleMs) this.#ended++;
-    };
-  }
-
   /** Counts the time since the monotonic time `beginMs` as work for a handshake. */
   charge(beginMs: number): void {
     const costMs = Math.min(this.#clock.monotonicMs() - beginMs, COST_MS_MAX);
-    // Further connections only cost time then. Clients that connect for each call must go on, and they add none.
-    const share = this.load.wasPaced && !this.#isReplacing ? PACED_SHARE : SHARE;
+    const share = this.load.isPaced ? PACED_SHARE : SHARE;
     this.#readyMs = Math.max(this.#readyMs, beginMs - BURST_MS / SHARE) + costMs / share;
   }
 
@@ -94,8 +76,6 @@ export class HandshakeBudget {
       this.#queues.delete(queue);
       if (!queue.startNext()) continue;
       this.#queues.add(queue);
-      this.#isReplacing = this.load.node.lacksCpu && this.#ended > 0;
-      this.#ended = this.#isReplacing ? this.#ended - 1 : 0;
       // Node.js answers the first message of the client in a callback of `process.nextTick`.
       this.#clock.atEndOfTurn(() => {
         this.charge(beginMs);

@@ -1,12 +1,14 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '../base/time/clock.js';
-import { type HandshakeBudget, type HandshakeQueue, STALE_MS } from './budget.js';
+import type { HandshakeBudget, HandshakeQueue } from './budget.js';
 
 /**
  * Largest number of handshakes in progress with one remote host at one port. It limits the answers that can arrive at once. A
  * limit for the whole port would let a few stalled clients block all others.
  */
 const STARTED_MAX = 32;
+/** See `PendingConnections.enqueue`. Milliseconds. */
+const STALE_MS = 2_000;
 
 interface Waiter {
   readonly start: () => void;
@@ -33,7 +35,6 @@ class HostQueue implements HandshakeQueue {
   }
 
   startNext(): boolean {
-    for (const { expire } of this.waiting.values()) if (!expire()) break;
     if (this.waiting.size === 0 || this.started.size >= STARTED_MAX) return false;
     let socket = this.#arrived.pop()!;
     while (!this.waiting.has(socket)) socket = this.#arrived.pop()!;
@@ -90,13 +91,13 @@ export class PendingConnections {
     queue.enqueue(socket, {
       start,
       expire: () => {
-        if (drop === null || !this.#budget.load.node.lacksCpu || this.#clock.monotonicMs() < staleMs)
-          return false;
-        this.#budget.load.noteLoss();
+        if (drop === null || this.#clock.monotonicMs() < staleMs) return false;
         drop();
         return true;
       },
     });
+    if (this.#budget.load.node.lacksCpu)
+      for (const { expire } of queue.waiting.values()) if (!expire()) break;
     this.#budget.request(queue);
   }
 
@@ -115,7 +116,6 @@ export class PendingConnections {
    */
   surplus(max: number): Socket | undefined {
     if (this.#queueOf.size < max) return undefined;
-    this.#budget.load.noteLoss();
     const { all, started } = [...this.#hosts.values()].reduce((a, b) => (b.all.size > a.all.size ? b : a));
     for (const socket of all) if (!started.has(socket)) return socket;
     return all.values().next().value;

@@ -226,7 +226,6 @@ export abstract class TlsListener {
     if (problem === null) {
       this.#release(arrival.socket);
       this.#counts.handshakes += 1;
-      socket.once('close', budget.secured());
       socket.allowHalfOpen = arrival.allowHalfOpen;
       arrival.serve(socket);
     } else {

@@ -13,14 +13,9 @@ export const OVERLOAD = [
     ['proxy held', seed(11), 'isForwarded(headers) || agent', 'agent'],
     ['C core held', seed(14), "agent.includes('grpc-c/')", 'false'],
     ['limit of a proxy stays', seed(47), "this.behaviour === 'dials' ||", ''],
-    ['no client diverted', seed(8), '!this.isPaced || nowMs - this.#lostMs > RECENT_MS', 'true'],
+    ['no client diverted', seed(8), '!this.isPaced || nowMs - this.#lostMs > LOST_MS', 'true'],
     ['submissions not paced', seed(7), 'starting.size > 0 && this.node.lacksCpu', 'false'],
-    [
-      'handshakes not paced',
-      seed(13),
-      'this.load.wasPaced && !this.#isReplacing ? PACED_SHARE : SHARE',
-      'SHARE',
-    ],
+    ['handshakes not paced', seed(75), 'this.load.isPaced ? PACED_SHARE : SHARE', 'SHARE'],
   ]),
   ...shownBy('test/unit/server/api/grpc/stream-limits.test.ts', [
     ['only channel of the workers held', 'beside 50 others', '&& all > 2 * this.#waiting', ''],
@@ -33,12 +28,11 @@ export const OVERLOAD = [
     ['intake without a bound', 'full intake - it rejects', 'OCCUPIED_MAX * this.#room', 'Infinity'],
   ]),
   ...shownBy('test/unit/shared/tls/budget.test.ts', [
-    ['stale handshakes kept', 'closes 1 connections', '!this.#budget.load.node.lacksCpu ||', 'true ||'],
     [
-      'replacing handshakes paced',
-      'replace connections',
-      'this.load.node.lacksCpu && this.#ended > 0',
-      'false',
+      'stale handshakes kept',
+      'keeps 1 of 2 connections',
+      'if (this.#budget.load.node.lacksCpu)',
+      'if (false)',
     ],
   ]),
 ];

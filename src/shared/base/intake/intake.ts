@@ -18,10 +18,9 @@ const COMMIT_MS = 1_000;
 const CALL_MS = 0.05;
 /** Each finishing call earns this many starting calls, which together cost about as much. */
 const STARTS_PER_FINISH = 1.5;
-/** Interval of `Intake.diverts`, milliseconds. */
+/** See `Intake.diverts`: its interval, and the time after a lost call for which it goes on. Milliseconds. */
 const DIVERT_MS = 500;
-/** Time for which a lost call, or a wait for a commit, shows that more calls arrive than the node can serve. Milliseconds. */
-const RECENT_MS = 10_000;
+const LOST_MS = 10_000;
 /** A client may occupy this many times the room that is left, so that it cannot lock the others out. */
 const OCCUPIED_MAX = 8;
 /** Memory of a waiting call, without its request. */
@@ -71,8 +70,6 @@ export class Intake {
   /** Monotonic times at which the latest call was lost, because its caller left or for lack of room, and diverted. */
   #lostMs = Number.NEGATIVE_INFINITY;
   #divertedMs = Number.NEGATIVE_INFINITY;
-  /** Monotonic time at which the latest wait for a commit began. */
-  #pacedMs = Number.NEGATIVE_INFINITY;
 
   /** @param bytesMax memory for waiting calls. See `rejects`. */
   constructor(clock: Clock, random: Random, bytesMax: number) {
@@ -90,11 +87,6 @@ export class Intake {
     return this.#commitTimer !== null;
   }
 
-  /** As `isPaced`, but also between two bursts of calls, as long as the node lacks CPU time. */
-  get wasPaced(): boolean {
-    return this.node.lacksCpu && this.#clock.monotonicMs() - this.#pacedMs < RECENT_MS;
-  }
-
   /** True if a call may begin now. Otherwise the caller must `wait`. */
   admits(kind: CallKind): boolean {
     const nowMs = this.#clock.monotonicMs();
@@ -108,13 +100,8 @@ export class Intake {
   rejects(kind: CallKind, { client }: Sender): boolean {
     if (kind === 'finishing') return false;
     if (this.#lanes.starting.bytesOf(client) < OCCUPIED_MAX * this.#room) return this.diverts();
-    this.noteLoss();
-    return true;
-  }
-
-  /** A call was lost, in the intake or on its way there. */
-  noteLoss(): void {
     this.#lostMs = this.#clock.monotonicMs();
+    return true;
   }
 
   /**
@@ -123,8 +110,7 @@ export class Intake {
    */
   diverts(): boolean {
     const nowMs = this.#clock.monotonicMs();
-    if (!this.isPaced || nowMs - this.#lostMs > RECENT_MS || nowMs - this.#divertedMs < DIVERT_MS)
-      return false;
+    if (!this.isPaced || nowMs - this.#lostMs > LOST_MS || nowMs - this.#divertedMs < DIVERT_MS) return false;
     this.#divertedMs = nowMs;
     return true;
   }
@@ -141,7 +127,7 @@ export class Intake {
     const leave = this.#lanes[kind].add(sender, begin, CALL_BYTES + requestBytes);
     return () => {
       if (!leave()) return false;
-      this.noteLoss();
+      this.#lostMs = this.#clock.monotonicMs();
       return true;
     };
   }
@@ -181,7 +167,6 @@ export class Intake {
     };
     const timer = this.#clock.setTimer(COMMIT_MS, end);
     this.#commitTimer = timer;
-    this.#pacedMs = this.#clock.monotonicMs();
     this.node.afterCommit(end);
   }
 

@@ -17,7 +17,6 @@ export class Connection {
   onEnd = (): void => {};
   readonly #inbox = new Inbox();
   #isAccepted = false;
-  #ended = (): void => {};
   #isOpen = true;
 
   /** `ready` gets false if the node closes the connection before its handshake. A full backlog gives no answer. */
@@ -33,7 +32,6 @@ export class Connection {
     const finish = (): void => {
       process.spend(COST.handshakeEnd);
       pending.remove(socket);
-      this.#ended = budget.secured();
       const beginMs = process.monotonicMs();
       process.spend(COST.request.http);
       budget.charge(beginMs);
@@ -72,7 +70,6 @@ export class Connection {
   }
 
   #end(): void {
-    if (this.#isOpen) this.#ended();
     this.#isOpen = false;
     this.node.process.spend(COST.close);
     this.node.pending.remove(this.socket);

@@ -33,26 +33,6 @@ test.each([1, 4, 40])(
   },
 );
 
-test.each([
-  ['add connections', false, 0.06],
-  ['replace connections', true, 0.25],
-])('during an overload, handshakes that %s get their share', async (_, isReplacing, share) => {
-  const clock = new ManualClock();
-  const budget = new HandshakeBudget(clock);
-  budget.load = { wasPaced: true, node: { lacksCpu: true }, noteLoss() {} };
-  let handshakes = 0;
-  budget.request({
-    startNext() {
-      if (isReplacing) budget.secured()();
-      process.nextTick(() => clock.advance(4));
-      return ++handshakes < 5_000;
-    },
-  });
-  await new Promise(setImmediate);
-  await clock.walk(2_000, 1);
-  expect((handshakes * 4) / clock.monotonicMs()).toBeCloseTo(share, 1.7);
-});
-
 test('rule: handshake budget - clients of all ports wait for it, nodes and plain probes do not', async () => {
   const { listen, clock, counts } = await open();
   const slow = await listen(
@@ -94,16 +74,32 @@ test('rule: handshake budget - the newest connection goes first', async () => {
   expect(order.slice(1, 4)).toEqual([ports[9], ports[8], ports[7]]);
 });
 
+test('handshakes get less time while the node has more calls than it can serve', async () => {
+  const clock = new ManualClock();
+  const budget = Object.assign(new HandshakeBudget(clock), {
+    load: { isPaced: true, node: { lacksCpu: true } },
+  });
+  let count = 0;
+  budget.request({
+    startNext() {
+      process.nextTick(() => clock.advance(1));
+      return ++count < 5_000;
+    },
+  });
+  await clock.walk(2_000, 1);
+  expect(count / clock.monotonicMs()).toBeCloseTo(0.06, 2);
+});
+
 test.each([
   ['gearman', true, 1],
   ['http', true, 1],
-  ['http', false, 0],
-  ['grpc', true, 0],
+  ['http', false, 2],
+  ['grpc', true, 2],
 ] as const)(
-  'after 2 s, the queue of the port %s (lacks CPU: %s) closes %d connections',
-  async (name, lacksCpu, dropped) => {
+  'after 2 s, the queue of the port %s (lacks CPU: %s) keeps %d of 2 connections',
+  async (name, lacksCpu, kept) => {
     const { listen, clock, counts, terminator } = await open();
-    terminator.followLoad({ wasPaced: false, node: { lacksCpu }, noteLoss() {} });
+    terminator.followLoad({ isPaced: false, node: { lacksCpu } });
     const slow = await listen(
       name,
       createServer(() => clock.advance(100)),
@@ -112,11 +108,11 @@ test.each([
     await eventually(() => slow.sockets.length).toBe(1);
     plain(slow.port, await clientHello());
     await eventually(() => counts(name).waiting).toBe(1);
-    // The timer of the budget fires late.
+    // The timer of the budget does not fire.
     vi.spyOn(clock, 'monotonicMs').mockReturnValue(clock.monotonicMs() + 2_000);
-    clock.advance(1_000);
-    await eventually(() => counts(name).waiting).toBe(0);
-    expect(counts(name).failedHandshakes).toBe(dropped);
+    plain(slow.port, await clientHello());
+    await eventually(() => counts(name).waiting + counts(name).failedHandshakes).toBe(2);
+    expect(counts(name).waiting).toBe(kept);
   },
 );
 
