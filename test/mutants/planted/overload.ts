@@ -5,10 +5,10 @@ const seed = (number: number): string => `the model recovers - seed ${number},`;
 /** Each bug takes one rule from the control of an overload. */
 export const OVERLOAD = [
   ...shownBy('test/random/overload.test.ts', [
-    ['late connection not held', seed(18), 'nowMs > this.#sample.lateAtMs && isWorthIt', 'false'],
+    ['late connection not held', seed(28), 'nowMs > this.#sample.lateAtMs && isWorthIt', 'false'],
     ['worker never held', seed(108), '(this.#turn.waits > STEP && all > 2 * this.#waiting)', 'false'],
     ['worker held without a long read', seed(102), 'this.#turn.waits > STEP && all', 'all'],
-    ['release without steps', seed(60), 'const STEP = 64;', 'const STEP = 1_000;'],
+    ['release without steps', seed(108), 'const STEP = 64;', 'const STEP = 1_000;'],
     ['reset at the stream limit ignored', seed(6), 'this.#counted >= this.#confirmed', 'false'],
     ['proxy held', seed(11), 'isForwarded(headers) || agent', 'agent'],
     ['C core held', seed(14), "agent.includes('grpc-c/')", 'false'],

@@ -175,6 +175,7 @@ async function repairOfJob(api: Responses): Promise<void> {
   const [, second] = await api.lease(fn);
   await api.call('GET /v1/jobs/ID/checkpoint', id, second);
   await post('fail', `${second}&message=why`, 'stack');
+  await api.call('GET /v1/ends', '', `function=${fn}`);
   await api.call('GET /v1/failures', '', `function=${fn}`);
   await api.call('GET /v1/jobs', '', `function=${fn}&view=full&limit=1`);
   await post('acknowledge');

@@ -329,6 +329,12 @@ async function security(samples: Samples, directory: string, tokenFile: string):
   for (const command of ['whoami', 'access whoami']) await samples.run(command, ['--token-file', shopFile]);
   await admin('grant', 'token:shop', 'viewer');
   await admin('grants');
+  const setUp = join(directory, 'teams.yaml');
+  writeFileSync(setUp, '{ set: teams, namespaces: { ml: { quota: { jobs: 10 } } } }');
+  await samples.run('apply', [setUp, '--token-file', tokenFile]);
+  await samples.run('export', ['teams', '--token-file', tokenFile]);
+  await samples.run('namespaces limit', ['ml', '--running', '2', '--token-file', tokenFile]);
+  await samples.run('namespaces list', ['--token-file', tokenFile]);
   await admin('token list');
   await admin('ungrant', 'token:shop', 'viewer');
   await admin('token revoke', 'shop');
