@@ -71,7 +71,7 @@ monitoring:
   labels: {}
   # Secret with an API token in the key "token". Not used without TLS.
   tokenSecretName: gearmesh-metrics
-  # Also gives the three alerts about jobs the Kubernetes namespace as their label "namespace", by which an AlertmanagerConfig routes.
+  # Also gives the alerts about jobs and quotas the Kubernetes namespace as their label "namespace", by which an AlertmanagerConfig routes.
   routeJobAlerts: false
 
 # A ConfigMap with the dashboard, for the sidecar of Grafana.

@@ -1,4 +1,4 @@
-# Gives the three alerts about jobs the Kubernetes namespace as their label "namespace", like all other alerts:
+# Gives the alerts about jobs and quotas the Kubernetes namespace as their label "namespace", like all other alerts:
 # docs/operating/kubernetes-clients.md#route-alerts. List this component after components/monitoring.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
@@ -13,4 +13,5 @@ replacements:
           - spec.groups.0.rules.[alert=GearmeshJobsWithoutWorkers].labels.namespace
           - spec.groups.0.rules.[alert=GearmeshFunctionFailing].labels.namespace
           - spec.groups.0.rules.[alert=GearmeshJobsFailed].labels.namespace
+          - spec.groups.0.rules.[alert=GearmeshQuotaNear].labels.namespace
         options: { create: true }
