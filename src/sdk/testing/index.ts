@@ -21,5 +21,5 @@
 export type { HandlerReport, RunHandlerOptions } from './attempt.js';
 export type { Surroundings } from './made-up-journal.js';
 export { type RecordedJob, RecordingClient } from './recording-client.js';
-export { runHandler, runSteps, type StepsReport } from './run-handler.js';
+export { runBatch, runHandler, runSteps, type StepsReport } from './run-handler.js';
 export { startNode, type TestNode } from './test-node.js';

@@ -1,3 +1,4 @@
+import type { JobSpec } from '../../../proto/gen/gearmesh/v1/job.js';
 import { converted } from '../../shared/model/jobs/convert.js';
 import {
   type InputOf,
@@ -12,15 +13,17 @@ import { decodePayload, type PayloadInput } from '../../shared/model/payload.js'
 import { checkedResult } from '../client/results/result.js';
 import { specOf } from '../client/submission/pipeline.js';
 import { JobIdGenerator } from '../client/submission/ulid.js';
+import { BatchCall, detached, joinBatch } from '../worker/batch-call.js';
 import { handlerOf } from '../worker/defined-handler.js';
 import { JobAbortedError } from '../worker/errors.js';
 import { withMiddleware } from '../worker/middleware.js';
+import type { Running } from '../worker/running.js';
 import { Abandoned } from '../worker/steps/abandoned.js';
 import { CLEANED_UP } from '../worker/steps/replay.js';
 import { withSteps } from '../worker/steps/steps.js';
 import type { DurableHandler, DurableOptions } from '../worker/steps/types.js';
 import { readThrown } from '../worker/thrown.js';
-import type { Handler } from '../worker/types.js';
+import type { BatchHandler, Handler } from '../worker/types.js';
 import { attempt, type HandlerReport, type RunHandlerOptions } from './attempt.js';
 import { MadeUpJournal, type Surroundings } from './made-up-journal.js';
 
@@ -156,6 +159,44 @@ export async function runSteps(
   }
 }
 
+/**
+ * As `runHandler`, for a batch handler. Calls it once, with one job for each input, and resolves with a report for each job. The
+ * options apply to all jobs.
+ *
+ * @example
+ * const reports = await runBatch(index, indexAll, [first, second]);
+ * assert.deepEqual(reports.map((report) => report.outcome), ['succeeded', 'failed']);
+ */
+export function runBatch<Fn extends string | JobDefinition>(
+  fn: Fn,
+  handler: NoInfer<BatchHandler<Fn>>,
+  inputs: readonly NoInfer<InputOf<Fn>>[],
+  options?: Omit<RunHandlerOptions, 'id'>,
+): Promise<HandlerReport<ResultOf<Fn>>[]>;
+export async function runBatch(
+  fn: string | JobDefinition,
+  handler: unknown,
+  inputs: readonly unknown[],
+  options: RunHandlerOptions = {},
+): Promise<HandlerReport[]> {
+  converted(() => {
+    if (!Array.isArray(inputs)) throw new TypeError('inputs: expected a list');
+    if (options.id !== undefined) throw new TypeError('id: the jobs of a batch cannot share an id');
+  });
+  const specs = await Promise.all(inputs.map((input) => checkedSpec(fn, handler, input, options)));
+  const call = new BatchCall(detached(handler), specs.length);
+  const wrapped = withMiddleware(options.middleware ?? [], handlerOf(fn, joinBatch));
+  const member: Handler = async (job, ctx) => {
+    (ctx as Running).batch = call;
+    try {
+      return await wrapped(job, ctx);
+    } finally {
+      call.leave();
+    }
+  };
+  return Promise.all(specs.map((spec) => reportOf(fn, spec, member, options)));
+}
+
 async function runOnce(
   fn: string | JobDefinition,
   handler: unknown,
@@ -164,6 +205,20 @@ async function runOnce(
   journal?: MadeUpJournal,
   abandoned?: Abandoned,
 ): Promise<HandlerReport> {
+  const spec = await checkedSpec(fn, handler, payload, options);
+  const wrapped = withMiddleware(
+    options.middleware ?? [],
+    handlerOf(fn, journal ? withSteps(fn, handler, abandoned) : handler),
+  );
+  return reportOf(fn, { ...spec, ...journal?.restart }, wrapped, options, journal);
+}
+
+async function checkedSpec(
+  fn: string | JobDefinition,
+  handler: unknown,
+  payload: unknown,
+  options: RunHandlerOptions,
+): Promise<JobSpec> {
   converted(() => {
     if (typeof handler !== 'function') throw new TypeError('handler: expected a function');
     rejectUnknown('options', options, OPTIONS);
@@ -171,18 +226,17 @@ async function runOnce(
   const job = isDefinition(fn)
     ? await prepare(fn, payload, options, 'submit')
     : { function: fn, payload, options };
-  const spec = specOf(options.id ?? ids.next(), job.function, job.payload as PayloadInput, job.options);
-  const wrapped = withMiddleware(
-    options.middleware ?? [],
-    handlerOf(fn, journal ? withSteps(fn, handler, abandoned) : handler),
-  );
-  const { sent, report } = await attempt(
-    { ...spec, ...journal?.restart },
-    'default',
-    wrapped,
-    options,
-    journal,
-  );
+  return specOf(options.id ?? ids.next(), job.function, job.payload as PayloadInput, job.options);
+}
+
+async function reportOf(
+  fn: string | JobDefinition,
+  spec: JobSpec,
+  handler: Handler,
+  options: RunHandlerOptions,
+  journal?: MadeUpJournal,
+): Promise<HandlerReport> {
+  const { sent, report } = await attempt(spec, 'default', handler, options, journal);
   const { result: bytes, resultContentType: type } = sent;
   if (report.outcome !== 'succeeded') return { ...report, result: undefined };
   try {

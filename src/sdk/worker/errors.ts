@@ -113,6 +113,9 @@ export class JobAbortedError extends Error {
 /** Reason of a release which declares that no work on the job has begun. */
 export const NOT_STARTED = 'NOT_STARTED';
 
+/** As `NOT_STARTED`, and the job keeps its place in its queue. */
+export const KEEP_PLACE = 'KEEP_PLACE';
+
 /** Marks the release of a job whose work has not begun. */
 export function unstarted<Release extends ReleaseJob>(release: Release): Release {
   return Object.assign(release, { code: NOT_STARTED });

@@ -65,6 +65,15 @@ export class Functions {
     return (definition && secondStart(definition, assignment)) ?? withMiddleware(this.#chain, handler);
   }
 
+  has(fn: string | JobDefinition): boolean {
+    return this.#all.has(functionName(fn));
+  }
+
+  /** Adds the middleware of another list. */
+  useAll(other: Functions): void {
+    this.#chain = [...this.#chain, ...other.#chain];
+  }
+
   use(middleware: HandlerMiddleware): void {
     if (typeof middleware !== 'function')
       throw new TypeError('middleware: expected a function (job, ctx, next)');

@@ -36,6 +36,10 @@ export {
   type WaitResult,
 } from './steps/types.js';
 export type {
+  BatchContext,
+  BatchHandler,
+  BatchJob,
+  BatchOptions,
   HandleOptions,
   Handler,
   JobReport,

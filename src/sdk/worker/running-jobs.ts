@@ -1,4 +1,5 @@
 import { type CancelRequest, LeaseLostReason } from '../../../proto/gen/gearmesh/v1/worker.js';
+import { type Batcher, HUNG_PER_JOB } from './batcher.js';
 import { JobAbortedError, Snooze } from './errors.js';
 import type { Reporter } from './reporter.js';
 import { LEASE_LOST_MESSAGES, lossOf } from './reports.js';
@@ -15,6 +16,7 @@ const SNOOZE_MS = 60_000;
 export class RunningJobs extends Map<number, Running> {
   readonly #host: Pick<RunningHost, 'sendQueue' | 'produced'>;
   readonly #reporter: Reporter;
+  readonly #batcher: Batcher | undefined;
   /** The latest attempt of each job, by job id. */
   readonly #latest = new Map<string, Running>();
   /** The handlers without a lease, each with the timer that makes it stuck. */
@@ -23,8 +25,9 @@ export class RunningJobs extends Map<number, Running> {
   readonly #lostOfJob = new Map<string, number>();
   readonly #stuck = new Set<Running>();
 
-  constructor(host: Pick<RunningHost, 'sendQueue' | 'produced'>, reporter: Reporter) {
+  constructor(host: Pick<RunningHost, 'sendQueue' | 'produced'>, reporter: Reporter, batcher?: Batcher) {
     super();
+    this.#batcher = batcher;
     this.#host = host;
     this.#reporter = reporter;
   }
@@ -39,7 +42,8 @@ export class RunningJobs extends Map<number, Running> {
     const earlier = this.#latest.get(job.id);
     if (earlier?.live) this.lose(earlier, 'the job was assigned again');
     const handlers = this.#lostOfJob.get(job.id) ?? 0;
-    if (handlers >= Math.max(HANDLERS_PER_JOB, concurrency - 1)) return this.#snooze(running, handlers);
+    const most = this.#batcher ? HUNG_PER_JOB : Math.max(HANDLERS_PER_JOB, concurrency - 1);
+    if (handlers >= most) return this.#snooze(running, handlers);
     if (handlers > 0) this.#reporter.handler(job, 'starts again while its earlier handler still runs');
     this.#latest.set(job.id, running);
     this.set(running.leaseToken, running);
@@ -48,7 +52,9 @@ export class RunningJobs extends Map<number, Running> {
 
   cancelled(cancel: CancelRequest): void {
     const running = this.get(cancel.leaseToken);
-    if (running?.live) running.abort('cancelled', cancel.reason || 'the job was cancelled');
+    if (!running?.live) return;
+    running.abort('cancelled', cancel.reason || 'the job was cancelled');
+    this.#batcher?.withdraw(running)?.();
   }
 
   leaseLost(token: number, reason: LeaseLostReason): void {
@@ -62,7 +68,9 @@ export class RunningJobs extends Map<number, Running> {
   lose(running: Running, why: string, isTimeout = false): void {
     running.lose(why);
     this.#host.sendQueue.forget(running.leaseToken);
-    if (running.isCalled) {
+    // The jobs of a batch share one handler, which is watched through the last of them.
+    const isAbandoned = this.#batcher?.lose(running) ?? true;
+    if (running.isCalled && isAbandoned) {
       const timer = setTimeout(() => this.#becomeStuck(running), STUCK_MS).unref();
       this.#lost.set(running, timer);
       this.#countLost(running, 1);
@@ -77,6 +85,7 @@ export class RunningJobs extends Map<number, Running> {
 
   remove(running: Running): void {
     this.delete(running.leaseToken);
+    this.#batcher?.leave(running);
     if (this.#latest.get(running.job.id) === running) this.#latest.delete(running.job.id);
     clearTimeout(this.#lost.get(running));
     if (this.#lost.delete(running)) this.#countLost(running, -1);

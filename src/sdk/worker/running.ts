@@ -65,7 +65,7 @@ export class Running implements JobContext {
   /** The cluster counts from 1 again after each new durable step. */
   attempt: number;
   readonly maxAttempts: number;
-  readonly deadline: Date | undefined;
+  deadline: Date | undefined;
   resultContentType: string | undefined;
   cost: number | undefined;
   /** False after the lease was lost or an outcome was produced. Progress, data and logs are ignored from then on. */
@@ -80,6 +80,10 @@ export class Running implements JobContext {
   aborted: JobAbortedError | null = null;
   /** Ends work that outlasts the handler, such as a process. After the end of the lease, the slot is free once it has resolved. */
   endWork: (() => Promise<unknown>) | null = null;
+  /** The `BatchCall` of the job. Null unless the job is in a batch that has started. */
+  batch: { join(running: Running): Promise<unknown>; leave(): void } | null = null;
+  /** True if the error is that of a whole batch. Another job may have caused it, so it does not prevent a retry. */
+  sharesFailure = false;
   /** Null until the handler logs. */
   jobLog: JobLog | null = null;
   /** Null until the handler stores a checkpoint. */
@@ -94,7 +98,7 @@ export class Running implements JobContext {
   #later: RetryAfter | null = null;
   /** Aborted when `live` becomes false. Ends the transfers of the job. */
   #inactive: AbortController | null = null;
-  readonly #timer: NodeJS.Timeout | null;
+  #timer: NodeJS.Timeout | undefined;
   /** Number of data chunks that the handler has sent. */
   #chunks = 0;
 
@@ -112,12 +116,16 @@ export class Running implements JobContext {
     this.leaseToken = assignment.leaseToken;
     this.attempt = assignment.attempt;
     this.maxAttempts = assignment.maxAttempts;
-    const leftMs = deadlineMs === undefined ? Infinity : Math.max(0, deadlineMs - serverNow);
-    this.deadline = leftMs === Infinity ? undefined : new Date(Date.now() + leftMs);
-    this.#timer =
-      leftMs > TIMER_MS_MAX
-        ? null
-        : setTimeout(() => this.abort('timeout', 'the run timeout of the job has passed'), leftMs);
+    if (deadlineMs !== undefined) this.limitTo(Math.max(0, deadlineMs - serverNow));
+  }
+
+  /** Lets the run timeout end in this time, unless it ends earlier. */
+  limitTo(leftMs: number): void {
+    if (this.deadline !== undefined && +this.deadline <= Date.now() + leftMs) return;
+    this.deadline = new Date(Date.now() + leftMs);
+    clearTimeout(this.#timer);
+    if (leftMs <= TIMER_MS_MAX)
+      this.#timer = setTimeout(() => this.abort('timeout', 'the run timeout of the job has passed'), leftMs);
   }
 
   get signal(): AbortSignal {
@@ -320,7 +328,7 @@ export class Running implements JobContext {
   /** Marks the job as finished. Its outcome was produced or no longer counts. */
   finish(): void {
     this.#deactivate();
-    if (this.#timer !== null) clearTimeout(this.#timer);
+    clearTimeout(this.#timer);
   }
 
   /**
@@ -405,7 +413,7 @@ export class Running implements JobContext {
         message: cutText(message, TEXT_BYTES_MAX),
         details: details !== undefined && this.#fits(details) ? details : NO_BYTES,
       },
-      retryable: retryable && !cancelled,
+      retryable: (retryable || this.sharesFailure) && !cancelled,
       retryAfter,
       pauseKey,
       pauseLimit,

@@ -24,7 +24,7 @@ const FIELDS = [
   'statusCode',
 ];
 /** The frame of the SDK that calls the handler, and all frames below it. */
-const SDK_FRAMES = /^ +at [\w. ]*#runGearmeshJob .*(\n +at .*)*\n?/gm;
+const SDK_FRAMES = /^ +at [\w. ]*#runGearmesh(Job|Batch) .*(\n +at .*)*\n?/gm;
 /** These frames depend on what else the process was doing. */
 const EVENT_LOOP_FRAMES = /^ +at .*\bnode:internal\/(process\/task_queues|timers):.*\n?/gm;
 

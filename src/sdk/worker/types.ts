@@ -96,6 +96,47 @@ type ResultOf<Fn> = [Fn] extends [string]
 // biome-ignore lint/suspicious/noConfusingVoidType: a handler without a result need not say `return undefined`
 type HandlerResult = PayloadInput | PayloadStream | Blob | undefined | void;
 
+export interface BatchOptions {
+  /** Largest number of jobs in a batch, 1 to 10,000. Retries run in smaller batches, and the last attempt of a job alone. */
+  readonly size: number;
+  /** Time from the arrival of its first job after which a batch starts although it is not full, milliseconds. Up to 1 hour. */
+  readonly waitMs: number;
+  /** Number of batches that gather or run at the same time. Default and maximum: the worker's `concurrency`. */
+  readonly concurrency?: number;
+  /**
+   * Time limit from the start of a batch, milliseconds. It replaces the limits of the jobs. Default: that of the definition. With
+   * neither, or with 0, each job keeps its own limit, and waits for at most a hundredth of it.
+   */
+  readonly runTimeoutMs?: number;
+}
+
+/** A job of a batch, with the context of its own attempt. */
+export type BatchJob<Fn extends string | JobDefinition = string> = JobOf<Fn> & { readonly ctx: JobContext };
+
+export interface BatchContext {
+  /** Aborted when the signals of all jobs of the batch are aborted, with the reason of the last one. */
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Runs a batch, and returns one entry for each job, in the order of `jobs`: its result, an error, or a promise. An error has the same
+ * effect on its job as one that a `Handler` throws. The list of `Promise.allSettled` is also understood.
+ *
+ * If the handler throws an error, or returns anything else, the attempt of each job fails. That error prevents a retry only if the
+ * batch has a single job.
+ */
+export type BatchHandler<Fn extends string | JobDefinition = string> = (
+  jobs: BatchJob<Fn>[],
+  batch: BatchContext,
+) => BatchEntries<ResultOf<Fn>> | Promise<BatchEntries<ResultOf<Fn>>>;
+
+type BatchEntries<Result> = readonly (
+  | Result
+  | Error
+  | Promise<Result | Error>
+  | PromiseSettledResult<Result>
+)[];
+
 export interface StopOptions {
   /** Time for running jobs to finish, milliseconds. Then they are aborted and returned to their queues. Default 30,000; 0: at once. */
   readonly timeoutMs?: number;

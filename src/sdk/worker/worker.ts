@@ -1,66 +1,41 @@
 import { EventEmitter } from 'node:events';
-import type {
-  Assignment,
-  ServeFrame,
-  Welcome,
-  WorkerFunction,
-  WorkFrame,
-} from '../../../proto/gen/gearmesh/v1/worker.js';
-import { closedError, type GearmeshError } from '../../shared/model/errors.js';
-import { timestampMs } from '../../shared/model/jobs/convert.js';
-import type { JobDefinition } from '../../shared/model/jobs/definition.js';
-import { rejectUnknown } from '../../shared/model/known-options.js';
-import type { PayloadInput, PayloadStream } from '../../shared/model/payload.js';
-import { Cursor, type EndpointPool } from '../client/connection/endpoints.js';
+import type { GearmeshError } from '../../shared/model/errors.js';
+import { functionName, isDefinition, type JobDefinition } from '../../shared/model/jobs/definition.js';
+import { type Known, rejectUnknown } from '../../shared/model/known-options.js';
 import { withEnvironment } from '../client/connection/environment.js';
-import { routeOf } from '../client/connection/leader.js';
-import { INLINE_BYTES } from '../client/submission/large.js';
-import { Connection } from './connection.js';
-import { Credit } from './credit.js';
-import { NOT_STARTED } from './errors.js';
-import { Functions, refusalOf } from './functions.js';
+import { detached, joinBatch } from './batch-call.js';
+import { checkBatchOptions } from './batcher.js';
 import type { HandlerMiddleware } from './middleware.js';
-import { WORK_GROUP } from './move.js';
-import { hostOf, type Identity, identityOf, poolOf, WORKER_OPTIONS, wholeConcurrency } from './options.js';
-import { Outcomes } from './outcomes.js';
+import { identityOf, WORKER_OPTIONS, wholeConcurrency } from './options.js';
 import { Reporter } from './reporter.js';
-import { reportOf } from './reports.js';
-import { Running, type RunningHost } from './running.js';
-import { RunningJobs } from './running-jobs.js';
-import { emptyFrame, SendQueue } from './send-queue.js';
 import { onStopSignals } from './signals.js';
-import { StartQueue } from './start-queue.js';
 import type { DurableHandler, DurableOptions } from './steps/types.js';
-import { readThrown, type Thrown } from './thrown.js';
 import type {
+  BatchHandler,
+  BatchOptions,
   HandleOptions,
   Handler,
   Session,
-  SessionReport,
   StopOptions,
   WorkerEvents,
   WorkerOptions,
 } from './types.js';
-import { Waiter } from './waiter.js';
+import { WorkerSession } from './worker-session.js';
 
 const STOP_TIMEOUT_MS = 30_000;
-/** Time for aborted handlers to return before a stopping worker releases their jobs, milliseconds. */
-const ABORT_MS = 5_000;
-/** Time limit for the last messages of a stopping worker, milliseconds. */
-const GOODBYE_MS = 2_000;
-const STOPS = 'the worker stops';
-
-interface Start {
-  readonly running: Running;
-  readonly handler: Handler;
-}
+const BATCH_OPTIONS: Known<BatchOptions> = {
+  size: true,
+  waitMs: true,
+  concurrency: true,
+  runTimeoutMs: true,
+};
 
 /**
  * Runs jobs. Register a handler for each function with `handle`, then call `run` or `start`. `stop` lets running jobs finish
  * or returns them to their queues.
  *
- * The worker keeps one connection. If its node fails, the worker resumes its session at another node. Running
- * handlers are not affected, unless the worker is disconnected for longer than the cluster's grace period, 10 s by default.
+ * The worker keeps one connection, and one for each batch function. If its node fails, the worker resumes its session at another
+ * node. Running handlers are not affected, unless the worker is disconnected for longer than the cluster's grace period, 10 s by default.
  *
  * @example
  * const worker = new Worker({ endpoints: ['n1:7730', 'n2:7730', 'n3:7730'], concurrency: 16 });
@@ -71,71 +46,27 @@ export class Worker extends EventEmitter<WorkerEvents> {
   /** Name in the history of jobs. */
   readonly name: string;
   #concurrency: number;
-  readonly #identity: Identity;
-  readonly #functions = new Functions();
-  readonly #pool: EndpointPool;
-  readonly #connection: Connection;
-  readonly #sendQueue = new SendQueue();
-  readonly #outcomes: Outcomes;
-  readonly #running: RunningJobs;
-  readonly #starts = new StartQueue<Start>((start) => void this.#runGearmeshJob(start));
-  readonly #host: RunningHost;
-  readonly #credit = new Credit(this.#sendQueue);
-  #phase: 'new' | 'running' | 'stopping' | 'stopped' = 'new';
-  #scheduled = false;
-  /** True if the functions were changed since the hello (the first message of a stream) that opened the session. */
-  #changed = false;
-  /** Settles the promise of `start`. Null before `start` is called and after the promise has settled. */
-  #started: { resolve: () => void; reject: (error: Error) => void } | null = null;
-  #loop: Promise<void> = Promise.resolve();
+  readonly #options: WorkerOptions;
+  readonly #reporter: Reporter;
+  /** The session of all functions without batches. It is not opened while there are none. */
+  readonly #main: WorkerSession;
+  /** The session of each batch function, by its name. */
+  readonly #batches = new Map<string, WorkerSession>();
+  #isNew = true;
   #stopping: Promise<void> | null = null;
   #onStop: (() => void) | null = null;
-  /** True if `stop` must no longer wait for handlers. */
-  #isHurried = false;
-  /** Condition that `stop` waits for. */
-  readonly #waiter = new Waiter();
-  readonly #reporter: Reporter;
 
   /** Without `endpoints`, the worker reads the same environment variables as `new Client()`. With `endpoints`, it reads only `GEARMESH_NAMESPACE`. */
   constructor(given: Partial<WorkerOptions> = {}) {
     super();
     const options = withEnvironment(given);
     rejectUnknown('options', options, WORKER_OPTIONS);
-    this.#identity = identityOf(options);
-    this.name = this.#identity.workerName;
+    this.name = identityOf(options).workerName;
+    this.#options = { ...options, name: this.name };
     this.#concurrency = wholeConcurrency(options.concurrency ?? 1);
     this.#reporter = new Reporter(this, this.name, options.printFailures);
-    this.#pool = poolOf(options);
-    const route = routeOf(this.#pool, options.order);
-    this.#host = hostOf(options, this.#pool, route, {
-      sendQueue: this.#sendQueue,
-      produced: () => this.#schedule(),
-      hasFreeSlot: () => this.#phase === 'running' && this.#running.size < this.#concurrency,
-    });
-    this.#running = new RunningJobs(this.#host, this.#reporter);
-    this.#outcomes = new Outcomes(this.#sendQueue, {
-      settled: (report) => this.#reporter.job(report),
-      reconnect: (error) => this.#connection.leave(error),
-      uploadEnded: () => {
-        this.#schedule();
-        this.#waiter.check();
-      },
-    });
-    this.#connection = new Connection(this.#pool, new Cursor(this.#pool, WORK_GROUP, route), {
-      hello: (session) => this.#hello(session),
-      attached: (welcome, resumed, endpoint) => this.#attached(welcome, resumed, endpoint),
-      frame: (frame) => this.#frame(frame),
-      drain: () => this.#flush(),
-      detached: (error, endpoint) => this.#reportSession({ type: 'disconnected', node: '', endpoint, error }),
-      sessionLost: () => this.#loseAll('the cluster has closed the session'),
-      functionsRefused: (error) => this.#functionsRefused(error),
-      graceEnded: () => this.#running.setCutOff(true),
-      hasJobs: () => this.#running.size > 0 || this.#outcomes.unanswered > 0,
-      failed: (error, final) => this.#connectionFailed(error, final),
-    });
-    if (options.resume === undefined) return;
-    this.#connection.inherit({ id: options.resume.id, secret: Buffer.from(options.resume.secret) });
-    this.#changed = true;
+    this.#main = new WorkerSession(this.#options, this.#reporter);
+    this.#main.setSlots(this.#concurrency);
   }
 
   /** Number of jobs that run at the same time. */
@@ -145,31 +76,28 @@ export class Worker extends EventEmitter<WorkerEvents> {
 
   /** Changes the number of jobs that run at the same time. Running jobs continue. Throws RangeError unless it is positive. */
   setConcurrency(concurrency: number): void {
-    const before = this.#concurrency;
     this.#concurrency = wholeConcurrency(concurrency);
-    if (this.#phase !== 'running') return;
-    this.#credit.add(this.#concurrency - before);
-    this.#schedule();
+    for (const session of this.#sessions) session.setSlots(this.#concurrency);
   }
 
-  /** Current session, for the option `resume` of a later process. Null if there is none. */
+  /** Current session of the functions without batches, for the option `resume` of a later process. Null if there is none. */
   get session(): Session | null {
-    return this.#connection.session;
+    return this.#main.session;
   }
 
   /** Size of the largest result that the cluster accepted when the worker connected, bytes. Infinity before the first session. */
   get resultBytesMax(): number {
-    return Math.max(this.#host.blobBytesMax, this.#host.payloadBytesMax);
+    return Math.min(...this.#sessions.map(({ resultBytesMax }) => resultBytesMax));
   }
 
-  /** Number of running handlers. */
+  /** Number of running handlers. Each job of a batch counts, also while it gathers. */
   get active(): number {
-    return this.#running.size;
+    return this.#sessions.reduce((sum, { active }) => sum + active, 0);
   }
 
   /** Number of handlers that still run 10 s or more after the end of their attempts. Each keeps a slot. Suits a liveness probe. */
   get stuck(): number {
-    return this.#running.stuck;
+    return this.#sessions.reduce((sum, { stuck }) => sum + stuck, 0);
   }
 
   /**
@@ -184,8 +112,13 @@ export class Worker extends EventEmitter<WorkerEvents> {
     handler: NoInfer<Handler<Fn>>,
     options: HandleOptions = {},
   ): this {
-    this.#functions.set(fn, handler, options);
-    if (this.#phase === 'running') this.#functionsChanged();
+    this.#rejectBatchFunction(fn);
+    this.#main.functions.set(fn, handler, options);
+    this.#main.functionsChanged();
+    if (!this.#isNew && this.#main.isNew)
+      this.#main.start().catch((error: GearmeshError) => {
+        if (error.reason !== 'CLOSED') this.#reporter.error(error);
+      });
     return this;
   }
 
@@ -200,15 +133,49 @@ export class Worker extends EventEmitter<WorkerEvents> {
     handler: NoInfer<DurableHandler<Fn>>,
     options: DurableOptions = {},
   ): this {
-    if (this.#phase !== 'new')
-      throw new TypeError('the worker was already started: call durable() before start()');
-    this.#functions.set(fn, handler, options, true);
+    if (!this.#isNew) throw new TypeError('the worker was already started: call durable() before start()');
+    this.#rejectBatchFunction(fn);
+    this.#main.functions.set(fn, handler, options, true);
     return this;
   }
 
-  /** Stops offering a function, until `handle` offers it again. Its running jobs continue. */
+  /**
+   * Registers a handler that gets many jobs in one call. Call it before `start`. The function has slots of its own, each for one
+   * batch, so it never waits for other functions. Middleware encloses each job. Throws TypeError or RangeError for invalid arguments.
+   *
+   * @example
+   * worker.batch(index, async (jobs) => {
+   *   await search.upsert(jobs.map((job) => job.input));
+   *   return jobs.map(() => undefined);
+   * }, { size: 400, waitMs: 500 });
+   */
+  batch<Fn extends string | JobDefinition>(
+    fn: Fn,
+    handler: NoInfer<BatchHandler<Fn>>,
+    options: BatchOptions,
+  ): this {
+    const name = functionName(fn);
+    if (!this.#isNew) throw new TypeError('the worker was already started: call batch() before start()');
+    if (typeof handler !== 'function') throw new TypeError(`the handler of '${name}' must be a function`);
+    if (this.#sessions.some(({ functions }) => functions.has(fn)))
+      throw new TypeError(`the function '${name}' already has a handler`);
+    rejectUnknown('options', options ?? {}, BATCH_OPTIONS);
+    checkBatchOptions(options);
+    const { concurrency, runTimeoutMs = isDefinition(fn) ? fn.runTimeoutMs : undefined } = options;
+    const session = new WorkerSession({ ...this.#options, resume: undefined }, this.#reporter, {
+      call: detached(handler),
+      options: { ...options, runTimeoutMs },
+    });
+    session.functions.set(fn, joinBatch, { concurrency, runTimeoutMs });
+    session.functions.useAll(this.#main.functions);
+    session.setSlots(this.#concurrency);
+    this.#batches.set(name, session);
+    return this;
+  }
+
+  /** Stops offering a function. Its running jobs continue. `handle` offers it again, unless it is a batch function. */
   unhandle(fn: string | JobDefinition): this {
-    if (this.#functions.delete(fn) && this.#phase === 'running') this.#functionsChanged();
+    for (const session of this.#sessions) if (session.functions.delete(fn)) session.functionsChanged();
     return this;
   }
 
@@ -219,7 +186,7 @@ export class Worker extends EventEmitter<WorkerEvents> {
    * worker.use((job, ctx, next) => requestIds.run(job.metadata.requestId, next));
    */
   use(middleware: HandlerMiddleware): this {
-    this.#functions.use(middleware);
+    for (const { functions } of this.#sessions) functions.use(middleware);
     return this;
   }
 
@@ -230,10 +197,9 @@ export class Worker extends EventEmitter<WorkerEvents> {
    */
   async run(options: StopOptions = {}): Promise<void> {
     rejectUnknown('options', options, { timeoutMs: true });
-    if (this.#phase !== 'new') return this.start();
+    if (!this.#isNew) return this.start();
     const hurry = (): void => {
-      this.#isHurried = true;
-      this.#waiter.check();
+      for (const session of this.#sessions) session.hurry();
     };
     const removeListeners = onStopSignals(() => void this.stop(options), hurry);
     try {
@@ -254,16 +220,17 @@ export class Worker extends EventEmitter<WorkerEvents> {
    *
    * While no node can be reached, the worker emits `error` events, or a process warning if there is no listener.
    */
-  start(): Promise<void> {
-    if (this.#phase !== 'new')
-      return Promise.reject(new Error('the worker was already started: create a new one'));
-    if (this.#functions.size === 0)
-      return Promise.reject(new Error('the worker has no functions: call handle() before start()'));
-    this.#phase = 'running';
-    this.#loop = this.#connection.run();
-    return new Promise((resolve, reject) => {
-      this.#started = { resolve, reject };
-    });
+  async start(): Promise<void> {
+    if (!this.#isNew) throw new Error('the worker was already started: create a new one');
+    const sessions = this.#sessions.filter(({ functions }) => functions.size > 0);
+    if (sessions.length === 0) throw new Error('the worker has no functions: call handle() before start()');
+    this.#isNew = false;
+    try {
+      await Promise.all(sessions.map((session) => session.start()));
+    } catch (error) {
+      void this.stop({ timeoutMs: 0 });
+      throw error;
+    }
   }
 
   /**
@@ -273,222 +240,21 @@ export class Worker extends EventEmitter<WorkerEvents> {
    */
   stop(options: StopOptions = {}): Promise<void> {
     rejectUnknown('options', options, { timeoutMs: true });
-    this.#stopping ??= this.#stop(options.timeoutMs ?? STOP_TIMEOUT_MS);
+    const { timeoutMs } = options;
+    this.#isNew = false;
+    this.#stopping ??= Promise.all(this.#sessions.map((one) => one.stop(timeoutMs ?? STOP_TIMEOUT_MS))).then(
+      () => {},
+    );
     this.#onStop?.();
     return this.#stopping;
   }
 
-  async #stop(timeoutMs: number): Promise<void> {
-    const wasRunning = this.#phase === 'running';
-    this.#phase = 'stopping';
-    this.#connection.pin();
-    if (wasRunning) {
-      this.#functionsChanged();
-      const isIdle = (): boolean => this.#running.size === 0 && this.#outcomes.unanswered === 0;
-      await this.#waiter.until(() => this.#isHurried || isIdle(), timeoutMs);
-      // Another worker must not start a job while its handler still cleans up here.
-      for (const running of this.#running.values()) running.abort('stopping', STOPS);
-      const isReleased = (): boolean => ![...this.#running.values()].some((running) => running.live);
-      await this.#waiter.until(() => this.#isHurried || isReleased(), timeoutMs > 0 ? ABORT_MS : 0);
-      for (const running of [...this.#running.values()]) this.#releaseJob(running);
-      // A disconnected worker does not wait: the cluster returns its jobs to their queues after the grace period.
-      const isDetached = (): boolean => this.#connection.stream === null;
-      await this.#waiter.until(() => this.#outcomes.unanswered === 0 || isDetached(), GOODBYE_MS);
-      this.#connection.finish();
-      this.#sendQueue.goodbye(STOPS);
-      this.#flush();
-      await this.#waiter.until(isDetached, GOODBYE_MS);
-    }
-    this.#phase = 'stopped';
-    this.#reportSession({ type: 'closed', node: '', endpoint: '' });
-    this.#connection.close();
-    await this.#loop;
-    this.#running.close();
-    this.#pool.close();
-    await this.#host.steps.close();
-    this.#functions.guard.close();
-    this.#started?.reject(closedError('NOT_APPLIED'));
-    this.#started = null;
+  get #sessions(): WorkerSession[] {
+    return [this.#main, ...this.#batches.values()];
   }
 
-  #hello(session: Session | null): WorkFrame {
-    const frame = emptyFrame();
-    const held: number[] = [];
-    this.#sendQueue.restart();
-    for (const running of this.#running.values()) {
-      if (!running.live) continue;
-      held.push(running.leaseToken);
-      running.jobLog?.resend();
-      if (session !== null) this.#sendQueue.ack(running.leaseToken);
-    }
-    for (const token of this.#outcomes.tokens()) held.push(token);
-    const resume =
-      session === null ? undefined : { sessionId: session.id, secret: session.secret, heldTokens: held };
-    frame.hello = { ...this.#identity, functions: this.#functionList(), resume };
-    // Nodes do not confirm a change of the functions, so it may have been lost. It is therefore sent again with every resume.
-    if (session === null) this.#changed = false;
-    else if (this.#changed) this.#sendQueue.functions(this.#functionList());
-    // Only running handlers reduce the credit. Unanswered outcomes do not.
-    this.#credit.restart(this.#phase === 'running' ? this.#concurrency - this.#running.size : 0);
-    if (this.stuck > 0) this.#sendQueue.stuck(this.stuck);
-    this.#outcomes.resendAll();
-    this.#functions.sent();
-    return this.#sendQueue.take(frame);
-  }
-
-  #functionsChanged(): void {
-    this.#changed = true;
-    this.#sendQueue.functions(this.#functionList());
-    this.#schedule();
-  }
-
-  /** Removes the functions that were added last and reports them. Returns false if none was removed. */
-  #functionsRefused(error: GearmeshError): boolean {
-    const names = this.#functions.withdraw(error);
-    if (names.length === 0) return false;
-    this.#changed = true;
-    this.#reporter.error(refusalOf(names, error));
-    return true;
-  }
-
-  #functionList(): WorkerFunction[] {
-    return this.#phase === 'running' ? this.#functions.list(this.#concurrency) : [];
-  }
-
-  #attached(welcome: Welcome, resumed: boolean, endpoint: string): void {
-    this.#running.setCutOff(false);
-    this.#host.payloadBytesMax = welcome.limits?.payloadBytesMax || INLINE_BYTES;
-    this.#host.blobBytesMax = welcome.limits?.blobBytesMax || Infinity;
-    this.#reportSession({ type: resumed ? 'resumed' : 'opened', node: welcome.node, endpoint });
-    this.#started?.resolve();
-    this.#started = null;
-    this.#flush();
-  }
-
-  #frame(frame: ServeFrame): void {
-    for (const { leaseToken, reason } of frame.leasesLost) this.#running.leaseLost(leaseToken, reason);
-    if (frame.outcomeResults.length > 0) this.#outcomes.answered(frame.outcomeResults);
-    for (const assignment of frame.assignments) this.#assigned(assignment);
-    for (const cancel of frame.cancels) this.#running.cancelled(cancel);
-    // The acknowledgements must be sent before the handlers run.
-    if (frame.assignments.length > 0) this.#flush();
-    else if (!this.#sendQueue.empty) this.#schedule();
-    this.#waiter.check();
-  }
-
-  #assigned(assignment: Assignment): void {
-    this.#sendQueue.ack(assignment.leaseToken);
-    if (this.#running.has(assignment.leaseToken)) return;
-    const deadlineMs = assignment.deadline === undefined ? undefined : timestampMs(assignment.deadline);
-    const running = new Running(this.#host, assignment, deadlineMs, this.#connection.serverNow());
-    const handler = this.#functions.handler(assignment);
-    const isFull = this.#credit.isExcessive && this.#running.size >= this.#concurrency;
-    if (this.#phase !== 'running' || handler === undefined || isFull) {
-      running.finish();
-      this.#outcomes.add(running, running.release(NOT_STARTED), 'released');
-      if (this.#phase === 'running') this.#credit.add(1);
-      return;
-    }
-    const refusal = this.#running.add(running, this.#concurrency);
-    if (refusal === null) {
-      this.#starts.add({ running, handler });
-      return;
-    }
-    running.finish();
-    const thrown = readThrown(refusal);
-    this.#outcomes.add(running, running.outcomeOf(thrown), thrown.type);
-    this.#credit.add(1);
-  }
-
-  /** `stack.ts` recognises the frames of the SDK by the name of this method. */
-  async #runGearmeshJob({ running, handler }: Start): Promise<void> {
-    // While the job waited in `#starts`, its lease may have been lost, or `stop` may have been called.
-    if (this.#phase !== 'running') this.#releaseJob(running);
-    let thrown: Thrown | null = null;
-    let outcome = null;
-    let settled = false;
-    try {
-      if (running.live) {
-        running.begin();
-        this.#reporter.job(reportOf(running, 'started'));
-        if (running.job.needsFetch) await running.job.fetch();
-      }
-      running.isCalled = running.live && !running.isInterrupted;
-      const result = running.isCalled ? await handler(running.job, running) : undefined;
-      const mayHaveGivenUp = running.hasUsedSignal && running.isInterrupted;
-      if (!running.isCalled || mayHaveGivenUp) this.#releaseJob(running);
-      if (running.live) {
-        const completed = running.complete(result as PayloadInput | PayloadStream | undefined);
-        outcome = completed instanceof Promise ? await completed : completed;
-        settled = outcome === null;
-      }
-    } catch (error) {
-      thrown = readThrown(error);
-      // The next attempt also needs the checkpoints and steps for which the handler has not waited.
-      if (running.hasCalls) await running.settled();
-      if (running.isInterrupted) this.#releaseJob(running);
-      if (running.live) outcome = running.outcomeOf(thrown);
-    }
-    if (!running.live && running.endWork !== null) await running.endWork();
-    running.finish();
-    this.#running.remove(running);
-    if (settled) this.#reporter.job(reportOf(running, 'succeeded'));
-    if (outcome === null) this.#sendQueue.forget(running.leaseToken);
-    else if (thrown?.type === 'failed') this.#outcomes.add(running, outcome, 'failed', thrown.error);
-    else this.#outcomes.add(running, outcome, thrown?.type ?? 'succeeded');
-    if (this.#phase === 'running') this.#credit.add(1);
-    this.#schedule();
-    this.#waiter.check();
-  }
-
-  #loseAll(why: string): void {
-    for (const running of this.#running.values()) if (running.live) this.#running.lose(running, why);
-    this.#waiter.check();
-  }
-
-  /** Returns a job to its queue, because its handler was interrupted or never called. */
-  #releaseJob(running: Running): void {
-    if (!running.live) return;
-    const why = running.isInterrupted ? running.aborted!.message : STOPS;
-    const release = running.release(running.isCalled ? why : NOT_STARTED);
-    running.abort('stopping', STOPS);
-    running.finish();
-    this.#outcomes.add(running, release, 'released');
-    this.#schedule();
-  }
-
-  #connectionFailed(error: GearmeshError, final: boolean): void {
-    if (this.#started === null || !final) {
-      this.#reporter.error(error);
-      return;
-    }
-    this.#started.reject(error);
-    this.#started = null;
-    void this.stop({ timeoutMs: 0 });
-  }
-
-  #schedule(): void {
-    if (this.#scheduled) return;
-    this.#scheduled = true;
-    setImmediate(() => {
-      this.#scheduled = false;
-      this.#flush();
-    });
-  }
-
-  #flush(): void {
-    const { stream } = this.#connection;
-    if (stream === null) return; // `#hello` sends the pending messages on the next stream
-    while (!this.#sendQueue.empty && !stream.blocked) {
-      const frame = this.#sendQueue.take();
-      if (frame.functionsChanged !== undefined) this.#functions.sent();
-      stream.send(frame);
-    }
-  }
-
-  #reportSession(report: Omit<SessionReport, 'sessionId'>): void {
-    this.#waiter.check();
-    if (report.type === 'disconnected' && this.#connection.finishing) return;
-    this.#reporter.session({ ...report, sessionId: this.#connection.session?.id ?? 0 });
+  #rejectBatchFunction(fn: string | JobDefinition): void {
+    const name = functionName(fn);
+    if (this.#batches.has(name)) throw new TypeError(`the function '${name}' already has a batch handler`);
   }
 }

@@ -12,18 +12,20 @@ const inClient = (file: string, text: string, replacement = ''): Edit => [
 ];
 
 export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
-  credit: [inWorker('worker', 'this.#concurrency - this.#running.size', 'this.#concurrency')],
+  credit: [inWorker('worker-session', 'this.#concurrency - this.#running.size', 'this.#concurrency')],
   acknowledgement: [
     inWorker(
-      'worker',
+      'worker-session',
       'this.#starts.add({ running, handler });',
       'void this.#runGearmeshJob({ running, handler });',
     ),
   ],
   heartbeat: [inWorker('options', 'heartbeatInterval: toDuration(heartbeatMsOf(options)),')],
   silence: [inWorker('stream', 'if (silent && this.#wasSilent) this.#timeout(why);')],
-  outcome: [inWorker('worker', 'this.#outcomes.resendAll();')],
-  'held-leases': [inWorker('worker', 'for (const token of this.#outcomes.tokens()) held.push(token);')],
+  outcome: [inWorker('worker-session', 'this.#outcomes.resendAll();')],
+  'held-leases': [
+    inWorker('worker-session', 'for (const token of this.#outcomes.tokens()) held.push(token);'),
+  ],
   reconnect: [inWorker('connection', 'this.#session = { id: welcome', 'this.#session ??= { id: welcome')],
   backoff: [inClient('connection/backoff', 'if (failures < endpoints) return 0;', 'return 0;')],
   redirect: [inWorker('connection', 'if (!mustMove ||', 'if (true ||')],
@@ -45,7 +47,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
     inWorker('running-jobs', "if (earlier?.live) this.lose(earlier, 'the job was assigned again');"),
   ],
   'hanging-job': [inWorker('running-jobs', 'concurrency - 1', 'concurrency')],
-  'stuck-slots': [inWorker('worker', 'if (this.stuck > 0) this.#sendQueue.stuck(this.stuck);')],
+  'stuck-slots': [inWorker('worker-session', 'if (this.stuck > 0) this.#sendQueue.stuck(this.stuck);')],
   cancellation: [
     inWorker(
       'running',
@@ -53,28 +55,33 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
       'this.#deactivate(); this.#abort?.abort(this.aborted);',
     ),
   ],
-  deadline: [inWorker('worker', 'this.#connection.serverNow()', 'Date.now()')],
+  deadline: [inWorker('worker-session', 'this.#connection.serverNow()', 'Date.now()')],
   stop: [
     inWorker(
-      'worker',
+      'worker-session',
       "if (this.#phase === 'running') this.#credit.add(1); this.#schedule();",
       'this.#credit.add(1); this.#schedule();',
     ),
   ],
   release: [
-    inWorker('worker', 'for (const running of [...this.#running.values()]) this.#releaseJob(running);'),
+    inWorker(
+      'worker-session',
+      'for (const running of [...this.#running.values()]) this.#releaseJob(running);',
+    ),
   ],
-  errors: [inWorker('running', 'retryable: retryable && !cancelled,', 'retryable: false,')],
+  errors: [
+    inWorker('running', 'retryable: (retryable || this.sharesFailure) && !cancelled,', 'retryable: false,'),
+  ],
   'wrapped-errors': [inWorker('errors', "'cause', 'errors',", "'cause',")],
   exit: [inWorker('thrown', 'retryable: !(isFinal', 'retryable: !(!thrown || isFinal')],
-  'late-success': [inWorker('worker', '|| mayHaveGivenUp')],
+  'late-success': [inWorker('worker-session', '|| mayHaveGivenUp')],
   cost: [inWorker('running', 'cost >= 0', 'cost > 0')],
   steps: [
     inWorker('steps/steps', 'if (step.entry !== undefined) return { value: decodeOwn(step.entry.value) };'),
   ],
   replay: [inWorker('steps/steps', 'sent ?? value', 'value')],
   children: [inWorker('steps/children', '0, 6)', '1, 6)')],
-  'not-started': [inWorker('worker', 'running.isCalled ? why : NOT_STARTED', 'NOT_STARTED')],
+  'not-started': [inWorker('worker-session', 'running.isCalled ? why : NOT_STARTED', 'NOT_STARTED')],
   'second-start': [inWorker('definition-check', 'attempt <= 1', 'true')],
   'failure-handler': [inWorker('definition-check', "&& onFailure === ''")],
   'worker-policy': [inWorker('functions', 'policy: definition && policyOf(definition),')],
@@ -110,9 +117,11 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   'job-fields': [
     inWorker('job', 'fromTimestamp(assignment.nominalAt)', 'fromTimestamp(assignment.createdAt)'),
   ],
-  logs: [inWorker('worker', 'running.jobLog?.resend();')],
+  logs: [inWorker('worker-session', 'running.jobLog?.resend();')],
   checkpoint: [inWorker('checkpoints', '++this.#number', '1')],
-  functions: [inWorker('worker', 'else if (this.#changed) this.#sendQueue.functions(this.#functionList());')],
+  functions: [
+    inWorker('worker-session', 'else if (this.#changed) this.#sendQueue.functions(this.#functionList());'),
+  ],
   future: [inWorker('running-jobs', " ?? 'the lease was lost';", '; if (why === undefined) return;')],
   expiry: [inWorker('connection', 'redirect?.endpoints.length === 0 &&', 'false &&')],
   'paused-worker': [inWorker('connection', "error.reason === 'SESSION_UNKNOWN' ||")],
@@ -154,7 +163,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   rotation: [inClient('connection/credential-files', 'statSync(file.path).isFile()', 'false')],
   refusal: [inWorker('connection', 'if (this.#refusals % endpoints === 0) await this.#pause();')],
   proxy: [inClient('connection/channel-options', "(process.env.grpc_proxy ?? '') === '' ||")],
-  'killed-nodes': [inWorker('worker', 'held.push(running.leaseToken);')],
+  'killed-nodes': [inWorker('worker-session', 'held.push(running.leaseToken);')],
   'unfit-node': [inClient('connection/monitor', 'this.#lateMs = fit ?', 'this.#lateMs = true ?')],
   'no-fit-node': [inClient('connection/monitor', "fit ? 'fit' : 'unfit'", "'fit'")],
   'expired-report': [inClient('connection/monitor', 'performance.now() > this.#expiresAt', 'false')],
