@@ -1,5 +1,5 @@
 import type { Log } from '../../shared/base/log.js';
-import { type Clock, nextTurn } from '../../shared/base/time/clock.js';
+import { type Clock, nextTurn, sleep } from '../../shared/base/time/clock.js';
 import type { Transport } from '../peer/types.js';
 import type { Engine } from './engine/engine.js';
 
@@ -174,9 +174,7 @@ export class NodeDrain {
     const end = clock.monotonicMs() + timeoutMs;
     while (!condition()) {
       if (clock.monotonicMs() > end) return false;
-      await new Promise<void>((resolve) => {
-        clock.setTimer(CHECK_MS, resolve);
-      });
+      await sleep(clock, CHECK_MS);
     }
     return true;
   }

@@ -1,3 +1,4 @@
+import { sleep } from '../../shared/base/time/clock.js';
 import { GearmeshError } from '../state/errors.js';
 import { FIRST_LEVEL, levelObstacle, SERVED_LEVEL } from '../state/levels.js';
 import { type DataDirectory, openDataDirectory } from '../storage/index.js';
@@ -333,7 +334,7 @@ export class GearmeshNode extends NodeCalls {
     this.#peers.discovery.stop();
     log.info('node.removed');
     this.#launch(async () => {
-      await new Promise<void>((resolve) => clock.setTimer(LAST_ANSWER_MS, resolve));
+      await sleep(clock, LAST_ANSWER_MS);
       if (this.#isStopped()) return;
       this.running = null;
       this.#stateChanged();

@@ -1,5 +1,5 @@
 import type { AccessSource } from '../../cluster/node/contract/access.js';
-import type { Clock } from '../../shared/base/time/clock.js';
+import { type Clock, sleep } from '../../shared/base/time/clock.js';
 
 /** Minimum average time between two rounds, and the number of rounds that may start without a delay. */
 const INTERVAL_MS = 25;
@@ -43,8 +43,7 @@ export class CatchUp {
   async #round(): Promise<boolean> {
     const now = this.#clock.monotonicMs();
     this.#dueMs = Math.max(this.#dueMs, now - BURST * INTERVAL_MS) + INTERVAL_MS;
-    if (this.#dueMs > now)
-      await new Promise<void>((resolve) => this.#clock.setTimer(this.#dueMs - now, resolve));
+    if (this.#dueMs > now) await sleep(this.#clock, this.#dueMs - now);
     this.#canJoin = false;
     const timeout = new AbortController();
     const timer = this.#clock.setTimer(TIMEOUT_MS, () => timeout.abort());

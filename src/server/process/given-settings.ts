@@ -2,7 +2,7 @@
 import type { GearmeshNode } from '../../cluster/node/index.js';
 import { GearmeshError } from '../../cluster/state/errors.js';
 import type { Log } from '../../shared/base/log.js';
-import type { Clock } from '../../shared/base/time/clock.js';
+import { type Clock, sleep } from '../../shared/base/time/clock.js';
 import { differentSettings, type ServerConfig } from '../config/index.js';
 
 type Given = ServerConfig['givenSettings'];
@@ -42,7 +42,7 @@ export async function applyGivenSettings(
       if (!(error instanceof GearmeshError)) throw error;
       if (!error.retryable && error.outcome !== 'UNKNOWN')
         throw new Error(`the cluster rejects ${different}: ${error.message}; correct the configuration`);
-      await new Promise<void>((resolve) => clock.setTimer(RETRY_MS, resolve));
+      await sleep(clock, RETRY_MS);
     }
   }
   const latest = { ...previous, ...given };

@@ -1,3 +1,4 @@
+import { sleep } from '../../../shared/base/time/clock.js';
 import { doubledMs } from '../../../shared/common/doubling.js';
 import { COPY_COUNT_VALID_MS, sameBlob } from '../../state/index.js';
 import type { BlobRef } from '../../state/types.js';
@@ -295,9 +296,7 @@ export class BlobKeeper {
     const until = clock.monotonicMs() + WRITER_WAIT_MS;
     while (!this.#stopped && (this.#fetching.has(id) || store.writes(id)) && clock.monotonicMs() < until) {
       this.#stopSilentSender(id);
-      await new Promise<void>((resolve) => {
-        clock.setTimer(CHECK_MS, resolve);
-      });
+      await sleep(clock, CHECK_MS);
     }
   }
 

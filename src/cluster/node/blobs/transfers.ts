@@ -1,5 +1,5 @@
 import { invariant } from '../../../shared/base/invariant.js';
-import type { Clock } from '../../../shared/base/time/clock.js';
+import { type Clock, sleep } from '../../../shared/base/time/clock.js';
 import type { PeerFrame, Transport } from '../../peer/types.js';
 import type { BlobRef } from '../../state/types.js';
 import { BLOB_CHUNK_BYTES } from '../../storage/index.js';
@@ -176,9 +176,7 @@ export class Outgoing {
         return true;
       }
       if (!transport.isConnected(this.peer)) throw new Error('the connection was lost');
-      await new Promise<void>((resolve) => {
-        clock.setTimer(RETRY_MS, resolve);
-      });
+      await sleep(clock, RETRY_MS);
     }
     return false;
   }

@@ -1,4 +1,4 @@
-import type { Clock } from '../../../shared/base/time/clock.js';
+import { sleep } from '../../../shared/base/time/clock.js';
 import type { Membership } from '../../consensus/types.js';
 import { GearmeshError } from '../../state/errors.js';
 import type { DataDirectory } from '../../storage/index.js';
@@ -416,10 +416,4 @@ function canElect({ voters, outgoing }: Membership, ids: readonly number[]): boo
 
 function refused(message: string): GearmeshError {
   return new GearmeshError('WRONG_STATE', { message });
-}
-
-function sleep(clock: Clock, ms: number): Promise<void> {
-  return new Promise((resolve) => {
-    clock.setTimer(ms, resolve);
-  });
 }

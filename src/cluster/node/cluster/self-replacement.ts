@@ -1,3 +1,4 @@
+import { sleep } from '../../../shared/base/time/clock.js';
 import type { DataDirectory } from '../../storage/index.js';
 import type { NodeOptions } from '../contract/options.js';
 import type { Booted } from '../engine/boot.js';
@@ -94,9 +95,7 @@ export class SelfReplacement {
       }
       if (isStopped()) return;
       if (this.#isVoter()) return this.#write({ ...note, done: true });
-      await new Promise<void>((resolve) => {
-        options.clock.setTimer(RETRY_MS, resolve);
-      });
+      await sleep(options.clock, RETRY_MS);
     }
   }
 

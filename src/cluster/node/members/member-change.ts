@@ -1,3 +1,4 @@
+import { sleep } from '../../../shared/base/time/clock.js';
 import type { MembershipChange } from '../../consensus/types.js';
 import type { Announcement } from '../../peer/types.js';
 import { GearmeshError } from '../../state/errors.js';
@@ -31,9 +32,7 @@ export async function changeMembers(
     steps.checkLeader(change.kind === 'replace');
     // If the leader of a joint change fails, the next one completes it.
     if (!roster.isJoint && (await steps[change.kind]().catch(steps.fail))) return;
-    await new Promise<void>((resolve) => {
-      roster.parts.options.clock.setTimer(POLL_MS, resolve);
-    });
+    await sleep(roster.parts.options.clock, POLL_MS);
     if (signal?.aborted) throw new GearmeshError('CANCELLED', { outcome: 'UNKNOWN' });
   }
 }

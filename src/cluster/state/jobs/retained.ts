@@ -1,10 +1,9 @@
+import { END_STATES, kindOf } from '../feed/end-index.js';
 import type { FunctionState, FunctionTable } from '../functions.js';
 import type { Namespace } from '../quotas/table.js';
 import { TimerHeap } from '../tables/timer-heap.js';
 import { FAILED, SUCCEEDED } from './fields.js';
 import type { JobList } from './table.js';
-
-const END_STATES = 4;
 
 /** The part of `JobRecord` that the amounts read. */
 interface EndedJob {
@@ -37,7 +36,7 @@ export class RetainedJobs {
   /** Updates the amounts for one ended job. `jobs` is 1 if the job is added, -1 if it is removed. `bytes` includes `blobBytes`. */
   change(job: EndedJob, jobs: 1 | -1, bytes: number, blobBytes: number): void {
     const { fn, state } = job;
-    const key = fn.id * END_STATES + state - SUCCEEDED;
+    const key = kindOf(fn.id, state);
     this.#add(state === FAILED ? 'failed' : 'others', key, jobs, bytes);
     const needsAttention = state === FAILED && (job.isUnacknowledged || job.extras?.hasStoppedKey === true);
     if (!needsAttention) {
@@ -57,7 +56,7 @@ export class RetainedJobs {
   /** Size of the jobs of a function that need attention: of their blobs, and of all else. */
   attentionBytes({ id }: FunctionState, part: 'blobs' | 'inline'): number {
     const ranking = part === 'blobs' ? this.files : this.byBytes.attention;
-    return ranking.amountOf(id * END_STATES + FAILED - SUCCEEDED);
+    return ranking.amountOf(kindOf(id, FAILED));
   }
 
   #add(part: 'failed' | 'others' | 'attention' | 'settled', key: number, jobs: 1 | -1, bytes: number): void {

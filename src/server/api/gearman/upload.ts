@@ -1,7 +1,7 @@
 import type { BlobWriter } from '../../../cluster/node/contract/interface.js';
 import { GearmeshError } from '../../../cluster/state/errors.js';
 import type { BlobRef } from '../../../cluster/state/types.js';
-import type { Timer } from '../../../shared/base/time/clock.js';
+import { sleep, type Timer } from '../../../shared/base/time/clock.js';
 import { type Deps, type EvictableUpload, timeoutSignal } from './deps.js';
 
 /**
@@ -132,7 +132,7 @@ export class Upload implements EvictableUpload {
         } catch (error) {
           if (!isUploadLimit(error)) throw error;
           if (!evicted) evicted = this.#evictIdle();
-          await new Promise<void>((resolve) => clock.setTimer(RETRY_MS, resolve));
+          await sleep(clock, RETRY_MS);
           if (call.signal.aborted) throw error;
         }
       }

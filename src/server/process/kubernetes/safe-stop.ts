@@ -5,7 +5,7 @@
 
 import type { NodeApi } from '../../../cluster/node/index.js';
 import type { Log } from '../../../shared/base/log.js';
-import type { Clock } from '../../../shared/base/time/clock.js';
+import { type Clock, sleep } from '../../../shared/base/time/clock.js';
 import type { Random } from '../../../shared/common/random.js';
 import { LeaderClock } from '../../health/node-health.js';
 import type { RestartCheck } from '../../health/restart-check.js';
@@ -65,6 +65,6 @@ export async function safeToStop(
     if (reason !== logged) log.warn('kubernetes.stop_delayed', {}, reason);
     logged = reason;
     const delayMs = CHECK_INTERVAL_MS - random.below(CHECK_INTERVAL_MS / 4);
-    await new Promise<void>((resolve) => clock.setTimer(delayMs, resolve));
+    await sleep(clock, delayMs);
   }
 }

@@ -9,7 +9,7 @@ import { JobServiceService } from '../../../../../proto/gen/gearmesh/v1/job.js';
 import { PayloadServiceService } from '../../../../../proto/gen/gearmesh/v1/payloads.js';
 import { QueueServiceService } from '../../../../../proto/gen/gearmesh/v1/queue.js';
 import { WorkerServiceService } from '../../../../../proto/gen/gearmesh/v1/worker.js';
-import type { Clock, Timer } from '../../../../shared/base/time/clock.js';
+import { type Clock, sleep, type Timer } from '../../../../shared/base/time/clock.js';
 import { systemClock } from '../../../../shared/base/time/system-clock.js';
 import type { Transit } from '../../../../shared/base/transit/transit.js';
 import { IdleConnections } from '../../../../shared/base/wire/port-limit.js';
@@ -172,8 +172,7 @@ export class Connections {
       });
     });
     await Promise.race([Promise.all([...this.#all.values()].map(retire)), late]);
-    while (this.#streamLimits.waiting > 0 && !isLate)
-      await new Promise<void>((resolve) => systemClock.setTimer(10, resolve));
+    while (this.#streamLimits.waiting > 0 && !isLate) await sleep(systemClock, 10);
     timer?.cancel();
     this.#closeAll();
     // Calls that arrived together with the answer to the last ping reach their handlers in this turn.
