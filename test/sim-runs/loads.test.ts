@@ -34,6 +34,8 @@ it('limits, rates, order, turns, schedules, repairs and groups hold after a rais
     'jobsWithLogs',
     'jobsReservedAhead',
     'jobsReturnedAhead',
+    'leasesBesideDrains',
+    'retriesElsewhere',
   ];
   expect(wanted.filter((state) => !states[state])).toEqual([]);
 });

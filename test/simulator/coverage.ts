@@ -68,6 +68,8 @@ export const STATES = [
   'erasuresChecked',
   'importsChecked',
   'quotaRejections',
+  'leasesBesideDrains',
+  'retriesElsewhere',
   'failuresAcknowledged',
   'jobsWithStacks',
   'jobsWithLogs',

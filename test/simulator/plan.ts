@@ -134,6 +134,8 @@ export const LOADS = [
   'erasure',
   /** Quotas that change under load, in a namespace of their own. It is in the loads of two of seven seeds. */
   'quotas',
+  /** Workers and hosts are drained and resumed. It is in the loads of two of eleven seeds. */
+  'drains',
 ] as const;
 export type Load = (typeof LOADS)[number];
 
@@ -183,6 +185,7 @@ export function planOf(seed: number): SimPlan {
   if (loads.length > 0 && seed % 3 === 0) loads.push('room');
   if (loads.length > 0 && seed % 5 === 1) loads.push('erasure');
   if (loads.length > 0 && seed % 7 >= 5) loads.push('quotas');
+  if (loads.length > 0 && seed % 11 >= 9) loads.push('drains');
   if (random.chance(share)) faults.push(SICK);
   if (random.chance(share)) faults.push(LATE_FRAMES);
   faults.push(...LIVENESS_FAULTS);

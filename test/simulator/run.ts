@@ -20,6 +20,7 @@ import { AheadScribe } from './journal/ahead-scribe.js';
 import { RunJournal } from './journal/index.js';
 import { keepJournal } from './journal/journal.js';
 import { NeighbourScribe } from './journal/neighbour-scribe.js';
+import { WorkerScribe } from './journal/worker-scribe.js';
 import { checkLiveness } from './liveness/index.js';
 import { ACCESS_FAULTS, type SimPlan } from './plan.js';
 import type { RunReport, SimViolation } from './report.js';
@@ -112,7 +113,11 @@ export async function runPlan(plan: SimPlan, options: RunOptions = {}): Promise<
     shared: () => coverage.reached('slotsShared'),
     violated: (rule, text) => invariants.report(rule, text),
   });
-  const watchEffects = keepJournal(cluster, [ahead, neighbours], () => {});
+  const workers = new WorkerScribe({
+    reached: (state) => coverage.reached(state),
+    violated: (rule, text) => invariants.report(rule, text),
+  });
+  const watchEffects = keepJournal(cluster, [ahead, neighbours, workers], () => {});
   world.afterEvent = () => {
     watchEffects();
     journal?.watchNodes();

@@ -5,6 +5,7 @@ import * as backups from './commands/backups.js';
 import * as changeJobs from './commands/change-jobs.js';
 import * as cluster from './commands/cluster.js';
 import type { CommandKind } from './commands/declare.js';
+import * as drains from './commands/drains.js';
 import * as erasure from './commands/erasure.js';
 import * as flow from './commands/flow.js';
 import { followUp } from './commands/follow-up.js';
@@ -61,6 +62,7 @@ const FILES = [
   erasure,
   changeJobs,
   cluster,
+  drains,
   flow,
   sharedLimits,
   steps,

@@ -165,6 +165,10 @@ const BEHAVIOURS = {
   endFeed: 11,
   /** The command `setQuota`, and the pages `quotas/N`. */
   quotas: 11,
+  /** A job goes to a waiting session whose worker has not failed it, if there is one. */
+  retryElsewhere: 11,
+  /** The commands `setDrain`, `sessionOpenAt` and `leaseAt`, the hosts of sessions, and the pages `drains/N`. */
+  workerDrains: 11,
 };
 
 /** The first level with each behaviour. `INTRODUCED` in settings.ts has the levels of the settings. */

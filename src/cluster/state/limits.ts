@@ -19,6 +19,7 @@ type OtherLimit =
   | 'journalEntriesMax'
   | 'pausedNamespacesMax'
   | 'quotasMax'
+  | 'drainsMax'
   | 'queueJobsMax';
 
 /** Follows the name of a limit that is reached only because unacknowledged failures count for it. Schedules store such names. */
@@ -52,6 +53,7 @@ const NOT_RETRYABLE: ReadonlySet<Limit> = new Set([
   'journalEntriesMax',
   'pausedNamespacesMax',
   'quotasMax',
+  'drainsMax',
   'tokensMax',
   'grantsMax',
   'setUpsMax',

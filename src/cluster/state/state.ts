@@ -43,6 +43,8 @@ import { TimerHeap } from './tables/timer-heap.js';
 import { TokenTable } from './tables/token-table.js';
 import type { Effects, ErasureRequest, LostData, Settings } from './types.js';
 import { WindowTable } from './unique/windows.js';
+import { DrainTable } from './workers/drains.js';
+import { WorkerFailures } from './workers/failures.js';
 import { Pollers } from './workers/pollers.js';
 import { RunnerTable } from './workers/runners.js';
 import { SessionTable } from './workers/sessions.js';
@@ -138,7 +140,8 @@ export class State {
   readonly guests = new GuestTable(this.pages);
   readonly windows = new WindowTable(this.pages);
   readonly sessions = new SessionTable(this.pages);
-  readonly pollers = new Pollers();
+  readonly drains = new DrainTable(this.pages);
+  readonly pollers = new Pollers(this.drains);
   readonly nodes = new NodeTable(this.pages);
   readonly runners = new RunnerTable(this.pages);
   readonly dedupe = new Dedupe(this.pages);
@@ -174,6 +177,7 @@ export class State {
   readonly failureGroups = new FailureGroups();
   /** Node-local. */
   readonly failures = new RecentFailures();
+  readonly workerFailures = new WorkerFailures();
   readonly outages = new Outages();
   readonly classes = new Map<string, SessionClass>();
 

@@ -310,6 +310,8 @@ export interface QueueView {
   readonly inBackoff: number;
   /** Unfinished jobs that have recorded steps; absent if there is none. */
   readonly jobsWithSteps?: number;
+  /** Not part of `workers`; absent if there is none. */
+  readonly drainedWorkers?: number;
   readonly running: number;
   readonly succeeded: number;
   readonly failed: number;
@@ -368,6 +370,7 @@ export interface SessionView {
   readonly epoch: number;
   readonly namespace: string;
   readonly name: string;
+  readonly host: string; // see `hostOf`
   readonly incarnation: number;
   readonly node: string;
   readonly state: SessionState;

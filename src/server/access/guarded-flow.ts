@@ -33,6 +33,20 @@ export function guardedFlow(guard: Guard): FlowApi {
         () => flow.listNamespaces(read),
         (all) => all.filter(({ name }) => guard.judge.effective.inNamespace('readQueues', name)),
       ),
+    listWorkers: (namespace, read) =>
+      guard.read(
+        'readWorkers',
+        read,
+        () => flow.listWorkers(namespace, read),
+        (workers) => {
+          const isVisible = guard.judge.effective.filter('readWorkers');
+          return workers.flatMap((worker) => {
+            if (isVisible(worker.namespace, '*')) return worker;
+            const functions = worker.functions.filter((fn) => isVisible(worker.namespace, fn));
+            return functions.length === 0 ? [] : { ...worker, functions };
+          });
+        },
+      ),
     getKey: (namespace, fn, key, read) =>
       readKeys(namespace, fn, read, () => flow.getKey(namespace, fn, key, read)),
     listKeys: (query, read) =>

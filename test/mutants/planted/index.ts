@@ -27,6 +27,7 @@ import { SICK } from './sick.js';
 import { DURABLE_STEPS } from './steps.js';
 import { STOP_TURNS } from './stop-turns.js';
 import { STORAGE } from './storage.js';
+import { WORKERS } from './workers.js';
 
 export const MUTANTS: readonly Mutant[] = [
   ...STORAGE,
@@ -40,6 +41,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...FLOW_EVENTS,
   ...SHARED_LIMITS,
   ...QUOTAS,
+  ...WORKERS,
   ...DURABLE_STEPS,
   ...SCHEDULES,
   ...REPAIRS,

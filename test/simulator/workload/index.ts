@@ -18,6 +18,7 @@ import { SimClient } from './client.js';
 import { QUICK_FUNCTIONS, WorkloadContext } from './context.js';
 import { CronClient } from './cron-client.js';
 import { DeskUser } from './desk-user.js';
+import { DrainUser } from './drain-user.js';
 import { ErasingUser } from './erasing-user.js';
 import { FeedUser } from './feed-user.js';
 import { checkReports, describeUnfinished, recordFinalStates } from './final-states.js';
@@ -249,6 +250,11 @@ export class Workload {
       (context.cluster.options.newestLevel || SINCE.quotas) >= SINCE.quotas
     )
       context.runInBackground('operator', new QuotaUser(context).run());
+    if (
+      context.loads.includes('drains') &&
+      (context.cluster.options.newestLevel || SINCE.workerDrains) >= SINCE.workerDrains
+    )
+      context.runInBackground('operator', new DrainUser(context, this.#workers.length).run());
     for (const user of Object.values(this.#related ?? {})) context.runInBackground('operator', user.run());
   }
 

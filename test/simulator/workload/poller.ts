@@ -3,6 +3,7 @@ import type { FunctionSpec } from '../../../src/cluster/state/types.js';
 import type { SeededRandom } from '../random.js';
 import { type LeasedJob, outcomeOf, recordLease, recordLostLease, settleOnceOrTwice } from './attempts.js';
 import { ignoreReply, type WorkloadContext } from './context.js';
+import { hostOfWorker } from './drain-user.js';
 import { Reporter } from './reporter.js';
 import { ALL_FUNCTIONS, NAMESPACE } from './specs.js';
 
@@ -66,6 +67,7 @@ export class Poller {
     const request = {
       namespace: NAMESPACE,
       worker: this.#name,
+      host: this.#context.loads.includes('drains') ? hostOfWorker(this.#name) : '',
       functions: this.#functions,
       maxJobs: 1 + random.below(JOBS_MAX),
       bytesMax: ANSWER_BYTES[this.#requests % ANSWER_BYTES.length]!,

@@ -18,6 +18,7 @@ import {
 } from './attempts.js';
 import { type ConnectionEnd, WorkerConnection } from './connection.js';
 import { ignoreReply, type WorkloadContext } from './context.js';
+import { hostOfWorker } from './drain-user.js';
 import { Reporter, withStack } from './reporter.js';
 import { ALL_FUNCTIONS, NAMESPACE, RESERVED_FUNCTIONS } from './specs.js';
 import { upload } from './upload.js';
@@ -171,7 +172,16 @@ export class SessionWorker {
   #sessionOptions() {
     const { reserves } = this.#options;
     const functions = this.#functions();
-    return { namespace: NAMESPACE, name: this.#name, functions, resumable: !reserves, reserves, credit: 0 };
+    const host = this.#context.loads.includes('drains') ? hostOfWorker(this.#name) : '';
+    return {
+      namespace: NAMESPACE,
+      name: this.#name,
+      host,
+      functions,
+      resumable: !reserves,
+      reserves,
+      credit: 0,
+    };
   }
 
   #functions(): FunctionSpec[] {

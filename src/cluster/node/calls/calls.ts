@@ -313,9 +313,9 @@ export abstract class NodeCalls implements NodeApi {
   }
 
   async openSession(o: OpenSession, port: SessionPort): Promise<WorkerSession> {
-    const { engine } = this.requireOpen();
+    const { booted, engine } = this.requireOpen();
     return engine.memory.forWorker(o.namespace, o.functions, () =>
-      openSession(engine, this.options.random, o, port),
+      openSession(engine, booted.core, this.options.random, o, port),
     );
   }
 
@@ -326,8 +326,7 @@ export abstract class NodeCalls implements NodeApi {
 
   async leaseJobs(o: LeaseRequest, call: CallOptions): Promise<readonly Assignment[]> {
     const { polls, pollers, booted, engine } = this.requireOpen();
-    const names = o.functions.map(({ name }) => name);
-    pollers.called(o.namespace, o.worker, names);
+    pollers.called(o);
     // A caller without a request id gets a unique one, so that each of its requests gets new leases.
     const request = { isRepeatable: o.requestId !== '', ...o, requestId: o.requestId || this.newJobId() };
     const jobs = await engine.memory.forWorker(o.namespace, o.functions, () => polls.lease(request, call));

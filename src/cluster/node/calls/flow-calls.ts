@@ -1,5 +1,6 @@
 import { type Clock, nextTurn } from '../../../shared/base/time/clock.js';
 import { GearmeshError } from '../../state/errors.js';
+import type { WorkerView } from '../../state/inspect/workers.js';
 import type { Core } from '../../state/interface.js';
 import type { KeyPage, KeyQuery, KeyView, NamespaceView } from '../../state/types.js';
 import type { FlowApi, TopKeysQuery } from '../contract/flow.js';
@@ -52,6 +53,13 @@ export class FlowCalls implements FlowApi {
     const running = this.#parts.requireServing();
     await waitForState(running.engine.reads, read);
     return running.booted.core.inspector.namespaces();
+  }
+
+  async listWorkers(namespace: string | null, read: ReadOptions): Promise<readonly WorkerView[]> {
+    const running = this.#parts.requireServing();
+    await waitForState(running.engine.reads, read);
+    if (read.room !== undefined) await waitForRoom(read.room, pageBytes(running.booted.core));
+    return running.booted.core.inspector.workers(namespace, this.#parts.clock.wallMs());
   }
 
   async getKey(namespace: string, fn: string, key: string, read: ReadOptions): Promise<KeyView> {

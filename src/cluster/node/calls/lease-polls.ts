@@ -1,5 +1,6 @@
 import type { Clock } from '../../../shared/base/time/clock.js';
 import {
+  leaseAt,
   leaseRequest,
   leaseReturn,
   leaseStop,
@@ -10,6 +11,7 @@ import { outcomesBytes } from '../../state/encoding/batch-outcome.js';
 import { GearmeshError } from '../../state/errors.js';
 import { IN_PLACE_REASON } from '../../state/failure-types.js';
 import type { Core } from '../../state/interface.js';
+import { SINCE } from '../../state/levels.js';
 import type { FunctionSpec } from '../../state/types.js';
 import type { Assignment, CallOptions, LeaseRequest } from '../contract/interface.js';
 import { inDoubt } from '../operations/in-doubt.js';
@@ -108,8 +110,9 @@ export class LeasePolls {
     const { core, clock, proposals } = this.#parts;
     // The command would move an existing session to this node.
     this.#requirePermitted(core.sessionOfRequest(o.namespace, o.requestId), o, call);
-    const fields = { ...o, functions, name: o.worker, max: o.maxJobs };
-    const command = o.bytesMax > 0 ? leaseWithin(fields) : leaseRequest(fields);
+    const fields = { ...o, functions, name: o.worker, host: o.host ?? '', max: o.maxJobs };
+    const hasHost = fields.host !== '' && core.level >= SINCE.workerDrains;
+    const command = hasHost ? leaseAt(fields) : o.bytesMax > 0 ? leaseWithin(fields) : leaseRequest(fields);
     const session = await proposeForAnswer(proposals, command, {
       signal: call.signal,
       repeatable: 'same effect',

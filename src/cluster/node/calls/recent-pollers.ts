@@ -1,6 +1,7 @@
 import type { Clock, Timer } from '../../../shared/base/time/clock.js';
 import type { Core } from '../../state/interface.js';
 import type { Poller } from '../../state/workers/pollers.js';
+import type { LeaseRequest } from '../contract/interface.js';
 import type { LiveData } from '../serving/live-data.js';
 
 /** Time for which a worker counts after the last call that was reported. */
@@ -27,8 +28,9 @@ export class RecentPollers {
     parts.liveData.onPoller = (poller) => this.#add(poller, 0);
   }
 
-  called(namespace: string, name: string, functions: readonly string[]): void {
-    const poller = { namespace, name, functions, node: this.#parts.node };
+  called({ namespace, worker, host = '', functions }: LeaseRequest): void {
+    const names = functions.map(({ name }) => name);
+    const poller = { namespace, name: worker, host, functions: names, node: this.#parts.node };
     if (this.#add(poller, REPORT_MS)) this.#parts.liveData.reportPoller(poller);
   }
 

@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto';
 import type { Random } from '../../../shared/common/random.js';
-import { sessionAttachFrom, sessionOpen } from '../../state/commands/sessions.js';
+import { sessionAttachFrom, sessionOpen, sessionOpenAt } from '../../state/commands/sessions.js';
 import type { Core } from '../../state/interface.js';
+import { SINCE } from '../../state/levels.js';
 import type { AttachSession, OpenSession, SessionPort, WorkerSession } from '../contract/interface.js';
 import type { Engine } from '../engine/engine.js';
 import { proposeForAnswer } from '../proposals/propose.js';
@@ -20,12 +21,20 @@ function secretDigest(secret: Uint8Array): Uint8Array {
  */
 export function openSession(
   engine: Engine,
+  core: Core,
   random: Random,
   o: OpenSession,
   port: SessionPort,
 ): Promise<WorkerSession> {
   const secret = random.bytes(SECRET_BYTES);
-  const command = sessionOpen({ ...o, secretDigest: secretDigest(secret), reserves: o.reserves ?? false });
+  const fields = {
+    ...o,
+    host: o.host ?? '',
+    secretDigest: secretDigest(secret),
+    reserves: o.reserves ?? false,
+  };
+  const hasHost = fields.host !== '' && core.level >= SINCE.workerDrains;
+  const command = hasHost ? sessionOpenAt(fields) : sessionOpen(fields);
   return proposeForAnswer(engine.proposals, command, {
     repeatable: false,
     onAbandoned: (session: WorkerSession) => session.detach(),

@@ -1,3 +1,4 @@
+import type { WorkerView } from '../../state/inspect/workers.js';
 import type { KeyPage, KeyQuery, KeyView, NamespaceView } from '../../state/types.js';
 import type { ReadOptions } from './call-options.js';
 
@@ -9,12 +10,14 @@ export interface TopKeysQuery {
   readonly count: number;
 }
 
-/** Reads demand, quotas and keys. Reads of keys fail with NOT_FOUND if the function does not exist. */
+/** Reads demand, quotas, workers and keys. Reads of keys fail with NOT_FOUND if the function does not exist. */
 export interface FlowApi {
   /** Sum of `QueueView.demand`. A function that does not exist counts as 0. */
   demand(namespace: string, functions: readonly string[], read: ReadOptions): Promise<number>;
   /** The namespaces with functions or quotas, in any order. */
   listNamespaces(read: ReadOptions): Promise<readonly NamespaceView[]>;
+  /** The workers of a namespace (null: of all namespaces), and the drains without a worker, in any order. */
+  listWorkers(namespace: string | null, read: ReadOptions): Promise<readonly WorkerView[]>;
   /** A key that is not in use has the default values. */
   getKey(namespace: string, fn: string, key: string, read: ReadOptions): Promise<KeyView>;
   listKeys(query: KeyQuery, read: ReadOptions): Promise<KeyPage>;

@@ -334,6 +334,8 @@ export interface Watch {
 export interface OpenSession {
   readonly namespace: string;
   readonly name: string;
+  /** Machine of the worker. Absent or '': unknown. */
+  readonly host?: string;
   readonly functions: readonly FunctionSpec[];
   readonly resumable: boolean;
   /** Assigned jobs stay queued until the worker sends `start` or an outcome. */
@@ -453,6 +455,8 @@ export type SessionOutcome = ReportedOutcome & { readonly jobId: string };
 export interface LeaseRequest {
   readonly namespace: string;
   readonly worker: string;
+  /** As in `OpenSession`. */
+  readonly host?: string;
   readonly functions: readonly FunctionSpec[];
   /** True: the jobs of an earlier function come first, whatever their priority and age. */
   readonly isOrdered?: boolean | undefined;

@@ -10,6 +10,7 @@ import { SCHEDULE_OPERATIONS } from './schedules.js';
 import { SETTING_OPERATIONS } from './settings.js';
 import { SHARED_LIMIT_OPERATIONS } from './shared-limits.js';
 import { STEP_OPERATIONS } from './steps.js';
+import { WORKER_OPERATIONS } from './workers.js';
 
 const ROWS = {
   ...JOB_OPERATIONS,
@@ -17,6 +18,7 @@ const ROWS = {
   ...GROUP_OPERATIONS,
   ...QUEUE_OPERATIONS,
   ...QUOTA_OPERATIONS,
+  ...WORKER_OPERATIONS,
   ...SHARED_LIMIT_OPERATIONS,
   ...SCHEDULE_OPERATIONS,
   ...SETTING_OPERATIONS,

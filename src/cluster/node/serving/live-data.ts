@@ -27,6 +27,7 @@ const DATA = 3;
 const PROGRESS = 4;
 const WAKE = 5;
 const POLLER = 6;
+const POLLER_WITH_HOST = 7;
 
 /** Receives data and progress of the jobs that clients of this node watch. */
 export interface LiveSink {
@@ -219,8 +220,9 @@ export class LiveData {
     this.onWakeWorkers(fn);
   }
 
-  reportPoller({ namespace, name, functions }: Poller): void {
-    this.#sendToAll(POLLER, [namespace, name, ...functions]);
+  reportPoller({ namespace, name, host, functions }: Poller): void {
+    if (host === '') this.#sendToAll(POLLER, [namespace, name, ...functions]);
+    else this.#sendToAll(POLLER_WITH_HOST, [namespace, name, host, ...functions]);
   }
 
   #sendToAll(kind: number, texts: readonly string[]): void {
@@ -301,10 +303,11 @@ export class LiveData {
       if (this.#watched.has(seq)) this.#sink?.data(seq, token, first, chunks);
     } else if (kind === WAKE) {
       this.onWakeWorkers(reader.string());
-    } else if (kind === POLLER) {
+    } else if (kind === POLLER || kind === POLLER_WITH_HOST) {
       const poller = {
         namespace: reader.string(),
         name: reader.string(),
+        host: kind === POLLER ? '' : reader.string(),
         node: from,
         functions: [] as string[],
       };

@@ -11,6 +11,7 @@ import { matchLater, stopPoll, updateAvailability } from '../matching/availabili
 import type { Session } from '../matching/class.js';
 import { offerFunctions, removeIfDone } from '../matching/classes.js';
 import { assignOrFail } from '../matching/match.js';
+import { preferredSession } from '../matching/retries.js';
 import type { State } from '../state.js';
 import { close } from '../workers/sessions-end.js';
 import { declare } from './declare.js';
@@ -108,7 +109,11 @@ export const passReserved = declare({
     const holder = revokeLease(state, job, 'released');
     const session = state.sessions.get(to);
     const isFree =
-      session !== null && session.available > 0 && !session.isPoll && session.cls.limits === null;
+      session !== null &&
+      session.available > 0 &&
+      !session.isPoll &&
+      session.cls.limits === null &&
+      preferredSession(state, job, session) === session;
     if (isFree && job.fn.flow === null && !job.fn.isClosed && session.cls.functions.includes(job.fn)) {
       session.startsAtOnce = true;
       assignOrFail(state, session, job);
@@ -223,7 +228,16 @@ export const leaseWithin = declare({
   apply: (state, poll) => openPoll(state, poll, poll.bytesMax),
 });
 
-function openPoll(state: State, poll: ReadOf<typeof POLL>, bytesMax: number): void {
+/** Like `leaseWithin`, for a worker that has reported its host. */
+export const leaseAt = declare({
+  number: 118,
+  level: SINCE.workerDrains,
+  fields: record({ host: text, bytesMax: count }, POLL),
+  answers: 1,
+  apply: (state, poll) => openPoll(state, poll, poll.bytesMax, poll.host),
+});
+
+function openPoll(state: State, poll: ReadOf<typeof POLL>, bytesMax: number, host = ''): void {
   const { namespace, name, requestId, max, durationMs, functions } = poll;
   if (requestId === '' || max === 0 || durationMs === 0) {
     refuse(state, 'INVALID_FIELD');
@@ -240,7 +254,7 @@ function openPoll(state: State, poll: ReadOf<typeof POLL>, bytesMax: number): vo
   }
   if (refusesSession(state, namespace, functions)) return;
   const id = ++state.lastSession;
-  session = state.sessions.create({ id, namespace, name, requestId, durationMs });
+  session = state.sessions.create({ id, namespace, name, host, requestId, durationMs });
   session.bytesMax = bytesMax;
   offerFunctions(state, session, functions);
   session.granted = Math.min(max, state.settings.creditsPerSessionMax);

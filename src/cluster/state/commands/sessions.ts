@@ -3,6 +3,7 @@ import { bit, flags, record } from '../encoding/record-format.js';
 import { FUNCTION_SPECS } from '../encoding/shared-formats.js';
 import { acknowledge, holderOf, recountRunning, start } from '../jobs/leases.js';
 import { recordOf } from '../jobs/record.js';
+import { SINCE } from '../levels.js';
 import { matchLater, updateAvailability } from '../matching/availability.js';
 import type { Session } from '../matching/class.js';
 import { checkFunctions, clearGrace, leaveClass, offerFunctions } from '../matching/classes.js';
@@ -16,6 +17,12 @@ import { answer, refuse, refuseLimit } from './result.js';
 
 const SECRET_DIGEST = fixedBytes(16);
 
+const OPEN = record(
+  { namespace: text, name: text, secretDigest: SECRET_DIGEST },
+  flags({ resumable: bit, reserves: bit }),
+  { credit: count, functions: FUNCTION_SPECS },
+);
+
 const ATTACH = record({ session: count, secretDigest: SECRET_DIGEST, held: list(count) });
 
 /** A session in one of its epochs. */
@@ -28,23 +35,31 @@ export const EPOCH = record({ session: count, epoch: count });
 export const sessionOpen = declare({
   number: 7,
   level: 1,
-  fields: record(
-    { namespace: text, name: text, secretDigest: SECRET_DIGEST },
-    flags({ resumable: bit, reserves: bit }),
-    { credit: count, functions: FUNCTION_SPECS },
-  ),
+  fields: OPEN,
   answers: 1,
-  apply(state, { namespace, name, secretDigest, resumable, reserves, credit: total, functions }) {
-    if (refusesSession(state, namespace, functions)) return;
-    const id = ++state.lastSession;
-    const session = state.sessions.create({ id, namespace, name, secretDigest, resumable, reserves });
-    offerFunctions(state, session, functions);
-    attachToOrigin(state, session);
-    grant(state, session, total);
-    answer(state, { value: id, epoch: session.epoch });
-    matchLater(state, session);
-  },
+  apply: (state, request) => open(state, request, ''),
 });
+
+/** As `sessionOpen`, for a worker that has reported its host. */
+export const sessionOpenAt = declare({
+  number: 117,
+  level: SINCE.workerDrains,
+  fields: record({ host: text }, OPEN),
+  answers: 1,
+  apply: (state, request) => open(state, request, request.host),
+});
+
+function open(state: State, request: ReadOf<typeof OPEN>, host: string): void {
+  const { namespace, name, secretDigest, resumable, reserves, credit: total, functions } = request;
+  if (refusesSession(state, namespace, functions)) return;
+  const id = ++state.lastSession;
+  const session = state.sessions.create({ id, namespace, name, host, secretDigest, resumable, reserves });
+  offerFunctions(state, session, functions);
+  attachToOrigin(state, session);
+  grant(state, session, total);
+  answer(state, { value: id, epoch: session.epoch });
+  matchLater(state, session);
+}
 
 /**
  * Attaches a worker that reconnects to the same node or to another one, and starts a new epoch: commands of older epochs are

@@ -5,11 +5,13 @@ import { NO_QUOTA } from '../quotas/types.js';
 import { namespaceView } from '../quotas/use.js';
 import type { State } from '../state.js';
 import { JOB_STATES, type SessionView } from '../types.js';
+import { hostOf } from '../workers/drains.js';
 import type { Poller } from '../workers/pollers.js';
 import { jobId, recordById } from './by-id.js';
 import { Scan } from './scan.js';
 import type { HeldJob, Inspector } from './types.js';
 import { endedView, jobView, sessionView } from './views.js';
+import { unmatchedDrains, workerViews } from './workers.js';
 
 const inspectors = new WeakMap<State, Inspector>();
 
@@ -20,10 +22,11 @@ export function inspectorOf(state: State): Inspector {
   return inspector;
 }
 
-function sleepingView(id: number, { namespace, name, node, functions }: Poller): SessionView {
+function sleepingView(id: number, poller: Poller): SessionView {
+  const { namespace, name, node, functions } = poller;
   const specs = functions.map((fn) => ({ name: fn, concurrency: 0, runTimeoutMs: 0 }));
   const idle = { epoch: 0, incarnation: 0, resumable: false, reserves: false, credit: 0, held: 0 };
-  return { ...idle, id, namespace, name, node, state: 'attached', functions: specs };
+  return { ...idle, id, namespace, name, host: hostOf(poller), node, state: 'attached', functions: specs };
 }
 
 function createInspector(state: State): Inspector {
@@ -55,6 +58,10 @@ function createInspector(state: State): Inspector {
         if (!polling.has(`${poller.namespace}\0${poller.name}`)) yield sleepingView(--id, poller);
       }
     },
+    workers: (namespace, wall) => workerViews(state, namespace, wall),
+    drainOf: (worker) => state.drains.of(worker),
+    unmatchedDrains: () => unmatchedDrains(state),
+    recentFailuresOf: ({ namespace, name }, wall) => state.workerFailures.count(namespace, name, wall),
     heldJobs(session, most) {
       const held = state.sessions.get(session)?.held;
       const jobs: HeldJob[] = [];

@@ -27,7 +27,9 @@ function detailsOf(state: State, fn: FunctionState): QueueDetails | null {
   const { declaredDefaults, pausedByRestore, jobsWithSteps } = fn;
   const defaults = fn.defaults && { ...fn.defaults, failedRetentionMs: failedRetentionOf(state, fn) };
   const resultEviction = resultEvictionOf(state, fn);
-  if (!(flow || defaults || resultEviction || pausedByRestore || jobsWithSteps !== 0)) return null;
+  const drainedWorkers = state.drains.size === 0 ? 0 : drainedWorkersOf(state, fn);
+  if (!(flow || defaults || resultEviction || pausedByRestore || jobsWithSteps || drainedWorkers))
+    return null;
   const maxAttempts = defaults?.retryForMs && attemptsInForce(null, defaults, state.settings);
   return {
     ...(flow && { flow }),
@@ -36,7 +38,14 @@ function detailsOf(state: State, fn: FunctionState): QueueDetails | null {
     ...(resultEviction && { resultEviction }),
     ...(pausedByRestore && { pausedByRestore }),
     ...(jobsWithSteps !== 0 && { jobsWithSteps }),
+    ...(drainedWorkers !== 0 && { drainedWorkers }),
   };
+}
+
+function drainedWorkersOf(state: State, { classes, namespace, name }: FunctionState): number {
+  const streams = classes.reduce((sum, { cls }) => sum + cls.drainedStreams, 0);
+  const polls = classes.reduce((sum, { cls }) => sum + cls.drainedPolls, 0);
+  return streams + Math.max(polls, state.pollers.count(namespace, name, 'drained'));
 }
 
 function resultEvictionOf(
@@ -115,7 +124,7 @@ function count(state: State, fn: FunctionState, into: Float64Array, at: number):
   for (let i = 0; i < ENDED_STATES; i++) into[at + COLUMN.ended + i] = counts[SUCCEEDED + i]!;
   into[at + COLUMN.oldestWaitingWall] = oldest;
   // A worker without a stream can be in both numbers. The list does not show whether it can continue jobs with steps.
-  const recent = fn.jobsWithSteps === 0 ? state.pollers.count(fn.namespace, fn.name) : 0;
+  const recent = fn.jobsWithSteps === 0 ? state.pollers.count(fn.namespace, fn.name, 'serving') : 0;
   into[at + COLUMN.workers] = workers + Math.max(polls, recent);
   into[at + COLUMN.credits] = credits;
   into[at + COLUMN.demand] = demandOf(state, fn);

@@ -22,7 +22,13 @@ export const COLUMNS = 30;
 /** The fields of a queue that are no counters, and that few queues have. */
 export type QueueDetails = Pick<
   QueueView,
-  'flow' | 'defaults' | 'declaredDefaults' | 'resultEviction' | 'pausedByRestore' | 'jobsWithSteps'
+  | 'flow'
+  | 'defaults'
+  | 'declaredDefaults'
+  | 'resultEviction'
+  | 'pausedByRestore'
+  | 'jobsWithSteps'
+  | 'drainedWorkers'
 >;
 
 /** Counters of queues in rows of numbers, so that no object is created for each queue. */

@@ -1,9 +1,11 @@
 import type { Amounts, NamespaceView } from '../quotas/types.js';
 import type { GroupState, JobState, JobView, SessionView } from '../types.js';
+import type { Drain, WorkerNames } from '../workers/drains.js';
 import type { Pollers } from '../workers/pollers.js';
 import type { FailedAttempt } from './failures.js';
 import type { JobFilter } from './job-filter.js';
 import type { Outage } from './outages.js';
+import type { WorkerView } from './workers.js';
 
 export interface JobSearch {
   /** Selects the functions. `only`: no other function than this one is selected. */
@@ -79,6 +81,10 @@ export interface Inspector {
   readonly pollers: Pollers;
   /** With a negative id: the `pollers` that have no session. */
   sessions(): Iterable<SessionView>;
+  workers(namespace: string | null, wall: number): WorkerView[];
+  drainOf(worker: WorkerNames): Drain | null;
+  unmatchedDrains(): Drain[];
+  recentFailuresOf(worker: WorkerNames, wall: number): number;
   /** At most `most` jobs of a session, in the order of their assignment. */
   heldJobs(session: number, most: number): HeldJob[];
   /** Run time of the latest succeeded job of a function; null if that job is not in memory. */

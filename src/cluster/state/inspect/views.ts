@@ -30,6 +30,7 @@ import {
   type NodeView,
   type SessionView,
 } from '../types.js';
+import { hostOf } from '../workers/drains.js';
 
 const NO_PROGRESS: JobView['progress'] = { numerator: 0, denominator: 0, message: '' };
 
@@ -279,6 +280,7 @@ export function sessionView(session: Session): SessionView {
     epoch: session.epoch,
     namespace: session.namespace,
     name: session.name,
+    host: hostOf(session),
     incarnation: session.incarnation,
     node: session.node,
     state: session.incarnation === 0 ? 'detached' : 'attached',

@@ -252,6 +252,7 @@ export function failAttempt(
   recordAttempt(state, job, error);
   addToTotal(state, job.fn, TOTAL.failedAttempts);
   state.failures.add(job, error, state.wall);
+  state.workerFailures.add(job.fn.namespace, state.runners.get(job.runner)?.worker ?? '', state.wall);
   const { attempt } = job;
   const policy = retryOf(state, job);
   if (!retryable || attempt >= policy.maxAttempts || job.isAbandoned) {

@@ -7,6 +7,7 @@ import { isAtMostOnce, mustNotStart, takePolicy } from '../jobs/retry-policy.js'
 import type { State } from '../state.js';
 import { matchLater, nextFunction, updateAvailability } from './availability.js';
 import type { Session } from './class.js';
+import { hasFailedAt } from './retries.js';
 
 /*
  * A job that is reserved *ahead* has a lease before its worker has room for it. The worker's node hands it over as soon as the
@@ -33,6 +34,8 @@ export function fillAhead(state: State, session: Session, count: number): void {
     // Deadlines and conditions end a queued job as "not started".
     if (job.ties !== null || (job.extras?.startDeadlineWall ?? 0) !== 0) return;
     if (isAtMostOnce(job) || session.cls.isAtMostOnce(fn)) return;
+    // Another worker may have room before this one.
+    if (hasFailedAt(state, job, session)) return;
     state.assignmentsLeft--;
     state.pages.touch(job.page);
     unqueue(state, job);
@@ -58,7 +61,7 @@ export function emptyAhead(state: State, session: Session, after: number): numbe
 }
 
 function takesAhead(state: State, session: Session): boolean {
-  if (!session.isAttached || session.stalled) return false;
+  if (!session.isAttached || session.stalled || session.isDrained) return false;
   return !session.isPoll && session.cls.limits === null && state.lostData === null;
 }
 
@@ -71,12 +74,12 @@ export function mayFillAhead(state: State, id: number): boolean {
 }
 
 /**
- * False if the job must return to its queue: the queue was paused or has got limits or become at most once, or a job of a higher
- * priority may be waiting.
+ * False if the job must return to its queue: the queue was paused or has got limits or become at most once, a job of a higher
+ * priority may be waiting, or the worker was drained.
  */
 export function mayStartAhead(state: State, seq: number): boolean {
   const job = recordOf(state, seq);
-  const { cls } = state.sessions.get(job.session)!;
-  if (mustNotStart(state, job)) return false;
+  const { cls, isDrained } = state.sessions.get(job.session)!;
+  if (isDrained || mustNotStart(state, job)) return false;
   return !job.fn.isClosed && job.fn.flow === null && cls.firstPriority >= job.priority;
 }

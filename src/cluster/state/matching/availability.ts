@@ -42,7 +42,7 @@ export function stopPoll(state: State, session: Session): void {
 export function updateAvailability(state: State, session: Session): void {
   const { cls } = session;
   const { available } = session;
-  const worker = session.isAttached && !session.isPoll ? 1 : 0;
+  const worker = session.isAttached && !session.isPoll && !session.isDrained ? 1 : 0;
   cls.credits += available - session.countedCredit;
   cls.workers += worker - session.countedWorker;
   session.countedCredit = available;

@@ -38,6 +38,9 @@ export class SessionClass {
   workers = 0;
   polls = 0;
   credits = 0;
+  /** For views: number of drained streams and long polls. The numbers above leave them out. */
+  drainedStreams = 0;
+  drainedPolls = 0;
   /** Ends of the queue of sessions that can take a job. The queue is in ascending order of `Session.stamp`. */
   head: Session | null = null;
   tail: Session | null = null;
@@ -253,7 +256,7 @@ export class SessionClass {
 
 /** The fields of a session that never change. */
 export type SessionTerms = Pick<Session, 'id' | 'namespace' | 'name'> &
-  Partial<Pick<Session, 'secretDigest' | 'resumable' | 'reserves' | 'requestId' | 'durationMs'>>;
+  Partial<Pick<Session, 'secretDigest' | 'host' | 'resumable' | 'reserves' | 'requestId' | 'durationMs'>>;
 
 /** The session of a worker, or a long poll for jobs (if `requestId` is not ''). */
 export class Session {
@@ -261,6 +264,8 @@ export class Session {
   readonly id: number;
   readonly namespace: string;
   readonly name: string;
+  /** As the worker has reported it; '': it has not. */
+  readonly host: string;
   readonly secretDigest: Buffer;
   /** True if the session survives the end of its connection and can attach again. */
   readonly resumable: boolean;
@@ -296,6 +301,8 @@ export class Session {
 
   // Derived.
   cls!: SessionClass;
+  /** True if `State.drains` has its name or host: no assignments. */
+  isDrained = false;
   readonly held = new JobList();
   /** Number of jobs in `held` by the id of their function, without zeros. Null if the session has no choice: see `joinClass`. */
   heldByFunction: Map<number, number> | null = null;
@@ -321,6 +328,7 @@ export class Session {
     this.id = terms.id;
     this.namespace = terms.namespace;
     this.name = terms.name;
+    this.host = terms.host ?? '';
     this.secretDigest = terms.secretDigest ?? NO_BYTES;
     this.resumable = terms.resumable ?? false;
     this.reserves = terms.reserves ?? false;
@@ -354,7 +362,7 @@ export class Session {
 
   /** Number of jobs that can be assigned to the session now. */
   get available(): number {
-    if (!this.isAttached || this.stalled || this.stopped) return 0;
+    if (!this.isAttached || this.stalled || this.stopped || this.isDrained) return 0;
     return this.granted > this.assigned ? this.granted - this.assigned : 0;
   }
 }

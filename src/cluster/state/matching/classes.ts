@@ -65,10 +65,17 @@ export function joinClass(state: State, session: Session, specs: readonly Functi
     }
   }
   cls.references++;
-  if (session.isPoll) cls.polls++;
   session.cls = cls;
+  session.isDrained = state.drains.of(session) !== null;
+  countInClass(session, 1);
   // The state does not know the slots of long polls and Gearman workers, which can take jobs in advance and run them one by one.
   session.heldByFunction = members.length > 1 && !session.isPoll && !session.reserves ? new Map() : null;
+}
+
+/** Counts a long poll or a drained session for the views of its class. */
+export function countInClass({ cls, isPoll, isDrained }: Session, by: 1 | -1): void {
+  if (isDrained) cls[isPoll ? 'drainedPolls' : 'drainedStreams'] += by;
+  else if (isPoll) cls.polls += by;
 }
 
 export function leaveClass(state: State, session: Session): void {
@@ -76,7 +83,7 @@ export function leaveClass(state: State, session: Session): void {
   if (session.isQueued) cls.unlink(session);
   cls.credits -= session.countedCredit;
   cls.workers -= session.countedWorker;
-  if (session.isPoll) cls.polls--;
+  countInClass(session, -1);
   session.countedCredit = 0;
   session.countedWorker = 0;
   if (--cls.references > 0) return;

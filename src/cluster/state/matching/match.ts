@@ -15,6 +15,7 @@ import type { JobError, PriorityRank } from '../types.js';
 import { assignmentBytes } from './assignment-bytes.js';
 import { announceJob, nextFunction, stopPoll } from './availability.js';
 import type { Session } from './class.js';
+import { preferredSession } from './retries.js';
 
 const BEGUN: JobError = {
   code: 'INTERRUPTED',
@@ -24,11 +25,12 @@ const BEGUN: JobError = {
 
 /**
  * Assigns a job, which must be in no list. Among the waiting sessions that support its function, the one that has waited longest
- * gets the job. Returns false if no such session waits. Otherwise the cursor `job` may be invalid afterwards.
+ * gets the job, unless it is a retry (`preferredSession`). Returns false if no such session waits. Otherwise the cursor `job` may be invalid afterwards.
  */
 export function offer(state: State, job: JobRecord): boolean {
-  const session = waitingSession(state, job.fn);
-  if (session === null) return false;
+  const first = waitingSession(state, job.fn);
+  if (first === null) return false;
+  const session = preferredSession(state, job, first);
   if (assignOrFail(state, session, job) && session.isPoll) stopPoll(state, session);
   return true;
 }
@@ -206,8 +208,10 @@ function isOfferedBy({ cls }: Session): (fn: FunctionState) => boolean {
   return (fn) => fn.classes.some((place) => place.cls === cls && !cls.isAtLimit(place.index));
 }
 
-function assignWaiting(state: State, session: Session, job: JobRecord): void {
+function assignWaiting(state: State, first: Session, job: JobRecord): void {
   state.pages.touch(job.page);
   unqueue(state, job);
-  assignOrFail(state, session, job);
+  const session = preferredSession(state, job, first);
+  // The caller fills and stops only the poll `first`.
+  if (assignOrFail(state, session, job) && session !== first && session.isPoll) stopPoll(state, session);
 }

@@ -125,6 +125,7 @@ class StateRestorer implements Restorer {
       case 'guests':
       case 'windows':
       case 'dropped-ends':
+      case 'drains':
       case 'labels':
       case 'zones':
       case 'schedules':
@@ -196,6 +197,7 @@ class StateRestorer implements Restorer {
       'predecessors',
       'guests',
       'windows',
+      'drains',
     ] as const) {
       this.#readNumberedPages(kind, (number, reader, version) =>
         state[kind].restore(number, reader, version),

@@ -1,7 +1,8 @@
+import { Counts } from '../../../shared/base/counts.js';
+import type { DrainTable, WorkerNames } from './drains.js';
+
 /** A worker without a stream. */
-export interface Poller {
-  readonly namespace: string;
-  readonly name: string;
+export interface Poller extends WorkerNames {
   /** The node that the worker has called. */
   readonly node: string;
   readonly functions: readonly string[];
@@ -18,8 +19,13 @@ export class Pollers {
   /** The oldest call comes first. */
   readonly #calls = new Map<string, Poller & { readonly atMs: number }>();
   /** Number of workers for each namespace and function. */
-  readonly #counts = new Map<string, number>();
+  #counts = { serving: new Counts(), drained: new Counts() };
   #offers = 0;
+  readonly #drains: DrainTable;
+
+  constructor(drains: DrainTable) {
+    this.#drains = drains;
+  }
 
   get size(): number {
     return this.#calls.size;
@@ -29,13 +35,20 @@ export class Pollers {
     return this.#calls.values();
   }
 
-  count(namespace: string, fn: string): number {
-    return this.#offers === 0 ? 0 : (this.#counts.get(`${namespace}\0${fn}`) ?? 0);
+  count(namespace: string, fn: string, kind: 'serving' | 'drained'): number {
+    return this.#offers === 0 ? 0 : this.#counts[kind].of(`${namespace}\0${fn}`);
+  }
+
+  /** Call it after each change of the drains. */
+  recount(): void {
+    this.#counts = { serving: new Counts(), drained: new Counts() };
+    this.#offers = 0;
+    for (const poller of this.all()) this.#change(poller, 1);
   }
 
   /** Lists a call at `atMs`. Returns false, and changes nothing, if the list is full or has a call of the worker since `sinceMs`. */
   add(poller: Poller, atMs: number, sinceMs: number): boolean {
-    const key = `${poller.namespace}\0${poller.name}\0${poller.functions.join('\0')}`;
+    const key = `${poller.namespace}\0${poller.name}\0${poller.host}\0${poller.functions.join('\0')}`;
     const last = this.#calls.get(key);
     if (last === undefined ? this.#offers >= OFFERS_MAX : last.atMs >= sinceMs) return false;
     if (!this.#calls.delete(key)) this.#change(poller, 1);
@@ -51,11 +64,10 @@ export class Pollers {
     }
   }
 
-  #change({ namespace, functions }: Poller, by: number): void {
-    for (const fn of new Set(functions)) {
-      const count = this.count(namespace, fn) + by;
-      if (count === 0) this.#counts.delete(`${namespace}\0${fn}`);
-      else this.#counts.set(`${namespace}\0${fn}`, count);
+  #change(poller: Poller, by: number): void {
+    const counts = this.#counts[this.#drains.of(poller) === null ? 'serving' : 'drained'];
+    for (const fn of new Set(poller.functions)) {
+      counts.add(`${poller.namespace}\0${fn}`, by);
       this.#offers += by;
     }
   }

@@ -11,7 +11,7 @@ const SESSIONS_PER_PAGE = 32;
 
 const SESSION = record(
   { id: f64, namespace: text, name: text, secretDigest: bytes },
-  flags({ resumable: bit, reserves: bit, bytesMax: unless(0, f64) }),
+  flags({ resumable: bit, reserves: bit, bytesMax: unless(0, f64), host: unless('', text) }),
   { requestId: text, durationMs: f64, epoch: f64, incarnation: f64, node: text },
   flags({ stalled: bit, closing: bit, stopped: bit }),
   { granted: f64, assigned: f64, stamp: f64, graceDueUs: f64, functions: FUNCTION_SPECS },

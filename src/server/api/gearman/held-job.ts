@@ -18,6 +18,8 @@ export interface HeldJob {
   readonly token: number;
   /** True if the attempt began with the assignment, without a reservation. */
   readonly begun: boolean;
+  /** True if an earlier attempt has failed. */
+  readonly isRetry: boolean;
   readonly jobId: string;
   readonly function: string;
   readonly unique: string | Buffer;
@@ -52,6 +54,7 @@ export function heldJob(cluster: string, { token, job }: Assignment): HeldJob {
     handle: gearmanHandle(cluster, job.seq),
     token,
     begun: job.state === 'running',
+    isRetry: job.attempt > (job.state === 'running' ? 1 : 0),
     jobId: job.id,
     function: job.function,
     unique: nameToBytes(uniqueIdOf(job.uniqueKey)),

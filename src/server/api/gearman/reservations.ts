@@ -17,6 +17,7 @@ interface ReservationParts {
 interface ReservedJob {
   readonly function: string;
   readonly begun: boolean;
+  readonly isRetry: boolean;
   readonly payload: Uint8Array;
 }
 
@@ -50,7 +51,8 @@ export class Reservation<Job extends ReservedJob = ReservedJob> {
     flow.add(this.bytes);
     this.sinceMs = clock.monotonicMs();
     this.#all = reservations;
-    if (!job.begun) reservations.add(this);
+    // The worker that has failed a job is often the first to ask, and must not take it over.
+    if (!job.begun && !job.isRetry) reservations.add(this);
     const waitsLong = job.begun && worker.isLate;
     this.#timer = clock.setTimer(
       waitsLong ? BEGUN_RESERVE_MS : limits.reserveMs + wakeups.allowanceMs,

@@ -334,7 +334,7 @@ export class GearmanWorker implements SessionPort, Grabber, Reserver, WakeableWo
     const { clientId, address } = this.#port;
     const name = clientId === '' ? UNNAMED_PREFIX + address : clientId;
     this.#session.open(
-      { namespace: NAMESPACE, name, functions, resumable: false, reserves: true, credit: 0 },
+      { namespace: NAMESPACE, name, host: address, functions, resumable: false, reserves: true, credit: 0 },
       this,
     );
   }

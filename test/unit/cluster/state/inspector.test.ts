@@ -28,7 +28,7 @@ it('a worker that sleeps between two long polls is listed once, and holds no job
   const f = new CoreFixture();
   const { inspector } = f.core;
   for (const name of ['poller', 'asleep'])
-    inspector.pollers.add({ namespace: 'default', name, node: 'n1', functions: ['f'] }, 1, 0);
+    inspector.pollers.add({ namespace: 'default', name, host: '', node: 'n1', functions: ['f'] }, 1, 0);
   const id = f.lease('request', 1);
   expect([...inspector.sessions()]).toMatchObject([
     { id, name: 'poller' },

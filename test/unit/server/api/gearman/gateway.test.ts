@@ -727,6 +727,7 @@ describe('an administrator', () => {
     const { raw, session } = await sleepingWorker(gateway);
     const view = (id: number, overrides: Partial<SessionView>): SessionView => ({
       id,
+      host: '',
       epoch: 1,
       namespace: 'default',
       name: 'w',

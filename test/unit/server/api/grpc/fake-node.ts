@@ -298,6 +298,7 @@ export class FakeNode implements NodeApi {
     listKeys: async () => ({ keys: [], next: 0 }),
     demand: async () => 0,
     listNamespaces: async () => [],
+    listWorkers: async () => [],
     topKeys: async () => [],
   };
   phase: NodeApi['phase'] = 'ready';

@@ -1,0 +1,66 @@
+import type { Mutant } from '../mutant.js';
+
+const DRAIN = {
+  rule: 'a drained worker gets no job',
+  faults: [],
+  plan: { loads: ['drains', 'ahead'] },
+  foundBy: 'drain',
+  whyNotInHistory: 'a history does not show when a lease began',
+} as const;
+const RETRY = {
+  rule: 'a retry prefers a worker that has not failed it',
+  faults: [],
+  foundBy: 'retry-elsewhere',
+  whyNotInHistory: 'a history does not show which workers had room',
+} as const;
+const file = 'test/unit/cluster/state/workers.test.ts';
+
+export const WORKERS: readonly Mutant[] = [
+  {
+    ...DRAIN,
+    name: 'new session escapes a drain',
+    edits: [{ text: 'session.isDrained = state.drains.of(session) !== null;', replacement: '' }],
+  },
+  {
+    ...DRAIN,
+    name: 'drain of a host misses some of its workers',
+    edits: [
+      {
+        text: '(worker.name === name || hostOf(worker) === name)',
+        replacement: '(worker.name === name || (hostOf(worker) === name && worker.name < "w3"))',
+      },
+    ],
+  },
+  {
+    ...DRAIN,
+    name: 'drained worker gets jobs ahead',
+    edits: [{ text: 'session.stalled || session.isDrained', replacement: 'session.stalled' }],
+  },
+  {
+    ...RETRY,
+    name: 'retry goes to the longest waiting worker',
+    edits: [
+      {
+        text: 'if (first === null) return false; const session = preferredSession(state, job, first);',
+        replacement: 'if (first === null) return false; const session = first;',
+      },
+    ],
+  },
+  {
+    ...RETRY,
+    name: 'queued retry goes to the worker that asks',
+    plan: { loads: ['limits'] },
+    edits: [
+      {
+        text: 'unqueue(state, job); const session = preferredSession(state, job, first);',
+        replacement: 'unqueue(state, job); const session = first;',
+      },
+    ],
+  },
+  {
+    name: 'failed worker reserves its retry ahead',
+    rule: RETRY.rule,
+    test: { file, title: 'is not reserved ahead' },
+    edits: [{ text: 'if (hasFailedAt(state, job, session)) return;', replacement: '' }],
+  },
+];

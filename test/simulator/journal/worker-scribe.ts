@@ -1,0 +1,58 @@
+import type { Core } from '../../../src/cluster/state/interface.js';
+import { SINCE } from '../../../src/cluster/state/levels.js';
+import type { Effects, SessionView } from '../../../src/cluster/state/types.js';
+import type { Scribe } from './journal.js';
+
+export interface WorkerReports {
+  reached(state: 'leasesBesideDrains' | 'retriesElsewhere'): void;
+  violated(rule: 'drain' | 'retry-elsewhere', text: string): void;
+}
+
+/** Checks that a drained worker gets no lease, and that a retry returns to a worker that has failed it only if no other has room. */
+export class WorkerScribe implements Scribe<never> {
+  readonly entries = [];
+
+  constructor(readonly reports: WorkerReports) {}
+
+  listen(core: Core): Partial<Effects> {
+    this.entries.length = 0;
+    return {
+      assigned: (id, _epoch, seq) => {
+        if (core.level < SINCE.retryElsewhere) return;
+        const session = core.session(id)!;
+        const sessions = core.sessions(session.namespace);
+        if (isDrained(core, session))
+          this.reports.violated('drain', `the drained worker ${session.name} got ${core.idOf(seq)}`);
+        if (sessions.some((other) => isDrained(core, other))) this.reports.reached('leasesBesideDrains');
+        this.#checkRetry(core, session, sessions, seq);
+      },
+    };
+  }
+
+  #checkRetry(core: Core, session: SessionView, sessions: readonly SessionView[], seq: number): void {
+    const { id, namespace, function: fn, attempts, earlierAttempts = [] } = core.job(seq, false)!;
+    const failed = new Set(
+      [...earlierAttempts, ...attempts].flatMap(({ worker, error }) => (error ? worker : [])),
+    );
+    if (failed.size === 0) return;
+    const needsSteps = core.queue(namespace, fn)!.jobsWithSteps !== undefined;
+    const hasRoom = ({ credit, functions }: SessionView): boolean =>
+      credit > 0 &&
+      functions.some(
+        ({ name, concurrency, steps }) => name === fn && concurrency === 0 && (steps || !needsSteps),
+      );
+    const other = sessions.find((one) => hasRoom(one) && failed.has(one.name) !== failed.has(session.name));
+    if (other === undefined) return;
+    if (failed.has(other.name)) this.reports.reached('retriesElsewhere');
+    else
+      this.reports.violated(
+        'retry-elsewhere',
+        `${id} returned to ${session.name}, which had failed it, although ${other.name} had room`,
+      );
+  }
+}
+
+/** Looks up the name and the host as drains of their own, so that the matching of the product is not used. */
+function isDrained(core: Core, { namespace, name, host }: SessionView): boolean {
+  return [name, host].some((one) => core.inspector.drainOf({ namespace, name: one, host: one }) !== null);
+}

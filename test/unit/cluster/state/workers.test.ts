@@ -1,0 +1,208 @@
+import { describe, expect, it } from 'vitest';
+import { setDrain } from '../../../../src/cluster/state/commands/drains.js';
+import { leaseAt, passReserved, reserveAhead } from '../../../../src/cluster/state/commands/leases.js';
+import { pause } from '../../../../src/cluster/state/commands/pauses.js';
+import {
+  credit,
+  sessionAttach,
+  sessionClose,
+  sessionOpen,
+  sessionOpenAt,
+} from '../../../../src/cluster/state/commands/sessions.js';
+import { SINCE } from '../../../../src/cluster/state/levels.js';
+import { NAMESPACE_DRAINS_MAX } from '../../../../src/cluster/state/workers/drains.js';
+import { restored, run } from './failure-fixture.js';
+import { asFunction, CoreFixture, complete, fail, SECRET } from './fixture.js';
+
+const namespace = 'default';
+const functions = [asFunction('f')];
+const BACKOFF_MS = 1_000;
+
+const fixture = (level: number = SINCE.workerDrains) =>
+  new CoreFixture({ ackTimeoutMs: 1e9, jitterPermille: 0 }, undefined, level);
+
+function open(
+  f: CoreFixture,
+  name: string,
+  credit: number,
+  more: { host?: string; reserves?: boolean; namespace?: string } = {},
+): number {
+  const { host, ...rest } = more;
+  const fields = {
+    namespace,
+    name,
+    secretDigest: SECRET,
+    resumable: true,
+    reserves: false,
+    credit,
+    functions,
+    ...rest,
+  };
+  return run(f, host === undefined ? sessionOpen(fields) : sessionOpenAt({ ...fields, host })).value;
+}
+
+const poll = (f: CoreFixture, name: string, host = '') =>
+  run(
+    f,
+    leaseAt({ namespace, name, host, requestId: f.id(), max: 5, durationMs: 60_000, bytesMax: 0, functions }),
+  ).value;
+const drain = (f: CoreFixture, name: string, drained = true, isPolling = false) =>
+  run(f, setDrain({ namespace, name, drained, isPolling })).refusal;
+const holder = (f: CoreFixture, seq: number) => f.core.session(f.core.job(seq)!.session)?.name ?? null;
+const failNow = (f: CoreFixture, seq: number) => f.outcome(f.core.job(seq)!.session, fail(seq, f.token(seq)));
+const list = (f: CoreFixture) => f.core.inspector.workers(namespace, f.wall);
+
+/** The job 1 is in its backoff after a failure at `box-1`, which has waited longest. */
+function failedOnce(slots = 9, level?: number): CoreFixture {
+  const f = fixture(level);
+  open(f, 'box-1', slots);
+  failNow(f, f.submit());
+  return f;
+}
+
+describe('a retry', () => {
+  it.each([
+    [SINCE.retryElsewhere, 'other'],
+    [SINCE.retryElsewhere - 1, 'box-1'],
+  ])('goes at level %i to %s, also in a restored replica', (level, expected) => {
+    const f = failedOnce(9, level);
+    open(f, 'other', 1);
+    for (const one of [restored(f), f]) {
+      one.advance(BACKOFF_MS);
+      expect(holder(one, 1)).toBe(expected);
+    }
+  });
+
+  it('prefers another host, then another worker, then the oldest failure', () => {
+    const f = failedOnce();
+    open(f, 'box-2', 9);
+    open(f, 'far-3', 9);
+    const holders = [1, 2, 3, 4].map((attempt) => {
+      f.advance(BACKOFF_MS * 2 ** attempt);
+      const name = holder(f, 1);
+      failNow(f, 1);
+      return name;
+    });
+    expect(holders).toEqual(['far-3', 'box-2', 'box-1', 'far-3']);
+  });
+
+  it('returns to its worker if no other has room', () => {
+    const f = failedOnce();
+    open(f, 'busy', 0);
+    f.advance(BACKOFF_MS);
+    expect(holder(f, 1)).toBe('box-1');
+  });
+
+  it('goes from the queue to a poll, which is then answered', () => {
+    const f = failedOnce();
+    run(f, pause({ namespace, fn: 'f', paused: true }));
+    const session = poll(f, 'poller');
+    f.advance(BACKOFF_MS);
+    run(f, pause({ namespace, fn: 'f', paused: false }));
+    expect([holder(f, 1), f.core.session(session)!.credit]).toEqual(['poller', 0]);
+  });
+
+  it('is not reserved ahead for its worker', () => {
+    const f = failedOnce(1);
+    f.advance(BACKOFF_MS);
+    run(f, reserveAhead({ session: 1, epoch: 1, count: 5 }));
+    expect(holder(f, 1)).toBeNull();
+    run(f, credit({ session: 1, epoch: 1, total: 2 }));
+    expect(holder(f, 1)).toBe('box-1');
+  });
+
+  it('is not passed to its worker while a third has room', () => {
+    const f = failedOnce();
+    open(f, 'sleeping', 1, { reserves: true });
+    open(f, 'third', 1);
+    f.advance(BACKOFF_MS);
+    run(f, passReserved({ token: f.token(1), to: 1 }));
+    expect(holder(f, 1)).toBe('third');
+  });
+
+  it('counts for its worker for ten minutes', () => {
+    const f = failedOnce(1);
+    const counts = [0, 8, 2].map((minutes) => {
+      f.advance(minutes * 60_000);
+      return list(f)[0]!.recentFailures;
+    });
+    expect(counts).toEqual([1, 1, 0]);
+  });
+});
+
+describe('a drain', () => {
+  it('lets running jobs end, and holds through an attach and a snapshot until it is resumed', () => {
+    const first = fixture();
+    const session = open(first, 'w', 9);
+    first.submit();
+    expect(drain(first, 'w')).toBeNull();
+    const f = restored(first);
+    f.submit();
+    run(f, sessionAttach({ session, secretDigest: SECRET, held: [f.token(1)] }));
+    f.outcome(session, complete(1, f.token(1)), 9);
+    expect([f.state(1), f.state(2)]).toEqual(['succeeded', 'queued']);
+    expect(f.core.queue(namespace, 'f')).toMatchObject({ workers: 0, credits: 0, drainedWorkers: 1 });
+    drain(f, 'w', false);
+    expect(holder(f, 2)).toBe('w');
+    expect(f.core.queue(namespace, 'f')).toMatchObject({ workers: 1, credits: 8 });
+    expect(f.core.queue(namespace, 'f')).not.toHaveProperty('drainedWorkers');
+  });
+
+  it('of a host holds its later workers of each kind, and no others', () => {
+    const f = fixture();
+    open(f, 'web-1-4711', 9);
+    drain(f, 'web-1');
+    open(f, 'web-1-4800', 9);
+    open(f, 'named', 9, { host: 'web-1' });
+    open(f, 'gearman', 9, { host: 'web-1', reserves: true });
+    poll(f, 'poller', 'web-1');
+    f.submit();
+    expect(restored(f).core.queue(namespace, 'f')).toMatchObject({ workers: 0, drainedWorkers: 5 });
+    expect(holder(f, 1)).toBeNull();
+    open(f, 'web-1-2', 9, { host: 'web-1-2' });
+    expect(holder(f, 1)).toBe('web-1-2');
+    open(f, 'web-1-9', 9, { namespace: 'other' });
+    expect(holder(f, f.trySubmit({}, 'other').seq)).toBe('web-1-9');
+  });
+
+  it('counts a worker between two polls as drained', () => {
+    const f = fixture();
+    f.submit();
+    f.core.inspector.pollers.add({ namespace, name: 'php-7', host: '', node: 'n1', functions: ['f'] }, 0, 0);
+    drain(f, 'php', true, true);
+    expect(f.core.queue(namespace, 'f')).toMatchObject({ workers: 0, drainedWorkers: 1 });
+  });
+
+  it('needs a known name, and stays in the list after its worker', () => {
+    const f = fixture();
+    const session = open(f, 'box-1', 9);
+    expect([drain(f, 'bxo'), drain(f, 'bxo', false), drain(f, 'box', false)]).toEqual([
+      'NOT_FOUND',
+      'NOT_FOUND',
+      null,
+    ]);
+    expect([drain(f, 'box'), drain(f, 'box-1', false)]).toEqual([null, 'WRONG_STATE']);
+    run(f, sessionClose({ session, epoch: 1 }));
+    expect(list(f)).toMatchObject([{ name: 'box', state: 'gone', drain: { name: 'box' } }]);
+    expect([drain(f, 'box'), drain(f, 'box', false), list(f)]).toEqual([null, null, []]);
+    expect([...f.core.pageHashes().keys()].filter((key) => key.startsWith('drains'))).toEqual([]);
+  });
+
+  it('is kept by a restore from a backup', () => {
+    const f = fixture();
+    drain(f, 'box', true, true);
+    f.core.startRestoredCluster({ wall: f.wall + 1, members: Buffer.alloc(0), access: 'keep' });
+    expect(list(f)).toMatchObject([{ name: 'box', state: 'gone' }]);
+  });
+
+  it('is refused beyond the limit of its namespace', () => {
+    const f = fixture();
+    const named = (name: string, namespace = 'default') =>
+      setDrain({ namespace, name, drained: true, isPolling: true });
+    f.do((b) => {
+      for (let i = 0; i < NAMESPACE_DRAINS_MAX; i++) named(`w${i}`).encode(b);
+    });
+    const limits = [named('more'), named('w7'), named('more', 'other')].map((one) => run(f, one).limit);
+    expect(limits).toEqual(['drainsMax', '', '']);
+  });
+});
