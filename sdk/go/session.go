@@ -3,6 +3,7 @@ package gearmesh
 import (
 	"cmp"
 	"context"
+	"os"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -216,9 +217,11 @@ func (w *Worker) hello() *pb.WorkFrame {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.sendQueue.restart()
+	host, _ := os.Hostname()
 	hello := &pb.WorkerHello{
 		Namespace:  w.client.pool.namespace,
 		WorkerName: w.config.Name,
+		Host:       host,
 		Functions:  w.offers(),
 		SdkName:    sdkName,
 		SdkVersion: Version,

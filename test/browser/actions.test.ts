@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import type { GroupInfo, JobInfo, QueueInfo, ScheduleInfo } from '../../src/sdk/client/index.js';
+import type { GroupInfo, JobInfo, QueueInfo, ScheduleInfo, WorkerInfo } from '../../src/sdk/client/index.js';
 import { PROTOCOL } from '../../src/server/dashboard-backend/protocol.js';
 import { PlainHttp } from '../support/plain-http.js';
 import { RealCluster } from '../support/real-cluster.js';
@@ -92,6 +92,18 @@ describe.skipIf(NO_CHROMIUM)('actions', () => {
     return () => client.get(undo.id);
   }
 
+  /** Opens the list with only the worker `fn`, whose host has the name `fn` with a suffix. */
+  async function openWorker(fn: string, drained = false): Promise<() => Promise<WorkerInfo>> {
+    const { workers } = stage.shop.client;
+    await stage.shop.client.submit(fn);
+    const names = new URLSearchParams({ function: fn, worker: fn, host: `${fn}.host`, for: '1h' });
+    await new PlainHttp(`http://${stage.cluster.nodes[0]!.http}`).call(`POST lease?${names}`);
+    if (drained) await workers.drain(fn);
+    await stage.tab.go('workers', { function: fn });
+    await stage.tab.shows(`on ${fn}.host${drained ? 'Draining' : 'Working'}`, 'tbody');
+    return async () => (await workers.list({ name: fn }))[0]!;
+  }
+
   /** `applied` is a test of the object, or `gone` if the action deletes it. */
   function action<T>(
     name: string,
@@ -121,6 +133,15 @@ describe.skipIf(NO_CHROMIUM)('actions', () => {
       'dialog',
       (fn) => openJob(fn, 'queued'),
       (state) => state === 'cancelled',
+    ),
+    action('drain-worker', 'Drain', 'dialog', openWorker, ({ drain, name }) => drain?.name === name),
+    action('drain-host', 'Drain host', 'dialog', openWorker, ({ drain, host }) => drain?.name === host),
+    action(
+      'resume-worker',
+      'Resume',
+      'none',
+      (fn) => openWorker(fn, true),
+      ({ drain }) => drain === undefined,
     ),
     action('delete-job', 'Delete', 'dialog', (fn) => openJob(fn, 'cancelled'), 'gone'),
     action('run-job', 'Run now', 'none', openDelayed, (job) => job.state === 'queued'),

@@ -74,7 +74,7 @@ describe.skipIf(NO_CHROMIUM)('the dashboard', () => {
       ['functions', {}, /importNo workers1,284/],
       ['function', { function: 'catalog-sync' }, /2 running per key.*store-eu.*store-us.*batch-1/],
       ['jobs', { state: 'failed' }, /12 jobs.*mailorder-\d+Failed.*SMTP_DOWN.*3 of 3/],
-      ['workers', {}, /batch-1Workingn\d6 of 12/],
+      ['workers', {}, /batch-1on .*?Workingn\d6 of 12/],
       ['schedules', {}, /report.*30 2 \* \* MON-FRIEurope\/Berlin.*Succeeded/],
       ['cluster', {}, /can lose 1 node.*LeaderServing.*Safe/],
     ])('shows %s', async (page, params, text) => {

@@ -92,6 +92,12 @@ interface Expected {
   readonly before?: () => Promise<string | undefined>;
 }
 
+async function poller(): Promise<undefined> {
+  await fetch(`http://${cluster.nodes[0]!.http}/v1/lease?function=idle&worker=web-3-4711`, {
+    method: 'POST',
+  });
+}
+
 /** Null if gearmand is not installed. */
 let gearmand: Gearmand | null = null;
 let cluster: RealCluster;
@@ -298,6 +304,10 @@ const COMMANDS: Readonly<Record<string, Expected>> = {
   'gearmesh queues resume reverse': {},
   'gearmesh limits list': { before: sharedLimit, stdout: /^llm /m },
   'gearmesh limits set llm summarise translate --cost 190000 --per 1m --create': { stdout: /190,?000/ },
+  'gearmesh workers list': { before: poller, stdout: /^web-3-4711 +web-3 /m },
+  'gearmesh workers list --all-namespaces --json': { before: poller, stdout: /"host":"web-3"/ },
+  'gearmesh workers drain web-3 --wait --timeout 10m': { before: poller, stdout: /drained with its host/ },
+  'gearmesh workers resume web-3': { before: poller, stdout: / connected / },
   'gearmesh namespaces list': {},
   'gearmesh namespaces limit ml --jobs 1000000 --bytes 20GiB --functions 500 --running 200': {
     stdout: /0 of 200$/m,

@@ -139,8 +139,9 @@ describe.each(GUIDES)('docs/using/%s.md', (guide) => {
   it('shows the output of each command', () => runCommands(pageOf(guide)));
 });
 
-it.each(['reference/step-rules', 'operating/quotas'])('docs/%s.md shows the output of each command', (page) =>
-  runCommands(readFileSync(join(ROOT, `docs/${page}.md`), 'utf8')),
+it.each(['reference/step-rules', 'operating/quotas', 'operating/troubleshooting-jobs'])(
+  'docs/%s.md shows the output of each command',
+  (page) => runCommands(readFileSync(join(ROOT, `docs/${page}.md`), 'utf8')),
 );
 
 it('no other page has an example in TypeScript', () => {

@@ -40,6 +40,11 @@ const emptyFunction: Subject = async (fn) => {
   return { function: fn };
 };
 
+const poller: Subject = async (fn) => {
+  await http.call(`POST lease?function=${fn}&worker=${fn}`);
+  return { name: fn };
+};
+
 function endedJob(end: 'done' | 'fail'): Subject {
   return async (fn) => {
     await http.submit(`${fn}?attempts=1`);
@@ -148,6 +153,8 @@ const ASKS: Record<Ask['do'], readonly [readonly Admitted[], Subject]> = {
   'resume-schedule': [OWNERS, schedule],
   'trigger-schedule': [OWNERS, schedule],
   'delete-schedule': [OWNERS, schedule],
+  'drain-worker': [['administrator'], poller],
+  'resume-worker': [['administrator'], poller],
   transfer: [['administrator'], async () => ({ to: 'n1' })],
 };
 

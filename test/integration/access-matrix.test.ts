@@ -106,6 +106,12 @@ async function job(target: Target): Promise<JsonObject> {
   return { namespace: target.namespace, jobId: jobId! };
 }
 
+async function poller(target: Target): Promise<JsonObject> {
+  const name = `poller.${++targets}`;
+  await admin.call('WorkerService/LeaseJobs', { ...poll(target), workerName: name });
+  return { namespace: target.namespace, name };
+}
+
 async function cancelledJob(target: Target): Promise<JsonObject> {
   const name = await job(target);
   await admin.call('JobService/CancelJob', name);
@@ -419,6 +425,9 @@ const ROWS: Readonly<Record<string, Row>> = {
   },
   'QueueService/SetQuota': { ...ADMIN, request: (t) => ({ namespace: t.namespace, running: 0 }) },
   'QueueService/ListNamespaces': { roles: OBSERVERS, request: () => ({}) },
+  'QueueService/ListWorkers': { roles: STATUS.roles, outside: 'NOT_LISTED', request: poller },
+  'QueueService/DrainWorker': { ...ALL_QUEUES, request: poller },
+  'QueueService/ResumeWorker': { ...ALL_QUEUES, request: poller },
   'QueueService/ListKeys': { ...READ, request: queue },
   'QueueService/ListKeys of one key': { ...READ, request: async (t) => ({ ...(await queue(t)), key: 'k' }) },
   'QueueService/ListKeys in order': {

@@ -17,6 +17,7 @@ export const MONITOR_TEXTS = {
     Queue.function Queue.namespace Queue.stuck_workers QueueDefaults.on_failure QueueName.function QueueName.namespace
     ResultEviction.cause SharedAnswer.details SharedAnswer.message SharedAnswer.trailer SharedLimit.name
     WhoAmIResponse.credential WhoAmIResponse.groups WhoAmIResponse.principal
+    ListWorkersResponse.next_page_token WorkerStatus.drain WorkerStatus.functions WorkerStatus.host WorkerStatus.name WorkerStatus.namespace
   `),
   dashboard: words(`
     attention.function attention.namespace attention.problem busiest.function busiest.namespace
@@ -25,6 +26,6 @@ export const MONITOR_TEXTS = {
     nodes.condition nodes.conditionText nodes.grpc nodes.http nodes.name nodes.role nodes.version
     overview.namespaces status.healthy
     problems.kind problems.severity problems.text target.function target.namespace
-    rows.function rows.functions rows.name rows.namespace rows.node rows.problem
+    rows.drain rows.function rows.functions rows.host rows.name rows.namespace rows.node rows.problem
   `),
 };

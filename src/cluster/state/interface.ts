@@ -83,7 +83,7 @@ export interface LeaseView
   /** Of the session. */
   readonly epoch: number;
   /** The name of the worker, and the duration that it has asked for. Absent for a worker with a stream. */
-  readonly poll?: { readonly name: string; readonly durationMs: number } | undefined;
+  readonly poll?: { readonly name: string; readonly host: string; readonly durationMs: number } | undefined;
   /** As in the assignment. */
   readonly runTimeoutMs: number;
   /** Wall ms at which a lease of fixed duration or the grace of a cancellation ends; 0 if there is neither. */

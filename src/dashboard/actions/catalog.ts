@@ -14,6 +14,7 @@ import type {
   NodeRow,
   ScheduleAction,
   ScheduleRow,
+  WorkerRow,
 } from '../../server/dashboard-backend/view-types.js';
 import type { Command } from '../../shared/base/text/command-line.js';
 import { OTHER_ERRORS } from '../../shared/base/text/other-errors.js';
@@ -296,6 +297,32 @@ export function scheduleActions(schedule: ScheduleRow): Action[] {
     command: { name: `schedules ${action.replace('-schedule', '')}`, args: [id], flags: { namespace } },
     check: listHref(action === 'trigger-schedule' ? 'jobs' : 'schedules', schedule),
   }));
+}
+
+export function workerActions({ namespace, name, host, drain, actions }: WorkerRow): Action[] {
+  return actions.flatMap((action) => {
+    const verb = action === 'drain-worker' ? 'drain' : 'resume';
+    const on = (name: string, wording: Wording): Action => ({
+      ...wording,
+      ask: { do: action, namespace, name },
+      command: { name: `workers ${verb}`, args: [name], flags: { namespace } },
+      check: href('workers'),
+    });
+    if (verb === 'resume')
+      return on(drain, { label: drain === name ? 'Resume' : 'Resume host', title: `Resume ${drain}` });
+    const effect = 'will get no further jobs until you resume. Running jobs continue.';
+    const ofHost = {
+      label: 'Drain host',
+      title: `Drain the host ${host}`,
+      consequence: `All present and later workers of this host in the namespace ${namespace} ${effect}`,
+    };
+    const ofWorker = {
+      label: 'Drain',
+      title: `Drain ${name}`,
+      consequence: `Workers with this name ${effect} A restarted process can have another name.`,
+    };
+    return [...(host === name ? [] : [on(name, ofWorker)]), ...(host === '' ? [] : [on(host, ofHost)])];
+  });
 }
 
 export function nodeActions({ name, actions }: NodeRow): Action[] {

@@ -1,6 +1,8 @@
 import type { VNode } from 'preact';
 import type { WorkerRow } from '../../server/dashboard-backend/view-types.js';
 import { counted } from '../../shared/base/text/phrases.js';
+import { ActionButtons } from '../actions/buttons.js';
+import { workerActions } from '../actions/catalog.js';
 import { number } from '../format.js';
 import { jobHref } from '../links.js';
 import { FirstSteps } from '../parts/first-steps.js';
@@ -13,25 +15,32 @@ import { age, useView } from '../view.js';
 const COLUMNS: readonly Column<WorkerRow>[] = [
   {
     title: 'Worker',
-    cell: ({ id, name, namespace }) => (
+    cell: ({ id, name, host, namespace }) => (
       <>
         {name || `Session ${id}`}
+        {host !== '' && host !== name && <small class="below">on {host}</small>}
         {namespace !== 'default' && <small class="below">in {namespace}</small>}
       </>
     ),
   },
   { title: 'State', width: 9, cell: stateOf },
-  { title: 'Node', width: 7, cell: ({ node }) => node },
+  { title: 'Node', width: 5, cell: ({ node }) => node },
   {
     title: 'Slots in use',
     kind: 'number',
-    width: 11,
+    width: 8,
     cell: ({ usedSlots: used, stuckSlots: stuck, freeSlots: free }) => (
       <>
         {number(used + stuck)} of {number(used + stuck + free)}
-        <Meter share={(used + stuck) / (used + stuck + free)} />
+        <Meter share={(used + stuck) / (used + stuck + free || 1)} />
       </>
     ),
+  },
+  {
+    title: 'Failed in 10 min',
+    kind: 'number',
+    width: 8,
+    cell: ({ recentFailures }) => number(recentFailures),
   },
   {
     title: 'Functions',
@@ -41,11 +50,19 @@ const COLUMNS: readonly Column<WorkerRow>[] = [
       (functionCount > functions.length ? ` and ${number(functionCount - functions.length)} more` : ''),
   },
   { title: 'Longest running job', kind: 'wide', cell: longestJobOf },
+  {
+    title: 'Actions',
+    kind: 'buttons',
+    width: 12,
+    cell: (worker) => <ActionButtons actions={workerActions(worker)} />,
+  },
 ];
 
-function stateOf({ connected, jobs, usedSlots, stuckSlots }: WorkerRow): VNode {
+function stateOf({ node, drain, connected, jobs, usedSlots, stuckSlots }: WorkerRow): VNode {
+  if (node === '') return <State tone="muted">Drained, gone</State>;
   if (!connected) return <State tone="bad">Disconnected</State>;
   if (stuckSlots > 0) return <State tone="bad">{number(stuckSlots)} stuck</State>;
+  if (drain !== '') return <State tone="warn">{usedSlots > 0 ? 'Draining' : 'Drained'}</State>;
   if (jobs.some((job) => job.slow)) return <State tone="warn">Slow job</State>;
   return usedSlots > 0 ? <State tone="accent">Working</State> : <State tone="muted">Idle</State>;
 }
@@ -88,6 +105,12 @@ export function WorkersPage({ params }: { params: Params }): VNode {
 
 export function WorkerTable(props: { rows: readonly WorkerRow[]; query?: string }): VNode {
   return (
-    <Table label="Workers" noun="worker" columns={COLUMNS} keyOf={(worker) => String(worker.id)} {...props} />
+    <Table
+      label="Workers"
+      noun="worker"
+      columns={COLUMNS}
+      keyOf={({ id, namespace, name }) => JSON.stringify([id, namespace, name])}
+      {...props}
+    />
   );
 }

@@ -20,7 +20,7 @@ export function Problems({ of, withLinks }: { of: readonly Problem[]; withLinks?
           link={
             kind === 'failed' && target !== null ? (
               <Onward to={listHref('failures', target)}>View failed jobs</Onward>
-            ) : kind === 'stuck-slots' ? (
+            ) : kind === 'stuck-slots' || kind === 'drained' ? (
               <Onward to={href('workers')}>View workers</Onward>
             ) : (
               withLinks &&

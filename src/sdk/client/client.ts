@@ -36,6 +36,7 @@ import {
   sendOrStart,
   sendSignal,
 } from './administration/signals.js';
+import { Workers } from './administration/workers.js';
 import {
   CLIENT_OPTIONS,
   FAILURES_OPTIONS,
@@ -111,6 +112,8 @@ export class Client {
   readonly limits: Limits;
   /** Quotas of namespaces, and their use. */
   readonly namespaces: Namespaces;
+  /** The list of workers, and their drains. */
+  readonly workers: Workers;
   /** Groups of jobs, including those of workflows. */
   readonly groups: Groups;
   /** Recurring jobs. */
@@ -183,6 +186,7 @@ export class Client {
     this.queues = new Queues(this.#calls, this.namespace);
     this.limits = new Limits(this.#calls, this.namespace);
     this.namespaces = new Namespaces(this.#calls);
+    this.workers = new Workers(this.#calls, this.namespace);
     this.#groupsHost = { calls: this.#calls, namespace: this.namespace, ids: this.#ids, members };
     this.groups = new Groups(this.#groupsHost);
     this.schedules = new Schedules(this.#calls, this.#ids, this.namespace);
@@ -219,8 +223,7 @@ export class Client {
    * `timeoutMs` limits the time without progress.
    *
    * A payload that is too large for a message is uploaded first. If the node fails, the upload is repeated at another node. For
-   * uploads and streams, `timeoutMs` limits the time without progress. Rejects with PayloadLostError if a stream would have to be
-   * read twice.
+   * uploads and streams, `timeoutMs` limits the time without progress. Rejects with PayloadLostError if a stream would have to be read twice.
    *
    * The order also holds with asynchronous schemas and middleware, which get a `timeoutMs` of their own.
    *

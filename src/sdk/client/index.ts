@@ -62,6 +62,7 @@ export type { Namespaces, QuotaChanges } from './administration/namespaces.js';
 export type { ListKeysOptions, ListQueuesOptions, Queues } from './administration/queues.js';
 export type { ClusterSettings } from './administration/settings.js';
 export type { SendOptions, SignalTarget } from './administration/signals.js';
+export type { DrainOptions, ListWorkersOptions, WorkerInfo, Workers } from './administration/workers.js';
 export {
   Client,
   type FailuresOptions,

@@ -84,6 +84,7 @@ export function identityOf(options: WorkerOptions): Identity {
   return {
     namespace: options.namespace ?? '',
     workerName: nameOf(options),
+    host: hostname(),
     sdkName: SDK_NAME,
     sdkVersion: SDK_VERSION,
     heartbeatInterval: toDuration(heartbeatMsOf(options)),

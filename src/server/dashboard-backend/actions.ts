@@ -56,6 +56,12 @@ export async function perform(api: NodeApi, clock: Clock, ask: Ask, call: CallOp
       );
       return { text: `The group is ${group.state === 'cancelled' ? '' : 'being '}cancelled.` };
     }
+    case 'drain-worker':
+      await api.change('drainWorker', { namespace: ask.namespace, name: ask.name }, call);
+      return { text: `${ask.name} gets no further jobs.` };
+    case 'resume-worker':
+      await api.change('resumeWorker', { namespace: ask.namespace, name: ask.name }, call);
+      return { text: `The drain of ${ask.name} has ended.` };
     case 'transfer':
       return { text: `${(await api.transferLeadership(ask.to, call)).leader} is the leader.` };
     case 'pause':

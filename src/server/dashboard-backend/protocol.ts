@@ -12,6 +12,7 @@ import type {
   ScheduleAction,
   ViewName,
   Views,
+  WorkerAction,
 } from './view-types.js';
 
 /*
@@ -122,6 +123,8 @@ export type Ask =
   /** `purge` deletes the queued and the scheduled jobs. */
   | { readonly do: FunctionAction; readonly namespace: string; readonly function: string }
   | { readonly do: ScheduleAction; readonly namespace: string; readonly schedule: string }
+  /** `name`: that of a worker, or a host. */
+  | { readonly do: WorkerAction; readonly namespace: string; readonly name: string }
   /** Transfers the leadership. `to` '': the leader chooses. */
   | { readonly do: 'transfer'; readonly to: string }
   /** Reads at most `LIMITS.partBytes` from byte `offset` on. */

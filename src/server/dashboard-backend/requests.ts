@@ -151,6 +151,8 @@ const ASKS: Readonly<Record<Ask['do'], Shape>> = {
   'resume-schedule': SCHEDULE,
   'trigger-schedule': SCHEDULE,
   'delete-schedule': SCHEDULE,
+  'drain-worker': { namespace: TEXT, name: TEXT },
+  'resume-worker': { namespace: TEXT, name: TEXT },
   transfer: { to: TEXT },
   payload: PART,
   result: PART,

@@ -122,6 +122,7 @@ export const PROBLEM_KINDS = [
   'failing',
   'quota',
   'no-workers',
+  'drained',
   'stuck-slots',
   'blocked',
   'slow',
@@ -400,11 +401,19 @@ interface JournalRow extends Pick<AttemptRow, 'startedAt' | 'endedAt' | 'error'>
   readonly groupId: string;
 }
 
+export type WorkerAction = 'drain-worker' | 'resume-worker';
+
 export interface WorkerRow {
   readonly id: number;
   readonly name: string;
   readonly namespace: string;
+  readonly host: string;
+  /** '': the row stands for a drain whose workers have left. */
   readonly node: string;
+  /** Name or host whose drain stops its assignments; '': none. */
+  readonly drain: string;
+  readonly recentFailures: number;
+  readonly actions: readonly WorkerAction[];
   /** False: the worker has lost its connection, and keeps its jobs for the grace period. */
   readonly connected: boolean;
   /** The first 10 of `functionCount`. */

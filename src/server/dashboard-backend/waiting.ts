@@ -9,6 +9,7 @@ export interface WaitReason {
     | 'QUEUE_PAUSED'
     | 'NO_WORKER'
     | 'SLOTS_STUCK'
+    | 'WORKERS_DRAINED'
     | 'WORKERS_BUSY'
     | 'IN_TURN'
     | 'QUEUE_FULL'
@@ -42,6 +43,7 @@ type Queue = Pick<
   'paused' | 'pausedByRestore' | 'workers' | 'credits' | 'running' | 'scheduled' | 'unacknowledged'
 > &
   Record<'queued' | 'jobsMax', number> & {
+    readonly drainedWorkers?: number | undefined;
     readonly stuckSlots?: number | undefined;
     readonly stuckWorkers?: readonly string[] | undefined;
   };
@@ -113,10 +115,19 @@ function* queueReasons(job: WaitingJob, queue: Queue, { counted, advice }: Wordi
     const text = `the workers that offer ${fn} have ${counted(stuckSlots, 'stuck slot')}: handlers still run after the end of their attempts; restart these workers${names}`;
     yield { code: 'SLOTS_STUCK', text };
   }
+  const { drainedWorkers = 0 } = queue;
+  if (drainedWorkers > 0 && credits === 0) {
+    const text = `${counted(drainedWorkers, 'worker that offers', 'workers that offer')} ${fn} ${drainedWorkers === 1 ? 'is' : 'are'} drained`;
+    yield { code: 'WORKERS_DRAINED', text };
+  }
   const step = job.journal?.findLast(({ kind }) => !['signal', 'message', 'cancel'].includes(kind));
   const durable = step ? ` with a durable handler, which must continue after the step "${step.name}"` : '';
   // A worker that leases jobs with single calls is not connected while it works.
-  if (workers === 0 && running === 0) yield { code: 'NO_WORKER', text: `no worker offers ${fn}${durable}` };
+  if (workers === 0 && running === 0)
+    yield {
+      code: 'NO_WORKER',
+      text: `no ${drainedWorkers > 0 ? 'other ' : ''}worker offers ${fn}${durable}`,
+    };
   else if (credits === 0) {
     const count = workers === 0 ? '' : ` (workers: ${workers})`;
     // Other work takes the slots, so the count of running jobs is not that of the workers.

@@ -15,7 +15,9 @@ export interface FunctionFacts {
   readonly running: number;
   /** Time since which the oldest queued job has been waiting; 0: none. */
   readonly oldestAt: number;
+  /** Without the drained ones. */
   readonly workers: number;
+  readonly drainedWorkers?: number;
   readonly paused: boolean;
   readonly pausedByRestore?: boolean;
   /** Failed attempts, and all ended attempts, in the last minute. */
@@ -101,12 +103,17 @@ const FUNCTION_RULES = {
     text: (fn) => `has no workers: ${jobsAre(fn.waiting)} waiting`,
     action: `start a worker: ${RUNBOOK}#jobs-wait-and-no-worker-offers-their-function`,
   },
+  drained: {
+    text: (fn) => `has only drained workers: ${jobsAre(fn.waiting)} waiting`,
+    action: 'start another worker, or run "gearmesh workers resume" for a drain of "gearmesh workers list"',
+  },
   blocked: {
     text: (fn) => `is blocked: ${jobsAre(fn.blocked ?? 0)} waiting behind a failed job of the same key`,
     action: 'retry or delete the failed job; "gearmesh queues keys" shows its key',
   },
   slow: {
-    text: (fn, now) => `is slow: the oldest job has been waiting for ${roughly(now - fn.oldestAt)}`,
+    text: (fn, now) =>
+      `is slow: the oldest job has been waiting for ${roughly(now - fn.oldestAt)}${fn.drainedWorkers ? `, with ${counted(fn.drainedWorkers, 'drained worker')}` : ''}`,
     action: `add workers if all are busy: ${RUNBOOK}#jobs-wait-although-there-are-workers`,
   },
 } as const satisfies Record<string, Rule>;
@@ -153,9 +160,13 @@ export function hasFailedJobs({ unacknowledged = 0, failedSince = 0 }: FunctionF
 export function queueProblem(
   fn: FunctionFacts,
   now: number,
-): { readonly kind: 'paused' | 'no-workers' | 'blocked' | 'slow'; readonly since: number } | null {
+): {
+  readonly kind: 'paused' | 'no-workers' | 'drained' | 'blocked' | 'slow';
+  readonly since: number;
+} | null {
   if (fn.waiting === 0) return null;
   if (fn.paused) return { kind: 'paused', since: now };
+  if (fn.workers === 0 && fn.drainedWorkers && fn.waiting > fn.held) return { kind: 'drained', since: now };
   if (fn.workers === 0 && fn.running === 0 && fn.waiting > fn.held) {
     const since = Math.max(fn.oldestAt, fn.servedAt ?? 0);
     return now - since < UNSERVED_MS ? null : { kind: 'no-workers', since: since || now };

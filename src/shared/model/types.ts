@@ -288,8 +288,10 @@ export interface QueueInfo {
   };
   /** Time at which the oldest waiting job was queued. */
   readonly oldestWaitingSince: Date | undefined;
-  /** Connected workers that offer the function. */
+  /** Connected workers that offer the function, and are not drained. */
   readonly workers: number;
+  /** Drained workers that offer the function, if there are any. */
+  readonly drainedWorkers?: number;
   /** Jobs that these workers could accept now. */
   readonly credits: number;
   /** Slots of these workers whose handlers still run after the end of their attempts. Only `queues.get` sets it, if there are any. */

@@ -77,8 +77,13 @@ export async function warnWithoutWorker(
   minRevision = '',
 ): Promise<void> {
   try {
-    const { workers, running } = await client.queues.get(fn, { consistency: 'eventual', minRevision });
-    if (workers === 0 && running === 0)
+    const { workers, running, drainedWorkers } = await client.queues.get(fn, {
+      consistency: 'eventual',
+      minRevision,
+    });
+    if (workers === 0 && drainedWorkers !== undefined)
+      printNotice(context, `all workers of ${fn} are drained: the job waits until one is resumed or started`);
+    else if (workers === 0 && running === 0)
       printNotice(context, `no worker offers ${fn}: the job waits until one does`);
   } catch {
     // The submission has succeeded: a failure of this check must not change its outcome.

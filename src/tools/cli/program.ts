@@ -21,6 +21,7 @@ const COMMANDS: Record<string, (context: CliContext, root: CliCommand) => Promis
   jobs: async (context) => (await import('./commands/jobs.js')).jobsCommand(context),
   groups: async (context) => (await import('./commands/groups.js')).groupsCommand(context),
   queues: async (context) => (await import('./commands/queues.js')).queuesCommand(context),
+  workers: async (context) => (await import('./commands/workers.js')).workersCommand(context),
   limits: async (context) => (await import('./commands/limits.js')).limitsCommand(context),
   namespaces: async (context) => (await import('./commands/namespaces.js')).namespacesCommand(context),
   schedules: async (context) => (await import('./commands/schedules.js')).schedulesCommand(context),

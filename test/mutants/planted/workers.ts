@@ -58,6 +58,12 @@ export const WORKERS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'Gearman worker takes over its own retry',
+    rule: RETRY.rule,
+    test: { file: 'test/unit/server/api/gearman/gateway.test.ts', title: 'does not take over a retry' },
+    edits: [{ text: '!job.begun && !job.isRetry', replacement: '!job.begun' }],
+  },
+  {
     name: 'failed worker reserves its retry ahead',
     rule: RETRY.rule,
     test: { file, title: 'is not reserved ahead' },

@@ -233,6 +233,9 @@ async function jobs(samples: Samples, client: Client, worker: Worker): Promise<v
   await samples.run('jobs cancel', [waiting]);
   await samples.run('jobs delete', [waiting]);
   await samples.run('jobs move', ['--function', 'desk', '--key', 'absent', '--to', 'other']);
+  await samples.run('workers drain', ['w']);
+  await samples.run('workers list');
+  await samples.run('workers resume', ['w']);
   await samples.run('jobs import', ['/dev/null', '--partial']);
   await samples.run('jobs erase', ['--key', 'absent', '--yes', '--timeout', '1s']);
   await samples.run('cluster erase', ['--timeout', '1s']);

@@ -45,6 +45,18 @@ export enum KeyOrder {
   OLDEST = 3,
 }
 
+/** State of the connection of a worker. */
+export enum WorkerState {
+  /** UNSPECIFIED - Not used. */
+  UNSPECIFIED = 0,
+  /** CONNECTED - The worker has a stream, or polls. */
+  CONNECTED = 1,
+  /** DISCONNECTED - The worker has lost its stream, and keeps its jobs for the grace period. */
+  DISCONNECTED = 2,
+  /** GONE - Only a drain remains. It applies to the next worker with its name or host. */
+  GONE = 3,
+}
+
 /** State of a queue. */
 export interface Queue {
   /** Namespace of the queue. */
@@ -75,7 +87,7 @@ export interface Queue {
     | undefined;
   /**
    * Number of workers that offer the function. A worker without a stream counts while it waits for a job or holds one, and by
-   * its name for 10 to 15 s after each request for jobs.
+   * its name for 10 to 15 s after each request for jobs. Drained workers do not count.
    */
   workers: number;
   /** Number of further jobs that these workers can take now. */
@@ -135,7 +147,11 @@ export interface Queue {
     | QueueDefaults
     | undefined;
   /** Set if a result was evicted that would still be within its retention. */
-  resultEviction: ResultEviction | undefined;
+  resultEviction:
+    | ResultEviction
+    | undefined;
+  /** Number of drained workers that offer the function. Absent if it is 0. */
+  drainedWorkers?: number | undefined;
 }
 
 /** The latest eviction of a succeeded job of a function. */
@@ -680,6 +696,84 @@ export interface NamespaceUse {
   used: QuotaAmounts | undefined;
 }
 
+/** Request message for ListWorkers. */
+export interface ListWorkersRequest {
+  /** Namespace of the workers. Default `default`. Must be empty with `all_namespaces`. */
+  namespace: string;
+  /** If true, lists the workers of all namespaces. */
+  allNamespaces: boolean;
+  /** If set, lists only the workers with this name or host. */
+  name: string;
+  /** `next_page_token` of the previous page of the same query. Empty: the first page. */
+  pageToken: string;
+  /** Consistency of the read. Default CONSISTENCY_LINEARIZABLE. */
+  consistency: Consistency;
+  /** Minimum revision of the response. Empty: no minimum. */
+  minRevision: string;
+}
+
+/** Response message for ListWorkers. */
+export interface ListWorkersResponse {
+  /** Workers in ascending order of namespace, name and host. */
+  workers: WorkerStatus[];
+  /** `page_token` for the next page. Empty: this is the last page. */
+  nextPageToken: string;
+}
+
+/** The connections and polls with one name and host. A worker without a stream is listed for 10 to 15 s after each request for jobs. */
+export interface WorkerStatus {
+  /** Namespace of the worker. */
+  namespace: string;
+  /** Name of the worker. With WORKER_STATE_GONE, that of the drain. */
+  name: string;
+  /** Machine of the worker. For a Gearman worker, its IP address as the node sees it. Empty: unknown. */
+  host: string;
+  /** State of its connection. */
+  state: WorkerState;
+  /** The first 100 of its functions, in ascending order. */
+  functions: string[];
+  /** Number of its functions. */
+  functionCount: number;
+  /** Number of jobs that it holds or has asked for. */
+  slots: number;
+  /** Number of jobs that it holds, including those that are reserved for it. */
+  running: number;
+  /** Number of its failed attempts in the last 10 minutes. A node that has restarted in that time may count fewer. */
+  recentFailures: number;
+  /** Name or host whose drain stops its assignments. Empty: it is not drained. */
+  drain: string;
+  /** Start of that drain. */
+  drainedSince: Timestamp | undefined;
+}
+
+/** Request message for DrainWorker. */
+export interface DrainWorkerRequest {
+  /** Namespace of the workers. Default `default`. */
+  namespace: string;
+  /** Name or host of the workers. Required. */
+  name: string;
+}
+
+/** Response message for DrainWorker. */
+export interface DrainWorkerResponse {
+  /** Log position of the change. Opaque. */
+  revision: string;
+}
+
+/** Request message for ResumeWorker. */
+export interface ResumeWorkerRequest {
+  /** Namespace of the drain. Default `default`. */
+  namespace: string;
+  /** Name or host that was drained. Required. */
+  name: string;
+}
+
+/** Response message for ResumeWorker. */
+export interface ResumeWorkerResponse {
+  /** Log position of the change. Opaque. */
+  revision: string;
+}
+
 /** Request message for ListKeys. */
 export interface ListKeysRequest {
   /** Namespace of the queue. Default `default`. */
@@ -798,6 +892,7 @@ function createBaseQueue(): Queue {
     stuckWorkers: [],
     declaredDefaults: undefined,
     resultEviction: undefined,
+    drainedWorkers: undefined,
   };
 }
 
@@ -898,6 +993,9 @@ export const Queue: MessageFns<Queue> = {
     }
     if (message.resultEviction !== undefined) {
       ResultEviction.encode(message.resultEviction, writer.uint32(258).fork()).join();
+    }
+    if (message.drainedWorkers !== undefined) {
+      writer.uint32(264).uint64(message.drainedWorkers);
     }
     return writer;
   },
@@ -1171,6 +1269,14 @@ export const Queue: MessageFns<Queue> = {
             message.resultEviction = ResultEviction.decode(reader, reader.uint32());
             continue;
           }
+          case 33: {
+            if (tag !== 264) {
+              break;
+            }
+
+            message.drainedWorkers = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1232,6 +1338,7 @@ export const Queue: MessageFns<Queue> = {
     message.resultEviction = (object.resultEviction !== undefined && object.resultEviction !== null)
       ? ResultEviction.fromPartial(object.resultEviction)
       : undefined;
+    message.drainedWorkers = object.drainedWorkers ?? undefined;
     return message;
   },
 };
@@ -4833,6 +4940,621 @@ export const NamespaceUse: MessageFns<NamespaceUse> = {
   },
 };
 
+function createBaseListWorkersRequest(): ListWorkersRequest {
+  return { namespace: "", allNamespaces: false, name: "", pageToken: "", consistency: 0, minRevision: "" };
+}
+
+export const ListWorkersRequest: MessageFns<ListWorkersRequest> = {
+  encode(message: ListWorkersRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.allNamespaces !== false) {
+      writer.uint32(16).bool(message.allNamespaces);
+    }
+    if (message.name !== "") {
+      writer.uint32(26).string(message.name);
+    }
+    if (message.pageToken !== "") {
+      writer.uint32(34).string(message.pageToken);
+    }
+    if (message.consistency !== 0) {
+      writer.uint32(40).int32(message.consistency);
+    }
+    if (message.minRevision !== "") {
+      writer.uint32(50).string(message.minRevision);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListWorkersRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListWorkersRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.allNamespaces = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.name = reader.string(true);
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.pageToken = reader.string(true);
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.consistency = reader.int32() as any;
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.minRevision = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ListWorkersRequest>): ListWorkersRequest {
+    return ListWorkersRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ListWorkersRequest>): ListWorkersRequest {
+    const message = createBaseListWorkersRequest();
+    message.namespace = object.namespace ?? "";
+    message.allNamespaces = object.allNamespaces ?? false;
+    message.name = object.name ?? "";
+    message.pageToken = object.pageToken ?? "";
+    message.consistency = object.consistency ?? 0;
+    message.minRevision = object.minRevision ?? "";
+    return message;
+  },
+};
+
+function createBaseListWorkersResponse(): ListWorkersResponse {
+  return { workers: [], nextPageToken: "" };
+}
+
+export const ListWorkersResponse: MessageFns<ListWorkersResponse> = {
+  encode(message: ListWorkersResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.workers) {
+      WorkerStatus.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.nextPageToken !== "") {
+      writer.uint32(18).string(message.nextPageToken);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListWorkersResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListWorkersResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.workers.push(WorkerStatus.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.nextPageToken = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ListWorkersResponse>): ListWorkersResponse {
+    return ListWorkersResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ListWorkersResponse>): ListWorkersResponse {
+    const message = createBaseListWorkersResponse();
+    message.workers = object.workers?.map((e) => WorkerStatus.fromPartial(e)) || [];
+    message.nextPageToken = object.nextPageToken ?? "";
+    return message;
+  },
+};
+
+function createBaseWorkerStatus(): WorkerStatus {
+  return {
+    namespace: "",
+    name: "",
+    host: "",
+    state: 0,
+    functions: [],
+    functionCount: 0,
+    slots: 0,
+    running: 0,
+    recentFailures: 0,
+    drain: "",
+    drainedSince: undefined,
+  };
+}
+
+export const WorkerStatus: MessageFns<WorkerStatus> = {
+  encode(message: WorkerStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.host !== "") {
+      writer.uint32(26).string(message.host);
+    }
+    if (message.state !== 0) {
+      writer.uint32(32).int32(message.state);
+    }
+    for (const v of message.functions) {
+      writer.uint32(42).string(v!);
+    }
+    if (message.functionCount !== 0) {
+      writer.uint32(48).uint32(message.functionCount);
+    }
+    if (message.slots !== 0) {
+      writer.uint32(56).uint32(message.slots);
+    }
+    if (message.running !== 0) {
+      writer.uint32(64).uint32(message.running);
+    }
+    if (message.recentFailures !== 0) {
+      writer.uint32(72).uint64(message.recentFailures);
+    }
+    if (message.drain !== "") {
+      writer.uint32(82).string(message.drain);
+    }
+    if (message.drainedSince !== undefined) {
+      Timestamp.encode(message.drainedSince, writer.uint32(90).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): WorkerStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseWorkerStatus();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string(true);
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.host = reader.string(true);
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.state = reader.int32() as any;
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.functions.push(reader.string(true));
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.functionCount = reader.uint32();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.slots = reader.uint32();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.running = reader.uint32();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.recentFailures = longToNumber(reader.uint64());
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.drain = reader.string(true);
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.drainedSince = Timestamp.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<WorkerStatus>): WorkerStatus {
+    return WorkerStatus.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<WorkerStatus>): WorkerStatus {
+    const message = createBaseWorkerStatus();
+    message.namespace = object.namespace ?? "";
+    message.name = object.name ?? "";
+    message.host = object.host ?? "";
+    message.state = object.state ?? 0;
+    message.functions = object.functions?.map((e) => e) || [];
+    message.functionCount = object.functionCount ?? 0;
+    message.slots = object.slots ?? 0;
+    message.running = object.running ?? 0;
+    message.recentFailures = object.recentFailures ?? 0;
+    message.drain = object.drain ?? "";
+    message.drainedSince = (object.drainedSince !== undefined && object.drainedSince !== null)
+      ? Timestamp.fromPartial(object.drainedSince)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseDrainWorkerRequest(): DrainWorkerRequest {
+  return { namespace: "", name: "" };
+}
+
+export const DrainWorkerRequest: MessageFns<DrainWorkerRequest> = {
+  encode(message: DrainWorkerRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DrainWorkerRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDrainWorkerRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DrainWorkerRequest>): DrainWorkerRequest {
+    return DrainWorkerRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DrainWorkerRequest>): DrainWorkerRequest {
+    const message = createBaseDrainWorkerRequest();
+    message.namespace = object.namespace ?? "";
+    message.name = object.name ?? "";
+    return message;
+  },
+};
+
+function createBaseDrainWorkerResponse(): DrainWorkerResponse {
+  return { revision: "" };
+}
+
+export const DrainWorkerResponse: MessageFns<DrainWorkerResponse> = {
+  encode(message: DrainWorkerResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.revision !== "") {
+      writer.uint32(10).string(message.revision);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DrainWorkerResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDrainWorkerResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.revision = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DrainWorkerResponse>): DrainWorkerResponse {
+    return DrainWorkerResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DrainWorkerResponse>): DrainWorkerResponse {
+    const message = createBaseDrainWorkerResponse();
+    message.revision = object.revision ?? "";
+    return message;
+  },
+};
+
+function createBaseResumeWorkerRequest(): ResumeWorkerRequest {
+  return { namespace: "", name: "" };
+}
+
+export const ResumeWorkerRequest: MessageFns<ResumeWorkerRequest> = {
+  encode(message: ResumeWorkerRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ResumeWorkerRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseResumeWorkerRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string(true);
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ResumeWorkerRequest>): ResumeWorkerRequest {
+    return ResumeWorkerRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ResumeWorkerRequest>): ResumeWorkerRequest {
+    const message = createBaseResumeWorkerRequest();
+    message.namespace = object.namespace ?? "";
+    message.name = object.name ?? "";
+    return message;
+  },
+};
+
+function createBaseResumeWorkerResponse(): ResumeWorkerResponse {
+  return { revision: "" };
+}
+
+export const ResumeWorkerResponse: MessageFns<ResumeWorkerResponse> = {
+  encode(message: ResumeWorkerResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.revision !== "") {
+      writer.uint32(10).string(message.revision);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ResumeWorkerResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseResumeWorkerResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.revision = reader.string(true);
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ResumeWorkerResponse>): ResumeWorkerResponse {
+    return ResumeWorkerResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ResumeWorkerResponse>): ResumeWorkerResponse {
+    const message = createBaseResumeWorkerResponse();
+    message.revision = object.revision ?? "";
+    return message;
+  },
+};
+
 function createBaseListKeysRequest(): ListKeysRequest {
   return {
     namespace: "",
@@ -5649,6 +6371,45 @@ export const QueueServiceService = {
     responseDeserialize: (value: Buffer): ListNamespacesResponse => fromBuffer(ListNamespacesResponse, value),
   },
   /**
+   * Returns a page of the workers that offer a function which the caller may see, and of the drains whose workers have left.
+   * Errors: INVALID_FIELD, NO_LEADER.
+   */
+  listWorkers: {
+    path: "/gearmesh.v1.QueueService/ListWorkers" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ListWorkersRequest): Buffer => toBuffer(ListWorkersRequest, value),
+    requestDeserialize: (value: Buffer): ListWorkersRequest => fromBuffer(ListWorkersRequest, value),
+    responseSerialize: (value: ListWorkersResponse): Buffer => toBuffer(ListWorkersResponse, value),
+    responseDeserialize: (value: Buffer): ListWorkersResponse => fromBuffer(ListWorkersResponse, value),
+  },
+  /**
+   * Stops the assignment of jobs to the workers with a name or host, including those that connect later, until ResumeWorker. Their
+   * running jobs continue. Needs the permission for all functions of the namespace. Errors: INVALID_FIELD, NOT_FOUND (ListWorkers
+   * has no such name or host), LIMIT_REACHED (1,000 drains in the namespace, or 10,000 in the cluster), WRONG_STATE, NO_LEADER,
+   * OUTCOME_UNKNOWN.
+   */
+  drainWorker: {
+    path: "/gearmesh.v1.QueueService/DrainWorker" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: DrainWorkerRequest): Buffer => toBuffer(DrainWorkerRequest, value),
+    requestDeserialize: (value: Buffer): DrainWorkerRequest => fromBuffer(DrainWorkerRequest, value),
+    responseSerialize: (value: DrainWorkerResponse): Buffer => toBuffer(DrainWorkerResponse, value),
+    responseDeserialize: (value: Buffer): DrainWorkerResponse => fromBuffer(DrainWorkerResponse, value),
+  },
+  /** Ends a drain. Errors: as for DrainWorker, and WRONG_STATE if the name has no drain but one of its workers has another. */
+  resumeWorker: {
+    path: "/gearmesh.v1.QueueService/ResumeWorker" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ResumeWorkerRequest): Buffer => toBuffer(ResumeWorkerRequest, value),
+    requestDeserialize: (value: Buffer): ResumeWorkerRequest => fromBuffer(ResumeWorkerRequest, value),
+    responseSerialize: (value: ResumeWorkerResponse): Buffer =>
+      toBuffer(ResumeWorkerResponse, value),
+    responseDeserialize: (value: Buffer): ResumeWorkerResponse => fromBuffer(ResumeWorkerResponse, value),
+  },
+  /**
    * Changes the defaults of a function. They apply wherever the submission of a job has not set a value, also to jobs that are
    * already waiting. Errors: as for SetQueueFlow.
    */
@@ -5782,6 +6543,20 @@ export interface QueueServiceServer extends UntypedServiceImplementation {
    * Errors: INVALID_FIELD, NO_LEADER.
    */
   listNamespaces: handleUnaryCall<ListNamespacesRequest, ListNamespacesResponse>;
+  /**
+   * Returns a page of the workers that offer a function which the caller may see, and of the drains whose workers have left.
+   * Errors: INVALID_FIELD, NO_LEADER.
+   */
+  listWorkers: handleUnaryCall<ListWorkersRequest, ListWorkersResponse>;
+  /**
+   * Stops the assignment of jobs to the workers with a name or host, including those that connect later, until ResumeWorker. Their
+   * running jobs continue. Needs the permission for all functions of the namespace. Errors: INVALID_FIELD, NOT_FOUND (ListWorkers
+   * has no such name or host), LIMIT_REACHED (1,000 drains in the namespace, or 10,000 in the cluster), WRONG_STATE, NO_LEADER,
+   * OUTCOME_UNKNOWN.
+   */
+  drainWorker: handleUnaryCall<DrainWorkerRequest, DrainWorkerResponse>;
+  /** Ends a drain. Errors: as for DrainWorker, and WRONG_STATE if the name has no drain but one of its workers has another. */
+  resumeWorker: handleUnaryCall<ResumeWorkerRequest, ResumeWorkerResponse>;
   /**
    * Changes the defaults of a function. They apply wherever the submission of a job has not set a value, also to jobs that are
    * already waiting. Errors: as for SetQueueFlow.
@@ -6078,6 +6853,62 @@ export interface QueueServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ListNamespacesResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Returns a page of the workers that offer a function which the caller may see, and of the drains whose workers have left.
+   * Errors: INVALID_FIELD, NO_LEADER.
+   */
+  listWorkers(
+    request: ListWorkersRequest,
+    callback: (error: ServiceError | null, response: ListWorkersResponse) => void,
+  ): ClientUnaryCall;
+  listWorkers(
+    request: ListWorkersRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ListWorkersResponse) => void,
+  ): ClientUnaryCall;
+  listWorkers(
+    request: ListWorkersRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ListWorkersResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Stops the assignment of jobs to the workers with a name or host, including those that connect later, until ResumeWorker. Their
+   * running jobs continue. Needs the permission for all functions of the namespace. Errors: INVALID_FIELD, NOT_FOUND (ListWorkers
+   * has no such name or host), LIMIT_REACHED (1,000 drains in the namespace, or 10,000 in the cluster), WRONG_STATE, NO_LEADER,
+   * OUTCOME_UNKNOWN.
+   */
+  drainWorker(
+    request: DrainWorkerRequest,
+    callback: (error: ServiceError | null, response: DrainWorkerResponse) => void,
+  ): ClientUnaryCall;
+  drainWorker(
+    request: DrainWorkerRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: DrainWorkerResponse) => void,
+  ): ClientUnaryCall;
+  drainWorker(
+    request: DrainWorkerRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: DrainWorkerResponse) => void,
+  ): ClientUnaryCall;
+  /** Ends a drain. Errors: as for DrainWorker, and WRONG_STATE if the name has no drain but one of its workers has another. */
+  resumeWorker(
+    request: ResumeWorkerRequest,
+    callback: (error: ServiceError | null, response: ResumeWorkerResponse) => void,
+  ): ClientUnaryCall;
+  resumeWorker(
+    request: ResumeWorkerRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ResumeWorkerResponse) => void,
+  ): ClientUnaryCall;
+  resumeWorker(
+    request: ResumeWorkerRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ResumeWorkerResponse) => void,
   ): ClientUnaryCall;
   /**
    * Changes the defaults of a function. They apply wherever the submission of a job has not set a value, also to jobs that are

@@ -161,6 +161,11 @@ export interface WorkerHello {
    * attempts fail with WORKER_LOST. Default false.
    */
   ephemeral: boolean;
+  /**
+   * Name of the machine, by which DrainWorker reaches all its workers. Up to 255 bytes. Default: HOST if `worker_name` has the form
+   * HOST-PID or HOST:PID. Ignored with `resume`.
+   */
+  host: string;
 }
 
 /** Function that a worker offers. */
@@ -632,6 +637,8 @@ export interface LeaseJobsRequest {
   atMostOnce: string[];
   /** `WorkerFunction.policy` for some of `functions`. */
   policies: WorkerPolicy[];
+  /** As in WorkerHello. */
+  host: string;
 }
 
 /** Response message for LeaseJobs. */
@@ -1249,6 +1256,7 @@ function createBaseWorkerHello(): WorkerHello {
     resume: undefined,
     heartbeatInterval: undefined,
     ephemeral: false,
+    host: "",
   };
 }
 
@@ -1277,6 +1285,9 @@ export const WorkerHello: MessageFns<WorkerHello> = {
     }
     if (message.ephemeral !== false) {
       writer.uint32(64).bool(message.ephemeral);
+    }
+    if (message.host !== "") {
+      writer.uint32(74).string(message.host);
     }
     return writer;
   },
@@ -1358,6 +1369,14 @@ export const WorkerHello: MessageFns<WorkerHello> = {
             message.ephemeral = reader.bool();
             continue;
           }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.host = reader.string(true);
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1387,6 +1406,7 @@ export const WorkerHello: MessageFns<WorkerHello> = {
       ? Duration.fromPartial(object.heartbeatInterval)
       : undefined;
     message.ephemeral = object.ephemeral ?? false;
+    message.host = object.host ?? "";
     return message;
   },
 };
@@ -3968,6 +3988,7 @@ function createBaseLeaseJobsRequest(): LeaseJobsRequest {
     steps: undefined,
     atMostOnce: [],
     policies: [],
+    host: "",
   };
 }
 
@@ -4005,6 +4026,9 @@ export const LeaseJobsRequest: MessageFns<LeaseJobsRequest> = {
     }
     for (const v of message.policies) {
       WorkerPolicy.encode(v!, writer.uint32(90).fork()).join();
+    }
+    if (message.host !== "") {
+      writer.uint32(98).string(message.host);
     }
     return writer;
   },
@@ -4110,6 +4134,14 @@ export const LeaseJobsRequest: MessageFns<LeaseJobsRequest> = {
             message.policies.push(WorkerPolicy.decode(reader, reader.uint32()));
             continue;
           }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.host = reader.string(true);
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4140,6 +4172,7 @@ export const LeaseJobsRequest: MessageFns<LeaseJobsRequest> = {
     message.steps = object.steps ?? undefined;
     message.atMostOnce = object.atMostOnce?.map((e) => e) || [];
     message.policies = object.policies?.map((e) => WorkerPolicy.fromPartial(e)) || [];
+    message.host = object.host ?? "";
     return message;
   },
 };

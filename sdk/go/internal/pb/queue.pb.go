@@ -109,6 +109,7 @@ type Queue struct {
 	StuckWorkers       []string               `protobuf:"bytes,30,rep,name=stuck_workers,json=stuckWorkers,proto3" json:"stuck_workers,omitempty"`
 	DeclaredDefaults   *QueueDefaults         `protobuf:"bytes,31,opt,name=declared_defaults,json=declaredDefaults,proto3" json:"declared_defaults,omitempty"`
 	ResultEviction     *ResultEviction        `protobuf:"bytes,32,opt,name=result_eviction,json=resultEviction,proto3" json:"result_eviction,omitempty"`
+	DrainedWorkers     *uint64                `protobuf:"varint,33,opt,name=drained_workers,json=drainedWorkers,proto3,oneof" json:"drained_workers,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -365,6 +366,13 @@ func (x *Queue) GetResultEviction() *ResultEviction {
 		return x.ResultEviction
 	}
 	return nil
+}
+
+func (x *Queue) GetDrainedWorkers() uint64 {
+	if x != nil && x.DrainedWorkers != nil {
+		return *x.DrainedWorkers
+	}
+	return 0
 }
 
 type ResultEviction struct {
@@ -1671,7 +1679,8 @@ var File_gearmesh_sdk_queue_proto protoreflect.FileDescriptor
 
 const file_gearmesh_sdk_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x18gearmesh/sdk/queue.proto\x12\fgearmesh.sdk\x1a\x19gearmesh/sdk/common.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe0\t\n" +
+	"\x18gearmesh/sdk/queue.proto\x12\fgearmesh.sdk\x1a\x19gearmesh/sdk/common.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa2\n" +
+	"\n" +
 	"\x05Queue\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1a\n" +
 	"\bfunction\x18\x02 \x01(\tR\bfunction\x12!\n" +
@@ -1709,9 +1718,11 @@ const file_gearmesh_sdk_queue_proto_rawDesc = "" +
 	"stuckSlots\x88\x01\x01\x12#\n" +
 	"\rstuck_workers\x18\x1e \x03(\tR\fstuckWorkers\x12H\n" +
 	"\x11declared_defaults\x18\x1f \x01(\v2\x1b.gearmesh.sdk.QueueDefaultsR\x10declaredDefaults\x12E\n" +
-	"\x0fresult_eviction\x18  \x01(\v2\x1c.gearmesh.sdk.ResultEvictionR\x0eresultEvictionB\t\n" +
+	"\x0fresult_eviction\x18  \x01(\v2\x1c.gearmesh.sdk.ResultEvictionR\x0eresultEviction\x12,\n" +
+	"\x0fdrained_workers\x18! \x01(\x04H\x02R\x0edrainedWorkers\x88\x01\x01B\t\n" +
 	"\a_demandB\x0e\n" +
-	"\f_stuck_slots\"\\\n" +
+	"\f_stuck_slotsB\x12\n" +
+	"\x10_drained_workers\"\\\n" +
 	"\x0eResultEviction\x124\n" +
 	"\bkept_for\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\akeptFor\x12\x14\n" +
 	"\x05cause\x18\x02 \x01(\tR\x05cause\"\x82\x05\n" +

@@ -265,6 +265,7 @@ type WorkerHello struct {
 	Resume            *ResumeSession         `protobuf:"bytes,6,opt,name=resume,proto3" json:"resume,omitempty"`
 	HeartbeatInterval *durationpb.Duration   `protobuf:"bytes,7,opt,name=heartbeat_interval,json=heartbeatInterval,proto3" json:"heartbeat_interval,omitempty"`
 	Ephemeral         bool                   `protobuf:"varint,8,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`
+	Host              string                 `protobuf:"bytes,9,opt,name=host,proto3" json:"host,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -353,6 +354,13 @@ func (x *WorkerHello) GetEphemeral() bool {
 		return x.Ephemeral
 	}
 	return false
+}
+
+func (x *WorkerHello) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
 }
 
 type WorkerFunction struct {
@@ -2637,7 +2645,7 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"\vstuck_slots\x18\n" +
 	" \x01(\rH\x00R\n" +
 	"stuckSlots\x88\x01\x01B\x0e\n" +
-	"\f_stuck_slots\"\xe1\x02\n" +
+	"\f_stuck_slots\"\xf5\x02\n" +
 	"\vWorkerHello\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1f\n" +
 	"\vworker_name\x18\x02 \x01(\tR\n" +
@@ -2648,7 +2656,8 @@ const file_gearmesh_sdk_worker_proto_rawDesc = "" +
 	"sdkVersion\x123\n" +
 	"\x06resume\x18\x06 \x01(\v2\x1b.gearmesh.sdk.ResumeSessionR\x06resume\x12H\n" +
 	"\x12heartbeat_interval\x18\a \x01(\v2\x19.google.protobuf.DurationR\x11heartbeatInterval\x12\x1c\n" +
-	"\tephemeral\x18\b \x01(\bR\tephemeral\"\xa3\x02\n" +
+	"\tephemeral\x18\b \x01(\bR\tephemeral\x12\x12\n" +
+	"\x04host\x18\t \x01(\tR\x04host\"\xa3\x02\n" +
 	"\x0eWorkerFunction\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vconcurrency\x18\x02 \x01(\rR\vconcurrency\x12:\n" +

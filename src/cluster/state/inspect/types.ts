@@ -81,6 +81,7 @@ export interface Inspector {
   readonly pollers: Pollers;
   /** With a negative id: the `pollers` that have no session. */
   sessions(): Iterable<SessionView>;
+  /** See `workerViews`. */
   workers(namespace: string | null, wall: number): WorkerView[];
   drainOf(worker: WorkerNames): Drain | null;
   unmatchedDrains(): Drain[];

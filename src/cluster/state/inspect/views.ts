@@ -183,7 +183,9 @@ export function leaseView(state: State, token: number): LeaseView | null {
     function: job.fn.name,
     session,
     epoch: holder?.epoch ?? 0,
-    poll: holder?.isPoll ? { name: holder.name, durationMs: holder.durationMs } : undefined,
+    poll: holder?.isPoll
+      ? { name: holder.name, host: holder.host, durationMs: holder.durationMs }
+      : undefined,
     createdUs,
     startedWall,
     runTimeoutMs: assignedTimeoutMs(state, job),

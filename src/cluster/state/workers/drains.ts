@@ -31,7 +31,7 @@ export function hostOf({ name, host }: WorkerNames): string {
 }
 
 export function isNamed(worker: WorkerNames, namespace: string, name: string): boolean {
-  return worker.namespace === namespace && (worker.name === name || hostOf(worker) === name);
+  return name !== '' && worker.namespace === namespace && (worker.name === name || hostOf(worker) === name);
 }
 
 export const drainKey = (namespace: string, name: string): string => `${namespace}\0${name}`;

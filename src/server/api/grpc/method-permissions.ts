@@ -81,6 +81,7 @@ const OWN_ROWS: readonly Row[] = [
     getQueue: 'readQueues',
     listKeys: 'readKeys',
     listNamespaces: 'readQueues',
+    listWorkers: 'readWorkers',
     watchQueues: 'readQueues',
   }),
   ...rows(ScheduleServiceService, {

@@ -45,6 +45,7 @@ export class FunctionFigures implements Figures, FunctionFacts {
   running = 0;
   oldestAt = 0;
   workers = 0;
+  drainedWorkers = 0;
   paused = false;
   pausedByRestore = false;
   unacknowledged = 0;
@@ -145,6 +146,7 @@ export class FunctionFigures implements Figures, FunctionFacts {
     this.running = queue.running;
     this.oldestAt = queue.oldestWaitingWall;
     this.workers = queue.workers;
+    this.drainedWorkers = queue.drainedWorkers ?? 0;
     this.paused = queue.paused;
     this.pausedByRestore = queue.pausedByRestore === true;
     this.unacknowledged = queue.unacknowledged;

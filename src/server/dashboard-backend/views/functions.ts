@@ -174,6 +174,7 @@ function forecast(fn: FunctionFigures): string {
   }
   if (fn.paused) return 'No job starts until the function is resumed.';
   if (fn.queueProblem === 'no-workers') return 'No job starts until a worker connects.';
+  if (fn.queueProblem === 'drained') return 'No job starts until a worker is resumed, or another connects.';
   if (rate > 0) return `Empty in ${roughly(Math.max(2_000, (1_000 * waiting) / rate))} at the current rate.`;
   if (rate < 0) return `The backlog grows by ${rounded(-rate)} jobs/s.`;
   return held > 0

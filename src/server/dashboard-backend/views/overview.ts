@@ -81,10 +81,10 @@ export function* overview(context: ViewContext): Steps<Overview> {
     else troubled.add(fn, urgency(fn));
   });
   const workers = { count: 0, slots: sums.running };
-  yield* eachWorker(context, ({ state, credit }) => {
-    if (state !== 'attached') return;
+  yield* eachWorker(context, (session) => {
+    if (session.state !== 'attached' || context.core.inspector.drainOf(session) !== null) return;
     workers.count++;
-    workers.slots += credit;
+    workers.slots += session.credit;
   });
   const { members } = board.cluster!;
   const online = members.filter(({ reachable }) => reachable).length;

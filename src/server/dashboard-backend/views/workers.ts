@@ -11,6 +11,21 @@ const JOBS_SHOWN = 3;
 const JOBS_EXAMINED = 16;
 const SESSIONS_PER_STEP = 50;
 
+/** Stands for the workers of a drain that have left. */
+const GONE: Omit<SessionView, 'namespace' | 'name'> = {
+  id: 0,
+  epoch: 0,
+  incarnation: 0,
+  host: '',
+  node: '',
+  state: 'detached',
+  resumable: false,
+  reserves: false,
+  credit: 0,
+  held: 0,
+  functions: [],
+};
+
 /** Visits the sessions that offer a visible function. Functions that the audience may not see are omitted. */
 export function eachWorker(
   { core, audience }: ViewContext,
@@ -46,20 +61,36 @@ export function* workers(
       ms < SLOW_MS_MIN ? null : board.functions.find({ namespace, function: job.function })?.usualRunMs;
     return typeof usual === 'number' && ms > slowAfterMs(usual);
   };
+  const drainOf = (session: SessionView): string => core.inspector.drainOf(session)?.name ?? '';
   const top = Top.for<SessionView>(query);
   yield* eachWorker(context, (session) => {
     const { functions } = session;
     if (!accepts(query.namespace, session.namespace)) return;
     if (query.function && !functions.some(({ name }) => name === query.function)) return;
-    if (!has(session.name) && !has(session.node) && !functions.some(({ name }) => has(name))) return;
+    if (![session.name, session.host, session.node].some(has) && !functions.some(({ name }) => has(name)))
+      return;
     if (stuck?.has(session.id)) top.add(session, 2);
+    else if (drainOf(session) !== '') top.add(session, 1);
     else top.add(session, jobsOf(session).some((job) => isSlow(session, job)) ? 1 : 0);
   });
+  for (const { namespace, name } of query.function ? [] : core.inspector.unmatchedDrains()) {
+    const isListed = accepts(query.namespace, namespace) && has(name);
+    if (isListed && audience.may('readWorkers', { namespace, function: '*' }))
+      top.add({ ...GONE, namespace, name }, 1);
+  }
   return top.list(query, (session) => ({
     id: session.id,
     name: session.name,
     namespace: session.namespace,
+    host: session.host,
     node: session.node,
+    drain: drainOf(session),
+    recentFailures: core.inspector.recentFailuresOf(session, board.now),
+    actions: audience.offer(
+      'operate',
+      { namespace: session.namespace, function: '*' },
+      drainOf(session) === '' ? 'drain-worker' : 'resume-worker',
+    ),
     connected: session.state === 'attached',
     functions: session.functions.slice(0, FUNCTIONS_SHOWN).map(({ name }) => name),
     functionCount: session.functions.length,

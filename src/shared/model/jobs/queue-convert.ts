@@ -76,6 +76,7 @@ export function fromQueue(queue: WireQueue): QueueInfo {
     },
     oldestWaitingSince: fromTimestamp(queue.oldestWaitingSince),
     workers: queue.workers,
+    ...(queue.drainedWorkers !== undefined && { drainedWorkers: queue.drainedWorkers }),
     credits: queue.credits,
     ...(queue.stuckSlots !== undefined && { stuckSlots: queue.stuckSlots, stuckWorkers: queue.stuckWorkers }),
     demand: queue.demand,

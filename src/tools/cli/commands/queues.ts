@@ -81,10 +81,11 @@ export function queueTable(
 }
 
 function remarks(queue: QueueInfo): string {
-  const { paused, pausedByRestore, held, unacknowledged } = queue;
+  const { paused, pausedByRestore, held, unacknowledged, drainedWorkers = 0 } = queue;
   const own = defaultsText(queue);
   const parts = [
     pausedByRestore ? 'paused by a restore' : paused ? 'paused' : held > 0 && `${held} held by limits`,
+    drainedWorkers > 0 && counted(drainedWorkers, 'drained worker'),
     unacknowledged > 0 && counted(unacknowledged, 'unacknowledged failure'),
     own !== '' && `defaults: ${own}`,
   ];
@@ -113,6 +114,7 @@ function queueText(context: CliContext, flags: ClusterFlags, queue: QueueInfo): 
     function: queue.function,
     paused: queue.pausedByRestore ? 'yes, by a restore' : queue.paused ? 'yes' : '',
     workers: queue.workers,
+    'drained workers': queue.drainedWorkers ?? '',
     jobs: `${queued} queued, ${queue.scheduled} scheduled, ${queue.running} running`,
     'in backoff':
       queue.inBackoff === 0

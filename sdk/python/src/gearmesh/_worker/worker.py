@@ -291,6 +291,7 @@ class Worker:
             functions=self._functions,
             namespace=transport.settings.namespace,
             worker_name=self.name,
+            host=socket.gethostname(),
             sdk_name="gearmesh-python",
             sdk_version=__version__,
             heartbeat_interval=duration("heartbeat_interval", self._heartbeat_seconds),

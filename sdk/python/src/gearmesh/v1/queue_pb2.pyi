@@ -18,13 +18,24 @@ class KeyOrder(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     KEY_ORDER_WAITING: _ClassVar[KeyOrder]
     KEY_ORDER_RUNNING: _ClassVar[KeyOrder]
     KEY_ORDER_OLDEST: _ClassVar[KeyOrder]
+
+class WorkerState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    WORKER_STATE_UNSPECIFIED: _ClassVar[WorkerState]
+    WORKER_STATE_CONNECTED: _ClassVar[WorkerState]
+    WORKER_STATE_DISCONNECTED: _ClassVar[WorkerState]
+    WORKER_STATE_GONE: _ClassVar[WorkerState]
 KEY_ORDER_UNSPECIFIED: KeyOrder
 KEY_ORDER_WAITING: KeyOrder
 KEY_ORDER_RUNNING: KeyOrder
 KEY_ORDER_OLDEST: KeyOrder
+WORKER_STATE_UNSPECIFIED: WorkerState
+WORKER_STATE_CONNECTED: WorkerState
+WORKER_STATE_DISCONNECTED: WorkerState
+WORKER_STATE_GONE: WorkerState
 
 class Queue(_message.Message):
-    __slots__ = ("namespace", "function", "waiting_high", "waiting_normal", "waiting_low", "scheduled", "running", "succeeded", "failed", "cancelled", "expired", "oldest_waiting_since", "workers", "credits", "paused", "totals", "jobs_max_high", "jobs_max_normal", "jobs_max_low", "flow", "held", "keys", "defaults", "unacknowledged", "paused_by_restore", "demand", "in_backoff", "shared_limit", "stuck_slots", "stuck_workers", "declared_defaults", "result_eviction")
+    __slots__ = ("namespace", "function", "waiting_high", "waiting_normal", "waiting_low", "scheduled", "running", "succeeded", "failed", "cancelled", "expired", "oldest_waiting_since", "workers", "credits", "paused", "totals", "jobs_max_high", "jobs_max_normal", "jobs_max_low", "flow", "held", "keys", "defaults", "unacknowledged", "paused_by_restore", "demand", "in_backoff", "shared_limit", "stuck_slots", "stuck_workers", "declared_defaults", "result_eviction", "drained_workers")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     FUNCTION_FIELD_NUMBER: _ClassVar[int]
     WAITING_HIGH_FIELD_NUMBER: _ClassVar[int]
@@ -57,6 +68,7 @@ class Queue(_message.Message):
     STUCK_WORKERS_FIELD_NUMBER: _ClassVar[int]
     DECLARED_DEFAULTS_FIELD_NUMBER: _ClassVar[int]
     RESULT_EVICTION_FIELD_NUMBER: _ClassVar[int]
+    DRAINED_WORKERS_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     function: str
     waiting_high: int
@@ -89,7 +101,8 @@ class Queue(_message.Message):
     stuck_workers: _containers.RepeatedScalarFieldContainer[str]
     declared_defaults: QueueDefaults
     result_eviction: ResultEviction
-    def __init__(self, namespace: _Optional[str] = ..., function: _Optional[str] = ..., waiting_high: _Optional[int] = ..., waiting_normal: _Optional[int] = ..., waiting_low: _Optional[int] = ..., scheduled: _Optional[int] = ..., running: _Optional[int] = ..., succeeded: _Optional[int] = ..., failed: _Optional[int] = ..., cancelled: _Optional[int] = ..., expired: _Optional[int] = ..., oldest_waiting_since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., workers: _Optional[int] = ..., credits: _Optional[int] = ..., paused: bool = ..., totals: _Optional[_Union[QueueTotals, _Mapping]] = ..., jobs_max_high: _Optional[int] = ..., jobs_max_normal: _Optional[int] = ..., jobs_max_low: _Optional[int] = ..., flow: _Optional[_Union[QueueFlow, _Mapping]] = ..., held: _Optional[int] = ..., keys: _Optional[int] = ..., defaults: _Optional[_Union[QueueDefaults, _Mapping]] = ..., unacknowledged: _Optional[int] = ..., paused_by_restore: bool = ..., demand: _Optional[int] = ..., in_backoff: _Optional[int] = ..., shared_limit: _Optional[_Union[SharedLimit, _Mapping]] = ..., stuck_slots: _Optional[int] = ..., stuck_workers: _Optional[_Iterable[str]] = ..., declared_defaults: _Optional[_Union[QueueDefaults, _Mapping]] = ..., result_eviction: _Optional[_Union[ResultEviction, _Mapping]] = ...) -> None: ...
+    drained_workers: int
+    def __init__(self, namespace: _Optional[str] = ..., function: _Optional[str] = ..., waiting_high: _Optional[int] = ..., waiting_normal: _Optional[int] = ..., waiting_low: _Optional[int] = ..., scheduled: _Optional[int] = ..., running: _Optional[int] = ..., succeeded: _Optional[int] = ..., failed: _Optional[int] = ..., cancelled: _Optional[int] = ..., expired: _Optional[int] = ..., oldest_waiting_since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., workers: _Optional[int] = ..., credits: _Optional[int] = ..., paused: bool = ..., totals: _Optional[_Union[QueueTotals, _Mapping]] = ..., jobs_max_high: _Optional[int] = ..., jobs_max_normal: _Optional[int] = ..., jobs_max_low: _Optional[int] = ..., flow: _Optional[_Union[QueueFlow, _Mapping]] = ..., held: _Optional[int] = ..., keys: _Optional[int] = ..., defaults: _Optional[_Union[QueueDefaults, _Mapping]] = ..., unacknowledged: _Optional[int] = ..., paused_by_restore: bool = ..., demand: _Optional[int] = ..., in_backoff: _Optional[int] = ..., shared_limit: _Optional[_Union[SharedLimit, _Mapping]] = ..., stuck_slots: _Optional[int] = ..., stuck_workers: _Optional[_Iterable[str]] = ..., declared_defaults: _Optional[_Union[QueueDefaults, _Mapping]] = ..., result_eviction: _Optional[_Union[ResultEviction, _Mapping]] = ..., drained_workers: _Optional[int] = ...) -> None: ...
 
 class ResultEviction(_message.Message):
     __slots__ = ("kept_for", "cause")
@@ -538,6 +551,84 @@ class NamespaceUse(_message.Message):
     quota: QuotaAmounts
     used: QuotaAmounts
     def __init__(self, name: _Optional[str] = ..., quota: _Optional[_Union[QuotaAmounts, _Mapping]] = ..., used: _Optional[_Union[QuotaAmounts, _Mapping]] = ...) -> None: ...
+
+class ListWorkersRequest(_message.Message):
+    __slots__ = ("namespace", "all_namespaces", "name", "page_token", "consistency", "min_revision")
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    ALL_NAMESPACES_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    CONSISTENCY_FIELD_NUMBER: _ClassVar[int]
+    MIN_REVISION_FIELD_NUMBER: _ClassVar[int]
+    namespace: str
+    all_namespaces: bool
+    name: str
+    page_token: str
+    consistency: _common_pb2.Consistency
+    min_revision: str
+    def __init__(self, namespace: _Optional[str] = ..., all_namespaces: bool = ..., name: _Optional[str] = ..., page_token: _Optional[str] = ..., consistency: _Optional[_Union[_common_pb2.Consistency, str]] = ..., min_revision: _Optional[str] = ...) -> None: ...
+
+class ListWorkersResponse(_message.Message):
+    __slots__ = ("workers", "next_page_token")
+    WORKERS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    workers: _containers.RepeatedCompositeFieldContainer[WorkerStatus]
+    next_page_token: str
+    def __init__(self, workers: _Optional[_Iterable[_Union[WorkerStatus, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
+
+class WorkerStatus(_message.Message):
+    __slots__ = ("namespace", "name", "host", "state", "functions", "function_count", "slots", "running", "recent_failures", "drain", "drained_since")
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    HOST_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    FUNCTIONS_FIELD_NUMBER: _ClassVar[int]
+    FUNCTION_COUNT_FIELD_NUMBER: _ClassVar[int]
+    SLOTS_FIELD_NUMBER: _ClassVar[int]
+    RUNNING_FIELD_NUMBER: _ClassVar[int]
+    RECENT_FAILURES_FIELD_NUMBER: _ClassVar[int]
+    DRAIN_FIELD_NUMBER: _ClassVar[int]
+    DRAINED_SINCE_FIELD_NUMBER: _ClassVar[int]
+    namespace: str
+    name: str
+    host: str
+    state: WorkerState
+    functions: _containers.RepeatedScalarFieldContainer[str]
+    function_count: int
+    slots: int
+    running: int
+    recent_failures: int
+    drain: str
+    drained_since: _timestamp_pb2.Timestamp
+    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ..., host: _Optional[str] = ..., state: _Optional[_Union[WorkerState, str]] = ..., functions: _Optional[_Iterable[str]] = ..., function_count: _Optional[int] = ..., slots: _Optional[int] = ..., running: _Optional[int] = ..., recent_failures: _Optional[int] = ..., drain: _Optional[str] = ..., drained_since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+
+class DrainWorkerRequest(_message.Message):
+    __slots__ = ("namespace", "name")
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    namespace: str
+    name: str
+    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ...) -> None: ...
+
+class DrainWorkerResponse(_message.Message):
+    __slots__ = ("revision",)
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    revision: str
+    def __init__(self, revision: _Optional[str] = ...) -> None: ...
+
+class ResumeWorkerRequest(_message.Message):
+    __slots__ = ("namespace", "name")
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    namespace: str
+    name: str
+    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ...) -> None: ...
+
+class ResumeWorkerResponse(_message.Message):
+    __slots__ = ("revision",)
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    revision: str
+    def __init__(self, revision: _Optional[str] = ...) -> None: ...
 
 class ListKeysRequest(_message.Message):
     __slots__ = ("namespace", "function", "key", "order", "page_size", "page_token", "consistency", "min_revision")

@@ -68,7 +68,7 @@ class WorkFrame(_message.Message):
     def __init__(self, hello: _Optional[_Union[WorkerHello, _Mapping]] = ..., credit: _Optional[int] = ..., acks: _Optional[_Iterable[int]] = ..., progress: _Optional[_Iterable[_Union[LeaseProgress, _Mapping]]] = ..., data: _Optional[_Iterable[_Union[LeaseData, _Mapping]]] = ..., outcomes: _Optional[_Iterable[_Union[JobOutcome, _Mapping]]] = ..., functions_changed: _Optional[_Union[FunctionsChanged, _Mapping]] = ..., goodbye: _Optional[_Union[Goodbye, _Mapping]] = ..., logs: _Optional[_Iterable[_Union[AppendLogRequest, _Mapping]]] = ..., stuck_slots: _Optional[int] = ...) -> None: ...
 
 class WorkerHello(_message.Message):
-    __slots__ = ("namespace", "worker_name", "functions", "sdk_name", "sdk_version", "resume", "heartbeat_interval", "ephemeral")
+    __slots__ = ("namespace", "worker_name", "functions", "sdk_name", "sdk_version", "resume", "heartbeat_interval", "ephemeral", "host")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     WORKER_NAME_FIELD_NUMBER: _ClassVar[int]
     FUNCTIONS_FIELD_NUMBER: _ClassVar[int]
@@ -77,6 +77,7 @@ class WorkerHello(_message.Message):
     RESUME_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_INTERVAL_FIELD_NUMBER: _ClassVar[int]
     EPHEMERAL_FIELD_NUMBER: _ClassVar[int]
+    HOST_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     worker_name: str
     functions: _containers.RepeatedCompositeFieldContainer[WorkerFunction]
@@ -85,7 +86,8 @@ class WorkerHello(_message.Message):
     resume: ResumeSession
     heartbeat_interval: _duration_pb2.Duration
     ephemeral: bool
-    def __init__(self, namespace: _Optional[str] = ..., worker_name: _Optional[str] = ..., functions: _Optional[_Iterable[_Union[WorkerFunction, _Mapping]]] = ..., sdk_name: _Optional[str] = ..., sdk_version: _Optional[str] = ..., resume: _Optional[_Union[ResumeSession, _Mapping]] = ..., heartbeat_interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., ephemeral: bool = ...) -> None: ...
+    host: str
+    def __init__(self, namespace: _Optional[str] = ..., worker_name: _Optional[str] = ..., functions: _Optional[_Iterable[_Union[WorkerFunction, _Mapping]]] = ..., sdk_name: _Optional[str] = ..., sdk_version: _Optional[str] = ..., resume: _Optional[_Union[ResumeSession, _Mapping]] = ..., heartbeat_interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., ephemeral: bool = ..., host: _Optional[str] = ...) -> None: ...
 
 class WorkerFunction(_message.Message):
     __slots__ = ("name", "concurrency", "run_timeout", "steps", "at_most_once", "policy")
@@ -410,7 +412,7 @@ class Redirect(_message.Message):
     def __init__(self, endpoints: _Optional[_Iterable[str]] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class LeaseJobsRequest(_message.Message):
-    __slots__ = ("namespace", "worker_name", "functions", "max_jobs", "wait", "lease_duration", "request_id", "max_bytes", "steps", "at_most_once", "policies")
+    __slots__ = ("namespace", "worker_name", "functions", "max_jobs", "wait", "lease_duration", "request_id", "max_bytes", "steps", "at_most_once", "policies", "host")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     WORKER_NAME_FIELD_NUMBER: _ClassVar[int]
     FUNCTIONS_FIELD_NUMBER: _ClassVar[int]
@@ -422,6 +424,7 @@ class LeaseJobsRequest(_message.Message):
     STEPS_FIELD_NUMBER: _ClassVar[int]
     AT_MOST_ONCE_FIELD_NUMBER: _ClassVar[int]
     POLICIES_FIELD_NUMBER: _ClassVar[int]
+    HOST_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     worker_name: str
     functions: _containers.RepeatedScalarFieldContainer[str]
@@ -433,7 +436,8 @@ class LeaseJobsRequest(_message.Message):
     steps: bool
     at_most_once: _containers.RepeatedScalarFieldContainer[str]
     policies: _containers.RepeatedCompositeFieldContainer[WorkerPolicy]
-    def __init__(self, namespace: _Optional[str] = ..., worker_name: _Optional[str] = ..., functions: _Optional[_Iterable[str]] = ..., max_jobs: _Optional[int] = ..., wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., request_id: _Optional[str] = ..., max_bytes: _Optional[int] = ..., steps: bool = ..., at_most_once: _Optional[_Iterable[str]] = ..., policies: _Optional[_Iterable[_Union[WorkerPolicy, _Mapping]]] = ...) -> None: ...
+    host: str
+    def __init__(self, namespace: _Optional[str] = ..., worker_name: _Optional[str] = ..., functions: _Optional[_Iterable[str]] = ..., max_jobs: _Optional[int] = ..., wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., lease_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., request_id: _Optional[str] = ..., max_bytes: _Optional[int] = ..., steps: bool = ..., at_most_once: _Optional[_Iterable[str]] = ..., policies: _Optional[_Iterable[_Union[WorkerPolicy, _Mapping]]] = ..., host: _Optional[str] = ...) -> None: ...
 
 class LeaseJobsResponse(_message.Message):
     __slots__ = ("assignments", "server_time", "revision")

@@ -336,6 +336,7 @@ export function toQueue(queue: QueueView): Queue {
     expired: queue.expired,
     oldestWaitingSince: toTimestampIfSet(queue.oldestWaitingWall),
     workers: queue.workers,
+    drainedWorkers: queue.drainedWorkers,
     credits: queue.credits,
     demand: queue.demand,
     paused: queue.paused,

@@ -94,6 +94,7 @@ function leaseMs(checker: Checker, field: string, duration: Duration | undefined
 function checkLease(deps: Deps, checker: Checker, at: string, request: LeaseJobsRequest): LeaseRequest {
   const namespace = checker.namespace(`${at}namespace`, request.namespace);
   const worker = checker.name(`${at}worker_name`, request.workerName);
+  const host = checker.optionalName(`${at}host`, request.host);
   if (request.functions.length === 0) checker.add(`${at}functions`, 'is required');
   const once = new Set(request.atMostOnce);
   const policies = new Map(request.policies.map((policy) => [policy.function, policy]));
@@ -119,7 +120,7 @@ function checkLease(deps: Deps, checker: Checker, at: string, request: LeaseJobs
   const waitMs = checker.duration(`${at}wait`, request.wait, 0, LEASE_WAIT_MS_MAX, 0);
   const durationMs = leaseMs(checker, `${at}lease_duration`, request.leaseDuration);
   const requestId = checker.text(`${at}request_id`, request.requestId, NAME_BYTES_MAX);
-  return { namespace, worker, functions, maxJobs, bytesMax, waitMs, durationMs, requestId };
+  return { namespace, worker, host, functions, maxJobs, bytesMax, waitMs, durationMs, requestId };
 }
 
 async function leaseJobs(deps: Deps, request: LeaseJobsRequest, call: Call): Promise<LeaseJobsResponse> {

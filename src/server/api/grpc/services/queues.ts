@@ -33,6 +33,7 @@ import { listKeys, setKeyLimits, setQueueFlow } from './flow.js';
 import { listNamespaces, setQuota } from './quotas.js';
 import { deleteSharedLimit, setSharedLimit } from './shared-limits.js';
 import { watchQueues } from './watch-queues.js';
+import { changeDrain, listWorkers } from './workers.js';
 
 export const queueHandlers: Handlers<typeof QueueServiceService> = {
   listQueues,
@@ -62,6 +63,9 @@ export const queueHandlers: Handlers<typeof QueueServiceService> = {
   deleteSharedLimit,
   setQuota,
   listNamespaces,
+  listWorkers,
+  drainWorker: changeDrain('drainWorker'),
+  resumeWorker: changeDrain('resumeWorker'),
   dropQueue,
   watchQueues,
 };

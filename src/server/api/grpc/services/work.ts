@@ -125,11 +125,12 @@ class WorkStream {
     }
     const namespace = checker.namespace('namespace', hello.namespace);
     const name = checker.name('worker_name', hello.workerName);
+    const host = checker.optionalName('host', hello.host);
     const functions = checkFunctions(checker, 'hello.functions', hello.functions, this.#deps.api);
     checker.throwIfInvalid();
     // The credit follows the welcome. A worker that leaves this node earlier cannot resume the session, whose jobs would wait.
     return this.#deps.api.openSession(
-      { namespace, name, functions, resumable: !hello.ephemeral, credit: 0 },
+      { namespace, name, host, functions, resumable: !hello.ephemeral, credit: 0 },
       this.#port,
     );
   }

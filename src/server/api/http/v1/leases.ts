@@ -52,7 +52,7 @@ export function readToken({ options }: Call): number {
 }
 
 /** Options of a request for a job, beside its functions and its `wait`. */
-export const LEASE_OPTIONS = ['for', 'once', 'worker', 'steps', 'ordered'];
+export const LEASE_OPTIONS = ['for', 'once', 'worker', 'host', 'steps', 'ordered'];
 
 /** `field` is the option that names the functions. `last` has the defaults. */
 export function readLeaseRequest(call: Call, field: string, last?: LeaseStatus['poll']): LeaseRequest {
@@ -62,11 +62,14 @@ export function readLeaseRequest(call: Call, field: string, last?: LeaseStatus['
     .readAll(field)
     .map((name) => ({ name, concurrency: 0, runTimeout: undefined, steps }));
   if (wanted.length === 0) options.add(field, 'is required');
+  const name = options.read('worker') ?? last?.name;
+  const address = exchange.request.socket.remoteAddress ?? '';
   return {
     namespace,
-    worker: options.name(
-      'worker',
-      options.read('worker') ?? last?.name ?? `http@${exchange.request.socket.remoteAddress}`,
+    worker: options.name('worker', name ?? `http@${address}`),
+    host: options.optionalName(
+      'host',
+      options.read('host') ?? last?.host ?? (name === undefined ? address : ''),
     ),
     functions: checkFunctions(options, field, wanted, api),
     isOrdered: options.readFlag('ordered'),

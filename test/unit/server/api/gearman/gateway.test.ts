@@ -572,6 +572,20 @@ describe('a worker', () => {
     await asking.expect(isQuick ? 'NO_JOB' : 'JOB_ASSIGN');
   });
 
+  it('that asks first does not take over a retry, which it may have failed', async () => {
+    const gateway = await startGateway();
+    const { node, clock } = gateway;
+    const { raw, session, port } = await sleepingWorker(gateway);
+    const asking = (await gateway.open()).send('CAN_DO', 'resize');
+    await asking.send('GRAB_JOB').expect('NO_JOB');
+    const first = reservation(11);
+    port.assigned([{ ...first, job: { ...first.job, attempt: 1 } }]);
+    await raw.expect('NOOP');
+    clock.advance(3);
+    await asking.send('GRAB_JOB').expect('NO_JOB');
+    expect([node.sessions.length, session.calls.some(([name]) => name === 'pass')]).toEqual([2, false]);
+  });
+
   it('that disconnects releases its reserved job without using up an attempt, and then detaches', async () => {
     const gateway = await startGateway();
     const { raw, session, port } = await sleepingWorker(gateway);

@@ -75,6 +75,8 @@ const NOT_RETRIED = [
   'SetSharedLimit',
   'DeleteSharedLimit',
   'SetQuota',
+  'DrainWorker',
+  'ResumeWorker',
   'DropQueue',
   'TransferLeadership',
   'ReplaceNode',

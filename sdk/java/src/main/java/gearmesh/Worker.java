@@ -11,6 +11,8 @@ import gearmesh.v1.LeaseJobsRequest;
 import gearmesh.v1.PayloadPart;
 import gearmesh.v1.WorkerServiceGrpc;
 import io.grpc.Context;
+import java.net.InetAddress;
+import java.net.UnknownHostException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -75,7 +77,7 @@ public class Worker implements AutoCloseable {
     concurrency = builder.concurrency;
     executor = builder.executor != null ? builder.executor : threads;
     slots = new Slots(builder.concurrency, LeaseJobsRequest.newBuilder().setNamespace(client.namespace()).setWorkerName(builder.name)
-        .addAllFunctions(routes.keySet()).addAllAtMostOnce(once).addAllPolicies(options).setLeaseDuration(Times.proto(Attempt.LEASE_MS)));
+        .setHost(hostName()).addAllFunctions(routes.keySet()).addAllAtMostOnce(once).addAllPolicies(options).setLeaseDuration(Times.proto(Attempt.LEASE_MS)));
     outcomes = new Outcomes(client.nodes, slots, threads, this::receiveNext);
     interceptors = List.copyOf(builder.interceptors);
   }
@@ -296,6 +298,14 @@ public class Worker implements AutoCloseable {
 
   private void report(Attempt attempt, Ending ending) {
     if (attempt.claimOutcome()) outcomes.add(attempt, ending);
+  }
+
+  private static String hostName() {
+    try {
+      return InetAddress.getLocalHost().getHostName();
+    } catch (UnknownHostException e) {
+      return System.getenv().getOrDefault("HOSTNAME", "");
+    }
   }
 
   static ThreadFactory daemons(String prefix) {

@@ -125,6 +125,10 @@ const OPTIONS: Readonly<Record<string, Parameter>> = {
   value: of(text, '`value_id` of a step. The response is then that value.'),
   view: of(choice('basic', 'full'), '`full` adds payload, result, checkpoint, logs and stacks.'),
   wait: of(duration, 'Longest wait, up to 5m.'),
+  host: of(
+    text,
+    'Machine of the worker, for drains. Default: HOST in a name HOST-PID, or the address of a worker without a name.',
+  ),
   worker: of(text, 'Name of the worker in the history of the job.'),
 };
 
