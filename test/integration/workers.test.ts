@@ -40,6 +40,8 @@ async function start(
 ): Promise<Worker> {
   const worker = new Worker({
     endpoints: cluster.endpoints,
+    // All workers use one node, so that a stalled node cannot stop only some of them.
+    order: 'listed',
     namespace,
     name,
     concurrency,

@@ -2,6 +2,8 @@ import type { WorkerView } from '../../state/inspect/workers.js';
 import type { KeyPage, KeyQuery, KeyView, NamespaceView } from '../../state/types.js';
 import type { ReadOptions } from './call-options.js';
 
+export type { WorkerView };
+
 /** Selects the keys with the most waiting jobs, the most running jobs, or the oldest waiting job. */
 export interface TopKeysQuery {
   readonly namespace: string;

@@ -6,7 +6,7 @@ import {
   WorkerState,
   WorkerStatus,
 } from '../../../../../proto/gen/gearmesh/v1/queue.js';
-import type { WorkerView } from '../../../../cluster/state/inspect/workers.js';
+import type { WorkerView } from '../../../../cluster/node/contract/flow.js';
 import { namespaceOrAll, readOptions } from '../../common/checks/read-options.js';
 import { Checker } from '../../common/checks/validate.js';
 import { parsePageToken, toPageToken, toRevision } from '../../common/convert/revision.js';
