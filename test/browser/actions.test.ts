@@ -139,7 +139,7 @@ describe.skipIf(NO_CHROMIUM)('actions', () => {
     action(
       'resume-worker',
       'Resume',
-      'none',
+      'dialog',
       (fn) => openWorker(fn, true),
       ({ drain }) => drain === undefined,
     ),

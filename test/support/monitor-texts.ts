@@ -11,13 +11,14 @@ export const MONITOR_TEXTS = {
     Cluster.answered_by Cluster.feature_level_waits_for Cluster.hash_disagreement Cluster.id Cluster.leader Cluster.name
     Finding.action Finding.check Finding.node Finding.text
     JoiningNode.name JoiningNode.peer_address
-    ListJobsResponse.next_page_token ListNamespacesResponse.next_page_token ListQueuesResponse.next_page_token NamespaceUse.name
+    ListJobsResponse.next_page_token ListNamespacesResponse.next_page_token ListQueuesResponse.next_page_token
+    ListWorkersResponse.next_page_token NamespaceUse.name
     Node.disk_id Node.grpc_address Node.http_address Node.name Node.overload Node.peer_address Node.sickness Node.state_hash
     Node.version NodeErasure.obstacle NodeErasure.set_aside NodeReport.node
     Queue.function Queue.namespace Queue.stuck_workers QueueDefaults.on_failure QueueName.function QueueName.namespace
     ResultEviction.cause SharedAnswer.details SharedAnswer.message SharedAnswer.trailer SharedLimit.name
     WhoAmIResponse.credential WhoAmIResponse.groups WhoAmIResponse.principal
-    ListWorkersResponse.next_page_token WorkerStatus.drain WorkerStatus.functions WorkerStatus.host WorkerStatus.name WorkerStatus.namespace
+    WorkerStatus.drain WorkerStatus.functions WorkerStatus.host WorkerStatus.name WorkerStatus.namespace
   `),
   dashboard: words(`
     attention.function attention.namespace attention.problem busiest.function busiest.namespace

@@ -309,7 +309,11 @@ export function workerActions({ namespace, name, host, drain, actions }: WorkerR
       check: href('workers'),
     });
     if (verb === 'resume')
-      return on(drain, { label: drain === name ? 'Resume' : 'Resume host', title: `Resume ${drain}` });
+      return on(drain, {
+        label: drain === name ? 'Resume' : 'Resume host',
+        title: `Resume ${drain}`,
+        consequence: 'The workers with this name or host will get jobs again.',
+      });
     const effect = 'will get no further jobs until you resume. Running jobs continue.';
     const ofHost = {
       label: 'Drain host',
