@@ -251,7 +251,34 @@ async def durable_on_loop(plan, step: gearmesh.Steps):
     return [getattr(one, "value", one) for one in values]
 
 
-def load(mode, functions):
+def begin_batch(jobs):
+    """Returns the jobs for the usual handler."""
+    emit("batch", inputs=[job.input for job in jobs])
+    if any(job.input == "throw" for job in jobs):
+        raise gearmesh.PermanentError("refused", code="REFUSED")
+    return [job for job in jobs if job.input == "hold"]
+
+
+def end_batch(jobs):
+    jobs.reverse()
+    inputs, refusal = [job.input for job in jobs], gearmesh.PermanentError("refused", code="REFUSED")
+    results = [refusal if one == "error" else one.upper() for one in inputs] + [""] * ("long" in inputs)
+    return None if "none" in inputs else results[int("short" in inputs) :]
+
+
+def batch_in_thread(jobs):
+    for job in begin_batch(jobs):
+        in_thread(b"", job.ctx)
+    return end_batch(jobs)
+
+
+async def batch_on_loop(jobs):
+    for job in begin_batch(jobs):
+        await on_loop(b"", job.ctx)
+    return end_batch(jobs)
+
+
+def load(mode, functions, batch):
     if {"guarded", "durable"} & {*functions}:
         app.around_handler(swallow)
     for name in {*functions, "g"}:
@@ -259,6 +286,10 @@ def load(mode, functions):
             greet.handle(greeting)
         elif name == "alert":
             alert.handle(lambda failed: failed)
+        elif name == "batched":
+            function = app.declare(name, str, str, run_timeout=batch.get("timeout_ms", 0) / 1000 or None)
+            handle = function.handle_batch(size=batch["size"], wait=batch["wait_ms"] / 1000)
+            handle(batch_on_loop if mode == "asyncio" else batch_in_thread)
         elif name == "durable":
             app.function(name)(durable_on_loop if mode == "asyncio" else durable)
         else:
@@ -323,7 +354,7 @@ class Adapter:
     def work(self, command):
         self.functions = command["functions"]
         self.worker = gearmesh.Worker(
-            partial(load, self.mode, command["functions"]),
+            partial(load, self.mode, command["functions"], command.get("batch")),
             functions=self.functions,
             concurrency=command["concurrency"],
             processes=int(self.mode == "processes"),

@@ -5,7 +5,7 @@ from typing import assert_type
 
 import gearmesh
 from gearmesh import Function, Job
-from gearmesh.testing import run_handler
+from gearmesh.testing import run_batch, run_handler
 
 app = gearmesh.App()
 
@@ -56,7 +56,25 @@ def page(failed: gearmesh.FailedJob) -> str:
     return failed.error.code
 
 
+@app.batch("index", size=400, wait=0.5)
+def index(jobs: list[gearmesh.BatchJob[Mail]]) -> list[Exception | None]:
+    return [None for _ in jobs]
+
+
+@app.batch("embed", size=32, wait=0.1)
+async def embed(jobs: list[gearmesh.BatchJob[str]], batch: gearmesh.BatchContext) -> list[int | Exception]:
+    return [len(job.input) for job in jobs]
+
+
+@app.batch("count", size=32, wait=0.1)
+def count(jobs: list[gearmesh.BatchJob[str]]) -> list[int]:
+    return [job.ctx.attempt for job in jobs]
+
+
 async def cases() -> None:
+    assert_type(index, Function[Mail, None])
+    assert_type(embed, Function[str, int])
+    assert_type(run_batch(count, ["a"])[0].result, int)
     app.function("watched", on_failure=page)
     app.function("mistaken", on_failure=send)  # type: ignore[arg-type]
     assert_type(invite, Function[Mail, int])

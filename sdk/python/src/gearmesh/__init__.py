@@ -1,6 +1,7 @@
 """Client and worker for the job server Gearmesh. docs/using/python.md is the introduction."""
 
 from gearmesh._app import App
+from gearmesh._batch import BatchContext, BatchJob
 from gearmesh._context import Context, Input, JobLogHandler, current_context
 from gearmesh._errors import (
     BatchError,
@@ -37,7 +38,9 @@ __all__ = [
     "App",
     "Attempt",
     "Backoff",
+    "BatchContext",
     "BatchError",
+    "BatchJob",
     "BigInt",
     "Bytes",
     "Context",

@@ -10,6 +10,7 @@ from functools import partial, update_wrapper
 from typing import Any, Concatenate, ParamSpec, Protocol, Self, TypeVar, Unpack, overload
 
 from gearmesh import _schedules
+from gearmesh._batch import BatchContext, BatchJob
 from gearmesh._client import Client
 from gearmesh._context import Context
 from gearmesh._failed_job import FailedJob
@@ -34,6 +35,8 @@ Out = TypeVar("Out")
 Second = TypeVar("Second")
 P = ParamSpec("P")
 Async = Coroutine[Any, Any, Out]
+Jobs = list[BatchJob[In]]
+Entries = Sequence[Out | BaseException]
 OnFailure = Function[FailedJob, Any] | str | None
 AroundSubmit = TypeVar("AroundSubmit", bound=Callable[[Submission], Iterator[None]])
 AroundHandler = TypeVar("AroundHandler", bound=Callable[[Context], Iterator[None]])
@@ -69,6 +72,21 @@ class Decorator(Protocol):
     def __call__(self, handler: Callable[..., Async[Out]], /) -> FunctionOfArguments[Out]: ...
     @overload
     def __call__(self, handler: Callable[..., Out], /) -> FunctionOfArguments[Out]: ...
+
+
+class BatchDecorator(Protocol):
+    """The forms that a batch handler can have."""
+
+    @overload
+    def __call__(self, handler: Callable[[Jobs[In]], Async[Entries[Out]]], /) -> Function[In, Out]: ...
+    @overload
+    def __call__(self, handler: Callable[[Jobs[In]], Entries[Out]], /) -> Function[In, Out]: ...
+    @overload
+    def __call__(
+        self, handler: Callable[[Jobs[In], BatchContext], Async[Entries[Out]]], /
+    ) -> Function[In, Out]: ...
+    @overload
+    def __call__(self, handler: Callable[[Jobs[In], BatchContext], Entries[Out]], /) -> Function[In, Out]: ...
 
 
 class App(Client):
@@ -116,6 +134,31 @@ class App(Client):
         def decorate(handler: Callable[..., Any], /) -> Any:
             function.handle(handler)
             return update_wrapper(function, handler, updated=())
+
+        return decorate
+
+    def batch(
+        self,
+        name: str,
+        *,
+        size: int,
+        wait: Seconds,
+        concurrency: int | None = None,
+        on_failure: OnFailure = None,
+        **options: Unpack[Options],
+    ) -> BatchDecorator:
+        """Like `function`, for a handler that takes `list[BatchJob[Input]]`, and optionally a `BatchContext`.
+
+        The handler returns one result or exception for each job, in their order. If it raises or returns
+        anything else, all attempts fail, and are retried in smaller batches. A batch starts with `size` jobs,
+        up to 10,000, or `wait` after its first one. The function has slots of its own, and `concurrency` counts
+        batches. `run_timeout` counts from the start of a batch, and replaces the timeouts of single jobs.
+        """
+        function = self._function(Definition(text("name", name)), concurrency, on_failure, options)
+        handle = function.handle_batch(size=size, wait=wait)
+
+        def decorate(handler: Callable[..., Any], /) -> Any:
+            return update_wrapper(function, handle(handler), updated=())
 
         return decorate
 

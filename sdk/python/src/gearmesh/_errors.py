@@ -171,6 +171,7 @@ def described(error: BaseException) -> tuple[str, str]:
         message = str(named)
     except Exception:
         message = f"<unprintable {code}>"
+    code = getattr(type(named), "_gearmesh_code", code)
     # A subclass may not have called the constructor.
     return str((kind == "PermanentError" and getattr(control, "code", None)) or code), message
 

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar, Unpack, cast
 
 from gearmesh import _outbox
+from gearmesh._batch import Batching
 from gearmesh._client import Client
 from gearmesh._codec import Codec
 from gearmesh._context import Context, current
@@ -90,6 +91,8 @@ class Function(Generic[In, Out]):
         handler = definition.handler
         if handler is None:
             raise TypeError(f"{self.name} has no handler in this program: use submit or run")
+        if definition.batching is not None:
+            raise TypeError(f"{self.name} takes batches: use submit, run or gearmesh.testing.run_batch")
         signature, ctx = definition.signature, current.get() or Detached(self.name)
         if signature.steps and not any(isinstance(one, Steps) for one in (*args, *kwargs.values())):
             raise TypeError(f"{self.name} has steps: use submit, run or gearmesh.testing.run_steps")
@@ -109,7 +112,15 @@ class Function(Generic[In, Out]):
 
     def handle(self, handler: H) -> H:
         """Decorator that gives a declared function its handler."""
-        self._definition.set_handler(handler)
+        return self._handle(handler, None)
+
+    def handle_batch(self, *, size: int, wait: Seconds) -> Callable[[H], H]:
+        """Decorator that gives a declared function a handler as for `App.batch`."""
+        batching = Batching(size, wait)
+        return lambda handler: self._handle(handler, batching)
+
+    def _handle(self, handler: H, batching: Batching | None) -> H:
+        self._definition.set_handler(handler, batching)
         self._definition.policy = Policy(self.name, self._options, self._definition.on_failure)
         self._handlers.add(self._definition)
         return handler

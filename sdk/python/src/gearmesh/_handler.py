@@ -9,6 +9,7 @@ from typing import Any
 
 import pydantic
 
+from gearmesh._batch import Batching, BatchSignature
 from gearmesh._codec import JSON, Codec
 from gearmesh._context import Context
 from gearmesh._errors import InvalidPayload, PermanentError
@@ -39,6 +40,8 @@ class Definition:
     #: Set with the handler.
     signature: Signature
     policy: Policy
+    #: None unless the handler takes batches.
+    batching: Batching | None = None
 
     def __init__(self, name: str, input_type: Any = FROM_HANDLER, result_type: Any = FROM_HANDLER) -> None:
         self.name = name
@@ -54,38 +57,42 @@ class Definition:
         self._input_type = input_type
         self._result_type = result_type
 
-    def set_handler(self, handler: Callable[..., Any]) -> None:
+    def set_handler(self, handler: Callable[..., Any], batching: Batching | None = None) -> None:
         if self.handler is not None:
             raise ValueError(f"the function {self.name} already has a handler")
         if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
             raise TypeError(f"the handler of {self.name} must return its result, not yield it")
-        signature = self.signature = Signature(self.name, handler)
+        signature = self.signature = (BatchSignature if batching else Signature)(self.name, handler)
         if signature.has_several and self._input_type is not FROM_HANDLER:
             raise TypeError(
                 f"the handler of {self.name} must take the declared input, not {signature.inputs}"
             )
         self.has_several = signature.has_several
-        self._default = _NO_DEFAULT if signature.only is None else signature.only.default
+        self._default = _NO_DEFAULT if signature.only is None or batching else signature.only.default
         self.is_async = any(map(inspect.iscoroutinefunction, (handler, type(handler).__call__)))
-        self.handler = handler
+        self.handler, self.batching = handler, batching
 
     def call(self, ctx: Context) -> Any:
         """Calls the handler with the input of a job."""
         assert self.handler is not None
-        job, only, arguments = ctx._assignment, self.signature.only, {}
-        try:
-            if only is not None:
-                arguments = {only.name: self.decode(job.payload, job.content_type)}
-            elif self.has_several:
-                arguments = self.decode(job.payload, job.content_type)
-        except InvalidPayload as error:
-            if self.has_several and _has_only_surplus(error):
-                leave_to_newer_worker(ctx, str(error))
-            raise PermanentError(str(error), code="INVALID_INPUT") from None
+        only, arguments = self.signature.only, {}
+        if only is not None:
+            arguments = {only.name: self.input_of(ctx)}
+        elif self.has_several:
+            arguments = self.input_of(ctx)
         if self.signature.steps is not None:
             arguments[self.signature.steps] = Steps(replay := AsyncReplay(ctx), self._encode_arguments)
             return replay.through(partial(self.signature.call, self.handler, arguments, ctx), self.is_async)
         return self.signature.call(self.handler, arguments, ctx)
+
+    def input_of(self, ctx: Context) -> Any:
+        """Raises the error that ends the attempt if the payload does not fit."""
+        try:
+            return self.decode(ctx._assignment.payload, ctx._assignment.content_type)
+        except InvalidPayload as error:
+            if self.has_several and _has_only_surplus(error):
+                leave_to_newer_worker(ctx, str(error))
+            raise PermanentError(str(error), code="INVALID_INPUT") from None
 
     def decode(self, payload: bytes, content_type: str) -> Any:
         """A job without a payload gets the defaults of the handler."""
@@ -138,11 +145,13 @@ class Definition:
     # The types are resolved at first use, because annotations can name classes that are defined later.
     @cached_property
     def input(self) -> Codec:
-        return self._codec(self._input_type, Signature.input_type, self.input_subject)
+        return self._codec(self._input_type, lambda one: one.input_type(), self.input_subject)
 
     @cached_property
     def result(self) -> Codec:
-        return self._codec(self._result_type, Signature.result_type, self.result_subject, is_result=True)
+        return self._codec(
+            self._result_type, lambda one: one.result_type(), self.result_subject, is_result=True
+        )
 
     def _codec(
         self, declared: Any, read: Callable[[Signature], Any], subject: str, is_result: bool = False

@@ -49,7 +49,7 @@ class Signature:
             and all(p.default is p.empty for p in parameters)
         )
 
-    def call(self, handler: Callable[..., Any], arguments: dict[str, Any], ctx: Context) -> Any:
+    def call(self, handler: Callable[..., Any], arguments: dict[str, Any], ctx: object) -> Any:
         """Consumes `arguments`. Passes them by position where it can, because decorators may rename them."""
         if self.context is not None:
             arguments[self.context] = ctx

@@ -8,13 +8,14 @@ import os
 import signal
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import Any
 
 from gearmesh._app import App
 from gearmesh._threads import spawn
+from gearmesh._worker.batch_runner import BatchRunner
 from gearmesh._worker.runner import Runner
 from gearmesh.v1.worker_pb2 import Assignment, JobOutcome
 
@@ -79,15 +80,20 @@ class _Relay:
         self._pipe.send("data", token, chunk, wait=True)
 
     def finish(self, outcome: JobOutcome) -> None:
+        self.finish_all([outcome])
+
+    def finish_all(self, outcomes: Sequence[JobOutcome]) -> None:
         # The outcome frees the slot, so it comes second.
         if self._mib_max is not None:
             with contextlib.suppress(OSError):
                 if (mib := _resident_bytes() >> 20) >= self._mib_max:
                     self._pipe.send("retire", f"uses {mib} MiB")
-        self._pipe.send("finish", outcome.SerializeToString())
+        self._pipe.send("finish", *[outcome.SerializeToString() for outcome in outcomes])
 
 
-def serve(load: Loader, connection: Connection, concurrency: int, mib_max: int | None) -> None:
+def serve(
+    load: Loader, connection: Connection, concurrency: int, mib_max: int | None, takes_batches: bool
+) -> None:
     """Main function of a child."""
     # systemd signals all processes. SIG_IGN would be inherited by the commands of handlers.
     for number in (signal.SIGINT, signal.SIGTERM):
@@ -105,7 +111,8 @@ def serve(load: Loader, connection: Connection, concurrency: int, mib_max: int |
     # Libraries that set signal handlers need the main thread.
     uses_main_thread = concurrency == 1
     threads = 0 if uses_main_thread else concurrency
-    runner = Runner(app._handlers, _Relay(pipe, mib_max), app._transport(), threads_max=threads)
+    kind = BatchRunner if takes_batches else Runner
+    runner = kind(app._handlers, _Relay(pipe, mib_max), app._transport(), threads_max=threads)
     with runner.serving():
         # Without the queue of the pipe: the parent takes the jobs of an unready child as not started.
         connection.send([("ready",)])
@@ -135,7 +142,7 @@ def _read(connection: Connection, runner: Runner) -> None:
         while True:
             for kind, *arguments in connection.recv():
                 if kind == "start":
-                    runner.start([Assignment.FromString(arguments[0])])
+                    runner.start([Assignment.FromString(job) for job in arguments])
                 elif kind == "close":
                     return runner.threads.close()
                 else:

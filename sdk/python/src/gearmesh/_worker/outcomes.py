@@ -20,6 +20,13 @@ def released(job: Assignment, has_started: bool = True) -> JobOutcome:
     return JobOutcome(lease_token=job.lease_token, job_id=job.job_id, kind=kind, reason=reason)
 
 
+def returned(job: Assignment) -> JobOutcome:
+    """Releases a job that has not started, to its place in the queue."""
+    outcome = released(job)
+    outcome.reason = "KEEP_PLACE"
+    return outcome
+
+
 def snoozed(job: Assignment, seconds: float) -> JobOutcome:
     kind, delay = worker_pb2.OUTCOME_KIND_SNOOZE, duration("delay", seconds)
     return JobOutcome(lease_token=job.lease_token, job_id=job.job_id, kind=kind, retry_after=delay)

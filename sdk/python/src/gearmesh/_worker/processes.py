@@ -16,10 +16,10 @@ from functools import partial
 from typing import Any
 
 from gearmesh._app import App
-from gearmesh._context import Host
 from gearmesh._errors import Interrupted, InvalidPayload
 from gearmesh._threads import spawn
 from gearmesh._worker import outcomes
+from gearmesh._worker.batch_runner import BatchHost
 from gearmesh._worker.child import Loader, Pipe, kill_group, serve
 from gearmesh._worker.runner import Runner
 from gearmesh.v1.worker_pb2 import Assignment, JobOutcome
@@ -35,11 +35,13 @@ _EXIT_SECONDS = 10.0
 @dataclass(frozen=True)
 class Sizes:
     children: int
-    #: Jobs at a time in each child.
+    #: Calls of handlers at a time in each child.
     concurrency: int
     #: A child is replaced after this many jobs, or at this much memory.
     jobs_max: int | None
     mib_max: int | None
+    #: True if the jobs of each `start` are one batch.
+    takes_batches: bool = False
 
 
 def loader_of(app: App) -> Loader:
@@ -66,12 +68,16 @@ class _Child:
         # A forked child would inherit the threads and connections of gRPC.
         context = multiprocessing.get_context("spawn")
         ours, theirs = context.Pipe()
-        arguments = (load, theirs, sizes.concurrency, sizes.mib_max)
+        arguments = (load, theirs, sizes.concurrency, sizes.mib_max, sizes.takes_batches)
         self.process = context.Process(target=serve, args=arguments, name="gearmesh-handlers")
         self.process.start()
         theirs.close()
         self.pipe = Pipe(ours)
         self.jobs: dict[int, Assignment] = {}
+        #: Number of the calls of handlers that have not ended.
+        self.calls = 0
+        #: For each job, the tokens of its call whose leases are not lost. The jobs of a batch share one set.
+        self.leased: dict[int, set[int]] = {}
         #: Times at which the child is killed, by the token of a handler that should have ended.
         self.overdue: dict[int, float] = {}
         self.is_ready = False
@@ -103,7 +109,7 @@ class Processes:
     def __init__(
         self,
         load: Loader,
-        host: Host,
+        host: BatchHost,
         sizes: Sizes,
         heir: Runner | None,
         on_broken: Callable[[Exception], None],
@@ -134,16 +140,19 @@ class Processes:
 
     def start(self, jobs: Sequence[Assignment]) -> None:
         with self._lock:
-            for job in jobs:
+            for call in [jobs] if self._sizes.takes_batches else [[job] for job in jobs]:
                 # The session has as many slots as all children together, so the least busy one has room.
-                child = min(self._children, key=lambda child: len(child.jobs))
-                child.jobs[job.lease_token] = job
-                self._owners[job.lease_token] = child
-                child.pipe.send("start", job.SerializeToString())
+                child = min(self._children, key=lambda child: child.calls)
+                tokens = {job.lease_token for job in call}
+                for job in call:
+                    child.jobs[job.lease_token], child.leased[job.lease_token] = job, tokens
+                    self._owners[job.lease_token] = child
+                child.pipe.send("start", *[job.SerializeToString() for job in call])
                 if self._heir is not None:
-                    child.unsettled.add(job.lease_token)
-                child.started_jobs += 1
-                if child.started_jobs == self._sizes.jobs_max:
+                    child.unsettled |= tokens
+                child.calls += 1
+                child.started_jobs += len(call)
+                if child.started_jobs >= (self._sizes.jobs_max or math.inf):
                     self._retire(child, logging.DEBUG, "has its last job")
 
     def interrupt(self, token: int, interruption: Interrupted) -> None:
@@ -151,6 +160,8 @@ class Processes:
             if (child := self._owners.get(token)) is not None:
                 child.pipe.send("interrupt", token, interruption)
                 if interruption.reason == "lease-lost":
+                    child.leased[token].discard(token)
+                if not child.leased[token]:
                     child.overdue.setdefault(token, time.monotonic() + KILL_SECONDS)
 
     def settle(self, job: Assignment, outcome: JobOutcome | None) -> None:
@@ -229,11 +240,13 @@ class Processes:
 
     def _relay(self, child: _Child, kind: str, arguments: list[Any]) -> None:
         if kind == "finish":
-            outcome = JobOutcome.FromString(arguments[0])
+            ended = [JobOutcome.FromString(outcome) for outcome in arguments]
             with self._lock:
-                del child.jobs[outcome.lease_token], self._owners[outcome.lease_token]
-                child.overdue.pop(outcome.lease_token, None)
-            self._host.finish(outcome)
+                child.calls -= 1
+                for token in [outcome.lease_token for outcome in ended]:
+                    del child.jobs[token], child.leased[token], self._owners[token]
+                    child.overdue.pop(token, None)
+            self._host.finish_all(ended)
         elif kind == "retire":
             with self._lock:
                 self._retire(child, logging.INFO, arguments[0])
@@ -263,11 +276,11 @@ class Processes:
             if not is_closed:
                 self._on_broken(RuntimeError(f"{how} before it had loaded the app"))
             self._started.release()
-        for job in jobs:
-            # The other jobs of a killed child are not at fault.
-            is_innocent = child.was_killed or not child.is_ready
-            failure = outcomes.failed(job, "PROCESS_DIED", how, retryable=True)
-            self._host.finish(outcomes.released(job, child.is_ready) if is_innocent else failure)
+        # The other jobs of a killed child are not at fault.
+        if child.was_killed or not child.is_ready:
+            self._host.finish_all([outcomes.released(job, child.is_ready) for job in jobs])
+        else:
+            self._host.finish_all([outcomes.failed(job, "PROCESS_DIED", how, retryable=True) for job in jobs])
 
 
 def _describe(exit_code: int | None) -> str:

@@ -93,7 +93,7 @@ class Runner:
         if threaded:
             self.threads.add(threaded)
         if awaited:
-            self._event_loop().call_soon_threadsafe(self._create_tasks, awaited)
+            self.event_loop().call_soon_threadsafe(self._create_tasks, awaited)
 
     def interrupt(self, token: int, interruption: Interrupted) -> None:
         ctx = self._contexts.get(token)
@@ -103,7 +103,7 @@ class Runner:
             if is_first and (task := ctx._task) is not None:
                 # The loop of a Django task closes with its task.
                 with contextlib.suppress(RuntimeError):
-                    task.get_loop().call_soon_threadsafe(_cancel, ctx, interruption)
+                    task.get_loop().call_soon_threadsafe(cancel, ctx, interruption)
 
     def settle(self, job: Assignment, outcome: JobOutcome | None) -> None:
         def call() -> None:
@@ -134,7 +134,7 @@ class Runner:
             time.sleep(0.01)
         self._settling.clear()
 
-    def _event_loop(self) -> asyncio.AbstractEventLoop:
+    def event_loop(self) -> asyncio.AbstractEventLoop:
         with self._lock:
             if self._loop is None:
                 self._own_loop = EventLoop()
@@ -144,7 +144,7 @@ class Runner:
     @contextlib.contextmanager
     def _on_loop(self, manager: Any) -> Iterator[None]:
         """Enters and leaves an `async` context manager in one task, which task groups require."""
-        loop, entered, stop = self._event_loop(), threading.Event(), asyncio.Event()
+        loop, entered, stop = self.event_loop(), threading.Event(), asyncio.Event()
 
         async def hold() -> None:
             async with manager:
@@ -168,13 +168,13 @@ class Runner:
             """A handler that cancels all tasks can cancel another one before its first step."""
             for task, ctx in zip(tasks, contexts, strict=True):
                 if task.cancelled() and ctx.lease_token in self._contexts:
-                    self._finish(ctx, _unstarted(ctx))
+                    self._finish(ctx, unstarted(ctx))
 
         asyncio.get_running_loop().call_soon(after_first_steps)
 
     def run(self, ctx: Context) -> None:
         if ctx._ending is not None:
-            return self._finish(ctx, _unstarted(ctx))
+            return self._finish(ctx, unstarted(ctx))
         current.set(ctx)
         try:
             if self.middleware:
@@ -183,7 +183,7 @@ class Runner:
             else:
                 outcome = self._call(ctx)
         except BaseException as error:
-            outcome = _raised(ctx, error)
+            outcome = raised(ctx, error)
         self._finish(ctx, outcome)
 
     def _call(self, ctx: Context) -> JobOutcome:
@@ -191,8 +191,8 @@ class Runner:
         result = definition.call(ctx)
         # A plain decorator around an `async` function returns its coroutine.
         if result is not None and inspect.iscoroutine(result):
-            result = asyncio.run_coroutine_threadsafe(self._adopt(ctx, result), self._event_loop()).result()
-        return _completed(ctx, definition, result)
+            result = asyncio.run_coroutine_threadsafe(self._adopt(ctx, result), self.event_loop()).result()
+        return completed(ctx, definition, result)
 
     async def _adopt(self, ctx: Context, coroutine: Any) -> Any:
         ctx._task = asyncio.current_task()
@@ -211,16 +211,16 @@ class Runner:
         # The task is set first: `interrupt` sets the interruption, and then reads the task.
         ctx._task = asyncio.current_task()
         if ctx._ending is not None:
-            return self._finish(ctx, _unstarted(ctx))
+            return self._finish(ctx, unstarted(ctx))
         definition = self._definitions[ctx._assignment.function]
         current.set(ctx)
         try:
             with self._wrapped(ctx):
                 call = definition.call(ctx)
                 result = await (self._scoped(ctx, call) if self._handlers.async_scope else call)
-                outcome = _completed(ctx, definition, result)
+                outcome = completed(ctx, definition, result)
         except BaseException as error:
-            outcome = _raised(ctx, error)
+            outcome = raised(ctx, error)
         self._finish(ctx, outcome)
 
     def _wrapped(self, ctx: Context) -> contextlib.ExitStack:
@@ -232,26 +232,29 @@ class Runner:
             return entered.pop_all()
 
     def _finish(self, ctx: Context, outcome: JobOutcome) -> None:
+        self._host.finish(self._ended(ctx, outcome))
+
+    def _ended(self, ctx: Context, outcome: JobOutcome) -> JobOutcome:
         del self._contexts[ctx.lease_token]
         ctx._task = None
         if ctx.cost is not None:
             # The work is done, so an unusable cost only leaves the estimate in place.
             with contextlib.suppress(Exception):
                 outcome.cost = math.ceil(min(ctx.cost, 2**32 - 1))
-        self._host.finish(outcome)
+        return outcome
 
 
 def _leave(manager: contextlib.AbstractContextManager[object], *exception: Any) -> None:
     manager.__exit__(*exception)
 
 
-def _unstarted(ctx: Context) -> JobOutcome:
+def unstarted(ctx: Context) -> JobOutcome:
     if ctx._ending is None or ctx._ending.reason in OF_WORKER:
         return outcomes.released(ctx._assignment, has_started=False)
     return outcomes.raised(ctx._assignment, ctx._ending, ctx._ending)
 
 
-def _completed(ctx: Context, definition: Definition, result: object) -> JobOutcome:
+def completed(ctx: Context, definition: Definition, result: object) -> JobOutcome:
     # A handler that returns such an exception has forgotten `raise`.
     if isinstance(result, Exception) and control_of(result)[0]:
         raise result
@@ -271,35 +274,42 @@ def _completed(ctx: Context, definition: Definition, result: object) -> JobOutco
     )
 
 
-def _raised(ctx: Context, error: BaseException) -> JobOutcome:
-    """Never raises, whatever the exception or a log handler does: the job would keep its slot forever."""
+def raised(ctx: Context, error: BaseException, sharers: int = 1, is_logged: bool = True) -> JobOutcome:
+    """Never raises, whatever the exception or a log handler does: the job would keep its slot forever.
+
+    `sharers` is the number of jobs of a batch that fail with this error. Each may be innocent, and is retried.
+    """
     current.set(None)
     try:
         outcome = outcomes.raised(ctx._assignment, error, ctx._ending)
     except BaseException:
         outcome = outcomes.failed(ctx._assignment, type(error).__name__, "<unprintable>", retryable=True)
     if outcome.kind == OUTCOME_KIND_FAIL and outcome.error.code != "CANCELLED":
+        outcome.retryable |= sharers > 1
+        if not is_logged:
+            return outcome
+        others = f", with its batch of {sharers}" if sharers > 1 else ""
         is_final = not outcome.retryable or ctx.attempt >= ctx.max_attempts
         with contextlib.suppress(BaseException):
             log.log(
                 logging.ERROR if is_final else logging.WARNING,
-                "job %s of %s failed in attempt %d of %d: %s: %s",
-                *(ctx.job_id, ctx.function, ctx.attempt, ctx.max_attempts),
+                "job %s of %s failed in attempt %d of %d%s: %s: %s",
+                *(ctx.job_id, ctx.function, ctx.attempt, ctx.max_attempts, others),
                 *(outcome.error.code, outcome.error.message),
                 exc_info=None if control_of(error)[1] is error else error,
             )
     return outcome
 
 
-def _cancel(ctx: Context, interruption: Interrupted) -> None:
+def cancel(ctx: Context, interruption: Interrupted) -> None:
     """Repeats itself, because a handler or a library can swallow a cancellation."""
     if ctx._cleans_up and interruption.reason == "cancelled":
         ctx._cleans_up = False
-        asyncio.get_running_loop().call_later(interruption.grace, _cancel, ctx, interruption)
+        asyncio.get_running_loop().call_later(interruption.grace, cancel, ctx, interruption)
     elif ctx._task is not None and ctx._task.cancel(str(interruption)):
         ctx._is_aware = True
         pause = max(interruption.grace, _CLEANUP_SECONDS)
-        asyncio.get_running_loop().call_later(pause, _cancel, ctx, interruption)
+        asyncio.get_running_loop().call_later(pause, cancel, ctx, interruption)
 
 
 class _Threads:

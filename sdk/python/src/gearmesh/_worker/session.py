@@ -87,6 +87,8 @@ class Session:
         #: Nodes do not confirm a change of the functions, so each resumption repeats it.
         self._has_changed_functions = False
         self._slots = slots
+        #: Number of the lost handlers of a job from which it is snoozed.
+        self._handlers_max = max(_HANDLERS_PER_JOB, self._slots - 1)
         self._inline_bytes = INLINE_BYTES
 
     def hello(self) -> WorkFrame:
@@ -100,7 +102,7 @@ class Session:
             frame.hello.resume.held_tokens.extend([lease.token for lease in held])
         else:
             frame.hello.ClearField("functions")
-            frame.hello.functions.extend(self._functions.values())
+            frame.hello.functions.extend(self._offered())
         send_queue = self.send_queue
         send_queue.acks = live
         send_queue.outcomes.clear()
@@ -114,7 +116,7 @@ class Session:
             0 if self.is_stopping else self._slots - sum(lease.has_slot for lease in self.running.values())
         )
         is_repeated = self._has_changed_functions and self.welcome is not None
-        send_queue.functions = list(self._functions.values()) if is_repeated else None
+        send_queue.functions = self._offered() if is_repeated else None
         send_queue.take(frame)
         return frame
 
@@ -158,13 +160,12 @@ class Session:
         for lease in acked:
             if lease.is_started or not lease.is_live or lease.transfer is not None:
                 continue
-            if lease.job.HasField("payload_blob"):
+            if lease.job.HasField("payload_blob") and not lease.job.payload:
                 lease.transfer = Stop()
                 spawn("download", self._download, lease, lease.transfer)
             else:
-                lease.is_started = True
-                ready.append(lease.job)
-        self.executor.start(ready)
+                ready.append(lease)
+        self._launch(ready)
 
     def tick(self, now: float) -> None:
         for lease in list(self.running.values()):
@@ -207,7 +208,7 @@ class Session:
         if not self.is_stopping:
             self._functions = {function.name: function for function in functions}
             self._has_changed_functions = True
-            self.send_queue.functions = list(self._functions.values())
+            self.send_queue.functions = self._offered()
             self.sendable.notify()
 
     def withdraw_added(self, refusal: GearmeshError) -> bool:
@@ -237,8 +238,7 @@ class Session:
     def release_all(self) -> None:
         for lease in list(self.running.values()):
             if lease.is_live:
-                self._report(lease, outcomes.released(lease.job, lease.is_started))
-                self._abandon(lease, Interrupted("stopping", "the worker stops"))
+                self._release(lease)
 
     def progress(self, token: int, done: int, total: int, message: str) -> None:
         with self.lock:
@@ -268,12 +268,37 @@ class Session:
                 self.sendable.notify()
 
     def finish(self, outcome: JobOutcome) -> None:
+        self.finish_all([outcome])
+
+    def finish_all(self, outcomes: Iterable[JobOutcome]) -> None:
         with self.lock:
-            lease = self.running[outcome.lease_token]
-            if lease.is_live and len(outcome.result) > self._inline_bytes:
-                self._begin_upload(lease, outcome)
-            else:
-                self._end(lease, outcome)
+            for outcome in outcomes:
+                lease = self.running[outcome.lease_token]
+                if lease.is_live and len(outcome.result) > self._inline_bytes:
+                    self._begin_upload(lease, outcome)
+                else:
+                    self._end(lease, outcome)
+
+    def _offered(self) -> list[WorkerFunction]:
+        return list(self._functions.values())
+
+    def _admit(self, lease: Lease) -> None:
+        """Receives each job that may start. A subclass can still end it."""
+
+    def _launch(self, leases: list[Lease]) -> None:
+        """Receives the jobs that are acknowledged, and have their payloads."""
+        for lease in leases:
+            lease.is_started = True
+        self.executor.start([lease.job for lease in leases])
+
+    def _watch(self, lease: Lease) -> None:
+        """Counts a handler that has lost its lease."""
+        lease.lost_at = time.monotonic()
+        self._lost[lease.job.job_id] += 1
+
+    def _release(self, lease: Lease) -> None:
+        self._report(lease, outcomes.released(lease.job, lease.is_started))
+        self._abandon(lease, Interrupted("stopping", "the worker stops"))
 
     def _has_room(self) -> bool:
         return self.send_queue.data_bytes < _DATA_BYTES
@@ -306,11 +331,12 @@ class Session:
                 log.warning(_OVERLAP, job.job_id, job.function)
             if job.HasField("deadline"):
                 lease.deadline = time.monotonic() + to_seconds(job.deadline) - self._transport.now()
+            self._admit(lease)
 
     def _snooze(self, lease: Lease) -> JobOutcome | None:
         """Keeps the last slot from a job whose handlers hold all others. None: the job may start."""
         job = lease.job
-        if self._lost[job.job_id] < max(_HANDLERS_PER_JOB, self._slots - 1):
+        if self._lost[job.job_id] < self._handlers_max:
             return None
         message = _REFUSAL.format(self._lost[job.job_id])
         log.warning("job %s of %s is snoozed: %s", job.job_id, job.function, message)
@@ -376,8 +402,7 @@ class Session:
             lease.is_live = False
             self.send_queue.forget(lease.token)
             if lease.is_started and lease.transfer is None:
-                lease.lost_at = time.monotonic()
-                self._lost[lease.job.job_id] += 1
+                self._watch(lease)
             self._abandon(lease, Interrupted("lease-lost", why))
 
     def _abandon(self, lease: Lease, interruption: Interrupted) -> None:
@@ -435,8 +460,7 @@ class Session:
         with self.lock:
             lease.transfer = None
             if failure is None and lease.is_live:
-                lease.is_started = True
-                self.executor.start([job])
+                self._launch([lease])
             else:
                 self._end(lease, failure)
 

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import logging
+import math
 import os
 import signal
 import socket
@@ -10,6 +11,7 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future, wait
+from dataclasses import replace
 from typing import Any, Self
 
 from gearmesh._app import App
@@ -18,6 +20,8 @@ from gearmesh._threads import in_thread, spawn
 from gearmesh._transport import Transport
 from gearmesh._values import Seconds, duration, seconds, whole
 from gearmesh._version import __version__
+from gearmesh._worker.batch_runner import BatchRunner
+from gearmesh._worker.batch_session import HUNG_MAX, BatchSession
 from gearmesh._worker.connection import Connection
 from gearmesh._worker.processes import Processes, Sizes, loader_of
 from gearmesh._worker.runner import Runner
@@ -43,7 +47,8 @@ class Worker:
     time. With `processes`, that many child processes each run `concurrency` jobs. `functions` selects
     functions by name. `stop_timeout` is the time for running jobs after a stop. The cluster gives up on a
     worker that is silent for three times `heartbeat_interval`. A child is replaced after `max_jobs_per_child`
-    jobs, or if it uses `max_mib_per_child` of memory after a job.
+    jobs, or if it uses `max_mib_per_child` of memory after a job. Each batch function has as many slots for
+    batches beside these, and with `processes` its own children.
     """
 
     def __init__(
@@ -86,7 +91,8 @@ class Worker:
             raise ValueError(
                 "the worker has no functions: import the modules with the handlers before you create it"
             )
-        self._session: Session | None = None
+        #: By the name of their batch function. All other functions share the one with the name "".
+        self._sessions: dict[str, Session] = {}
         self._offering = threading.Lock()
         self._ready: Future[None] = Future()
         self._ended: Future[None] | None = None
@@ -125,18 +131,34 @@ class Worker:
             wait([self._ended])
 
     def offer(self, functions: Iterable[str]) -> None:
-        """Replaces the functions for which the worker accepts jobs. Running jobs continue."""
+        """Replaces the functions for which the worker accepts jobs. Running jobs continue.
+
+        A batch function must have been there at the start. The others need one of their kind at the start.
+        """
         with self._offering:
-            self._functions = _selected(self._definitions, functions)
+            selected = _selected(self._definitions, functions)
+            grouped = self._by_session(selected)
+            for key in grouped.keys() - self._sessions.keys() if self._sessions else ():
+                raise ValueError(
+                    f"functions: the worker has started without slots for {grouped[key][0].name}"
+                )
+            self._functions = selected
             self._warn_of_concurrency()
-            if self._session is not None:
-                with self._session.lock:
-                    self._session.offer(self._functions)
+            for key, session in self._sessions.items():
+                with session.lock:
+                    session.offer(grouped.get(key, []))
 
     @property
     def stuck(self) -> int:
         """Number of handlers that still run 10 s or more after their attempts. Each keeps a slot."""
-        return 0 if self._session is None else len(self._session.send_queue.stuck)
+        return sum(len(session.send_queue.stuck) for session in self._sessions.values())
+
+    def _by_session(self, functions: list[WorkerFunction]) -> dict[str, list[WorkerFunction]]:
+        """All functions of a session share its credit, so each batch function has a session of its own."""
+        grouped: dict[str, list[WorkerFunction]] = {}
+        for one in functions:
+            grouped.setdefault(one.name if self._definitions[one.name].batching else "", []).append(one)
+        return grouped
 
     def _warn_of_concurrency(self) -> None:
         for one in self._functions:
@@ -211,44 +233,98 @@ class Worker:
 
     def _work(self, loop: asyncio.AbstractEventLoop | None) -> None:
         with contextlib.ExitStack() as cleanup:
-            # The worker has its own connections, so that `App.close` does not end its session.
-            transport = Transport(self._app._settings())
-            cleanup.callback(transport.close)
-            with self._offering:
-                session = self._session = Session(transport, self._hello(transport), self._slots)
-            runner = Runner(self._app._handlers, session, transport, loop, self._slots)
-            session.definitions = self._definitions
-            session.settles = self._app._handlers.on_settled is not None
-            if self._processes:
-                heir = runner if session.settles else None
-                load = self._load or loader_of(self._app)
-                session.executor = pool = Processes(load, session, self._sizes, heir, self._fail)
-                cleanup.callback(pool.close)
-                pool.wait_until_started()
-            else:
-                session.executor = runner
-                cleanup.enter_context(runner.serving())
+            transports = self._create_sessions(cleanup)
+            self._create_executors(transports, loop, cleanup)
             if self._stop_requested_at is not None:
                 return
-            connection = Connection(transport, session, self._heartbeat_seconds)
-            reader = spawn("session", connection.run)
-            cleanup.callback(reader.join, _GOODBYE_SECONDS)
-            cleanup.callback(connection.close)
-            while self._stop_requested_at is None and not wait([connection.opened], _POLL_SECONDS).done:
-                pass
-            if connection.opened.done():
-                connection.opened.result()
+            connections, readers = {}, []
+            for key, session in self._sessions.items():
+                connection = connections[session] = Connection(
+                    transports[key], session, self._heartbeat_seconds
+                )
+                readers.append(spawn("session", connection.run))
+                cleanup.callback(readers[-1].join, _GOODBYE_SECONDS)
+                cleanup.callback(connection.close)
+            opened = [connection.opened for connection in connections.values()]
+            while self._stop_requested_at is None and wait(opened, _POLL_SECONDS).not_done:
+                if any(one.done() and one.exception() for one in opened):
+                    break
+            for one in opened:
+                if one.done():
+                    one.result()
+            if all(one.done() for one in opened):
                 names = ", ".join(function.name for function in self._functions)
                 log.info("worker %s runs %d jobs at a time: %s", self.name, self._slots, names)
                 self._ready.set_result(None)
                 if (discover := self._app._handlers.discover) is not None:
                     cleanup.callback((ended := threading.Event()).set)
                     spawn("discover", self._discover, discover, ended)
-            while self._stop_requested_at is None and reader.is_alive():
-                reader.join(_POLL_SECONDS)
+            while self._stop_requested_at is None and all(reader.is_alive() for reader in readers):
+                readers[0].join(_POLL_SECONDS)
             if self._stop_requested_at is None:
                 self._error = RuntimeError("the connection of the worker has failed; see the traceback above")
-            self._leave(session, connection)
+            first, *others = connections.items()
+            for thread in [spawn("stop", self._leave, *other) for other in others]:
+                cleanup.callback(thread.join)
+            self._leave(*first)
+
+    def _create_sessions(self, cleanup: contextlib.ExitStack) -> dict[str, Transport]:
+        """Returns the transport of each session. It is not that of the app, which `App.close` would end."""
+        transports, sessions = {}, {}
+        with self._offering:
+            for key, functions in self._by_session(self._functions).items():
+                transport = transports[key] = Transport(self._app._settings())
+                cleanup.callback(transport.close)
+                hello = self._hello(transport, functions)
+                if key:
+                    # A hanging child is killed, which frees its slot.
+                    hung_max = 0 if self._processes else HUNG_MAX
+                    session: Session = BatchSession(
+                        transport, hello, self._slots_of(key), self._definitions[key], hung_max
+                    )
+                else:
+                    session = Session(transport, hello, self._slots)
+                    session.settles = self._app._handlers.on_settled is not None
+                session.definitions = self._definitions
+                sessions[key] = session
+            self._sessions = sessions
+        return transports
+
+    def _slots_of(self, batch_function: str) -> int:
+        return min(self._definitions[batch_function].concurrency or self._slots, self._slots)
+
+    def _create_executors(
+        self,
+        transports: dict[str, Transport],
+        loop: asyncio.AbstractEventLoop | None,
+        cleanup: contextlib.ExitStack,
+    ) -> None:
+        handlers = self._app._handlers
+        # This runner also has the hooks and the event loop of the process.
+        main = "" if "" in transports else next(iter(transports))
+        runner = Runner(handlers, self._sessions[main], transports[main], loop, self._slots)
+        if not self._processes:
+            cleanup.enter_context(runner.serving())
+        pools = []
+        for key, session in self._sessions.items():
+            if self._processes:
+                sizes = self._sizes
+                if key:
+                    children = math.ceil(self._slots_of(key) / sizes.concurrency)
+                    sizes = replace(sizes, children=children, takes_batches=True)
+                heir = runner if session.settles else None
+                session.executor = pool = Processes(
+                    self._load or loader_of(self._app), session, sizes, heir, self._fail
+                )
+                cleanup.callback(pool.close)
+                pools.append(pool)
+            elif key:
+                session.executor = BatchRunner(handlers, session, transports[key], loop_owner=runner)
+                cleanup.callback(session.executor.close)
+            else:
+                session.executor = runner
+        for pool in pools:
+            pool.wait_until_started()
 
     def _discover(self, discover: Callable[[], list[str] | None], ended: threading.Event) -> None:
         while not ended.is_set() and (names := discover()) is not None:
@@ -286,9 +362,9 @@ class Worker:
             connection.say_goodbye()
             session.changed.wait_for(lambda: not connection.is_attached, _GOODBYE_SECONDS)
 
-    def _hello(self, transport: Transport) -> WorkerHello:
+    def _hello(self, transport: Transport, functions: list[WorkerFunction]) -> WorkerHello:
         return WorkerHello(
-            functions=self._functions,
+            functions=functions,
             namespace=transport.settings.namespace,
             worker_name=self.name,
             host=socket.gethostname(),

@@ -78,19 +78,27 @@ class _TestContext(Context):
 
 class _Attempt:
     def __init__(
-        self, function: Function[Any, Any], input: Any, options: Mapping[str, Any], has_journal: bool = False
+        self,
+        function: Function[Any, Any],
+        input: Any,
+        options: Mapping[str, Any],
+        has_journal: bool = False,
+        token: int | None = None,
     ) -> None:
+        """`token` is the position of the job in its batch."""
         self._definition = function._definition
         if self._definition.handler is None:
             raise ValueError(f"the function {function.name} has no handler")
         if self._definition.signature.steps and not has_journal:
             raise TypeError(f"{function.name} has steps: use run_steps")
+        if self._definition.batching is not None and token is None:
+            raise TypeError(f"{function.name} has a batch handler: use run_batch")
         self.report: Report[Any] = Report(checkpoint=options.get("checkpoint"))
         self._interrupt: InterruptionReason | None = options.get("interrupt")
         spec = function._spec(input)
         saved, saved_type = untyped().encode(self.report.checkpoint, "checkpoint")
         job = worker_pb2.Assignment(
-            lease_token=1,
+            lease_token=1 if token is None else token,
             job_id=spec.id or ulids(time.time(), 1)[0],
             namespace="default",
             attempt=options.get("attempt", 1),
