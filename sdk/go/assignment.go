@@ -62,12 +62,17 @@ type Assignment struct {
 	handlerEnd atomic.Pointer[error]
 	// recording counts the steps on their way to the cluster. They precede the outcome, even if the handler no longer waits for them.
 	recording sync.WaitGroup
+	// batchCall is set at the start of the job's batch, and shared after an error of that whole batch.
+	batchCall *batchCall
+	shared    atomic.Pointer[sharedFailure]
 
 	// The mutex of the worker guards the following fields.
 
 	// live is true until the attempt has an outcome or has lost its lease.
 	live    bool
 	started bool
+	// batch is nil for an ordinary function.
+	batch *gathering
 	// stuckTimer is set from the loss of the lease until the handler returns. It sets isStuck.
 	stuckTimer *time.Timer
 	isStuck    bool

@@ -23,7 +23,8 @@ func (w *Worker) accept(m *pb.Assignment) (a *Assignment, warning string) {
 	switch {
 	case w.phase != phaseRunning, h == nil:
 		w.report(a, a.release())
-	case w.lost[m.JobId] >= max(handlersPerJob, w.config.Concurrency-1):
+	case w.batcher == nil && w.lost[m.JobId] >= max(handlersPerJob, w.config.Concurrency-1),
+		w.batcher != nil && w.lost[m.JobId] >= hungPerJob:
 		warning = w.refuse(a)
 	default:
 		a.live, a.handler = true, h.run
@@ -33,6 +34,15 @@ func (w *Worker) accept(m *pb.Assignment) (a *Assignment, warning string) {
 		a.ctx, a.cancel = context.WithCancelCause(w.values)
 		if m.Deadline != nil {
 			a.deadline = time.Now().Add(time.Until(m.Deadline.AsTime()) - w.session.skew)
+		}
+		if w.batcher != nil {
+			if warning = w.batcher.warning(a); !w.batcher.admit(a) {
+				w.end(a, context.Canceled)
+				w.report(a, &pb.JobOutcome{Kind: pb.OutcomeKind_OUTCOME_KIND_RELEASE, Reason: "KEEP_PLACE"})
+				// The batch before this job may be complete now.
+				w.sendQueue.unstarted = append(w.sendQueue.unstarted, a)
+				return a, warning
+			}
 		}
 		w.running[m.LeaseToken], w.latest[m.JobId] = a, a
 		w.sendQueue.unstarted = append(w.sendQueue.unstarted, a)
@@ -50,6 +60,21 @@ func (w *Worker) free(a *Assignment) {
 		delete(w.latest, a.wire.JobId)
 	}
 	w.unwatch(a)
+	if a.batch != nil {
+		w.batcher.leave(a)
+	}
+	if a.batchCall != nil {
+		a.batchCall.leave()
+	}
+}
+
+// cancelJob asks the handler to stop. A job that waits for its batch ends at once. It needs the mutex.
+func (w *Worker) cancelJob(a *Assignment, cause *CancelledError) {
+	a.cancel(cause)
+	if a.batch != nil && a.live && !a.started {
+		w.end(a, cause)
+		w.report(a, outcomeOf(cause, cause, false))
+	}
 }
 
 // launch starts the oldest jobs that wait for their acknowledgement.
@@ -57,6 +82,11 @@ func (w *Worker) launch(count int) {
 	w.mu.Lock()
 	jobs := w.sendQueue.unstarted[:count]
 	w.sendQueue.unstarted = append([]*Assignment(nil), w.sendQueue.unstarted[count:]...)
+	if w.batcher != nil {
+		w.batcher.launch(jobs)
+		w.mu.Unlock()
+		return
+	}
 	started := jobs[:0]
 	for _, a := range jobs {
 		if a.started = a.live; a.started {
@@ -65,20 +95,20 @@ func (w *Worker) launch(count int) {
 	}
 	w.mu.Unlock()
 	w.launching.Add(int32(len(started)))
-	go w.work(&batch{jobs: started})
+	go w.work(&launchedJobs{jobs: started})
 }
 
-// batch holds jobs that were launched together.
-type batch struct {
+// launchedJobs holds jobs that were launched together.
+type launchedJobs struct {
 	jobs  []*Assignment
 	taken atomic.Int32
-	// hasSpare is true while a goroutine for the batch has been created and has not begun to run.
+	// hasSpare is true while a goroutine for them has been created and has not begun to run.
 	hasSpare atomic.Bool
 }
 
-// work runs jobs of the batch. A spare goroutine takes over the rest if a handler waits, so short jobs share a few goroutines,
+// work runs some of the jobs. A spare goroutine takes over the rest if a handler waits, so short jobs share a few goroutines,
 // and no job waits for the end of another.
-func (w *Worker) work(b *batch) {
+func (w *Worker) work(b *launchedJobs) {
 	b.hasSpare.Store(false)
 	for taken := int(b.taken.Add(1)); taken <= len(b.jobs); taken = int(b.taken.Add(1)) {
 		if taken < len(b.jobs) && b.hasSpare.CompareAndSwap(false, true) {
@@ -218,6 +248,12 @@ func (w *Worker) failed(ctx context.Context, a *Assignment, err error) *pb.JobOu
 		if uint64(len(failure.Details)+messageTextMax) > inlineBytes {
 			failure.Details = nil
 		}
+		if shared := a.shared.Load(); shared != nil {
+			_, isCancelled := context.Cause(ctx).(*CancelledError)
+			if message.Retryable = !isCancelled; shared.isLogged.Swap(true) {
+				return message
+			}
+		}
 		final := !message.Retryable || a.IsLastAttempt()
 		attributes := a.logAttributes("code", failure.Code, "final", final, "error", err)
 		if failure.Code == codePanic {
@@ -250,7 +286,8 @@ func (w *Worker) lose(a *Assignment) bool {
 	}
 	w.end(a, ErrLeaseLost)
 	w.sendQueue.forget(a.wire.LeaseToken)
-	if a.started {
+	// The jobs of a batch share one handler, which is watched through the last of them.
+	if a.started && (a.batch == nil || w.batcher.lose(a)) {
 		w.watch(a)
 	}
 	return true

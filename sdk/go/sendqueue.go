@@ -61,6 +61,9 @@ func (w *Worker) credit() uint64 {
 	if w.phase != phaseRunning {
 		return 0
 	}
+	if w.batcher != nil {
+		return uint64(max(0, int64(w.sendQueue.assigned)+int64(w.batcher.room())))
+	}
 	return uint64(max(0, int64(w.sendQueue.assigned)+int64(w.config.Concurrency-len(w.running))))
 }
 

@@ -382,7 +382,7 @@ func (w *Worker) receive(frame *pb.ServeFrame) *Error {
 	}
 	for _, cancel := range frame.Cancels {
 		if a := w.running[cancel.LeaseToken]; a != nil {
-			a.cancel(&CancelledError{Reason: cancel.Reason, Deadline: time.Now().Add(cancel.Grace.AsDuration())})
+			w.cancelJob(a, &CancelledError{Reason: cancel.Reason, Deadline: time.Now().Add(cancel.Grace.AsDuration())})
 		}
 	}
 	w.mu.Unlock()

@@ -18,7 +18,15 @@ func init() {
 	}
 	standin.Namespace = func(client any) string { return client.(*Client).pool.namespace }
 	standin.Attempt = func(ctx context.Context, worker any, assignment *pb.Assignment) []*pb.WorkFrame {
-		return worker.(*Worker).attemptAlone(ctx, assignment)
+		return worker.(*Worker).attemptAlone(ctx, assignment, nil)
+	}
+	standin.Batch = func(jobs int) func(context.Context, any, *pb.Assignment) []*pb.WorkFrame {
+		call := &batchCall{jobs: jobs}
+		return func(ctx context.Context, worker any, assignment *pb.Assignment) []*pb.WorkFrame {
+			own := worker.(*Worker).batchWorkers[assignment.Function]
+			own.batcher = nil
+			return own.attemptAlone(ctx, assignment, call)
+		}
 	}
 	standin.Encode = func(value any) ([]byte, string, error) {
 		content, err := encode(value, sameHandler)
@@ -46,8 +54,8 @@ func (c *Client) answer(method string, request, response proto.Message) *Error {
 	return nil
 }
 
-// attemptAlone runs one attempt without a stream. Its context ends with ctx.
-func (w *Worker) attemptAlone(ctx context.Context, assignment *pb.Assignment) (frames []*pb.WorkFrame) {
+// attemptAlone runs one attempt without a stream. Its context ends with ctx. call is nil outside a batch.
+func (w *Worker) attemptAlone(ctx context.Context, assignment *pb.Assignment, call *batchCall) (frames []*pb.WorkFrame) {
 	w.phase, w.values = phaseRunning, ctx
 	// Nothing empties the send queue before the end, and nothing can be uploaded.
 	w.sendQueue.dataBytesMax, w.session.inlineBytes = math.MaxInt, math.MaxUint64
@@ -55,7 +63,8 @@ func (w *Worker) attemptAlone(ctx context.Context, assignment *pb.Assignment) (f
 	// The test chooses the number of the attempt.
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.accept(assignment)
+	a, _ := w.accept(assignment)
+	a.batchCall = call
 	w.mu.Unlock()
 	w.launch(1)
 	for w.mu.Lock(); len(w.running) > 0; w.mu.Lock() {

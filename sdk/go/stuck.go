@@ -24,7 +24,11 @@ const (
 func (w *Worker) Stuck() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.stuck
+	stuck := w.stuck
+	for _, one := range w.batchWorkers {
+		stuck += one.Stuck()
+	}
+	return stuck
 }
 
 // refuse snoozes an attempt without calling its handler. It needs the mutex.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math"
 	"os"
 	"runtime"
 	"slices"
@@ -84,11 +85,16 @@ type Worker struct {
 	launching atomic.Int32
 	launched  chan struct{}
 	journal   journalWriter
+	// batcher is set in the worker of one batch function.
+	batcher *batcher
 
 	mu        sync.Mutex
 	phase     phase
 	handlers  map[string]*handler
 	additions int
+	// batchWorkers has a worker for each batch function, by its name, because all functions of a session share its credit.
+	batchWorkers map[string]*Worker
+	hasRun       bool
 	// values is the parent of the contexts of all attempts. It never ends.
 	values context.Context
 	// running holds the jobs that use a slot, by lease token. A handler that has lost its lease keeps its slot until it returns.
@@ -114,19 +120,20 @@ func NewWorker(client *Client, config WorkerConfig) *Worker {
 	config.Middleware = slices.Clone(config.Middleware)
 	trusted, cutOff := context.WithCancel(context.Background())
 	return &Worker{
-		client:     client,
-		config:     config,
-		log:        cmp.Or(config.Logger, slog.Default()).With("worker", config.Name),
-		sendable:   make(chan struct{}, 1),
-		changed:    make(chan struct{}, 1),
-		launched:   make(chan struct{}, 1),
-		handlers:   map[string]*handler{},
-		running:    map[uint64]*Assignment{},
-		latest:     map[string]*Assignment{},
-		lost:       map[string]int{},
-		unanswered: map[uint64]*outcome{},
-		sendQueue:  sendQueue{progress: map[uint64]*pb.Progress{}, dataBytesMax: 256 << 10},
-		session:    session{inlineBytes: inlineBytesMax, trusted: trusted, cutOff: cutOff},
+		client:       client,
+		config:       config,
+		log:          cmp.Or(config.Logger, slog.Default()).With("worker", config.Name),
+		sendable:     make(chan struct{}, 1),
+		changed:      make(chan struct{}, 1),
+		launched:     make(chan struct{}, 1),
+		handlers:     map[string]*handler{},
+		batchWorkers: map[string]*Worker{},
+		running:      map[uint64]*Assignment{},
+		latest:       map[string]*Assignment{},
+		lost:         map[string]int{},
+		unanswered:   map[uint64]*outcome{},
+		sendQueue:    sendQueue{progress: map[uint64]*pb.Progress{}, dataBytesMax: 256 << 10},
+		session:      session{inlineBytes: inlineBytesMax, trusted: trusted, cutOff: cutOff},
 	}
 }
 
@@ -150,6 +157,9 @@ func (w *Worker) handle(name string, options []HandleOption, run HandlerFunc) {
 	h.run = wrapHandler(h.run, w.config.Middleware)
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.batchWorkers[name] != nil {
+		panic(fmt.Sprintf("gearmesh: the function %q already has a batch handler", name))
+	}
 	if replaced := w.handlers[name]; replaced != nil {
 		h.addition = replaced.addition
 	} else if w.phase != phaseNew {
@@ -158,6 +168,20 @@ func (w *Worker) handle(name string, options []HandleOption, run HandlerFunc) {
 	}
 	w.handlers[name] = h
 	w.functionsChanged()
+	wake(w.changed)
+}
+
+// addBatchWorker panics if the function cannot be added.
+func (w *Worker) addBatchWorker(name string, own *Worker) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.hasRun {
+		panic("gearmesh: the worker has already been started: call HandleBatch before Run")
+	}
+	if w.handlers[name] != nil || w.batchWorkers[name] != nil {
+		panic(fmt.Sprintf("gearmesh: the function %q already has a handler", name))
+	}
+	w.batchWorkers[name] = own
 }
 
 // functionsChanged needs the mutex.
@@ -172,6 +196,9 @@ func (w *Worker) offers() (offers []*pb.WorkerFunction) {
 		for _, name := range slices.Sorted(maps.Keys(w.handlers)) {
 			offers = append(offers, w.handlers[name].offer)
 		}
+	}
+	if w.batcher != nil {
+		return w.batcher.offer(offers)
 	}
 	return offers
 }
@@ -213,9 +240,35 @@ func rejectsFunctions(err *Error) bool {
 // Run waits for an unreachable cluster without a limit, and logs the cause. It returns nil after a stop, and an error if the
 // cluster rejects its first session or the client is closed. A worker runs only once.
 func (w *Worker) Run(ctx context.Context) error {
-	if err := w.begin(ctx); err != nil {
+	if err := w.begin(); err != nil {
 		return err
 	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	var others sync.WaitGroup
+	failures := make(chan error, len(w.batchWorkers)+1)
+	run := func(one *Worker) {
+		defer stop()
+		if err := one.runSession(ctx); err != nil {
+			failures <- err
+		}
+	}
+	for _, one := range w.batchWorkers {
+		others.Go(func() { run(one) })
+	}
+	// The session of the ordinary functions is not opened while there are none.
+	if w.await(ctx, math.MaxInt64, func() bool { return len(w.handlers) > 0 }); len(w.batchWorkers) == 0 || ctx.Err() == nil {
+		run(w)
+	}
+	others.Wait()
+	close(failures)
+	return <-failures
+}
+
+func (w *Worker) runSession(ctx context.Context) error {
+	w.mu.Lock()
+	w.phase, w.values = phaseRunning, context.WithoutCancel(ctx)
+	w.mu.Unlock()
 	connection, disconnect := context.WithCancel(w.client.pool.open)
 	defer disconnect()
 	ended := make(chan *Error, 1)
@@ -237,15 +290,15 @@ func (w *Worker) Run(ctx context.Context) error {
 	return plain(err)
 }
 
-func (w *Worker) begin(ctx context.Context) error {
+func (w *Worker) begin() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
-	case w.phase != phaseNew:
+	case w.hasRun:
 		return errors.New("gearmesh: the worker has already been started: create a new one")
 	case w.client.recorder != nil:
 		return errors.New("gearmesh: a recorder runs no jobs: use gearmeshtest.StartNode")
-	case len(w.handlers) == 0:
+	case len(w.handlers)+len(w.batchWorkers) == 0:
 		return errors.New("gearmesh: the worker has no functions: call Handle before Run")
 	case w.config.Concurrency < 0:
 		return newError(ErrInvalidField, "WorkerConfig.Concurrency: expected a positive number, not %d", w.config.Concurrency)
@@ -253,7 +306,7 @@ func (w *Worker) begin(ctx context.Context) error {
 	if err := checkText("WorkerConfig.Name", w.config.Name); err != nil {
 		return newError(ErrInvalidField, "%w", err)
 	}
-	w.phase, w.values = phaseRunning, context.WithoutCancel(ctx)
+	w.hasRun = true
 	return nil
 }
 

@@ -42,6 +42,7 @@ type command struct {
 	PauseLimit  bool `json:"pause_limit"`
 	Cost, Count int
 	ID, Name    string
+	Batch       batching
 }
 
 type event map[string]any
@@ -127,7 +128,11 @@ func main() {
 			stopTimeout := max(1, time.Duration(c.StopMs)*time.Millisecond)
 			worker = gearmesh.NewWorker(client, gearmesh.WorkerConfig{Concurrency: c.Concurrency, StopTimeout: stopTimeout, Middleware: []gearmesh.HandlerMiddleware{swallow}})
 			for _, name := range c.Functions {
-				offer(worker, name)
+				if name == batched.Name() {
+					offerBatches(worker, c.Batch)
+				} else {
+					offer(worker, name)
+				}
 			}
 			go func() {
 				if err := worker.Run(ctx); err != nil {

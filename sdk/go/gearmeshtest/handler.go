@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync"
 	"testing"
 	"time"
 
@@ -105,6 +106,36 @@ func RunHandler[In, Out any](
 	return run[Out](t, recorder, assignment, attempt, func(worker *gearmesh.Worker) { function.Handle(worker, handler) })
 }
 
+// RunBatch is like [RunHandler]. It calls a batch handler once, with one job for each attempt, and returns a report for each.
+func RunBatch[In, Out any](
+	t testing.TB,
+	function *gearmesh.Definition[In, Out],
+	handler gearmesh.BatchHandler[In, Out],
+	attempts ...Attempt[In],
+) []*Report[Out] {
+	t.Helper()
+	reports, frames := make([]*Report[Out], len(attempts)), make([][]*pb.WorkFrame, len(attempts))
+	recorders, starts := make([]*Recorder, len(attempts)), make([]func(), len(attempts))
+	join := standin.Batch(len(attempts))
+	for i, attempt := range attempts {
+		recorder, assignment := prepare(t, function, attempt)
+		assignment.LeaseToken += uint64(i)
+		report, worker := newWorker[Out](t, recorder, attempt)
+		function.HandleBatch(worker, handler, gearmesh.Batch{Size: len(attempts)})
+		reports[i], recorders[i] = report, recorder
+		starts[i] = func() { frames[i] = join(cmp.Or(attempt.Context, t.Context()), worker, assignment) }
+	}
+	var running sync.WaitGroup
+	for _, start := range starts {
+		running.Go(start)
+	}
+	running.Wait()
+	for i, report := range reports {
+		report.fill(frames[i], recorders[i])
+	}
+	return reports
+}
+
 func prepare[In, Out any](t testing.TB, function *gearmesh.Definition[In, Out], attempt Attempt[In]) (*Recorder, *pb.Assignment) {
 	t.Helper()
 	recorder := NewRecorder(t)
@@ -115,6 +146,14 @@ func prepare[In, Out any](t testing.TB, function *gearmesh.Definition[In, Out], 
 
 func run[Out, In any](t testing.TB, recorder *Recorder, assignment *pb.Assignment, attempt Attempt[In], handle func(*gearmesh.Worker)) *Report[Out] {
 	t.Helper()
+	report, worker := newWorker[Out](t, recorder, attempt)
+	handle(worker)
+	report.fill(standin.Attempt(cmp.Or(attempt.Context, t.Context()), worker, assignment), recorder)
+	return report
+}
+
+// newWorker returns a worker that keeps the error of its attempt in the report.
+func newWorker[Out, In any](t testing.TB, recorder *Recorder, attempt Attempt[In]) (*Report[Out], *gearmesh.Worker) {
 	report := &Report[Out]{t: t}
 	keepError := func(next gearmesh.HandlerFunc) gearmesh.HandlerFunc {
 		return func(ctx context.Context, job *gearmesh.Assignment) error {
@@ -122,16 +161,18 @@ func run[Out, In any](t testing.TB, recorder *Recorder, assignment *pb.Assignmen
 			return report.Err
 		}
 	}
-	worker := gearmesh.NewWorker(recorder.Client, gearmesh.WorkerConfig{
+	return report, gearmesh.NewWorker(recorder.Client, gearmesh.WorkerConfig{
 		Logger:     slog.New(slog.NewTextHandler(t.Output(), nil)),
 		Middleware: append([]gearmesh.HandlerMiddleware{keepError}, attempt.Middleware...),
 	})
-	handle(worker)
-	for _, frame := range standin.Attempt(cmp.Or(attempt.Context, t.Context()), worker, assignment) {
-		report.add(frame)
+}
+
+func (r *Report[Out]) fill(frames []*pb.WorkFrame, recorder *Recorder) {
+	r.t.Helper()
+	for _, frame := range frames {
+		r.add(frame)
 	}
-	report.checkpoint = recorder.cluster.checkpoint
-	return report
+	r.checkpoint = recorder.cluster.checkpoint
 }
 
 // assignment converts the only submission of the cluster.

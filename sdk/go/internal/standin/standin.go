@@ -27,6 +27,8 @@ var (
 	Namespace func(client any) string
 	// Attempt runs one attempt in a new *gearmesh.Worker, and returns the frames that the worker would send.
 	Attempt func(ctx context.Context, worker any, assignment *pb.Assignment) []*pb.WorkFrame
+	// Batch returns a function like Attempt, for one concurrent call with each job of a batch.
+	Batch func(jobs int) func(ctx context.Context, worker any, assignment *pb.Assignment) []*pb.WorkFrame
 	// Encode and Decode convert inputs, results and checkpoints.
 	Encode func(value any) (data []byte, contentType string, err error)
 	Decode func(data []byte, contentType string, target any) error
