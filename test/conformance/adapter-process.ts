@@ -1,6 +1,6 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import type { Answer, Command, Event, Request, Step } from './protocol.js';
+import type { Answer, Batching, Command, Event, Request, Step } from './protocol.js';
 import type { Program } from './sdk.js';
 import type { Trial } from './trial.js';
 
@@ -60,7 +60,7 @@ export class Adapter {
     this.#process.stdin.write(`${JSON.stringify(command)}\n`);
   }
 
-  work(concurrency = 4, more: { functions?: string[]; stop_ms?: number } = {}): void {
+  work(concurrency = 4, more: { functions?: string[]; stop_ms?: number; batch?: Batching } = {}): void {
     this.send({ do: 'work', functions: ['f'], concurrency, stop_ms: 600_000, ...more });
   }
 

@@ -32,6 +32,13 @@ export type Planned =
   | { kind: 'sleep' | 'wait'; name: string; ms: number }
   | { kind: 'map'; name: string; inputs: number[]; drift?: true };
 
+/** Options of the handler of the batch function. */
+export interface Batching {
+  size: number;
+  wait_ms: number;
+  timeout_ms?: number;
+}
+
 export type Wrap = 'cause' | 'group';
 
 export type Step =
@@ -47,7 +54,7 @@ export type Step =
 
 export type Command =
   | (Request & { ref: number })
-  | { do: 'work'; functions: string[]; concurrency: number; stop_ms: number }
+  | { do: 'work'; functions: string[]; concurrency: number; stop_ms: number; batch?: Batching }
   | { do: 'offer'; function: string }
   | { do: 'stop' }
   | ({ do: 'step'; token: number } & Step);
@@ -60,6 +67,7 @@ export type Event =
   | Answer
   | { is: 'ready' }
   | { is: 'ran'; name: string }
+  | { is: 'batch'; inputs: string[] }
   | { is: 'stopped' }
   | {
       is: 'job';

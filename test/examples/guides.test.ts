@@ -20,6 +20,7 @@ const GUIDES = [
   'jobs',
   'results',
   'workers',
+  'batches',
   'changes',
   'middleware',
   'testing',

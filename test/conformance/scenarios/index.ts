@@ -1,4 +1,5 @@
 import type { Scenario } from '../scene.js';
+import { BATCHES } from './batches.js';
 import { CLIENT } from './client.js';
 import { CONNECTING } from './connecting.js';
 import { DEFINITIONS } from './definitions.js';
@@ -18,6 +19,7 @@ import { VALUES } from './values.js';
 /** The scenarios by the names of their rules. Those that wait longest begin first. */
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   ...FAULTS,
+  ...BATCHES,
   ...DEFINITIONS,
   ...DELAYS,
   ...MOVES,

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Assignment, DeepPartial } from '../../../proto/gen/gearmesh/v1/worker.js';
 import type { Adapter } from '../adapter-process.js';
+import type { Batching } from '../protocol.js';
 import type { Scene } from '../scene.js';
 import type { ScriptedNodes, ScriptOptions } from '../scripted-nodes.js';
 import type { ScriptedStream } from '../scripted-stream.js';
@@ -13,6 +14,7 @@ interface WorkingOptions extends ScriptOptions {
   readonly concurrency?: number;
   readonly functions?: string[];
   readonly stopMs?: number;
+  readonly batch?: Batching;
   readonly environment?: Readonly<Record<string, string>>;
 }
 
@@ -29,7 +31,7 @@ export class Working {
     const { concurrency = 4, stopMs = 600_000, functions = ['f'] } = options;
     const nodes = await scene.scripted(options);
     const adapter = await scene.adapter({ ...nodes.environment, ...options.environment });
-    adapter.work(concurrency, { stop_ms: stopMs, functions });
+    adapter.work(concurrency, { stop_ms: stopMs, functions, batch: options.batch });
     const working = new Working(scene, nodes, adapter, await nodes.next());
     await working.credit(concurrency);
     return working;

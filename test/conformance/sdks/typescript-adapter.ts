@@ -12,6 +12,7 @@ import {
   type SubmitMiddleware,
 } from '../../../src/sdk/client/index.js';
 import {
+  type BatchHandler,
   type Handler,
   NonRetryableError,
   Snooze,
@@ -23,6 +24,7 @@ import type { Command, Event, Planned, Request, Step, Wrap } from '../protocol.j
 
 const numbers = v.array(v.union([v.number(), v.bigint()]));
 const greet = defineJob('greet', { input: v.object({ name: v.string(), numbers }) });
+const batched = defineJob('batched', { input: v.string() });
 const once = defineJob<string, void>('once', { retry: { atMostOnce: true } });
 const alert = defineJob<FailedJob, FailedJob>('alert');
 const watched = defineJob<string, void>('watched', { onFailure: alert });
@@ -103,6 +105,18 @@ const handler: Handler = async (job, ctx) => {
     }
   }
   return undefined;
+};
+
+const batchHandler: BatchHandler<typeof batched> = async (jobs) => {
+  const inputs = jobs.map(({ input }) => input);
+  print({ is: 'batch', inputs });
+  const refusal = new NonRetryableError('refused', { code: 'REFUSED' });
+  if (inputs.includes('throw')) throw refusal;
+  for (const job of jobs) if (job.input === 'hold') await handler(job, job.ctx);
+  const results = jobs.reverse().map(({ input }) => (input === 'error' ? refusal : input.toUpperCase()));
+  if (inputs.includes('short')) results.pop();
+  if (inputs.includes('long')) results.push('');
+  return inputs.includes('none') ? (undefined as never) : results;
 };
 
 function wrapped(cause: Error, wrap?: Wrap): Error {
@@ -207,7 +221,11 @@ async function execute(command: Command): Promise<void> {
       if (command.functions.some((name) => name === 'guarded' || name === 'durable'))
         worker.use((_job, _ctx, next) => next().catch(() => {}));
       stopMs = command.stop_ms;
-      for (const name of command.functions) offer(name);
+      for (const name of command.functions) if (name !== batched.name) offer(name);
+      if (command.batch !== undefined) {
+        const { size, wait_ms: waitMs, timeout_ms: runTimeoutMs } = command.batch;
+        worker.batch(batched, batchHandler, { size, waitMs, runTimeoutMs });
+      }
       return worker.start();
     case 'offer':
       return offer(command.function);

@@ -20,6 +20,20 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
       'void this.#runGearmeshJob({ running, handler });',
     ),
   ],
+  'batch-session': [
+    inWorker('worker', 'sessions.map((session) => session.start())', '[sessions[0]!.start()]'),
+  ],
+  'batch-start': [inWorker('running-jobs', 'this.#batcher?.withdraw(running)?.();')],
+  'batch-results': [
+    inWorker('batch-call', 'results.length !== waiting.length', 'results.length > waiting.length'),
+  ],
+  'batch-failure': [inWorker('running', '(retryable || this.sharesFailure)', 'retryable')],
+  'batch-retries': [inWorker('batcher', 'isExclusive || allowance.isExclusive', 'allowance.isExclusive')],
+  'batch-crash': [
+    inWorker('batcher', 'const allowance = this.#allowanceOf(running);', 'const allowance = this.#expected;'),
+  ],
+  'batch-hang': [inWorker('batcher', 'hung - HUNG_MAX', 'hung')],
+  'batch-timeout': [inWorker('batcher', 'runTimeoutMs + waitMs + START_MS', 'runTimeoutMs')],
   heartbeat: [inWorker('options', 'heartbeatInterval: toDuration(heartbeatMsOf(options)),')],
   silence: [inWorker('stream', 'if (silent && this.#wasSilent) this.#timeout(why);')],
   outcome: [inWorker('worker-session', 'this.#outcomes.resendAll();')],
