@@ -151,6 +151,10 @@ describe('runBatch', () => {
     expect(await summary((jobs) => Promise.allSettled(jobs.map(half)))).toEqual(['failed false', 1]);
   });
 
+  it('awaits the promises in a list of the wrong length, whose rejections would end the process', async () => {
+    expect(await summary((jobs) => [half(jobs[0]!)])).toEqual(['failed true', 'failed true']);
+  });
+
   it('keeps the first order if the handler empties its list', async () => {
     expect(await summary((jobs) => jobs.splice(0).map(({ input }) => input))).toEqual([1, 2]);
   });

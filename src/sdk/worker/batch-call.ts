@@ -77,13 +77,12 @@ export class BatchCall {
     const jobs = [...byJob.keys()];
     try {
       const results = await this.#handler(jobs, contextOf(waiting.map(({ running }) => running)));
-      if (!Array.isArray(results) || results.length !== waiting.length)
-        throw mismatch(results, waiting.length);
+      const values = Array.isArray(results) ? Array.from(results, entryValue) : [];
+      await Promise.allSettled(values);
+      if (values.length !== waiting.length) throw mismatch(results, waiting.length);
       // A handler may sort its jobs in place, for example to take locks in order.
       const sorted = jobs.flatMap((job) => byJob.get(job) ?? []);
       const ordered = new Set(sorted).size === waiting.length ? sorted : waiting;
-      const values = Array.from(results, entryValue);
-      await Promise.allSettled(values);
       for (const [at, value] of values.entries()) ordered[at]!.resolve(value);
     } catch (error) {
       for (const { running, reject } of waiting) {

@@ -62,8 +62,8 @@ export const PYTHON_BUGS: Record<string, readonly Edit[]> = {
   'changed-child': [edit('_steps/children')('if -1 not in places:', 'if True:')],
   'swallowed-error': [
     edit('_worker/runner')(
-      'except BaseException as error:\n            outcome = _raised(ctx, error)\n        self._finish(ctx, outcome)\n\n    def _call',
-      'except BaseException:\n            outcome = _completed(ctx, self._definitions[ctx.function], b"")\n        self._finish(ctx, outcome)\n\n    def _call',
+      'except BaseException as error:\n            outcome = raised(ctx, error)\n        self._finish(ctx, outcome)\n\n    def _call',
+      'except BaseException:\n            outcome = completed(ctx, self._definitions[ctx.function], b"")\n        self._finish(ctx, outcome)\n\n    def _call',
     ),
   ],
   'second-start': [session('job.attempt > 1', 'False')],

@@ -25,7 +25,7 @@ export const TYPESCRIPT_BUGS: Sdk['bugs'] = {
   ],
   'batch-start': [inWorker('running-jobs', 'this.#batcher?.withdraw(running)?.();')],
   'batch-results': [
-    inWorker('batch-call', 'results.length !== waiting.length', 'results.length > waiting.length'),
+    inWorker('batch-call', 'values.length !== waiting.length', 'values.length > waiting.length'),
   ],
   'batch-failure': [inWorker('running', '(retryable || this.sharesFailure)', 'retryable')],
   'batch-retries': [inWorker('batcher', 'isExclusive || allowance.isExclusive', 'allowance.isExclusive')],
