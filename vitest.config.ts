@@ -70,7 +70,7 @@ const INSTALL = ['test/integration/install/*.test.ts'];
 /** `.ci/run` omits tests with these tags (docs/internals/tests.md). */
 const TAGS = [
   { name: 'long', description: 'run by the parts of the long tier that run whole projects' },
-  ...'clusters conformance java php releases runtimes sdks seeds stubs variants volume'
+  ...'clusters conformance java php releases ruby runtimes sdks seeds stubs variants volume'
     .split(' ')
     .map((part) => ({ name: `long/${part}`, description: `run by the part "${part}" of the long tier` })),
 ];

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Writes the npm tarball, the wheel, the Composer archive, the jar, the chart package and SHA256SUMS to build/release. Publishes nothing.
+# Writes the npm tarball, the wheel, the Composer archive, the gem, the jar, the chart package and SHA256SUMS to build/release. Publishes nothing.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -24,7 +24,7 @@ while [ $# -gt 0 ]; do
   esac
   shift 2
 done
-for program in helm mvn python3 shasum; do
+for program in helm mvn python3 ruby shasum; do
   command -v "$program" >/dev/null || fail "$program is not installed"
 done
 
@@ -50,6 +50,7 @@ python_version=$(echo "$version" | sed 's/-dev$/.dev0/; s/-rc\./rc/')
 [ -f "$out/gearmesh-$python_version-py3-none-any.whl" ] || fail "sdk/python/pyproject.toml: expected the version $python_version"
 
 sdk/php/tools/pack.sh "$out"
+sdk/ruby/tools/pack.sh "$out"
 
 mvn -B -q -f sdk/java package -DskipTests
 cp "sdk/java/target/gearmesh-$version.jar" "$out" || fail "sdk/java/pom.xml: expected the version $version"

@@ -18,7 +18,7 @@ jobs:
       part: ${{ matrix.part }}
   publish:
     needs: [checks, core]
-    # This runner has Docker, Helm, Maven with Java 17, Python and gh.
+    # This runner has Docker, Helm, Maven with Java 17, Python, Ruby and gh.
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:

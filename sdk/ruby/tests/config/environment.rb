@@ -1,0 +1,4 @@
+require_relative "application"
+require_relative "../lib/journal"
+
+Rails.application.initialize!

@@ -1,0 +1,3 @@
+class PlainWorker
+  include Sidekiq::Worker
+end
