@@ -27,10 +27,12 @@ for suite in "$@"; do
   machine=$(basename "$(dirname "$loader")")
   version=${program#usr/bin/ruby}.0
   folders=("$root"/usr/lib/{ruby/vendor_ruby,"$machine/ruby/vendor_ruby/$version","ruby/$version","$machine/ruby/$version"})
+  # RubyGems needs RUBYLIB to load. Afterwards, gems must come before these folders, and those of the system must go.
+  echo "\$LOAD_PATH.replace(ENV.delete('RUBYLIB').split(':'))" >root/load_path.rb
   cat >root/ruby <<SCRIPT
 #!/bin/sh
 export RUBYLIB="$(IFS=: && echo "${folders[*]}")"
-exec "$root/$loader" --library-path "$root/usr/lib/$machine:$root/lib/$machine" "$root/$program" "\$@"
+exec "$root/$loader" --library-path "$root/usr/lib/$machine:$root/lib/$machine" "$root/$program" -r "$root/load_path.rb" "\$@"
 SCRIPT
   chmod +x root/ruby
   mv root "$root"
