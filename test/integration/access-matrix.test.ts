@@ -594,3 +594,14 @@ test.each(Object.entries(ROWS))('%s', async (title, row) => {
   await Promise.all(places.map(checkPlace));
   expect(actual).toEqual(expected);
 });
+
+test('a drain and its end are in the audit log', async () => {
+  const request = await poller({ namespace: 'audited', function: 'f' });
+  for (const method of ['DrainWorker', 'ResumeWorker']) await admin.call(`QueueService/${method}`, request);
+  const client = secure.cluster.client();
+  const actions: string[] = [];
+  for await (const { action, target } of client.access.listAudit())
+    if (target.includes('audited')) actions.push(action);
+  await client.close();
+  expect(actions).toEqual(['worker.drain', 'worker.resume']);
+});

@@ -32,8 +32,9 @@ export const WORKERS: readonly Mutant[] = [
     ],
   },
   {
-    ...DRAIN,
     name: 'drained worker gets jobs ahead',
+    rule: DRAIN.rule,
+    test: { file, title: 'stops the jobs that are reserved ahead' },
     edits: [{ text: 'session.stalled || session.isDrained', replacement: 'session.stalled' }],
   },
   {

@@ -165,6 +165,17 @@ describe('a drain', () => {
     expect(holder(f, f.trySubmit({}, 'other').seq)).toBe('web-1-9');
   });
 
+  it('stops the jobs that are reserved ahead', () => {
+    const f = fixture();
+    const session = open(f, 'w', 1);
+    for (const _ of [1, 2, 3]) f.submit();
+    run(f, reserveAhead({ session, epoch: 1, count: 1 }));
+    expect(f.core.mayStartAhead(2)).toBe(true);
+    drain(f, 'w');
+    run(f, reserveAhead({ session, epoch: 1, count: 2 }));
+    expect([f.core.mayStartAhead(2), holder(f, 3)]).toEqual([false, null]);
+  });
+
   it('counts a worker between two polls as drained', () => {
     const f = fixture();
     f.submit();
