@@ -9,7 +9,7 @@ const BUSY_MS = 60_000;
 const REST_MS = 120_000;
 const RETENTION_MS = 60_000;
 /** The last seed has the style `backlog`. Many jobs expire with that seed, and few or none with the other seeds. */
-const SEEDS = [1, 3, 5];
+const SEEDS = [1, 3, 2];
 
 interface Run {
   readonly events: readonly HistoryEvent[];
