@@ -1,3 +1,4 @@
+import { hostname } from 'node:os';
 import { type ServerDuplexStream, status } from '@grpc/grpc-js';
 import {
   type Assignment,
@@ -139,6 +140,8 @@ export class ScriptedStream {
       return 'the first frame of a stream, and no other, must have a hello';
     if (hello !== undefined && hello.resume === undefined && hello.workerName === '')
       return 'the hello of a new session has no name';
+    if (hello !== undefined && hello.resume === undefined && hello.host !== hostname())
+      return 'the hello of a new session lacks the name of this host, so a drain of the host could miss it';
     if (credit !== 0 && credit < this.credit) return `the credit has fallen from ${this.credit} to ${credit}`;
     return outcomes.some(({ jobId }) => jobId === '') ? 'an outcome has no job id' : null;
   }
