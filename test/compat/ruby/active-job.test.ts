@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RealCluster } from '../../support/real-cluster.js';
 import { REQUIRED } from '../../support/required.js';
 import { Application, install, LACKS_RUBY, outputOf } from './application.js';
+import { eventually } from './eventually.js';
 
 const HOUR = 3_600_000;
 let cluster: RealCluster;
@@ -23,16 +24,14 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('Active Job', () => {
       puts(steps.map { |name, list| TaskJob.perform_later(name.to_s, *list).provider_job_id })`);
     app.work();
     const busy = ' TaskJob::Busy';
-    await expect
-      .poll(() => app.histories())
-      .toEqual([
-        `succeeded 3${busy.repeat(2)}`,
-        `failed 3${busy.repeat(3)}`,
-        'failed 1 ArgumentError',
-        'succeeded 1',
-        'scheduled 1 TaskJob::Slow',
-        'succeeded 2 RETRY_JOB',
-      ]);
+    await eventually(() => app.histories()).toEqual([
+      `succeeded 3${busy.repeat(2)}`,
+      `failed 3${busy.repeat(3)}`,
+      'failed 1 ArgumentError',
+      'succeeded 1',
+      'scheduled 1 TaskJob::Slow',
+      'succeeded 2 RETRY_JOB',
+    ]);
     expect(app.journal.sort().join()).toBe('a 1,a 2,a 3,b 1,b 2,b 3,c 1,d 1,e 1,f 1,f again 2');
     const jobs = await app.jobs();
     expect(jobs.map(({ id }) => id)).toEqual(ids.trim().split('\n'));
@@ -40,8 +39,8 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('Active Job', () => {
     expect(jobs[2]!.attempts[0]!.error!.stack).toContain('app/jobs/task_job.rb');
 
     await app.client.retry(jobs[1]!.id);
-    await expect.poll(() => app.journal.slice(11)).toEqual(['b 1', 'b 2', 'b 3']);
-    await expect.poll(async () => (await app.histories())[1]).toBe(`failed 3${busy.repeat(3)}`);
+    await eventually(() => app.journal.slice(11)).toEqual(['b 1', 'b 2', 'b 3']);
+    await eventually(async () => (await app.histories())[1]).toBe(`failed 3${busy.repeat(3)}`);
   });
 
   it('follows queues, priorities and times, and resets the state of Rails between jobs', async (test) => {
@@ -53,7 +52,7 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('Active Job', () => {
       { low: 10, none: nil, high: -1, zero: 0 }.each { |name, priority| TaskJob.set(priority:).perform_later(name.to_s, "user") }
       TaskJob.set(queue: "first", priority: 5).perform_later("first")`);
     app.work('--threads', '1', '--queue', 'first,default');
-    await expect.poll(async () => (await app.histories()).slice(2)).toEqual(Array(5).fill('succeeded 1'));
+    await eventually(async () => (await app.histories()).slice(2)).toEqual(Array(5).fill('succeeded 1'));
     expect(app.journal).toEqual(['first 1', 'high 1', 'none 1', 'zero 1', 'low 1']);
     const [later, other] = await app.jobs();
     expect([later!.state, other!.state]).toEqual(['scheduled', 'queued']);
@@ -82,7 +81,7 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('Active Job', () => {
     expect(jobs.map((job) => job.function)).toEqual(['marker', 'default', 'mail', 'default']);
     expect(output.trim()).toBe(jobs[1]!.id);
     await app.work().printed('runs default, limited, mail of the namespace');
-    await expect.poll(async () => (await app.histories()).slice(1)).toEqual(Array(3).fill('succeeded 1'));
+    await eventually(async () => (await app.histories()).slice(1)).toEqual(Array(3).fill('succeeded 1'));
     expect(app.journal.sort()).toEqual(['after an error 1', 'committed 1']);
     expect(readFileSync(join(app.state, 'ada@example.com'), 'utf8')).toContain('Subject: Order 1');
   });
@@ -96,7 +95,7 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('Active Job', () => {
       puts jobs.map(&:provider_job_id)`);
     expect((await app.jobs()).map(({ id }) => id)).toEqual(output.trim().split('\n'));
     const worker = app.work('--threads', '10');
-    await expect.poll(() => app.journal.length).toBe(1_099);
+    await eventually(() => app.journal.length).toBe(1_099);
     worker.child.kill('SIGTERM');
     await outputOf(worker);
     expect(new Set(app.journal)).toEqual(new Set(Array.from({ length: 1_099 }, (_, n) => `ü${n} 1`)));
@@ -112,14 +111,14 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('Active Job', () => {
     const file = join(app.folder, 'app/jobs/new_job.rb');
     writeFileSync(file, 'class NewJob < TaskJob; end');
     test.onTestFinished(() => rmSync(file));
-    await expect.poll(() => app.histories()).toEqual(['succeeded 1', 'failed 1 INVALID_INPUT']);
+    await eventually(() => app.histories()).toEqual(['succeeded 1', 'failed 1 INVALID_INPUT']);
   });
 
   it('interrupts a job after its run timeout', async (test) => {
     const app = new Application(cluster, test);
     await app.eval('LimitedJob.perform_later("acme", "block", "fine")');
     app.work('--threads', '1');
-    await expect.poll(() => app.histories()).toEqual(['succeeded 2 TIMEOUT']);
+    await eventually(() => app.histories()).toEqual(['succeeded 2 TIMEOUT']);
     expect((await app.jobs())[0]).toMatchObject({ key: 'acme', function: 'limited' });
   });
 

@@ -8,6 +8,7 @@ import { REQUIRED } from '../../support/required.js';
 import { ROOT } from '../../support/root.js';
 import { SecureCluster } from '../../support/secure-cluster.js';
 import { Application, install, LACKS_RUBY, outputOf } from './application.js';
+import { eventually } from './eventually.js';
 
 let cluster: RealCluster;
 
@@ -66,7 +67,7 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('the client for Ruby', () => {
     losses = Infinity;
     const failure = `begin; Gearmesh::Client.new("${url}?timeout=1").submit("f"); rescue Gearmesh::Error => e; p e.maybe_applied?; end`;
     expect(await app.evalPlain(failure)).toBe('true\n');
-    await expect.poll(() => app.jobs()).toHaveLength(2);
+    await eventually(() => app.jobs()).toHaveLength(2);
   });
 
   it.for([-2 * 86_400, 3_600])('submits with a clock that is wrong by %i s', async (seconds, test) => {
@@ -106,7 +107,7 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('the client for Ruby', () => {
       Gearmesh.client.submit("refuse", "text", content_type: "text/plain")
       begin; Gearmesh.submit("f", priority: "urgent"); rescue Gearmesh::Error => e; [e.reason, e.maybe_applied?, e.temporary?]; end`);
     app.workPlain();
-    await expect.poll(() => app.histories()).toEqual(['succeeded 1', 'failed 1 NO_ORDER']);
+    await eventually(() => app.histories()).toEqual(['succeeded 1', 'failed 1 NO_ORDER']);
     await expect(app.evalPlain('Gearmesh.submit(1)')).rejects.toThrow('RBS::Test::Tester::TypeError');
   });
 
@@ -136,7 +137,7 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('the client for Ruby', () => {
     app.workPlain();
     const client = secure.cluster.client();
     test.onTestFinished(() => client.close());
-    await expect.poll(async () => (await client.get(id)).state).toBe('succeeded');
+    await eventually(async () => (await client.get(id)).state).toBe('succeeded');
   });
 
   it('refuses wrong settings, without quoting them', async (test) => {

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it, type TestContext } from 'vit
 import { RealCluster, until, WAIT_MS } from '../../support/real-cluster.js';
 import { REQUIRED } from '../../support/required.js';
 import { Application, install, LACKS_RUBY, outputOf } from './application.js';
+import { eventually } from './eventually.js';
 
 let cluster: RealCluster;
 
@@ -42,10 +43,13 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('Rails with faults', () => {
     await Promise.all([ours.eval(jobs), theirs.app.eval(jobs)]);
     ours.work();
     theirs.app.sidekiq();
-    await expect.poll(theirs.stored).toEqual({ queued: 0, scheduled: 0, retrying: 2 });
-    await expect
-      .poll(async () => (await ours.jobs()).map(({ state }) => state))
-      .toEqual(['succeeded', 'failed', 'failed', 'succeeded']);
+    await eventually(theirs.stored).toEqual({ queued: 0, scheduled: 0, retrying: 2 });
+    await eventually(async () => (await ours.jobs()).map(({ state }) => state)).toEqual([
+      'succeeded',
+      'failed',
+      'failed',
+      'succeeded',
+    ]);
     await theirs.app.noted(...ours.journal);
     expect(ours.journal.sort()).toEqual([...new Set(theirs.app.journal)].sort());
   });
@@ -62,7 +66,7 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('Rails with faults', () => {
     await theirs.app.noted('next 1');
     expect(theirs.app.journal).toEqual(['a 1', 'next 1']);
     expect(theirs.stored()).toEqual({ queued: 0, scheduled: 0, retrying: 0 });
-    await expect.poll(() => ours.histories()).toEqual(['succeeded 2 LEASE_LOST']);
+    await eventually(() => ours.histories()).toEqual(['succeeded 2 LEASE_LOST']);
     expect(ours.journal).toEqual(['a 1', 'a 2']);
   });
 
@@ -77,12 +81,12 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('Rails with faults', () => {
       await outputOf(old);
       app.unblock();
       start();
-      await expect.poll(() => app.journal).toEqual(['a 1', 'a 1']);
+      await eventually(() => app.journal).toEqual(['a 1', 'a 1']);
     };
     await deploy(ours, () => ours.work('--stop-timeout', '1'));
     // Within so short a timeout, an idle thread of Sidekiq could take the returned job and end with it.
     await deploy(theirs.app, () => theirs.app.sidekiq('--timeout', '1', '--concurrency', '1'));
-    await expect.poll(() => ours.histories()).toEqual(['succeeded 1']);
+    await eventually(() => ours.histories()).toEqual(['succeeded 1']);
   });
 
   it('a rolled-back transaction: only Sidekiq before Rails 7.2 keeps the job', async (test) => {
@@ -102,7 +106,7 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('Rails with faults', () => {
     await expect(app.eval('TaskJob.perform_later("during")')).rejects.toThrow('CannotConnectError');
     await redis.again();
     app.sidekiq();
-    await expect.poll(() => app.journal).toEqual(['before 1']);
+    await eventually(() => app.journal).toEqual(['before 1']);
   });
 
   it.for(['SIGKILL', 'SIGSTOP'] as const)(
@@ -129,7 +133,7 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('Rails with faults', () => {
       leader.start();
       await cluster.ready();
       const states = async () => (await app.jobs()).map(({ state }) => state);
-      await expect.poll(states, { timeout: WAIT_MS }).toEqual(Array(count + 1).fill('succeeded'));
+      await eventually(states).toEqual(Array(count + 1).fill('succeeded'));
       const names = app.journal.map((line) => line.split(' ')[0]);
       expect([names.length, new Set(names).size]).toEqual([count + 1, count + 1]);
     },
@@ -148,11 +152,9 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('Rails with faults', () => {
       if (app.journal.includes('neighbour 3')) app.unblock();
       return hasFailed();
     });
-    await expect
-      .poll(async () =>
-        (await app.jobs()).map(({ state, error }) => (state === 'failed' ? error!.code : state)),
-      )
-      .toEqual([...Array(4).fill('succeeded'), 'TOO_MANY_CRASHES']);
+    await eventually(async () =>
+      (await app.jobs()).map(({ state, error }) => (state === 'failed' ? error!.code : state)),
+    ).toEqual([...Array(4).fill('succeeded'), 'TOO_MANY_CRASHES']);
     expect(app.journal.filter((line) => line.startsWith('poison')).length).toBeLessThanOrEqual(5);
   });
 
@@ -163,10 +165,10 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('Rails with faults', () => {
     await app.noted('a starts');
     worker.child.kill('SIGSTOP');
     await app.client.cancel(jobId, { graceMs: 1 });
-    await expect.poll(() => app.histories()).toEqual(['cancelled 1 CANCELLED']);
+    await eventually(() => app.histories()).toEqual(['cancelled 1 CANCELLED']);
     for (const name of 'bc') await app.client.submit('note', name);
     app.unblock();
     worker.child.kill('SIGCONT');
-    await expect.poll(() => app.histories()).toEqual(['cancelled 1 CANCELLED', 'succeeded 1', 'succeeded 1']);
+    await eventually(() => app.histories()).toEqual(['cancelled 1 CANCELLED', 'succeeded 1', 'succeeded 1']);
   });
 });

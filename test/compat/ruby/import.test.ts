@@ -7,6 +7,7 @@ import { REQUIRED } from '../../support/required.js';
 import { ROOT } from '../../support/root.js';
 import { codeBlocks, outputPattern, shellCommands } from '../../support/shell-examples.js';
 import { Application, install, LACKS_RUBY, outputOf } from './application.js';
+import { eventually } from './eventually.js';
 
 const GUIDE = readFileSync(join(ROOT, 'docs/using/from-sidekiq.md'), 'utf8');
 
@@ -43,7 +44,7 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('a move from Sidekiq', () => {
     const dying = `Gearmesh::Client.prepend(Module.new { def submit_all(...) = super.then { Process.kill("KILL", $$) } })`;
     expect((await importWith(dying)).code).toBeNull();
     const worker = app.work('--threads', '1', '--queue', 'default');
-    await expect.poll(() => app.histories()).toEqual(Array(499).fill('succeeded 1'));
+    await eventually(() => app.histories()).toEqual(Array(499).fill('succeeded 1'));
 
     const first = await importWith('require "./lib/plain_worker"');
     expect(first.code).toBe(1);
@@ -115,8 +116,10 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('a move from Sidekiq', () => {
     app.exec(...work.split(' ').slice(2));
     const count = await app.client.run('orders.count', { after: 1 }).result;
     expect(await count.json()).toEqual({ count: 3 });
-    await expect
-      .poll(async () => (await app.jobs()).map((job) => `${job.function} ${job.state}`))
-      .toEqual([...Array(4).fill('billing succeeded'), 'image.resize queued', 'orders.count succeeded']);
+    await eventually(async () => (await app.jobs()).map((job) => `${job.function} ${job.state}`)).toEqual([
+      ...Array(4).fill('billing succeeded'),
+      'image.resize queued',
+      'orders.count succeeded',
+    ]);
   });
 });

@@ -6,6 +6,7 @@ import { RealCluster, until, WAIT_MS } from '../../support/real-cluster.js';
 import { REQUIRED } from '../../support/required.js';
 import { NodeProxy } from '../php/node-proxy.js';
 import { Application, install, LACKS_RUBY, outputOf } from './application.js';
+import { eventually } from './eventually.js';
 
 let cluster: RealCluster;
 
@@ -61,7 +62,7 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('the worker for Ruby', () => {
     await app.noted('a is interrupted');
     await until(WAIT_MS, () => proxy.requests.filter((url) => url.includes(`${b.jobId}/extend`)).length >= 4);
     app.unblock();
-    await expect.poll(() => app.histories()).toEqual(['cancelled 1 CANCELLED', 'succeeded 1']);
+    await eventually(() => app.histories()).toEqual(['cancelled 1 CANCELLED', 'succeeded 1']);
   });
 
   it('interrupts a job whose lease it cannot renew', async (test) => {
@@ -72,7 +73,7 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('the worker for Ruby', () => {
     app.workPlain('--threads', '1');
     await app.noted('a is interrupted');
     app.unblock();
-    await expect.poll(async () => (await app.jobs())[0]!.state).toBe('succeeded');
+    await eventually(async () => (await app.jobs())[0]!.state).toBe('succeeded');
   });
 
   it('finishes its jobs at a stop, and takes no further one', async (test) => {
@@ -107,7 +108,7 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('the worker for Ruby', () => {
     const names = Array.from({ length: 300 }, (_, n) => `${n}`);
     await Promise.all(names.map((name) => app.client.submit('note', name)));
     app.workPlain('--threads', '10');
-    await expect.poll(() => app.histories()).toEqual(Array(300).fill('succeeded 1'));
+    await eventually(() => app.histories()).toEqual(Array(300).fill('succeeded 1'));
     expect(app.journal.sort()).toEqual(names.sort());
     expect(outcomes().length).toBeLessThan(150);
   });
@@ -117,11 +118,11 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('the worker for Ruby', () => {
     for (let n = 0; n < 40; n++) await app.client.submit(n === 20 ? 'block' : 'note', `${n}`);
     app.workPlain('--threads', '1');
     await app.noted('20 starts');
-    await expect
-      .poll(async () => (await app.jobs()).filter(({ state }) => state === 'running').length)
-      .toBe(1);
+    await eventually(async () => (await app.jobs()).filter(({ state }) => state === 'running').length).toBe(
+      1,
+    );
     app.unblock();
-    await expect.poll(() => app.histories()).toEqual(Array(40).fill('succeeded 1'));
+    await eventually(() => app.histories()).toEqual(Array(40).fill('succeeded 1'));
   });
 
   it.for([

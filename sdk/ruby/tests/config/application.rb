@@ -12,7 +12,8 @@ module Shop
     config.load_defaults Rails::VERSION::STRING.to_f
     config.root = File.expand_path("..", __dir__)
     config.cache_classes = !ENV.key?("RELOAD")
-    config.eager_load = !ENV.key?("RELOAD")
+    # The other programs start faster without it.
+    config.eager_load = config.cache_classes && $PROGRAM_NAME.include?("gearmesh-work")
     config.secret_key_base = "test"
     config.logger = ActiveSupport::Logger.new(ENV.key?("LOG") ? $stdout : nil)
     config.log_level = ENV.key?("LOG") ? :info : :warn
