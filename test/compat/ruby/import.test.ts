@@ -54,8 +54,12 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('a move from Sidekiq', () => {
     expect(second).toEqual({ code: 0, output: expect.stringContaining('0 waiting jobs') });
 
     await worker.printed('no Active Job named PlainWorker');
-    expect(app.journal).toEqual(Array.from({ length: 520 }, (_, n) => `${n} 1`));
-    expect((await app.jobs()).slice(520)).toMatchObject([
+    const names = Array.from({ length: 520 }, (_, n) => `${n}`);
+    await eventually(() => app.journal.sort()).toEqual(names.map((name) => `${name} 1`).sort());
+    const jobs = await app.jobs();
+    const imported = jobs.map(({ payload }) => JSON.parse(Buffer.from(payload).toString()).arguments[0]);
+    expect(imported).toEqual([...names, 'scheduled', 'retrying', 'plain', 'plain later']);
+    expect(jobs.slice(520)).toMatchObject([
       { function: 'mail', priority: 'high', dueAt: new Date('2040-01-01Z') },
       { function: 'again', dueAt: new Date('2041-01-01Z') },
       { function: 'default', metadata: { class: 'PlainWorker' } },
