@@ -151,6 +151,10 @@ describe('runBatch', () => {
     expect(await summary((jobs) => Promise.allSettled(jobs.map(half)))).toEqual(['failed false', 1]);
   });
 
+  it('takes the class of an error for no result', async () => {
+    expect(await summary(() => [NonRetryableError, 7] as never)).toEqual(['failed true', 7]);
+  });
+
   it('awaits the promises in a list of the wrong length, whose rejections would end the process', async () => {
     expect(await summary((jobs) => [half(jobs[0]!)])).toEqual(['failed true', 'failed true']);
   });

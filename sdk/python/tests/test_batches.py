@@ -56,6 +56,14 @@ def test_a_failure_of_the_whole_batch_is_logged_once_and_final_only_for_a_single
     assert [report.retryable for report in run_batch(refuse, [1])] == [False]
 
 
+def test_the_class_of_an_exception_is_no_result():
+    @gearmesh.App().batch("mixed", size=2, wait=1)
+    def mixed(jobs):
+        return [ValueError, 7]
+
+    assert [report.outcome for report in run_batch(mixed, [1, 2])] == ["failed", "succeeded"]
+
+
 def test_mistakes_are_named():
     def worker_of(handler, **options):
         app = gearmesh.App()

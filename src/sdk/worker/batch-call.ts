@@ -102,6 +102,10 @@ async function entryValue(entry: unknown): Promise<unknown> {
   if (hasStatus(value, 'rejected', 'reason')) throw value.reason;
   if (hasStatus(value, 'fulfilled', 'value')) value = value.value;
   if (isError(value)) throw value;
+  if (typeof value === 'function')
+    throw new TypeError(
+      `the entry is the function or class ${value.name}: return a result, or an error with "new"`,
+    );
   return value;
 }
 

@@ -66,6 +66,8 @@ class _Member:
         try:
             with wrapped(ctx):
                 entry = yield BatchJob(definition.input_of(ctx), ctx)
+                if isinstance(entry, type) and issubclass(entry, BaseException):
+                    raise entry
                 if isinstance(entry, BaseException):
                     trace = entry.__traceback__
                     raise entry
