@@ -1,5 +1,6 @@
 /** Goal: retries avoid a broken worker, and a drain holds, for each kind of worker on real nodes. */
 import { hostname } from 'node:os';
+import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { Client } from '../../src/sdk/client/index.js';
 import { type Handler, Worker } from '../../src/sdk/worker/index.js';
@@ -65,6 +66,16 @@ const hasCredits = (fn: string, credits: number) =>
   expect.poll(async () => (await client.queues.get(fn)).credits, POLL).toBe(credits);
 
 describe('a retry', () => {
+  it('fails no job for good beside a healthy worker with one slot', async () => {
+    await start('faulty', 'slow', broken);
+    await start('single', 'slow', () => delay(10, 'sent'));
+    await hasCredits('slow', 2);
+    const results = await Promise.allSettled(
+      Array.from({ length: 100 }, () => client.run('slow', '', { retry }).result),
+    );
+    expect(results.filter(({ status }) => status === 'rejected')).toEqual([]);
+  });
+
   it('leaves a broken worker, which the list shows', async () => {
     await start('broken', 'mail', broken, 100);
     await start('healthy', 'mail', () => 'sent', 100);

@@ -165,7 +165,7 @@ const BEHAVIOURS = {
   endFeed: 11,
   /** The command `setQuota`, and the pages `quotas/N`. */
   quotas: 11,
-  /** A job goes to a waiting session whose worker has not failed it, if there is one. */
+  /** A job goes to a waiting session whose worker has not failed it, if there is one. A last attempt waits for a busy one. */
   retryElsewhere: 11,
   /** The commands `setDrain`, `sessionOpenAt` and `leaseAt`, the hosts of sessions, and the pages `drains/N`. */
   workerDrains: 11,

@@ -41,21 +41,22 @@ export const WORKERS: readonly Mutant[] = [
     ...RETRY,
     name: 'retry goes to the longest waiting worker',
     edits: [
-      {
-        text: 'if (first === null) return false; const session = preferredSession(state, job, first);',
-        replacement: 'if (first === null) return false; const session = first;',
-      },
+      { text: 'const session = preferredSession(state, job, first);', replacement: 'const session = first;' },
     ],
   },
   {
-    ...RETRY,
-    name: 'queued retry goes to the worker that asks',
-    plan: { loads: ['limits'] },
+    name: 'last attempt does not wait for a busy worker',
+    rule: RETRY.rule,
+    test: { file, title: 'waits for a busy worker' },
+    edits: [{ text: 'waitForBetterMs(state, job, session);', replacement: '0;' }],
+  },
+  {
+    name: 'last attempt waits for ever',
+    rule: RETRY.rule,
+    test: { file, title: 'after the longest backoff' },
     edits: [
-      {
-        text: 'unqueue(state, job); const session = preferredSession(state, job, first);',
-        replacement: 'unqueue(state, job); const session = first;',
-      },
+      { text: 'waitedMs >= maxBackoffMs || rank === 0', replacement: 'rank === 0' },
+      { text: 'maxBackoffMs - waitedMs', replacement: 'Infinity' },
     ],
   },
   {

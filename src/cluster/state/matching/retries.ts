@@ -1,14 +1,23 @@
 import { attemptsIn } from '../jobs/history.js';
 import type { JobRecord } from '../jobs/record.js';
+import { retryOf } from '../jobs/retry-policy.js';
 import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import { hostInName, hostOf } from '../workers/drains.js';
 import type { Session } from './class.js';
 
-/* A retry prefers a worker that has not failed it. It never waits for one, so a job whose only worker has failed it cannot starve. */
+/*
+ * A retry prefers a worker that has not failed it. A broken worker fails at once, so it has room when no other has. The last attempt
+ * therefore waits for a busy worker, but at most for the longest backoff, so that no job starves.
+ */
 
 /** Number of waiting sessions of each class that one retry examines. */
 const EXAMINED_MAX = 256;
+/** A last attempt looks for room again after this share of its wait so far, but at least after `RECHECK_MS_MIN`. */
+const RECHECK_SHARE = 1 / 4;
+const RECHECK_MS_MIN = 100;
+/** The rank of the worker with the oldest failure. See `ranksOf`. */
+const HAS_FAILED = 2;
 
 /** Names of the workers in the history of the job, the oldest attempt first; null: none counts. */
 function failedWorkers(state: State, { extras }: JobRecord): string[] | null {
@@ -20,19 +29,24 @@ export function hasFailedAt(state: State, job: JobRecord, session: Session): boo
   return failedWorkers(state, job)?.includes(session.name) === true;
 }
 
+/** Lower is better: workers on other hosts come first, then other workers, then the one whose failure is the oldest. */
+function ranksOf(failed: readonly string[]): (session: Session) => number {
+  const hosts = failed.map(hostInName).filter((host) => host !== '');
+  return (session) => {
+    const attempt = failed.lastIndexOf(session.name);
+    if (attempt >= 0) return HAS_FAILED + attempt;
+    return hosts.includes(hostOf(session)) ? 1 : 0;
+  };
+}
+
 /**
- * The session that gets a job which `first` could take. Among the sessions with room, workers on other hosts come first, then other
- * workers, then the one whose failure is the oldest. Among equals, `first` stays, or else the session that has waited longest wins.
+ * The session that gets a job which `first` could take: the one with the best rank among those with room. Among equals, `first`
+ * stays, or else the session that has waited longest wins.
  */
 export function preferredSession(state: State, job: JobRecord, first: Session): Session {
   const failed = failedWorkers(state, job);
   if (failed === null) return first;
-  const hosts = failed.map(hostInName).filter((host) => host !== '');
-  const rankOf = (session: Session): number => {
-    const attempt = failed.lastIndexOf(session.name);
-    if (attempt >= 0) return 2 + attempt;
-    return hosts.includes(hostOf(session)) ? 1 : 0;
-  };
+  const rankOf = ranksOf(failed);
   let best = first;
   let bestRank = rankOf(first);
   if (bestRank === 0) return first;
@@ -49,4 +63,29 @@ export function preferredSession(state: State, job: JobRecord, first: Session): 
     }
   }
   return best;
+}
+
+/** Milliseconds for which the job waits for a better worker than `session`, which is the best one with room; 0: it starts there. */
+export function waitForBetterMs(state: State, job: JobRecord, session: Session): number {
+  const failed = failedWorkers(state, job);
+  if (failed === null) return 0;
+  const { maxAttempts, maxBackoffMs } = retryOf(state, job);
+  if (job.attempt + 1 < maxAttempts) return 0;
+  const waitedMs = state.wall - attemptsIn(job.extras!.history).at(-1)!.endedWall;
+  const rankOf = ranksOf(failed);
+  const rank = Math.min(rankOf(session), HAS_FAILED);
+  if (waitedMs >= maxBackoffMs || rank === 0 || !hasBusySession(state, job, (other) => rankOf(other) < rank))
+    return 0;
+  return Math.ceil(Math.min(Math.max(RECHECK_MS_MIN, waitedMs * RECHECK_SHARE), maxBackoffMs - waitedMs));
+}
+
+/** A worker without jobs and without credit is about to stop, so it does not count. */
+function hasBusySession(state: State, { fn }: JobRecord, test: (session: Session) => boolean): boolean {
+  // Classes have no lists of their busy sessions. The usual case of a single worker needs no search.
+  if (fn.classes.reduce((sum, { cls }) => sum + cls.workers + cls.polls, 0) < 2) return false;
+  for (const session of state.sessions.all()) {
+    if (session.held.size === 0 || !session.isAttached || session.isDrained) continue;
+    if (fn.classes.some(({ cls }) => cls === session.cls) && test(session)) return true;
+  }
+  return false;
 }

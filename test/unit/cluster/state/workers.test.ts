@@ -9,6 +9,7 @@ import {
   sessionOpen,
   sessionOpenAt,
 } from '../../../../src/cluster/state/commands/sessions.js';
+import { ENDLESS_RETRY } from '../../../../src/cluster/state/failure-types.js';
 import { SINCE } from '../../../../src/cluster/state/levels.js';
 import { NAMESPACE_DRAINS_MAX } from '../../../../src/cluster/state/workers/drains.js';
 import { restored, run } from './failure-fixture.js';
@@ -91,6 +92,72 @@ describe('a retry', () => {
     open(f, 'busy', 0);
     f.advance(BACKOFF_MS);
     expect(holder(f, 1)).toBe('box-1');
+  });
+
+  /** The job 1 has one attempt left after a failure at `box-1`, and the job 2 occupies the only slot of another worker. */
+  function lastAttempt(other = 'far-2', changes = {}): CoreFixture {
+    const f = fixture();
+    const retry = {
+      ...ENDLESS_RETRY,
+      maxAttempts: 2,
+      initialBackoffMs: BACKOFF_MS,
+      maxBackoffMs: 60_000,
+      fallbacks: 0,
+    };
+    open(f, 'box-1', 9);
+    f.submit({ retry, ...changes });
+    open(f, other, 1);
+    failNow(f, 1);
+    drain(f, 'box-1');
+    f.submit();
+    drain(f, 'box-1', false);
+    return f;
+  }
+  const wait = (f: CoreFixture, seconds: number) => {
+    for (let left = 10 * seconds; left > 0; left--) f.advance(100);
+  };
+
+  it.each([
+    ['far-2', {}],
+    ['box-2', {}],
+    ['far-2', { key: 'tenant' }],
+  ])('waits for a busy worker %s in its last attempt, with %o', (other, changes) => {
+    const first = lastAttempt(other, changes);
+    wait(first, 10);
+    for (const f of [restored(first), first]) {
+      expect(f.core.job(1)).toMatchObject({ state: 'scheduled', attempt: 1 });
+      run(f, credit({ session: 2, epoch: 1, total: 2 }));
+      wait(f, 3);
+      expect(holder(f, 1)).toBe(other);
+    }
+  });
+
+  it('returns to its worker after the longest backoff', () => {
+    const f = lastAttempt();
+    wait(f, 59.9);
+    expect(holder(f, 1)).toBeNull();
+    wait(f, 0.1);
+    expect(holder(f, 1)).toBe('box-1');
+  });
+
+  it('waits for no drained worker', () => {
+    const f = lastAttempt();
+    drain(f, 'far-2');
+    wait(f, 2);
+    expect(holder(f, 1)).toBe('box-1');
+  });
+
+  it('waits for no other session of its own worker', () => {
+    const f = fixture();
+    open(f, 'box-1', 9);
+    f.submit();
+    open(f, 'box-1', 1);
+    const seq = f.submit({
+      retry: { ...ENDLESS_RETRY, maxAttempts: 2, initialBackoffMs: BACKOFF_MS, fallbacks: 0 },
+    });
+    failNow(f, seq);
+    wait(f, 2);
+    expect(holder(f, seq)).toBe('box-1');
   });
 
   it('goes from the queue to a poll, which is then answered', () => {
