@@ -125,8 +125,21 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('the worker for Ruby', () => {
     await eventually(() => app.histories()).toEqual(Array(40).fill('succeeded 1'));
   });
 
+  it.for([[], ['--name', 'mailer']])('obeys the drain of its host, with %j', async (flags, test) => {
+    const app = new Application(cluster, test);
+    await app.client.submit('note', 'a');
+    app.workPlain(...flags);
+    await eventually(() => app.histories()).toEqual(['succeeded 1']);
+    await app.client.workers.drain(hostname());
+    await app.client.submit('note', 'b');
+    expect(await app.histories()).toEqual(['succeeded 1', 'queued 0']);
+    await app.client.workers.resume(hostname());
+    await eventually(() => app.histories()).toEqual(['succeeded 1', 'succeeded 1']);
+  });
+
   it.for([
     [['--threads', '0'], 'invalid argument: --threads 0'],
+    [['--queue', 'note,2'], 'queues have no weights'],
     [['--queue', 'absent'], 'no handler for absent'],
     [['--require', 'absent.rb'], 'absent.rb does not exist'],
   ] as const)('refuses %j', async ([flags, message], test) => {

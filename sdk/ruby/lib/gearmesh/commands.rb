@@ -58,6 +58,7 @@ module Gearmesh
           parser.on("--stop-timeout SECONDS", /\A\d+\z/, "time for running jobs after SIGTERM (default: 25)")
           parser.on("--name NAME", "name of this worker in the cluster (default: HOST-PID)")
         end
+        raise OptionParser::InvalidArgument, "--queue #{queues.join(",")}: queues have no weights" if queues.any?(/\A\d+\z/)
         { name: "#{Socket.gethostname[0, 80]}-#{Process.pid}", **options.slice(:name, :require), queue: queues,
           threads: [options.fetch(:threads) { ENV.fetch("RAILS_MAX_THREADS", 5) }.to_i, 1].max,
           stop_timeout: options.fetch(:"stop-timeout", 25).to_i }

@@ -15,7 +15,7 @@ module Gearmesh
     JOB_PRIORITY = -2
 
     # `handlers` has a callable for each function, which gets a Lease and returns an Outcome. With `ordered`, the jobs of an earlier
-    # function come first. `stop_timeout`: seconds for which a stop waits for the running jobs.
+    # function come first. `stop_timeout`: seconds for which a stop waits for the running jobs. The default name has the host.
     def initialize(client, handlers, name:, threads:, stop_timeout:, ordered:)
       @handlers = handlers
       @threads = threads
@@ -24,7 +24,8 @@ module Gearmesh
       @ready = Thread::Queue.new
       @events = Thread::Queue.new
       @keeper = Keeper.new(client.connection) { |lease| settle(lease, Outcome::UNSTARTED) }
-      request = { function: handlers.keys, ordered:, worker: name, for: "#{client.connection.settings.seconds("lease")}s" }
+      host = Socket.gethostname unless name == "#{Socket.gethostname}-#{Process.pid}"
+      request = { function: handlers.keys, ordered:, worker: name, host:, for: "#{client.connection.settings.seconds("lease")}s" }
       @exchange = Exchange.new(client.connection, @slots, request) { |lease| receive(lease) }
     end
 
