@@ -45,10 +45,11 @@ export const WORKERS: readonly Mutant[] = [
     ],
   },
   {
+    ...RETRY,
     name: 'last attempt does not wait for a busy worker',
-    rule: RETRY.rule,
-    test: { file, title: 'waits for a busy worker' },
-    edits: [{ text: 'waitForBetterMs(state, job, session);', replacement: '0;' }],
+    edits: [
+      { text: 'const waitMs = waitForBetterMs(state, job, session);', replacement: 'const waitMs = 0;' },
+    ],
   },
   {
     name: 'last attempt waits for ever',
@@ -69,6 +70,6 @@ export const WORKERS: readonly Mutant[] = [
     name: 'failed worker reserves its retry ahead',
     rule: RETRY.rule,
     test: { file, title: 'is not reserved ahead' },
-    edits: [{ text: 'if (hasFailedAt(state, job, session)) return;', replacement: '' }],
+    edits: [{ text: 'hasFailedAt(state, job, session) ||', replacement: '' }],
   },
 ];

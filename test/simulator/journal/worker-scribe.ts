@@ -8,7 +8,7 @@ export interface WorkerReports {
   violated(rule: 'drain' | 'retry-elsewhere', text: string): void;
 }
 
-/** Checks that a drained worker gets no lease, and that a retry returns to a worker that has failed it only if no other has room. */
+/** Checks that a drained worker gets no lease, and that a retry returns to a worker that has failed it only if no other has room. A last attempt must also have waited for a busy one. */
 export class WorkerScribe implements Scribe<never> {
   readonly entries = [];
 
@@ -30,18 +30,38 @@ export class WorkerScribe implements Scribe<never> {
   }
 
   #checkRetry(core: Core, session: SessionView, sessions: readonly SessionView[], seq: number): void {
-    const { id, namespace, function: fn, attempts, earlierAttempts = [] } = core.job(seq, false)!;
+    const { id, namespace, function: fn, attempts, earlierAttempts = [], retry } = core.job(seq, false)!;
     const failed = new Set(
       [...earlierAttempts, ...attempts].flatMap(({ worker, error }) => (error ? worker : [])),
     );
     if (failed.size === 0) return;
     const needsSteps = core.queue(namespace, fn)!.jobsWithSteps !== undefined;
-    const hasRoom = ({ credit, functions }: SessionView): boolean =>
-      credit > 0 &&
+    const offers = ({ functions }: SessionView): boolean =>
       functions.some(
         ({ name, concurrency, steps }) => name === fn && concurrency === 0 && (steps || !needsSteps),
       );
-    const other = sessions.find((one) => hasRoom(one) && failed.has(one.name) !== failed.has(session.name));
+    const last = attempts.findLast(({ error }) => error);
+    const mustWait =
+      last !== undefined &&
+      failed.has(session.name) &&
+      last.number + 1 >= retry.maxAttempts &&
+      core.wall - last.endedWall < retry.maxBackoffMs;
+    const busy = sessions.find(
+      (one) =>
+        one.held > 0 &&
+        one.state === 'attached' &&
+        offers(one) &&
+        !failed.has(one.name) &&
+        !isDrained(core, one),
+    );
+    if (mustWait && busy !== undefined)
+      this.reports.violated(
+        'retry-elsewhere',
+        `${id} returned to ${session.name} for its last attempt, and did not wait for ${busy.name}`,
+      );
+    const other = sessions.find(
+      (one) => one.credit > 0 && offers(one) && failed.has(one.name) !== failed.has(session.name),
+    );
     if (other === undefined) return;
     if (failed.has(other.name)) this.reports.reached('retriesElsewhere');
     else

@@ -132,6 +132,15 @@ describe('a retry', () => {
     }
   });
 
+  it('is not reserved ahead on the host of its failure while it must wait', () => {
+    const f = lastAttempt();
+    drain(f, 'box-1');
+    const session = open(f, 'box-3', 0);
+    wait(f, 2);
+    run(f, reserveAhead({ session, epoch: 1, count: 5 }));
+    expect(holder(f, 1)).toBeNull();
+  });
+
   it('returns to its worker after the longest backoff', () => {
     const f = lastAttempt();
     wait(f, 59.9);
