@@ -71,7 +71,10 @@ describe('a retry', () => {
     await start('single', 'slow', () => delay(10, 'sent'));
     await hasCredits('slow', 2);
     const results = await Promise.allSettled(
-      Array.from({ length: 100 }, () => client.run('slow', '', { retry }).result),
+      Array.from(
+        { length: 100 },
+        () => client.run('slow', '', { retry: { ...retry, maxAttempts: 3 } }).result,
+      ),
     );
     expect(results.filter(({ status }) => status === 'rejected')).toEqual([]);
   });

@@ -9,11 +9,12 @@ import { groupOverBytes, groupOverCount, groupOverFiles } from './jobs/eviction-
 import { EXPIRED, QUEUED, RUNNING, SCHEDULED } from './jobs/fields.js';
 import { fetchedWall, firstEndedWall } from './jobs/first-ended.js';
 import { unqueue } from './jobs/lifecycle.js';
-import { endWaiting, queueAt } from './jobs/queueing.js';
+import { endWaiting, queueAt, schedule } from './jobs/queueing.js';
 import { type JobRecord, recordOf } from './jobs/record.js';
 import type { JobList } from './jobs/table.js';
 import type { Session } from './matching/class.js';
-import { matchAll } from './matching/match.js';
+import { matchAll, waitingSession } from './matching/match.js';
+import { waitForBetterMs } from './matching/retries.js';
 import { acksDueUs, fireAcks } from './old/ack-timer.js';
 import { fireSchedule } from './schedules/fire.js';
 import type { State } from './state.js';
@@ -145,13 +146,19 @@ function fireWall(state: State, seq: number): void {
   else if (job.state === SCHEDULED) queueScheduled(state, job);
 }
 
-/** Queues a scheduled job whose time has come. */
+/** Queues a scheduled job whose time has come, unless its backoff is extended. */
 function queueScheduled(state: State, job: JobRecord): void {
   if (purgeEarly(state, job.fn, job.seq)) return;
   state.pages.touch(job.page);
   if (job.hasSteps) expireChildren(state, job);
+  const waitMs = job.extras === null ? 0 : waitForBetterMs(state, job, waitingSession(state, job.fn));
   unqueue(state, job);
-  queueAt(state, job, 0);
+  if (waitMs === 0) {
+    queueAt(state, job, 0);
+    return;
+  }
+  job.dueUs = state.elapsedUs + waitMs * 1000;
+  schedule(state, job);
 }
 
 function expiryOf(state: State, list: JobList, retentionMs: number): number {

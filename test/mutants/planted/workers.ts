@@ -41,15 +41,27 @@ export const WORKERS: readonly Mutant[] = [
     ...RETRY,
     name: 'retry goes to the longest waiting worker',
     edits: [
-      { text: 'const session = preferredSession(state, job, first);', replacement: 'const session = first;' },
+      {
+        text: 'if (first === null) return false; const session = preferredSession(state, job, first);',
+        replacement: 'if (first === null) return false; const session = first;',
+      },
+    ],
+  },
+  {
+    ...RETRY,
+    name: 'queued retry goes to the worker that asks',
+    plan: { loads: ['limits'] },
+    edits: [
+      {
+        text: 'unqueue(state, job); const session = preferredSession(state, job, first);',
+        replacement: 'unqueue(state, job); const session = first;',
+      },
     ],
   },
   {
     ...RETRY,
     name: 'last attempt does not wait for a busy worker',
-    edits: [
-      { text: 'const waitMs = waitForBetterMs(state, job, session);', replacement: 'const waitMs = 0;' },
-    ],
+    edits: [{ text: 'job.extras === null ? 0 : waitForBetterMs', replacement: 'true ? 0 : waitForBetterMs' }],
   },
   {
     name: 'last attempt waits for ever',
@@ -70,6 +82,6 @@ export const WORKERS: readonly Mutant[] = [
     name: 'failed worker reserves its retry ahead',
     rule: RETRY.rule,
     test: { file, title: 'is not reserved ahead' },
-    edits: [{ text: 'hasFailedAt(state, job, session) ||', replacement: '' }],
+    edits: [{ text: 'if (hasFailedAt(state, job, session)) return;', replacement: '' }],
   },
 ];

@@ -30,11 +30,6 @@ interface KnownJob {
   pause?: KeyPause | undefined;
 }
 
-/** A job whose reservation has ended is at its place again without a step of its own. */
-function isInQueue({ lastStep, mayReturn }: KnownJob): boolean {
-  return lastStep === 'queued' || lastStep === 'returned' || (lastStep === 'released' && !mayReturn);
-}
-
 /** Records the steps of all jobs, and the changes of limits and pauses. */
 export class FlowScribe implements Scribe<FlowEvent> {
   readonly entries: JournalEntry<FlowEvent>[] = [];
@@ -151,8 +146,9 @@ export class FlowScribe implements Scribe<FlowEvent> {
       case 'accepted':
       case 'attempt-failed':
       case 'queued':
-        // The repair of a predecessor takes a job out of its queue, and so does the wait of a last attempt for a busy worker.
-        if (isInQueue(job) && core.stateOf(seq) === 'scheduled') this.#step('withdrawn', job);
+        // The repair of a predecessor takes a job out of its queue.
+        if ((job.lastStep === 'queued' || job.lastStep === 'returned') && core.stateOf(seq) === 'scheduled')
+          this.#step('withdrawn', job);
         if (core.stateOf(seq) === 'scheduled') job.isScheduled = true;
         else if (job.mayReturn && core.assignedJob(seq)!.startedWall === 0) this.#step('returned', job);
         else if (job.token === 0) this.#queue(job);

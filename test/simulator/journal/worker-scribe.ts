@@ -11,12 +11,24 @@ export interface WorkerReports {
 /** Checks that a drained worker gets no lease, and that a retry returns to a worker that has failed it only if no other has room. A last attempt must also have waited for a busy one. */
 export class WorkerScribe implements Scribe<never> {
   readonly entries = [];
+  /** Seqs of the jobs in a backoff. */
+  readonly #inBackoff = new Set<number>();
 
   constructor(readonly reports: WorkerReports) {}
 
   listen(core: Core): Partial<Effects> {
     this.entries.length = 0;
+    // Timers fire before the batches of an entry. A command can end a backoff without any wait.
+    let areTimersFiring = true;
     return {
+      batchStart: () => {
+        areTimersFiring = false;
+        return true;
+      },
+      job: (seq, kind) => {
+        if (kind === 'attempt-failed' && core.stateOf(seq) === 'scheduled') this.#inBackoff.add(seq);
+        else this.#inBackoff.delete(seq);
+      },
       assigned: (id, _epoch, seq) => {
         if (core.level < SINCE.retryElsewhere) return;
         const session = core.session(id)!;
@@ -24,12 +36,18 @@ export class WorkerScribe implements Scribe<never> {
         if (isDrained(core, session))
           this.reports.violated('drain', `the drained worker ${session.name} got ${core.idOf(seq)}`);
         if (sessions.some((other) => isDrained(core, other))) this.reports.reached('leasesBesideDrains');
-        this.#checkRetry(core, session, sessions, seq);
+        this.#checkRetry(core, session, sessions, seq, this.#inBackoff.delete(seq) && areTimersFiring);
       },
     };
   }
 
-  #checkRetry(core: Core, session: SessionView, sessions: readonly SessionView[], seq: number): void {
+  #checkRetry(
+    core: Core,
+    session: SessionView,
+    sessions: readonly SessionView[],
+    seq: number,
+    hasBackoffEnded: boolean,
+  ): void {
     const { id, namespace, function: fn, attempts, earlierAttempts = [], retry } = core.job(seq, false)!;
     const failed = new Set(
       [...earlierAttempts, ...attempts].flatMap(({ worker, error }) => (error ? worker : [])),
@@ -42,6 +60,7 @@ export class WorkerScribe implements Scribe<never> {
       );
     const last = attempts.findLast(({ error }) => error);
     const mustWait =
+      hasBackoffEnded &&
       last !== undefined &&
       failed.has(session.name) &&
       last.number + 1 >= retry.maxAttempts &&

@@ -19,8 +19,8 @@ import {
   PAYLOAD,
   QUEUED,
 } from '../jobs/fields.js';
-import { addToTotal, schedule } from '../jobs/lifecycle.js';
-import { block, endWaiting, queue } from '../jobs/queueing.js';
+import { addToTotal } from '../jobs/lifecycle.js';
+import { block, endWaiting, queue, schedule } from '../jobs/queueing.js';
 import { addRecord, type JobRecord, recordOf } from '../jobs/record.js';
 import { isEndless, retryToStore } from '../jobs/retry-policy.js';
 import { changeWaiting } from '../jobs/update.js';

@@ -11,7 +11,7 @@ import { matchLater, stopPoll, updateAvailability } from '../matching/availabili
 import type { Session } from '../matching/class.js';
 import { offerFunctions, removeIfDone } from '../matching/classes.js';
 import { assignOrFail } from '../matching/match.js';
-import { preferredSession, waitForBetterMs } from '../matching/retries.js';
+import { preferredSession } from '../matching/retries.js';
 import type { State } from '../state.js';
 import { close } from '../workers/sessions-end.js';
 import { declare } from './declare.js';
@@ -113,8 +113,7 @@ export const passReserved = declare({
       session.available > 0 &&
       !session.isPoll &&
       session.cls.limits === null &&
-      preferredSession(state, job, session) === session &&
-      waitForBetterMs(state, job, session) === 0;
+      preferredSession(state, job, session) === session;
     if (isFree && job.fn.flow === null && !job.fn.isClosed && session.cls.functions.includes(job.fn)) {
       session.startsAtOnce = true;
       assignOrFail(state, session, job);

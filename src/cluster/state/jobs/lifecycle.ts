@@ -5,7 +5,7 @@ import { unblock } from '../groups/conditions.js';
 import type { State } from '../state.js';
 import type { RankedJobs } from '../tables/ranked-jobs.js';
 import type { JobError } from '../types.js';
-import { clearTimer, setTimer } from './due.js';
+import { clearTimer } from './due.js';
 import { FLAG_STATE, SCHEDULED } from './fields.js';
 import type { JobRecord } from './record.js';
 
@@ -57,16 +57,6 @@ export function enterState(state: State, job: JobRecord, next: number): void {
 export function addToTotal(state: State, fn: FunctionState, total: number): void {
   state.pages.touch(fn.page);
   fn.totals[total] = fn.totals[total]! + 1;
-}
-
-/** Schedules a new job, or a job whose attempt has failed. The record must contain the time at which it will be queued. */
-export function schedule(state: State, job: JobRecord): void {
-  enterState(state, job, SCHEDULED);
-  job.order = ++state.lastOrder;
-  state.jobs.push(job.fn.scheduled, job);
-  if (job.isInBackoff) job.fn.inBackoff++;
-  state.outages.add(job);
-  setTimer(state, job);
 }
 
 /** Removes a scheduled job, or a queued one that is not reserved, from its list and clears its timer. */

@@ -12,8 +12,8 @@ import { mixText } from '../tables/hash.js';
 import type { PriorityRank } from '../types.js';
 import { overtake } from '../unique/rivals.js';
 import { QUEUED, U_FIELDS, U_OWNER } from './fields.js';
-import { schedule, unqueue } from './lifecycle.js';
-import { queue } from './queueing.js';
+import { unqueue } from './lifecycle.js';
+import { queue, schedule } from './queueing.js';
 import { type JobRecord, recordOf } from './record.js';
 import { refreshDigest } from './update.js';
 

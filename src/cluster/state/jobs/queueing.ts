@@ -9,12 +9,22 @@ import { offer } from '../matching/match.js';
 import type { State } from '../state.js';
 import { setTimer } from './due.js';
 import { end } from './ended.js';
-import { CANCELLED, type EXPIRED, FLAG_BLOCKED, QUEUED } from './fields.js';
+import { CANCELLED, type EXPIRED, FLAG_BLOCKED, QUEUED, SCHEDULED } from './fields.js';
 import { unassign } from './leases.js';
-import { enterState, NOT_STARTED, rank, schedule, unqueue } from './lifecycle.js';
+import { enterState, NOT_STARTED, rank, unqueue } from './lifecycle.js';
 import { findRecord, type JobRecord, recordOf } from './record.js';
 
 /* Jobs that wait (see lifecycle.ts for all states of a job): scheduled ones for their time, queued ones for a session. */
+
+/** Schedules a new job, or a job whose attempt has failed. The record must contain the time at which it will be queued. */
+export function schedule(state: State, job: JobRecord): void {
+  enterState(state, job, SCHEDULED);
+  job.order = ++state.lastOrder;
+  state.jobs.push(job.fn.scheduled, job);
+  if (job.isInBackoff) job.fn.inBackoff++;
+  state.outages.add(job);
+  setTimer(state, job);
+}
 
 /** Schedules a job with ties until its cohort releases or skips it. */
 export function block(state: State, job: JobRecord): void {

@@ -7,7 +7,7 @@ import { isAtMostOnce, mustNotStart, takePolicy } from '../jobs/retry-policy.js'
 import type { State } from '../state.js';
 import { matchLater, nextFunction, updateAvailability } from './availability.js';
 import type { Session } from './class.js';
-import { hasFailedAt, waitForBetterMs } from './retries.js';
+import { hasFailedAt } from './retries.js';
 
 /*
  * A job that is reserved *ahead* has a lease before its worker has room for it. The worker's node hands it over as soon as the
@@ -35,7 +35,7 @@ export function fillAhead(state: State, session: Session, count: number): void {
     if (job.ties !== null || (job.extras?.startDeadlineWall ?? 0) !== 0) return;
     if (isAtMostOnce(job) || session.cls.isAtMostOnce(fn)) return;
     // Another worker may have room before this one.
-    if (hasFailedAt(state, job, session) || waitForBetterMs(state, job, session) > 0) return;
+    if (hasFailedAt(state, job, session)) return;
     state.assignmentsLeft--;
     state.pages.touch(job.page);
     unqueue(state, job);

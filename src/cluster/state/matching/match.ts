@@ -6,7 +6,7 @@ import type { FunctionState } from '../functions.js';
 import { end } from '../jobs/ended.js';
 import { FAILED } from '../jobs/fields.js';
 import { assign } from '../jobs/leases.js';
-import { schedule, unqueue } from '../jobs/lifecycle.js';
+import { unqueue } from '../jobs/lifecycle.js';
 import { type JobRecord, recordOf } from '../jobs/record.js';
 import { mustNotStart, takePolicy } from '../jobs/retry-policy.js';
 import type { State } from '../state.js';
@@ -15,7 +15,7 @@ import type { JobError, PriorityRank } from '../types.js';
 import { assignmentBytes } from './assignment-bytes.js';
 import { announceJob, nextFunction, stopPoll } from './availability.js';
 import type { Session } from './class.js';
-import { preferredSession, waitForBetterMs } from './retries.js';
+import { preferredSession } from './retries.js';
 
 const BEGUN: JobError = {
   code: 'INTERRUPTED',
@@ -30,20 +30,9 @@ const BEGUN: JobError = {
 export function offer(state: State, job: JobRecord): boolean {
   const first = waitingSession(state, job.fn);
   if (first === null) return false;
-  const session = assignPreferred(state, first, job);
-  if (session?.isPoll) stopPoll(state, session);
-  return true;
-}
-
-/** Returns the session that has got the job; null if the job has failed, or is scheduled again to wait for a better worker. */
-function assignPreferred(state: State, first: Session, job: JobRecord): Session | null {
   const session = preferredSession(state, job, first);
-  const waitMs = waitForBetterMs(state, job, session);
-  if (waitMs === 0) return assignOrFail(state, session, job) ? session : null;
-  job.dueUs = state.elapsedUs + waitMs * 1000;
-  schedule(state, job);
-  state.effects.job(job.seq, 'queued');
-  return null;
+  if (assignOrFail(state, session, job) && session.isPoll) stopPoll(state, session);
+  return true;
 }
 
 /** Returns false if the job has failed instead, because it must not start twice. */
@@ -58,7 +47,8 @@ export function assignOrFail(state: State, session: Session, job: JobRecord): bo
   return mayStart;
 }
 
-function waitingSession(state: State, fn: FunctionState): Session | null {
+/** The session with room for a job of this function that has waited longest. */
+export function waitingSession(state: State, fn: FunctionState): Session | null {
   if (state.lostData !== null) return null;
   let found: Session | null = null;
   for (const place of fn.classes) {
@@ -222,7 +212,7 @@ function isOfferedBy({ cls }: Session): (fn: FunctionState) => boolean {
 function assignWaiting(state: State, first: Session, job: JobRecord): void {
   state.pages.touch(job.page);
   unqueue(state, job);
-  const session = assignPreferred(state, first, job);
+  const session = preferredSession(state, job, first);
   // The caller fills and stops only the poll `first`.
-  if (session !== first && session?.isPoll) stopPoll(state, session);
+  if (assignOrFail(state, session, job) && session !== first && session.isPoll) stopPoll(state, session);
 }

@@ -65,18 +65,30 @@ export function preferredSession(state: State, job: JobRecord, first: Session): 
   return best;
 }
 
-/** Milliseconds for which the job waits for a better worker than `session`, which is the best one with room; 0: it starts there. */
-export function waitForBetterMs(state: State, job: JobRecord, session: Session): number {
+/**
+ * Milliseconds by which a backoff that has ended is extended to wait for a better worker; 0: the job joins its queue. `first` is the
+ * session with room that has waited longest. A job in the queue never waits, because later ones would overtake it.
+ */
+export function waitForBetterMs(state: State, job: JobRecord, first: Session | null): number {
   const failed = failedWorkers(state, job);
-  if (failed === null) return 0;
+  if (failed === null || !job.isInBackoff) return 0;
   const { maxAttempts, maxBackoffMs } = retryOf(state, job);
   if (job.attempt + 1 < maxAttempts) return 0;
   const waitedMs = state.wall - attemptsIn(job.extras!.history).at(-1)!.endedWall;
   const rankOf = ranksOf(failed);
-  const rank = Math.min(rankOf(session), HAS_FAILED);
+  const rank =
+    first === null ? expectedRank(failed) : Math.min(rankOf(preferredSession(state, job, first)), HAS_FAILED);
   if (waitedMs >= maxBackoffMs || rank === 0 || !hasBusySession(state, job, (other) => rankOf(other) < rank))
     return 0;
   return Math.ceil(Math.min(Math.max(RECHECK_MS_MIN, waitedMs * RECHECK_SHARE), maxBackoffMs - waitedMs));
+}
+
+/** The rank of the worker that would get the job while none has room. One that has got each of several attempts probably gets the next. */
+function expectedRank(failed: readonly string[]): number {
+  if (failed.length < 2) return 0;
+  if (new Set(failed).size === 1) return HAS_FAILED;
+  const hosts = new Set(failed.map(hostInName));
+  return hosts.size === 1 && !hosts.has('') ? 1 : 0;
 }
 
 /** A worker without jobs and without credit is about to stop, so it does not count. */

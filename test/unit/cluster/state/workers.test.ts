@@ -132,13 +132,24 @@ describe('a retry', () => {
     }
   });
 
-  it('is not reserved ahead on the host of its failure while it must wait', () => {
-    const f = lastAttempt();
-    drain(f, 'box-1');
-    const session = open(f, 'box-3', 0);
-    wait(f, 2);
-    run(f, reserveAhead({ session, epoch: 1, count: 5 }));
-    expect(holder(f, 1)).toBeNull();
+  it.each([
+    [['box-1'], 'queued'],
+    [['box-1', 'box-1'], 'scheduled'],
+    [['box-1', 'box-2'], 'scheduled'],
+    [['box-1', 'top-2'], 'queued'],
+  ])('after failures at %j, and while no worker has room, is %s for its last attempt', (names, state) => {
+    const f = fixture();
+    open(f, 'far-3', 1);
+    f.submit();
+    const seq = f.submit({
+      retry: { ...ENDLESS_RETRY, maxAttempts: names.length + 1, initialBackoffMs: BACKOFF_MS, fallbacks: 0 },
+    });
+    for (const name of names) {
+      open(f, name, 1);
+      failNow(f, seq);
+      wait(f, 5);
+    }
+    expect(f.core.job(seq)!.state).toBe(state);
   });
 
   it('returns to its worker after the longest backoff', () => {
