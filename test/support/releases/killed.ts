@@ -9,6 +9,9 @@ export const KILLED = 'killed';
 /** File with a `Killed` as JSON. */
 export const ACCEPTED = 'accepted.json';
 
+/** The clocks begin this much before the recording, so that no result expires during a slow test. Release 0.1.0 keeps them for 60 s. */
+const EARLIER_MS = 10 * 60_000;
+
 /** A job whose submission the cluster has acknowledged. */
 export interface AcceptedJob {
   readonly id: string;
@@ -30,7 +33,8 @@ export interface Killed {
 export async function prepareKilled(version: string): Promise<Killed & { cluster: RealCluster }> {
   const read = (file: string): Buffer => readFileSync(join(RELEASES, version, KILLED, file));
   const killed = JSON.parse(read(ACCEPTED).toString()) as Killed;
-  const cluster = await prepareRecorded({ nodes: killed.logs.length, recordedAt: killed.recordedAt });
+  const recordedAt = new Date(Date.parse(killed.recordedAt) - EARLIER_MS).toISOString();
+  const cluster = await prepareRecorded({ nodes: killed.logs.length, recordedAt });
   unpackTree(read(DATA), cluster.directory);
   return { ...killed, cluster };
 }
