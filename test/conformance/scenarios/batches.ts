@@ -61,7 +61,8 @@ async function expectOnlyFailure(scene: Scene, client: Client, id: string, code:
   await scene.until('the end of all jobs', () => haveAllEnded(client));
   const failed: JobInfo[] = [];
   for await (const job of client.list({ states: ['failed'] })) failed.push(job);
-  expect(failed.map((job) => [job.id, job.error?.code])).toEqual([[id, code]]);
+  const found = failed.map((job) => [job.id, job.error?.code]);
+  expect(found, JSON.stringify(failed.filter((job) => job.id !== id))).toEqual([[id, code]]);
 }
 
 export const BATCHES: Record<string, Scenario> = {
@@ -76,7 +77,8 @@ export const BATCHES: Record<string, Scenario> = {
   async 'batch-crash'(scene) {
     const cluster = await scene.cluster();
     const client = await scene.client(cluster);
-    await client.cluster.changeSettings({ sessionGraceMs: 500 });
+    // As by default, a job that is on its way to the killed worker returns before the grace period ends, and so loses no attempt.
+    await client.cluster.changeSettings({ ackTimeoutMs: 500, sessionGraceMs: 1_000 });
     const id = await submitPoison(client, 'hold');
     while (!(await haveAllEnded(client))) {
       const adapter = await scene.adapter({ GEARMESH_ENDPOINT: cluster.endpoints.join(',') });
