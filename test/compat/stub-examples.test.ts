@@ -316,11 +316,16 @@ describe.for(byTier<Language[]>(['python'], ['python', 'java', 'ruby', 'rust', '
       },
     );
 
-    it.skipIf(isMissing).concurrent(`fails a job whose result is too large${skipped}`, async (context) => {
+    it.skipIf(isMissing).concurrent(`reports a result that is too large${skipped}`, async (context) => {
       const { client, jobId, finish } = await beginJob(context);
       await client.cluster.changeSettings({ payloadBytesMax: 1_024, blobBytesMax: 2_048 });
       finish();
-      await context.expect(client.watch(jobId).result).rejects.toThrow('the limit is 2048');
+      const text = client.watch(jobId).result.then((result) => result.text());
+      await context.expect(text).rejects.toThrow('the limit is 2048');
+      // The library keeps the success of work that is done, and only the readers of the result fail.
+      context
+        .expect((await client.get(jobId)).state)
+        .toBe(language === 'the Java library' ? 'succeeded' : 'failed');
     });
 
     it.skipIf(isMissing).concurrent(`reports work that finishes after SIGTERM${skipped}`, async (context) => {
