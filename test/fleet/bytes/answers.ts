@@ -230,8 +230,10 @@ export const ANSWER_CELLS: readonly Cell[] = [
       const request = requestSerialize(
         GetJobRequest.fromPartial({ jobId: await finished(stage), view: JobView.FULL }),
       );
-      const calls = times(stage.rounds, (id) => ({ id, path, request, timeoutMs: 0 }));
-      return all(rpc(Calls.shareCalls, { calls, cancelled: [] }), stage.rounds * 2 * SIZE);
+      // All calls come at once from one host, and the intake of this node has room for about 1,400 of them.
+      const count = Math.floor(1_000 / stage.clients);
+      const calls = times(count, (id) => ({ id, path, request, timeoutMs: 0 }));
+      return all(rpc(Calls.shareCalls, { calls, cancelled: [] }), count * 2 * SIZE);
     },
   },
   {
