@@ -3,7 +3,7 @@ import { hostname } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { Client } from '../../src/sdk/client/index.js';
-import { type Handler, Worker } from '../../src/sdk/worker/index.js';
+import { type BatchHandler, type Handler, Worker } from '../../src/sdk/worker/index.js';
 import { EXIT_CODES } from '../../src/shared/base/exit-codes.js';
 import { run } from '../../src/tools/cli/main.js';
 import { RawGearman } from '../support/gearman.js';
@@ -77,6 +77,24 @@ describe('a retry', () => {
       ),
     );
     expect(results.filter(({ status }) => status === 'rejected')).toEqual([]);
+  });
+
+  it('fails no job of a batch for good, because the broken worker rests', async () => {
+    const handlers: Record<string, BatchHandler> = {
+      'bad-1': () => Promise.reject(new Error('the disk is read-only')),
+      'good-2': (jobs) => delay(100, Array(jobs.length).fill('indexed')),
+    };
+    for (const [name, handler] of Object.entries(handlers)) {
+      const worker = new Worker({ endpoints: cluster.endpoints, name, concurrency: 2, printFailures: false });
+      onTestFinished(async () => void (await worker.stop({ timeoutMs: 0 })));
+      await worker.batch('index', handler, { size: 100, waitMs: 50 }).start();
+    }
+    await hasCredits('index', 400);
+    const policy = { maxAttempts: 5, initialBackoffMs: 1_000, maxBackoffMs: 5_000 };
+    await client.submitMany(Array(2_000).fill({ function: 'index', retry: policy }));
+    await expect.poll(async () => (await cli('workers list')).out, POLL).toMatch(/bad-1 +\S+ +resting/);
+    const kept = async () => (await client.queues.get('index')).kept;
+    await expect.poll(kept, { timeout: 60_000 }).toMatchObject({ succeeded: 2_000, failed: 0 });
   });
 
   it('leaves a broken worker, which the list shows', async () => {

@@ -70,6 +70,7 @@ export const STATES = [
   'quotaRejections',
   'leasesBesideDrains',
   'retriesElsewhere',
+  'leasesBesideRests',
   'failuresAcknowledged',
   'jobsWithStacks',
   'jobsWithLogs',

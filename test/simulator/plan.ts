@@ -134,7 +134,7 @@ export const LOADS = [
   'erasure',
   /** Quotas that change under load, in a namespace of their own. It is in the loads of two of seven seeds. */
   'quotas',
-  /** Workers and hosts are drained and resumed. It is in the loads of two of eleven seeds. */
+  /** Workers and hosts break, and are drained and resumed. It is in the loads of two of eleven seeds. */
   'drains',
 ] as const;
 export type Load = (typeof LOADS)[number];

@@ -169,6 +169,8 @@ const BEHAVIOURS = {
   retryElsewhere: 11,
   /** The commands `setDrain`, `sessionOpenAt` and `leaseAt`, the hosts of sessions, and the pages `drains/N`. */
   workerDrains: 11,
+  /** Sessions have a streak of outcomes, and one that keeps failing rests. */
+  workerRests: 11,
 };
 
 /** The first level with each behaviour. `INTRODUCED` in settings.ts has the levels of the settings. */

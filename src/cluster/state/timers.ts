@@ -21,6 +21,7 @@ import type { State } from './state.js';
 import { expireChildren } from './steps/ending.js';
 import { purgeEarly } from './sweeps/purge.js';
 import { addSweep, SWEEP } from './sweeps/sweep.js';
+import { endRest } from './workers/rests.js';
 import { beginClose, releaseJobs } from './workers/sessions-end.js';
 
 const WINDOW_PAGE_STEPS = 16;
@@ -35,7 +36,7 @@ export function fireDue(state: State): void {
   endWaiterGraces(state);
   while (state.elapsedTimers.due <= state.elapsedUs && state.stepsLeft-- > 0) {
     const { key } = state.elapsedTimers;
-    if (key < 0) endGrace(state, state.sessions.get(-key)!);
+    if (key < 0) fireSession(state, state.sessions.get(-key)!);
     else fireElapsed(state, key);
     matchAll(state);
   }
@@ -115,8 +116,12 @@ function endWaiterGraces(state: State): void {
   });
 }
 
-/** Closes a session whose worker did not return in time. The timer stays due until the session holds no jobs and is removed. */
-function endGrace(state: State, session: Session): void {
+/** Ends a rest, or closes a session whose worker did not return in time. Its timer then stays due until it holds no jobs and is removed. */
+function fireSession(state: State, session: Session): void {
+  if (session.isResting) {
+    endRest(state, session);
+    return;
+  }
   beginClose(state, session);
   if (!session.removed) releaseJobs(state, session, true);
 }

@@ -378,6 +378,8 @@ export interface SessionView {
   readonly resumable: boolean;
   /** Jobs are reserved for this session: each stays queued until the session starts it. */
   readonly reserves: boolean;
+  /** The session gets no jobs for the moment, because it keeps failing. */
+  readonly isResting?: true;
   readonly credit: number; // number of jobs that can be assigned to the session now
   readonly held: number; // number of jobs for which the session has a lease
   readonly functions: readonly FunctionSpec[];

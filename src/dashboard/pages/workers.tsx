@@ -58,11 +58,12 @@ const COLUMNS: readonly Column<WorkerRow>[] = [
   },
 ];
 
-function stateOf({ node, drain, connected, jobs, usedSlots, stuckSlots }: WorkerRow): VNode {
+function stateOf({ node, drain, resting, connected, jobs, usedSlots, stuckSlots }: WorkerRow): VNode {
   if (node === '') return <State tone="muted">Drained, gone</State>;
   if (!connected) return <State tone="bad">Disconnected</State>;
   if (stuckSlots > 0) return <State tone="bad">{number(stuckSlots)} stuck</State>;
   if (drain !== '') return <State tone="warn">{usedSlots > 0 ? 'Draining' : 'Drained'}</State>;
+  if (resting) return <State tone="bad">Resting</State>;
   if (jobs.some((job) => job.slow)) return <State tone="warn">Slow job</State>;
   return usedSlots > 0 ? <State tone="accent">Working</State> : <State tone="muted">Idle</State>;
 }

@@ -413,6 +413,8 @@ export interface WorkerRow {
   /** Name or host whose drain stops its assignments; '': none. */
   readonly drain: string;
   readonly recentFailures: number;
+  /** True while it gets no jobs because it keeps failing. */
+  readonly resting: boolean;
   readonly actions: readonly WorkerAction[];
   /** False: the worker has lost its connection, and keeps its jobs for the grace period. */
   readonly connected: boolean;

@@ -13,6 +13,13 @@ const RETRY = {
   foundBy: 'retry-elsewhere',
   whyNotInHistory: 'a history does not show which workers had room',
 } as const;
+const REST = {
+  rule: 'a worker that keeps failing rests while others succeed',
+  faults: [],
+  plan: { loads: ['drains'] },
+  foundBy: 'rest',
+  whyNotInHistory: 'a history does not show rests',
+} as const;
 const file = 'test/unit/cluster/state/workers.test.ts';
 
 export const WORKERS: readonly Mutant[] = [
@@ -83,5 +90,22 @@ export const WORKERS: readonly Mutant[] = [
     rule: RETRY.rule,
     test: { file, title: 'is not reserved ahead' },
     edits: [{ text: 'if (hasFailedAt(state, job, session)) return;', replacement: '' }],
+  },
+  {
+    ...REST,
+    name: 'resting worker gets jobs',
+    edits: [{ text: 'this.isDrained || this.isResting', replacement: 'this.isDrained' }],
+  },
+  {
+    name: 'only worker of a function rests',
+    rule: REST.rule,
+    test: { file, title: 'does not begin' },
+    edits: [{ text: 'return cls.functions.every(', replacement: 'return cls.functions.some(' }],
+  },
+  {
+    name: 'workers rest in an outage',
+    rule: REST.rule,
+    test: { file, title: 'does not begin' },
+    edits: [{ text: 'cls.succeeding > 0', replacement: 'cls.workers > 0' }],
   },
 ];

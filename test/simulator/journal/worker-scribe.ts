@@ -1,14 +1,18 @@
 import type { Core } from '../../../src/cluster/state/interface.js';
 import { SINCE } from '../../../src/cluster/state/levels.js';
 import type { Effects, SessionView } from '../../../src/cluster/state/types.js';
+import { NAMESPACE } from '../workload/specs.js';
 import type { Scribe } from './journal.js';
 
 export interface WorkerReports {
-  reached(state: 'leasesBesideDrains' | 'retriesElsewhere'): void;
-  violated(rule: 'drain' | 'retry-elsewhere', text: string): void;
+  reached(state: 'leasesBesideDrains' | 'retriesElsewhere' | 'leasesBesideRests'): void;
+  violated(rule: 'drain' | 'rest' | 'retry-elsewhere', text: string): void;
 }
 
-/** Checks that a drained worker gets no lease, and that a retry returns to a worker that has failed it only if no other has room. A last attempt must also have waited for a busy one. */
+/**
+ * Checks that a drained or resting worker gets no lease, that a rest leaves no function without a worker, and that a retry returns to a
+ * worker that has failed it only if no other has room. A last attempt must also have waited for a busy one.
+ */
 export class WorkerScribe implements Scribe<never> {
   readonly entries = [];
   /** Seqs of the jobs in a backoff. */
@@ -20,7 +24,11 @@ export class WorkerScribe implements Scribe<never> {
     this.entries.length = 0;
     // Timers fire before the batches of an entry. A command can end a backoff without any wait.
     let areTimersFiring = true;
+    let resting = new Set(core.sessions(NAMESPACE).flatMap(({ id, isResting }) => (isResting ? id : [])));
     return {
+      outcome: () => {
+        resting = this.#checkRests(core, resting);
+      },
       batchStart: () => {
         areTimersFiring = false;
         return true;
@@ -36,9 +44,26 @@ export class WorkerScribe implements Scribe<never> {
         if (isDrained(core, session))
           this.reports.violated('drain', `the drained worker ${session.name} got ${core.idOf(seq)}`);
         if (sessions.some((other) => isDrained(core, other))) this.reports.reached('leasesBesideDrains');
+        if (session.isResting)
+          this.reports.violated('rest', `${session.name} got ${core.idOf(seq)} during its rest`);
+        if (sessions.some((other) => other.isResting)) this.reports.reached('leasesBesideRests');
         this.#checkRetry(core, session, sessions, seq, this.#inBackoff.delete(seq) && areTimersFiring);
       },
     };
+  }
+
+  /** Returns the ids of the sessions that rest. `before`: the previous result. */
+  #checkRests(core: Core, before: ReadonlySet<number>): Set<number> {
+    const sessions = core.sessions(NAMESPACE);
+    const working = sessions.filter(
+      (one) => one.state === 'attached' && !one.isResting && !isDrained(core, one),
+    );
+    const served = new Set(working.flatMap(({ functions }) => functions.map(({ name }) => name)));
+    const resting = sessions.filter(({ isResting }) => isResting);
+    for (const { id, name, functions } of resting)
+      if (!before.has(id) && functions.some((fn) => !served.has(fn.name)))
+        this.reports.violated('rest', `${name} rests, although no other worker has all its functions`);
+    return new Set(resting.map(({ id }) => id));
   }
 
   #checkRetry(

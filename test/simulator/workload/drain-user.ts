@@ -3,9 +3,17 @@ import { ignoreReply, type WorkloadContext } from './context.js';
 import { NAMESPACE } from './specs.js';
 
 const HOSTS = 3;
+const SPELL_MS = 12_000;
 
 /** Host of the worker `wN` in a run with the load `drains`. */
 export const hostOfWorker = (name: string): string => `h${Number(name.slice(1)) % HOSTS}`;
+
+/** With the load `drains`, one host is broken in every second spell, and the others then never fail. Undefined: another spell. */
+export function actionInSpell(name: string, now: number): 'complete' | 'fail' | undefined {
+  const spell = Math.floor(now / SPELL_MS);
+  if (spell % 2 === 1) return undefined;
+  return hostOfWorker(name) === `h${(spell + 1) % HOSTS}` ? 'fail' : 'complete';
+}
 
 /** An operator that drains and resumes workers and hosts. `WorkerScribe` judges the result. */
 export class DrainUser {

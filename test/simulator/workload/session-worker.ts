@@ -18,7 +18,7 @@ import {
 } from './attempts.js';
 import { type ConnectionEnd, WorkerConnection } from './connection.js';
 import { ignoreReply, type WorkloadContext } from './context.js';
-import { hostOfWorker } from './drain-user.js';
+import { actionInSpell, hostOfWorker } from './drain-user.js';
 import { Reporter, withStack } from './reporter.js';
 import { ALL_FUNCTIONS, NAMESPACE, RESERVED_FUNCTIONS } from './specs.js';
 import { upload } from './upload.js';
@@ -315,7 +315,11 @@ export class SessionWorker {
   async #finish(one: HeldJob, dataCount: number): Promise<void> {
     const context = this.#context;
     const random = this.#random;
-    const planned = context.phase === 'active' ? context.profile.worker.pick(random) : 'complete';
+    const inSpell = context.loads.includes('drains')
+      ? actionInSpell(this.#name, context.world.now)
+      : undefined;
+    const planned =
+      context.phase === 'active' ? (inSpell ?? context.profile.worker.pick(random)) : 'complete';
     const action = this.#reporter?.action(one, planned) ?? planned;
     if (!this.#held.has(one.token)) {
       if (random.chance(250)) await this.#settleByCall(outcomeOf('complete', this.#name, one, null));

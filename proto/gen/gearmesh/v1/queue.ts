@@ -743,7 +743,11 @@ export interface WorkerStatus {
   /** Name or host whose drain stops its assignments. Empty: it is not drained. */
   drain: string;
   /** Start of that drain. */
-  drainedSince: Timestamp | undefined;
+  drainedSince:
+    | Timestamp
+    | undefined;
+  /** True while it gets no jobs because it keeps failing, and other workers keep succeeding. */
+  resting: boolean;
 }
 
 /** Request message for DrainWorker. */
@@ -5135,6 +5139,7 @@ function createBaseWorkerStatus(): WorkerStatus {
     recentFailures: 0,
     drain: "",
     drainedSince: undefined,
+    resting: false,
   };
 }
 
@@ -5172,6 +5177,9 @@ export const WorkerStatus: MessageFns<WorkerStatus> = {
     }
     if (message.drainedSince !== undefined) {
       Timestamp.encode(message.drainedSince, writer.uint32(90).fork()).join();
+    }
+    if (message.resting !== false) {
+      writer.uint32(96).bool(message.resting);
     }
     return writer;
   },
@@ -5277,6 +5285,14 @@ export const WorkerStatus: MessageFns<WorkerStatus> = {
             message.drainedSince = Timestamp.decode(reader, reader.uint32());
             continue;
           }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.resting = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5307,6 +5323,7 @@ export const WorkerStatus: MessageFns<WorkerStatus> = {
     message.drainedSince = (object.drainedSince !== undefined && object.drainedSince !== null)
       ? Timestamp.fromPartial(object.drainedSince)
       : undefined;
+    message.resting = object.resting ?? false;
     return message;
   },
 };

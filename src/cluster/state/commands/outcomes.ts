@@ -33,6 +33,7 @@ import { exceededByOutput } from '../quotas/use.js';
 import { ALIAS } from '../repeats/dedupe.js';
 import type { State } from '../state.js';
 import { CLEANED_UP, type JobError, type Refusal, UNSTARTED_REASON } from '../types.js';
+import { noteOutcome } from '../workers/rests.js';
 import { grant } from './sessions.js';
 
 /** The outcome being applied; reused for the next one. */
@@ -180,6 +181,8 @@ function applyOutcome(state: State, seq: number): void {
     reportUse(state, job.fn.flow.shared, job, { ...reported.limitUse, cost });
   }
   const session = unassign(state, job);
+  if (reported.kind === OUTCOME.complete || (reported.kind === OUTCOME.fail && !job.isCancelRequested))
+    noteOutcome(state, session, reported.kind === OUTCOME.complete);
   answerOutcome(state, null, state.index);
   const isDone =
     reported.kind === OUTCOME.complete ||

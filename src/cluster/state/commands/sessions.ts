@@ -6,7 +6,7 @@ import { recordOf } from '../jobs/record.js';
 import { SINCE } from '../levels.js';
 import { matchLater, updateAvailability } from '../matching/availability.js';
 import type { Session } from '../matching/class.js';
-import { checkFunctions, clearGrace, leaveClass, offerFunctions } from '../matching/classes.js';
+import { checkFunctions, clearTimer, leaveClass, offerFunctions } from '../matching/classes.js';
 import { exceeds } from '../reserves.js';
 import type { State } from '../state.js';
 import { addSweep, SWEEP } from '../sweeps/sweep.js';
@@ -100,7 +100,7 @@ function attach(state: State, request: ReadOf<typeof ATTACH>, epochMax: number):
   if (session.incarnation !== 0) {
     state.effects.sessionDetached(session.id, session.epoch, session.incarnation);
   }
-  clearGrace(state, session);
+  clearTimer(state, session);
   session.epoch++;
   session.granted = 0;
   session.assigned = 0;

@@ -288,6 +288,7 @@ export function sessionView(session: Session): SessionView {
     state: session.incarnation === 0 ? 'detached' : 'attached',
     resumable: session.resumable,
     reserves: session.reserves,
+    ...(session.isResting && { isResting: true }),
     credit: session.available,
     held: session.held.size,
     functions: session.functions,

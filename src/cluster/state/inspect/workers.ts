@@ -11,6 +11,8 @@ export interface WorkerView extends WorkerNames {
   /** Jobs for which it has a lease, including reserved ones. */
   running: number;
   readonly recentFailures: number;
+  /** True if a session of it gets no jobs for the moment, because it keeps failing. */
+  resting: boolean;
   readonly drain: Drain | null;
 }
 
@@ -33,6 +35,7 @@ export function workerViews(state: State, namespace: string | null, wall: number
       functions,
       slots: 0,
       running: 0,
+      resting: false,
       recentFailures: state.workerFailures.count(namespace, name, wall),
       drain: status === 'gone' ? state.drains.get(drainKey(namespace, name)) : state.drains.of(worker),
     };
@@ -49,6 +52,7 @@ export function workerViews(state: State, namespace: string | null, wall: number
     const view = add(session, functions, session.isAttached ? 'connected' : 'disconnected');
     view.slots += Math.max(session.slots, session.reserves ? 1 : 0);
     view.running += session.held.size;
+    view.resting ||= session.isResting;
   }
   for (const poller of state.pollers.all()) if (isListed(poller)) add(poller, poller.functions, 'connected');
   for (const drain of unmatchedDrains(state)) if (isListed(drain)) add({ ...drain, host: '' }, [], 'gone');

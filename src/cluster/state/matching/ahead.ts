@@ -61,7 +61,7 @@ export function emptyAhead(state: State, session: Session, after: number): numbe
 }
 
 function takesAhead(state: State, session: Session): boolean {
-  if (!session.isAttached || session.stalled || session.isDrained) return false;
+  if (!session.isAttached || session.stalled || session.isDrained || session.isResting) return false;
   return !session.isPoll && session.cls.limits === null && state.lostData === null;
 }
 
@@ -75,11 +75,11 @@ export function mayFillAhead(state: State, id: number): boolean {
 
 /**
  * False if the job must return to its queue: the queue was paused or has got limits or become at most once, a job of a higher
- * priority may be waiting, or the worker was drained.
+ * priority may be waiting, or the worker is drained or rests.
  */
 export function mayStartAhead(state: State, seq: number): boolean {
   const job = recordOf(state, seq);
-  const { cls, isDrained } = state.sessions.get(job.session)!;
-  if (isDrained || mustNotStart(state, job)) return false;
+  const { cls, isDrained, isResting } = state.sessions.get(job.session)!;
+  if (isDrained || isResting || mustNotStart(state, job)) return false;
   return !job.fn.isClosed && job.fn.flow === null && cls.firstPriority >= job.priority;
 }

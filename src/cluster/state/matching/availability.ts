@@ -2,7 +2,7 @@ import type { FunctionState } from '../functions.js';
 import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import type { PriorityRank } from '../types.js';
-import type { Session } from './class.js';
+import { type Session, STREAK } from './class.js';
 
 /** Marks a session that may be able to take more jobs. `matchAll` assigns them at the end of the current command. */
 export function matchLater(state: State, session: Session): void {
@@ -36,17 +36,20 @@ export function stopPoll(state: State, session: Session): void {
 }
 
 /**
- * Adds the session to the queue of its class, or removes it. Call it after every change that affects `Session.available`. The
+ * Adds the session to the queue of its class, or removes it. Call it after every change that affects `Session.available` or `streak`. The
  * session's page must have been touched.
  */
 export function updateAvailability(state: State, session: Session): void {
   const { cls } = session;
   const { available } = session;
   const worker = session.isAttached && !session.isPoll && !session.isDrained ? 1 : 0;
+  const succeeding = session.streak === STREAK && !session.stalled ? worker : 0;
   cls.credits += available - session.countedCredit;
   cls.workers += worker - session.countedWorker;
+  cls.succeeding += succeeding - session.countedSucceeding;
   session.countedCredit = available;
   session.countedWorker = worker;
+  session.countedSucceeding = succeeding;
   if (available > 0) {
     if (session.isQueued) return;
     session.stamp = ++state.lastStamp;

@@ -17,6 +17,9 @@ export interface OfferedFunction {
 /** A priority behind all real ones, for a function in the heap that has no job to assign. */
 const NO_JOB = 3;
 
+/** Number of equal outcomes in a row from which a session counts as succeeding or failing. See `rests.ts`. */
+export const STREAK = 10;
+
 /** Index of a function within a session class. */
 export interface ClassPlace {
   readonly cls: SessionClass;
@@ -38,6 +41,8 @@ export class SessionClass {
   workers = 0;
   polls = 0;
   credits = 0;
+  /** Number of the streams in `workers` that are not stalled, and whose last `STREAK` outcomes were successes. */
+  succeeding = 0;
   /** For views: number of drained streams and long polls. The numbers above leave them out. */
   drainedStreams = 0;
   drainedPolls = 0;
@@ -290,8 +295,10 @@ export class Session {
   assigned = 0;
   /** Position among the sessions that wait for jobs: the session with the smallest stamp gets the next job. */
   stamp = 0;
-  /** Detached sessions: end of the grace period, elapsed µs; 0 while attached. */
-  graceDueUs = 0;
+  /** End of the grace period of a detached session, or of the rest of an attached one, elapsed µs; 0: neither. */
+  dueUs = 0;
+  /** Successes in a row, up to `STREAK`. Negative: failures in a row up to `STREAK - 1`, and then the rests that further ones caused. */
+  streak = 0;
   /**
    * Long polls: upper limit for the sum of `assignmentBytes` over the leased jobs; 0: no limit. The first job is assigned even if
    * it is larger.
@@ -308,14 +315,15 @@ export class Session {
   heldByFunction: Map<number, number> | null = null;
   /** Id of the session's worker and node in the table of runners; 0 before the session is attached for the first time. */
   runner = 0;
-  /** Handle of the timer for the end of the grace period; 0: none. */
+  /** Handle of the timer for `dueUs`; 0: none. */
   timer = 0;
   isQueued = false;
   prev: Session | null = null;
   next: Session | null = null;
-  /** Amounts that the session currently adds to `credits` and `workers` of its class. */
+  /** Amounts that the session currently adds to `credits`, `workers` and `succeeding` of its class. */
   countedCredit = 0;
   countedWorker = 0;
+  countedSucceeding = 0;
   matchPending = false;
   /** The worker is idle: jobs that the current command assigns to it start at once instead of being reserved. */
   startsAtOnce = false;
@@ -346,6 +354,10 @@ export class Session {
     return this.incarnation !== 0 && !this.closing;
   }
 
+  get isResting(): boolean {
+    return this.dueUs !== 0 && this.incarnation !== 0;
+  }
+
   /** Number of jobs that the worker can run at once: its jobs and its free credit. Jobs that are reserved ahead cancel out. */
   get slots(): number {
     return this.held.size + this.granted - this.assigned;
@@ -362,7 +374,7 @@ export class Session {
 
   /** Number of jobs that can be assigned to the session now. */
   get available(): number {
-    if (!this.isAttached || this.stalled || this.stopped || this.isDrained) return 0;
+    if (!this.isAttached || this.stalled || this.stopped || this.isDrained || this.isResting) return 0;
     return this.granted > this.assigned ? this.granted - this.assigned : 0;
   }
 }

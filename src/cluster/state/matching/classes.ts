@@ -83,9 +83,11 @@ export function leaveClass(state: State, session: Session): void {
   if (session.isQueued) cls.unlink(session);
   cls.credits -= session.countedCredit;
   cls.workers -= session.countedWorker;
+  cls.succeeding -= session.countedSucceeding;
   countInClass(session, -1);
   session.countedCredit = 0;
   session.countedWorker = 0;
+  session.countedSucceeding = 0;
   if (--cls.references > 0) return;
   state.classes.delete(cls.key);
   for (const { id } of cls.functions) {
@@ -96,8 +98,15 @@ export function leaveClass(state: State, session: Session): void {
   }
 }
 
-export function clearGrace(state: State, session: Session): void {
-  session.graceDueUs = 0;
+/** Starts the grace period or a rest, in place of an earlier one. */
+export function setTimer(state: State, session: Session, ms: number): void {
+  clearTimer(state, session);
+  session.dueUs = state.elapsedUs + ms * 1000;
+  session.timer = state.elapsedTimers.add(session.dueUs, -session.id);
+}
+
+export function clearTimer(state: State, session: Session): void {
+  session.dueUs = 0;
   if (session.timer === 0) return;
   state.elapsedTimers.remove(session.timer);
   session.timer = 0;
@@ -106,7 +115,7 @@ export function clearGrace(state: State, session: Session): void {
 /** Removes a closing or stopped session that holds no jobs any more. */
 export function removeIfDone(state: State, session: Session): void {
   if (session.removed || session.held.size > 0 || !(session.closing || session.stopped)) return;
-  clearGrace(state, session);
+  clearTimer(state, session);
   leaveClass(state, session);
   state.runners.release(session.runner);
   state.sessions.remove(session);

@@ -162,7 +162,7 @@ function joinSession(state: State, session: Session): void {
     if (state.lostData !== null) return state.nextRunner();
     throw new MalformedBytesError(`the runner of session ${session.id} is missing`);
   });
-  if (session.graceDueUs !== 0) session.timer = state.elapsedTimers.add(session.graceDueUs, -session.id);
+  if (session.dueUs !== 0) session.timer = state.elapsedTimers.add(session.dueUs, -session.id);
 }
 
 function indexJob(state: State, job: JobRecord): void {

@@ -5,7 +5,7 @@ import { recordOf } from '../jobs/record.js';
 import { isAtMostOnce } from '../jobs/retry-policy.js';
 import { stopPoll, updateAvailability } from '../matching/availability.js';
 import type { Session } from '../matching/class.js';
-import { clearGrace, removeIfDone } from '../matching/classes.js';
+import { clearTimer, removeIfDone, setTimer } from '../matching/classes.js';
 import type { State } from '../state.js';
 import { addSweep, SWEEP, type Sweep } from '../sweeps/sweep.js';
 
@@ -93,7 +93,7 @@ export function closeDisconnected(state: State, session: Session): void {
 /** Closes a session at the request of its worker. Its jobs cost no attempt. */
 export function close(state: State, session: Session): void {
   if (session.closing) return;
-  clearGrace(state, session);
+  clearTimer(state, session);
   beginClose(state, session);
   releaseOrSweep(state, session, false);
 }
@@ -128,8 +128,7 @@ export function detach(state: State, session: Session): void {
   session.stalled = false;
   session.granted = 0;
   session.assigned = 0;
-  session.graceDueUs = state.elapsedUs + state.settings.sessionGraceMs * 1000;
-  session.timer = state.elapsedTimers.add(session.graceDueUs, -session.id);
+  setTimer(state, session, state.settings.sessionGraceMs);
   awaitAcknowledgements(state, session);
   updateAvailability(state, session);
 }

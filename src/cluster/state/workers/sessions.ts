@@ -13,8 +13,8 @@ const SESSION = record(
   { id: f64, namespace: text, name: text, secretDigest: bytes },
   flags({ resumable: bit, reserves: bit, bytesMax: unless(0, f64), host: unless('', text) }),
   { requestId: text, durationMs: f64, epoch: f64, incarnation: f64, node: text },
-  flags({ stalled: bit, closing: bit, stopped: bit }),
-  { granted: f64, assigned: f64, stamp: f64, graceDueUs: f64, functions: FUNCTION_SPECS },
+  flags({ stalled: bit, closing: bit, stopped: bit, streak: unless(0, f64) }),
+  { granted: f64, assigned: f64, stamp: f64, dueUs: f64, functions: FUNCTION_SPECS },
 );
 
 /** All sessions. They can be looked up by id, and long polls also by their request id. */

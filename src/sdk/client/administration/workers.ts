@@ -32,6 +32,8 @@ export interface WorkerInfo {
   readonly running: number;
   /** Its failed attempts in the last 10 minutes. */
   readonly recentFailures: number;
+  /** True while it gets no jobs because it keeps failing, and other workers keep succeeding. */
+  readonly resting: boolean;
   /** The drain that stops its assignments, with the name or host that was drained. */
   readonly drain: { readonly name: string; readonly since: Date } | undefined;
 }

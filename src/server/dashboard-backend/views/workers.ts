@@ -70,7 +70,7 @@ export function* workers(
     if (![session.name, session.host, session.node].some(has) && !functions.some(({ name }) => has(name)))
       return;
     if (stuck?.has(session.id)) top.add(session, 2);
-    else if (drainOf(session) !== '') top.add(session, 1);
+    else if (drainOf(session) !== '' || session.isResting) top.add(session, 1);
     else top.add(session, jobsOf(session).some((job) => isSlow(session, job)) ? 1 : 0);
   });
   for (const { namespace, name } of query.function ? [] : core.inspector.unmatchedDrains()) {
@@ -86,6 +86,7 @@ export function* workers(
     node: session.node,
     drain: drainOf(session),
     recentFailures: core.inspector.recentFailuresOf(session, board.now),
+    resting: session.isResting === true,
     actions: audience.offer(
       'operate',
       { namespace: session.namespace, function: '*' },

@@ -142,8 +142,8 @@ async function show(context: CliContext, flags: Flags, client: Client, name?: st
   );
 }
 
-function stateText({ name, state, running, drain }: WorkerInfo): string {
-  if (drain === undefined) return state;
+function stateText({ name, state, running, resting, drain }: WorkerInfo): string {
+  if (drain === undefined) return resting ? 'resting after failures' : state;
   const text = `${running > 0 ? 'draining' : 'drained'}${drain.name === name ? '' : ' with its host'}`;
   return state === 'connected' ? text : `${text}, ${state}`;
 }

@@ -6,6 +6,7 @@ import {
   credit,
   sessionAttach,
   sessionClose,
+  sessionDetach,
   sessionOpen,
   sessionOpenAt,
 } from '../../../../src/cluster/state/commands/sessions.js';
@@ -214,6 +215,89 @@ describe('a retry', () => {
       return list(f)[0]!.recentFailures;
     });
     expect(counts).toEqual([1, 1, 0]);
+  });
+});
+
+describe('a rest', () => {
+  const [GOOD, BAD] = [1, 2];
+  const rests = (f: CoreFixture) => list(f).some(({ resting }) => resting);
+  /** Gives the session credit for one job, and ends that job. */
+  function work(f: CoreFixture, session: number, outcome: typeof complete | typeof fail, times = 1): void {
+    for (let left = times; left > 0; left--) {
+      const seq = f.submit({ retry: { ...ENDLESS_RETRY, maxAttempts: 1, fallbacks: 0 } });
+      run(f, credit({ session, epoch: 1, total: ++totals[session]! }));
+      f.outcome(session, outcome(seq, f.token(seq)));
+    }
+  }
+  let totals: number[];
+  /** `good` has had ten successes, and `bad` nine failures. Neither has credit. */
+  function nearRest(level?: number, more = {}): CoreFixture {
+    const f = fixture(level);
+    totals = [0, 0, 0];
+    open(f, 'good', 0);
+    open(f, 'bad', 0, more);
+    work(f, GOOD, complete, 10);
+    work(f, BAD, fail, 9);
+    return f;
+  }
+
+  it('begins with the tenth failure, doubles up to 30 s, and continues in a restored replica', () => {
+    let f = nearRest();
+    expect(rests(f)).toBe(false);
+    for (const ms of [100, 200, 400, 800, 1_600, 3_200, 6_400, 12_800, 25_600, 30_000, 30_000]) {
+      work(f, BAD, fail);
+      f = restored(f);
+      f.advance(ms - 1);
+      expect(rests(f)).toBe(true);
+      f.advance(1);
+      expect(rests(f)).toBe(false);
+    }
+    work(f, BAD, complete);
+    work(f, BAD, fail, 9);
+    expect(rests(f)).toBe(false);
+  });
+
+  it.each<[string, (f: CoreFixture, held: number) => unknown]>([
+    ['its time', (f) => f.advance(100)],
+    ['a success', (f, held) => f.outcome(BAD, complete(held, f.token(held)))],
+  ])('withholds jobs, also those reserved ahead, until %s ends it', (_, end) => {
+    const f = nearRest();
+    run(f, credit({ session: BAD, epoch: 1, total: 20 }));
+    const held = [f.submit(), f.submit(), f.submit()];
+    for (const seq of held.slice(1)) failNow(f, seq);
+    const seq = f.submit();
+    run(f, reserveAhead({ session: BAD, epoch: 1, count: 5 }));
+    expect(holder(f, seq)).toBeNull();
+    end(f, held[0]!);
+    expect(holder(f, seq)).toBe('bad');
+  });
+
+  it('gives way to the grace period, and does not close the session', () => {
+    const f = nearRest();
+    work(f, BAD, fail);
+    run(f, sessionDetach({ session: BAD, epoch: 1 }));
+    f.advance(100);
+    expect(list(f)[1]).toMatchObject({ name: 'bad', state: 'disconnected', resting: false });
+    f.advance(600_000);
+    expect(list(f)).toHaveLength(1);
+  });
+
+  it.each<[string, (f: CoreFixture) => unknown, object]>([
+    ['the other worker has failed too', (f) => work(f, GOOD, fail), {}],
+    ['the other worker is drained', (f) => drain(f, 'good'), {}],
+    ['the other worker has left', (f) => run(f, sessionClose({ session: GOOD, epoch: 1 })), {}],
+    ['the other worker lacks a function', () => {}, { functions: [...functions, asFunction('g')] }],
+  ])('does not begin if %s', (_, change, more) => {
+    const f = nearRest(undefined, more);
+    change(f);
+    work(f, BAD, fail, 20);
+    expect(rests(f)).toBe(false);
+  });
+
+  it('does not begin below its level', () => {
+    const f = nearRest(SINCE.workerRests - 1);
+    work(f, BAD, fail);
+    expect(rests(f)).toBe(false);
   });
 });
 

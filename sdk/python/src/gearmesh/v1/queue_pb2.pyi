@@ -577,7 +577,7 @@ class ListWorkersResponse(_message.Message):
     def __init__(self, workers: _Optional[_Iterable[_Union[WorkerStatus, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
 
 class WorkerStatus(_message.Message):
-    __slots__ = ("namespace", "name", "host", "state", "functions", "function_count", "slots", "running", "recent_failures", "drain", "drained_since")
+    __slots__ = ("namespace", "name", "host", "state", "functions", "function_count", "slots", "running", "recent_failures", "drain", "drained_since", "resting")
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     HOST_FIELD_NUMBER: _ClassVar[int]
@@ -589,6 +589,7 @@ class WorkerStatus(_message.Message):
     RECENT_FAILURES_FIELD_NUMBER: _ClassVar[int]
     DRAIN_FIELD_NUMBER: _ClassVar[int]
     DRAINED_SINCE_FIELD_NUMBER: _ClassVar[int]
+    RESTING_FIELD_NUMBER: _ClassVar[int]
     namespace: str
     name: str
     host: str
@@ -600,7 +601,8 @@ class WorkerStatus(_message.Message):
     recent_failures: int
     drain: str
     drained_since: _timestamp_pb2.Timestamp
-    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ..., host: _Optional[str] = ..., state: _Optional[_Union[WorkerState, str]] = ..., functions: _Optional[_Iterable[str]] = ..., function_count: _Optional[int] = ..., slots: _Optional[int] = ..., running: _Optional[int] = ..., recent_failures: _Optional[int] = ..., drain: _Optional[str] = ..., drained_since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    resting: bool
+    def __init__(self, namespace: _Optional[str] = ..., name: _Optional[str] = ..., host: _Optional[str] = ..., state: _Optional[_Union[WorkerState, str]] = ..., functions: _Optional[_Iterable[str]] = ..., function_count: _Optional[int] = ..., slots: _Optional[int] = ..., running: _Optional[int] = ..., recent_failures: _Optional[int] = ..., drain: _Optional[str] = ..., drained_since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., resting: bool = ...) -> None: ...
 
 class DrainWorkerRequest(_message.Message):
     __slots__ = ("namespace", "name")
