@@ -1,6 +1,7 @@
 /** Clients without a library, which can stop in the middle of a request or an answer. */
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2';
+import { PassThrough } from 'node:stream';
 import { connect, type SecureContext, type TLSSocket } from 'node:tls';
 import { STREAM_HEADER } from '../../../src/shared/common/stream-protocol.js';
 import { writeMessage } from '../../../src/shared/common/websocket-message.js';
@@ -63,6 +64,8 @@ export class Exchange {
 /** One client with its own connection. */
 export class WireClient {
   readonly #socket: TLSSocket;
+  /** Passes parts on as the socket takes them. Encrypting all at once would block this process, and so stall its fast clients. */
+  readonly #parts = new PassThrough({ objectMode: true });
   readonly #token: string;
   #session: ClientHttp2Session | null = null;
   #latest: Exchange | null = null;
@@ -70,6 +73,7 @@ export class WireClient {
 
   private constructor(socket: TLSSocket, token: string) {
     this.#socket = socket;
+    this.#parts.pipe(socket);
     this.#token = token;
   }
 
@@ -150,7 +154,7 @@ export class WireClient {
     }
     this.#latest = exchange;
     for (const [i, part] of request.parts.entries()) {
-      if (request.via !== 'websocket') socket.write(shortened(part, i));
+      if (request.via !== 'websocket') this.#parts.write(shortened(part, i));
       else if (shortened(part, i) === part) writeMessage(socket, [part], true);
       else socket.write(Buffer.concat([longFrameHead(part.length), shortened(part, i)]));
     }
