@@ -163,6 +163,8 @@ const BEHAVIOURS = {
   failureHandlers: 11,
   /** An ended job that changes its list stores the order of its end. The pages `dropped-ends/N`. */
   endFeed: 11,
+  /** The command `recordSetUp`. */
+  setUps: 11,
   /** The command `setQuota`, and the pages `quotas/N`. */
   quotas: 11,
   /** A job goes to a waiting session whose worker has not failed it, if there is one. A last attempt waits for a busy one. */

@@ -79,6 +79,8 @@ it('a node of the last release and a present node reach the same state from the 
 
   for (const node of ['n1', 'n2']) {
     const { client: defined } = administrator(cluster, 'defined', node);
+    const handled = defined.queues.setDefaults('handled', { maxAttempts: 2, onFailure: 'handler' });
+    await expect(handled, node).rejects.toMatchObject({ reason: 'WRONG_STATE' });
     const { jobId } = await defined.submit(defineJob('patient'));
     const { retry } = await defined.get(jobId).finally(() => defined.close());
     expect(retry, node).toMatchObject({ maxAttempts: 36, maxBackoffMs: 3_600_000 });

@@ -1,4 +1,5 @@
 import { SET_UP, SET_UPS_MAX } from '../access/set-ups.js';
+import { SINCE } from '../levels.js';
 import { declare } from './declare.js';
 import { answer, refuse } from './result.js';
 
@@ -8,7 +9,7 @@ import { answer, refuse } from './result.js';
  */
 export const recordSetUp = declare({
   number: 113,
-  level: 11,
+  level: SINCE.setUps,
   fields: SET_UP,
   answers: 1,
   apply(state, { name, version, items }) {

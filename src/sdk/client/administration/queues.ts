@@ -246,7 +246,19 @@ export class Queues {
       rejectUnknown('options', options, CALL_OPTIONS);
       return { namespace: this.#namespace, function: functionName(fn), ...toDefaults(changes) };
     });
-    return unary(this.#calls, QueueServiceService.setQueueDefaults, request, options, 'repeatable');
+    const change = await unary(
+      this.#calls,
+      QueueServiceService.setQueueDefaults,
+      request,
+      options,
+      'repeatable',
+    );
+    // Nodes of 0.8.0 ignore this field.
+    if (changes.onFailure && (await this.get(fn, options)).defaults.onFailure === undefined) {
+      const message = 'the node has set all defaults except the handler of failures: upgrade all nodes';
+      throw new GearmeshError('FAILED_PRECONDITION', 'WRONG_STATE', message, { outcome: 'UNKNOWN' });
+    }
+    return change;
   }
 
   /** Removes the defaults that release 0.8.0 or the RPC DeclareQueueDefaults has declared for a function. */

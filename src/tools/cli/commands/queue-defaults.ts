@@ -131,8 +131,6 @@ export function defaultsCommand(context: CliContext): CliCommand {
         const change = ifAnyGiven(changes) && (await setDefaults(client, fn, changes, cluster, signal));
         const queue = await client.queues.get(fn, { signal });
         const own = queue.defaults;
-        if (changes.onFailure && own.onFailure === undefined)
-          throw new CliError('CONFLICT', 'the node has ignored --on-failure', 'upgrade all nodes');
         const { definitions, others } = retriesOf(own, cluster);
         const exception = ownRetriesText(await newestJobs(client, fn, signal), { definitions, others });
         // At most once overrides the retries of every job.
