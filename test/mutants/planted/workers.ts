@@ -103,6 +103,12 @@ export const WORKERS: readonly Mutant[] = [
     edits: [{ text: 'return cls.functions.every(', replacement: 'return cls.functions.some(' }],
   },
   {
+    name: 'last attempt waits in the queue for the end of a rest',
+    rule: RETRY.rule,
+    test: { file, title: 'out of the queue' },
+    edits: [{ text: 'streak <= -STREAK &&', replacement: 'false &&' }],
+  },
+  {
     name: 'workers rest in an outage',
     rule: REST.rule,
     test: { file, title: 'does not begin' },

@@ -4,7 +4,7 @@ import { retryOf } from '../jobs/retry-policy.js';
 import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import { hostInName, hostOf } from '../workers/drains.js';
-import type { Session } from './class.js';
+import { type Session, STREAK } from './class.js';
 
 /*
  * A retry prefers a worker that has not failed it. A broken worker fails at once, so it has room when no other has. The last attempt
@@ -77,27 +77,41 @@ export function waitForBetterMs(state: State, job: JobRecord, first: Session | n
   const waitedMs = state.wall - attemptsIn(job.extras!.history).at(-1)!.endedWall;
   const rankOf = ranksOf(failed);
   const rank =
-    first === null ? expectedRank(failed) : Math.min(rankOf(preferredSession(state, job, first)), HAS_FAILED);
-  if (waitedMs >= maxBackoffMs || rank === 0 || !hasBusySession(state, job, (other) => rankOf(other) < rank))
+    first === null
+      ? expectedRank(state, job, failed)
+      : Math.min(rankOf(preferredSession(state, job, first)), HAS_FAILED);
+  if (
+    waitedMs >= maxBackoffMs ||
+    rank === 0 ||
+    !hasSession(state, job, (other) => isBusy(other) && rankOf(other) < rank)
+  )
     return 0;
   return Math.ceil(Math.min(Math.max(RECHECK_MS_MIN, waitedMs * RECHECK_SHARE), maxBackoffMs - waitedMs));
 }
 
-/** The rank of the worker that would get the job while none has room. One that has got each of several attempts probably gets the next. */
-function expectedRank(failed: readonly string[]): number {
+/**
+ * The rank of the worker that would get the job while none has room. One that has got each of several attempts probably gets the next.
+ * So does one that has had no success since a rest, because all its slots are free at the end of each rest.
+ */
+function expectedRank(state: State, job: JobRecord, failed: readonly string[]): number {
+  if (hasSession(state, job, ({ streak, name }) => streak <= -STREAK && failed.includes(name)))
+    return HAS_FAILED;
   if (failed.length < 2) return 0;
   if (new Set(failed).size === 1) return HAS_FAILED;
   const hosts = new Set(failed.map(hostInName));
   return hosts.size === 1 && !hosts.has('') ? 1 : 0;
 }
 
-/** A worker without jobs and without credit is about to stop, so it does not count. */
-function hasBusySession(state: State, { fn }: JobRecord, test: (session: Session) => boolean): boolean {
-  // Classes have no lists of their busy sessions. The usual case of a single worker needs no search.
+/** A worker without jobs and without credit is about to stop. */
+const isBusy = ({ held }: Session): boolean => held.size > 0;
+
+/** True if the function has several workers, and the test holds for one of them. */
+function hasSession(state: State, { fn }: JobRecord, test: (session: Session) => boolean): boolean {
+  // Classes have no lists of their sessions without room. The usual case of a single worker needs no search.
   if (fn.classes.reduce((sum, { cls }) => sum + cls.workers + cls.polls, 0) < 2) return false;
   for (const session of state.sessions.all()) {
-    if (session.held.size === 0 || !session.isAttached || session.isDrained) continue;
-    if (fn.classes.some(({ cls }) => cls === session.cls) && test(session)) return true;
+    if (!session.isAttached || session.isDrained || !test(session)) continue;
+    if (fn.classes.some(({ cls }) => cls === session.cls)) return true;
   }
   return false;
 }

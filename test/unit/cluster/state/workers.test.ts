@@ -272,6 +272,21 @@ describe('a rest', () => {
     expect(holder(f, seq)).toBe('bad');
   });
 
+  it('keeps the last attempt of a job that it has failed out of the queue, until the other worker has room', () => {
+    const f = nearRest();
+    run(f, credit({ session: GOOD, epoch: 1, total: 11 }));
+    f.submit();
+    const retry = { ...ENDLESS_RETRY, maxAttempts: 2, initialBackoffMs: BACKOFF_MS, fallbacks: 0 };
+    run(f, credit({ session: BAD, epoch: 1, total: 10 }));
+    const seq = f.submit({ retry });
+    failNow(f, seq);
+    f.advance(2 * BACKOFF_MS);
+    expect(f.state(seq)).toBe('scheduled');
+    run(f, credit({ session: GOOD, epoch: 1, total: 12 }));
+    f.advance(BACKOFF_MS);
+    expect(holder(f, seq)).toBe('good');
+  });
+
   it('gives way to the grace period, and does not close the session', () => {
     const f = nearRest();
     work(f, BAD, fail);
