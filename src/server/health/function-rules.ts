@@ -85,7 +85,7 @@ const FUNCTION_RULES = {
   failing: {
     text: (fn, now) =>
       `is failing: ${evidenceOfFailing(fn, now)}${fn.topError ? ` (${cut(fn.topError, 80)})` : ''}`,
-    action: `correct the cause: ${RUNBOOK}#a-function-is-failing`,
+    action: `correct the cause, and look for a broken machine with "gearmesh workers list": ${RUNBOOK}#a-function-is-failing`,
   },
   failed: {
     text: ({ unacknowledged = 0, failures = [] }) => {
