@@ -114,13 +114,14 @@ test('a successful run includes the work and the output of its background proces
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const silent = await run(shell(`(sleep 0.3; : >${directory}/done) >/dev/null 2>&1 &`));
   expect([silent.code, existsSync(join(directory, 'done'))]).toEqual([0, true]);
-  const detached = await run(shell('setsid sh -c "sleep 0.3; echo late" & echo early'));
+  const detached = await node(`console.log('early');
+    child_process.spawn('/bin/sh', ['-c', 'sleep 0.3; echo late'], { detached: true, stdio: 'inherit' }).unref();`);
   expect([detached.code, String(detached.output)]).toEqual([0, 'early\nlate\n']);
 });
 
 test('a run that is terminated during its background work has failed', async () => {
   const command = runCommand(
-    shell('(while kill -0 $PPID 2>/dev/null; do sleep 0.01; done; sleep 0.2; echo; sleep 300) &'),
+    shell('(while kill -0 $$ 2>/dev/null; do sleep 0.01; done; sleep 0.2; echo; sleep 300) &'),
   );
   for await (const _ of command.output) command.end();
   expect(await command.result).toMatchObject({ code: null, signal: 'SIGTERM' });
