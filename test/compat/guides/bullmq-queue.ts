@@ -330,6 +330,7 @@ export const QUEUE: readonly BullComparison[] = [
       await client.schedules.apply(name, [{ name: 'a', function: name, everyMs: DAY }]);
       await client.schedules.apply(name, [], { allowEmpty: true });
       await client.queues.purge(name);
+      await client.acknowledgeMany({ function: name });
       await when(async () => (await outcomeOf(client.queues.drop(name))) === 'resolves');
       return [await Promise.all(ids.map((id) => g.ended(id))), (await g.schedules()).length];
     },

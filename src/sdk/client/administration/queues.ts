@@ -338,8 +338,8 @@ export class Queues {
 
   /**
    * Deletes the queue of a function, with its ended jobs. Resolves with the number of these jobs. Rejects with
-   * WRONG_STATE if the function has a worker or an unfinished job. If the call was retried after a lost connection,
-   * it may reject with NOT_FOUND although the queue was deleted.
+   * WRONG_STATE if the function has a worker, an unfinished job or an unacknowledged failure. If the call was retried after a
+   * lost connection, it may reject with NOT_FOUND although the queue was deleted.
    */
   async drop(
     fn: string | JobDefinition,
