@@ -35,6 +35,7 @@ it('limits, rates, order, turns, schedules, repairs and groups hold after a rais
     'jobsReservedAhead',
     'jobsReturnedAhead',
     'leasesBesideDrains',
+    'leasesBesideRests',
     'retriesElsewhere',
   ];
   expect(wanted.filter((state) => !states[state])).toEqual([]);

@@ -42,7 +42,7 @@ export const WORKERS: readonly Mutant[] = [
     name: 'drained worker gets jobs ahead',
     rule: DRAIN.rule,
     test: { file, title: 'stops the jobs that are reserved ahead' },
-    edits: [{ text: 'session.stalled || session.isDrained', replacement: 'session.stalled' }],
+    edits: [{ text: 'session.takesJobs && !session.isPoll', replacement: '!session.isPoll' }],
   },
   {
     ...RETRY,
@@ -94,7 +94,18 @@ export const WORKERS: readonly Mutant[] = [
   {
     ...REST,
     name: 'resting worker gets jobs',
-    edits: [{ text: 'this.isDrained || this.isResting', replacement: 'this.isDrained' }],
+    edits: [{ text: '!this.isDrained && !this.isResting', replacement: '!this.isDrained' }],
+  },
+  {
+    ...REST,
+    name: 'worker rests although none can replace it',
+    edits: [{ text: '|| !isReplaceable(state, session)', replacement: '' }],
+  },
+  {
+    name: 'resting worker starts a job that it had reserved',
+    rule: REST.rule,
+    test: { file, title: 'reserved before it began' },
+    edits: [{ text: 'isDrained || isResting || mustNotStart', replacement: 'isDrained || mustNotStart' }],
   },
   {
     name: 'only worker of a function rests',
@@ -106,7 +117,7 @@ export const WORKERS: readonly Mutant[] = [
     name: 'last attempt waits in the queue for the end of a rest',
     rule: RETRY.rule,
     test: { file, title: 'out of the queue' },
-    edits: [{ text: 'streak <= -STREAK &&', replacement: 'false &&' }],
+    edits: [{ text: 'isFailing &&', replacement: 'false &&' }],
   },
   {
     name: 'workers rest in an outage',

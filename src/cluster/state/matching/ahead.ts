@@ -61,8 +61,7 @@ export function emptyAhead(state: State, session: Session, after: number): numbe
 }
 
 function takesAhead(state: State, session: Session): boolean {
-  if (!session.isAttached || session.stalled || session.isDrained || session.isResting) return false;
-  return !session.isPoll && session.cls.limits === null && state.lostData === null;
+  return session.takesJobs && !session.isPoll && session.cls.limits === null && state.lostData === null;
 }
 
 /** False if `fillAhead` would find no job. Changes nothing. */

@@ -44,12 +44,15 @@ export function updateAvailability(state: State, session: Session): void {
   const { available } = session;
   const worker = session.isAttached && !session.isPoll && !session.isDrained ? 1 : 0;
   const succeeding = session.streak === STREAK && !session.stalled ? worker : 0;
+  const failing = session.isFailing ? worker : 0;
   cls.credits += available - session.countedCredit;
   cls.workers += worker - session.countedWorker;
   cls.succeeding += succeeding - session.countedSucceeding;
+  cls.failing += failing - session.countedFailing;
   session.countedCredit = available;
   session.countedWorker = worker;
   session.countedSucceeding = succeeding;
+  session.countedFailing = failing;
   if (available > 0) {
     if (session.isQueued) return;
     session.stamp = ++state.lastStamp;

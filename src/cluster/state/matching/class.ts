@@ -43,6 +43,8 @@ export class SessionClass {
   credits = 0;
   /** Number of the streams in `workers` that are not stalled, and whose last `STREAK` outcomes were successes. */
   succeeding = 0;
+  /** Number of the streams in `workers` that have had no success since a rest began. */
+  failing = 0;
   /** For views: number of drained streams and long polls. The numbers above leave them out. */
   drainedStreams = 0;
   drainedPolls = 0;
@@ -320,10 +322,11 @@ export class Session {
   isQueued = false;
   prev: Session | null = null;
   next: Session | null = null;
-  /** Amounts that the session currently adds to `credits`, `workers` and `succeeding` of its class. */
+  /** Amounts that the session currently adds to `credits`, `workers`, `succeeding` and `failing` of its class. */
   countedCredit = 0;
   countedWorker = 0;
   countedSucceeding = 0;
+  countedFailing = 0;
   matchPending = false;
   /** The worker is idle: jobs that the current command assigns to it start at once instead of being reserved. */
   startsAtOnce = false;
@@ -358,6 +361,16 @@ export class Session {
     return this.dueUs !== 0 && this.incarnation !== 0;
   }
 
+  /** True if the session has had no success since a rest began. */
+  get isFailing(): boolean {
+    return this.streak <= -STREAK;
+  }
+
+  /** False if the session must get no job, whatever its credit is. */
+  get takesJobs(): boolean {
+    return this.isAttached && !this.stalled && !this.stopped && !this.isDrained && !this.isResting;
+  }
+
   /** Number of jobs that the worker can run at once: its jobs and its free credit. Jobs that are reserved ahead cancel out. */
   get slots(): number {
     return this.held.size + this.granted - this.assigned;
@@ -374,7 +387,6 @@ export class Session {
 
   /** Number of jobs that can be assigned to the session now. */
   get available(): number {
-    if (!this.isAttached || this.stalled || this.stopped || this.isDrained || this.isResting) return 0;
-    return this.granted > this.assigned ? this.granted - this.assigned : 0;
+    return this.takesJobs && this.granted > this.assigned ? this.granted - this.assigned : 0;
   }
 }

@@ -84,10 +84,12 @@ export function leaveClass(state: State, session: Session): void {
   cls.credits -= session.countedCredit;
   cls.workers -= session.countedWorker;
   cls.succeeding -= session.countedSucceeding;
+  cls.failing -= session.countedFailing;
   countInClass(session, -1);
   session.countedCredit = 0;
   session.countedWorker = 0;
   session.countedSucceeding = 0;
+  session.countedFailing = 0;
   if (--cls.references > 0) return;
   state.classes.delete(cls.key);
   for (const { id } of cls.functions) {

@@ -4,7 +4,7 @@ import { retryOf } from '../jobs/retry-policy.js';
 import { SINCE } from '../levels.js';
 import type { State } from '../state.js';
 import { hostInName, hostOf } from '../workers/drains.js';
-import { type Session, STREAK } from './class.js';
+import type { Session } from './class.js';
 
 /*
  * A retry prefers a worker that has not failed it. A broken worker fails at once, so it has room when no other has. The last attempt
@@ -94,7 +94,10 @@ export function waitForBetterMs(state: State, job: JobRecord, first: Session | n
  * So does one that has had no success since a rest, because all its slots are free at the end of each rest.
  */
 function expectedRank(state: State, job: JobRecord, failed: readonly string[]): number {
-  if (hasSession(state, job, ({ streak, name }) => streak <= -STREAK && failed.includes(name)))
+  if (
+    job.fn.classes.some(({ cls }) => cls.failing > 0) &&
+    hasSession(state, job, ({ isFailing, name }) => isFailing && failed.includes(name))
+  )
     return HAS_FAILED;
   if (failed.length < 2) return 0;
   if (new Set(failed).size === 1) return HAS_FAILED;

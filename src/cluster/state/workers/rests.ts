@@ -19,17 +19,13 @@ const REST_MS_MAX = 30_000;
 export function noteOutcome(state: State, session: Session, isSuccess: boolean): void {
   const { streak } = session;
   if ((isSuccess && streak === STREAK) || session.isPoll || state.level < SINCE.workerRests) return;
+  const isRestDue = !isSuccess && streak <= 1 - STREAK;
+  if (isRestDue && (session.isResting || !session.isAttached || !isReplaceable(state, session))) return;
   state.pages.touch(session.page);
-  if (isSuccess) {
-    session.streak = Math.max(streak, 0) + 1;
-    if (session.isResting) endRest(state, session);
-  } else if (streak > 1 - STREAK) {
-    session.streak = Math.min(streak, 0) - 1;
-  } else if (!session.isResting && session.isAttached && isReplaceable(state, session)) {
-    session.streak--;
-    setTimer(state, session, doubledMs(REST_MS_MIN, -session.streak - STREAK, REST_MS_MAX));
-  }
-  updateAvailability(state, session);
+  session.streak = isSuccess ? Math.max(streak, 0) + 1 : Math.min(streak, 0) - 1;
+  if (isRestDue) setTimer(state, session, doubledMs(REST_MS_MIN, -session.streak - STREAK, REST_MS_MAX));
+  if (isSuccess && session.isResting) endRest(state, session);
+  else updateAvailability(state, session);
 }
 
 export function endRest(state: State, session: Session): void {

@@ -272,14 +272,25 @@ describe('a rest', () => {
     expect(holder(f, seq)).toBe('bad');
   });
 
-  it('keeps the last attempt of a job that it has failed out of the queue, until the other worker has room', () => {
+  it('stops a job that was reserved before it began', () => {
     const f = nearRest();
+    run(f, credit({ session: BAD, epoch: 1, total: 10 }));
+    const [running, ahead] = [f.submit(), f.submit()];
+    run(f, reserveAhead({ session: BAD, epoch: 1, count: 1 }));
+    expect(f.core.mayStartAhead(ahead)).toBe(true);
+    failNow(f, running);
+    expect(f.core.mayStartAhead(ahead)).toBe(false);
+  });
+
+  it('keeps the last attempt of a job that it has failed out of the queue, until the other worker has room', () => {
+    let f = nearRest();
     run(f, credit({ session: GOOD, epoch: 1, total: 11 }));
     f.submit();
     const retry = { ...ENDLESS_RETRY, maxAttempts: 2, initialBackoffMs: BACKOFF_MS, fallbacks: 0 };
     run(f, credit({ session: BAD, epoch: 1, total: 10 }));
     const seq = f.submit({ retry });
     failNow(f, seq);
+    f = restored(f);
     f.advance(2 * BACKOFF_MS);
     expect(f.state(seq)).toBe('scheduled');
     run(f, credit({ session: GOOD, epoch: 1, total: 12 }));
