@@ -45,7 +45,13 @@ export type RelationEvent =
   | { readonly type: 'released' | 'deleted'; readonly job: string }
   /** `mayStopKey`: the job has a key and had failed. Its retry then may ignore the unique key. */
   | { readonly type: 'retried'; readonly job: string; readonly mayStopKey: boolean }
-  | { readonly type: 'ended'; readonly job: string; readonly ending: Ending; readonly isSuperseded: boolean }
+  | {
+      readonly type: 'ended';
+      readonly job: string;
+      readonly ending: Ending;
+      readonly isSuperseded: boolean;
+      readonly uniqueKey?: string;
+    }
   /** `doomed`: a client has tried to cancel the group. The effects of an entry do not show whether it succeeded. */
   | { readonly type: 'closed' | 'abandoned' | 'doomed' | 'group-deleted'; readonly group: number }
   /** What the state machine shows after the entry. Only changes are recorded. */

@@ -85,8 +85,8 @@ export class RelationModel {
       this.#groups.set(event.group, new ModelGroup(event, this.#groups.get(event.parent)));
     else if ('job' in event) {
       const job = this.#jobs.get(event.job)!;
-      if (event.type === 'leased')
-        this.#lease(Object.assign(job, { uniqueKey: event.uniqueKey ?? job.uniqueKey }), event.payload);
+      if ('uniqueKey' in event) Object.assign(job, { uniqueKey: event.uniqueKey ?? job.uniqueKey });
+      if (event.type === 'leased') this.#lease(job, event.payload);
       else if (event.type === 'retried') this.#retry(job, event.mayStopKey);
       else if (event.type === 'ended') this.#end(job, event.ending, event.isSuperseded, nowUs);
       else if (event.type === 'joined') this.#join(job, this.#groups.get(event.group)!);

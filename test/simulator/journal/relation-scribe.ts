@@ -126,6 +126,7 @@ export class RelationScribe implements Scribe<RelationEvent> {
         job,
         ending: endingOf(view),
         isSuperseded: view.error?.code === 'SUPERSEDED',
+        uniqueKey: uniqueKeyOf(view),
       });
       // Such a record can vanish without a further effect.
       if (view.retentionMs === 0) events.push({ type: 'deleted', job });
