@@ -135,11 +135,12 @@ async function act(
     if (stall !== null) return;
     const isCall = request.via === 'grpc' && request.staysOpen !== true;
     const wanted = scene.answerBytes ?? (isCall ? Infinity : 1);
-    await exchange.reached(wanted);
-    const start = exchange.received[0]?.toString('latin1', 0, 400) ?? '';
+    await exchange.reached(Math.min(1, wanted));
+    const start = exchange.received[0]?.toString('latin1', 0, 600) ?? '';
+    const isRefused = /^HTTP\/1.1 [45]/.test(start);
+    if (!isRefused) await exchange.reached(wanted);
     const isShort = exchange.receivedBytes < wanted && wanted !== Infinity;
-    const problem =
-      exchange.end || (/^HTTP\/1.1 [45]/.test(start) ? start : isShort ? 'the answer is too short' : '');
+    const problem = exchange.end || (isRefused ? start : isShort ? 'the answer is too short' : '');
     if (problem !== '' && scene.mayFail !== true) throw new Error(`a fast client failed: ${problem}`);
   }
 }

@@ -6,6 +6,7 @@ import { type CallKind, type Intake, kindOf } from '../../../../shared/base/inta
 import { senderOn } from '../../../../shared/base/intake/lane.js';
 import type { Log } from '../../../../shared/base/log.js';
 import type { Clock } from '../../../../shared/base/time/clock.js';
+import { FREE_BYTES } from '../../../../shared/base/transit/holder.js';
 import type { Transit } from '../../../../shared/base/transit/transit.js';
 import type { Caller } from '../../../access/types.js';
 import { invalid } from '../../common/checks/validate.js';
@@ -187,12 +188,19 @@ export class PlainApi {
   }
 
   /** Rejects if the intake is full, or if the client leaves or the server closes before. */
-  #awaitTurn(kind: CallKind, { request, signal }: Exchange, caller: Caller): Promise<void> {
+  #awaitTurn(kind: CallKind, { request, signal, bodySize }: Exchange, caller: Caller): Promise<void> {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
       const sender = senderOn(request.socket, caller);
       if (this.#parts.intake.rejects(kind, sender)) throw overloadedError();
-      const leave = this.#parts.intake.wait(kind, sender, resolve);
+      const headBytes = request.rawHeaders.reduce((sum, text) => sum + text.length, request.url!.length);
+      // The connection reads ahead into a body that waits.
+      const leave = this.#parts.intake.wait(
+        kind,
+        sender,
+        resolve,
+        headBytes + (bodySize === 0 ? 0 : FREE_BYTES),
+      );
       signal.addEventListener('abort', () => leave() && reject(signal.reason));
     });
   }

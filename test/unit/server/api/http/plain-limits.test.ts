@@ -9,11 +9,12 @@ import { GearmeshError } from '../../../../../src/cluster/state/errors.js';
 import type { Caller } from '../../../../../src/server/access/types.js';
 import { PlainApi } from '../../../../../src/server/api/http/v1/index.js';
 import type { PlainLimits } from '../../../../../src/server/api/http/v1/limits.js';
-import { defaultIntake } from '../../../../../src/shared/base/intake/intake.js';
+import { defaultIntake, Intake } from '../../../../../src/shared/base/intake/intake.js';
 import { SILENT_LOG } from '../../../../../src/shared/base/log.js';
 import { systemClock } from '../../../../../src/shared/base/time/system-clock.js';
 import { DEFAULT_TRANSIT_PLAN } from '../../../../../src/shared/base/transit/plan.js';
 import { Transit } from '../../../../../src/shared/base/transit/transit.js';
+import { systemRandom } from '../../../../../src/shared/common/random.js';
 import { BlockedIntake } from '../../../../support/blocked-intake.js';
 import { answerOf, PlainHttp } from '../../../../support/plain-http.js';
 import { assignment, FakeNode, JOB_ID } from '../grpc/fake-node.js';
@@ -207,6 +208,23 @@ it('a request that the intake rejects gets 503, and does no work', async () => {
     json: { outcome: 'NOT_APPLIED' },
   });
   expect(node.submitted).toEqual([]);
+});
+
+it.each([
+  ['without a body', 21, `GET jobs/${JOB_ID}`, undefined],
+  ['with a long head', 9, `GET jobs/${JOB_ID}?${'x'.repeat(12_000)}`, undefined],
+  ['with a body', 8, 'POST submit/f', 'x'],
+])('the room for waiting requests %s holds %i of them', async (_, count, line, body) => {
+  const neverEndsTurn = Object.create(systemClock, { defer: { value: () => {} } });
+  const intake = new Intake(neverEndsTurn, systemRandom, 190 << 10);
+  intake.node = { ...intake.node, lacksCpu: true };
+  const { api, http } = await start({}, 0, intake);
+  let rejected = 0;
+  const calls = Array.from({ length: 25 }, () => http.call(line, body).then(() => rejected++));
+  await expect.poll(() => intake.waiting + rejected, { timeout: 30_000 }).toBe(25);
+  expect(intake.waiting).toBe(count);
+  api.close();
+  await Promise.all(calls);
 });
 
 it('many outcomes finish work like a single one, and do not wait behind submissions', async () => {
