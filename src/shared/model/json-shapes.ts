@@ -17,7 +17,8 @@ import type { BlobInfo, ClusterInfo, JobInfo, QueueInfo, RecoveryInfo } from './
 /** Returns bytes as text if they are valid UTF-8; otherwise as base 64, with `_base64` appended to the name of the field. */
 export function contentJson(name: string, bytes: Uint8Array): Record<string, string> {
   const text = exactText(bytes);
-  return text === null ? { [`${name}_base64`]: Buffer.from(bytes).toString('base64') } : { [name]: text };
+  if (text !== null) return { [name]: text };
+  return { [`${name}_base64`]: Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64') };
 }
 
 /** Returns a payload or result like `contentJson`; for a blob, its SHA-256 digest. */
