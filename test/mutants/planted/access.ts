@@ -43,7 +43,10 @@ export const ACCESS: readonly Mutant[] = [
     name: 'job list not filtered',
     rule: 'a caller sees only the jobs of its own functions',
     faults: ['rotate'],
-    edits: [{ text: 'jobs: onlyReadable(guard, jobs, permission)', replacement: 'jobs: jobs' }],
+    edits: [
+      { text: 'const limited = { ...query, among };', replacement: 'const limited = query;' },
+      { text: 'jobs: onlyReadable(guard, jobs, permission)', replacement: 'jobs: jobs' },
+    ],
   },
   {
     name: 'monitor receives payloads',
