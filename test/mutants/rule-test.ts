@@ -23,9 +23,11 @@ export class RuleTests {
     this.#limitSeconds = limitSeconds;
   }
 
-  /** Runs all these tests once with the unchanged code. */
+  /** Runs all these tests once with the unchanged code. `limitSeconds` applies to each of them. */
   static async unchanged(tests: readonly RuleTest[], limitSeconds: number): Promise<RuleTests> {
-    return new RuleTests(await runTests('', tests, limitSeconds), limitSeconds);
+    const results = await runTests('', tests, limitSeconds * tests.length);
+    if (results.length === 0) throw new Error('vitest has written no report for the unchanged code');
+    return new RuleTests(results, limitSeconds);
   }
 
   /** Returns null if the test passes with the unchanged code and fails with the named bug, else the reason. */
