@@ -148,7 +148,7 @@ export const STORAGE: readonly Mutant[] = [
     // The backlog of a simulated run fits into memory, where a start keeps what does not fit on the disk.
     test: {
       file: 'test/unit/cluster/node/come-back.test.ts',
-      title: 'a tenth of them, from its own snapshot',
+      title: 'writes at most a tenth of them',
     },
     edits: [{ text: 'await spill.adopt(place)', replacement: 'null' }],
   },
