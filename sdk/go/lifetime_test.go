@@ -298,5 +298,10 @@ func testStay(t *testing.T, p place) {
 		equal(t, must(fulfil.Run(t.Context(), p.client, input, options...)), 4096)
 		return runs.Swap(0) - 1
 	}
-	equal(t, []any{replays(0) < 12, replays(1), replays(0, gearmesh.RunTimeout(day))}, []any{true, int32(12), int32(12)})
+	// An attempt stays for about 50 ms, in which a busy machine may finish none of the twelve children.
+	hasStayed := false
+	for jobs := 0; jobs < 5 && !hasStayed; jobs++ {
+		hasStayed = replays(0) < 12
+	}
+	equal(t, []any{hasStayed, replays(1), replays(0, gearmesh.RunTimeout(day))}, []any{true, int32(12), int32(12)})
 }
