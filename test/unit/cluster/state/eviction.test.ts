@@ -15,7 +15,6 @@ const LEVEL = SINCE.attentionEvictedLast;
 
 function cluster(settings: Partial<Settings>, level = SINCE.failedEvictedLast): CoreFixture {
   const f = new CoreFixture({ retentionMs: DAY, maxAttempts: 1 }, undefined, level);
-  f.do((b) => b.level(level));
   f.do((b) => b.settings(settings));
   return f;
 }
