@@ -293,15 +293,11 @@ func testStay(t *testing.T, p place) {
 		}
 		return sum, err
 	}, gearmesh.HandleDurable())
+	gearmesh.SetReplayTime(p.worker, patient)
 	gearmeshtest.RunWorker(t, p.worker)
 	replays := func(input int, options ...gearmesh.Option) int32 {
 		equal(t, must(fulfil.Run(t.Context(), p.client, input, options...)), 4096)
 		return runs.Swap(0) - 1
 	}
-	// An attempt stays for about 50 ms, in which a busy machine may finish none of the twelve children.
-	hasStayed := false
-	for jobs := 0; jobs < 5 && !hasStayed; jobs++ {
-		hasStayed = replays(0) < 12
-	}
-	equal(t, []any{hasStayed, replays(1), replays(0, gearmesh.RunTimeout(day))}, []any{true, int32(12), int32(12)})
+	equal(t, []int32{replays(0), replays(1), replays(0, gearmesh.RunTimeout(day))}, []int32{0, 12, 12})
 }

@@ -29,7 +29,7 @@ func (s *step) stays(ctx context.Context) bool {
 	s.mu.Lock()
 	steps := s.count
 	s.mu.Unlock()
-	limit := replayTime + time.Duration(steps)*replayTimePerStep
+	limit := s.job.worker.replayTime + time.Duration(steps)*replayTimePerStep
 	if steps < stayStepsMin || time.Since(s.begun) > stayReplays*limit {
 		return false
 	}

@@ -87,6 +87,8 @@ type Worker struct {
 	journal   journalWriter
 	// batcher is set in the worker of one batch function.
 	batcher *batcher
+	// replayTime is the constant of that name. A test raises it, so that a stay does not depend on the speed of the machine.
+	replayTime time.Duration
 
 	mu        sync.Mutex
 	phase     phase
@@ -123,6 +125,7 @@ func NewWorker(client *Client, config WorkerConfig) *Worker {
 		client:       client,
 		config:       config,
 		log:          cmp.Or(config.Logger, slog.Default()).With("worker", config.Name),
+		replayTime:   replayTime,
 		sendable:     make(chan struct{}, 1),
 		changed:      make(chan struct{}, 1),
 		launched:     make(chan struct{}, 1),
