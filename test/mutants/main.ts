@@ -143,10 +143,10 @@ function exposingSeeds(results: readonly Result[]): Record<string, number> {
 /** Runs the tests that mutants name. Returns the exit code. */
 async function runRuleTests(mutants: readonly Mutant[], jobs: number): Promise<number> {
   const named = mutants.flatMap(({ name, test }) => (test === undefined ? [] : [{ name, test }]));
-  if (named.length === 0) return 0;
-  const tests = await RuleTests.unchanged(
-    named.map(({ test }) => test),
-    LIMIT_SECONDS,
+  const tests = new RuleTests(LIMIT_SECONDS);
+  const all = named.map(({ test }) => test);
+  await inParallel([...new Set(all.map(({ file }) => file))], jobs, (file) =>
+    tests.runUnchanged(all.filter((test) => test.file === file)),
   );
   let code = 0;
   await inParallel(named, jobs, async ({ name, test }) => {

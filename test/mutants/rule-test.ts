@@ -15,19 +15,19 @@ interface FileResult {
 
 /** The tests that planted bugs name, and their results with the unchanged code. */
 export class RuleTests {
-  readonly #unchanged: readonly FileResult[];
+  readonly #unchanged: FileResult[] = [];
   readonly #limitSeconds: number;
 
-  private constructor(unchanged: readonly FileResult[], limitSeconds: number) {
-    this.#unchanged = unchanged;
+  /** `limitSeconds` applies to each run of vitest. */
+  constructor(limitSeconds: number) {
     this.#limitSeconds = limitSeconds;
   }
 
-  /** Runs all these tests once with the unchanged code. `limitSeconds` applies to each of them. */
-  static async unchanged(tests: readonly RuleTest[], limitSeconds: number): Promise<RuleTests> {
-    const results = await runTests('', tests, limitSeconds * tests.length);
-    if (results.length === 0) throw new Error('vitest has written no report for the unchanged code');
-    return new RuleTests(results, limitSeconds);
+  /** Runs tests of one file with the unchanged code. */
+  async runUnchanged(tests: readonly RuleTest[]): Promise<void> {
+    const results = await runTests('', tests, this.#limitSeconds);
+    if (results.length === 0) throw new Error(`vitest has written no report for ${tests[0]!.file}`);
+    this.#unchanged.push(...results);
   }
 
   /** Returns null if the test passes with the unchanged code and fails with the named bug, else the reason. */
