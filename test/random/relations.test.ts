@@ -6,7 +6,7 @@ const seen = new Set<string>();
 /** A seed in which a job is superseded in the function to which it was moved. */
 const MOVED_AND_SUPERSEDED = 80_600_988;
 
-it.each([...seeds(byTier(3, 6), 24), MOVED_AND_SUPERSEDED])(
+it.each([...seeds(byTier(3, 6), 24), ...(ONLY_SEED === undefined ? [MOVED_AND_SUPERSEDED] : [])])(
   'groups, conditions, unique keys and moves follow their model, also on a restored replica (seed %i)',
   (seed) => {
     const history = new RelationHistory(seed);

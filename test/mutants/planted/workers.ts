@@ -42,7 +42,12 @@ export const WORKERS: readonly Mutant[] = [
     name: 'drained worker gets jobs ahead',
     rule: DRAIN.rule,
     test: { file, title: 'stops the jobs that are reserved ahead' },
-    edits: [{ text: 'session.takesJobs && !session.isPoll', replacement: '!session.isPoll' }],
+    edits: [
+      {
+        text: 'session.takesJobs && !session.isPoll',
+        replacement: '(session.takesJobs || session.isDrained) && !session.isPoll',
+      },
+    ],
   },
   {
     ...RETRY,

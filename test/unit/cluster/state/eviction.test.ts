@@ -7,7 +7,7 @@ import { missingJob } from '../../../../src/cluster/state/jobs/evictions.js';
 import { SINCE } from '../../../../src/cluster/state/levels.js';
 import { limitReached } from '../../../../src/cluster/state/limits.js';
 import { restored } from './failure-fixture.js';
-import { blob, CoreFixture, complete, fail, withOldLevels } from './fixture.js';
+import { blob, CoreFixture, complete, fail } from './fixture.js';
 
 const MINUTE = 60_000;
 const DAY = 86_400_000;
@@ -52,7 +52,6 @@ describe('failed jobs are evicted last', () => {
   ])(
     'at level %i, the successes of many functions leave %i of 50 failed jobs',
     (level, failures, results) => {
-      withOldLevels();
       const f = cluster({ retainedJobsMax: 200 }, level);
       const failed = run(f, 'invoice', 50, 'fail');
       const others = Array.from({ length: 20 }, (_, i) => run(f, `other-${i}`, 20, 'succeed')).flat();
@@ -61,7 +60,6 @@ describe('failed jobs are evicted last', () => {
   );
 
   it('failed jobs may fill the limit, and leave room for results', () => {
-    withOldLevels();
     const f = cluster({ retainedJobsMax: 100 });
     const failed = run(f, 'invoice', 100, 'fail');
     const results = run(f, 'mail', 70, 'succeed');
@@ -73,17 +71,19 @@ describe('failed jobs are evicted last', () => {
     expect(counted(f)).toEqual(['limits.retained-jobs-max other 60']);
   });
 
-  it('above the limit, the function with the most failed jobs loses its oldest ones', () => {
-    const f = cluster({ retainedJobsMax: 100 });
-    const rare = run(f, 'rare', 3, 'fail');
-    const results = run(f, 'mail', 5, 'succeed');
-    const many = run(f, 'invoice', 120, 'fail');
-    expect(kept(f, rare, results, many, many.slice(-97))).toEqual([3, 5, 97, 97]);
-    expect(counted(f)).toEqual(['limits.retained-jobs-max failed 23']);
-  });
+  it.each([SINCE.failedEvictedLast, LEVEL])(
+    'above the limit, the function with the most failed jobs loses its oldest ones (level %i)',
+    (level) => {
+      const f = cluster({ retainedJobsMax: 100 }, level);
+      const rare = run(f, 'rare', 3, 'fail');
+      const results = run(f, 'mail', 5, 'succeed');
+      const many = run(f, 'invoice', 120, 'fail');
+      expect(kept(f, rare, results, many, many.slice(-97))).toEqual([3, 5, 97, 97]);
+      expect(counted(f)).toEqual(['limits.retained-jobs-max failed 23']);
+    },
+  );
 
   it('the same holds for the limit in bytes', () => {
-    withOldLevels();
     const f = cluster({ retainedBytesMax: 100_000 });
     const failed = run(f, 'invoice', 6, 'fail', 10_000);
     const results = Array.from({ length: 8 }, (_, i) => run(f, `other-${i}`, 1, 'succeed', 9_000)).flat();
@@ -329,15 +329,18 @@ it.each([SINCE.failedEvictedLast, LEVEL, SINCE.failuresStay])(
   },
 );
 
-it('NOT_FOUND names a limit for a week after its latest eviction', () => {
-  const f = cluster({ retainedJobsMax: 2 });
-  run(f, 'mail', 2, 'succeed');
-  f.advance(5_000);
-  expect(missingJob('ID', f.core)).toBe('job ID not found');
-  run(f, 'mail', 1, 'succeed');
-  expect(f.core.evictions[0]).toMatchObject({ jobs: 1, lastWall: f.wall, lastKeptMs: 5_000 });
-  expect(missingJob('ID', f.core)).toMatch(/^job ID not found; .* because of limits.retained-jobs-max$/);
-  f.advance(7 * DAY);
-  expect(missingJob('ID', f.core)).toBe('job ID not found');
-  expect(counted(f)).toEqual(['limits.retained-jobs-max other 1']);
-});
+it.each([SINCE.failedEvictedLast, LEVEL, SINCE.failuresStay])(
+  'NOT_FOUND names a limit for a week after its latest eviction (level %i)',
+  (level) => {
+    const f = cluster({ retainedJobsMax: 2 }, level);
+    run(f, 'mail', 2, 'succeed');
+    f.advance(5_000);
+    expect(missingJob('ID', f.core)).toBe('job ID not found');
+    run(f, 'mail', 1, 'succeed');
+    expect(f.core.evictions[0]).toMatchObject({ jobs: 1, lastWall: f.wall, lastKeptMs: 5_000 });
+    expect(missingJob('ID', f.core)).toMatch(/^job ID not found; .* because of limits.retained-jobs-max$/);
+    f.advance(7 * DAY);
+    expect(missingJob('ID', f.core)).toBe('job ID not found');
+    expect(counted(f)).toEqual(['limits.retained-jobs-max other 1']);
+  },
+);
