@@ -12,10 +12,9 @@ const BURST_MS = 20;
 /** A longer measurement means that the process was suspended, milliseconds. */
 const COST_MS_MAX = 100;
 
-/** The verdicts of the `Intake`. */
+/** The verdict of the `Intake`. */
 export interface IntakeLoad {
   readonly isPaced: boolean;
-  readonly node: { readonly lacksCpu: boolean };
 }
 
 /** Connections that start their handshakes in order. */
@@ -29,7 +28,7 @@ export interface HandshakeQueue {
  * proportion. The limit therefore holds for every machine and kind of key. Waiting for a client costs nothing.
  */
 export class HandshakeBudget {
-  load: IntakeLoad = { isPaced: false, node: { lacksCpu: false } };
+  load: IntakeLoad = { isPaced: false };
   readonly #clock: Clock;
   /** Queues in the order of their next turns. */
   readonly #queues = new Set<HandshakeQueue>();

@@ -82,7 +82,8 @@ export class PendingConnections {
    * Calls `start` when the budget allows the handshake, unless the socket is removed before.
    *
    * A client with one call on each connection has a pool. When it repeats a call, it often finds an idle connection there, which costs
-   * far less than a handshake. So a node that lacks CPU time calls `drop`, which must remove the socket, once that has waited for `STALE_MS`.
+   * far less than a handshake. So a paced node calls `drop`, which must remove the socket, once that has waited for `STALE_MS`.
+   * A lack of CPU time is not enough: the handshakes of a large fleet cause it too, and each dropped worker only dials again.
    */
   enqueue(socket: Socket, start: () => void, drop: (() => void) | null): void {
     const queue = this.#queueOf.get(socket);
@@ -96,8 +97,7 @@ export class PendingConnections {
         return true;
       },
     });
-    if (this.#budget.load.node.lacksCpu)
-      for (const { expire } of queue.waiting.values()) if (!expire()) break;
+    if (this.#budget.load.isPaced) for (const { expire } of queue.waiting.values()) if (!expire()) break;
     this.#budget.request(queue);
   }
 

@@ -28,11 +28,6 @@ export const OVERLOAD = [
     ['intake without a bound', 'full intake - it rejects', 'OCCUPIED_MAX * this.#room', 'Infinity'],
   ]),
   ...shownBy('test/unit/shared/tls/budget.test.ts', [
-    [
-      'stale handshakes kept',
-      'keeps 1 of 2 connections',
-      'if (this.#budget.load.node.lacksCpu)',
-      'if (false)',
-    ],
+    ['stale handshakes kept', 'keeps 1 of 2 connections', 'if (this.#budget.load.isPaced)', 'if (false)'],
   ]),
 ];

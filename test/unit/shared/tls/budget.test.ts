@@ -77,7 +77,7 @@ test('rule: handshake budget - the newest connection goes first', async () => {
 test('handshakes get less time while the node has more calls than it can serve', async () => {
   const clock = new ManualClock();
   const budget = Object.assign(new HandshakeBudget(clock), {
-    load: { isPaced: true, node: { lacksCpu: true } },
+    load: { isPaced: true },
   });
   let count = 0;
   budget.request({
@@ -96,10 +96,10 @@ test.each([
   ['http', false, 2],
   ['grpc', true, 2],
 ] as const)(
-  'after 2 s, the queue of the port %s (lacks CPU: %s) keeps %d of 2 connections',
-  async (name, lacksCpu, kept) => {
+  'after 2 s, the queue of the port %s (paced: %s) keeps %d of 2 connections',
+  async (name, isPaced, kept) => {
     const { listen, clock, counts, terminator } = await open();
-    terminator.followLoad({ isPaced: false, node: { lacksCpu } });
+    terminator.followLoad({ isPaced });
     const slow = await listen(
       name,
       createServer(() => clock.advance(100)),
