@@ -6,7 +6,9 @@
  *     header  16 bytes magic, 16 bytes id, f64 size, 32 bytes SHA-256, u32 chunk size, u32 CRC-32 of the preceding bytes
  *     chunk   u32 CRC-32, content
  */
+
 import { crc32 } from '../../shared/base/crc32.js';
+import { bufferOf } from '../../shared/common/buffer-of.js';
 
 export const BLOB_CHUNK_BYTES = 128 * 1024;
 export const HEADER_BYTES = 128;
@@ -35,7 +37,7 @@ export function encodeHeader(header: BlobHeader): Buffer {
 
 /** Returns null if the bytes are not a valid blob header. */
 export function decodeHeader(bytes: Uint8Array): BlobHeader | null {
-  const from = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  const from = bufferOf(bytes);
   if (from.length < HEADER_BYTES || !from.subarray(0, 16).equals(MAGIC)) return null;
   if (crc32(from.subarray(0, CRC_AT)) !== from.readUInt32LE(CRC_AT)) return null;
   if (from.readUInt32LE(72) !== BLOB_CHUNK_BYTES) return null;
@@ -82,7 +84,7 @@ export function encodeChecksum(id: string, number: number, content: Uint8Array):
  */
 export function chunkContent(id: string, first: number, stored: Uint8Array, length: number): Buffer | null {
   if (stored.length !== storedLength(length)) return null;
-  const bytes = Buffer.from(stored.buffer, stored.byteOffset, stored.byteLength);
+  const bytes = bufferOf(stored);
   const joined = bytes.subarray(stored.length - length);
   for (let i = chunkCount(length) - 1; i >= 0; i--) {
     const at = i * (CRC_BYTES + BLOB_CHUNK_BYTES);

@@ -2,7 +2,9 @@
  * Small files that are replaced as a whole. A file is written under a temporary name, synced and renamed. Then its directory is
  * synced.
  */
+
 import { crc32 } from '../../shared/base/crc32.js';
+import { bufferOf } from '../../shared/common/buffer-of.js';
 import type { Disk } from './disk.js';
 import { StorageError } from './errors.js';
 
@@ -35,7 +37,7 @@ export async function readFile(disk: Disk, path: string): Promise<Buffer | null>
   const file = await disk.open(path, { create: false });
   try {
     const bytes = await file.read(0, await file.size());
-    return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    return bufferOf(bytes);
   } finally {
     await file.close();
   }

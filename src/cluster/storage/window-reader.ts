@@ -1,3 +1,4 @@
+import { bufferOf } from '../../shared/common/buffer-of.js';
 import type { DiskFile } from './disk.js';
 
 /** Minimum number of bytes that are read at once. */
@@ -27,7 +28,7 @@ export class WindowReader {
     if (position < this.#at || end > this.#at + this.#window.length) {
       const size = Math.min(Math.max(WINDOW_BYTES, length), this.size - position);
       const bytes = await this.#file.read(position, size);
-      this.#window = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+      this.#window = bufferOf(bytes);
       this.#at = position;
     }
     return this.#window.subarray(position - this.#at, Math.min(end - this.#at, this.#window.length));

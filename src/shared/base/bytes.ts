@@ -1,3 +1,4 @@
+import { bufferOf } from '../common/buffer-of.js';
 import { invariant } from './invariant.js';
 
 export const NO_BYTES: Buffer = Buffer.alloc(0);
@@ -129,9 +130,7 @@ export class ByteReader {
 
   constructor(bytes: Uint8Array, at = 0, end = bytes.length) {
     invariant(end <= bytes.length, 'the end of a reader is within its bytes', { end, length: bytes.length });
-    this.#buffer = Buffer.isBuffer(bytes)
-      ? bytes
-      : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    this.#buffer = Buffer.isBuffer(bytes) ? bytes : bufferOf(bytes);
     this.#numbers = viewOf(bytes);
     this.#at = at;
     this.#end = end;

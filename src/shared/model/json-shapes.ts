@@ -1,3 +1,4 @@
+import { bufferOf } from '../common/buffer-of.js';
 import { exactText } from '../common/exact-text.js';
 import type { Exhaustive } from '../common/fields.js';
 import type { CallerInfo, GrantInfo, TokenInfo, Withdrawal } from './access-types.js';
@@ -18,7 +19,7 @@ import type { BlobInfo, ClusterInfo, JobInfo, QueueInfo, RecoveryInfo } from './
 export function contentJson(name: string, bytes: Uint8Array): Record<string, string> {
   const text = exactText(bytes);
   if (text !== null) return { [name]: text };
-  return { [`${name}_base64`]: Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64') };
+  return { [`${name}_base64`]: bufferOf(bytes).toString('base64') };
 }
 
 /** Returns a payload or result like `contentJson`; for a blob, its SHA-256 digest. */

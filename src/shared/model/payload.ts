@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { isAnyArrayBuffer, isDataView, isUint8Array } from 'node:util/types';
+import { bufferOf } from '../common/buffer-of.js';
 import { FREED_BYTES_MIN, ownCopy } from '../common/free-bytes.js';
 import { LossError, stringify } from './json.js';
 import { parseExact } from './json-integers.js';
@@ -108,7 +109,7 @@ export function streamType(value: unknown): string {
 /** Decodes bytes as UTF-8. Throws SyntaxError for other bytes. */
 export function decodeText(bytes: Uint8Array): string {
   if (!isUtf8(bytes)) throw new SyntaxError('the bytes are not UTF-8');
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('utf8');
+  return bufferOf(bytes).toString('utf8');
 }
 
 /** Parses bytes as JSON, with a bigint for an integer that a number cannot hold. Throws SyntaxError. The type `T` is not checked. */

@@ -2,7 +2,9 @@
  * The journal of a job: one attachment with its steps and signals, oldest first. The end of a `sleep` or `wait` is not stored. It
  * follows from the entries and from the wall time, which never runs backward, so every replay finds the same end.
  */
+
 import { ByteReader, ByteWriter, NO_BYTES } from '../../../shared/base/bytes.js';
+import { bufferOf } from '../../../shared/common/buffer-of.js';
 import { BLOB_REF } from '../blobs/blob-refs.js';
 import {
   constant,
@@ -171,7 +173,7 @@ export function prefixOf(job: JobRecord): Prefix {
 export function mayHaveName({ bytes }: Prefix, name: string): boolean {
   scratch.reset();
   text.write(scratch, name);
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).includes(scratch.view());
+  return bufferOf(bytes).includes(scratch.view());
 }
 
 export function storeEntries(

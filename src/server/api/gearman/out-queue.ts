@@ -5,6 +5,7 @@ import type { Clock, Timer } from '../../../shared/base/time/clock.js';
 import { withRoom } from '../../../shared/base/transit/chunks.js';
 import { FREE_BYTES } from '../../../shared/base/transit/holder.js';
 import type { Outflow } from '../../../shared/base/transit/outflow.js';
+import { bufferOf } from '../../../shared/common/buffer-of.js';
 import type { TurnWrites } from './turn-writes.js';
 
 /** A packet whose last argument is read from a blob while the packet is being sent. */
@@ -187,7 +188,7 @@ export class OutQueue {
 
   /** Writes a chunk to the socket and resolves once there is room for another one. */
   async #writeChunk(chunk: Uint8Array): Promise<void> {
-    const bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length);
+    const bytes = bufferOf(chunk);
     this.#flush();
     this.#options.flow.add(bytes.length);
     for (let at = 0; at < bytes.length; at += PIECE_BYTES) {

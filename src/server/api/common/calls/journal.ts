@@ -1,4 +1,5 @@
 /** Durable steps and signals, for gRPC and plain HTTP. */
+
 import { isUtf8 } from 'node:buffer';
 import { status } from '@grpc/grpc-js';
 import {
@@ -44,6 +45,7 @@ import {
 } from '../../../../cluster/state/types.js';
 import { NO_BYTES } from '../../../../shared/base/bytes.js';
 import { parseBounded } from '../../../../shared/common/bounds.js';
+import { bufferOf } from '../../../../shared/common/buffer-of.js';
 import { cutText } from '../../../../shared/common/cut-text.js';
 import { Checker, invalid } from '../checks/validate.js';
 import { toLeaseStatus } from '../convert/lease-status.js';
@@ -130,8 +132,7 @@ export function checkValue(
   try {
     if (value.length > bytesMax) checker.add(field, `has ${value.length} bytes, the limit is ${bytesMax}`);
     else if (!isUtf8(value)) checker.add(field, 'must be UTF-8');
-    else if (value.length > 0)
-      parseBounded(Buffer.from(value.buffer, value.byteOffset, value.length).toString());
+    else if (value.length > 0) parseBounded(bufferOf(value).toString());
   } catch (error) {
     checker.add(field, error instanceof RangeError ? error.message : 'must be JSON, or empty');
   }

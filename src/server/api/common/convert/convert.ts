@@ -36,6 +36,7 @@ import {
 } from '../../../../cluster/state/types.js';
 import { gearmanHandle } from '../../../../shared/base/gearman-handle.js';
 import { fromPermille } from '../../../../shared/base/time/retry-values.js';
+import { bufferOf } from '../../../../shared/common/buffer-of.js';
 import type { Complete, Exhaustive } from '../../../../shared/common/fields.js';
 import { toJournal, toReplay } from '../calls/journal.js';
 import { toAfter } from './after-convert.js';
@@ -107,9 +108,7 @@ export function toJobError(error: JobError | null, full = true): ProtoJobError |
 }
 
 function textOf(bytes: Uint8Array | undefined, full: boolean): string {
-  return bytes === undefined || !full
-    ? ''
-    : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString();
+  return bytes === undefined || !full ? '' : bufferOf(bytes).toString();
 }
 
 function toAttempt(attempt: Attempt, full: boolean): ProtoAttempt {

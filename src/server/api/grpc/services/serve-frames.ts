@@ -10,6 +10,7 @@ import {
   ServeFrame,
   Welcome,
 } from '../../../../../proto/gen/gearmesh/v1/worker.js';
+import { bufferOf } from '../../../../shared/common/buffer-of.js';
 import { payloadField } from '../../../../shared/common/payload-field.js';
 
 /** Maximum number of UTF-8 bytes for one UTF-16 code unit of a string. */
@@ -122,7 +123,7 @@ export class ServeFrames {
 
   #finishFrame(): void {
     const bytes = this.#writer.finish();
-    this.#finished.push(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength));
+    this.#finished.push(bufferOf(bytes));
     this.#pendingBytes = 0;
     if (bytes.length > 2 * this.#frameBytes) this.#writer = new BinaryWriter();
   }
