@@ -9,6 +9,7 @@ import {
   type CallFrame,
   CallServiceService,
 } from '../../../../proto/gen/gearmesh/v1/calls.js';
+import { bufferOf } from '../../../shared/common/buffer-of.js';
 import {
   isSharedService,
   SHARED_CALLS_MAX,
@@ -212,10 +213,10 @@ class CallStream {
     }
   }
 
-  #deliver(call: SharedCall, { buffer, byteOffset, length }: Uint8Array): void {
+  #deliver(call: SharedCall, bytes: Uint8Array): void {
     let message: unknown;
     try {
-      message = call.decode(Buffer.from(buffer, byteOffset, length));
+      message = call.decode(bufferOf(bytes));
     } catch (error) {
       call.cancelWithStatus(status.INTERNAL, `the message cannot be decoded: ${error}`);
       return;
