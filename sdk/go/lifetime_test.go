@@ -293,7 +293,7 @@ func testStay(t *testing.T, p place) {
 		}
 		return sum, err
 	}, gearmesh.HandleDurable())
-	gearmesh.SetReplayTime(p.worker, patient)
+	gearmesh.RaiseReplayTime(p.worker, 20_000)
 	gearmeshtest.RunWorker(t, p.worker)
 	replays := func(input int, options ...gearmesh.Option) int32 {
 		equal(t, must(fulfil.Run(t.Context(), p.client, input, options...)), 4096)
