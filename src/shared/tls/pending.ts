@@ -83,7 +83,7 @@ export class PendingConnections {
    *
    * A client with one call on each connection has a pool. When it repeats a call, it often finds an idle connection there, which costs
    * far less than a handshake. So a paced node calls `drop`, which must remove the socket, once that has waited for `STALE_MS`.
-   * A lack of CPU time is not enough: the handshakes of a large fleet cause it too, and each dropped worker only dials again.
+   * A dropped worker only dials again, so a mere lack of CPU time, which the handshakes of a large fleet cause, drops nothing.
    */
   enqueue(socket: Socket, start: () => void, drop: (() => void) | null): void {
     const queue = this.#queueOf.get(socket);
