@@ -10,7 +10,7 @@
 name: gearmesh
 
 x-program: &program
-  image: gearmesh:0.9.0-dev
+  image: gearmesh:0.9.0
   # No registry has this image. Only copy-secrets builds it, because simultaneous builds of one tag can fail.
   pull_policy: never
   read_only: true

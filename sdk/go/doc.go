@@ -18,6 +18,6 @@
 package gearmesh
 
 // Version is the version of this SDK.
-const Version = "0.9.0-dev"
+const Version = "0.9.0"
 
 const sdkName = "gearmesh-go"

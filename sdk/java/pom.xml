@@ -2,7 +2,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>gearmesh</groupId>
   <artifactId>gearmesh</artifactId>
-  <version>0.9.0-dev</version>
+  <version>0.9.0</version>
   <name>Gearmesh for Java</name>
   <description>Client and worker for Gearmesh, a clustered job server</description>
   <licenses>

@@ -444,7 +444,7 @@ const README_COMMANDS: Readonly<Record<string, Expected>> = {
   'npx gearmesh jobs list': { stdout: /reverse +succeeded/ },
   [`export GEARMESH_ENDPOINT=${SHOWN_ADDRESSES.join(',')}`]: {},
   'npm pack': {},
-  'npm install /path/to/gearmesh-0.9.0-dev.tgz': {},
+  'npm install /path/to/gearmesh-0.9.0.tgz': {},
   'npm run demo': DEMO,
   'npm ci && npm test': {},
 };

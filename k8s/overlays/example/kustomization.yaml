@@ -13,7 +13,7 @@ components:
 images:
   - name: gearmesh
     newName: images.example.com/gearmesh
-    newTag: 0.9.0-dev
+    newTag: 0.9.0
 patches:
   - path: statefulset.yaml
     target:

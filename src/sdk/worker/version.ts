@@ -3,4 +3,4 @@
  * contain that file. A test checks that the two versions are equal.
  */
 export const SDK_NAME = 'gearmesh-node';
-export const SDK_VERSION = '0.9.0-dev';
+export const SDK_VERSION = '0.9.0';
