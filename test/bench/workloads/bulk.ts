@@ -40,7 +40,9 @@ export async function bulkRetry({ report, options }: Context): Promise<void> {
     const onProgress = ({ changed }: BulkResult): void => {
       if (changed >= scale / 2) killed ??= sleep(1).then(() => leader.end('SIGKILL'));
     };
-    await atLeader.retryMany(filter, { onProgress }).finally(() => atLeader.close());
+    await atLeader
+      .retryMany({ ...filter, states: ['cancelled'] }, { onProgress })
+      .finally(() => atLeader.close());
     await killed;
     leader.start();
     await until(WAIT_MS, async () => (await leader.probe('/readyz')) === 200);
