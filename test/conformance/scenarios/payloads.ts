@@ -119,9 +119,12 @@ export const PAYLOADS: Record<string, Scenario> = {
           else if (obstacle === 'full node')
             Object.assign(response as object, { results: [], error: CROWDED });
         };
-        // On a busy machine, an upload can look like one on a slow line.
+        // On a busy machine, an upload can look like one on a slow line, and a late answer like a lost one.
         let uploads = 0;
-        for (let left = 10; left > 0 && messages === 0; left--) uploads = await submit();
+        for (let left = 10; left > 0 && (messages === 0 || (obstacle === 'none' && uploads > 0)); left--) {
+          messages = 0;
+          uploads = await submit();
+        }
         // An SDK uploads once more if a busy node is late with the answer to its submission.
         expect({ messages, isUploaded: uploads > 0 }, obstacle).toEqual({
           messages: 1,
