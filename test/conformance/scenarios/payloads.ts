@@ -121,9 +121,11 @@ export const PAYLOADS: Record<string, Scenario> = {
         };
         // On a busy machine, an upload can look like one on a slow line, and a late answer like a lost one.
         let uploads = 0;
-        for (let left = 10; left > 0 && (messages === 0 || (obstacle === 'none' && uploads > 0)); left--) {
-          messages = 0;
+        for (let left = 10; left > 0 && messages === 0; left--) {
+          const began = performance.now();
           uploads = await submit();
+          // No rule lets an SDK give up an answer within 400 ms.
+          if (obstacle === 'none' && uploads > 0 && performance.now() - began > 400) messages = 0;
         }
         // An SDK uploads once more if a busy node is late with the answer to its submission.
         expect({ messages, isUploaded: uploads > 0 }, obstacle).toEqual({
