@@ -1,4 +1,3 @@
-import { getChannelzServiceDefinition } from '@grpc/grpc-js';
 import { AccessServiceService } from '../../../../proto/gen/gearmesh/v1/access.js';
 import { BackupServiceService } from '../../../../proto/gen/gearmesh/v1/backup.js';
 import { CallServiceService } from '../../../../proto/gen/gearmesh/v1/calls.js';
@@ -16,6 +15,7 @@ import { ServerReflectionService } from '../../../../proto/gen/grpc/reflection/v
 import { ServerReflectionService as ServerReflectionServiceAlpha } from '../../../../proto/gen/grpc/reflection/v1alpha/reflection.js';
 import type { Permission } from '../../../cluster/node/contract/permissions.js';
 import { OPERATIONS, type OperationName } from '../../../cluster/node/operations/table.js';
+import { CHANNELZ } from './channelz-definition.js';
 
 /** What a call needs before its request is read. `open`: nothing; the caller is not even identified. */
 export type MethodPermission = Permission | 'open';
@@ -122,6 +122,6 @@ export function methodPermissions(): MethodPermissions {
     ...rows(HealthService, { check: 'open', list: 'open', watch: 'open' }),
     ...rows(ServerReflectionService, { serverReflectionInfo: 'connect' }),
     ...rows(ServerReflectionServiceAlpha, { serverReflectionInfo: 'connect' }),
-    ...Object.values(getChannelzServiceDefinition()).map(({ path }): Row => [path, 'readCluster']),
+    ...Object.values(CHANNELZ).map(({ path }): Row => [path, 'readCluster']),
   ]);
 }

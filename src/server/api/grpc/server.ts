@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import type { Socket } from 'node:net';
-import { getChannelzServiceDefinition, type MethodDefinition, Server } from '@grpc/grpc-js';
+import { type MethodDefinition, Server } from '@grpc/grpc-js';
 import { AccessServiceService } from '../../../../proto/gen/gearmesh/v1/access.js';
 import { BackupServiceService } from '../../../../proto/gen/gearmesh/v1/backup.js';
 import { CallServiceService } from '../../../../proto/gen/gearmesh/v1/calls.js';
@@ -31,6 +31,7 @@ import type { PortTerminator } from '../../../shared/tls/types.js';
 import type { Authenticator, Gate } from '../../access/types.js';
 import type { ApiMetrics, Deps } from '../common/deps.js';
 import { type ApiLimits, DEFAULT_API_LIMITS } from '../common/limits.js';
+import { CHANNELZ } from './channelz-definition.js';
 import { methodPermissions } from './method-permissions.js';
 import { accessHandlers } from './services/access.js';
 import { backupHandlers } from './services/backup.js';
@@ -117,7 +118,6 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
     metrics: options.metrics ?? null,
     draining: draining.signal,
   };
-  // grpc-js reads the proto of channelz from a file. This throws if the file is missing.
   const permissions = methodPermissions();
   const admission: Admission = new Admission({
     deps,
@@ -229,9 +229,8 @@ function addServices(host: ServiceHost, health: Health, diagnose: GrpcServerOpti
   // The standard services also work during the shutdown.
   const standard: ServiceHost = { ...host, deps: { ...host.deps, draining: new AbortController().signal } };
   addService(standard, HealthService, health.handlers);
-  const channelz = getChannelzServiceDefinition();
-  addService(standard, channelz, channelzHandlers());
-  const reflection = new Reflection([...SERVICES, channelz].map(serviceName));
+  addService(standard, CHANNELZ, channelzHandlers());
+  const reflection = new Reflection([...SERVICES, CHANNELZ].map(serviceName));
   const reflectionHandlers = { serverReflectionInfo: reflection.serve };
   addService(standard, ServerReflectionService, reflectionHandlers);
   addService(standard, ServerReflectionServiceAlpha, reflectionHandlers);

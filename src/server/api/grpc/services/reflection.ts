@@ -1,4 +1,10 @@
-import { createFileRegistry, type DescFile, fromBinary, toBinary } from '@bufbuild/protobuf';
+import {
+  createFileRegistry,
+  type DescFile,
+  type FileRegistry,
+  fromBinary,
+  toBinary,
+} from '@bufbuild/protobuf';
 import { FileDescriptorProtoSchema, FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt';
 import { status } from '@grpc/grpc-js';
 import { FILE_DESCRIPTOR_SET } from '../../../../../proto/gen/descriptors.js';
@@ -13,14 +19,20 @@ type Answer = NonNullable<ServerReflectionResponse['messageResponse']>;
 
 /** Implements server reflection with the generated descriptors. The messages of v1 and v1alpha are identical. */
 export class Reflection {
-  readonly #registry = createFileRegistry(
-    fromBinary(FileDescriptorSetSchema, Buffer.from(FILE_DESCRIPTOR_SET, 'base64')),
-  );
+  #decoded: FileRegistry | null = null;
   readonly #services: readonly string[];
 
   /** `services`: full names of the services of the server. */
   constructor(services: readonly string[]) {
     this.#services = [...services].sort();
+  }
+
+  /** Decoded at the first call, because most nodes never get one. */
+  get #registry(): FileRegistry {
+    this.#decoded ??= createFileRegistry(
+      fromBinary(FileDescriptorSetSchema, Buffer.from(FILE_DESCRIPTOR_SET, 'base64')),
+    );
+    return this.#decoded;
   }
 
   readonly serve = (_deps: Deps, duplex: Duplex<ServerReflectionRequest, ServerReflectionResponse>): void => {

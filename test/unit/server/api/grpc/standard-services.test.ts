@@ -2,7 +2,12 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fromBinary } from '@bufbuild/protobuf';
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
-import { getChannelzServiceDefinition, type ServiceError, status } from '@grpc/grpc-js';
+import {
+  getChannelzServiceDefinition,
+  type ServiceDefinition,
+  type ServiceError,
+  status,
+} from '@grpc/grpc-js';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import {
   HealthService,
@@ -11,6 +16,7 @@ import {
 import type { ServerReflectionRequest } from '../../../../../proto/gen/grpc/reflection/v1/reflection.js';
 import { errorOfCall } from '../../../../../src/sdk/client/connection/status.js';
 import { DEFAULT_API_LIMITS } from '../../../../../src/server/api/common/limits.js';
+import { CHANNELZ } from '../../../../../src/server/api/grpc/channelz-definition.js';
 import { ROOT } from '../../../../support/root.js';
 import { Answers, errorOf, type GrpcFixture, startGrpcFixture, unary } from './harness.js';
 import { ManualClock } from './manual-clock.js';
@@ -172,6 +178,14 @@ test('reflection lists the services and returns files with their dependencies', 
   expect(files(channelz)[0]).toBe('grpc/channelz/v1/channelz.proto');
   expect(unknown).toMatchObject({ $case: 'errorResponse', value: { errorCode: status.NOT_FOUND } });
   expect(noExtension).toMatchObject({ $case: 'allExtensionNumbersResponse', value: { extensionNumber: [] } });
+});
+
+test('channelz has the methods of its proto', () => {
+  const methodsOf = (service: ServiceDefinition) =>
+    Object.values(service)
+      .map(({ path, requestStream, responseStream }) => `${path} ${requestStream} ${responseStream}`)
+      .sort();
+  expect(methodsOf(CHANNELZ)).toEqual(methodsOf(getChannelzServiceDefinition()));
 });
 
 test('channelz returns the server with its number of calls', async () => {
