@@ -1,3 +1,4 @@
+// @module-tag long
 /** Goal: a probe finds the same world under the agent as under the real cron and supervisord. */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';

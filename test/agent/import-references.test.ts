@@ -1,3 +1,4 @@
+// @module-tag long
 /** Goal: imported times equal those of cronsim, and imported programs equal those that the parser of supervisord finds. */
 import { execFile, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';

@@ -52,7 +52,9 @@ describe.skipIf(NO_CHROMIUM)('an open page', () => {
     await tab.shows(/can lose 1 node.*Safe/);
   });
 
-  test('asks for a reload when it reaches a node of another version or protocol', async () => {
+  test('asks for a reload when it reaches a node of another version or protocol', {
+    tags: 'long',
+  }, async () => {
     const { tab, cluster } = stage;
     const context = await tab.page.context().browser()!.newContext();
     onTestFinished(() => context.close());
@@ -122,7 +124,9 @@ describe.skipIf(NO_CHROMIUM)('an open page', () => {
     expect((await shop.client.queues.get('uncertain')).paused).toBe(true);
   });
 
-  test('reports a missing leader, then old data, and recovers after all nodes have restarted', async () => {
+  test('reports a missing leader, then old data, and recovers after all nodes have restarted', {
+    tags: 'long',
+  }, async () => {
     const { tab, cluster, shop } = stage;
     const [own, ...others] = cluster.nodes;
     await openAt(own!);

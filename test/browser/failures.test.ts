@@ -1,3 +1,4 @@
+// @module-tag long
 /** Goal: after a night of failures, the person on call finds the cause and repairs the jobs with a few clicks. */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';

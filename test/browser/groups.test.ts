@@ -1,3 +1,4 @@
+// @module-tag long
 /** Goal: the pages show how far a group has come, why its jobs wait or were skipped, and repair it with one action. */
 import { describe, expect, test } from 'vitest';
 import { RealCluster } from '../support/real-cluster.js';

@@ -1,3 +1,4 @@
+// @module-tag long
 /** Goal: a list of jobs shows which ones are retrying and what they contain, and acts on exactly the selected rows. */
 import { describe, expect, test } from 'vitest';
 import { Gate } from '../support/gate.js';

@@ -1,3 +1,4 @@
+// @module-tag long
 /**
  * Goal: the site shows the manual as GitHub does, has no dead link, and fits a phone. Its commands can be copied, and its search
  * answers the questions of users and explains each name.

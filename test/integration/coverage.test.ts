@@ -1,3 +1,4 @@
+// @module-tag long
 /** Goal: `npm run coverage` counts the lines of a killed node and of compiled modules, and no others. */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';

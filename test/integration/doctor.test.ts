@@ -120,7 +120,7 @@ describe('gearmesh doctor', () => {
     await finds([n3], /error leader -: no node that has answered has the data of a cluster/);
   });
 
-  it('finds the faults of a machine and of its settings', async () => {
+  it('finds the faults of a machine and of its settings', { tags: 'long' }, async () => {
     const slowSyncs = ['strace', '-D', '-f', '--seccomp-bpf', '-o', '/dev/null', '-e', 'trace=fdatasync'];
     const canTrace = whyNoStrace() === null;
     const [cluster, n1, n2, n3] = await started({
@@ -161,7 +161,9 @@ describe('gearmesh doctor', () => {
       .toMatch(/^n3 +\w+ +low on disk .*^error: n3 is low on disk space/ms);
   });
 
-  it('finds a name that does not resolve and a wrong port, also in the direction in which no node dials', async () => {
+  it('finds a name that does not resolve and a wrong port, also in the direction in which no node dials', {
+    tags: 'long',
+  }, async () => {
     const nodeFlags = preload(`import dns from 'node:dns';
       const { lookup } = dns.promises;
       const notFound = Object.assign(new Error('not found'), { code: 'ENOTFOUND' });

@@ -201,7 +201,7 @@ it('moves each job or leaves it, while workers take jobs and the command is kill
 
 it.each(seeds(1, 10))(
   'interrupted imports equal their model, beside an application with the same keys (seed %i)',
-  { timeout: 300_000 },
+  { tags: 'long', timeout: 300_000 },
   async (seed) => {
     const { below } = seeded(seed);
     const fn = `model-${seed}`;

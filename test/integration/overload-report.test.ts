@@ -1,3 +1,4 @@
+// @module-tag long
 /** Goal: the tools and the metrics name the CPU while a real node lacks it, and the node stays ready. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';

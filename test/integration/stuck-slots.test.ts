@@ -1,3 +1,4 @@
+// @module-tag long
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { Worker } from '../../src/sdk/worker/index.js';
 import { gearmesh } from '../support/cli.js';

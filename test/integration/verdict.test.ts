@@ -1,3 +1,4 @@
+// @module-tag long
 /**
  * Goal: `status`, `doctor`, `top` and the alerts all name each problem of a real cluster, and all drop it after its repair. `top`
  * prints the verdict of the dashboard.

@@ -43,7 +43,9 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('Active Job', () => {
     await eventually(async () => (await app.histories())[1]).toBe(`failed 3${busy.repeat(3)}`);
   });
 
-  it('follows queues, priorities and times, and resets the state of Rails between jobs', async (test) => {
+  it('follows queues, priorities and times, and resets the state of Rails between jobs', {
+    tags: 'long/ruby',
+  }, async (test) => {
     const app = new Application(cluster, test);
     const before = Date.now();
     await app.eval(`
@@ -86,7 +88,7 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('Active Job', () => {
     expect(readFileSync(join(app.state, 'ada@example.com'), 'utf8')).toContain('Subject: Order 1');
   });
 
-  it('submits many jobs and large ones, and runs each once', async (test) => {
+  it('submits many jobs and large ones, and runs each once', { tags: 'long/ruby' }, async (test) => {
     const app = new Application(cluster, test);
     const output = await app.eval(`
       jobs = Array.new(1100) { |n| TaskJob.new("ü#{n}", n == 7 ? "x" * 600_000 : "") }
@@ -102,7 +104,9 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('Active Job', () => {
     expect(await app.histories()).toEqual([...Array(1_099).fill('succeeded 1'), 'scheduled 0']);
   });
 
-  it('keeps a job for a worker that knows its class, and reloads code in development', async (test) => {
+  it('keeps a job for a worker that knows its class, and reloads code in development', {
+    tags: 'long/ruby',
+  }, async (test) => {
     const app = new Application(cluster, test);
     app.environment.RELOAD = '1';
     await app.eval('class NewJob < TaskJob; end; NewJob.perform_later("new")');
@@ -114,7 +118,7 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('Active Job', () => {
     await eventually(() => app.histories()).toEqual(['succeeded 1', 'failed 1 INVALID_INPUT']);
   });
 
-  it('interrupts a job after its run timeout', async (test) => {
+  it('interrupts a job after its run timeout', { tags: 'long/ruby' }, async (test) => {
     const app = new Application(cluster, test);
     await app.eval('LimitedJob.perform_later("acme", "block", "fine")');
     app.work('--threads', '1');
@@ -122,7 +126,9 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('Active Job', () => {
     expect((await app.jobs())[0]).toMatchObject({ key: 'acme', function: 'limited' });
   });
 
-  it('refuses to work without a namespace, or with too few connections to the database', async (test) => {
+  it('refuses to work without a namespace, or with too few connections to the database', {
+    tags: 'long/ruby',
+  }, async (test) => {
     const app = new Application(cluster, test);
     app.environment.POOL = '5';
     expect(await app.work('--threads', '6').ended).toEqual({

@@ -30,7 +30,7 @@ describe.skipIf(!REQUIRED && LACKS_RUBY)('a move from Sidekiq', () => {
   });
   afterAll(() => cluster?.remove());
 
-  it('imports each waiting job once, also after an interruption', async (test) => {
+  it('imports each waiting job once, also after an interruption', { tags: 'long/ruby' }, async (test) => {
     const app = new Application(cluster, test);
     await app.startRedis();
     app.environment.ADAPTER = 'sidekiq';

@@ -194,7 +194,7 @@ describe.skipIf(!HAS_REGISTRY)('the package (tested only if an npm registry is r
     toolsWork(project('commonjs', 'commonjs'));
   });
 
-  it('works in bundles of both formats, and in Bun', async () => {
+  it('works in bundles of both formats, and in Bun', { tags: 'long/runtimes' }, async () => {
     const folder = project('module', 'module');
     const source = join(folder, 'bundled.ts');
     cpSync(join(ROOT, 'test/integration/install/bundled.ts'), source);
