@@ -296,7 +296,7 @@ describe('gearman', () => {
     );
     const woken = (await Promise.race(wakeups)) as RawGearman;
     expect(sleepers.indexOf(woken)).toBeGreaterThan(0);
-    expect(argsOf(await woken.send('GRAB_JOB').next(), 3)[0]).toBe(handle);
+    expect(await woken.work()).toMatchObject({ handle });
     woken.send('WORK_COMPLETE', handle, 'r');
     await client.expect('WORK_COMPLETE');
     // Other workers may be woken if the first one was slow, but never a worker without the function.
@@ -376,7 +376,7 @@ describe('gearman', () => {
       }
     }
     const last = await Promise.race(woken.values());
-    expect(argsOf(await last.send('GRAB_JOB').next(), 3)[0]).toBe(handle);
+    expect(await last.work()).toMatchObject({ handle });
     await statusIs(2, fn, 1, 1, RETRIES + 3);
     const jobs = (await (await at(3)).text('show jobs', 'list')).split('\n');
     expect(jobs).toContain([handle, 0, 0, 0].join('\t'));
@@ -394,7 +394,7 @@ describe('gearman', () => {
     const handle = await client.submit('SUBMIT_JOB_EPOCH', fn, '', String(due), 'later');
     await worker.expect('NOOP');
     expect(Date.now()).toBeGreaterThanOrEqual(due * 1_000);
-    expect(argsOf(await worker.send('GRAB_JOB').next(), 3)).toEqual([handle, fn, 'later']);
+    expect(await worker.work()).toEqual({ handle, fn, payload: 'later' });
   });
 
   it('gearman point 12: a job that exceeds CAN_DO_TIMEOUT returns to the queue', async () => {

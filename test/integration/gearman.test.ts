@@ -237,7 +237,7 @@ describe('status requests', () => {
       const [worker, asking] = [await asleep(node, fn), await at(node)];
       const handle = await asking.submit('SUBMIT_JOB_BG', fn, '', 'x');
       await worker.expect('NOOP');
-      await worker.send('GRAB_JOB').expect('JOB_ASSIGN');
+      expect(await worker.work()).toMatchObject({ handle });
       for (const done of ['1', '2', '3']) {
         const status = `${handle}\x001\x001\0${done}\x009`;
         worker.sendTogether(['WORK_STATUS', handle, done, '9'], ['ECHO_REQ', 'x'], ['GET_STATUS', handle]);
@@ -276,7 +276,7 @@ describe('data from a worker', () => {
       const worker = await asleep(node, fn);
       const handle = await client.submit('SUBMIT_JOB', fn, '', 'x');
       await worker.expect('NOOP');
-      await worker.send('GRAB_JOB').expect('JOB_ASSIGN');
+      expect(await worker.work()).toMatchObject({ handle });
       worker.sendTogether(
         ['WORK_STATUS', handle, '1', '3'],
         ['WORK_DATA', handle, 'a'],

@@ -4,6 +4,7 @@ import { defineJob } from '../../../src/sdk/client/index.js';
 import { RandomWork } from '../../releases/record/random-work.js';
 import { SeededRandom } from '../../simulator/random.js';
 import { expectOrderOfSubmissions } from '../../support/order.js';
+import { WAIT_MS } from '../../support/real-cluster.js';
 import { type Contents, differences, readContents } from '../../support/releases/contents.js';
 import { type Administrator, useAccess, useKeys, useTimings } from '../../support/releases/features.js';
 import { useJournals } from '../../support/releases/journals.js';
@@ -74,8 +75,12 @@ it('a node of the last release and a present node reach the same state from the 
   for (const node of ['n1', 'n2']) await useFeatures(node);
   expect((await cluster.info()).featureLevel).toBe(LEVELS[LAST_RELEASE]);
   await cluster.agreedHash();
-  const [present, released] = await Promise.all(cluster.endpoints.slice(0, 2).map(readContents));
-  expect(differences(knownTo(LAST_RELEASE, released!), present)).toEqual([]);
+  const compare = async (): Promise<string[]> => {
+    const [present, released] = await Promise.all(cluster.endpoints.slice(0, 2).map(readContents));
+    return differences(knownTo(LAST_RELEASE, released!), present);
+  };
+  // The end of a hold is computed from the clocks of the latest log entry. An entry between the two readings can move it by 1 ms.
+  await expect.poll(compare, { timeout: WAIT_MS }).toEqual([]);
 
   for (const node of ['n1', 'n2']) {
     const { client: defined } = administrator(cluster, 'defined', node);
