@@ -163,9 +163,6 @@ const CROWDED = { GEARMESH_NODE_SICK_MS: '0' };
 /** Projects whose browsers and commands can starve a node, and in which no test needs the detection of that. */
 const STARVING = ['browser', 'agent'];
 
-/** Number of files with real processes that run at once. Each keeps about half a core busy. */
-const OVERLAPPING = availableParallelism() + 2;
-
 /** Prints only the tests that fail. A terminal also shows the progress. */
 class ShortReporter extends DefaultReporter {
   protected override printTestModule(file: TestModule): void {
@@ -192,23 +189,21 @@ export default defineConfig(({ mode }) => {
         project('unit', 1, [...below('unit'), ...RULES], unit),
         project('unit-isolated', 1, ISOLATED, { ...unit, isolate: true }),
         project('smoke', 1, SMOKE, { ...PROCESSES, env: CROWDED }),
-        project('unit-slow', 3, SLOW_UNIT, { ...unit, testTimeout: 300_000, maxWorkers: OVERLAPPING }),
+        project('unit-slow', 3, SLOW_UNIT, { ...unit, testTimeout: 300_000 }),
         project('random', 2, below('random'), COMPUTING),
         project('simulation', 2, below('sim-runs'), COMPUTING),
         project('torture', 2, below('torture'), COMPUTING),
         project('fault', 3, below('fault'), {
           ...PROCESSES,
           env: { ...CROWDED, ...SMALL_LOG },
-          maxWorkers: OVERLAPPING,
         }),
         ...['integration', 'browser', 'examples', 'compat', 'agent'].map((name) =>
           project(name, 3, below(name), {
             ...PROCESSES,
             env: { ...CALM, ...SMALL_LOG, ...(STARVING.includes(name) && CROWDED) },
-            maxWorkers: OVERLAPPING,
           }),
         ),
-        project('install', 3, INSTALL, { ...PROCESSES, env: SMALL_LOG, maxWorkers: OVERLAPPING }),
+        project('install', 3, INSTALL, { ...PROCESSES, env: SMALL_LOG }),
         // The scenarios of one file mostly wait, so many run at once. Some wait for the cluster of another one.
         project('conformance', 6, below('conformance'), {
           ...PROCESSES,

@@ -1,3 +1,4 @@
+// @module-tag long
 /** Goal: workers are replaced, scaled and stopped without a lost lease, as docs/using/programs.md describes. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -79,7 +80,6 @@ describe.skipIf(lacks('php', 'perl'))('workers as programs (tested only as root,
 
   it.skipIf(lacksPrivateNetwork())(
     "reloads the talk's PHP worker and a Perl worker once a second, under load and in 2 to 8 copies",
-    { tags: 'long' },
     async () => {
       const node = at.cluster.node('n1');
       // The total `started` also counts a job that a node has returned before it sent JOB_ASSIGN.

@@ -123,30 +123,34 @@ describe.skipIf(lacks('php'))('the local Gearman port (tested only as root, with
     expect(await host.copies('busy', 2)).toEqual(pids);
   });
 
-  it.each(['SIGKILL', 'SIGSTOP'] as const)('continues at another node after %s', async (signal) => {
-    await eventually(async () => (await usedNodes()).length === 0);
-    const { open } = await start('web');
-    const [idle, waiting, busy, asleep] = [await open(), await open(), await open(), await open()];
-    const background = (name: string): Promise<string> =>
-      idle.send('SUBMIT_JOB_BG', name + signal, '', 'a').expect('JOB_CREATED');
-    await background('first');
-    const job = await busy.send('CAN_DO', `first${signal}`).work();
-    await waiting.send('SUBMIT_JOB', 'nobody', '', '').expect('JOB_CREATED');
-    const woken = asleep.send('CAN_DO', `second${signal}`).work();
-    await eventually(async () => (await admin.queues.get(`second${signal}`)).workers === 1);
+  it.each(['SIGKILL', 'SIGSTOP'] as const)(
+    'continues at another node after %s',
+    { tags: 'long' },
+    async (signal) => {
+      await eventually(async () => (await usedNodes()).length === 0);
+      const { open } = await start('web');
+      const [idle, waiting, busy, asleep] = [await open(), await open(), await open(), await open()];
+      const background = (name: string): Promise<string> =>
+        idle.send('SUBMIT_JOB_BG', name + signal, '', 'a').expect('JOB_CREATED');
+      await background('first');
+      const job = await busy.send('CAN_DO', `first${signal}`).work();
+      await waiting.send('SUBMIT_JOB', 'nobody', '', '').expect('JOB_CREATED');
+      const woken = asleep.send('CAN_DO', `second${signal}`).work();
+      await eventually(async () => (await admin.queues.get(`second${signal}`)).workers === 1);
 
-    const [node, ...others] = await usedNodes();
-    expect(others).toEqual([]);
-    node!.signal(signal);
-    await eventually(() => waiting.socket.readableEnded || waiting.socket.destroyed);
-    await node!.end('SIGKILL');
-    await secure.cluster.ready();
-    await admin.submit(`second${signal}`, 'b');
-    expect((await woken).payload).toBe('b');
-    // The outcome of the lost lease causes no error, and the job comes again.
-    expect(await busy.send('WORK_COMPLETE', job.handle, '').work()).toEqual(job);
-    expect(await background('third')).toMatch(/^H:/);
-    node!.start();
-    await secure.cluster.ready();
-  });
+      const [node, ...others] = await usedNodes();
+      expect(others).toEqual([]);
+      node!.signal(signal);
+      await eventually(() => waiting.socket.readableEnded || waiting.socket.destroyed);
+      await node!.end('SIGKILL');
+      await secure.cluster.ready();
+      await admin.submit(`second${signal}`, 'b');
+      expect((await woken).payload).toBe('b');
+      // The outcome of the lost lease causes no error, and the job comes again.
+      expect(await busy.send('WORK_COMPLETE', job.handle, '').work()).toEqual(job);
+      expect(await background('third')).toMatch(/^H:/);
+      node!.start();
+      await secure.cluster.ready();
+    },
+  );
 });

@@ -1,3 +1,4 @@
+// @module-tag long
 import { spawn } from 'node:child_process';
 import { createHash, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -162,7 +163,6 @@ describe(`gearmesh import gearmand${missing === '' ? '' : ` (skipped: ${missing}
 
   it.runIf(missing === '')(
     'neither loses nor duplicates a job if it is killed, stopped and started again',
-    { tags: 'long' },
     async () => {
       const jobs = someJobs(JOBS);
       await submitToGearmand(jobs);

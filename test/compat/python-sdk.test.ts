@@ -19,6 +19,7 @@ const PACKAGES: Record<string, (keyof typeof PYTHONS)[]> = {
 };
 /** Flags of pytest. The installation from git builds a wheel too. */
 const SELECTION = byTier<Record<string, string>>({ 'test_install.py': "-k 'not whl'" }, {});
+const COSTLY = /^test_(django|outbox|processes|shared_calls|shared_waits)\.py$/;
 const FILES = readdirSync(join(SDK, 'tests')).filter((name) => /^test_.*\.py$/.test(name));
 const RUNS = FILES.flatMap((file) =>
   (PACKAGES[file] ?? ['oldest' as const]).map((packages) => [file, packages] as const),
@@ -34,21 +35,22 @@ beforeAll(async () => {
 });
 afterAll(() => postgres?.remove());
 
-it.runIf(HAS_PYTHONS || REQUIRED).each(RUNS)(
-  'sdk/python/tests/%s with the %s packages',
-  async (file, packages) => {
-    const python = PYTHONS[packages];
-    const environment = { ...KEEP_BYTECODE, PYTHONPATH: '', TEST_DATABASE_URL: postgres?.url ?? '' };
-    const pytest = new ShellLine(
-      `'${python}' -m pytest -q --tb=short tests/${file} ${SELECTION[file] ?? ''}`,
-      {
-        cwd: SDK,
-        environment,
-      },
-    );
-    onTestFinished(async () => void (await pytest.stop()));
-    const { code, stdout, stderr } = await pytest.ended;
-    expect(code, stdout + stderr).toBe(0);
-  },
-  900_000,
-);
+for (const [file, packages] of RUNS)
+  it.runIf(HAS_PYTHONS || REQUIRED)(
+    `sdk/python/tests/${file} with the ${packages} packages`,
+    { tags: COSTLY.test(file) ? 'long' : [], timeout: 900_000 },
+    async () => {
+      const python = PYTHONS[packages];
+      const environment = { ...KEEP_BYTECODE, PYTHONPATH: '', TEST_DATABASE_URL: postgres?.url ?? '' };
+      const pytest = new ShellLine(
+        `'${python}' -m pytest -q --tb=short tests/${file} ${SELECTION[file] ?? ''}`,
+        {
+          cwd: SDK,
+          environment,
+        },
+      );
+      onTestFinished(async () => void (await pytest.stop()));
+      const { code, stdout, stderr } = await pytest.ended;
+      expect(code, stdout + stderr).toBe(0);
+    },
+  );

@@ -174,7 +174,7 @@ describe('the commands submit and work', () => {
   });
 });
 
-describe('the commands jobs, queues, schedules and cluster', () => {
+describe('the commands jobs, queues, schedules and cluster', { tags: 'long' }, () => {
   it('show and change jobs', async () => {
     const id = (await gearmesh(['submit', 'looked-at', 'payload', ...at])).stdout.trim();
     const list = await gearmesh(['jobs', 'list', '--function', 'looked-at', '--json', ...at]);

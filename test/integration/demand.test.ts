@@ -1,3 +1,4 @@
+// @module-tag long
 /** Goal: a loop with the rules of KEDA and the settings in k8s/workers scales real workers by the demand, and loses no attempt. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

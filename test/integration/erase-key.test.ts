@@ -79,7 +79,10 @@ async function places(viewer: Reader): Promise<Record<string, string>> {
   );
 }
 
-it('leaves nothing of a key and its descendants, and all of other keys', { timeout: 300_000 }, async () => {
+it('leaves nothing of a key and its descendants, and all of other keys', {
+  tags: 'long',
+  timeout: 300_000,
+}, async () => {
   const admin = new GrpcCaller(node().grpc, { ...secure.tls, token: secure.adminToken });
   const page = await LivePage.open(node().http, { ...secure.tls, token: secure.adminToken });
   // The dashboard counts only the failures after its first reading.

@@ -1,3 +1,4 @@
+// @module-tag long
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import type pg from 'pg';
@@ -112,7 +113,7 @@ describe.skipIf(NO_PGBOUNCER)('the outbox in a hosted database', () => {
     expect(await jobsOf('shown')).toBe(2);
   });
 
-  it('takes over from a relay that freezes while it gets rows', { tags: 'long' }, async () => {
+  it('takes over from a relay that freezes while it gets rows', async () => {
     await db.query(schemaSql('frozen'));
     const frozen = relayOf(postgres.url, 'frozen');
     await frozen.printed('active');
@@ -155,9 +156,7 @@ describe.skipIf(NO_PGBOUNCER)('the outbox in a hosted database', () => {
     await expect(status(url, 'hidden')).rejects.toThrow('row-level security can hide rows');
   });
 
-  it('connects to the same server as psql, with the same encryption, or fails as psql does', {
-    tags: 'long',
-  }, async () => {
+  it('connects to the same server as psql, with the same encryption, or fails as psql does', async () => {
     const sql = `SELECT concat(inet_server_port(), ssl, version, current_setting('search_path'))
       FROM pg_stat_ssl WHERE pid = pg_backend_pid()`;
     const ours = async (url: string) => {

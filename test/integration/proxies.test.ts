@@ -1,3 +1,4 @@
+// @module-tag long
 /** Goal: gRPC, the HTTP API and the dashboard work through nginx and Traefik with the configurations in deploy/. */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -86,7 +87,7 @@ for (const name of ['nginx', 'traefik'] as const) {
       expect([lease.body.length, lease.headers['gearmesh-meta']?.length]).toEqual([3 * MB, 6_006]);
     });
 
-    it('a worker and a client continue when the node of the worker is killed', { tags: 'long' }, async () => {
+    it('a worker and a client continue when the node of the worker is killed', async () => {
       const { client, nodes } = await connect(proxy, `${name}-failover`);
       const node = secure.cluster.node(nodes[0]!);
       await node.end('SIGKILL');

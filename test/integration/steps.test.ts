@@ -275,6 +275,7 @@ it.each([
   ['a run timeout', 2, undefined, { runTimeoutMs: timeoutMs }, false],
 ])(
   'a long journal with %s is replayed as seldom as its settings permit',
+  { tags: 'long' },
   async (name, concurrency, limits, options, stays) => {
     const fn = name.replaceAll(' ', '-');
     if (limits) await client.queues.limit(fn, limits);

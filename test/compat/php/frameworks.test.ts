@@ -74,7 +74,7 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP', () => {
       await reaches(app, 'succeeded');
     });
 
-    it('applies keys and debounce, also to a job that is retried', async (test) => {
+    it('applies keys and debounce, also to a job that is retried', { tags: 'long' }, async (test) => {
       const app = await open(framework, test);
       const options = `['key' => 'acme', 'unique' => 'doc', 'debounce' => '10ms', 'priority' => null]`;
       await app.eval(dispatch(`'old', [], ${options}`, `'new', [${THROW}], ${options}`));
@@ -96,7 +96,7 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP', () => {
       await reaches(app, 'succeeded', 'succeeded');
     });
 
-    it('fails a job that ends each of its workers, and names the cause', async (test) => {
+    it('fails a job that ends each of its workers, and names the cause', { tags: 'long' }, async (test) => {
       const app = await open(framework, test);
       await app.eval(dispatch(`'a', array_fill(0, 9, 'str_repeat("x", 1 << 30)')`));
       for (let left = framework === LARAVEL ? 3 : 5; left > 0; left--) await app.start(...work).ended;
@@ -105,7 +105,9 @@ describe.skipIf(!REQUIRED && PHP_MISSING)('PHP', () => {
       expect((await app.jobs())[0]!.error!.message).toContain('Before: FATAL_ERROR: Allowed memory size');
     });
 
-    it('extends the lease of a blocked job, also after SIGTERM for all processes', async (test) => {
+    it('extends the lease of a blocked job, also after SIGTERM for all processes', {
+      tags: 'long',
+    }, async (test) => {
       const app = await open(framework, test);
       app.environment.GEARMESH_URL += '&lease=6';
       await app.eval(dispatch(`'long', [${BLOCK}]`, `'next'`));
