@@ -39,12 +39,12 @@ export class RealNodes {
     );
   }
 
-  /** Lends three running nodes until `returned` resolves. Borrowers with the same name get the same nodes, in turn. */
-  async borrow(name: string, returned: Promise<void>): Promise<RealCluster> {
+  /** Lends running nodes until `returned` resolves. Borrowers with the same name get the same nodes, in turn. */
+  async borrow(name: string, nodes: number, returned: Promise<void>): Promise<RealCluster> {
     const before = this.#returned.get(name);
     this.#returned.set(name, returned);
     await before;
-    const cluster = await this.#once(`three ${name}`, () => RealCluster.start());
+    const cluster = await this.#once(name, () => RealCluster.start({ nodes }));
     for (const node of cluster.nodes) {
       if (node.running) node.signal('SIGCONT');
       else node.start();

@@ -42,11 +42,11 @@ export class Scene extends Trial {
     return ScriptedNodes.start(this, (await this.real.plain()).endpoints[0]!, options);
   }
 
-  /** Returns three nodes that no other scenario uses meanwhile. */
-  cluster(): Promise<RealCluster> {
+  /** Returns nodes that no other scenario uses meanwhile. On a busy machine, one of three can count as sick and reject calls. */
+  cluster(nodes: 1 | 3 = 3): Promise<RealCluster> {
     const returned = new Gate();
     this.defer(() => returned.open());
-    return this.real.borrow(this.#stage.name, returned.passed);
+    return this.real.borrow(`${nodes} for ${this.#stage.name}`, nodes, returned.passed);
   }
 
   /** Returns a client of the suite for the namespace of this run. Default: at the node behind the scripted ones. */

@@ -75,7 +75,7 @@ export const BATCHES: Record<string, Scenario> = {
   },
 
   async 'batch-crash'(scene) {
-    const cluster = await scene.cluster();
+    const cluster = await scene.cluster(1);
     const client = await scene.client(cluster);
     // As by default, a job that is on its way to the killed worker returns before the grace period ends, and so loses no attempt.
     await client.cluster.changeSettings({ ackTimeoutMs: 500, sessionGraceMs: 1_000 });

@@ -77,7 +77,7 @@ export const DEFINITIONS: Record<string, Scenario> = {
       expect(w.nodes.outcomes(token)).toMatchObject([{ error: { code: 'INTERRUPTED' }, retryable: false }]);
     });
 
-    const cluster = await scene.cluster();
+    const cluster = await scene.cluster(1);
     const client = await scene.client(cluster);
     const start = async (): Promise<Adapter> => {
       const adapter = await scene.adapter({ GEARMESH_ENDPOINT: cluster.endpoints.join() });
