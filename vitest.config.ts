@@ -208,7 +208,8 @@ export default defineConfig(({ mode }) => {
         project('conformance', 6, below('conformance'), {
           ...PROCESSES,
           env: SMALL_LOG,
-          maxConcurrency: 8 * availableParallelism(),
+          // In `.ci/run`, they share the cores with the builds of Go and Java.
+          maxConcurrency: (process.env.TEST_LONG ? 8 : 4) * availableParallelism(),
           testTimeout: 900_000,
         }),
         // Each file runs a control plane and up to five nodes.
