@@ -1,6 +1,6 @@
 import { getChannelzHandlers, getChannelzServiceDefinition, type MethodDefinition } from '@grpc/grpc-js';
 
-type Channelz = ReturnType<typeof getChannelzServiceDefinition>;
+export type Channelz = ReturnType<typeof getChannelzServiceDefinition>;
 
 /** The service of channelz. grpc-js parses its proto only at the first call, because that would slow down each start of a node. */
 export const CHANNELZ = Object.fromEntries(

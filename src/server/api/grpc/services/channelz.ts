@@ -1,9 +1,8 @@
-import { getChannelzHandlers, type getChannelzServiceDefinition, status } from '@grpc/grpc-js';
+import { getChannelzHandlers, status } from '@grpc/grpc-js';
 import { GearmeshError } from '../../../../cluster/state/errors.js';
+import type { Channelz } from '../channelz-definition.js';
 import type { Handlers } from '../transport/add-service.js';
 import type { UnaryHandler } from '../transport/call.js';
-
-type Channelz = ReturnType<typeof getChannelzServiceDefinition>;
 
 /** A channelz handler of grpc-js. All of them are unary and use only the request of their call. */
 type LibraryHandler = (
